@@ -59,11 +59,12 @@ export async function formatDirectory(path: string): Promise<void> {
 export function openOptions(
   path: string,
   { settings, isMetadata }: CampaignConfig,
-  bootId: string,
+  { bootId, clockOffsetMs }: { readonly bootId: string; readonly clockOffsetMs: number },
 ): OpenDirectoryOptions {
+  const clock = systemClock()
   return {
     ports: {
-      clock: systemClock(),
+      clock: { ...clock, wallMs: () => clock.wallMs() + clockOffsetMs },
       entropy: systemEntropy(),
       files: { ...systemFileStore(), bootId: async () => Promise.resolve(bootId) },
       stores: levelStores(),

@@ -4,18 +4,18 @@
  * model built from the reports of earlier workers. The next worker loads its modules while the current one runs.
  */
 import { type ChildProcess, spawn } from 'node:child_process'
-import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
+import { cpSync, existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { type Readable, type Writable } from 'node:stream'
 import { type Random, seededRandom } from '../../src/base/random.ts'
-import { CompactedLog } from '../../src/sim/storage/compacted-log.ts'
-import { LogModel } from '../../src/sim/storage/log-model.ts'
 import { type Mutant } from '../sim/mutants/mutant.ts'
 import { losePower, type PowerLoss } from './power-loss/lose-power.ts'
 import { type Message, readMessages } from './protocol.ts'
 import { formatDirectory, configOf } from './campaign-config.ts'
-import { applyEvent } from './reporting-model.ts'
+import { CampaignModel } from './campaign-model.ts'
+import { type CycleFaults, drawCycleFaults } from './cycle-faults.ts'
+import { copyHot } from './hot-copy.ts'
 
 export interface CampaignOptions {
   readonly seed: string
@@ -38,7 +38,7 @@ export interface CampaignResult {
 }
 
 /** Determines how a cycle ends. */
-interface CyclePlan {
+interface CyclePlan extends CycleFaults {
   /** The worker is stopped after this time, unless the shim kills it first at the call numbered `call`. */
   readonly workMs: number
   readonly call: number | undefined
@@ -50,6 +50,9 @@ const root = new URL('../../', import.meta.url).pathname
 /** A worker that is still running after this time is considered hung. */
 const workerTimeoutMs = 30_000
 const countedMsMax = 5000
+/** Long enough for a directory to reopen in place after a fault. */
+const reopenMs = 1400
+const faultPollMs = 10
 /** The approximate number of file system calls that opening the directory makes. */
 const openingCalls = 90
 const callsMax = 1200
@@ -74,8 +77,11 @@ class Campaign {
   readonly #random: Random
   readonly #path: string
   readonly #undoDirectory: string
-  readonly #isMetadata: boolean
-  readonly #models: readonly LogModel[]
+  #model: CampaignModel
+  /** The copy that replaces the directory before `dueCycle`. A hot one has no model. */
+  #copy: { readonly dueCycle: number; readonly model?: CampaignModel } | undefined
+  /** The model of the directory that a hot copy has replaced, until a worker has started to use that copy. */
+  #beforeHotCopy: CampaignModel | undefined
   readonly #counts = new Map<string, number>()
   #boot = 1
   #next: Worker | undefined
@@ -89,11 +95,7 @@ class Campaign {
     this.#random = seededRandom(options.seed)
     this.#path = path.join(base, 'data')
     this.#undoDirectory = path.join(base, 'notes')
-    this.#isMetadata = config.isMetadata
-    this.#models = config.flushes.map((flush, index) => {
-      const compacted = config.areCompacted[index] === true ? new CompactedLog(true) : undefined
-      return new LogModel(index, flush, compacted)
-    })
+    this.#model = new CampaignModel(config)
   }
 
   async run(): Promise<CampaignResult> {
@@ -104,6 +106,7 @@ class Campaign {
       if (signal?.aborted === true) break
       // The extra last cycle only verifies the directory.
       const isLast = cycle === cycleCount
+      if (this.#copy?.dueCycle === cycle) this.#restoreCopy(cycle, this.#copy.model)
       await this.#cycle(cycle, isLast ? verifyOnly : this.#planOf(cycle), isLast)
     }
     return { seed, violation: this.#violations[0], counts: this.#counts }
@@ -126,8 +129,23 @@ class Campaign {
     const bytes = survival[random.below(survival.length)] ?? 'none'
     const names = nameSurvivals[random.below(nameSurvivals.length)] ?? 'none'
     const workMs = 10 + random.below(killsAtCall ? 500 : 150)
-    const isCounted = killsAtCall && shim !== undefined
+    const faults = isAggressive
+      ? {}
+      : drawCycleFaults(this.#random.fork(`faults ${cycle}`), shim !== undefined)
+    if (faults.fault !== undefined) {
+      // The power usually stays on, so that the next recovery reads the pages of a failed sync.
+      const power = random.chance(0.2) ? { bytes, names } : undefined
+      return {
+        ...faults,
+        workMs: random.chance(0.3) ? reopenMs : random.below(50),
+        call: undefined,
+        isClosed: random.chance(0.3),
+        power,
+      }
+    }
+    const isCounted = killsAtCall && shim !== undefined && faults.copy !== 'hot'
     return {
+      ...faults,
       // A call count is independent of the host's load, provided that the time limit is generous.
       workMs: isCounted ? countedMsMax : workMs,
       call: isCounted ? call * (random.chance(0.5) ? 1 : -1) : undefined,
@@ -142,7 +160,11 @@ class Campaign {
       ? undefined
       : this.#start(cycle + 1 === this.#options.cycleCount ? verifyOnly : this.#planOf(cycle + 1))
     const timers: NodeJS.Timeout[] = []
-    const seen = { isOpen: false, isClosed: false }
+    const seen = { isOpen: false, isClosed: false, failure: '' }
+    const faultMarker = path.join(this.#undoDirectory, 'failed')
+    rmSync(faultMarker, { recursive: true, force: true })
+    if (plan.copy === 'cold') await this.#takeCopy(cycle, 'cold')
+    let copying = Promise.resolve()
     const receive = (message: Message): void => {
       if (message.type === 'opened') {
         seen.isOpen = true
@@ -153,12 +175,26 @@ class Campaign {
           if (plan.isClosed) worker.send('stop')
           else worker.kill()
         }
-        timers.push(setTimeout(end, plan.workMs))
+        const copyAndEnd = (): void => {
+          copying = this.#takeCopy(cycle, 'hot').finally(end)
+        }
+        // However slow the host is, the time counts from the fault, or from the first use of a hot copy.
+        const awaitFault = (leftMs: number): void => {
+          const isPending =
+            this.#beforeHotCopy !== undefined ||
+            (plan.fault !== undefined && !existsSync(faultMarker))
+          if (isPending && leftMs > 0)
+            timers.push(setTimeout(awaitFault, faultPollMs, leftMs - faultPollMs))
+          else timers.push(setTimeout(plan.copy === 'hot' ? copyAndEnd : end, plan.workMs))
+        }
+        awaitFault(countedMsMax)
       } else if (message.type === 'closed') seen.isClosed = true
+      else if (message.type === 'failed') seen.failure = message.message
       else this.#receive(message)
     }
     timers.push(
       setTimeout(() => {
+        this.#violated('the worker hangs')
         worker.kill()
       }, workerTimeoutMs),
     )
@@ -168,23 +204,71 @@ class Campaign {
         seed: this.#options.seed,
         cycle,
         bootId: `boot ${this.#boot}`,
-        flushes: this.#models.map(({ flush }) => flush),
-        compactedTo: this.#models.map(({ compacted }) => compacted?.compactedTo ?? null),
+        clockOffsetMs: plan.clockOffsetMs ?? 0,
+        faultMarker: plan.fault && faultMarker,
+        flushes: this.#model.logs.map(({ flush }) => flush),
+        compactedTo: this.#model.logs.map(({ compacted }) => compacted?.compactedTo ?? null),
       }),
     )
     await readMessages(worker.reports, receive)
     const end = await worker.ended
     for (const timer of timers) clearTimeout(timer)
-    if (end !== 'SIGKILL' && !seen.isClosed) this.#violated(`the worker exited with ${end}`)
+    await copying
+    const hasFaultOccurred = existsSync(faultMarker)
+    if (hasFaultOccurred) this.#count(`failed ${plan.fault?.on ?? ''}s`)
+    if (seen.isOpen && plan.clockOffsetMs !== undefined) this.#count('wrong clocks')
+    if (seen.failure !== '') {
+      if (!hasFaultOccurred) this.#onUnusable(cycle, seen.failure)
+    } else if (end !== 'SIGKILL' && !seen.isClosed) this.#violated(`the worker exited with ${end}`)
     this.#count(
       seen.isClosed ? 'clean stops' : seen.isOpen ? 'kills while running' : 'kills while opening',
     )
-    if (seen.isClosed) for (const model of this.#models) model.keepOnlyNewest()
+    if (seen.isClosed && !hasFaultOccurred)
+      this.#model.forEachLog((log) => {
+        log.keepOnlyNewest()
+      })
     const [violation] = this.#violations
     if (violation !== undefined)
       this.#violations[0] = `${violation} (cycle ${cycle}) ${worker.errors()}`
     else if (plan.power !== undefined) this.#losePower(cycle, plan.power)
     this.#wasKilledWithPower = plan.power === undefined && !seen.isClosed
+  }
+
+  async #takeCopy(cycle: number, kind: 'cold' | 'hot'): Promise<void> {
+    if (this.#copy !== undefined || this.#beforeHotCopy !== undefined) return
+    this.#copy = { dueCycle: cycle + 2, ...(kind === 'cold' && { model: this.#model.copy() }) }
+    const to = `${this.#path}.copy`
+    if (kind === 'cold') cpSync(this.#path, to, { recursive: true })
+    else await copyHot(this.#path, to, this.#random.fork(`copy ${cycle}`))
+  }
+
+  #restoreCopy(cycle: number, model: CampaignModel | undefined): void {
+    this.#copy = undefined
+    this.#replaceDirectory(cycle, 'copy', model ?? this.#model)
+    if (model === undefined) this.#beforeHotCopy = this.#model.copy()
+    this.#count(model === undefined ? 'hot copies' : 'cold copies')
+  }
+
+  /** Without a failed call, only a hot copy may be rejected. The directory that it replaced is then put back. */
+  #onUnusable(cycle: number, message: string): void {
+    const model = this.#beforeHotCopy
+    if (model === undefined || !/sluice format|offsets? \d+.* of topic/.test(message)) {
+      this.#violated(`the directory is unusable: ${message}`)
+      return
+    }
+    this.#beforeHotCopy = undefined
+    this.#replaceDirectory(cycle, 'replaced', model)
+    this.#count('hot copies rejected')
+  }
+
+  /** Reboots first, because the undo log refers to the files of the current directory. */
+  #replaceDirectory(cycle: number, source: 'copy' | 'replaced', model: CampaignModel): void {
+    this.#model = model
+    this.#losePower(cycle, { bytes: 'all', names: 'all' })
+    renameSync(this.#path, `${this.#path}.old`)
+    renameSync(`${this.#path}.${source}`, this.#path)
+    rmSync(`${this.#path}.replaced`, { recursive: true, force: true })
+    renameSync(`${this.#path}.old`, `${this.#path}.replaced`)
   }
 
   #losePower(cycle: number, power: Pick<PowerLoss, 'bytes' | 'names'>): void {
@@ -196,6 +280,9 @@ class Campaign {
       ...power,
     })
     this.#boot += 1
+    this.#model.forEachLog((log) => {
+      log.loseUnsynced('power')
+    })
     if (this.#wasKilledWithPower) this.#count('killed, opened again, then power lost')
     if (lost.names > 0) this.#count('a new file’s name lost')
     this.#count('power losses')
@@ -203,7 +290,7 @@ class Campaign {
     this.#count('names lost', lost.names)
   }
 
-  #start({ call }: CyclePlan): Worker {
+  #start({ call, fault }: CyclePlan): Worker {
     const { shim, mutant } = this.#options
     return new Worker({
       ...(mutant !== undefined && { SLUICE_SIM_MUTANT: JSON.stringify(mutant) }),
@@ -212,38 +299,27 @@ class Campaign {
         SLUICE_POWER_ROOT: this.#path,
         SLUICE_POWER_NOTES: this.#undoDirectory,
         ...(call !== undefined && { SLUICE_POWER_CUT: String(call) }),
+        ...(fault !== undefined && { SLUICE_POWER_FAIL: fault.setting }),
       }),
     })
   }
 
-  #compare({ report, logs, markedEnd, lastEpochs }: Extract<Message, { type: 'opened' }>): void {
-    const names = report.uncleanLogs.map(({ topicId }) => Number(topicId.replace(/^\D*/, '')))
-    for (const model of this.#models) {
-      const unclean = report.uncleanLogs[names.indexOf(model.index)]
-      if (unclean?.reason === 'interval') this.#count('interval, power lost')
-      if (unclean?.reason === 'corrupt')
-        this.#violated(`log ${model.index} was reported as corrupt`)
-      const violation = model.check(logs[model.index], unclean !== undefined)
-      if (violation !== undefined) this.#violated(violation)
-    }
-    const [end] = logs
-    const [epoch = -1] = lastEpochs
-    if (this.#isMetadata && markedEnd !== undefined && end !== undefined) {
-      const isShort = epoch === markedEnd.epoch && end.end < markedEnd.endOffset
-      if (epoch < markedEnd.epoch || isShort)
-        this.#violated(
-          `the log ends at ${end.end} in epoch ${epoch}, but its commit mark says ${markedEnd.endOffset} in epoch ${markedEnd.epoch}`,
-        )
-    }
+  #compare(opened: Extract<Message, { type: 'opened' }>): void {
+    const isHotCopy = this.#beforeHotCopy !== undefined
+    this.#violations.push(
+      ...(isHotCopy ? this.#model.adoptHotCopy(opened) : this.#model.compare(opened)),
+    )
+    for (const { reason } of opened.report.uncleanLogs)
+      if (reason === 'interval') this.#count('interval, power lost')
     this.#count('comparisons')
   }
 
-  #receive(message: Exclude<Message, { type: 'opened' | 'closed' }>): void {
+  #receive(message: Exclude<Message, { type: 'opened' | 'closed' | 'failed' }>): void {
     if (message.type === 'violated') this.#violated(message.message)
     else if (message.type === 'did') this.#count(message.what)
     else {
-      const model = this.#models[message.log]
-      if (model !== undefined) applyEvent(model, message.event)
+      this.#beforeHotCopy = undefined
+      this.#model.apply(message.log, message.event)
     }
   }
 

@@ -1,4 +1,4 @@
-/** Runs six crash cycles on real files. `npm run crash` runs a thousand. */
+/** Runs two campaigns of six crash cycles on real files. `npm run crash` runs a thousand. */
 import { expect, test } from 'vitest'
 import { compiler } from './power-loss/compile.ts'
 import { crashCycles } from './crash-cycles.ts'
@@ -22,3 +22,20 @@ test(`no acknowledged record is lost or changed by six ${power}`, async () => {
   expect(failed?.violation, lines.join('\n')).toBeUndefined()
   expect(missing).toEqual([])
 })
+
+test.skipIf(compiler === undefined)(
+  'logs stay correct through failed calls, wrong clocks and earlier copies',
+  async () => {
+    const { failed, counts } = await crashCycles({ seed: 'faults-218854', cycleCount: 6 })
+    expect(failed?.violation).toBeUndefined()
+    expect([...counts.keys()]).toEqual(
+      expect.arrayContaining([
+        'failed syncs',
+        'failed opens',
+        'wrong clocks',
+        'hot copies',
+        'cold copies',
+      ]),
+    )
+  },
+)

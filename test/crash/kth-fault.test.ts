@@ -1,7 +1,7 @@
 /**
  * Injects ENOSPC, EIO, a failed sync or a torn write at the k-th storage operation, for k from 1 to 300. No
- * acknowledged record may be lost unless the log is reported as unclean, no byte may be wrong, and the failure must be
- * a `StorageFault`.
+ * acknowledged record may be lost except by a power loss with `flush=interval`, no byte may be wrong, and the failure
+ * must be a `StorageFault`.
  *
  * The tests run in the simulator, followed by a power loss, and on real files with LevelDB. CI samples k, and
  * `KTH_FAULTS=all` tries every value.
@@ -52,6 +52,7 @@ async function inSimulation(fault: Fault): Promise<Run> {
           return faulty
         }),
       untilIdle: async () => fixture.sleep(100),
+      losesPower: true,
       end: async () => {
         fixture.powerOff()
         return Promise.resolve()
@@ -80,6 +81,7 @@ async function onRealFiles(fault: Fault): Promise<Run> {
           ports: isFaulty ? { ...ports, files: faulty.files, stores: faulty.stores } : ports,
         }),
       untilIdle: async () => untilIdle(faulty, ports.clock),
+      losesPower: false,
       end: async (directory) => {
         await directory?.close().catch(() => undefined)
       },

@@ -39,6 +39,12 @@ export const crashMutants: readonly CrashMutant[] = [
     replacement: 'async ({ file }) => file.file.size()',
   },
   {
+    name: 'recovery syncs the bytes of a failed sync without writing them again',
+    file: 'src/engine/storage/recovery/rewrite-groups.ts',
+    find: 'await writeAt(file, position, [bytes])',
+    replacement: '',
+  },
+  {
     name: 'the table rows of a checkpoint are not synced before the journal is reused',
     file: 'src/engine/storage/table/segment-table.ts',
     find: 'await this.store.batch(operations, { sync: true })',

@@ -34,11 +34,14 @@ export type Message =
       /** Indexed by log. An entry is undefined if the directory does not contain that log. */
       readonly logs: readonly (RecoveredLog | undefined)[]
       readonly lastEpochs: readonly (number | undefined)[]
+      readonly flushes: readonly (FlushMode | undefined)[]
     }
   | { readonly type: 'event'; readonly log: number; readonly event: ModelEvent }
   | { readonly type: 'did'; readonly what: string }
   | { readonly type: 'violated'; readonly message: string }
   | { readonly type: 'closed' }
+  /** The directory could not be opened or read, because of a `StorageFault`. */
+  | { readonly type: 'failed'; readonly message: string }
 
 /** The first line on a worker's standard input. The commands `go` and `stop` follow. */
 export interface WorkerConfig {
@@ -47,6 +50,10 @@ export interface WorkerConfig {
   readonly cycle: number
   /** Changes after each power loss. */
   readonly bootId: string
+  /** The error of the wall clock. */
+  readonly clockOffsetMs: number
+  /** If a fault is planned, the path that the shim creates when it fails a call. */
+  readonly faultMarker: string | undefined
   /** Each log's flush mode according to the driver's model. The workload can change it. */
   readonly flushes: readonly FlushMode[]
   /** The offset up to which each log was offered to compaction, or null if the log is not compacted. */

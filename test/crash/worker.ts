@@ -3,10 +3,12 @@
  * reports its contents. On `go` it runs one of the simulator's actors (`src/sim/storage/storage-actor.ts`) per log.
  * Commands arrive on standard input, and reports go to file descriptor 3.
  */
+import { existsSync } from 'node:fs'
 import { flushCompileCache } from 'node:module'
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { seededRandom } from '../../src/base/random.ts'
+import { StorageFault } from '../../src/engine/ports/fault.ts'
 import { LogDirectory } from '../../src/engine/storage/log-directory.ts'
 import { readRecovered } from '../../src/sim/storage/log-model.ts'
 import { StorageActor } from '../../src/sim/storage/storage-actor.ts'
@@ -25,7 +27,10 @@ const pipe = 3
 flushCompileCache()
 
 const commands = createInterface({ input: process.stdin })[Symbol.asyncIterator]()
-await run(JSON.parse(await nextCommand()) as WorkerConfig)
+await run(JSON.parse(await nextCommand()) as WorkerConfig).catch((cause: unknown) => {
+  if (!(cause instanceof StorageFault)) throw cause
+  writeMessage(pipe, { type: 'failed', message: cause.message })
+})
 process.exit(0)
 
 async function nextCommand(): Promise<string> {
@@ -40,13 +45,20 @@ async function run({
   seed,
   cycle,
   bootId,
+  clockOffsetMs,
+  faultMarker,
   flushes,
   compactedTo,
 }: WorkerConfig): Promise<void> {
   const config = configOf(seed)
-  const options = withCrashInspection(openOptions(path, config, bootId), (what) => {
-    writeMessage(pipe, { type: 'did', what })
-  })
+  const plain = openOptions(path, config, { bootId, clockOffsetMs })
+  // The inspection opens files too, and must not receive the fault.
+  const options =
+    faultMarker !== undefined
+      ? plain
+      : withCrashInspection(plain, (what) => {
+          writeMessage(pipe, { type: 'did', what })
+        })
   const directory = await LogDirectory.open(options)
   const models = flushes.map(
     (flush, log) =>
@@ -81,6 +93,7 @@ async function run({
       clock: options.ports.clock,
       random: actorRandom,
       segmentBytes: config.segmentBytes,
+      hasFaultOccurred: () => faultMarker !== undefined && existsSync(faultMarker),
       isMetadata: config.isMetadata,
       count: (what) => {
         writeMessage(pipe, { type: 'did', what })
@@ -106,6 +119,7 @@ async function reportContents(
     report: directory.report,
     markedEnd: logs[0]?.markedEnd(),
     logs: found,
+    flushes: logs.map((log) => log && directory.copyOf(log)?.state.row.flush),
     lastEpochs: logs.map((log) => log?.lastEpoch()),
   })
   for (const model of models) model.adopt(found[model.index])

@@ -13,6 +13,8 @@ test('cluster seeds lose no record, preserve order and converge after healing', 
     'isolate',
     'pause',
     'disk-full',
+    'sync-error',
+    'no-descriptors',
     'clock jumps',
   ]
   const rare = ['retentions', 'deletions', 'log moves', 'rebuilds', 'snapshots', 'follower reads']

@@ -281,14 +281,11 @@ test('discarded records stay discarded, even if the following close is interrupt
   for (let step = 0; step < 40; step++) {
     await withFixture(`cut short ${step}`, async (world) => {
       const first = await world.open()
-      const writer = new Writer(await createLog(first, 0))
-      await world.sleep(60)
+      const writer = new Writer(await createLog(first, 0, 'interval'))
       await writer.append(6, 300)
-      // After a failed sync, only data covered by the commit mark is trusted, so all six are discarded.
-      world.machine.disk.faults.inject({ on: 'sync', code: 'io', afterCount: 0 })
-      await expect(writer.append(1, 300)).rejects.toThrow()
-      await world.sleep(5)
       world.kill()
+      // The first unsynced group is unreadable, so all six are discarded.
+      world.machine.disk.flipBit(`${world.path}/journal/interval-000001.journal`, 4096 + 5)
 
       const second = await world.open()
       await second.acknowledgeReport()
@@ -296,7 +293,7 @@ test('discarded records stay discarded, even if the following close is interrupt
       expect(log.endOffset()).toBe(0)
       const kept = createBatch({ base: 0, tag: 'kept ', bytes: 300, count: 2, epoch: 2 })
       await log.append(kept)
-      await Promise.race([second.close(), sleepOutside(world, step * 0.15)])
+      await Promise.race([second.close(), sleepOutside(world, step * 0.2)])
       world.kill()
 
       const third = await world.open()

@@ -45,20 +45,20 @@ export const storageEvents: LogEvents = {
     '[Free some space](../operations/full-disk.md#if-the-broker-does-not-start). No restart is needed.',
   ),
   'directory-takes-no-writes': error(
-    'A write to a log directory failed, because its disk is full or failing.',
-    'With `willReopen: true`, [free some space](../operations/full-disk.md). Otherwise [replace the disk](../operations/replace-failed-disk.md).',
+    'A write to a log directory failed, because its disk is full or failing, or the process is out of open files or memory.',
+    'With `willReopen: true`, [free some space](../operations/full-disk.md) or raise the limit that `cause` names. Otherwise remove the cause and restart, or [replace the disk](../operations/replace-failed-disk.md).',
   ),
   'directory-not-opened': error(
     'A log directory could not be opened. The broker runs without it.',
     'Read `cause`. Mount or [replace the disk](../operations/replace-failed-disk.md#brokers-with-several-log-directories), and restart.',
   ),
   'directory-not-reopened': error(
-    'A directory that was full could not be reopened.',
-    'Free more space. For any other `cause`, check the disk and restart the node.',
+    'A directory could not be reopened after a failed write.',
+    'Free more space, or raise `ulimit -n`. For any other `cause`, check the disk and restart the node.',
   ),
   'directory-failure-not-marked': error(
-    'A failed directory could not be marked as failed, so the next start may not know of the failure.',
-    '[Replace the disk](../operations/replace-failed-disk.md) before you restart the node.',
+    'A failed directory could not be marked as failed, so the next start may not notice that records with `flush=interval` were lost.',
+    'If a topic uses `flush=interval`, reboot the host or [replace the disk](../operations/replace-failed-disk.md) before you restart the node.',
   ),
   'log-directory-damaged': error(
     "At startup, a directory's logs may lack acknowledged records. They cannot lead until they have caught up from an intact replica.",
@@ -69,9 +69,10 @@ export const storageEvents: LogEvents = {
     'Keep the other replicas running until `sluice doctor` reports no problem. Check the disk, and that it honors fsync.',
   ),
   'extent-damaged': error(
-    'A range of a log is corrupt. The replica is rebuilt from the leader.',
+    'A range of a log is corrupt, or cannot be read because of `cause`. The replica is rebuilt from the leader.',
     'Check the disk. See [Integrity checks](../operations/storage.md#integrity-checks).',
   ),
+  'quarantine-lifted': info('A quarantined range of a log is intact, and is served again.'),
   'log-write-failed': error(
     'An append or a truncation failed.',
     'Read `cause`, and check the disk with `sluice logdirs list`.',

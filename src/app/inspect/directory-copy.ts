@@ -10,7 +10,8 @@ import { settings, type Settings } from '../../core/config/settings.ts'
 import { StorageFault } from '../../engine/ports/fault.ts'
 import { markName } from '../../engine/storage/directory/commit-mark.ts'
 import { snapshotDirectoryName } from '../../engine/quorum/snapshot-files.ts'
-import { LogDirectory, withAdvice } from '../../engine/storage/log-directory.ts'
+import { withAdvice } from '../../engine/storage/directory/open-advice.ts'
+import { LogDirectory } from '../../engine/storage/log-directory.ts'
 import {
   type DirectoryMarker,
   markerName,

@@ -9,7 +9,7 @@ import { type DirectoryId } from '../../base/id.ts'
 import { StorageFault } from '../../engine/ports/fault.ts'
 import { type KeyValueEntry, type KeyValueStore } from '../../engine/ports/key-value-store.ts'
 import { decodeExtent, type Extent } from '../../engine/storage/table/extent.ts'
-import { withAdvice } from '../../engine/storage/log-directory.ts'
+import { withAdvice } from '../../engine/storage/directory/open-advice.ts'
 import { rangeOfKind, type RowKind } from '../../engine/storage/table/keys.ts'
 import { readMark } from '../../engine/storage/directory/commit-mark.ts'
 import { readTable } from '../../engine/storage/recovery/read-table.ts'
@@ -57,6 +57,7 @@ export interface LogTables {
 
 export interface DumpedExtent extends Extent {
   readonly logId: number
+  readonly isQuarantined: boolean
 }
 
 /** Reads the segment table of the directory at `path`. */
@@ -77,11 +78,15 @@ export async function readLogTables(path: string): Promise<LogTables> {
     for (const kind of ['tail', 'segment', 'shared'] as const)
       for (const entry of await entriesOf(store, kind))
         if (decode(kind, entry) === undefined) broken(kind, entry)
+    // A quarantine row has the value of its extent's row.
+    const hexOf = ({ value }: KeyValueEntry): string => Buffer.from(value).toString('hex')
+    const quarantined = new Set((await entriesOf(store, 'quarantine')).map(hexOf))
     for (const entry of await entriesOf(store, 'extent')) {
       const extent = decodeExtent(entry)
       const logId = Buffer.from(entry.key).readUInt32BE(1)
       if (extent === undefined) broken('extent', entry)
-      else if (owners.has(logId)) extents.push({ logId, ...extent })
+      else if (owners.has(logId))
+        extents.push({ logId, ...extent, isQuarantined: quarantined.has(hexOf(entry)) })
     }
     return { directoryId, owners, extents, brokenRows }
   })

@@ -4,6 +4,7 @@
  * - that the segment table has all its rows, with valid CRCs and no offset gaps within a log;
  * - the header of every segment file that a row refers to;
  * - the batch headers of every extent against its row, and the CRC of every batch;
+ * - that no extent is quarantined;
  * - that the journal has every acknowledged group that may still be needed;
  * - the snapshots of a metadata log.
  *
@@ -126,7 +127,7 @@ async function verifyOne(
       if (problem !== undefined) findings.push({ what: 'file', name, problem, key })
     }
     seen.add(fileId)
-    const problem = await extentProblem(files, directory, extent)
+    const problem = withQuarantine(extent, await extentProblem(files, directory, extent))
     const name = `${nameOf(owners, logId)} offsets ${extent.first} to ${extent.next - 1}, file ${fileId} at ${extent.position}`
     if (problem !== undefined) findings.push({ what: 'extent', name, problem, key })
     bytes += extent.length
@@ -249,6 +250,16 @@ async function extentProblem(
   if (describeRun([bytes], first)?.headersCrc !== headersCrc)
     return 'its batch headers do not match its row'
   return bodiesAreValid(bytes) ? undefined : 'the CRC of a batch is wrong'
+}
+
+function withQuarantine(
+  { isQuarantined }: DumpedExtent,
+  problem: string | undefined,
+): string | undefined {
+  if (!isQuarantined) return problem
+  return problem === undefined
+    ? 'it is quarantined, but intact: restart the node to serve it again'
+    : `${problem} (quarantined)`
 }
 
 /** Reads a byte range of a file, or returns the error message. */

@@ -12,10 +12,12 @@ const codes: Readonly<Record<string, StorageFaultCode>> = {
 }
 
 const noSpacePattern = /no space left|quota exceeded|file too large/i
+const noDescriptorsPattern = /too many open files|file table overflow|no file descriptors/i
+const noMemoryPattern = /cannot allocate memory|out of memory|not enough memory|no buffer space/i
 const deniedPattern = /permission denied|read-only file system|operation not permitted/i
 
 /**
- * Wraps a LevelDB error. Full-disk and permission errors are recognized by their message. Otherwise the first error in
+ * Wraps a LevelDB error. Shortages and permission errors are recognized by their message. Otherwise the first error in
  * the cause chain that has a known code decides. A database that its owner has closed yields `closed`.
  */
 export function toStorageFault(cause: unknown, operation: string): StorageFault {
@@ -36,6 +38,8 @@ export async function withStorageFault<T>(operation: string, work: () => Promise
 
 function codeOf(chain: readonly Error[], message: string): StorageFaultCode {
   if (noSpacePattern.test(message)) return 'no-space'
+  if (noDescriptorsPattern.test(message)) return 'no-descriptors'
+  if (noMemoryPattern.test(message)) return 'no-memory'
   if (deniedPattern.test(message)) return 'denied'
   for (const error of chain) {
     const code = 'code' in error && typeof error.code === 'string' ? codes[error.code] : undefined

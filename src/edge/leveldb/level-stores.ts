@@ -7,7 +7,7 @@ import { access, open, rm } from 'node:fs/promises'
 import path from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { Level } from 'level'
-import { StorageFault } from '../../engine/ports/fault.ts'
+import { isShortage, StorageFault } from '../../engine/ports/fault.ts'
 import {
   type KeyRange,
   type KeyValueCursor,
@@ -16,6 +16,7 @@ import {
   type KeyValueStore,
   type KeyValueStores,
 } from '../../engine/ports/key-value-store.ts'
+import { guardedOpen } from './guarded-open.ts'
 import { withStorageFault, toStorageFault } from './level-fault.ts'
 
 /** Memory sizes of each database, in bytes. */
@@ -51,27 +52,36 @@ async function openLevel(at: string, isNew: boolean, sizes: LevelSizes): Promise
   // missing.
   const exists = await access(path.join(at, 'CURRENT')).then(
     () => true,
-    () => false,
+    (cause: unknown) => {
+      const fault = toStorageFault(cause, `open ${at}`)
+      if (isShortage(fault)) throw fault
+      return false
+    },
   )
   if (isNew && exists) throw new StorageFault('exists', `${at} is a database already`)
   if (!isNew && !exists)
     throw new StorageFault('not-found', `no database at ${at}: its file CURRENT is missing`)
-  const level: BytesLevel = new Level(at, {
-    createIfMissing: isNew,
-    errorIfExists: isNew,
-    compression: false,
-    writeBufferSize: sizes.writeBufferBytes ?? mib,
-    cacheSize: sizes.cacheBytes ?? mib,
-    maxOpenFiles: openFilesMax,
-    keyEncoding: 'view',
-    valueEncoding: 'view',
-  })
-  await withStorageFault(`open ${at}`, async () => {
-    await level.open()
+  const create = (): BytesLevel =>
+    new Level(at, {
+      createIfMissing: isNew,
+      errorIfExists: isNew,
+      compression: false,
+      writeBufferSize: sizes.writeBufferBytes ?? mib,
+      cacheSize: sizes.cacheBytes ?? mib,
+      maxOpenFiles: openFilesMax,
+      keyEncoding: 'view',
+      valueEncoding: 'view',
+    })
+  return withStorageFault(`open ${at}`, async () => {
+    const level = isNew ? create() : await guardedOpen(at, create)
+    if (isNew) await level.open()
     // LevelDB renames CURRENT without syncing the directory, although every later write depends on that rename.
-    await syncDirectory(at)
+    await syncDirectory(at).catch(async (cause: unknown) => {
+      await level.close()
+      throw cause
+    })
+    return new LevelStore(at, level)
   })
-  return new LevelStore(at, level)
 }
 
 /** On macOS, Node.js uses `F_FULLFSYNC`, which flushes the whole cache of the drive. */

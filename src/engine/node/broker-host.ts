@@ -180,7 +180,8 @@ export class BrokerHost {
   #storageOf(paths: readonly string[]): Parameters<typeof awaitFreeSpace>[0] {
     const { ports, identity, settings } = this.#options
     const directoryCount = this.#options.paths.length
-    return { ports, ...identity, paths, settings: dataStorageSettings(settings, directoryCount) }
+    const storage = dataStorageSettings(settings, directoryCount, ports.files.descriptorCountMax)
+    return { ports, ...identity, paths, settings: storage }
   }
 
   #startBroker(): void {

@@ -164,6 +164,8 @@ const failureCodes: Readonly<Record<StorageFault['code'], StartFailureCode>> = {
   denied: 'FOREIGN_DIRECTORY',
   locked: 'DIRECTORY_IN_USE',
   'no-space': 'STORAGE_FAILED',
+  'no-descriptors': 'STORAGE_FAILED',
+  'no-memory': 'STORAGE_FAILED',
   io: 'STORAGE_FAILED',
   corrupt: 'STORAGE_FAILED',
   'too-large': 'STORAGE_FAILED',

@@ -476,8 +476,8 @@ export class Node {
     this.#hasFailed = true
     const { ports, onFailure } = this.#options
     ports.telemetry.log('error', 'node-failed', { name, cause })
-    // `onFailure` usually exits the process. By then the marker files must record which directories a restart cannot
-    // trust.
+    // `onFailure` usually exits the process. By then the marker files must record what `flush=interval` has
+    // acknowledged.
     this.#background.spawn('failure-marks', async () => {
       await Promise.all([
         this.#metadataDirectory?.awaitFailureMarker(),

@@ -219,7 +219,7 @@ export class Appender {
     if (!hosted.hasSpace())
       return reject(
         'STORAGE_FULL',
-        `${name}: the disk of ${hosted.log.directory().path} on broker ${localId} is full, or below its reserve (log.dir.reserve.bytes): delete records or free disk space, and writes resume automatically`,
+        `${name}: the disk of ${hosted.log.directory().path} on broker ${localId} is full, or below its reserve (log.dir.reserve.bytes): delete records or free disk space, and writes resume automatically. If it has free space, the broker's log names what ran out: inodes, open files or memory`,
       )
     if (hosted.isPaused())
       return reject('NOT_READY', `${name} is changing its log directory: try again`)

@@ -4,11 +4,14 @@
  */
 
 /**
- * Why a storage operation failed. `no-space` is ENOSPC, and `io` is EIO or any failed sync. `too-large` means that
+ * Why a storage operation failed. `no-space` is ENOSPC, `no-descriptors` is EMFILE or ENFILE, `no-memory` is ENOMEM, and
+ * `io` is EIO or an unknown error. `too-large` means that
  * compressed data would exceed the size limit when decompressed, and `no-codec` that this host lacks its codec.
  */
 export type StorageFaultCode =
   | 'no-space'
+  | 'no-descriptors'
+  | 'no-memory'
   | 'io'
   | 'not-found'
   | 'exists'
@@ -29,6 +32,11 @@ export class StorageFault extends Error {
     super(message, options)
     this.code = code
   }
+}
+
+/** True if the process or its host ran out of a resource. Such a fault says nothing about the stored data. */
+export function isShortage({ code }: Pick<StorageFault, 'code'>): boolean {
+  return code === 'no-descriptors' || code === 'no-memory'
 }
 
 /**

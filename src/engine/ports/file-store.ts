@@ -3,8 +3,8 @@
  * explicit position, and a write to a durable file completes only when it would survive a power loss. Paths are absolute
  * and use `/` as the separator.
  *
- * Any call may reject with `StorageFault`. After a failed write or sync, the process must not write to that file again,
- * because the kernel may mark lost pages as clean.
+ * Any call may reject with `StorageFault`. After a failed write or sync, with any error, the unsynced bytes must be
+ * written again or discarded, because the kernel may mark lost pages as clean.
  */
 
 /** The alignment that a write needs to bypass the page cache. */
@@ -45,9 +45,9 @@ export interface File {
   readonly size: () => Promise<number>
   /**
    * Preallocates and zero-fills the file up to `length` bytes, so that later writes in that range do not grow it. Pass the
-   * cache mode of those writes.
+   * cache mode of those writes. With `random`, the file takes its full size on a file system that compresses.
    */
-  readonly allocate: (length: number, cacheMode?: CacheMode) => Promise<void>
+  readonly allocate: (length: number, cacheMode?: CacheMode, fill?: 'random') => Promise<void>
   /** Closes the file. A second call does nothing. */
   readonly close: () => Promise<void>
 }
@@ -74,7 +74,16 @@ export interface DirectoryLock {
   readonly release: () => Promise<void>
 }
 
+export interface FileSystemSpace {
+  readonly freeBytes: number
+  readonly totalBytes: number
+  /** Absent if the file system does not limit the number of files. */
+  readonly freeInodeCount?: number
+}
+
 export interface FileStore {
+  /** The process's limit on open files and sockets (`ulimit -n`), if it is known. */
+  readonly descriptorCountMax?: number | undefined
   readonly open: (path: string, options: OpenFileOptions) => Promise<File>
   /** Returns the sorted names in a directory. Rejects with `not-found` if it does not exist. */
   readonly list: (directory: string) => Promise<readonly string[]>
@@ -95,9 +104,7 @@ export interface FileStore {
    * Returns the free and total bytes of the file system that holds `path`. Rejects with `not-found` if the path does
    * not exist.
    */
-  readonly space: (
-    path: string,
-  ) => Promise<{ readonly freeBytes: number; readonly totalBytes: number }>
+  readonly space: (path: string) => Promise<FileSystemSpace>
   /**
    * Makes a directory, its contents and everything that this store creates in it later accessible to the owner only. Never rejects:
    * it returns the paths whose mode could not be changed. Absent where files have no modes.

@@ -13,7 +13,7 @@ import { planStart, type RaftLog, type RaftStart } from '../../core/raft/raft-st
 import { type Raft } from '../../core/raft/raft.ts'
 import { voterSetAt } from '../../core/raft/voter-set.ts'
 import { type Entropy } from '../ports/entropy.ts'
-import { StorageFault } from '../ports/fault.ts'
+import { isShortage, StorageFault } from '../ports/fault.ts'
 import { type Telemetry } from '../ports/telemetry.ts'
 import { type ElectionStore } from '../storage/election-store.ts'
 import { type PartitionLog } from '../storage/partition-log.ts'
@@ -136,11 +136,12 @@ async function readNewest({ snapshots, ports }: QuorumMember): Promise<{
   readonly newest: { readonly id: SnapshotId; readonly contents: SnapshotContents } | undefined
 }> {
   const found = [...(await snapshots.list())]
+  if (found.length > 0) await snapshots.syncNames()
   for (let id = found.at(-1); id !== undefined; id = found.at(-1)) {
     try {
       return { sound: found, newest: { id, contents: await snapshots.read(id) } }
     } catch (cause) {
-      if (!(cause instanceof StorageFault)) throw cause
+      if (!(cause instanceof StorageFault) || isShortage(cause)) throw cause
       ports.telemetry.log('error', 'snapshot-damaged', { cause })
       found.pop()
     }

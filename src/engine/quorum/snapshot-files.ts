@@ -16,7 +16,7 @@ import {
 import { batchBytes, batchHeaderBytes, completeBatchBytes } from '../../core/record/batch-header.ts'
 import { verifyBatch } from '../../core/record/verify-batch.ts'
 import { type Clock } from '../ports/clock.ts'
-import { StorageFault } from '../ports/fault.ts'
+import { isShortage, StorageFault } from '../ports/fault.ts'
 import { type File, type FileStore, writeAt } from '../ports/file-store.ts'
 import { type Telemetry } from '../ports/telemetry.ts'
 import { Notifier } from '../runtime/notifier.ts'
@@ -131,6 +131,11 @@ export class SnapshotFiles {
     return (await this.#files.list(this.#directory)).flatMap((name) => snapshotIdOf(name) ?? [])
   }
 
+  /** Makes the listed snapshots durable. The directory's sync may have failed, or not happened, after a rename. */
+  async syncNames(): Promise<void> {
+    await this.#files.syncDirectory(this.#directory)
+  }
+
   async write(id: SnapshotId): Promise<SnapshotWriter> {
     return SnapshotWriter.create(this.#files, this.pathOf(id))
   }
@@ -177,7 +182,7 @@ export class SnapshotFiles {
       return await this.readChunk(read.snapshot, read)
     } catch (cause) {
       if (!(cause instanceof StorageFault)) throw cause
-      this.#deps.telemetry.log('error', 'snapshot-damaged', { cause })
+      if (!isShortage(cause)) this.#deps.telemetry.log('error', 'snapshot-damaged', { cause })
       return undefined
     }
   }

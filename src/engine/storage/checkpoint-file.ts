@@ -1,11 +1,12 @@
 /**
  * Stores a value of any size that a node rewrites periodically, and can run without. The value is one line of
  * checksummed JSON, written in place to `PATH.0` and `PATH.1` in turn, so a torn or failed write leaves the previous one.
- * No call throws a `StorageFault`: whether a directory has failed is decided by the writes of its logs.
+ * Whether a directory has failed is decided by the writes of its logs, so no call throws a `StorageFault`. The exception is a
+ * shortage during `load`, because a value that seems to be missing would make the directory look rolled back.
  */
 import { MalformedBytesError } from '../../base/bytes.ts'
 import { parseChecksummed, withChecksum } from '../../base/checksummed-json.ts'
-import { StorageFault } from '../ports/fault.ts'
+import { isShortage, StorageFault } from '../ports/fault.ts'
 import { writeAt } from '../ports/file-store.ts'
 import { type Ports } from '../ports/ports.ts'
 
@@ -72,6 +73,7 @@ export class CheckpointFile<T> {
         await file.close()
       }
     } catch (cause) {
+      if (cause instanceof StorageFault && isShortage(cause)) throw cause
       if (!(cause instanceof MalformedBytesError)) this.#report(cause)
       return undefined
     }
@@ -90,7 +92,8 @@ export class CheckpointFile<T> {
     } finally {
       await file.close()
     }
-    if (isNew) await files.syncDirectory(path.slice(0, path.lastIndexOf('/')))
+    // The file may exist although the sync of its directory failed.
+    if (isFirst || this.#isFailing) await files.syncDirectory(path.slice(0, path.lastIndexOf('/')))
     this.#sequence = sequence
   }
 

@@ -34,6 +34,7 @@ import { StorageFault } from '../ports/fault.ts'
 import { Notifier } from '../runtime/notifier.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { type CreateLogOptions, type OpenDirectoryOptions } from './directory-options.ts'
+import { isTransient } from './directory/write-guard.ts'
 import { LogDirectory } from './log-directory.ts'
 import { logName } from './log/log-state.ts'
 import { type OpenLog } from './log/open-log.ts'
@@ -66,11 +67,13 @@ export interface FutureLog {
   readonly copy: number
 }
 
-/** These faults indicate a configuration error rather than a failing disk, so the node does not start. */
+/** These faults indicate a configuration error or a shortage rather than a failing disk, so the node does not start. */
 const configurationFaults: ReadonlySet<StorageFault['code']> = new Set([
   'not-found',
   'denied',
   'locked',
+  'no-descriptors',
+  'no-memory',
 ])
 
 const spaceRetryMs = 1000
@@ -97,7 +100,7 @@ export async function awaitFreeSpace(
       const opened = await openOne({ ...options, path, stateChanged: new Notifier() })
       const fault = opened instanceof LogDirectory ? await opened.close() : opened.fault
       if (fault === undefined) return true
-      if (fault.code === 'no-space') pauseMs = Math.min(pauseMs * 2, spaceRetryMaxMs)
+      if (isTransient(fault)) pauseMs = Math.min(pauseMs * 2, spaceRetryMaxMs)
       else remaining.delete(path)
     }
   }

@@ -1,6 +1,6 @@
 /**
  * One log directory, with its logs, journal and segment table. A directory is formatted once, is open in one process at
- * a time, and reopens automatically after its disk was full. `test/sim/storage-crash.test.ts` specifies the required
+ * a time, and reopens automatically after a transient fault. `test/sim/storage-crash.test.ts` specifies the required
  * outcome of each crash and fault.
  */
 import { assert } from '../../base/assert.ts'
@@ -21,7 +21,9 @@ import {
   type OpenDirectoryOptions,
 } from './directory-options.ts'
 import { logName } from './log/log-state.ts'
-import { markerName, markFailed, writeMarker, type DirectoryMarker } from './directory/marker.ts'
+import { markerName, writeMarker, type DirectoryMarker } from './directory/marker.ts'
+import { withAdvice } from './directory/open-advice.ts'
+import { isTransient } from './directory/write-guard.ts'
 import { type OpenLog } from './log/open-log.ts'
 import { PartitionLog, type DirectoryState } from './partition-log.ts'
 import { recover, type Recovered } from './recovery/recovery.ts'
@@ -48,7 +50,7 @@ export class LogDirectory {
   #incarnation: DirectoryIncarnation
   readonly #marker: DirectoryMarker
   readonly #disk: DirectorySpace
-  /** True if the disk was full and recovery failed after space was freed. */
+  /** True if the recovery after a transient fault has failed permanently. */
   #hasReopenFailed = false
   #strayFiles: readonly number[] = []
   #marking: Promise<void> | undefined
@@ -381,29 +383,37 @@ export class LogDirectory {
   }
 
   #onFailure({ cause, code }: StorageFault): void {
-    const { files, telemetry } = this.#options.ports
-    const { path } = this.#options
-    const willReopen = code === 'no-space'
-    telemetry.log('error', 'directory-takes-no-writes', { path, cause, willReopen })
+    const willReopen = code !== 'poisoned'
+    const { ports, path } = this.#options
+    ports.telemetry.log('error', 'directory-takes-no-writes', { path, cause, willReopen })
+    this.#marking = this.#markFailure(willReopen ? 'running' : 'failed').catch((fault: unknown) => {
+      if (!willReopen)
+        ports.telemetry.log('error', 'directory-failure-not-marked', { path, cause: fault })
+    })
     if (willReopen)
-      this.#lifecycle.spawn('reopen', async (signal) => this.#reopenWhenSpaceFrees(signal))
-    else {
-      this.#marking = markFailed(files, path, this.#marker).catch((fault: unknown) => {
-        telemetry.log('error', 'directory-failure-not-marked', { path, cause: fault })
-      })
-    }
+      this.#lifecycle.spawn('reopen', async (signal) => this.#reopenWhenPossible(code, signal))
     this.stateChanged.notify()
   }
 
+  /** Records what `flush=interval` has acknowledged, so that the next process can tell whether the failure lost any. */
+  async #markFailure(type: 'running' | 'failed'): Promise<void> {
+    const { state } = this.#marker
+    const intervalGroup = this.#incarnation.intervalGroup()
+    if (state.type === 'stopped' || (type === 'running' && intervalGroup === 0)) return
+    const marker = { ...this.#marker, state: { ...state, type, intervalGroup } }
+    await writeMarker(this.#options.ports.files, this.path, marker)
+  }
+
   /**
-   * Handles a full disk: closes everything and recovers the directory as soon as there is free space, releasing the
-   * ballast file to create some. No file is open from the first attempt on, so reads wait for up to `readsWaitMaxMs`.
+   * Closes everything and recovers the directory as soon as the transient fault is over. On a full disk it releases the
+   * ballast first. No file is open from the first attempt on, so reads wait for up to `readsWaitMaxMs`.
    */
-  async #reopenWhenSpaceFrees(signal: AbortSignal): Promise<void> {
+  async #reopenWhenPossible(code: StorageFault['code'], signal: AbortSignal): Promise<void> {
     const { clock } = this.#options.ports
     const reopenEnded = new Notifier()
     const losses: Losses = { logIds: new Set(), isTableHoled: false } // Accumulated over all attempts.
-    let mayTryAtOnce = await this.#disk.releaseBallast()
+    await this.#marking
+    let mayTryAtOnce = code === 'no-space' && (await this.#disk.releaseBallast())
     for (let isDone = false; !isDone; mayTryAtOnce = false) {
       if (!mayTryAtOnce) await sleep(clock, reopenPauseMs, signal)
       if (signal.aborted) break
@@ -420,7 +430,8 @@ export class LogDirectory {
     const { path } = this.#options
     try {
       await this.#incarnation.close()
-      const recovered = await recover(this.#options, this.#disk, losses)
+      const intervalGroup = this.#incarnation.intervalGroup()
+      const recovered = await recover(this.#options, this.#disk, losses, intervalGroup)
       await this.#carryOver(recovered, losses)
       this.#adopt(recovered)
       telemetry.log('info', 'directory-reopened', { path })
@@ -428,9 +439,8 @@ export class LogDirectory {
       this.stateChanged.notify()
       return true
     } catch (cause) {
-      const isNoSpace = cause instanceof StorageFault && cause.code === 'no-space'
       telemetry.log('error', 'directory-not-reopened', { path, cause })
-      if (isNoSpace) return false
+      if (isTransient(cause)) return false
       this.#hasReopenFailed = true
       this.stateChanged.notify()
       return true
@@ -483,18 +493,4 @@ export class LogDirectory {
       await incarnation.dropLog(topicId, partition)
     }
   }
-}
-
-/** Adds advice for the operator to a failure to open a directory, if part of it is missing or corrupt. */
-export function withAdvice(path: string, cause: StorageFault): StorageFault {
-  const { code } = cause
-  if (code !== 'not-found' && code !== 'corrupt' && code !== 'io') return cause
-  const [what, remedy] =
-    code === 'not-found'
-      ? ['is formatted, but a file is missing', 'Restore it']
-      : ['cannot be opened', 'Repair the disk or restore the file']
-  const otherwise =
-    'move the whole directory away and format a new one, which is refilled from the other replicas: sluice format --ignore-formatted'
-  const message = `${path} ${what}: ${cause.message}. ${remedy}, or ${otherwise}`
-  return new StorageFault(code === 'io' ? 'io' : 'corrupt', message, { cause })
 }

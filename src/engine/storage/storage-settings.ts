@@ -61,9 +61,14 @@ export interface StorageSettings {
 }
 
 /**
- * Returns the settings of a data directory. The node's memory limits are divided among `directoryCount` directories.
+ * Returns the settings of a data directory. The node's memory limits are divided among `directoryCount` directories,
+ * as is their share of the process's limit on descriptors.
  */
-export function dataStorageSettings(settings: Settings, directoryCount = 1): StorageSettings {
+export function dataStorageSettings(
+  settings: Settings,
+  directoryCount = 1,
+  descriptorCountMax = Infinity,
+): StorageSettings {
   return {
     journalBytes: 32 * mib,
     journalFirstBytes: mib,
@@ -84,7 +89,8 @@ export function dataStorageSettings(settings: Settings, directoryCount = 1): Sto
     ballastBytes: settings['log.dir.ballast.bytes'],
     topicWriterCount: 64,
     sharedFileBytes: 64 * mib,
-    openFilesMax: 2048,
+    // With two descriptors per file, this is half of the quarter that the listeners leave.
+    openFilesMax: Math.min(2048, Math.max(8, Math.floor(descriptorCountMax / 16 / directoryCount))),
   }
 }
 

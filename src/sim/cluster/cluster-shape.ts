@@ -23,6 +23,8 @@ export type FaultKind =
   | 'reset'
   | 'disk-full'
   | 'disk-error'
+  | 'sync-error'
+  | 'no-descriptors'
   | 'shutdown'
   | 'rolling-restart'
   | 'slow-disk'
@@ -106,8 +108,11 @@ const everyKind: readonly FaultKind[] = [
   'slow-disk',
 ]
 
+/** Failed file operations that destroy nothing, in any flush mode. They can hit all nodes at once. */
+const fileFaults: readonly FaultKind[] = ['sync-error', 'no-descriptors']
+
 /** Faults that can lose acknowledged records with `log.flush=interval`. */
-const unsyncedLossFaults: readonly FaultKind[] = ['power-loss', 'power-loss-all', 'disk-error']
+const unsyncedLossFaults: readonly FaultKind[] = ['power-loss', 'power-loss-all']
 
 const combinedRoles = ['broker', 'controller'] as const
 
@@ -171,9 +176,9 @@ export function clusterShape(random: Random): ClusterShape {
     directories: hasTwoDirectories ? ['/data', '/more'] : ['/data'],
     partitionCounts: random.chance(0.3) ? [1, 2] : [1 + random.below(3)],
     replicationFactor: Math.min(3, brokerCount),
-    faultKinds: everyKind.filter(
-      (kind) => random.chance(0.5) && !(isInterval && unsyncedLossFaults.includes(kind)),
-    ),
+    faultKinds: everyKind
+      .filter((kind) => random.chance(0.5) && !(isInterval && unsyncedLossFaults.includes(kind)))
+      .concat(fileFaults.filter((kind) => random.fork(kind).chance(0.35))),
     faultPauseMs: 200 + random.below(1500),
     faultsMs: 3000 + random.below(5000),
     producerCount: 1 + random.below(2),

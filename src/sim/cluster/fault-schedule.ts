@@ -12,6 +12,7 @@ import { ClockJumps } from './clock-jumps.ts'
 import { type ClusterShape, type FaultKind } from './cluster-shape.ts'
 import { type Rollback, rollBackDisk } from './disk-rollback.ts'
 import { WrongClock } from './wrong-clock.ts'
+import { FileFaults } from './file-faults.ts'
 
 const downMsMax = 2500
 const cutMsMax = 2500
@@ -26,6 +27,7 @@ export class FaultSchedule {
   readonly #faultyNode: ClusterNode | undefined
   readonly #rotRandom: Random
   readonly #dnsRandom: Random
+  readonly #files: FileFaults
   readonly #clocks: ClockJumps
   readonly #wrongClock: WrongClock
   /**
@@ -43,6 +45,7 @@ export class FaultSchedule {
     this.#cluster = cluster
     this.#shape = shape
     this.#random = random
+    this.#files = new FileFaults(cluster, shape.directories, random.fork('files'))
     this.#rotRandom = random.fork('rot')
     this.#dnsRandom = random.fork('dns')
     this.#clocks = new ClockJumps(cluster, random.fork('clocks'))
@@ -98,6 +101,7 @@ export class FaultSchedule {
     network.resetChance = 0
     network.links.delays = { ...network.links.delays, slowChance: 0 }
     network.links.healAll()
+    this.#files.stop()
     for (const node of nodes) {
       node.machine.disk.faults.clear()
       node.machine.disk.capacityBytes = Infinity
@@ -208,6 +212,12 @@ export class FaultSchedule {
         return
       case 'disk-error':
         this.#injectDiskError()
+        return
+      case 'sync-error':
+        this.#files.failSync(node)
+        return
+      case 'no-descriptors':
+        this.#files.exhaustDescriptors(node)
         return
       case 'shutdown':
         this.#shutdown(node)

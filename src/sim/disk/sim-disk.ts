@@ -4,7 +4,7 @@
  *
  * Invariants:
  * - A create, rename or removal is only guaranteed to survive a power loss after its directory has been synced.
- * - Only `powerLoss` discards state that a process could see.
+ * - Only `powerLoss` and `evictCleanPages` discard state that a process could see.
  */
 import { type Random } from '../../base/random.ts'
 import { type SimDatabase } from './sim-database.ts'
@@ -160,6 +160,14 @@ export class SimDisk {
     for (const names of [this.#names, this.#durableNames])
       for (const path of [...names.keys()])
         if (path === directory || path.startsWith(`${directory}/`)) names.delete(path)
+  }
+
+  /** Empties the page cache without a reboot. Returns true if that may have discarded bytes whose sync had failed. */
+  evictCleanPages(): boolean {
+    let hasDiscarded = false
+    for (const entry of this.#names.values())
+      if (entry.type === 'file' && entry.inode.evictCleanPages()) hasDiscarded = true
+    return hasDiscarded
   }
 
   /** Permanently flips one bit of a file. */

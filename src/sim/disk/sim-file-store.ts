@@ -10,6 +10,7 @@ import {
   type WriteListener,
 } from '../../engine/ports/file-store.ts'
 import { type Namespace, parentOf, type SimDisk } from './sim-disk.ts'
+import { type DiskFault } from './sim-disk-faults.ts'
 import { type PendingWrite, type SimInode } from './sim-inode.ts'
 import { type SimProcess } from '../runtime/sim-process.ts'
 
@@ -40,6 +41,7 @@ export function simFileStore(disk: SimDisk, process: SimProcess): FileStore {
     list: async (directory) =>
       withLatency(target, 'name', () => {
         if (disk.find(directory)?.type !== 'directory') throw notFound(directory)
+        disk.faults.throwIfDue('open', directory)
         return disk.list(directory)
       }),
     makeDirectory: async (directory) =>
@@ -49,13 +51,16 @@ export function simFileStore(disk: SimDisk, process: SimProcess): FileStore {
     syncDirectory: async (directory) =>
       withLatency(target, 'sync', () => {
         if (disk.find(directory) === undefined) throw notFound(directory)
-        throwIfInjected(disk, 'sync', directory)
+        disk.faults.throwIfDue('open', directory)
+        disk.faults.throwIfDue('sync', directory)
         disk.syncDirectory(directory)
       }),
     truncate: async (path, length) =>
       withLatency(target, 'name', () => {
         const entry = disk.find(path)
         if (entry?.type !== 'file') throw notFound(path)
+        disk.faults.throwIfDue('open', path)
+        disk.faults.throwIfDue('name', path)
         entry.inode.truncate(length)
       }),
     rename: async (from, to) =>
@@ -82,11 +87,6 @@ function notFound(path: string): StorageFault {
   return new StorageFault('not-found', `${path} does not exist`)
 }
 
-function throwIfInjected(disk: SimDisk, kind: 'write' | 'sync' | 'read', path: string): void {
-  const code = disk.faults.check(kind, path)
-  if (code !== undefined) throw new StorageFault(code, `injected ${code} on ${kind} of ${path}`)
-}
-
 function makeDirectory(disk: SimDisk, directory: string): void {
   if (directory === '') return
   const parent = parentOf(directory)
@@ -103,6 +103,7 @@ function makeDirectory(disk: SimDisk, directory: string): void {
 function rename(disk: SimDisk, from: string, to: string): void {
   const entry = disk.find(from)
   if (entry === undefined) throw notFound(from)
+  disk.faults.throwIfDue('name', from)
   disk.change([parentOf(from), parentOf(to)], (names) => {
     names.delete(from)
     names.set(to, entry)
@@ -120,6 +121,7 @@ function moveChildren(names: Namespace, from: string, to: string): void {
 
 function remove(disk: SimDisk, path: string): void {
   if (disk.find(path) === undefined) return
+  disk.faults.throwIfDue('name', path)
   disk.change([parentOf(path)], (names) => {
     for (const name of [...names.keys()])
       if (name === path || name.startsWith(`${path}/`)) names.delete(name)
@@ -147,6 +149,7 @@ function openFile(
   options: OpenFileOptions,
 ): File {
   const { disk } = target
+  disk.faults.throwIfDue('open', path)
   const entry = disk.find(path)
   if (options.mode === 'create') {
     if (entry !== undefined) throw new StorageFault('exists', `${path} exists`)
@@ -168,6 +171,8 @@ class SimFile implements File {
   readonly #inode: SimInode
   readonly #options: OpenFileOptions
   #isClosed = false
+  /** Fails all later syncs of this handle, as the real one does. */
+  #syncFailure: StorageFault | undefined
 
   constructor(
     target: { readonly disk: SimDisk; readonly process: SimProcess },
@@ -182,7 +187,7 @@ class SimFile implements File {
   async read(position: number, length: number): Promise<Uint8Array> {
     this.#assertOpen()
     return withLatency(this.#target, 'read', () => {
-      throwIfInjected(this.#target.disk, 'read', this.#path)
+      this.#target.disk.faults.throwIfDue('read', this.#path)
       return this.#inode.read(position, length)
     })
   }
@@ -220,12 +225,14 @@ class SimFile implements File {
     const code = this.#target.disk.faults.check('sync', this.#path)
     const { writes, size } = this.#inode.snapshot()
     await withLatency(this.#target, 'sync', () => {
+      if (this.#syncFailure !== undefined) throw this.#syncFailure
       if (code === undefined) {
         this.#inode.markDurable(writes, size)
         return
       }
       this.#inode.dropPending(writes)
-      throw new StorageFault(code, `injected ${code} on sync of ${this.#path}`)
+      this.#syncFailure = new StorageFault(code, `injected ${code} on sync of ${this.#path}`)
+      throw this.#syncFailure
     })
   }
 
@@ -254,7 +261,7 @@ class SimFile implements File {
   #startWrite(
     position: number,
     slices: readonly Uint8Array[],
-  ): { readonly write: PendingWrite } | { readonly code: 'no-space' | 'io' } {
+  ): { readonly write: PendingWrite } | { readonly code: DiskFault['code'] } {
     const { disk } = this.#target
     const length = slices.reduce((sum, slice) => sum + slice.length, 0)
     const injected = disk.faults.check(
@@ -266,7 +273,8 @@ class SimFile implements File {
     const growth = Math.max(0, position + length - this.#inode.size)
     const code = injected ?? injectedWrite ?? (disk.hasSpace(growth) ? undefined : 'no-space')
     if (code === undefined) return { write: this.#inode.write(position, slices) }
-    if (code === 'io') {
+    // Write-back can fail with any error, and leaves the pages clean.
+    if (code === 'io' || (injected !== undefined && this.#options.durable === true)) {
       const write = this.#inode.write(position, slices)
       if (disk.random.chance(0.5)) this.#inode.dropPending([write])
     } else if (growth < length && disk.random.chance(0.5)) {

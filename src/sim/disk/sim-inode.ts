@@ -30,6 +30,8 @@ export class SimInode {
   #size = 0
   #durableSize = 0
   #pending: PendingWrite[] = []
+  /** True if clean pages may differ from the disk. */
+  #hasDroppedWrites = false
 
   constructor(id: number) {
     this.id = id
@@ -83,6 +85,18 @@ export class SimInode {
   dropPending(writes: readonly PendingWrite[]): void {
     const lost = new Set(writes)
     this.#pending = this.#pending.filter((write) => !lost.has(write))
+    this.#hasDroppedWrites ||= writes.length > 0
+  }
+
+  /** Evicts the clean pages, so that reads see what a failed sync left on disk. Returns false if no sync has failed. */
+  evictCleanPages(): boolean {
+    if (!this.#hasDroppedWrites) return false
+    this.#hasDroppedWrites = false
+    const cached = this.#pages
+    this.#pages = new Map(this.#durablePages)
+    for (const { position, length } of this.#pending)
+      copyIn(this.#pages, this.#durablePages, position, copyOut(cached, position, length))
+    return true
   }
 
   /** Simulates a power loss. Each pending write survives, is lost, or is torn at 512-byte sector boundaries. */
@@ -97,6 +111,7 @@ export class SimInode {
     if (style !== 0 && this.#size > this.#durableSize && random.chance(0.5))
       this.#durableSize += random.below(this.#size - this.#durableSize + 1)
     this.#pending = []
+    this.#hasDroppedWrites = false
     this.#size = this.#durableSize
     this.#pages = new Map(this.#durablePages)
   }

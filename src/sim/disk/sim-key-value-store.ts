@@ -49,6 +49,7 @@ function openStore(
   { create, replace = false }: OpenStoreOptions,
 ): KeyValueStore {
   const { disk, process } = access
+  disk.faults.throwIfDue('open', path)
   const entry = disk.find(path)
   if (create) {
     if (entry?.type === 'database' && !replace)
@@ -91,17 +92,15 @@ class SimKeyValueStore implements KeyValueStore {
     operations: readonly KeyValueOperation[],
     options: { readonly sync: boolean },
   ): Promise<void> {
-    const outcome = this.#outcomeOf(operations, options.sync)
+    const { outcome, code } = this.#outcomeOf(operations, options.sync)
     if (this.#database.rejectsWrites)
       throw new StorageFault('io', `${this.#path} rejects writes after a failed sync`)
     this.#assertOpen()
     const batch = this.#database.begin(operations)
     await this.#inOrder(options.sync ? 'sync' : 'write', () => {
       this.#database.finish(batch, { isSynced: options.sync, outcome })
-      if (outcome === 'append-fails')
-        throw new StorageFault('no-space', `injected failure of a write to ${this.#path}`)
-      if (outcome === 'sync-fails')
-        throw new StorageFault('io', `injected failure of a sync of ${this.#path}`)
+      if (code !== undefined)
+        throw new StorageFault(code, `injected ${code} on a batch of ${this.#path}`)
     })
   }
 
@@ -143,20 +142,23 @@ class SimKeyValueStore implements KeyValueStore {
     return row?.sortKey === sortKey ? row.entry.value.slice() : undefined
   }
 
-  #outcomeOf(operations: readonly KeyValueOperation[], isSynced: boolean): BatchOutcome {
+  #outcomeOf(
+    operations: readonly KeyValueOperation[],
+    isSynced: boolean,
+  ): { readonly outcome: BatchOutcome; readonly code: StorageFault['code'] | undefined } {
     const { faults } = this.#access.disk
     const written = faults.check('write', this.#path)
     const synced = isSynced ? faults.check('sync', this.#path) : undefined
     const bytes = operations.reduce((sum, operation) => sum + operation.key.length + 64, 0)
-    if (written !== undefined || !this.#access.disk.hasSpace(bytes)) return 'append-fails'
-    return synced === undefined ? 'good' : 'sync-fails'
+    if (written !== undefined || !this.#access.disk.hasSpace(bytes))
+      return { outcome: 'append-fails', code: written ?? 'no-space' }
+    return { outcome: synced === undefined ? 'good' : 'sync-fails', code: synced }
   }
 
   async #withLatency<T>(kind: 'read' | 'write' | 'sync', work: () => T): Promise<T> {
     this.#assertOpen()
     return this.#after(this.#access.disk.latencyMs(kind), () => {
-      if (kind === 'read' && this.#access.disk.faults.check('read', this.#path) !== undefined)
-        throw new StorageFault('io', `injected failure of a read of ${this.#path}`)
+      if (kind === 'read') this.#access.disk.faults.throwIfDue('read', this.#path)
       return work()
     })
   }

@@ -2,6 +2,8 @@
  * A naive reference model of one log, against which seeds compare the storage engine. It tracks which operations were
  * requested and which were acknowledged. A *timeline* is one possible state of the log: a gapless list of batches. An
  * unacknowledged truncation leaves two timelines, and either is correct after a crash.
+ *
+ * Only an injected fault permits a loss (`loseUnsynced`). The directory's report is checked, and excuses nothing.
  */
 import { compareBytes, concatBytes } from '../../base/bytes.ts'
 import {
@@ -11,6 +13,7 @@ import {
   leaderEpoch,
   nextOffset,
 } from '../../core/record/batch-header.ts'
+import { type UncleanLog } from '../../core/api/register-broker.ts'
 import { type FlushMode } from '../../engine/storage/log-policy.ts'
 import { type PartitionLog } from '../../engine/storage/partition-log.ts'
 import { type ProducersSnapshot } from '../../engine/storage/log-query.ts'
@@ -26,8 +29,10 @@ interface ModelBatch {
 interface Timeline {
   readonly start: number
   readonly batches: ModelBatch[]
-  /** All records below this offset were acknowledged as durable. */
+  /** All records below this offset were acknowledged. */
   acked: number
+  /** All records below this offset must survive a power loss, in every flush mode. */
+  synced: number
   /** The batch that ended at the current log start offset, if known. */
   readonly below?: Uint8Array | undefined
   /**
@@ -36,6 +41,9 @@ interface Timeline {
    */
   needsProducers?: boolean
 }
+
+/** `eviction`: the kernel has dropped pages whose sync had failed. */
+type UnsyncedLoss = 'power' | 'eviction'
 
 const timelinesMax = 40
 
@@ -72,9 +80,13 @@ export class LogModel {
   epoch = 0
   /** Whether the log must exist, may exist, or must not exist. */
   presence: 'there' | 'maybe' | 'gone' = 'gone'
-  #timelines: Timeline[] = [{ start: 0, batches: [], acked: 0 }]
-  /** Timelines that an acknowledged change has superseded. An unclean log may still match one of them. */
+  #timelines: Timeline[] = [{ start: 0, batches: [], acked: 0, synced: 0 }]
+  /** Timelines that an acknowledged change has superseded, if that change may not be synced yet. */
   #former: Timeline[] = []
+  /** The faults that may have destroyed unsynced writes of this log since the last comparison. */
+  readonly #losses = new Set<UnsyncedLoss>()
+  /** True from such a fault until the log is used again, which follows the acknowledgement of the report. */
+  #mayBeUnclean = false
 
   constructor(index: number, flush: FlushMode, compacted?: CompactedLog) {
     this.index = index
@@ -94,11 +106,12 @@ export class LogModel {
 
   /** Starts a new log. The old log may still be recovered until `keepOnlyNewest` is called. */
   begin(): void {
-    this.#push({ start: 0, batches: [], acked: 0 })
+    this.#push({ start: 0, batches: [], acked: 0, synced: 0 })
   }
 
   /** Records that a batch was submitted to the log. */
   append(base: number, next: number, bytes: Uint8Array): void {
+    this.#mayBeUnclean = false
     this.#current().batches.push({ base, next, bytes })
   }
 
@@ -106,39 +119,45 @@ export class LogModel {
   acknowledge(end: number): void {
     const current = this.#current()
     current.acked = Math.max(current.acked, end)
+    if (this.flush === 'ack') current.synced = current.acked
   }
 
   /** Starts a truncation. Returns the new end offset: the base offset of the batch that contains `offset`. */
   truncate(offset: number): number {
-    const { start, batches, below } = this.#current()
+    const { start, batches, below, synced } = this.#current()
     const kept = batches.filter(({ next }) => next <= offset)
-    const timeline = { start, batches: kept, acked: 0, below }
-    timeline.acked = endOf(timeline)
-    this.#push(timeline)
-    return timeline.acked
+    const end = kept.at(-1)?.next ?? start
+    this.#push({ start, batches: kept, acked: end, synced: Math.min(synced, end), below })
+    return end
   }
 
   /** Starts advancing the log start offset. */
   moveStart(offset: number): void {
-    const { start, batches, acked } = this.#current()
-    if (offset > start) this.#push(startedAt({ start: offset, batches, acked }))
+    if (offset > this.start()) this.#push(startedAt({ ...this.#current(), start: offset }))
   }
 
   /** Starts emptying the log, which then continues at `offset`. */
   restart(offset: number): void {
-    this.#push({ start: offset, batches: [], acked: offset })
+    this.#push({ start: offset, batches: [], acked: offset, synced: offset })
   }
 
-  /** Records that the last change was acknowledged. In `ack` mode, no older timeline may be recovered after that. */
+  /** Records that the last change was acknowledged. Only a loss of unsynced writes can undo it. */
   confirmChange(): void {
-    if (this.flush !== 'ack') return
-    this.#former = [...this.#former, ...this.#timelines.slice(0, -1)].slice(-timelinesMax)
+    const superseded = [...this.#former, ...this.#timelines.slice(0, -1)]
+    this.#former = this.flush === 'ack' ? [] : superseded.slice(-timelinesMax)
     this.#timelines = [this.#current()]
   }
 
-  /** Forbids the recovery of any older timeline, in every flush mode. */
+  /** Records an injected fault that destroys unsynced writes. Only `flush=interval` acknowledges those. */
+  loseUnsynced(cause: UnsyncedLoss): void {
+    if (this.flush === 'ack') return
+    this.#losses.add(cause)
+    this.#mayBeUnclean = true
+  }
+
+  /** Records that everything acknowledged is synced, which forbids any older timeline in every flush mode. */
   keepOnlyNewest(): void {
-    this.#timelines = [this.#current()]
+    this.#timelines = [{ ...this.#current(), synced: this.#current().acked }]
     this.#former = []
   }
 
@@ -172,34 +191,40 @@ export class LogModel {
   }
 
   /** Checks the log that was found after the directory was opened. `found` is undefined if there is none. */
-  check(found: RecoveredLog | undefined, isUnclean: boolean): string | undefined {
+  check(found: RecoveredLog | undefined, unclean: UncleanLog | undefined): string | undefined {
+    // A loss must also be reported. After an eviction, the process may have died before it could record the failed sync.
+    const mayHaveLost =
+      (this.#losses.has('power') && unclean !== undefined) || this.#losses.has('eviction')
+    this.#losses.clear()
+    if (unclean !== undefined && (unclean.reason !== 'interval' || !this.#mayBeUnclean))
+      return `log ${this.index} is reported as unclean (${unclean.reason}), which no injected fault explains`
     const { presence } = this
     this.presence = found === undefined ? 'gone' : 'there'
     if (found === undefined)
       return presence === 'there' ? `log ${this.index} is missing` : undefined
     if (presence === 'gone') return `dropped log ${this.index} has reappeared`
-    return this.#compare(found, isUnclean)
+    return this.#compare(found, mayHaveLost)
   }
 
   /**
    * Compares the recovered log with the possible timelines, and continues with the one that matches. Describes the
-   * mismatch if none does. `isUnclean` means that the directory reported the log as unclean.
+   * mismatch if none does.
    */
-  #compare(found: RecoveredLog, isUnclean: boolean): string | undefined {
+  #compare(found: RecoveredLog, mayHaveLost: boolean): string | undefined {
     const { end } = found
     if (found.durable !== end)
       return `log ${this.index} ends at ${end}, durable at ${found.durable}`
     const mismatches: string[] = []
-    const candidates = [...(isUnclean ? this.#former : []), ...this.#timelines]
+    const candidates = [...(mayHaveLost ? this.#former : []), ...this.#timelines]
     for (const candidate of candidates.reverse()) {
-      const timeline = isUnclean ? this.#withStart(candidate, found.start) : candidate
-      const reason = this.#mismatch(timeline, found, isUnclean)
+      const timeline = mayHaveLost ? this.#withStart(candidate, found.start) : candidate
+      const reason = this.#mismatch(timeline, found, mayHaveLost)
       if (reason !== undefined) {
         mismatches.push(reason)
         continue
       }
       const batches = timeline.batches.filter(({ next }) => next <= end)
-      this.#timelines = [{ ...timeline, batches, acked: end }]
+      this.#timelines = [{ ...timeline, batches, acked: end, synced: end }]
       this.#former = []
       return undefined
     }
@@ -213,15 +238,16 @@ export class LogModel {
       const bytes = found.bytes.subarray(at, at + length)
       batches.push({ base: baseOffset(bytes, 0), next: nextOffset(bytes, 0), bytes })
     })
-    this.#timelines = [{ start: found.start, batches, acked: found.end }]
+    const below = found.producers?.endOffset === found.start ? found.producers.bytes : undefined
+    this.#timelines = [{ start: found.start, batches, acked: found.end, synced: found.end, below }]
     this.#former = []
   }
 
-  #mismatch(timeline: Timeline, found: RecoveredLog, isUnclean: boolean): string | undefined {
+  #mismatch(timeline: Timeline, found: RecoveredLog, mayHaveLost: boolean): string | undefined {
     const kept = timeline.batches.filter(({ next }) => next <= found.end)
-    const reason = endMismatch(timeline, found, isUnclean)
+    const reason = endMismatch(timeline, found, mayHaveLost)
     if (reason !== undefined) return reason
-    const mayLackProducers = timeline.needsProducers !== true || isUnclean || this.flush !== 'ack'
+    const mayLackProducers = timeline.needsProducers !== true || mayHaveLost
     if (found.producers === undefined && !mayLackProducers) return 'its producer snapshot is lost'
     const wrong = found.producers && producersMismatch(timeline, found.producers, this.compacted)
     if (wrong !== undefined) return wrong
@@ -232,7 +258,9 @@ export class LogModel {
 
   /** The table may have recorded a new log start although the journal lost the batches before it. */
   #withStart(timeline: Timeline, start: number): Timeline {
-    const wasMovedThere = this.#timelines.some((later) => later.start === start)
+    const wasMovedThere = [...this.#former, ...this.#timelines].some(
+      (later) => later.start === start,
+    )
     const isInside = timeline.start < start && start <= endOf(timeline)
     return isInside && wasMovedThere ? startedAt({ ...timeline, start }) : timeline
   }
@@ -249,9 +277,9 @@ export class LogModel {
   }
 }
 
-function startedAt({ start, batches, acked }: Timeline): Timeline {
+function startedAt({ start, batches, acked, synced }: Timeline): Timeline {
   const below = batches.find(({ next }) => next === start)?.bytes
-  return { start, batches: batches.filter(({ next }) => next > start), acked, below }
+  return { start, batches: batches.filter(({ next }) => next > start), acked, synced, below }
 }
 
 /** Returns a stand-in for the producer snapshot after a batch: the batch's header, which is unique to its history. */
@@ -282,11 +310,12 @@ function endOf({ start, batches }: Timeline): number {
 function endMismatch(
   timeline: Timeline,
   found: RecoveredLog,
-  isUnclean: boolean,
+  mayHaveLost: boolean,
 ): string | undefined {
   if (found.start !== timeline.start) return `starts at ${found.start}, not ${timeline.start}`
-  if (found.end < timeline.acked && !isUnclean)
+  if (found.end < timeline.acked && !mayHaveLost)
     return `ends at ${found.end}, acknowledged to ${timeline.acked}`
+  if (found.end < timeline.synced) return `ends at ${found.end}, synced to ${timeline.synced}`
   if (found.end > endOf(timeline)) return `ends at ${found.end}, appended to ${endOf(timeline)}`
   return undefined
 }

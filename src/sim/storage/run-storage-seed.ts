@@ -1,12 +1,13 @@
 /**
  * Runs one seed of the `storage` scenario on a single log directory. Actors append to, read, truncate and drop logs
- * while the process is killed, the machine loses power, and writes and syncs fail. After each recovery, every log is
+ * while the process is killed, the machine loses power, and file operations fail. After each recovery, every log is
  * read in full and compared with its model.
  */
 import { seededRandom, type Random } from '../../base/random.ts'
 import { StorageFault } from '../../engine/ports/fault.ts'
 import { type LogDirectory } from '../../engine/storage/log-directory.ts'
 import { type Violation } from '../checker/history.ts'
+import { type DiskFault, diskFaultCodes } from '../disk/sim-disk-faults.ts'
 import { type SeedResult } from '../seed-result.ts'
 import { type SimHost } from '../runtime/sim-scheduler.ts'
 import { CompactedLog } from './compacted-log.ts'
@@ -18,6 +19,8 @@ import { StorageActor } from './storage-actor.ts'
 import { drawSettings, partition, StorageFixture, topicOf } from './storage-fixture.ts'
 
 const roundCount = 7
+/** Long enough for a directory to reopen in place. */
+const reopenMs = 1500
 const kib = 1024
 
 export async function runStorageSeed(options: {
@@ -37,9 +40,8 @@ class StorageRun {
   readonly #models: readonly LogModel[]
   readonly #violations: Violation[] = []
   readonly #counts = new Map<string, number>()
-  /** How the last process ended. After a power loss, `interval` logs may have lost any unsynced data. */
+  /** How the last process ended. */
   #lastProcessEnd: ProcessEnd = 'close'
-  #hadIoFault = false
   /** Whether the previous process was killed without a power loss. */
   #isSinceKill = false
 
@@ -90,13 +92,16 @@ class StorageRun {
       await this.#round(directory, random)
     }
     this.#fixture.machine.disk.faults.clear()
-    const directory = await this.#open(this.#random)
-    if (directory !== undefined) await this.#compare(directory)
+    // Whatever is only in the page cache must show in the last comparison.
+    this.#end('power')
+    await this.#compare(await this.#openAndClassify())
   }
 
-  /** Opens the directory. Returns undefined if a crash interrupts the recovery. */
+  /** Opens the directory. Returns undefined if a crash or a fault interrupts the recovery. */
   async #open(random: Random): Promise<LogDirectory | undefined> {
     this.#fixture.machine.disk.faults.clear()
+    const faultRandom = random.fork('recovery fault')
+    if (faultRandom.chance(0.1)) return this.#openWithFault(faultRandom)
     if (!random.chance(0.2)) return this.#openAndClassify()
     const crashAtMs = random.next() * 15
     const opened = this.#openAndClassify()
@@ -105,6 +110,24 @@ class StorageRun {
     this.#count('crashes while opening')
     this.#end(random.chance(0.5) ? 'kill' : 'power')
     return undefined
+  }
+
+  async #openWithFault(random: Random): Promise<undefined> {
+    const hasFaultOccurred = this.#inject(drawFault(random, 12))
+    await this.#openAndClassify().catch((cause: unknown) => {
+      if (!(cause instanceof StorageFault) || !hasFaultOccurred()) throw cause
+      this.#count('faults while opening')
+    })
+    this.#end('kill')
+    return undefined
+  }
+
+  /** Schedules a fault. Returns a function that says whether it has failed an operation yet. */
+  #inject(fault: DiskFault | undefined): () => boolean {
+    const { faults } = this.#fixture.machine.disk
+    const before = faults.failedCount()
+    if (fault !== undefined) faults.inject(fault)
+    return () => faults.failedCount() > before
   }
 
   /** Opens the directory, and counts the crash points that the last crash hit. */
@@ -124,14 +147,8 @@ class StorageRun {
   async #round(directory: LogDirectory, random: Random): Promise<void> {
     const { disk } = this.#fixture.machine
     disk.latencyFactor = random.chance(0.2) ? 8 : 1
-    const fault = random.next()
-    const hasInjectedFault = fault < 0.29
-    if (fault < 0.15)
-      disk.faults.inject({ on: 'write', code: 'no-space', afterCount: random.below(60) })
-    else if (fault < 0.22)
-      disk.faults.inject({ on: 'sync', code: 'io', afterCount: random.below(60) })
-    else if (fault < 0.29)
-      disk.faults.inject({ on: 'write', code: 'io', afterCount: random.below(60) })
+    const fault = random.chance(0.45) ? drawFault(random, 60) : undefined
+    const hasFaultOccurred = this.#inject(fault)
     const actors = this.#models.map(
       (model) =>
         new StorageActor({
@@ -147,6 +164,7 @@ class StorageRun {
           onViolation: (message) => {
             this.#report(message)
           },
+          hasFaultOccurred,
           isMetadata: false,
         }),
     )
@@ -156,26 +174,30 @@ class StorageRun {
     const removing = directory.removeStrays().catch(assertFault)
     await this.#after(runningMs / 2)
     const ending: ProcessEnd = random.chance(0.4) ? 'power' : random.chance(0.7) ? 'kill' : 'close'
-    if (ending === 'close') {
+    if (fault !== undefined && hasFaultOccurred()) this.#count(`${fault.code} on ${fault.on}`)
+    const waitsForReopening = hasFaultOccurred() && random.chance(0.5)
+    if (ending === 'close' || waitsForReopening) {
       for (const actor of actors) actor.isStopped = true
       await Promise.all([running, removing])
-      if (directory.state() === 'online') await this.#close(directory)
     }
+    if (waitsForReopening) {
+      disk.faults.clear()
+      await this.#after(reopenMs)
+    }
+    if (ending === 'close') await this.#close(directory, hasFaultOccurred)
     const state = directory.state()
-    if (state !== 'online' && !hasInjectedFault)
+    if (state !== 'online' && !hasFaultOccurred())
       this.#report(`the directory is ${state} without an injected fault`)
-    if (state === 'offline') this.#hadIoFault = true
+    if (state === 'offline' && fault?.code !== 'io' && fault?.code !== 'denied')
+      this.#report('the directory is offline after a transient fault')
     this.#count(directory.state())
     this.#end(ending === 'close' ? 'kill' : ending)
   }
 
-  async #close(directory: LogDirectory): Promise<void> {
-    try {
-      await directory.close()
-    } catch (cause) {
-      if (!(cause instanceof StorageFault)) throw cause
-      return
-    }
+  async #close(directory: LogDirectory, hasFaultOccurred: () => boolean): Promise<void> {
+    await directory.close()
+    // The outcome of an operation that failed stays unknown.
+    if (hasFaultOccurred()) return
     for (const model of this.#models) model.keepOnlyNewest()
     this.#count('clean closes')
   }
@@ -187,11 +209,19 @@ class StorageRun {
     this.#lastProcessEnd =
       options === 'power' || this.#lastProcessEnd === 'power' ? 'power' : 'kill'
     if (options === 'power') this.#losePower()
-    else this.#fixture.kill()
+    else this.#kill()
     this.#count(options)
   }
 
+  #kill(): void {
+    this.#fixture.kill()
+    if (!this.#random.chance(0.3) || !this.#fixture.machine.disk.evictCleanPages()) return
+    for (const model of this.#models) model.loseUnsynced('eviction')
+    this.#count('pages evicted after a failed sync')
+  }
+
   #losePower(): void {
+    for (const model of this.#models) model.loseUnsynced('power')
     const { disk } = this.#fixture.machine
     const before = disk.filePaths()
     this.#fixture.powerOff()
@@ -206,11 +236,9 @@ class StorageRun {
       const topicId = topicOf(model.index)
       const log = directory.find(topicId, partition)
       const unclean = uncleanLogs.find((each) => each.topicId === topicId)
-      if (unclean?.reason === 'corrupt' && !this.#hadIoFault)
-        this.#report(`log ${model.index} was reported as corrupt`)
       if (unclean?.reason === 'interval') this.#count('interval, power lost')
       const found = log === undefined ? undefined : await readRecovered(log)
-      const reason = model.check(found, unclean !== undefined)
+      const reason = model.check(found, unclean)
       if (reason !== undefined) this.#report(`${reason} (after ${this.#lastProcessEnd})`)
       const problem = log && found && checkSegments(log, found.bytes)
       if (problem !== undefined) this.#report(`log ${model.index}: ${problem}`)
@@ -218,7 +246,6 @@ class StorageRun {
     const problem = checkSharedRows(this.#fixture.rawContents().rows)
     if (problem !== undefined) this.#report(problem)
     await directory.acknowledgeReport()
-    this.#hadIoFault = false
     this.#lastProcessEnd = 'close'
     this.#count('comparisons')
   }
@@ -242,6 +269,17 @@ class StorageRun {
   #report(message: string): void {
     this.#violations.push({ rule: 'storage', message })
   }
+}
+
+/** Draws a fault that destroys no synced data. A shortage of descriptors may last. */
+function drawFault(random: Random, afterCountMax: number): DiskFault {
+  const afterCount = random.below(afterCountMax)
+  if (random.chance(0.15))
+    return { on: 'open', code: 'no-descriptors', afterCount, isPersistent: random.chance(0.7) }
+  const operations = ['sync', 'sync', 'sync', 'write', 'write', 'open', 'read', 'name'] as const
+  const on = operations[random.below(operations.length)] ?? 'sync'
+  const codes = diskFaultCodes[on]
+  return { on, code: codes[random.below(codes.length)] ?? 'io', afterCount }
 }
 
 /** Writes in flight fail when the process ends or the directory is closed. */

@@ -53,11 +53,13 @@ export interface ActorDeps {
   /** Increments a named counter. */
   readonly count: (what: string) => void
   readonly onViolation: (message: string) => void
+  /** Whether an injected fault has failed a file operation of this process. */
+  readonly hasFaultOccurred: () => boolean
   /** Whether the log is a metadata log, which is never dropped and keeps its flush mode. */
   readonly isMetadata: boolean
 }
 
-/** Drives a log until `isStopped` is set or the directory stops accepting writes. */
+/** Drives a log until `isStopped` is set or an injected fault fails an operation. */
 export class StorageActor {
   readonly #deps: ActorDeps
   /** Random stream that only compacted logs use. */
@@ -79,9 +81,9 @@ export class StorageActor {
     this.#cacheRandom = cacheRandom.chance(0.4) ? cacheRandom : undefined
   }
 
-  /** Resolves when the actor has been stopped or its directory has failed. */
+  /** Resolves when the actor has been stopped or an operation has failed. */
   async run(): Promise<void> {
-    const { directory, model, onViolation } = this.#deps
+    const { model, onViolation, hasFaultOccurred } = this.#deps
     try {
       let log = await this.#open()
       this.#epoch = Math.max(log.lastEpoch() ?? 0, model.epoch)
@@ -90,7 +92,7 @@ export class StorageActor {
         this.#checkProducers(log)
       }
     } catch (cause) {
-      if (cause instanceof StorageFault && directory.state() !== 'online') return
+      if (cause instanceof StorageFault && cause.code !== 'corrupt' && hasFaultOccurred()) return
       onViolation(
         `log ${model.index}: ${cause instanceof Error ? (cause.stack ?? '') : String(cause)}`,
       )

@@ -21,6 +21,8 @@ export interface FaultEnvironment {
   readonly open: (isFaulty: boolean) => Promise<LogDirectory>
   /** Waits until the table and the checkpointer are idle. */
   readonly untilIdle: () => Promise<void>
+  /** Whether `end` destroys unsynced writes. */
+  readonly losesPower: boolean
   /** Cuts the simulated power, or closes the real directory. */
   readonly end: (directory: LogDirectory | undefined) => Promise<void>
 }
@@ -31,8 +33,6 @@ interface TrackedLog {
   batches: { readonly next: number; readonly bytes: Uint8Array }[]
   /** All records below this offset were acknowledged. */
   acked: number
-  /** The batches before each truncation. They may reappear in a log that is recovered as unclean. */
-  readonly former: (readonly { readonly bytes: Uint8Array }[])[]
 }
 
 const rounds = 22
@@ -45,7 +45,6 @@ export async function runWithFault(environment: FaultEnvironment): Promise<reado
     mode: index === 3 ? 'interval' : 'ack',
     batches: [],
     acked: 0,
-    former: [],
   }))
   const violations: string[] = []
   let directory: LogDirectory | undefined
@@ -59,11 +58,12 @@ export async function runWithFault(environment: FaultEnvironment): Promise<reado
       violations.push(`the directory is poisoned but online: ${cause.message}`)
     else if (cause.message.length === 0) violations.push('a storage fault has no message')
   }
-  const wasNoSpace = directory?.state() !== 'offline'
   await environment.end(directory)
   const reopened = await environment.open(false)
   for (const log of logs)
-    violations.push(...(await compare(reopened, log, wasNoSpace && log.mode === 'ack')))
+    violations.push(
+      ...(await compare(reopened, log, environment.losesPower && log.mode === 'interval')),
+    )
   await reopened.close()
   await environment.end(undefined)
   return violations
@@ -110,15 +110,14 @@ async function truncate(tracked: TrackedLog, log: PartitionLog | undefined): Pro
   if (log === undefined) return
   const to = log.endOffset() - 4
   tracked.acked = Math.min(tracked.acked, to)
-  tracked.former.push(tracked.batches)
   await log.truncateTo(offset(to))
   tracked.batches = tracked.batches.filter(({ next }) => next <= to)
 }
 
 async function compare(
   directory: LogDirectory,
-  { index, batches, acked, former }: TrackedLog,
-  mustBeComplete: boolean,
+  { index, batches, acked }: TrackedLog,
+  mayHaveLost: boolean,
 ): Promise<readonly string[]> {
   const log = directory.logs().find(({ topicId }) => topicId === topicOf(index))
   if (log === undefined)
@@ -126,9 +125,10 @@ async function compare(
   const found = concatBytes(await readAll(log))
   const isUnclean = directory.report.uncleanLogs.some(({ topicId }) => topicId === topicOf(index))
   const violations: string[] = []
-  if (![batches, ...(isUnclean ? former : [])].some((each) => isPrefix(found, each)))
+  if (isUnclean && !mayHaveLost) violations.push(`log ${index} is reported as unclean`)
+  if (!isPrefix(found, batches))
     violations.push(`log ${index} contains bytes that were not appended`)
-  if (log.endOffset() < acked && (mustBeComplete || !isUnclean))
+  if (log.endOffset() < acked && !(mayHaveLost && isUnclean))
     violations.push(`log ${index} ends at ${log.endOffset()}, but was acknowledged up to ${acked}`)
   return violations
 }

@@ -88,19 +88,26 @@ function pathsByInode(loss: PowerLoss): ReadonlyMap<number, string> {
   return found
 }
 
-/** Whether the change was durable on return, or a sync of `inode` started after it completed and succeeded. */
+/**
+ * Whether the change was durable on return, or a sync of `inode` started after it completed and succeeded. No sync covers
+ * pages that a failed one has left clean.
+ */
 function isCovered(
   change: BytesChange | NameChange,
   inode: number,
   syncs: readonly Sync[],
 ): boolean {
   const { doneAt } = change
-  if (doneAt === undefined) return false
+  if (doneAt === undefined || change.hasDroppedPages) return false
   if (change.isDurable && !change.hasFailed) return true
-  return syncs.some(
+  const first = syncs.find(
     (sync) =>
-      sync.inode === inode && sync.at > doneAt && sync.doneAt !== undefined && !sync.hasFailed,
+      sync.inode === inode &&
+      sync.at > doneAt &&
+      sync.doneAt !== undefined &&
+      (!sync.hasFailed || sync.hasDroppedPages),
   )
+  return first?.hasFailed === false
 }
 
 function truncateStdioFiles(

@@ -1,12 +1,15 @@
 /*
  * The power-loss shim, loaded into a process with LD_PRELOAD. It writes an undo log for one directory tree: the
  * previous state of every changed file or directory entry, and every sync. `lose-power.ts` later uses that log to
- * undo the changes that no sync covered. The shim's only other effect is that it can kill the process at its k-th call.
+ * undo the changes that no sync covered. The shim can also kill the process at its k-th call, and fail calls.
  *
  *   SLUICE_POWER_ROOT   The directory to watch. It and its subdirectories must already exist.
  *   SLUICE_POWER_NOTES  An existing directory outside the root, on the same file system. It receives `undo` (the
  *                       log) and `kept/<inode>` (files that were unlinked or replaced).
  *   SLUICE_POWER_CUT    k sends SIGKILL before the k-th call, and -k immediately after it. Default: never.
+ *   SLUICE_POWER_FAIL   `sync|open K COUNT ERRNO` fails COUNT calls from the K-th of that kind, and creates the
+ *                       directory `failed` in the notes. A write with O_DSYNC counts as a sync. The bytes of a failed
+ *                       sync stay readable, and no later sync covers them.
  *
  * A record is written before each call and a DONE record after it. A process that is killed in between therefore
  * leaves a change that may or may not have happened, which matches reality.
@@ -54,6 +57,9 @@ static size_t root_length;
 static int undo = -1;
 static uint64_t undo_end;
 static long kill_at, call_count;
+static struct { char on[8]; long first, count, seen; int error; } fault;
+/* The value of `has_failed` for a sync that left its pages clean. */
+enum { PAGES_DROPPED = 2 };
 
 #define REAL(type, name, ...) \
   static type (*real_##name)(__VA_ARGS__); \
@@ -85,6 +91,20 @@ __attribute__((constructor)) static void begin(void) {
   if (root) root_length = strlen(root);
   const char *cut = getenv("SLUICE_POWER_CUT");
   if (cut) kill_at = atol(cut);
+  const char *fail = getenv("SLUICE_POWER_FAIL");
+  if (fail) sscanf(fail, "%7s %ld %ld %d", fault.on, &fault.first, &fault.count, &fault.error);
+}
+
+/* Counts a call. If it must fail, sets errno and returns 1. */
+static int must_fail(const char *on) {
+  if (strcmp(on, fault.on) != 0) return 0;
+  long seen = __atomic_add_fetch(&fault.seen, 1, __ATOMIC_SEQ_CST);
+  if (seen < fault.first || seen >= fault.first + fault.count) return 0;
+  char path[PATH_MAX];
+  snprintf(path, sizeof path, "%s/failed", notes);
+  mkdirat(AT_FDCWD, path, 0700);
+  errno = fault.error;
+  return 1;
 }
 
 /* Opened on first use, because a process may start while its predecessor is still writing records. */
@@ -252,7 +272,7 @@ static int open_watched(const char *path, int flags, mode_t mode) {
 static int opened(int directory, const char *path, int flags, mode_t mode) {
   char into[PATH_MAX];
   const char *whole = resolved(directory, path, into);
-  if (is_watched_path(whole)) return open_watched(whole, flags, mode);
+  if (is_watched_path(whole)) return must_fail("open") ? -1 : open_watched(whole, flags, mode);
   REAL(int, openat64, int, const char *, int, ...);
   return real_openat64(directory, path, flags, mode);
 }
@@ -294,6 +314,7 @@ static FILE *open_stream(const char *path, const char *how) {
   REAL(FILE *, fopen64, const char *, const char *);
   char into[PATH_MAX];
   const char *whole = resolved(AT_FDCWD, path, into);
+  if (is_watched_path(whole) && must_fail("open")) return NULL;
   if (!is_watched_path(whole) || (how[0] == 'r' && !strchr(how, '+'))) return real_fopen64(path, how);
   int is_emptied = how[0] == 'w';
   int fd = open_watched(whole, O_RDWR | (how[0] == 'r' ? 0 : O_CREAT) | (is_emptied ? O_TRUNC : 0), 0666);
@@ -351,8 +372,9 @@ static size_t bytes_in(const struct iovec *slices, int count) {
   uint64_t number = note_write(fd, file, position, length); \
   int is_durable = file->is_durable || (durable); \
   ssize_t count = call; \
-  ends(number, count < 0, is_durable); \
-  return count
+  int is_dropped = is_durable && count >= 0 && must_fail("sync"); \
+  ends(number, is_dropped ? PAGES_DROPPED : count < 0, is_durable); \
+  return is_dropped ? -1 : count
 
 ssize_t write(int fd, const void *bytes, size_t length) {
   WRITTEN(fd, -1, length, 0, raw_write(fd, bytes, length));
@@ -446,8 +468,8 @@ int posix_fallocate64(int fd, off_t position, off_t length) {
     if (!file) return real_##name(fd); \
     struct record record = {.kind = SYNC, .inode = file->inode, .size = size_of(fd), .flag = file->is_directory}; \
     uint64_t number = begins(record, 0, 0, 0); \
-    int result = real_##name(fd); \
-    ends(number, result < 0, 0); \
+    int is_failed = must_fail("sync"), result = is_failed ? -1 : real_##name(fd); \
+    ends(number, is_failed && !record.flag ? PAGES_DROPPED : result < 0, 0); \
     return result; \
   }
 SYNCED(fsync)

@@ -10,6 +10,8 @@ interface RecordedCall {
   /** Undefined if the process died during the call and no other has started since. The call may have taken effect. */
   doneAt: number | undefined
   hasFailed: boolean
+  /** Whether this sync or durable write failed and left its pages clean. */
+  hasDroppedPages: boolean
   /** Whether the change was durable when the call returned (O_DSYNC). */
   isDurable: boolean
 }
@@ -99,7 +101,7 @@ function change(record: Buffer, at: number, kind: number): BytesChange | NameCha
   const pathEnd = headerBytes + record.readUInt32LE(40)
   const otherEnd = pathEnd + record.readUInt32LE(44)
   const path = record.toString('utf8', headerBytes, pathEnd)
-  const call = { at, doneAt: undefined, hasFailed: false, isDurable: false }
+  const call = { at, doneAt: undefined, hasFailed: false, hasDroppedPages: false, isDurable: false }
   const inode = inodeField(record)
   const position = Number(record.readBigUInt64LE(16))
   const sizeBefore = sizeField(record)
@@ -142,6 +144,7 @@ function finishCall(
   if (finished === undefined) return
   finished.doneAt = at
   finished.hasFailed = sizeField(record) !== 0
+  finished.hasDroppedPages = sizeField(record) === 2
   finished.isDurable = record.readUInt32LE(52) !== 0
 }
 

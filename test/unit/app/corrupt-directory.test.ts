@@ -205,3 +205,17 @@ test('a directory with a missing table is rejected with recovery advice', async 
     message: expect.stringMatching(rejection) as unknown,
   })
 })
+
+test('verify lists a quarantined range, which is served again once it is intact', async () => {
+  const [file = ''] = segments()
+  renameSync(file, `${path}.away`)
+  expect(await readable()).toContain(false)
+  renameSync(`${path}.away`, file)
+  expect((await verify()).findings).toContainEqual(
+    expect.objectContaining({
+      problem: 'it is quarantined, but intact: restart the node to serve it again',
+    }),
+  )
+  expect(await readable()).toEqual([true, true])
+  expect((await verify()).findings).toEqual([])
+})

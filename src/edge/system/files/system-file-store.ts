@@ -9,6 +9,7 @@ import path from 'node:path'
 import { StorageFault } from '../../../engine/ports/fault.ts'
 import { type FileStore, type OpenFileOptions } from '../../../engine/ports/file-store.ts'
 import { type Histogram } from '../../../engine/runtime/histogram.ts'
+import { openFileCountMax } from '../../listener/open-files.ts'
 import { AlignedBuffers, DirectIo } from './direct-io.ts'
 import { lockDirectory } from './directory-lock.ts'
 import { withStorageFault, systemCodeOf } from './file-fault.ts'
@@ -35,6 +36,7 @@ export function systemFileStore({
   const privateDirectories = new PrivateDirectories()
   const buffers = usesDirectIo && process.platform === 'linux' ? new AlignedBuffers() : undefined
   return {
+    descriptorCountMax: openFileCountMax(),
     open: async (file, options) =>
       withStorageFault(`open ${file}`, async () => {
         const isDurable = options.durable === true
@@ -69,7 +71,11 @@ export function systemFileStore({
       withStorageFault(`statfs ${file}`, async () => {
         const space = await fs.statfs(file)
         const blockBytes = blockSizeOf(space)
-        return { freeBytes: space.bavail * blockBytes, totalBytes: space.blocks * blockBytes }
+        return {
+          freeBytes: space.bavail * blockBytes,
+          totalBytes: space.blocks * blockBytes,
+          ...(space.files > 0 && { freeInodeCount: space.ffree }),
+        }
       }),
     lock: lockDirectory,
     bootId,

@@ -4,8 +4,10 @@
  *
  * Reads, writes and syncs use the descriptor, because each call of a `FileHandle` allocates two native buffers.
  */
+import { randomBytes } from 'node:crypto'
 import { fdatasync, read, writev } from 'node:fs'
 import { type FileHandle } from 'node:fs/promises'
+import { promisify } from 'node:util'
 import { StorageFault } from '../../../engine/ports/fault.ts'
 import {
   type CacheMode,
@@ -46,6 +48,8 @@ export class SystemFile implements File {
   readonly #handle: FileHandle
   readonly #options: SystemFileOptions
   readonly #callEnded = new Notifier()
+  /** The syncs that are in flight or have failed. */
+  readonly #syncs = new Set<Promise<void>>()
   /** The system calls in flight on the descriptor. */
   #callCount = 0
   #isClosed = false
@@ -96,8 +100,20 @@ export class SystemFile implements File {
     }
   }
 
+  /**
+   * Linux reports a failed write-back to only one sync of a descriptor, whichever bytes were lost. A sync therefore also
+   * fails if an earlier or a concurrent one does.
+   */
+  async sync(): Promise<void> {
+    const syncing = this.#syncOnce()
+    this.#syncs.add(syncing)
+    await syncing
+    this.#syncs.delete(syncing)
+    if (this.#syncs.size > 0) await Promise.all(this.#syncs)
+  }
+
   // eslint-disable-next-line @typescript-eslint/promise-function-async -- `async` would add promises to every sync
-  sync(): Promise<void> {
+  #syncOnce(): Promise<void> {
     if (this.#isClosed) return Promise.reject(this.#closedFault('sync'))
     const startMs = monotonicMs()
     return new Promise((resolve, reject) => {
@@ -118,7 +134,7 @@ export class SystemFile implements File {
     return this.#run('stat', async () => (await this.#handle.stat()).size)
   }
 
-  async allocate(length: number, cacheMode: CacheMode = 'cached'): Promise<void> {
+  async allocate(length: number, cacheMode: CacheMode = 'cached', fill?: 'random'): Promise<void> {
     return this.#run('allocate', async () => {
       const readOnly = this.#readOnlyFault()
       if (readOnly !== undefined) throw readOnly
@@ -126,12 +142,14 @@ export class SystemFile implements File {
       const { size } = await this.#handle.stat()
       if (cacheMode === 'uncached') await this.#options.directIo?.open()
       // One step at a time, because the durable writes to other files wait behind each.
-      for (let at = size; at < length; at += zeroBytes)
-        await this.#writeZeros(at, zeros.subarray(0, length - at), cacheMode)
+      for (let at = size; at < length; at += zeroBytes) {
+        const bytes = fill === 'random' ? await promisify(randomBytes)(zeroBytes) : zeros
+        await this.#fill(at, bytes.subarray(0, length - at), cacheMode)
+      }
     })
   }
 
-  async #writeZeros(position: number, slice: Uint8Array, cacheMode: CacheMode): Promise<void> {
+  async #fill(position: number, slice: Uint8Array, cacheMode: CacheMode): Promise<void> {
     await new Promise<void>((resolve, reject) => {
       this.#writeAll({ position, slices: [slice], cacheMode }, (cause) => {
         if (cause === undefined) resolve()

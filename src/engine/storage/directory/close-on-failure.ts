@@ -2,9 +2,9 @@
 import { type File } from '../../ports/file-store.ts'
 
 /** Runs `work` to initialize a new file. Closes the file on failure, because it has no other owner yet. */
-export async function closeOnFailure(file: File, work: () => Promise<void>): Promise<void> {
+export async function closeOnFailure<T>(file: File, work: () => Promise<T>): Promise<T> {
   try {
-    await work()
+    return await work()
   } catch (cause) {
     await file.close().catch(() => undefined) // Report the original failure instead.
     throw cause

@@ -217,6 +217,11 @@ export class DirectoryIncarnation {
     return this.#scrubber.progress()
   }
 
+  /** Returns the last acknowledged group of `flush=interval`, or 0. */
+  intervalGroup(): number {
+    return this.#interval.lastGroup()
+  }
+
   /** Checkpoints all logs, so that the next open has nothing to replay. */
   async checkpointAll(): Promise<void> {
     const { guard, mark } = this.#recovered

@@ -2,18 +2,14 @@
  * Monitors the free space on a directory's disk, every second and after every 16 MiB written. There are two thresholds.
  * Below the reserve, produce requests are rejected, which leaves the remaining space to followers, retention and
  * compaction. Below an eighth of the reserve, all appends are rejected, so that the disk does not fill up in the middle
- * of a write.
- *
- * The ballast is a preallocated file that is deleted if the disk fills up anyway. That frees enough space to recover
- * the directory, after which records can be deleted.
+ * of a write. Free inodes have two such thresholds as well. The ballast is kept whenever there is ample space.
  */
 import { type Clock } from '../../ports/clock.ts'
 import { StorageFault } from '../../ports/fault.ts'
-import { type FileStore } from '../../ports/file-store.ts'
-import { type Telemetry } from '../../ports/telemetry.ts'
+import { type FileSystemSpace } from '../../ports/file-store.ts'
 import { Notifier } from '../../runtime/notifier.ts'
 import { type StorageSettings } from '../storage-settings.ts'
-import { closeOnFailure } from './close-on-failure.ts'
+import { type BallastDeps, ballastInodeCount, ensureBallast, releaseBallast } from './ballast.ts'
 
 /** `roomy`: above the reserve. `low`: below the reserve. `full`: nothing may be appended. */
 export type SpaceLevel = 'roomy' | 'low' | 'full'
@@ -25,12 +21,8 @@ export interface DiskSpace {
   readonly reserveBytes: number
 }
 
-export interface DirectorySpaceDeps {
-  readonly files: FileStore
+export interface DirectorySpaceDeps extends BallastDeps {
   readonly clock: Clock
-  readonly telemetry: Telemetry
-  readonly path: string
-  readonly settings: StorageSettings
   readonly changed: Notifier
 }
 
@@ -38,7 +30,11 @@ const pollIntervalMs = 1000
 const pollBytes = 16 * 1024 * 1024
 const autoReserveBytesMin = 1024 * 1024 * 1024
 const autoReserveShare = 0.05
-const ballastName = 'ballast'
+/** Recovery creates the marker, journal files and LevelDB's files. */
+const inodesToOpen = 8
+/** More than the ballast has, so that producers cannot use what its release frees. */
+const reserveInodeCount = ballastInodeCount + inodesToOpen
+const ballastRetryMs = 60_000
 
 /**
  * Resolves `log.dir.reserve.bytes` for a disk of the given size. A negative value means 5% of the disk, but at least 1
@@ -53,26 +49,28 @@ export function reserveBytesOf(setting: number, totalBytes: number): number {
  * Deletes the ballast file of an unopened directory if its disk is too full to open it, and returns true if it did.
  * Storage faults are ignored, because opening the directory reports them.
  */
-export async function releaseBallastIfFull(
-  deps: Pick<DirectorySpaceDeps, 'files' | 'telemetry' | 'path' | 'settings'>,
-): Promise<boolean> {
-  const { files, telemetry, path, settings } = deps
-  if (settings.ballastBytes === 0) return false
+export async function releaseBallastIfFull(deps: BallastDeps): Promise<boolean> {
+  if (deps.settings.ballastBytes === 0) return false
+  const space = await spaceIfKnown(deps)
+  return space !== undefined && !isEnoughToOpen(space, deps.settings) && releaseBallast(deps)
+}
+
+/** Returns undefined if the query fails. All callers retry later. */
+async function spaceIfKnown({ files, path }: BallastDeps): Promise<FileSystemSpace | undefined> {
   try {
-    if ((await files.space(path)).freeBytes > bytesToOpen(settings)) return false
-    if (!(await files.exists(`${path}/${ballastName}`))) return false
-    await files.remove(`${path}/${ballastName}`)
+    return await files.space(path)
   } catch (cause) {
     if (!(cause instanceof StorageFault)) throw cause
-    return false
+    return undefined
   }
-  telemetry.log('warn', 'ballast-released', { path })
-  return true
 }
 
 /** Recovery needs one journal file per flush mode, and about one more file's worth of space for the table. */
-function bytesToOpen(settings: StorageSettings): number {
-  return 3 * settings.journalFirstBytes
+function isEnoughToOpen(
+  { freeBytes, freeInodeCount = Infinity }: FileSystemSpace,
+  settings: StorageSettings,
+): boolean {
+  return freeBytes > 3 * settings.journalFirstBytes && freeInodeCount > inodesToOpen
 }
 
 export class DirectorySpace {
@@ -82,7 +80,10 @@ export class DirectorySpace {
   readonly #due = new Notifier()
   #bytesSincePoll = 0
   #level: SpaceLevel = 'roomy'
-  #hasBallast = false
+  /** When to create the ballast. Infinity while it exists. */
+  #ballastDueAtMs = -Infinity
+  /** Some file systems always report zero free inodes. */
+  #hasSeenFreeInodes = false
   /**
    * Space freed by deleting the ballast so that the directory could open. It is for reads and deletions, not appends.
    */
@@ -100,9 +101,8 @@ export class DirectorySpace {
 
   /** Polls the free space until `signal` aborts. */
   async run(signal: AbortSignal): Promise<void> {
-    const { clock, files, path } = this.#deps
+    const { clock } = this.#deps
     if (!this.#isMonitored()) return
-    this.#hasBallast = await files.exists(`${path}/${ballastName}`)
     while (!signal.aborted) {
       await this.poll()
       await this.#due.wait({ signal, timeout: { clock, ms: pollIntervalMs } })
@@ -133,15 +133,21 @@ export class DirectorySpace {
       })
       this.changed.notify()
     }
-    const isAmple = space.freeBytes > space.reserveBytes + 4 * settings.ballastBytes
+    const isAmple =
+      space.freeBytes > space.reserveBytes + 4 * settings.ballastBytes &&
+      (space.freeInodeCount ?? Infinity) > reserveInodeCount + 2 * ballastInodeCount
     if (level === 'roomy' && isAmple) await this.#createBallast()
   }
 
   /** Returns the disk's current free, total and reserved bytes. */
   async space(): Promise<DiskSpace> {
     const { files, path, settings } = this.#deps
-    const space = await files.space(path)
-    return { ...space, reserveBytes: reserveBytesOf(settings.reserveBytes, space.totalBytes) }
+    const { freeBytes, totalBytes } = await files.space(path)
+    return {
+      freeBytes,
+      totalBytes,
+      reserveBytes: reserveBytesOf(settings.reserveBytes, totalBytes),
+    }
   }
 
   /** Called before the directory is opened, because another program may have filled the disk meanwhile. */
@@ -156,26 +162,28 @@ export class DirectorySpace {
    */
   async hasSpaceToOpen(): Promise<boolean> {
     const space = await this.#spaceIfKnown()
-    return space !== undefined && space.freeBytes > bytesToOpen(this.#deps.settings)
+    return space !== undefined && isEnoughToOpen(space, this.#deps.settings)
   }
 
   /** Deletes the ballast file. Returns true if there was one. */
   async releaseBallast(): Promise<boolean> {
-    if (!this.#hasBallast) return false
-    const { files, path, telemetry } = this.#deps
-    this.#hasBallast = false
-    await files.remove(`${path}/${ballastName}`)
-    telemetry.log('warn', 'ballast-released', { path })
-    return true
+    if (this.#deps.settings.ballastBytes === 0) return false
+    const isReleased = await releaseBallast(this.#deps)
+    this.#ballastDueAtMs = -Infinity
+    return isReleased
   }
 
-  /** Returns undefined if the query fails. All callers retry later. */
-  async #spaceIfKnown(): Promise<DiskSpace | undefined> {
-    try {
-      return await this.space()
-    } catch (cause) {
-      if (!(cause instanceof StorageFault)) throw cause
-      return undefined
+  async #spaceIfKnown(): Promise<(DiskSpace & FileSystemSpace) | undefined> {
+    const space = await spaceIfKnown(this.#deps)
+    if (space === undefined) return undefined
+    const { freeBytes, totalBytes, freeInodeCount = 0 } = space
+    const reserveBytes = reserveBytesOf(this.#deps.settings.reserveBytes, totalBytes)
+    this.#hasSeenFreeInodes ||= freeInodeCount > 0
+    return {
+      freeBytes,
+      totalBytes,
+      reserveBytes,
+      ...(this.#hasSeenFreeInodes && { freeInodeCount }),
     }
   }
 
@@ -185,23 +193,26 @@ export class DirectorySpace {
     return reserveBytes !== 0 || ballastBytes !== 0
   }
 
-  #levelOf({ freeBytes, reserveBytes }: DiskSpace): SpaceLevel {
+  #levelOf({
+    freeBytes,
+    reserveBytes,
+    freeInodeCount = Infinity,
+  }: DiskSpace & FileSystemSpace): SpaceLevel {
     if (!this.#isMonitored()) return 'roomy'
     const floorBytes = Math.max(reserveBytes / 8, this.#deps.settings.journalFirstBytes)
-    if (freeBytes <= floorBytes) return 'full'
-    return freeBytes <= reserveBytes ? 'low' : 'roomy'
+    if (freeBytes <= floorBytes || freeInodeCount <= inodesToOpen) return 'full'
+    return freeBytes <= reserveBytes || freeInodeCount <= reserveInodeCount ? 'low' : 'roomy'
   }
 
   async #createBallast(): Promise<void> {
-    const { files, path, settings, telemetry } = this.#deps
-    if (this.#hasBallast || settings.ballastBytes === 0) return
-    this.#hasBallast = true
+    const { clock, path, settings, telemetry } = this.#deps
+    if (clock.nowMs() < this.#ballastDueAtMs || settings.ballastBytes === 0) return
+    this.#ballastDueAtMs = Infinity
     try {
-      const file = await files.open(`${path}/${ballastName}`, { mode: 'create' })
-      await closeOnFailure(file, async () => file.allocate(settings.ballastBytes))
-      await file.close()
+      await ensureBallast(this.#deps)
     } catch (cause) {
       if (!(cause instanceof StorageFault)) throw cause
+      this.#ballastDueAtMs = clock.nowMs() + ballastRetryMs
       telemetry.log('warn', 'no-ballast', { path, cause })
     }
   }

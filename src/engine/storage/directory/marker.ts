@@ -32,10 +32,15 @@ export interface DirectoryMarker {
   readonly clusterId: ClusterId
   readonly nodeId: NodeId
   readonly directoryId: DirectoryId
-  /** `failed`: a write or fsync failed, so during that boot the page cache may hold data that is not on disk. */
+  /** `failed`: a failed write took the directory offline. */
   readonly state:
     | { readonly type: 'stopped' }
-    | { readonly type: 'running' | 'failed'; readonly bootId: string }
+    | {
+        readonly type: 'running' | 'failed'
+        readonly bootId: string
+        /** After a failed write, the last acknowledged group of `flush=interval`. */
+        readonly intervalGroup?: number
+      }
 }
 
 /** Reads the marker. Rejects with a user-facing message if it is missing or unusable. */
@@ -44,8 +49,7 @@ export async function readMarker(files: FileStore, directory: string): Promise<D
   if (!(await files.exists(path)))
     throw new StorageFault('not-found', `${directory} is not formatted`)
   const file = await files.open(path, { mode: 'read' })
-  const bytes = await file.read(0, bytesMax)
-  await file.close()
+  const bytes = await file.read(0, bytesMax).finally(async () => file.close())
   return parseMarker(bytes, path)
 }
 
@@ -68,15 +72,10 @@ export async function writeMarker(
   await files.syncDirectory(directory)
 }
 
-/** Records a failed write or fsync, so that a restart during the same boot does not trust the page cache. */
-export async function markFailed(
-  files: FileStore,
-  directory: string,
-  marker: DirectoryMarker,
-): Promise<void> {
-  const { state } = marker
-  if (state.type === 'stopped') return
-  await writeMarker(files, directory, { ...marker, state: { ...state, type: 'failed' } })
+/** Returns the `interval` group that recovery must find. Older releases recorded a failure without that number. */
+export function intervalGroupOf({ state }: DirectoryMarker): number {
+  if (state.type === 'stopped') return 0
+  return state.intervalGroup ?? (state.type === 'failed' ? Infinity : 0)
 }
 
 function printMarker(marker: DirectoryMarker): Uint8Array {
@@ -88,6 +87,7 @@ function printMarker(marker: DirectoryMarker): Uint8Array {
     `directory.id=${marker.directoryId}`,
     `state=${state.type}`,
     ...(state.type === 'stopped' ? [] : [`boot.id=${state.bootId}`]),
+    ...('intervalGroup' in state ? [`interval.group=${state.intervalGroup}`] : []),
   ]
   const text = `${lines.join('\n')}\n`
   return utf8(`${text}crc=${crc32c(utf8(text))}\n`)
@@ -113,12 +113,16 @@ function parseMarker(bytes: Uint8Array, path: string): DirectoryMarker {
   const node = values.get('node.id') ?? ''
   if (!isUuid(cluster) || !isUuid(directory) || !/^\d{1,10}$/.test(node)) throw corrupt('no ids')
   const bootId = values.get('boot.id')
+  const group = values.get('interval.group')
   const type = values.get('state') === 'failed' ? 'failed' : 'running'
   return {
     clusterId: clusterId(cluster),
     nodeId: nodeId(Number(node)),
     directoryId: directoryId(directory),
-    state: bootId === undefined ? { type: 'stopped' } : { type, bootId },
+    state:
+      bootId === undefined
+        ? { type: 'stopped' }
+        : { type, bootId, ...(group !== undefined && { intervalGroup: Number(group) }) },
   }
 }
 

@@ -13,6 +13,7 @@ import { crc32c } from '../../../base/crc32c.ts'
 import { int64At, setInt32, setInt64, uint32At } from '../../../base/big-endian.ts'
 import { StorageFault } from '../../ports/fault.ts'
 import { type File, type FileStore, type WriteListener } from '../../ports/file-store.ts'
+import { closeOnFailure } from './close-on-failure.ts'
 
 const magic = 0x534c3253
 const slotBytes = 4096
@@ -41,8 +42,10 @@ export class TwoSlotFile {
   /** Creates and syncs a file with two empty slots. The caller syncs the parent directory. */
   static async create(files: FileStore, path: string): Promise<TwoSlotFile> {
     const file = await files.open(path, { mode: 'create', durable: true })
-    await file.allocate(2 * slotBytes)
-    await file.sync()
+    await closeOnFailure(file, async () => {
+      await file.allocate(2 * slotBytes)
+      await file.sync()
+    })
     return new TwoSlotFile(file, undefined, 0)
   }
 
@@ -53,7 +56,7 @@ export class TwoSlotFile {
     mode: 'read' | 'write' = 'write',
   ): Promise<TwoSlotFile> {
     const file = await files.open(path, { mode, durable: mode === 'write' })
-    const bytes = await file.read(0, 2 * slotBytes)
+    const bytes = await closeOnFailure(file, async () => file.read(0, 2 * slotBytes))
     const slots = [decodeSlot(bytes, 0), decodeSlot(bytes, slotBytes)]
     const [first, second] = slots
     if (first === undefined && second === undefined && bytes.some((byte) => byte !== 0)) {

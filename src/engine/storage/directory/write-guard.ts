@@ -3,8 +3,13 @@
  * failed: LevelDB loses later synced writes after a full disk, and after a failed fsync the page cache may hold data
  * that is not on disk.
  */
-import { StorageFault } from '../../ports/fault.ts'
+import { isShortage, StorageFault } from '../../ports/fault.ts'
 import { type DirectorySpace } from './directory-space.ts'
+
+/** True if the directory can be recovered in place once space, descriptors or memory are available again. */
+export function isTransient(cause: unknown): cause is StorageFault {
+  return cause instanceof StorageFault && (cause.code === 'no-space' || isShortage(cause))
+}
 
 /** Guards the writes of one directory incarnation, from recovery until close or the first failed write. */
 export class WriteGuard {
@@ -33,14 +38,15 @@ export class WriteGuard {
   /** Records a failed write, which blocks all further writes. */
   fail(cause: unknown): void {
     if (this.#failure !== undefined) return
-    const isNoSpace = cause instanceof StorageFault && cause.code === 'no-space'
     const reason = cause instanceof Error ? cause.message : String(cause)
     const message = `${this.#path} does not accept writes: ${reason}`
-    this.#failure = new StorageFault(isNoSpace ? 'no-space' : 'poisoned', message, { cause })
+    this.#failure = new StorageFault(isTransient(cause) ? cause.code : 'poisoned', message, {
+      cause,
+    })
     for (const listener of this.#listeners) listener(this.#failure)
   }
 
-  /** Returns the fault of the first failed write: `no-space` after a full disk, otherwise `poisoned`. */
+  /** Returns the fault of the first failed write. Its code is `poisoned` unless it is transient. */
   failure(): StorageFault | undefined {
     return this.#failure
   }

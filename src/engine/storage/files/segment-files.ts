@@ -140,8 +140,11 @@ export class SegmentFiles {
       const handle = await this.#acquire(fileId, { mode: 'write', durable: isDurable })
       const header = await handle.file.read(0, segmentHeaderBytes)
       const position = Math.max(await handle.file.size(), segmentHeaderBytes)
-      if (equalBytes(header, segmentHeader(this.#directoryId, fileId, owner)))
+      if (equalBytes(header, segmentHeader(this.#directoryId, fileId, owner))) {
+        // The sync of an empty file may have failed when it was created, which left the header only in the page cache.
+        if (position === segmentHeaderBytes) await writeAt(handle.file, 0, [header])
         return { handle, position }
+      }
       this.release(handle)
     } catch (cause) {
       if (!(cause instanceof StorageFault) || cause.code !== 'not-found') throw cause
@@ -194,6 +197,12 @@ export class SegmentFiles {
       this.#pruneDoomed(fileId)
     }
     if (fileIds.length > 0) await this.#directorySync.run()
+  }
+
+  /** Starts closing every file that is not in use. */
+  closeIdle(): void {
+    for (const handle of this.#open.values())
+      if (handle.referenceCount === 0) this.#closeHandle(handle)
   }
 
   pathOf(fileId: number): string {

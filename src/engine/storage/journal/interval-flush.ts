@@ -108,6 +108,11 @@ export class IntervalFlush {
     this.#lastGroup = number
   }
 
+  /** Returns the last group that this incarnation has acknowledged, or 0. */
+  lastGroup(): number {
+    return this.#lastGroup
+  }
+
   /** Syncs every file that the log's pending extents are waiting for. Their rows are queued when this resolves. */
   async syncWaiting(log: LogState): Promise<void> {
     for (;;) {

@@ -270,7 +270,7 @@ export class LogReader {
     const [now] = await this.#extentsAt(log, first, 1)
     const isSame = now?.fileId === fileId && now.position === position
     if (!isSame || next <= log.start || layout !== log.layout) return undefined
-    await quarantine(this.#deps, log, { range: extent, extent })
+    await quarantine(this.#deps, log, { range: extent, extent, cause })
     if (layout !== log.layout) return undefined
     const where = `offsets ${first} to ${next - 1} of ${logName(log)}`
     throw new StorageFault('corrupt', `${where} ${reason}`, { cause })

@@ -1,7 +1,7 @@
 /**
  * Takes a corrupt range of a log out of service when a reader or the scrubber finds it. A quarantine row is synced
- * before the caller continues, so that no restart serves the range again, and only then is memory updated. The bytes
- * stay on disk, and the offsets remain part of the log.
+ * before the caller continues, and only then is memory updated. The bytes stay on disk, and the offsets remain part of
+ * the log. After a restart the range is served only if it verifies (`recovery/lift-quarantine.ts`).
  */
 import { type CorruptRange, type LogState, logName } from '../log/log-state.ts'
 import { extentRow, type Extent } from '../table/extent.ts'
@@ -15,11 +15,15 @@ import { type TableDeps } from '../table/segment-table.ts'
 export async function quarantine(
   { table, telemetry, guard }: TableDeps,
   log: LogState,
-  { range, extent }: { readonly range: CorruptRange; readonly extent?: Extent },
+  {
+    range,
+    extent,
+    cause,
+  }: { readonly range: CorruptRange; readonly extent?: Extent; readonly cause?: unknown },
 ): Promise<void> {
   const { layout, logId } = log
   const { first, next } = range
-  telemetry.log('error', 'extent-damaged', { log: logName(log), first, next })
+  telemetry.log('error', 'extent-damaged', { log: logName(log), first, next, cause })
   if (guard.isWritable()) {
     const value = extent === undefined ? new Uint8Array(0) : extentRow(logId, extent).value
     table.enqueue({ rows: [put({ key: extentKey('quarantine', logId, next - 1), value })] })

@@ -10,7 +10,7 @@
  * unclean.
  */
 import { type DirectoryId } from '../../../base/id.ts'
-import { type FileStore } from '../../ports/file-store.ts'
+import { type File, type FileStore } from '../../ports/file-store.ts'
 import { mapBounded } from '../../runtime/semaphore.ts'
 import { type RingMark } from '../directory/commit-mark.ts'
 import { ringSeed, type JournalEntry } from '../journal/journal-group.ts'
@@ -27,6 +27,10 @@ export interface RingImage {
   readonly ring: RecoveredRing
   /** True if acknowledged groups are missing or corrupt. */
   readonly hasGap: boolean
+  /** The valid groups that nothing proves to be durable. They were verified, but possibly only in the page cache. */
+  readonly unproven: readonly ScannedGroup[]
+  /** True if a discarded group was followed by another, and so had been acknowledged with `flush=interval`. */
+  readonly hasHole: boolean
 }
 
 /** The information from which `readRing` decides which groups are valid. */
@@ -34,9 +38,9 @@ export interface RingContext {
   readonly mark: RingMark
   /** True after a clean shutdown, when nothing in the files is needed. */
   readonly wasClean: boolean
-  /** True if the host rebooted with unsynced writes. Anything after the last synced group may then be lost. */
+  /** True if groups are acknowledged before they are synced. Any part of those above the commit mark may be lost. */
   readonly mayHaveHoles: boolean
-  /** True if the page cache cannot be trusted. Only the groups that the commit mark covers are then valid. */
+  /** True to ignore the groups above the commit mark, which a running node may still be writing. */
   readonly trustsOnlyMark: boolean
   /** Verifies the direct writes that a group references. */
   readonly rangesAreValid: (group: ScannedGroup) => Promise<boolean>
@@ -46,17 +50,34 @@ export interface RingContext {
 
 const concurrentFilesMax = 8
 
-/** Opens and scans all journal files of one flush mode. */
+interface RingLocation {
+  readonly directory: string
+  readonly directoryId: DirectoryId
+  readonly mode: FlushMode
+  /** True to open the files for writing. */
+  readonly isWritable: boolean
+}
+
+/** Opens and scans all journal files of one flush mode. On failure, none stays open. */
 export async function readRing(
   files: FileStore,
-  location: {
-    readonly directory: string
-    readonly directoryId: DirectoryId
-    readonly mode: FlushMode
-    /** True to open the files for writing. */
-    readonly isWritable: boolean
-  },
+  location: RingLocation,
   context: RingContext,
+): Promise<RingImage> {
+  const opened: File[] = []
+  try {
+    return await scanRing(files, location, context, opened)
+  } catch (cause) {
+    for (const file of opened) await file.close()
+    throw cause
+  }
+}
+
+async function scanRing(
+  files: FileStore,
+  location: RingLocation,
+  context: RingContext,
+  opened: File[],
 ): Promise<RingImage> {
   const { mode, directory } = location
   const names = (await files.list(directory)).filter((name) => name.startsWith(`${mode}-`))
@@ -68,6 +89,7 @@ export async function readRing(
       ? ({ mode: 'write', durable: mode === 'ack' } as const)
       : ({ mode: 'read' } as const)
     const file = await files.open(path, openOptions)
+    opened.push(file)
     found.push({ path, file, capacity: await file.size() })
   }
   const fileCount = numbers.reduce((most, number) => Math.max(most, number), 0)
@@ -80,7 +102,8 @@ export async function readRing(
   const lastGeneration = groups.reduce((most, { generation }) => Math.max(most, generation), 0)
   // Discarded groups remain in their files, so their numbers must also end up below the floor.
   const lastFound = groups.reduce((most, { number }) => Math.max(most, number), 0)
-  const chosen = await selectGroups(dropVoidGroups(groups), context)
+  const candidates = dropVoidGroups(groups)
+  const chosen = await selectGroups(candidates, context)
   const last = chosen.groups.at(-1)
   const { mark, wasClean } = context
   const lastGroup = last?.number ?? Math.max(mark.floor - 1, wasClean ? mark.acknowledged : 0)
@@ -90,6 +113,8 @@ export async function readRing(
   return {
     mode,
     ...chosen,
+    unproven: chosen.groups.filter((group) => !isProven(candidates, group, context)),
+    hasHole: (candidates.at(-1)?.keptThrough ?? 0) > lastGroup,
     ring: {
       generations: [...usedBy.values()],
       freeFiles: found.filter((file) => !usedBy.has(file)),
@@ -159,7 +184,7 @@ async function selectGroups(
       return { groups: kept, hasGap }
     hasGap ||= isMissing
     // Replay verifies the bodies of acknowledged groups, and truncates a log where they are corrupt.
-    const isKnownComplete = group.number <= acknowledged || isFollowed(groups, group, context)
+    const isKnownComplete = isProven(groups, group, context)
     if (!isKnownComplete && !(await isComplete(group, context))) return { groups: kept, hasGap }
     kept.push(group)
     expected = group.number + 1
@@ -172,11 +197,12 @@ async function isComplete(group: ScannedGroup, context: RingContext): Promise<bo
   return (await groupBodiesAreValid(group)) && (await context.rangesAreValid(group))
 }
 
-/** True if a later group proves that this one completed. A group starts only after the previous one is durable. */
-function isFollowed(
+/** True if the commit mark or a later group proves that a group is durable. With `ack`, the next starts only then. */
+function isProven(
   groups: readonly ScannedGroup[],
   group: ScannedGroup,
   context: RingContext,
 ): boolean {
+  if (group.number <= context.mark.acknowledged) return true
   return !context.mayHaveHoles && (groups.at(-1)?.number ?? 0) > group.number
 }

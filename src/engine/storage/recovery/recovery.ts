@@ -1,6 +1,6 @@
 /**
- * Recovers a log directory. It reads the table and the live journal files, decides which data is valid, and syncs that
- * data. It then starts a new journal generation and replays the journal into memory. Nothing is reported until all of
+ * Recovers a log directory. It reads the table and the live journal files, decides which data is valid, and makes that
+ * data durable. It then starts a new journal generation and replays the journal into memory. Nothing is reported until all of
  * these steps are complete.
  */
 import { type DirectoryId } from '../../../base/id.ts'
@@ -15,12 +15,21 @@ import { type DirectorySpace } from '../directory/directory-space.ts'
 import { type OpenDirectoryOptions } from '../directory-options.ts'
 import { type LogState } from '../log/log-state.ts'
 import { put } from '../table/log-table.ts'
-import { markFailed, readMarker, writeMarker, type DirectoryMarker } from '../directory/marker.ts'
+import {
+  intervalGroupOf,
+  readMarker,
+  writeMarker,
+  type DirectoryMarker,
+} from '../directory/marker.ts'
 import { WriteGuard } from '../directory/write-guard.ts'
 import { type IncarnationDeps } from '../directory/incarnation-deps.ts'
 import { type FlushMode } from '../log-policy.ts'
 import { readRing, type RingImage } from './read-journal.ts'
 import { readTable, type TableImage, type TableLog } from './read-table.ts'
+import { liftQuarantine } from './lift-quarantine.ts'
+import { type DirectEntry, rewriteDirect, rewriteGroup } from './rewrite-groups.ts'
+import { ringSeed } from '../journal/journal-group.ts'
+import { withDescriptorRetries } from '../files/descriptor-retries.ts'
 import { type Losses, replay } from './replay.ts'
 import { logRow, type LogRow } from '../table/rows.ts'
 import { matchesRun } from '../log/run.ts'
@@ -43,8 +52,8 @@ interface RecoveryContext {
   readonly rings: RingImage[]
   readonly wasClean: boolean
   readonly isOtherBoot: boolean
-  /** True if a write failed during the current boot. */
-  readonly hasFailed: boolean
+  /** The last `interval` group that is known to have been acknowledged before a failure. */
+  readonly intervalGroup: number
   /** The segment files that existed before recovery created any. */
   readonly foundFiles: readonly number[]
   readonly losses: Losses
@@ -53,11 +62,15 @@ interface RecoveryContext {
 const modes: readonly FlushMode[] = ['ack', 'interval']
 const concurrentSyncsMax = 8
 
-/** Recovers a directory whose lock the caller holds. Losses are added to `losses` even if recovery fails. */
+/**
+ * Recovers a directory whose lock the caller holds. Losses are added to `losses` even if recovery fails.
+ * `knownIntervalGroup` is the last `interval` group that this process has acknowledged.
+ */
 export async function recover(
   options: OpenDirectoryOptions,
   disk: DirectorySpace,
   losses: Losses = { logIds: new Set(), isTableHoled: false },
+  knownIntervalGroup = 0,
 ): Promise<Recovered> {
   const { ports, path } = options
   const marker = await readMarker(ports.files, path)
@@ -65,27 +78,21 @@ export async function recover(
   const bootId = await ports.files.bootId()
   const wasClean = marker.state.type === 'stopped'
   const isOtherBoot = marker.state.type !== 'stopped' && marker.state.bootId !== bootId
-  const hasFailed = marker.state.type === 'failed' && !isOtherBoot
+  const intervalGroup = Math.max(knownIntervalGroup, intervalGroupOf(marker))
   const running: DirectoryMarker = { ...marker, state: { type: 'running', bootId } }
   if (wasClean) await writeMarker(ports.files, path, running)
   const closers: (() => Promise<void>)[] = []
   try {
     const guard = new WriteGuard(path, disk)
     const lifecycle = lifecycleOf(options, guard)
-    const { clock, telemetry, files: fileStore } = ports
+    const { clock, telemetry } = ports
+    const { directoryId } = marker
+    const { files, fileStore } = filesOf(options, directoryId, lifecycle)
     const mark = await CommitMark.open(fileStore, path, { clock, guard })
     closers.push(async () => mark.close())
     const store = await ports.stores.open(`${path}/table`, { create: false })
     closers.push(async () => store.close())
-    const { directoryId } = marker
     const { settings, markEachGroup = false } = options
-    const files = new SegmentFiles({
-      files: fileStore,
-      directory: `${path}/segments`,
-      directoryId,
-      lifecycle,
-      openFilesMax: settings.openFilesMax,
-    })
     closers.push(async () => files.close())
     const deps: IncarnationDeps = {
       clock,
@@ -101,13 +108,14 @@ export async function recover(
       disk,
       capacityFreed: new Notifier(),
     }
-    const image = await readTable(store, { path, lastNumberMin: mark.state().tableNumber })
+    const stored = await readTable(store, { path, lastNumberMin: mark.state().tableNumber })
+    const image = await liftQuarantine(stored, deps)
     const foundFiles = await files.list()
-    const seen = { wasClean, isOtherBoot, hasFailed, foundFiles, losses }
+    const seen = { wasClean, isOtherBoot, intervalGroup, foundFiles, losses }
     const context: RecoveryContext = { deps, directoryId, image, rings: [], ...seen }
     closers.push(async () => closeRings(context.rings))
     for (const mode of modes) context.rings.push(await readJournal(mode, context))
-    await syncOrMarkFailed(context, marker)
+    await makeDurable(context, marker)
     const { strayFiles, emptyFiles } = await findStrays(context)
     const table = withoutRows({ ...image, obsolete: [...image.obsolete, ...emptyFiles] })
     const incarnation = new DirectoryIncarnation({ ...deps, ...table, directoryId, store })
@@ -121,6 +129,28 @@ export async function recover(
     for (const close of closers.reverse()) await close()
     throw cause
   }
+}
+
+function filesOf(
+  { ports, path, settings }: OpenDirectoryOptions,
+  directoryId: DirectoryId,
+  lifecycle: Lifecycle,
+): Pick<IncarnationDeps, 'files' | 'fileStore'> {
+  const fileStore = withDescriptorRetries(ports.files, {
+    clock: ports.clock,
+    signal: lifecycle.signal,
+    closeIdle: () => {
+      files.closeIdle()
+    },
+  })
+  const files = new SegmentFiles({
+    files: fileStore,
+    directory: `${path}/segments`,
+    directoryId,
+    lifecycle,
+    openFilesMax: settings.openFilesMax,
+  })
+  return { files, fileStore }
 }
 
 function assertOwner(
@@ -137,21 +167,19 @@ function assertOwner(
 }
 
 async function readJournal(mode: FlushMode, context: RecoveryContext): Promise<RingImage> {
-  const { deps, image, wasClean, isOtherBoot, hasFailed } = context
+  const { deps, image, wasClean } = context
   const { mark, files, fileStore, path } = deps
   const directory = `${path}/journal`
-  const settledThrough = new Map<number, number>()
-  for (const { row, table } of image.logs)
-    if (row.flush === mode) settledThrough.set(row.logId, table.settledThrough)
+  const directWritesOf = uncoveredDirectWrites(image, mode)
   return readRing(
     fileStore,
     { directory, directoryId: context.directoryId, mode, isWritable: true },
     {
       mark: mark.state().rings[mode],
       wasClean,
-      mayHaveHoles: mode === 'interval' && isOtherBoot,
-      trustsOnlyMark: hasFailed,
-      rangesAreValid: async (group) => rangesAreValid(group, files, settledThrough),
+      mayHaveHoles: mode === 'interval',
+      trustsOnlyMark: false,
+      rangesAreValid: async (group) => rangesAreValid(directWritesOf(group), files),
       lastCheckpointed: lastCheckpointed(image, mode),
     },
   )
@@ -168,18 +196,27 @@ function lastCheckpointed({ logs, dropped }: TableImage, mode: FlushMode): numbe
 }
 
 /**
- * Verifies a group's direct writes. Ranges that the table already covers are skipped, because their files may have been
- * deleted.
+ * Returns a function that lists a group's direct writes. Ranges that the table already covers are skipped, because they
+ * are durable and their files may have been deleted.
  */
+function uncoveredDirectWrites(
+  { logs }: TableImage,
+  mode: FlushMode,
+): (group: ScannedGroup) => readonly DirectEntry[] {
+  const settledThrough = new Map<number, number>()
+  for (const { row, table } of logs)
+    if (row.flush === mode) settledThrough.set(row.logId, table.settledThrough)
+  return ({ entries, number }) =>
+    entries
+      .filter((entry) => entry.kind === 'extent')
+      .filter(({ logId }) => number > (settledThrough.get(logId) ?? Infinity))
+}
+
 async function rangesAreValid(
-  group: ScannedGroup,
+  entries: readonly DirectEntry[],
   files: SegmentFiles,
-  settledThrough: ReadonlyMap<number, number>,
 ): Promise<boolean> {
-  for (const entry of group.entries) {
-    const checkpointed = settledThrough.get(entry.logId)
-    if (entry.kind !== 'extent' || checkpointed === undefined || group.number <= checkpointed)
-      continue
+  for (const entry of entries) {
     const { run, position } = entry
     try {
       const bytes = await files.use(entry.fileId, async (file) => file.read(position, run.length))
@@ -192,16 +229,24 @@ async function rangesAreValid(
   return true
 }
 
-/**
- * Marks the directory as failed if a sync fails. The kernel treats the pages as clean after a failed fsync, so the next
- * open would sync nothing and trust them.
- */
-async function syncOrMarkFailed(context: RecoveryContext, found: DirectoryMarker): Promise<void> {
-  const { fileStore, path } = context.deps
+/** If this fails, the marker records the `interval` groups that were found, so that their eviction is noticed. */
+async function makeDurable(context: RecoveryContext, found: DirectoryMarker): Promise<void> {
+  const { deps, image, rings, directoryId, wasClean } = context
   try {
+    // Recovery acts on the newer slot, whose write may have failed.
+    if (!wasClean) await deps.mark.writeBoth()
+    for (const { mode, unproven } of rings) {
+      await rewriteDirect(unproven.flatMap(uncoveredDirectWrites(image, mode)), deps)
+      for (const group of unproven) await rewriteGroup(group, ringSeed(directoryId, mode))
+    }
     await syncAll(context)
   } catch (cause) {
-    await markFailed(fileStore, path, found).catch(() => undefined) // Report the original failure instead.
+    const intervalGroup =
+      rings.find(({ mode }) => mode === 'interval')?.unproven.at(-1)?.number ?? 0
+    if (found.state.type !== 'stopped' && intervalGroup > intervalGroupOf(found)) {
+      const marker = { ...found, state: { ...found.state, intervalGroup } }
+      await writeMarker(deps.fileStore, deps.path, marker).catch(() => undefined) // Report the original failure instead.
+    }
     throw cause
   }
 }
@@ -276,14 +321,15 @@ async function restoreLogs(
 }
 
 /** Logs why logs are unclean. An unclean replica cannot become leader until it has caught up from an intact one. */
-function logCorruption({ deps, image, rings, hasFailed }: RecoveryContext, logCount: number): void {
+function logCorruption(context: RecoveryContext, logCount: number): void {
+  const { deps, image, rings, isOtherBoot } = context
   const corrupt = rings.filter(({ hasGap }) => hasGap).map(({ mode }) => mode)
   const why = image.hasGap
     ? 'rows of the segment table are missing'
     : corrupt.length > 0
       ? `acknowledged groups of the journal (${corrupt.join(', ')}) are missing`
-      : hasFailed
-        ? 'a write failed before the node stopped'
+      : logCount > 0 && !isOtherBoot && lacksIntervalGroups(context)
+        ? 'records with flush=interval were not synced before a disk failure'
         : undefined
   if (why === undefined) return
   deps.telemetry.log('error', 'log-directory-damaged', { path: deps.path, why, logCount })
@@ -291,12 +337,19 @@ function logCorruption({ deps, image, rings, hasFailed }: RecoveryContext, logCo
 
 /** Returns a log's row, marked unclean if the table, the journal or the marker file gives a reason. */
 function rowWithUncleanFlag({ row, isDamaged }: TableLog, context: RecoveryContext): LogRow {
-  const { image, rings, isOtherBoot, hasFailed } = context
+  const { image, rings, isOtherBoot } = context
   const hasGap = rings.some((ring) => ring.mode === row.flush && ring.hasGap)
-  if (isDamaged || image.hasGap || hasFailed || hasGap) return { ...row, unclean: 'corrupt' }
-  if (row.flush === 'interval' && isOtherBoot && row.unclean === undefined)
-    return { ...row, unclean: 'interval' }
+  if (isDamaged || image.hasGap || hasGap) return { ...row, unclean: 'corrupt' }
+  if (row.flush === 'interval' && (isOtherBoot || lacksIntervalGroups(context)))
+    return { ...row, unclean: row.unclean ?? 'interval' }
   return row
+}
+
+/** True if acknowledged groups are gone without a reboot, because the kernel evicted pages whose sync had failed. */
+function lacksIntervalGroups({ rings, intervalGroup }: RecoveryContext): boolean {
+  return rings.some(
+    ({ mode, ring, hasHole }) => mode === 'interval' && (hasHole || ring.lastGroup < intervalGroup),
+  )
 }
 
 /**

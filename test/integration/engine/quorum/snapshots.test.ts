@@ -89,6 +89,18 @@ test('a node starts from the newest snapshot, or from the previous one if that i
   })
 })
 
+test('a snapshot that cannot be opened for lack of descriptors is not taken for corrupt', async () => {
+  const fixture = new QuorumFixture({ voters: 1 })
+  await fixture.run(async () => {
+    const { leader } = await trimLeaderLog(fixture)
+    fixture.stop(leader)
+    const { disk } = leader.machine
+    for (const pathPrefix of disk.filePaths().filter((path) => path.includes('/snapshots/')))
+      disk.faults.inject({ on: 'open', code: 'no-descriptors', afterCount: 0, pathPrefix })
+    await expect(fixture.start(leader)).rejects.toMatchObject({ code: 'no-descriptors' })
+  })
+})
+
 test('a sole voter whose snapshots are all corrupt fails to start and says why', async () => {
   const fixture = new QuorumFixture({ voters: 1 })
   await fixture.run(async () => {

@@ -10,11 +10,14 @@ export async function openWithSegments(
 ): Promise<LogDirectory> {
   return world.open(world.settings, ({ files, stores }) => ({
     stores,
-    files: Object.assign(Object.create(files) as typeof files, {
-      open: async (...args: Parameters<typeof files.open>) => {
-        const file = await files.open(...args)
-        return args[0].endsWith('.segment') ? wrap(file) : file
+    files: Object.assign(
+      { ...files },
+      {
+        open: async (...args: Parameters<typeof files.open>) => {
+          const file = await files.open(...args)
+          return args[0].endsWith('.segment') ? wrap(file) : file
+        },
       },
-    }),
+    ),
   }))
 }

@@ -117,7 +117,7 @@ test('after a failed sync, the dropped pages are readable until a power loss', a
     machine.disk.faults.inject({ on: 'sync', code: 'io', afterCount: 0 })
     await expect(file.sync()).rejects.toMatchObject({ code: 'io' })
     expect((await file.read(0, 100)).length).toBe(100)
-    await file.sync()
+    await (await ports.files.open('/a', { mode: 'write' })).sync()
     machine.powerOff()
     const again = await machine.start().ports.files.open('/a', { mode: 'read' })
     expect(Array.from(await again.read(0, 100)).some((byte) => byte !== 0)).toBe(false)

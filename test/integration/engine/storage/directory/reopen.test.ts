@@ -141,7 +141,7 @@ test('a log keeps its policy when its directory is reopened', async () => {
   })
 })
 
-test('an open reports a log as unclean if its sync failed during the previous open', async () => {
+test('an open writes a group again if its sync failed during the previous open', async () => {
   const world = new StorageFixture({ seed: 3, host })
   await world.scheduler.run(async () => {
     await world.format()
@@ -157,7 +157,7 @@ test('an open reports a log as unclean if its sync failed during the previous op
     world.kill()
     const again = await world.open()
     const [durableOffset] = again.logs().map((each): number => each.durableOffset())
-    expect(again.report.uncleanLogs).toHaveLength(1)
+    expect(again.report.uncleanLogs).toEqual([])
     world.powerOff()
     const left = (await world.open()).logs().map((each): number => each.endOffset())
     expect(left).toEqual([durableOffset])

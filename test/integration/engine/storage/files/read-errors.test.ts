@@ -37,7 +37,6 @@ test('an unreadable segment is corruption, and the next open reports it', async 
     faults.inject({ on: 'read', code: 'io', afterCount: 0, isPersistent: true, pathPrefix })
     const read = async (): Promise<unknown> => log.read({ from: offset(0), bytesMax: 1e6 })
     await expect(read()).rejects.toMatchObject({ code: 'corrupt' })
-    faults.clear()
     await directory.close()
     world.kill()
     const { report } = await world.open()

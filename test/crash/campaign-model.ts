@@ -1,0 +1,90 @@
+/**
+ * What the logs of a campaign must contain, according to the workers' requests and the driver's faults. It keeps its own
+ * steps, so that it can return to an earlier state together with the directory.
+ */
+import { CompactedLog } from '../../src/sim/storage/compacted-log.ts'
+import { LogModel } from '../../src/sim/storage/log-model.ts'
+import { topicOf } from '../../src/sim/storage/storage-fixture.ts'
+import { type CampaignConfig } from './campaign-config.ts'
+import { AppendHistory } from './hot-copy.ts'
+import { type Message, type ModelEvent } from './protocol.ts'
+import { applyEvent } from './reporting-model.ts'
+
+type Opened = Extract<Message, { type: 'opened' }>
+
+export class CampaignModel {
+  readonly logs: readonly LogModel[]
+  readonly #config: CampaignConfig
+  readonly #histories: readonly AppendHistory[]
+  readonly #steps: ((log: LogModel) => unknown)[] = []
+
+  constructor(
+    config: CampaignConfig,
+    histories: readonly AppendHistory[] = config.flushes.map(() => new AppendHistory()),
+  ) {
+    this.#config = config
+    this.#histories = histories
+    this.logs = config.flushes.map((flush, index) => {
+      const compacted = config.areCompacted[index] === true ? new CompactedLog(true) : undefined
+      return new LogModel(index, flush, compacted)
+    })
+  }
+
+  copy(): CampaignModel {
+    const copy = new CampaignModel(this.#config, this.#histories)
+    for (const step of this.#steps) copy.forEachLog(step)
+    return copy
+  }
+
+  forEachLog<T>(step: (log: LogModel) => T): readonly T[] {
+    this.#steps.push(step)
+    return this.logs.map(step)
+  }
+
+  apply(index: number, event: ModelEvent): void {
+    if (event.type === 'append') this.#histories[index]?.add(event)
+    this.forEachLog((log) => {
+      if (log.index === index) applyEvent(log, event)
+    })
+  }
+
+  /** Returns the violations of a recovery that must have everything. */
+  compare(opened: Opened): readonly string[] {
+    const violations = this.forEachLog((log) => {
+      const unclean = opened.report.uncleanLogs.find(
+        ({ topicId }) => topicId === topicOf(log.index),
+      )
+      return log.check(opened.logs[log.index], unclean)
+    })
+    return [...violations, this.#markMismatch(opened), ...this.#resumeHistories(opened)].filter(
+      (each) => each !== undefined,
+    )
+  }
+
+  /** Returns the violations of a hot copy, and continues with its contents. */
+  adoptHotCopy(opened: Opened): readonly string[] {
+    this.forEachLog((log) => {
+      const found = opened.logs[log.index]
+      log.presence = found === undefined ? 'gone' : 'there'
+      log.flush = opened.flushes[log.index] ?? log.flush
+      if (found !== undefined) log.adopt(found)
+    })
+    return this.#resumeHistories(opened)
+  }
+
+  #resumeHistories({ logs }: Opened): readonly string[] {
+    return logs.flatMap((found, index) => {
+      const isCompacted = this.#config.areCompacted[index] === true
+      if (found === undefined || this.#histories[index]?.resume(found, isCompacted) === true)
+        return []
+      return [`offsets ${found.start} to ${found.end} of log ${index} are not part of one history`]
+    })
+  }
+
+  #markMismatch({ logs: [log], lastEpochs: [epoch = -1], markedEnd }: Opened): string | undefined {
+    if (!this.#config.isMetadata || markedEnd === undefined || log === undefined) return undefined
+    const isShort = epoch === markedEnd.epoch && log.end < markedEnd.endOffset
+    if (epoch >= markedEnd.epoch && !isShort) return undefined
+    return `the log ends at ${log.end} in epoch ${epoch}, but its commit mark says ${markedEnd.endOffset} in epoch ${markedEnd.epoch}`
+  }
+}
