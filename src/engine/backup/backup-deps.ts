@@ -11,6 +11,7 @@ import { type Ports } from '../ports/ports.ts'
 import { type MetadataPublisher } from '../quorum/metadata-publisher.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
 import { type SteadyTime } from '../runtime/steady-time.ts'
+import { type StoreMarks } from '../tiered/store-marks.ts'
 import { StoredSeries } from '../tiered/stored-series.ts'
 import { type TierDeps } from '../tiered/tier-deps.ts'
 
@@ -37,6 +38,7 @@ export interface BackupDeps {
   readonly clusterId: ClusterId
   readonly nodeConfig: NodeConfigContext
   readonly background: Lifecycle
+  readonly marks: StoreMarks
   readonly metadata: MetadataPublisher
   /** Undefined if no object store is configured. */
   readonly store: BackupStore | undefined

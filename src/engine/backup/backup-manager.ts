@@ -26,7 +26,6 @@ import { isLowestBroker } from '../../core/tiered/policy.ts'
 import { type Metric, metric } from '../ports/telemetry.ts'
 import { Backoff } from '../runtime/backoff.ts'
 import { sleep } from '../runtime/sleep.ts'
-import { briefBudgetMs } from '../tiered/store-retries.ts'
 import { type StoredSeries } from '../tiered/stored-series.ts'
 import {
   AttemptFailure,
@@ -37,6 +36,7 @@ import {
   requireStore,
 } from './backup-deps.ts'
 import { BackupParticipant } from './backup-participant.ts'
+import { SeriesMark } from './series-mark.ts'
 import { sweepSeries } from './sweep-series.ts'
 import { takeRestorePoint } from './take-restore-point.ts'
 
@@ -64,6 +64,7 @@ export class BackupManager {
   readonly participant: BackupParticipant
   readonly #deps: BackupDeps
   readonly #backoff: Backoff
+  readonly #mark: SeriesMark
   /** The wall-clock time of the newest known restore point. */
   #newestAtMs: number | undefined
   /** Whether `#newestAtMs` comes from the store. Otherwise its absence proves nothing. */
@@ -82,6 +83,7 @@ export class BackupManager {
   constructor(deps: BackupDeps) {
     this.#deps = deps
     this.#backoff = new Backoff({ initialMs: retryMsMin, maxMs: checkMsMax }, deps.ports.entropy)
+    this.#mark = new SeriesMark(deps)
     this.participant = new BackupParticipant(deps)
   }
 
@@ -172,7 +174,7 @@ export class BackupManager {
     const seriesId = await this.#seriesId()
     if (seriesId === undefined) return
     const series = openSeries(this.#deps, seriesId)
-    const head = await series.head(briefBudgetMs).catch((cause: unknown) => {
+    const head = await this.#mark.checkedHead(series).catch((cause: unknown) => {
       if (isCorruption(cause)) this.#corruption = cause.message
       throw cause
     })
@@ -194,6 +196,7 @@ export class BackupManager {
       durationMs,
     })
     this.#sweepIfDue(series, points)
+    await this.#mark.onTaken(series, points)
     await this.#inspect(series, newest)
   }
 

@@ -17,7 +17,14 @@ import { firstGap } from '../../core/record/imported-batches.ts'
 import { encodeGap } from '../../core/record/producer-reset.ts'
 import { encodeProducers } from '../../core/replica/producer-snapshot.ts'
 import { ProducerState } from '../../core/replica/producer-state.ts'
-import { bytesOf, endOf, type Manifest, withObject, withStart } from '../../core/tiered/manifest.ts'
+import {
+  bytesOf,
+  endOf,
+  type Manifest,
+  referencedNames,
+  withObject,
+  withStart,
+} from '../../core/tiered/manifest.ts'
 import { describeBlocks, encodeIndex } from '../../core/tiered/object-index.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
 import { StorageFault } from '../ports/fault.ts'
@@ -100,11 +107,27 @@ export class PartitionCopier {
   /** Progress from an attempt with another sequence is unusable unless it was published, because its objects expire. */
   async #earlier({ series, sequence, previous }: CopyJob): Promise<Progress | undefined> {
     const progress = this.#progress
-    if (progress?.sequence === sequence) return progress
+    if (progress?.sequence === sequence && (await this.#isStored(progress, series, previous)))
+      return progress
     if (previous === undefined) return undefined
     if (progress?.name === previous) return progress
     const manifest = await unlessDamaged(series.manifest(this.#stored, previous))
     return manifest && { sequence, manifest, name: previous }
+  }
+
+  /** The earlier attempt may have written to an unmounted directory, or the store may have returned to an older state. */
+  async #isStored(
+    { manifest, name }: Progress,
+    series: StoredSeries,
+    previous: string | undefined,
+  ): Promise<boolean> {
+    if (name !== undefined && name === previous) return true
+    const { bucket, prefix } = this.#stored
+    const stored = new Set(await series.retried(async () => bucket.list(prefix)))
+    return (
+      [...referencedNames(manifest)].every((each) => stored.has(each)) &&
+      (name === undefined || stored.has(name))
+    )
   }
 
   /**

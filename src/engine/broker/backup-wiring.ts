@@ -25,6 +25,7 @@ export function createBackups(
     background,
     metadata,
     clusterId: deps.identity.clusterId,
+    marks: deps.marks,
     store: deps.tiers?.store(),
     hosted: () => deps.partitions.all(),
     isServing: () => deps.registrationState.isServing(),
@@ -47,7 +48,7 @@ export function createBackups(
     },
     readOffsets: async (partition, deadlineAtMs) => groups.shardPositions(partition, deadlineAtMs),
     readShares: async (partition, deadlineAtMs) => shares.states(partition, deadlineAtMs),
-    alterCluster: async (key, value) => alterCluster(deps.adminConnection, key, value),
+    alterCluster: async (key, value) => alterCluster(deps.adminConnection, [[key, value]]),
     callBroker: async (to, request, timeoutMs) => {
       const call = { api: 'backup-step', request } as const
       return deps.peerConnections.request(to, call, { timeoutMs, signal: background.signal })

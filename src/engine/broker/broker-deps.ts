@@ -38,6 +38,7 @@ import { type LogDirectories } from '../storage/log-directories.ts'
 import { type AddPartitionsToTransaction } from '../state-machine/add-partitions-to-transaction.ts'
 import { LeaderCalls } from '../state-machine/leader-calls.ts'
 import { type StoreCheck } from '../tiered/store-check.ts'
+import { StoreMarks } from '../tiered/store-marks.ts'
 import { MissingStore } from '../tiered/missing-store.ts'
 import { type RemoteLogManager } from '../tiered/remote-log-manager.ts'
 import { brokerHello, type BrokerIdentity } from './broker-identity.ts'
@@ -56,7 +57,7 @@ import { ReplicaFetchSessions } from './replication/replica-fetch-sessions.ts'
 import { ReplicaManager } from './replica-manager.ts'
 import { RegistrationState } from './registration-state.ts'
 import { type SchemaRegistry } from '../schemas/schema-registry.ts'
-import { createSchedules, createSchemaRegistry, createTiers } from './wiring.ts'
+import { alterCluster, createSchedules, createSchemaRegistry, createTiers } from './wiring.ts'
 import { featureWritePolicies } from './write-policy-wiring.ts'
 import { type ReplicaCheckpoints } from './replica-checkpoints.ts'
 import { DivergedReplicas } from './replication/diverged-replicas.ts'
@@ -121,6 +122,7 @@ interface BaseDeps {
   readonly partitions: Partitions
   readonly writePolicies: WritePolicies
   readonly warehouse: Warehouse
+  readonly marks: StoreMarks
   readonly tableHolds: TableHolds
   readonly purgatory: Purgatory
   readonly announcer: Announcer
@@ -246,18 +248,18 @@ function createBaseDeps(options: BrokerOptions): BaseDeps {
   })
   const background = new Lifecycle(telemetry, options.onFailure)
   const nodeConfig = { nodeId: identity.nodeId, settings }
-  const warehouseDeps = { ports, identity, nodeConfig, metadata, background }
+  const adminConnection = newConnection()
+  const alter = alterCluster.bind(undefined, adminConnection)
+  const marks = new StoreMarks({ clock, metadata, background, alterCluster: alter })
+  const warehouseDeps = { ports, identity, nodeConfig, metadata, background, marks }
   const warehouse = new Warehouse(warehouseDeps, options.storeCheck)
   return {
-    ports,
-    identity,
+    ...warehouseDeps,
     directories,
-    metadata,
     wheel,
     registrationState,
     purgatory,
     peers,
-    nodeConfig,
     fetchBytesMax: currentSetting(metadata, nodeConfig, 'fetch.max.bytes'),
     time: new SteadyTime(clock),
     throttle: new ReplicationQuotaManager({
@@ -267,7 +269,6 @@ function createBaseDeps(options: BrokerOptions): BaseDeps {
       localId: identity.nodeId,
       closing: background.signal,
     }),
-    background,
     peerConnections,
     leaderCalls: new LeaderCalls({
       ports,
@@ -280,7 +281,7 @@ function createBaseDeps(options: BrokerOptions): BaseDeps {
     warehouse,
     tableHolds: new TableHolds(warehouseDeps, warehouse),
     announcer: new Announcer(purgatory),
-    adminConnection: newConnection(),
+    adminConnection,
     isrConnection: newConnection(),
     heartbeatConnection: newConnection(),
   }

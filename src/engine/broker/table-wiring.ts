@@ -20,6 +20,7 @@ export function createTables(broker: BrokerDeps): Tables {
     background,
     time,
     leaderCalls,
+    marks: broker.marks,
     hasUpToDateImage: () => isUpToDateImage(metadata.current(), identity),
     callRegistry: async (api, request, limits) => broker.schemas.handle(api, request, limits),
   }

@@ -37,7 +37,7 @@ const timeoutMs = 10_000
 
 interface TieredStorageDeps extends Pick<
   TierBrokerDeps,
-  'ports' | 'time' | 'nodeConfig' | 'background' | 'storage'
+  'ports' | 'time' | 'nodeConfig' | 'background' | 'storage' | 'marks'
 > {
   readonly identity: BrokerIdentity
   readonly metadata: MetadataPublisher
@@ -55,6 +55,7 @@ export function createTiers(deps: TieredStorageDeps, check: StoreCheck): RemoteL
     nodeConfig,
     background,
     storage,
+    marks: deps.marks,
     clusterId: deps.identity.clusterId,
     image: () => deps.metadata.current(),
     hosted: () => deps.partitions.all(),
@@ -91,17 +92,16 @@ export function createTierTasks(
       const listed = await groups.handle('list-groups', request, context)
       return listed.ok ? listed.value.groups.map(({ groupId }) => groupId) : undefined
     },
-    alterCluster: async (key, value) => alterCluster(connection, key, value),
+    alterCluster: async (key, value) => alterCluster(connection, [[key, value]]),
   }
 }
 
-/** Requests that the controller set a cluster config, or remove it if there is no value. It may fail silently. */
+/** Requests that the controller set cluster configs, or remove those without a value. It may fail silently. */
 export async function alterCluster(
   connection: NodeConnection,
-  key: string,
-  value?: string,
+  entries: readonly (readonly [string, string | undefined])[],
 ): Promise<void> {
-  const changes = [{ key, ...(value !== undefined && { value }) }]
+  const changes = entries.map(([key, value]) => ({ key, ...(value !== undefined && { value }) }))
   const resources = [{ resource: { type: 'cluster', name: '' }, changes }] as const
   try {
     await connection.request('alter-configs', { resources, validateOnly: false }, { timeoutMs })

@@ -6,6 +6,8 @@
 import { timestampOf } from '../../base/ages.ts'
 import { present } from '../../base/assert.ts'
 import { type Epoch, type TopicId } from '../../base/id.ts'
+import { markLevel, storeMarkKey } from '../../core/config/store-marks.ts'
+import { isBehindMark, isMarkOf, tableMark } from '../../core/iceberg/table/table-mark.ts'
 import {
   type CommitBase,
   committed,
@@ -18,7 +20,13 @@ import { type TablePolicy } from '../../core/iceberg/table/table-policy.ts'
 import { ObjectStoreFault } from '../ports/object-store.ts'
 import { ManifestFiles } from './manifest-files.ts'
 import { type TableDeps, TableFault } from './table-deps.ts'
-import { newTableUuid, type StoredTable, type TableHead, type TableStore } from './table-store.ts'
+import {
+  missingTable,
+  newTableUuid,
+  type StoredTable,
+  type TableHead,
+  type TableStore,
+} from './table-store.ts'
 
 /** The leadership of partition 0 that makes a broker the writer. */
 export interface WriterTerm {
@@ -32,12 +40,15 @@ export class OwnedTable {
   readonly files: ManifestFiles
   readonly #deps: TableDeps
   readonly #term: WriterTerm
+  readonly #markKey: string
   /** The result of this writer's last write, if the store acknowledged it. */
   #owned: StoredTable | undefined
+  #fenceCount = 0
 
   constructor(deps: TableDeps, term: WriterTerm, store: TableStore) {
     this.#deps = deps
     this.#term = term
+    this.#markKey = storeMarkKey('table', term.topicId)
     this.store = store
     this.files = new ManifestFiles(store, deps.ports.entropy)
   }
@@ -47,19 +58,34 @@ export class OwnedTable {
     return this.#owned
   }
 
+  /** How often `own` has found something other than this writer's last write. */
+  fenceCount(): number {
+    return this.#fenceCount
+  }
+
   current(): StoredTable {
     return present(this.#owned, 'an owned table')
   }
 
-  /** Confirms that the last write is this writer's, or fences. Creates a table that does not exist. */
+  /** Confirms that the last write is this writer's, or fences. Creates a table that has never existed. */
   async own(policy: TablePolicy): Promise<void> {
+    const mark = this.#deps.marks.get(this.#markKey)
     const found = await this.store.current(this.#owned).catch((cause: unknown) => {
       const isCorrupt = cause instanceof ObjectStoreFault && cause.code === 'damaged'
       throw isCorrupt ? this.#needsRebuild(cause.message) : cause
     })
-    if (found !== undefined && found === this.#owned) return
+    if (found !== undefined && found === this.#owned) {
+      this.#markIfNew(found.metadata)
+      return
+    }
     this.#owned = undefined
-    if (found === undefined) return this.#create(policy)
+    this.#fenceCount += 1
+    if (found === undefined) return this.#create(policy, mark)
+    if (isBehindMark(found.metadata, mark))
+      throw new TableFault(
+        `${this.store.location} has an older state of the table than the cluster has written. Restore the current warehouse, or continue without the rows that the topic no longer has: sluice table resume ${this.#term.topic}`,
+        { isPermanent: true },
+      )
     this.#checkEpoch(found)
     if (found.metadata.isDeleted) return this.#write(found, this.#empty(found, policy))
     if (found.metadata.location !== this.store.location)
@@ -74,19 +100,33 @@ export class OwnedTable {
     await this.#write(current, committed(this.#baseOf(current, policy), change))
   }
 
+  /** Like `own`, but accepts a table that is behind its mark. Returns whether it was. */
+  async ownEvenIfOlder(policy: TablePolicy): Promise<boolean> {
+    const mark = this.#deps.marks.get(this.#markKey)
+    const head = await this.store.currentOrHead()
+    const isOlder = 'metadata' in head && isBehindMark(head.metadata, mark)
+    if (isOlder && !(await this.#deps.marks.remove(this.#markKey)))
+      throw new TableFault('The controller has not recorded the change')
+    await this.own(policy)
+    return isOlder
+  }
+
   /** Replaces the table with an empty one, even if it is unreadable. Its files become garbage. */
   async reset(policy: TablePolicy): Promise<void> {
-    const head = await this.store.currentOrHead()
-    if ('metadata' in head) this.#checkEpoch(head)
+    const found = await this.store.currentOrHead()
+    if ('metadata' in found) this.#checkEpoch(found)
+    const version = Math.max(found.version, markLevel(this.#deps.marks.get(this.#markKey)))
+    const head = { version, pointerTag: found.pointerTag }
     await this.#write(head, this.#empty(head, policy))
   }
 
-  async #create(policy: TablePolicy): Promise<void> {
+  async #create(policy: TablePolicy, mark: string | undefined): Promise<void> {
     // A new table would sweep those files, although restoring the pointer would bring the old one back.
     if ((await this.store.list()).some((path) => path.startsWith('data/')))
       throw this.#needsRebuild(
         `${this.store.location} has data files, but no metadata/version-hint.text`,
       )
+    if (mark !== undefined) throw this.#needsRebuild(missingTable(this.store))
     const head = { version: 0, pointerTag: undefined }
     await this.#write(head, this.#empty(head, policy))
   }
@@ -95,6 +135,13 @@ export class OwnedTable {
     this.#owned = undefined
     this.#owned = await this.store.commit(head, metadata)
     if (this.#owned === undefined) throw new TableFault('Another write to the table came first')
+    this.#markIfNew(metadata)
+  }
+
+  #markIfNew(metadata: TableMetadata): void {
+    const { marks } = this.#deps
+    if (!isMarkOf(marks.get(this.#markKey), metadata))
+      marks.raiseSoon(this.#markKey, tableMark(metadata))
   }
 
   #checkEpoch({ metadata }: StoredTable): void {

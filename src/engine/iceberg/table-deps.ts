@@ -10,6 +10,7 @@ import { type Ports } from '../ports/ports.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
 import { type Notifier } from '../runtime/notifier.ts'
 import { type SteadyTime } from '../runtime/steady-time.ts'
+import { type StoreMarks } from '../tiered/store-marks.ts'
 import { type LeaderCalls } from '../state-machine/leader-calls.ts'
 
 /** What every broker needs to read tables. */
@@ -22,6 +23,7 @@ export interface WarehouseDeps {
   readonly nodeConfig: NodeConfigContext
   readonly metadata: { readonly current: () => MetadataImage; readonly published: Notifier }
   readonly background: Lifecycle
+  readonly marks: StoreMarks
 }
 
 /** What a broker also needs to write them. */

@@ -3,6 +3,8 @@
  * reads that from the warehouse in the background, and only on demand. Until it knows, it retains everything.
  */
 import { offset, type Offset, type TopicId } from '../../base/id.ts'
+import { storeMarkKey } from '../../core/config/store-marks.ts'
+import { isBehindMark, tableMark } from '../../core/iceberg/table/table-mark.ts'
 import { hasTable } from '../../core/iceberg/table/table-policy.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
 import { Semaphore } from '../runtime/semaphore.ts'
@@ -51,19 +53,32 @@ export class TableHolds {
     this.#holds.set(id, hold)
     if (ports.clock.nowMs() - hold.readAtMs < refreshIntervalMs) return hold
     hold.readAtMs = Infinity
-    background.spawn('table-hold', async () =>
-      this.#reads.run(async () => {
-        try {
-          hold.table = await (await this.#warehouse.table(id)).current(hold.table)
-        } catch (cause) {
-          ports.telemetry.log('warn', 'table-offsets-unknown', {
-            topicId: id,
-            reason: reasonOf(cause),
-          })
-        }
-        hold.readAtMs = ports.clock.nowMs()
-      }),
-    )
+    background.spawn('table-hold', async () => {
+      try {
+        await this.#refresh(id, hold)
+      } catch (cause) {
+        ports.telemetry.log('warn', 'table-offsets-unknown', {
+          topicId: id,
+          reason: reasonOf(cause),
+        })
+      }
+      hold.readAtMs = ports.clock.nowMs()
+    })
     return hold
+  }
+
+  /** A version releases records only once it is marked, so that a warehouse which loses it is detected. */
+  async #refresh(id: TopicId, hold: Hold): Promise<void> {
+    const { marks } = this.#deps
+    const key = storeMarkKey('table', id)
+    const mark = marks.get(key)
+    const table = await this.#reads.run(async () =>
+      (await this.#warehouse.table(id)).current(hold.table),
+    )
+    const isMarked =
+      table !== undefined &&
+      !isBehindMark(table.metadata, mark) &&
+      (await marks.raise(key, tableMark(table.metadata)))
+    hold.table = isMarked ? table : undefined
   }
 }

@@ -28,6 +28,7 @@ export class TableMaintenance {
   readonly #table: OwnedTable
   /** When each unreferenced file was first seen, oldest first. A new writer starts the delay again. */
   readonly #garbage = new Map<string, number>()
+  #checkedFenceCount = 1
   #listedAtMs = -Infinity
 
   constructor(deps: TableDeps, table: OwnedTable) {
@@ -105,7 +106,17 @@ export class TableMaintenance {
     this.#listedAtMs = nowMs
   }
 
+  /** The writer also fences when the warehouse has returned to another state, which may still reference the garbage. */
+  async #recheckGarbage(): Promise<void> {
+    const fenceCount = this.#table.fenceCount()
+    if (fenceCount !== this.#checkedFenceCount && this.#garbage.size > 0)
+      for (const path of await this.#table.files.referenced(this.#table.current()))
+        this.#garbage.delete(path)
+    this.#checkedFenceCount = fenceCount
+  }
+
   async #removeGarbage(): Promise<boolean> {
+    await this.#recheckGarbage()
     const seenBeforeMs =
       this.#deps.ports.clock.nowMs() - this.#setting('iceberg.file.delete.delay.ms')
     const due: string[] = []

@@ -14,6 +14,7 @@ import {
   type TableName,
   type WriterStatus,
 } from '../../core/api/tables.ts'
+import { storeMarkKey, unsetMarkCommand } from '../../core/config/store-marks.ts'
 import { describeTable, tableNameOf } from '../../core/iceberg/table/description.ts'
 import { hasTable, topicsWithTables } from '../../core/iceberg/table/table-policy.ts'
 import { type Timer } from '../ports/clock.ts'
@@ -22,7 +23,7 @@ import { mapBounded } from '../runtime/semaphore.ts'
 import { deleteTable } from './delete-table.ts'
 import { reasonOf, type TableDeps } from './table-deps.ts'
 import { type TableManager } from './table-manager.ts'
-import { type StoredTable } from './table-store.ts'
+import { missingTable, type StoredTable } from './table-store.ts'
 import { readEnds } from './topic-offsets.ts'
 import { type Warehouse } from './warehouse.ts'
 
@@ -127,6 +128,9 @@ export class TableRequests {
 
   async #describeAll(deadlineAtMs: number): Promise<Outcome<Apis['describe-tables']['response']>> {
     const enabled = topicsWithTables(this.#deps.metadata.current()).map(({ id }) => id)
+    const marked = [...this.#deps.metadata.current().topicIds.values()].filter((id) =>
+      this.#isMarked(id),
+    )
     // The enabled tables each report why the warehouse fails.
     const stored = await this.#warehouse.topicIds().catch((cause: unknown) => {
       if (enabled.length > 0 && cause instanceof ObjectStoreFault) return []
@@ -134,7 +138,7 @@ export class TableRequests {
     })
     const tables = await mapBounded(
       readConcurrency,
-      [...new Set([...enabled, ...stored])],
+      [...new Set([...enabled, ...marked, ...stored])],
       async (id) => this.#describe(id, deadlineAtMs),
     )
     return { ok: true, value: { tables: byName(tables.filter((table) => table !== undefined)) } }
@@ -240,6 +244,13 @@ export class TableRequests {
     if (table.name !== name) return notFound(name)
     const outcome = await deleteTable(this.#deps, { store, head, table, deadlineAtMs })
     if (!outcome.ok) return outcome
+    const markKey = storeMarkKey('table', id)
+    if (head.version === 0 && !outcome.value && this.#isMarked(id))
+      return reject(
+        'POLICY_VIOLATION',
+        `${missingTable(store)}. Nothing was deleted. To forget the table: ${unsetMarkCommand(markKey)}`,
+      )
+    await this.#deps.marks.remove(markKey)
     return outcome.value ? { ok: true, value: { isChanged: true } } : notFound(name)
   }
 
@@ -257,6 +268,7 @@ export class TableRequests {
     if (!this.#warehouse.isConfigured() && !hasTable(image, image.topics.get(id)?.name ?? ''))
       return undefined
     const { clock } = this.#deps.ports
+    const isMarked = this.#isMarked(id)
     const store = await this.#warehouse.table(id)
     // The store's own retries would outlast the caller, who would then learn no reason.
     let timer: Timer | undefined
@@ -266,7 +278,12 @@ export class TableRequests {
       })
     })
     const stored = await Promise.race([store.current(), late]).finally(() => timer?.cancel())
+    if (stored === undefined && isMarked) throw new ObjectStoreFault(missingTable(store), 'damaged')
     return stored?.metadata.isDeleted === true ? undefined : stored
+  }
+
+  #isMarked(id: TopicId): boolean {
+    return this.#deps.marks.get(storeMarkKey('table', id)) !== undefined
   }
 
   /** The caller's ACLs were checked for the name, so a table must be verified to have that name before it is used. */

@@ -132,6 +132,11 @@ export class TableStore {
   }
 }
 
+/** Describes a table that has a store mark but no pointer. */
+export function missingTable({ location }: TableStore): string {
+  return `The table is missing from ${location}: the warehouse may be unmounted, emptied or a different one`
+}
+
 /** A random UUID in the form that Iceberg's readers parse. */
 export function newTableUuid(entropy: Entropy): string {
   return 'xxxxxxxx-xxxx-4xxx-8xxx-xxxxxxxxxxxx'.replaceAll('x', () =>

@@ -174,11 +174,12 @@ export class TableWriter {
     const run = async ({ table, appender, topic, policy }: Turn): Promise<Outcome<boolean>> => {
       if (clock.nowMs() >= deadlineAtMs)
         return reject('THROTTLED', 'The table is busy with a commit. Try again.')
-      await (action === 'rebuild' ? table.reset(policy) : table.own(policy))
+      if (action === 'rebuild') await table.reset(policy)
+      const wasOlder = action === 'resume' && (await table.ownEvenIfOlder(policy))
       const { metadata } = table.current()
       if (metadata.key !== policy.key)
         return reject('POLICY_VIOLATION', explainPause(metadata, policy) ?? '')
-      const isChanged = action === 'rebuild' || (await appender.resume(topic, policy))
+      const isChanged = action === 'rebuild' || (await appender.resume(topic, policy)) || wasOlder
       if (isChanged) telemetry.log('info', 'table-altered', { topic: topic.name, action })
       return { ok: true, value: isChanged }
     }

@@ -49,6 +49,10 @@ export class DeletedTopicCleaner {
       if (atMs === undefined) continue
       this.#deletedAtMs.set(topicId, atMs)
       if (this.#ages.at(time.now())(topicId, atMs) < keepMs) continue
+      // An unmounted store has nothing to remove, and the objects would stay once it returns.
+      const storedAtMs = await this.#ensureDeletionMarker(prefix)
+      this.#deletedAtMs.set(topicId, storedAtMs ?? atMs)
+      if (storedAtMs !== atMs) continue
       await this.#removeAll(prefix)
       ports.telemetry.log('info', 'deleted-topic-removed', { topic, topicId })
       await this.#removeConfig(key)

@@ -11,10 +11,17 @@
 import { assert } from '../../base/assert.ts'
 import { type Offset } from '../../base/id.ts'
 import { topicResource } from '../../core/config/effective-config.ts'
+import { markLevel, storeMarkKey, unsetMarkCommand } from '../../core/config/store-marks.ts'
 import { originalReplicas } from '../../core/metadata/image/reassignment.ts'
 import { type Leader } from '../../core/replica/leader.ts'
 import { encodeManifest } from '../../core/tiered/documents.ts'
-import { resetMarkerName, manifestName, objectName, writerEpoch } from '../../core/tiered/keys.ts'
+import {
+  resetMarkerName,
+  manifestName,
+  objectName,
+  topicPrefix,
+  writerEpoch,
+} from '../../core/tiered/keys.ts'
 import {
   assertChange,
   endOf,
@@ -78,6 +85,29 @@ export class ManifestStore {
    */
   verify(): void {
     this.#written = undefined
+  }
+
+  /** Returns whether the store still has this replica's last write. If not, the next change takes ownership again. */
+  async confirm(): Promise<boolean> {
+    const { bucket, controlRequests } = this.#deps
+    return this.#mutex.run(async () => {
+      if (this.#written === undefined) return false
+      const key = this.#stored.prefix + manifestName
+      const found = await controlRequests.run(async () => bucket.get(key, () => undefined))
+      return this.#keepIfAt(found?.version)
+    })
+  }
+
+  #keepIfAt(version: string | undefined): boolean {
+    if (this.#written?.version !== version) this.verify()
+    return this.#written !== undefined
+  }
+
+  /** Records in the metadata that the topic has a manifest. Call it after a change has succeeded. */
+  mark(): void {
+    const { marks } = this.#deps
+    const key = storeMarkKey('tiered', this.#hosted.topicId)
+    if (marks.get(key) === undefined) marks.raiseSoon(key, String(this.#hosted.partition))
   }
 
   /**
@@ -219,6 +249,7 @@ export class ManifestStore {
     const { prefix } = this.#stored
     const { log, topicName, partition } = this.#hosted
     const localStart = log.startOffset()
+    if (localStart === 0 && found === undefined) return this.#rejectIfWrongStore()
     if (localStart <= (found === undefined ? 0 : endOf(found))) return
     const isExpected = this.#isNewlyEnabled(leader) || !isRemoteStorageEnabled(image(), topicName)
     if (found !== undefined && (isExpected || explainsGap(found))) return
@@ -239,6 +270,24 @@ export class ManifestStore {
         : `offsets ${endOf(found)} to ${localStart - 1} of ${topicName}-${partition}, which are no longer on the brokers: if they were uploaded to another store, copy ${prefix} from there`
     throw new ObjectStoreFault(
       `${bucket.url} is missing ${missing}. To discard the records below offset ${localStart}, put an empty object at ${prefix}${resetMarkerName}`,
+    )
+  }
+
+  /**
+   * A partition that has all its records could upload them again, but an unmounted directory would then hold the only
+   * copy. The marked partition of the topic shows whether the store is the same.
+   */
+  async #rejectIfWrongStore(): Promise<void> {
+    const { bucket, controlRequests, clusterId, marks } = this.#deps
+    const { topicId, topicName } = this.#hosted
+    const markKey = storeMarkKey('tiered', topicId)
+    const marked = markLevel(marks.get(markKey))
+    if (marked < 0) return
+    const key = `${topicPrefix({ clusterId, topicId })}${marked}/${manifestName}`
+    if ((await controlRequests.run(async () => bucket.get(key, () => undefined))) !== undefined)
+      return
+    throw new ObjectStoreFault(
+      `${bucket.url} is missing ${key}, which the cluster has written: the store may be unmounted, emptied or a different one. To upload the local records of ${topicName} to it again: ${unsetMarkCommand(markKey)}`,
     )
   }
 

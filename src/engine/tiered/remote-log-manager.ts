@@ -55,6 +55,7 @@ const controlConcurrencyMax = 16
 const pollMsMax = 500
 const logIntervalMs = 60_000
 const verifyAfterMs = 5000
+const confirmIntervalRuns = 10
 const growthSampleMs = 5000
 const growthWindowMs = 300_000
 /** The fraction of the cache that is reserved for indexes. */
@@ -68,6 +69,7 @@ export class RemoteLogManager {
   /** When the current failure was last logged. */
   #loggedAtMs = -Infinity
   #verifiedAtMs = -Infinity
+  #confirmCount = 0
 
   constructor(deps: TierBrokerDeps, check: StoreCheck) {
     const { ports, nodeConfig, background } = deps
@@ -124,6 +126,11 @@ export class RemoteLogManager {
     const everyTask = (): number => taskMs
     this.#repeat('store-check', ensureChecked, everyTask)
     this.#repeat('store-required', requireStore, everyTask)
+    this.#repeat(
+      'store-contents',
+      async () => this.#confirmNext(),
+      () => confirmIntervalRuns * taskMs,
+    )
     this.#repeat('group-backup', async () => groups.runOnce(), uploadMs)
     // Run as often as records may be uploaded, so that their schemas do not lag an upload interval behind them.
     this.#repeat('schema-backup', async () => registry.runOnce(), everyTask)
@@ -164,6 +171,14 @@ export class RemoteLogManager {
     for (const each of this.#deps.hosted())
       lagMs = Math.max(lagMs, this.#replicas.get(each)?.tier?.measureUploadLagMs() ?? 0)
     return lagMs
+  }
+
+  /** Checks the manifests in turn, so that a store which has lost them is noticed even if all partitions are idle. */
+  async #confirmNext(): Promise<void> {
+    const led = [...this.#deps.hosted()]
+      .filter(({ state }) => state.leader() !== undefined)
+      .flatMap((each) => this.of(each) ?? [])
+    await led[this.#confirmCount++ % Math.max(1, led.length)]?.confirm()
   }
 
   #isInUse(): boolean {

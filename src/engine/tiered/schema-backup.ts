@@ -18,11 +18,15 @@ import { type TierDeps } from './tier-deps.ts'
  */
 export type ChangedSchemas = (known: string | undefined) => Promise<LeaderSnapshot | undefined>
 
+/** Unchanged schemas are written again after this long, in case the store has lost them. */
+const refreshMs = 3_600_000
+
 export class SchemaBackup {
   readonly #deps: TierDeps
   readonly #changed: ChangedSchemas
   /** The latest revision that needs no upload. */
   #revision: string | undefined
+  #refreshAtMs = 0
 
   constructor(deps: TierDeps, changed: ChangedSchemas) {
     this.#deps = deps
@@ -31,7 +35,10 @@ export class SchemaBackup {
 
   /** Rejects with `ObjectStoreFault`. */
   async runOnce(): Promise<void> {
-    const { bucket, clusterId, ensureChecked } = this.#deps
+    const { bucket, clusterId, ensureChecked, ports } = this.#deps
+    const nowMs = ports.clock.nowMs()
+    if (nowMs >= this.#refreshAtMs)
+      [this.#revision, this.#refreshAtMs] = [undefined, nowMs + refreshMs]
     const snapshot = await this.#changed(this.#revision)
     if (snapshot === undefined) return
     await ensureChecked()

@@ -10,6 +10,7 @@ import { type Ports } from '../ports/ports.ts'
 import { type Semaphore } from '../runtime/semaphore.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
 import { type SteadyTime } from '../runtime/steady-time.ts'
+import { type StoreMarks } from './store-marks.ts'
 import { type Bucket } from './bucket.ts'
 import { type ReadCache } from './read-cache.ts'
 
@@ -20,6 +21,7 @@ export interface TierBrokerDeps {
   readonly clusterId: ClusterId
   readonly nodeConfig: NodeConfigContext
   readonly background: Lifecycle
+  readonly marks: StoreMarks
   readonly storage: Pick<StorageFailureHandler, 'readFailed'>
   readonly image: () => MetadataImage
   readonly hosted: () => Iterable<HostedPartition>

@@ -82,6 +82,7 @@ export class TierMaintenance {
       this.#applyRetention(withTopic(found, manifests.topicSpec(leader)), leader, policy),
     )
     if (!wasKnown) this.#deps.onLoaded()
+    manifests.mark()
     await this.#loadProducers(manifest)
     const ageOf = this.#localAges.at(time.now())
     // Do this before the upload, so that a full disk gets free space even if the store accepts no more data.
@@ -223,7 +224,11 @@ export class TierMaintenance {
     const retained = isStoreRequired(image()) ? planned : undefined
     const to = maxOffset(retained ?? from, minOffset(manifest.start, highWatermark))
     assert(to <= maxOffset(from, endOf(manifest)), 'only uploaded records leave the brokers')
-    if (to <= from || !(await hosted.startAt(to))) return
+    if (to <= from) return
+    // The upload may be days old, and the store may have lost it since.
+    if (to > manifest.start && !(await manifests.confirm())) return
+    manifests.assertLeader(leader)
+    if (!(await hosted.startAt(to))) return
     const fields = { topic: hosted.topicName, partition: hosted.partition, from, to }
     ports.telemetry.log('info', 'local-start-moved', fields)
     onPartitionChanged(hosted)

@@ -103,6 +103,11 @@ export class TieredPartition implements RemoteRecords {
     this.#manifests.onEnabled(before)
   }
 
+  /** See `ManifestStore.confirm`. */
+  async confirm(): Promise<void> {
+    await this.#manifests.confirm()
+  }
+
   /** See `ManifestStore.verify`. */
   verify(): void {
     this.#manifests.verify()

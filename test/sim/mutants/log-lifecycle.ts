@@ -263,8 +263,8 @@ export const logLifecycleMutants: readonly Mutant[] = [
   {
     name: 'a backward clock jump hides how long the mirror of a compacted topic has lagged',
     file: 'src/core/mirror/progress.ts',
-    find: 'Math.max(now.nowMs - at.nowMs, now.wallMs - at.wallMs)',
-    replacement: 'now.wallMs - at.wallMs',
+    find: 'Math.max(now.nowMs - at.nowMs, now.wallMs - timestampOf(at))',
+    replacement: 'now.wallMs - timestampOf(at)',
     scenario: 'mirror',
     seedCountMax: 1,
     stagedIn: 'test/integration/engine/mirror/compacted.test.ts',

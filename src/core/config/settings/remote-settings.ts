@@ -140,6 +140,15 @@ export const deletedTopicPrefix = 'remote.log.deleted.'
  */
 export const generationPrefix = 'remote.log.generation.'
 
+/** See `core/config/store-marks.ts`. */
+export const storeMarkPrefix = 'remote.log.mark.'
+
+const storeMarkSetting = text(
+  'dynamic',
+  '',
+  'Set by the brokers to record that the object store holds a table, tiered records or restore points. Unset it to accept a store that has lost them.',
+)
+
 const generationSetting = text(
   'dynamic',
   '',
@@ -152,8 +161,9 @@ const deletedTopicSetting = text(
   'Marks a deleted topic, whose objects are removed after remote.log.keep.after.delete.ms, or a topic that has disabled tiered storage. Without this entry, the objects are kept indefinitely.',
 )
 
-/** The description of a cluster config whose key ends in a topic ID; undefined for any other key. */
+/** The description of a cluster config whose key ends in the ID of a topic or a series; undefined for any other key. */
 export function topicMarkerSetting(key: string): Setting | undefined {
+  if (key.startsWith(storeMarkPrefix)) return storeMarkSetting
   if (key.startsWith(generationPrefix)) return generationSetting
   return key.startsWith(deletedTopicPrefix) ? deletedTopicSetting : undefined
 }

@@ -32,6 +32,7 @@ import { flushCountRecords } from './flush-count.ts'
 import { rejectGroup, rejectGroupChanges } from './group.ts'
 import { tieringToggleRecords, rejectRemoteDefault, rejectRemote } from './tiered-storage.ts'
 import { rejectReceipts } from './receipts.ts'
+import { endedSeriesRecords, isOutdatedMark } from './store-marks.ts'
 import { rejectTable } from './tables.ts'
 import { rejectSchemaConfigs } from '../topics/schema-rules.ts'
 
@@ -80,6 +81,7 @@ function alter(draft: Draft, { resource, changes }: ResourceChange): Rejection |
       ? requireExtensions(image, `This quota (${change.key})`)
       : undefined
     if (versionRejection !== undefined) return versionRejection
+    if (isOutdatedMark(image, change.key, value)) continue
     after[change.key] = value
     if (value === current[change.key]) continue
     records.push({
@@ -114,7 +116,7 @@ function alter(draft: Draft, { resource, changes }: ResourceChange): Rejection |
       ...tieringToggleRecords(draft.view(), { name: resource.name, after }),
       ...flushCountRecords(image, resource.name, changes),
     )
-  draft.add(records)
+  draft.add([...records, ...endedSeriesRecords(image, records)])
   if (records.some((record) => electionKeys.includes(record.key))) replanAfter(draft, resource)
   return undefined
 }

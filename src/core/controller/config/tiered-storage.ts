@@ -22,6 +22,7 @@ import { type ConfigRecord } from '../../metadata/records/config.ts'
 import { type ClusterView } from '../decision.ts'
 import { rejectBackupConfigs } from './backup.ts'
 import { rejectOrigins } from './origins.ts'
+import { removeMarks } from './store-marks.ts'
 
 type Configs = Readonly<Record<string, string | undefined>>
 
@@ -123,7 +124,7 @@ function rejectCompactingDefault(
   )
 }
 
-/** The records that mark a deleted topic as possibly having objects, and remove its generation. */
+/** The records that mark a deleted topic as possibly having objects, and remove its generation and store marks. */
 export function deletedTopicRecords(
   image: MetadataImage,
   topic: { readonly id: TopicId; readonly name: string },
@@ -136,7 +137,7 @@ export function deletedTopicRecords(
   const records: ConfigRecord[] = hasGeneration ? [{ ...record, key: generationKey }] : []
   if (mayHaveObjects && supportsExtensions(image))
     records.push({ ...record, key: deletedTopicPrefix + topic.id, value: topic.name })
-  return records
+  return [...records, ...removeMarks(image, ['table', 'tiered'], topic.id)]
 }
 
 /**
@@ -161,7 +162,7 @@ export function tieringToggleRecords(
     return record.key in (image.configs.get(clusterResource) ?? {}) ? [record, generation] : []
   }
   const isUsed = hasObjectStore({ image, nodeConfig }) && supportsExtensions(image)
-  return isUsed ? [{ ...record, value: name }] : []
+  return isUsed ? [{ ...record, value: name }, ...removeMarks(image, ['tiered'], id)] : []
 }
 
 /** Whether any topic has tiered storage enabled or is being restored from an object store. */

@@ -49,7 +49,9 @@ async function observe(fixture: TieredFixture) {
   const { admin } = fixture
   const overrides = async (resource: Parameters<typeof admin.describeConfig>[0]) =>
     (await admin.describeConfig(resource))
-      .filter(({ key, source }) => source === resource.type && !/series|required/.test(key))
+      .filter(
+        ({ key, source }) => source === resource.type && !/series|required|log\.mark/.test(key),
+      )
       .map(({ key, value }) => `${key}=${value}`)
   return {
     tiered: await fixture.values(),

@@ -68,6 +68,7 @@ async function openTable() {
     },
     time: { now: () => ({ wallMs: state.nowMs }) },
     metadata: { current: () => ({ configs: new Map() }) },
+    marks: { get: () => undefined, raiseSoon: () => undefined },
     nodeConfig: { nodeId: 1, settings },
   } as never
   const id = topicId(`${'A'.repeat(21)}Q`)

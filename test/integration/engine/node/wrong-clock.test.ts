@@ -171,3 +171,25 @@ test.each([[[1]], [[1, 2, 3]]])(
     })
   },
 )
+
+test('the records that a node writes as a client have the cluster time', async () => {
+  await withTieredCluster(
+    3,
+    async (on) => {
+      on.node(1).machine.wallSkewMs = -monthMs
+      on.restart([1])
+      await on.on.sleep(5000)
+      await using client = on.on.newClient({ bootstrap: ['node-1:7092'] })
+      for (const name of 'abcdef') await client.admin.createTopic(name, { partitions: 1 })
+      await on.on.sleep(5000)
+      await using consumer = client.consumer({ from: 'earliest' })
+      const agesMs: number[] = []
+      for await (const { value, timestampMs } of consumer.subscribe('audit', { until: 'end' }))
+        if (new TextDecoder().decode(value).includes('"node":1'))
+          agesMs.push(on.on.cluster.clock.wallMs() - timestampMs)
+      expect(agesMs).not.toEqual([])
+      expect(Math.max(...agesMs)).toBeLessThan(2 * lifetimeMs)
+    },
+    { 'audit.log.topic': 'audit' },
+  )
+})

@@ -396,8 +396,11 @@ test('a store that ends below the local start offset keeps its records, and uplo
       await fixture.create([1], { 'local.retention.bytes': '-1' })
       await fixture.send(0, 5)
       await fixture.on.until(() => fixture.manifest()?.objects.at(-1)?.next === 5)
+      const mark = `remote.log.mark.tiered.${fixture.replica(1)?.topicId}`
       const right = restartOn(fixture, new Map())
       await fixture.alter({ 'local.retention.bytes': '0' })
+      // The operator accepts the wrong store.
+      await fixture.admin.alterConfig({ type: 'cluster', name: '' }, { [mark]: undefined })
       await fixture.send(5, 10)
       await fixture.awaitLocalStart([1], 10)
       const wrong = restartOn(fixture, right)
