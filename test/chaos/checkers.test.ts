@@ -23,6 +23,8 @@ test('a group may reprocess uncommitted records, but may not repeat committed on
   expect(checkGroup([...first, ...next(10)])).toEqual([])
   expect(rulesOf(checkGroup([...first, ...next(9)]))).toEqual(['G4'])
   expect(rulesOf(checkGroup([...first, ...next(21)]))).toEqual(['L8'])
+  expect(checkGroup(first, new Map([[0, 20]]))).toEqual([])
+  expect(rulesOf(checkGroup(first, new Map([[0, 21]])))).toEqual(['L8'])
 })
 
 test('a transfer is atomic, appears once, and is visible only if it was committed', () => {

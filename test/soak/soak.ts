@@ -160,7 +160,7 @@ export class Soak {
     })
   }
 
-  /** Repeats a `sluice` command as the super user until it succeeds, and returns its output. */
+  /** Repeats a `sluice` command as the super user until it succeeds, and returns its output. A verification must pass at once. */
   async command(args: readonly string[], cluster = this.cluster): Promise<string> {
     const { directory } = present(cluster.security, 'a secured cluster')
     const env = {
@@ -173,6 +173,7 @@ export class Soak {
     return this.until(`${name} succeeds`, async () => {
       const { status, stdout, stderr } = await sluice(args, { env, limitMs: stallMsMax })
       if (status === 0) return stdout
+      if (args.includes('verify')) throw new Error(`${name} failed: ${stdout}${stderr}`)
       this.findings.noteError(`${name}: exit status ${status}`, stderr.slice(-400))
       await pause(4 * retryPauseMs)
       return undefined
@@ -190,8 +191,7 @@ export class Soak {
     else if (!(cause instanceof SluiceError))
       findings.violate('run', `${name}: ${cause instanceof Error ? cause.stack : String(cause)}`)
     else if (cause.code === 'CANCELLED') return
-    else if (cause.isRetriable || cause.outcome === 'unknown' || !bugCodes.test(cause.code))
-      findings.noteError(`${name}: ${cause.code}`, cause.message)
+    else if (!bugCodes.test(cause.code)) findings.noteError(`${name}: ${cause.code}`, cause.message)
     else findings.violate('client', `${name} failed with ${cause.code}: ${cause.message}`)
   }
 

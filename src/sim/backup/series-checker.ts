@@ -26,6 +26,10 @@ export class SeriesChecker {
     for (const name of omitted.topics)
       if (!missing.some((topic) => topic.name === name))
         violate(rule, `${name} is left out without a reason`)
+    // The drill deletes no topic.
+    for (const [id, last] of this.#lastPoints)
+      if (![...topics, ...missing].some((topic) => topic.id === id))
+        violate(rule, `it does not mention topic ${id}, which ${last.name} has`)
     for (const { id } of topics) this.#lastPoints.set(id, newest)
     if (partial === undefined) this.#complete = newest
     for (const { id, name, lastPoint } of missing)

@@ -250,7 +250,7 @@ export class GroupChecker {
     }
     const { offsetsExpire } = this.#timeouts
     const floorAtMs = state.floors.findLast((known) => known.atMs < sentAtMs)?.atMs ?? 0
-    if (offsetsExpire && floorAtMs < this.#nonEmptySinceMs) {
+    if (offsetsExpire && offset === 0 && floorAtMs < this.#nonEmptySinceMs) {
       state.floors.push({ atMs, offset })
       state.expiredAfter = state.commits.length
       return

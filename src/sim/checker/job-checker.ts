@@ -12,6 +12,10 @@ interface JobHistory {
   wasCancelRequested: boolean
   /** Set once a cancellation is confirmed. */
   cancelledIn?: JobState | undefined
+  /** Whether a handler was aborted with `JOB_CANCELLED`. */
+  hasSeenCancellation?: true
+  /** The attempts in the first lookup that found the job cancelled. A later lookup cannot excuse a further attempt. */
+  cancelledAfter?: number
   /** The first final state that a lookup has returned. */
   finalState?: JobState
 }
@@ -26,11 +30,20 @@ export class JobChecker {
 
   started(name: string, attempt: number): void {
     const job = this.#jobOf(name)
+    if (job.hasSeenCancellation === true && attempt >= job.attemptMax)
+      this.#violate(
+        'job-cancellation',
+        `${name} started again after its handler was aborted as cancelled`,
+      )
     job.attemptMax = Math.max(job.attemptMax, attempt)
   }
 
   succeeded(name: string): void {
     this.#jobOf(name).hasSucceeded = true
+  }
+
+  abortedAsCancelled(name: string): void {
+    this.#jobOf(name).hasSeenCancellation = true
   }
 
   cancelling(name: string): void {
@@ -55,7 +68,8 @@ export class JobChecker {
       this.#violate('job-state', `${name} is completed, with the result ${JSON.stringify(result)}`)
     if (state === 'cancelled' && !job.wasCancelRequested)
       this.#violate('job-state', `${name} is cancelled, although no caller requested that`)
-    const attemptMax = job.cancelledIn === 'waiting' ? 0 : attempts
+    if (state === 'cancelled') job.cancelledAfter ??= attempts
+    const attemptMax = job.cancelledIn === 'waiting' ? 0 : (job.cancelledAfter ?? 0)
     if (state === 'cancelled' && job.attemptMax > attemptMax)
       this.#violate(
         'job-cancellation',

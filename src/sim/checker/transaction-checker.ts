@@ -139,8 +139,12 @@ export class TransactionChecker {
     for (const [partition, records] of this.#reads)
       for (const [offset, value] of records) {
         const found = this.#finalReads.get(partition)?.get(offset)
-        const isAborted = this.#outcomeOf(value) === 'aborted'
-        if (found !== value && !isAborted)
+        if (this.#outcomeOf(value) === 'aborted')
+          this.#report(
+            'G1a',
+            `${partition}@${offset} returned ${value}, whose transaction was aborted`,
+          )
+        else if (found !== value)
           this.#report('L10', `${partition}@${offset} was ${value} and is ${found ?? 'gone'}`)
       }
     for (const partition of mustBeCopied)
@@ -163,12 +167,7 @@ export class TransactionChecker {
       if (writer === undefined) continue
       if (transaction !== undefined) this.#transactionOf(transaction).readFrom.add(writer)
       const { outcome, isEnding } = this.#transactionOf(writer)
-      if (outcome === 'aborted')
-        this.#report(
-          'G1a',
-          `${partition}@${offset} returned ${value} of ${writer}, which had been aborted`,
-        )
-      else if (!isEnding)
+      if (outcome !== 'aborted' && !isEnding)
         this.#report('G1b', `${partition}@${offset} returned ${value} while ${writer} was open`)
     }
   }

@@ -7,6 +7,7 @@ import { type Random } from '../../base/random.ts'
 import { defaultRetryTopic } from '../../core/ownership/names.ts'
 import { type JobInfo } from '../../engine/client/admin/job-types.ts'
 import { type ClusterClient } from '../../engine/client/client.ts'
+import { SluiceError } from '../../engine/client/errors.ts'
 import { RetryAfterError } from '../../engine/client/handler/retry-after.ts'
 import { type QueueHandler } from '../../engine/client/queue/queue-options.ts'
 import { Notifier } from '../../engine/runtime/notifier.ts'
@@ -183,6 +184,8 @@ export class JobWorkload implements ScenarioWorkload {
       this.#hanging.add(context)
       await new Notifier().wait({ signal })
       this.#hanging.delete(context)
+      if (signal.reason instanceof SluiceError && signal.reason.code === 'JOB_CANCELLED')
+        this.#checker.abortedAsCancelled(name)
       throw handlerError('aborted')
     }
     await sleep(this.#context.cluster.clock, this.#random.next() * 100)

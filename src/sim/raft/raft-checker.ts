@@ -56,6 +56,8 @@ export class RaftChecker {
   readonly #committedIn = new Map<SimBatch, number>()
   /** The number of copies of each batch that injected disk faults destroyed. They still count toward a majority. */
   readonly #excused = new Map<number, number>()
+  /** The nodes whose data a fault has destroyed. */
+  readonly #corrupted = new Set<CheckedNode>()
   #highestActiveEpoch = -1
 
   /** Sets the complete list of nodes. Call it before a new node starts. */
@@ -261,7 +263,7 @@ export class RaftChecker {
     const history = this.#historyOf(node)
     if (history.status?.role === 'leader')
       this.#report('R10', `leader ${node.key.nodeId} installs a snapshot`)
-    if (!node.hasLostState()) this.truncating(node, id.endOffset)
+    if (!node.hasLostState() || !this.#corrupted.has(node)) this.truncating(node, id.endOffset)
     this.appended(node, batches)
     for (const batch of batches) if (batch.endOffset > history.applied) this.#applyOne(node, batch)
     history.applied = id.endOffset
@@ -272,6 +274,7 @@ export class RaftChecker {
    * node acknowledged them correctly.
    */
   excuse(node: CheckedNode): void {
+    this.#corrupted.add(node)
     for (const batch of node.durable()) {
       this.#excused.set(batch.chain, (this.#excused.get(batch.chain) ?? 0) + 1)
     }

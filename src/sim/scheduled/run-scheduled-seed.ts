@@ -80,6 +80,7 @@ function faultFreeShape(drawn: ClusterShape): ClusterShape {
     ...shape,
     faultKinds: [],
     hasWrongClock: false,
+    hasRollback: false,
     directories: ['/data'],
     hasReassignments: false,
     hasVoterChanges: false,

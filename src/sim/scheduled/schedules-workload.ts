@@ -28,6 +28,8 @@ export class SchedulesWorkload {
   #timing: { readonly cron: string } | { readonly everyMs: number } | undefined
   #firstMs: number | undefined
   #lastMs: number | undefined
+  /** The first occurrence after the faults, by the simulation's clock. */
+  #dueMs: number | undefined
 
   constructor(
     context: WorkloadContext,
@@ -76,6 +78,7 @@ export class SchedulesWorkload {
 
   /** Removes the schedules, and returns true once none is left. */
   async drain(): Promise<boolean> {
+    if (this.#isBehind()) return false
     const schedules = await this.#admin.list()
     for (const { topic, name } of schedules) {
       const { lastAtMs } = await this.#admin.pause(topic, name)
@@ -94,13 +97,22 @@ export class SchedulesWorkload {
   }
 
   finish(): readonly Violation[] {
-    const [firstMs, lastMs] = [this.#firstMs, this.#lastMs]
-    const isComplete = !this.#hasClockJumps && firstMs !== undefined && lastMs !== undefined
+    const [firstMs, lastMs] = [this.#firstMs, Math.max(this.#lastMs ?? 0, this.#dueMs ?? 0)]
+    const isComplete = !this.#hasClockJumps && firstMs !== undefined
     return [
       ...this.#steady.finish(isComplete ? { firstMs, lastMs } : undefined),
       ...this.#toggled.finish(),
       ...this.limited.finish(),
     ]
+  }
+
+  /** A schedule that has stopped or vanished would otherwise be checked only up to the time that it reports. */
+  #isBehind(): boolean {
+    const firstMs = this.#firstMs
+    if (this.#hasClockJumps || firstMs === undefined) return false
+    const elapsedMs = Math.max(0, this.#context.cluster.clock.wallMs() - firstMs)
+    this.#dueMs ??= firstMs + Math.ceil(elapsedMs / occurrenceMs) * occurrenceMs
+    return !this.#steady.has(this.#dueMs)
   }
 
   #catchUp(): { readonly catchUpMs?: number } {

@@ -4,8 +4,8 @@
  * with the original:
  *
  * - B1: the restored topic has the original's records at their offsets, up to the end of the backup, and none after it.
- * - B2: a read_committed consumer gets the same records from both, unless the restore reported that it aborted a
- *   transaction.
+ * - B2: a read_committed consumer gets the same records from both, except those of transactions that have no marker in
+ *   the backup. The restore reports their partitions.
  * - B3: a group gets back its offset and commit metadata. An offset at or beyond the end of the backup becomes the log
  *   end offset, which follows the restore's control batches. An offset beyond the backup is reported.
  */
@@ -27,6 +27,7 @@ import { Bucket } from '../../engine/tiered/bucket.ts'
 import { type Violation } from '../checker/history.ts'
 import { type WorkloadContext } from '../cluster/start-workload.ts'
 import { SimObjectStore } from '../network/sim-object-store.ts'
+import { storedBatches, unfinishedOffsets } from './stored-batches.ts'
 
 const group = 'backup-check'
 const metadata = 'commit metadata'
@@ -157,10 +158,11 @@ export class RestoreCheck {
 
   async #compareRecords(
     { spec: topicInfo }: TopicBackup,
-    { name, partitions }: RestoredTopic,
+    { name }: RestoredTopic,
     reported: readonly NotRestored[],
   ): Promise<readonly Violation[]> {
     const violations: Violation[] = []
+    const { id: topicId } = await this.#client.admin.describeTopic(topicInfo.name)
     const aborted = reported.find(({ kind }) => kind === 'transactions')?.names ?? []
     for (const isolation of ['uncommitted', 'committed'] as const) {
       const [original, copy] = [
@@ -169,19 +171,24 @@ export class RestoreCheck {
       ]
       // Queried after the read, because retention may have advanced the log start meanwhile.
       const starts = await this.#client.admin.listOffsets(topicInfo.name, { type: 'earliest' })
-      for (const [partition, { end }] of partitions.entries()) {
-        const start = starts[partition]?.offset ?? 0
+      for (const { partition, offset: start = 0 } of starts) {
+        const { end = 0, bytes = new Uint8Array() } =
+          storedBatches(this.#copy, { topicId, partition }) ?? {}
+        const isReported = isolation === 'committed' && aborted.includes(`${name}-${partition}`)
+        const unfinished = new Set(isReported ? unfinishedOffsets(bytes) : [])
         const within = (records: readonly SeenRecord[]): readonly string[] =>
           records.flatMap((one) =>
             one.partition === partition && one.offset >= start && one.offset < end
               ? [one.text]
               : [],
           )
-        const [expected, found] = [new Set(within(original)), new Set(within(copy))]
-        const mayLack = isolation === 'committed' && aborted.includes(`${name}-${partition}`)
+        const [expected, found] = [
+          new Set(within(original.filter(({ offset }) => !unfinished.has(offset)))),
+          new Set(within(copy)),
+        ]
         const beyond = copy.find((one) => one.partition === partition && one.offset >= end)
         const extra = beyond?.text ?? [...found].find((text) => !expected.has(text))
-        const lacking = mayLack ? undefined : [...expected].find((text) => !found.has(text))
+        const lacking = [...expected].find((text) => !found.has(text))
         if (extra === undefined && lacking === undefined) continue
         const message = `${name}-${partition} ${extra === undefined ? 'lacks' : 'adds'} ${extra ?? lacking ?? ''}`
         violations.push({ rule: isolation === 'committed' ? 'B2' : 'B1', message })

@@ -1,6 +1,14 @@
 /** Reads the simulated bucket directly for the checkers, bypassing both requests and the brokers' remote reader. */
 import { present } from '../../base/assert.ts'
 import { concatBytes } from '../../base/bytes.ts'
+import {
+  baseOffset,
+  forEachBatch,
+  isControl,
+  isTransactional,
+  nextOffset,
+  producerId,
+} from '../../core/record/batch-header.ts'
 import { decodeManifest, decodePage, withPages } from '../../core/tiered/documents.ts'
 import { manifestName } from '../../core/tiered/keys.ts'
 import { endOf, type Manifest } from '../../core/tiered/manifest.ts'
@@ -44,4 +52,20 @@ export function storedBatches(
     present(store.objects.get(`${prefix ?? ''}${name}`), name).subarray(0, bytes),
   )
   return { start: manifest.start, end: endOf(manifest), bytes: concatBytes(runs) }
+}
+
+/** The offsets of the transactional records that no marker of their producer follows. */
+export function unfinishedOffsets(bytes: Uint8Array): readonly number[] {
+  const open = new Map<number, number[]>()
+  forEachBatch(bytes, (at) => {
+    const id = producerId(bytes, at)
+    if (isControl(bytes, at)) open.delete(id)
+    else if (isTransactional(bytes, at)) {
+      const offsets = open.get(id) ?? []
+      for (let next = baseOffset(bytes, at); next < nextOffset(bytes, at); next++)
+        offsets.push(next)
+      open.set(id, offsets)
+    }
+  })
+  return [...open.values()].flat()
 }

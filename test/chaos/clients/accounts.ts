@@ -67,7 +67,11 @@ export class Accounts {
     await this.close()
     const entries = await readCommitted(this.#client, this.#topic, until)
     this.open()
-    return checkAccounts(entries, this.#outcomes)
+    const violations = checkAccounts(entries, this.#outcomes)
+    // A transfer that has been visible must stay so, whatever its producer saw.
+    for (const [id = ''] of entries.map((entry) => entry.split(' ')))
+      if (this.#outcomes.get(id) === 'unknown') this.#outcomes.set(id, 'committed')
+    return violations
   }
 
   async #runProducer(transactionalId: string): Promise<void> {

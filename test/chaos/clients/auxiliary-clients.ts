@@ -113,9 +113,11 @@ export class AuxiliaryClients {
       },
     })
     this.#copyCount = copied.length
+    // A terminated thread has delivered all its messages.
+    await this.#readers.close()
     return [
       ...(await this.audit(until)),
-      ...checkGroup(this.#readers.events),
+      ...checkGroup(this.#readers.events, ends),
       ...checkCopies(copied, positions),
       ...(await this.#wordCount.finish(until)),
       ...(await this.#queue.finish(ends, until)),

@@ -39,8 +39,11 @@ interface Progress {
   handled: number
 }
 
-/** Checks `G4`, that committed records are not redelivered, and `L8`, that no record is skipped. */
-export function checkGroup(events: readonly MemberEvent[]): readonly Violation[] {
+/** Checks `G4`, that committed records are not redelivered, and `L8`, that no record below `ends` is skipped. */
+export function checkGroup(
+  events: readonly MemberEvent[],
+  ends: ReadonlyMap<number, number> = new Map(),
+): readonly Violation[] {
   const violations: Violation[] = []
   const partitions = new Map<number, Progress>()
   for (const event of events.toSorted((left, right) => left.atMs - right.atMs)) {
@@ -60,6 +63,11 @@ export function checkGroup(events: readonly MemberEvent[]): readonly Violation[]
       }
       progress.handled = Math.max(progress.handled, event.to)
     }
+  }
+  for (const [partition, end] of ends) {
+    const { handled = 0 } = partitions.get(partition) ?? {}
+    if (handled < end)
+      violations.push({ rule: 'L8', message: `no member processed ${partition}@${handled}` })
   }
   return violations
 }

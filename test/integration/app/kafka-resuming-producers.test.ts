@@ -5,7 +5,7 @@ import { BatchWriter } from '../../../src/core/record/batch-writer.ts'
 import { produceApi } from '../../../src/core/wire/schemas/log.ts'
 import { TestKafkaClient } from '../../unit/edge/kafka/test-kafka-client.ts'
 
-const errors: Readonly<Record<number, string>> = { 2: 'corrupt', 19: 'retry', 45: 'gap' }
+const errors: Partial<Record<number, string>> = { 2: 'corrupt', 19: 'retry', 45: 'gap' }
 let cluster: TestCluster
 
 beforeAll(async () => {
@@ -44,8 +44,8 @@ test.each([
     const topicData = [{ name, partitionData: [{ index: 0, records: batchOf(word) }] }]
     kafka.send(produceApi, 9, 1, { acks: -1, timeoutMs: 30_000, topicData } as never)
     const { responses } = await kafka.read(produceApi, 9)
-    const { errorCode, baseOffset } = responses[0].partitionResponses[0]
-    results.push(errorCode === 0 ? baseOffset : errors[errorCode])
+    const result = responses[0]?.partitionResponses[0]
+    results.push(errors[Number(result?.errorCode)] ?? Number(result?.baseOffset))
   }
   expect(results.join(' ')).toBe(expected)
 })

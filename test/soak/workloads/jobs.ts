@@ -32,13 +32,15 @@ export const queues: Workload = async (soak) => {
       })
     ledger.settle(value, 'acknowledged')
     if (kind !== 'cancelled') return
-    let isCertain = false
-    try {
-      isCertain = await worker.admin.scheduled.cancel(present(sent.scheduleId, 'a schedule ID'))
-    } finally {
-      ledger.cancel(value, { isCertain })
-    }
-    if (isCertain) cancelled()
+    const isCancelled = await worker.admin.scheduled
+      .cancel(present(sent.scheduleId, 'a schedule ID'))
+      .catch((cause: unknown) => {
+        if (outcomeOf(cause) === 'unknown') ledger.cancel(value, { isCertain: false })
+        throw cause
+      })
+    if (!isCancelled) return // The job must then run.
+    ledger.cancel(value, { isCertain: true })
+    cancelled()
   }
   const hasSlowJobs = soak.durationMs > longBackoffMs
   let round = 0

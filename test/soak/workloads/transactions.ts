@@ -66,7 +66,7 @@ export const transactions: Workload = async (soak) => {
   })
 }
 
-/** Reads the rows from the store as a query engine would, in offset order. Undefined if a file has been deleted. */
+/** Reads the rows from the store as a query engine would, in offset order. Undefined if a file is missing and a commit has come in between. */
 async function readTable(
   store: ObjectStore,
   prefix: string,
@@ -96,7 +96,8 @@ async function readTable(
       }))
       .sort((one, other) => one.offset - other.offset)
   } catch (cause) {
-    if (cause instanceof MissingFileError) return undefined
+    const [before, now] = [objects.get(pointerKey), (await store.get(pointerKey, signal))?.bytes]
+    if (cause instanceof MissingFileError && String(now) !== String(before)) return undefined
     throw cause
   }
 }

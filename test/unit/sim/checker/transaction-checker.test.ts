@@ -143,3 +143,8 @@ test('T6: an instance may get epoch after epoch, but none after a newer instance
   expect(violationsOf(by('old', 0), by('new', 1), by('old', 2))).toEqual(['T6'])
   expect(violationsOf(by('old', 0), by('new', 0))).toEqual(['T6'])
 })
+
+test('a read is an aborted read even if the producer learns of the abort only later', () => {
+  const events = [...written('t', 'a'), read('p', ['a']), ended('t', 'aborted'), finalRead('p')]
+  expect(violationsOf(...events)).toEqual(['G1a'])
+})
