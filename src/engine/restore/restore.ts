@@ -120,12 +120,12 @@ export async function restoreTopic(
 ): Promise<RestoredTopic> {
   const cluster = client.connection()
   const name = options.name ?? from.backup.spec.name
-  cluster.use(name)
+  cluster.use(name, 'inspect')
   try {
     const restore = new Restore({ ...from, admin: client.admin, cluster, name, options })
     return await (options.isDryRun === true ? restore.dryRun() : restore.run())
   } finally {
-    cluster.release(name)
+    cluster.release(name, 'inspect')
   }
 }
 

@@ -51,7 +51,7 @@ export async function consumeAsMember(
   }
   const { isolation, countMax, writerFor, signal } = prepareOutput(options, shell)
   await withClientInRack(shell, options.rack, async (client) => {
-    await requireTopic(client, topic)
+    await requireTopic(client, topic, 'consume')
     const write = await writerFor({ client, topic })
     const consumer = client.consumer({
       group: options.group,

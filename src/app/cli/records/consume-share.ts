@@ -29,7 +29,7 @@ export async function consumeAsShareMember(
   }
   const { isolation, countMax, writerFor, signal } = prepareOutput(options, shell)
   await withClient(shell, async (client) => {
-    await requireTopic(client, topic)
+    await requireTopic(client, topic, 'consume')
     const write = await writerFor({ client, topic })
     if (countMax === 0) return
     const queue = client.queue(topic, { group: options.group, from, isolation })

@@ -1,6 +1,8 @@
 /** Checks that a topic exists and reads its cleanup settings, before a command produces or consumes. */
 import { type Client } from '../../sdk/client.ts'
 import { describeFailure } from '../../operations/failure.ts'
+import { awaitTopic } from '../../../engine/client/cluster/topic-lookup.ts'
+import { type TopicPurpose } from '../../../core/client/topic-uses.ts'
 
 /** The topic settings that determine which records are accepted and retained. */
 export interface TopicRules {
@@ -17,19 +19,31 @@ const propagationMs = 700
 
 /**
  * Rejects with UNKNOWN_TOPIC_OR_PARTITION within about a second, whereas the SDK would wait much longer. It tolerates a
- * topic that was just created, and its request creates the topic if auto-creation is enabled.
+ * topic that was just created. For a producer or consumer, it creates the topic if auto-creation is enabled.
  */
-export async function requireTopic({ admin }: Client, name: string): Promise<void> {
+export async function requireTopic(
+  client: Client,
+  name: string,
+  purpose: TopicPurpose = 'inspect',
+): Promise<void> {
   try {
-    await admin.describeConfig({ type: 'topic', name }, { timeoutMs: requestTimeoutMs })
+    await client.admin.describeConfig({ type: 'topic', name }, { timeoutMs: requestTimeoutMs })
   } catch (cause) {
-    if (describeFailure(cause).code !== 'UNKNOWN_TOPIC_OR_PARTITION') return
-    const isKnown = await admin.describeTopic(name, { timeoutMs: propagationMs }).then(
-      () => true,
-      () => false,
-    )
-    if (!isKnown) throw cause
+    const { code } = describeFailure(cause)
+    if (code === 'TOPIC_AUTHORIZATION_FAILED' && purpose === 'consume')
+      await appears(client, name, purpose)
+    if (code === 'UNKNOWN_TOPIC_OR_PARTITION' && !(await appears(client, name, purpose)))
+      throw cause
   }
+}
+
+async function appears(client: Client, name: string, purpose: TopicPurpose): Promise<boolean> {
+  const cluster = client.connection()
+  cluster.use(name, purpose)
+  const deadline = { atMs: cluster.ports.clock.nowMs() + propagationMs }
+  const topic = await awaitTopic(cluster, name, deadline).catch(() => undefined)
+  cluster.release(name, purpose)
+  return topic !== undefined
 }
 
 /** The topic's effective settings. If the request fails, assumes no compaction and unlimited retention. */

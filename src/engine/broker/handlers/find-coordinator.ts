@@ -44,7 +44,7 @@ export async function findCoordinator(
   { type, keys, createsNothing }: FindCoordinatorRequest,
   context: RequestContext,
 ): Promise<Outcome<FindCoordinatorResponse>> {
-  if (createsNothing === true && (await isAbsent(deps, type, context))) {
+  if (createsNothing === true && (await isCoordinatorAbsent(deps, type, context))) {
     const coordinators = keys.map((key) => ({ key, error: notFound(type, key) }))
     return { ok: true, value: { coordinators } }
   }
@@ -66,7 +66,7 @@ function notFound(type: FindCoordinatorRequest['type'], key: string): ItemError 
 }
 
 /** This broker's image may be behind, so only the controller can confirm that the topic does not exist. */
-async function isAbsent(
+export async function isCoordinatorAbsent(
   deps: BrokerDeps,
   type: CoordinatorType,
   context: RequestContext,

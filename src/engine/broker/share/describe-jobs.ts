@@ -5,7 +5,10 @@ import { type RequestContext } from '../../../core/api/request-context.ts'
 import { jobStatusLevel, requireLevel } from '../../../core/metadata/features.ts'
 import { type BrokerDeps } from '../broker-deps.ts'
 import { originIdOf } from './origin-cache.ts'
-import { callShareCoordinator, shareStorage } from './share-storage.ts'
+import { callShareCoordinator } from './share-storage.ts'
+import { JobReader } from '../../../core/coordinator/share/job-reader.ts'
+import { ShareStateMachine } from '../../../core/coordinator/share/share-state-machine.ts'
+import { isCoordinatorAbsent } from '../handlers/find-coordinator.ts'
 
 export async function describeJobs(
   deps: BrokerDeps,
@@ -19,14 +22,29 @@ export async function describeJobs(
   if (unsupported !== undefined) return unsupported
   if (!image.topics.has(topicId))
     return reject('UNKNOWN_TOPIC_ID', `There is no topic with the ID ${topicId}.`)
-  const unprepared = await shareStorage(deps).prepare(context)
-  if (unprepared !== undefined) return unprepared
-  const call = { api: 'read-jobs', request } as const
-  const outcome = await callShareCoordinator(deps, groupId, () => call, context.deadlineAtMs)
+  const outcome = await readJobs(deps, request, context)
   if (!outcome.ok) return outcome
   const jobs = outcome.value.jobs.map((job) => ({
     ...job,
     originId: originIdOf(image, { topicId, ...job }) ?? '',
   }))
   return { ok: true, value: { jobs } }
+}
+
+/** A cluster that has had no share group has no state, and a read must not create the topic for it. */
+async function readJobs(
+  deps: BrokerDeps,
+  request: DescribeJobsRequest,
+  context: RequestContext,
+): Promise<Outcome<DescribeJobsResponse>> {
+  if (await isCoordinatorAbsent(deps, 'share group', context)) {
+    const reader = new JobReader(
+      new ShareStateMachine(),
+      request.groupId,
+      deps.ports.clock.wallMs(),
+    )
+    return { ok: true, value: { jobs: reader.read(request) } }
+  }
+  const call = { api: 'read-jobs', request } as const
+  return callShareCoordinator(deps, request.groupId, () => call, context.deadlineAtMs)
 }

@@ -329,7 +329,7 @@ export class Admin {
       const message = `${type} ${name} does not exist, and the metadata log has no record of it`
       throw new SluiceError(code, message, { isRetriable: false })
     }
-    const calls = new CoordinatorClient(this.#cluster, { type, key: name })
+    const calls = new CoordinatorClient(this.#cluster, { type, key: name, createsNothing: true })
     const outcome = await calls.request('explain', subject, this.#deadline(options))
     if (outcome.ok) return outcome.value.events
     throw errorOfRejection(outcome)
@@ -469,11 +469,11 @@ export class Admin {
   /** Keeps the topic in the client's metadata while `work` runs. */
   async #withTopic<T>(topic: NamedTopic, work: (name: string) => Promise<T>): Promise<T> {
     const name = nameOf(topic)
-    this.#cluster.use(name)
+    this.#cluster.use(name, 'inspect')
     try {
       return await work(name)
     } finally {
-      this.#cluster.release(name)
+      this.#cluster.release(name, 'inspect')
     }
   }
 

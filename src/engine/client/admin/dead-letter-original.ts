@@ -18,11 +18,8 @@ export async function readOriginal(
   { topic, partition, offset, checksum }: StoredDeadLetter,
 ): Promise<StoredDeadLetter['record'] | undefined> {
   if (checksum === undefined || !Number.isSafeInteger(offset) || offset < 0) return undefined
-  const consumer = new Consumer(cluster, {
-    ...consumerDefaults,
-    isolation: 'uncommitted',
-    outOfRange: 'fail',
-  })
+  const options = { ...consumerDefaults, isolation: 'uncommitted', outOfRange: 'fail' } as const
+  const consumer = new Consumer(cluster, options, 'inspect')
   try {
     const described = await existingTopic(cluster, topic, deadline())
     if (described?.partitions[partition] === undefined) return undefined

@@ -70,7 +70,7 @@ export async function discardJobs(
     return { ok: true, value }
   }
   const topics = new Set(discards.map(({ topic }) => topic))
-  for (const topic of topics) cluster.use(topic)
+  for (const topic of topics) cluster.use(topic, 'inspect')
   // A share fetch is a background request, which alone would let the process exit.
   const keepAliveTimer = keepAlive(cluster.ports.clock)
   try {
@@ -81,6 +81,6 @@ export async function discardJobs(
     return discards.map((discard) => results.get(discard) ?? [])
   } finally {
     keepAliveTimer?.cancel()
-    for (const topic of topics) cluster.release(topic)
+    for (const topic of topics) cluster.release(topic, 'inspect')
   }
 }

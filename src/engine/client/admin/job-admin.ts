@@ -197,7 +197,7 @@ export class JobAdmin {
     const { cluster } = this.#deps
     const known = jobs.filter(({ state }) => state !== 'unknown')
     const previews = new Map<number, ReadonlyMap<number, JobPreview>>()
-    cluster.use(topic)
+    cluster.use(topic, 'inspect')
     try {
       if (known.length > 0) await awaitTopic(cluster, topic, deadline)
       const byPartition = [...groupBy(known, ({ partition }) => partition)]
@@ -213,7 +213,7 @@ export class JobAdmin {
         )
       })
     } finally {
-      cluster.release(topic)
+      cluster.release(topic, 'inspect')
     }
     return known.flatMap((job) => {
       const preview = previews.get(job.partition)?.get(job.offset)

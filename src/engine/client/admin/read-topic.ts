@@ -18,7 +18,7 @@ export async function* readTopic(
   from: SubscribeOptions['from'] = 'earliest',
 ): AsyncGenerator<ConsumedRecord<Uint8Array, Uint8Array | undefined>> {
   const { clock } = cluster.ports
-  const consumer = new Consumer(cluster, consumerDefaults)
+  const consumer = new Consumer(cluster, consumerDefaults, 'inspect')
   const batches = consumer.batches(name, { from, until: 'end' })
   const why = (): unknown => cluster.waits.reason()
   try {

@@ -54,7 +54,7 @@ async function lookUp(
   group: string,
   deadline: Deadline,
 ): Promise<'accepted' | 'missing' | 'other-type'> {
-  const calls = new CoordinatorClient(cluster, { type: 'group', key: group })
+  const calls = new CoordinatorClient(cluster, { type: 'group', key: group, createsNothing: true })
   const outcome = await calls.request('describe-groups', { groupIds: [group] }, deadline)
   const described = outcome.ok ? outcome.value.groups[0] : undefined
   const error = outcome.ok ? described?.error : outcome

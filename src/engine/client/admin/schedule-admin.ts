@@ -207,7 +207,7 @@ export class ScheduleAdmin {
     const allowsNew = allowsNewGroup(options)
     const cluster = this.#cluster
     const deadline = this.#client.deadline(options)
-    // The lookup below may create the topic, as a producer's does.
+    // The lookup below would wait for a missing topic.
     if (change.validateOnly && (await existingTopic(cluster, handle.name, deadline)) === undefined)
       throw new SluiceError('UNKNOWN_TOPIC_OR_PARTITION', `there is no topic ${handle.name}`)
     await this.#requireLevel(
@@ -222,7 +222,8 @@ export class ScheduleAdmin {
       await requireShareGroup(cluster, { ...use, allowsNew: isAllowed }, deadline)
     }
     const { validateOnly } = change
-    cluster.use(handle.name)
+    const purpose = validateOnly ? 'inspect' : 'produce'
+    cluster.use(handle.name, purpose)
     try {
       await awaitTopic(cluster, handle.name, deadline)
       const definition = {
@@ -237,7 +238,7 @@ export class ScheduleAdmin {
       if (!(cause instanceof SluiceError) || cause.code !== 'INVALID_REQUEST') throw cause
       throw new SluiceError('INVALID_ARGUMENT', cause.message, { cause })
     } finally {
-      cluster.release(handle.name)
+      cluster.release(handle.name, purpose)
     }
   }
 
@@ -374,12 +375,12 @@ export class ScheduleAdmin {
 
   /** Creates `__scheduled` if necessary. */
   async #create(request: Change, deadline: Deadline): Promise<ChangeScheduleResponse> {
-    this.#cluster.use(scheduledTopic)
+    this.#cluster.use(scheduledTopic, 'produce')
     try {
       const { partitions } = await awaitTopic(this.#cluster, scheduledTopic, deadline)
       return await this.#send(request, partitions.length, deadline)
     } finally {
-      this.#cluster.release(scheduledTopic)
+      this.#cluster.release(scheduledTopic, 'produce')
     }
   }
 

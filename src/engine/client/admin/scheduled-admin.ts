@@ -352,7 +352,7 @@ export class ScheduledClient {
       attempts.isSure &&= outcomes.every((each) => each.ok || outcomeOf(each.code) === 'refused')
       return outcomes
     }
-    cluster.use(scheduledTopic)
+    cluster.use(scheduledTopic, 'inspect')
     try {
       const known = cluster.cache.topic(scheduledTopic)
       const { partitions } =
@@ -370,7 +370,7 @@ export class ScheduledClient {
         throw error
       throw new SluiceError(error.code, error.message, { outcome: 'unknown', cause })
     } finally {
-      cluster.release(scheduledTopic)
+      cluster.release(scheduledTopic, 'inspect')
     }
   }
 

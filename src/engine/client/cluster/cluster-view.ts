@@ -7,9 +7,13 @@
  */
 import { type ClusterId, type NodeId } from '../../../base/id.ts'
 import { type ApiName, type Apis } from '../../../core/api/apis.ts'
-import { isRetriable, type Outcome, outcomeOf, reject } from '../../../core/api/error-code.ts'
+import { type Outcome, reject } from '../../../core/api/error-code.ts'
 import { protocolVersions } from '../../../core/api/hello.ts'
-import { type BrokerDescription } from '../../../core/api/metadata.ts'
+import {
+  type BrokerDescription,
+  type MetadataRequest,
+  type MetadataResponse,
+} from '../../../core/api/metadata.ts'
 import { type Address, addressText } from '../../../core/client/address.ts'
 import { MetadataCache } from '../../../core/client/metadata-cache.ts'
 import { retryBackoff } from '../../../core/client/retry-policy.ts'
@@ -23,11 +27,13 @@ import { Notifier } from '../../runtime/notifier.ts'
 import { sleep } from '../../runtime/sleep.ts'
 import { Lifecycle } from '../../runtime/lifecycle.ts'
 import { Backoff } from '../../runtime/backoff.ts'
-import { errorOfRejection, SluiceError, sluiceErrorOf } from '../errors.ts'
+import { SluiceError, sluiceErrorOf } from '../errors.ts'
 import { type BrokerChannel, BrokerChannels } from './broker-channels.ts'
 import { LongWaits } from './long-waits.ts'
 import { IgnoredArguments } from '../ignored-arguments.ts'
 import { withDeadline, checkDeadline, type Deadline } from './deadline.ts'
+import { type TopicPurpose, TopicUses } from '../../../core/client/topic-uses.ts'
+import { fatalErrorOf, isTlsFailure, unreachableError } from './refresh-errors.ts'
 
 /** The ports that the SDK uses. */
 export type ClientPorts = Pick<
@@ -60,13 +66,6 @@ const foreignPauseMs = 500
 /** Clients never connect to the controller listener. */
 const controllerListener = 'CONTROLLER'
 
-/** Returns the error of a response that no retry can change, such as an authentication failure. */
-function fatalErrorOf(outcome: Outcome<unknown>): SluiceError | undefined {
-  if (outcome.ok || isRetriable(outcome.code) || outcomeOf(outcome.code) === 'unknown')
-    return undefined
-  return errorOfRejection(outcome)
-}
-
 /** Shared by everything that one client creates. */
 export class ClusterView {
   readonly ports: ClientPorts
@@ -84,8 +83,7 @@ export class ClusterView {
   readonly #connectTimeoutMs: number
   readonly #refusedTimeoutMs: number
   readonly #channels = new BrokerChannels((address) => this.#connect(address, this.cache.clusterId))
-  /** Reference counts of the topics in use. */
-  readonly #topicUseCounts = new Map<string, number>()
+  readonly #uses = new TopicUses()
   #refreshing: { readonly topics: ReadonlySet<string>; readonly done: Promise<void> } | undefined
   #isRefreshScheduled = false
   #isRefreshLoopStarted = false
@@ -132,23 +130,17 @@ export class ClusterView {
   }
 
   /** Includes the topic in metadata refreshes until `release` is called. */
-  use(topic: string): void {
+  use(topic: string, purpose: TopicPurpose = 'consume'): void {
     if (!this.#isRefreshLoopStarted) {
       this.#isRefreshLoopStarted = true
       this.#lifecycle.spawn('keep-fresh', async (signal) => this.#refreshPeriodically(signal))
     }
-    this.#topicUseCounts.set(topic, (this.#topicUseCounts.get(topic) ?? 0) + 1)
+    this.#uses.add(topic, purpose)
   }
 
-  /** Undoes one `use`. */
-  release(topic: string): void {
-    const count = (this.#topicUseCounts.get(topic) ?? 0) - 1
-    if (count > 0) {
-      this.#topicUseCounts.set(topic, count)
-      return
-    }
-    this.#topicUseCounts.delete(topic)
-    this.cache.forget(topic)
+  /** Undoes one `use` with the same purpose. */
+  release(topic: string, purpose: TopicPurpose = 'consume'): void {
+    if (!this.#uses.remove(topic, purpose)) this.cache.forget(topic)
   }
 
   /**
@@ -319,7 +311,7 @@ export class ClusterView {
       await running.done.catch(() => undefined)
       return this.#startRefresh()
     }
-    const topics = new Set(this.#topicUseCounts.keys())
+    const topics = new Set(this.#uses.topics())
     const done = this.#refreshOnce(topics).finally(() => {
       this.#refreshing = undefined
     })
@@ -328,8 +320,7 @@ export class ClusterView {
   }
 
   #covers(topics: ReadonlySet<string>): boolean {
-    for (const topic of this.#topicUseCounts.keys()) if (!topics.has(topic)) return false
-    return true
+    return this.#uses.topics().every((topic) => topics.has(topic))
   }
 
   async #refreshOnce(topics: ReadonlySet<string>): Promise<void> {
@@ -344,7 +335,7 @@ export class ClusterView {
     for (const address of addresses) {
       if (this.isClosed) throw new SluiceError('CLOSED', 'the client is closed')
       try {
-        const outcome = await this.#requestMetadata(address, topics)
+        const outcome = await this.#describe(address, [...topics])
         if (outcome.ok && this.#applyMetadata(outcome.value)) return
         if (outcome.ok) foreign = this.#foreignClusterError(address, outcome.value.clusterId)
         else if (outcome.code === 'NOT_READY') notReady = outcome.message
@@ -376,15 +367,27 @@ export class ClusterView {
     return new SluiceError('BROKER_UNREACHABLE', `no response from ${addressList} yet`)
   }
 
+  /** A request may create all of its topics or none, so a mix of both kinds can need a second one. */
+  async #describe(address: Address, topics: readonly string[]): Promise<Outcome<MetadataResponse>> {
+    if (topics.every((name) => this.#uses.mayCreate(name)))
+      return this.#requestMetadata(address, { topics: topics.length === 0 ? 'none' : topics })
+    const outcome = await this.#requestMetadata(address, { topics, createsNothing: true })
+    if (!outcome.ok) return outcome
+    const all = outcome.value.topics
+    const missing = all.filter(({ name, id }) => id === undefined && this.#uses.mayCreate(name))
+    const others = { ...outcome.value, topics: all.filter((topic) => !missing.includes(topic)) }
+    if (missing.length === 0 || !this.cache.update(others)) return outcome
+    return this.#requestMetadata(address, { topics: missing.map(({ name }) => name) })
+  }
+
   /**
    * Requests metadata from one broker. If it rejects the Hello, retries without the cluster ID, to find out whether the
    * broker belongs to another cluster.
    */
   async #requestMetadata(
     address: Address,
-    topics: ReadonlySet<string>,
-  ): Promise<Outcome<Apis['metadata']['response']>> {
-    const request = { topics: topics.size === 0 ? ('none' as const) : [...topics] }
+    request: MetadataRequest,
+  ): Promise<Outcome<MetadataResponse>> {
     const options = { timeoutMs: metadataTimeoutMs, signal: this.#lifecycle.signal }
     try {
       return await this.requestAt(address, 'metadata', request, options)
@@ -400,7 +403,7 @@ export class ClusterView {
   }
 
   /** Applies a metadata response. Returns false if it is from another cluster. */
-  #applyMetadata(response: Apis['metadata']['response']): boolean {
+  #applyMetadata(response: MetadataResponse): boolean {
     if (!this.cache.update(response)) return false
     const listed = this.cache.brokers.flatMap((broker) => addressOf(broker) ?? [])
     for (const channel of this.#channels.removeUnlisted([...listed, ...this.#bootstrap]))
@@ -464,31 +467,4 @@ export class ClusterView {
 function addressOf(broker: BrokerDescription): Address | undefined {
   const endpoint = broker.endpoints.find((candidate) => candidate.listener !== controllerListener)
   return endpoint === undefined ? undefined : { host: endpoint.host, port: endpoint.port }
-}
-
-/** A broker that responded but is not ready says more than the addresses that are down. */
-function unreachableError(
-  addresses: readonly Address[],
-  failures: {
-    readonly notReady: string | undefined
-    readonly lastFailure: string | undefined
-    readonly cause: unknown
-  },
-): SluiceError {
-  const { notReady, lastFailure = 'no address', cause } = failures
-  const where = `${addresses.map(addressText).join(', ')} (${(notReady ?? lastFailure).replace(/\.$/, '')})`
-  if (notReady !== undefined) {
-    const message = `no broker is ready at ${where}: try again shortly, or read /readyz on the HTTP port of its node`
-    return new SluiceError('BROKER_UNREACHABLE', message)
-  }
-  const advice = isTlsFailure(cause)
-    ? 'check the TLS options, such as --tls-ca FILE on the command line or tls: { ca } in the SDK'
-    : 'check the address, or start a cluster: npx sluice cluster up'
-  const message = `no broker responded at ${where}: ${advice}`
-  return new SluiceError('BROKER_UNREACHABLE', message, { cause })
-}
-
-/** True if a server is listening, but TLS is missing or its handshake failed. */
-function isTlsFailure(cause: unknown): boolean {
-  return cause instanceof TransportFault && cause.code === 'untrusted'
 }

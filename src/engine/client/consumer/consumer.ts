@@ -28,6 +28,7 @@ import {
 } from '../topic-handle.ts'
 import { awaitTopic } from '../cluster/topic-lookup.ts'
 import { combineSignals, type CombinedSignal } from '../cluster/deadline.ts'
+import { type TopicPurpose } from '../../../core/client/topic-uses.ts'
 
 /**
  * A start position: `earliest` (alias `beginning`), `latest` (alias `end`), an offset, or the first record at or after
@@ -118,6 +119,7 @@ interface Subscription {
 export class Consumer {
   readonly #cluster: ClusterView
   readonly #options: Required<ConsumerOptions>
+  readonly #purpose: TopicPurpose
   readonly #lifecycle: Lifecycle
   readonly #collector: FetchCollector
   readonly #subscriptions = new Map<string, Subscription>()
@@ -125,10 +127,15 @@ export class Consumer {
   /** If true, newly assigned partitions start paused. */
   #isPaused = false
 
-  constructor(cluster: ClusterView, options: Required<ConsumerOptions>) {
+  constructor(
+    cluster: ClusterView,
+    options: Required<ConsumerOptions>,
+    purpose: TopicPurpose = 'consume',
+  ) {
     startSpecOf(options.from) // validates `from` early
     this.#cluster = cluster
     this.#options = options
+    this.#purpose = purpose
     this.#lifecycle = new Lifecycle(cluster.ports.telemetry)
     this.#collector = new FetchCollector(cluster, options, {
       isClosed: () => this.#lifecycle.isClosing,
@@ -242,7 +249,8 @@ export class Consumer {
   async close(): Promise<void> {
     const isFirst = !this.#lifecycle.isClosing
     const work = this.#lifecycle.close()
-    if (isFirst) for (const topic of this.#subscriptions.keys()) this.#cluster.release(topic)
+    if (isFirst)
+      for (const topic of this.#subscriptions.keys()) this.#cluster.release(topic, this.#purpose)
     await this.#collector.fetcher.close()
     await work
   }
@@ -287,7 +295,7 @@ export class Consumer {
   async #subscribe(name: string, options: SubscribeOptions): Promise<void> {
     const ending = combineSignals(this.#lifecycle.signal, options.signal)
     const isNew = !this.#subscriptions.has(name)
-    if (isNew) this.#cluster.use(name)
+    if (isNew) this.#cluster.use(name, this.#purpose)
     let starts: ReadonlyMap<number, StartSpec>
     try {
       const deadline = { atMs: Infinity, signal: ending.signal }
@@ -296,7 +304,7 @@ export class Consumer {
       const selected = options.partitions ?? [...topic.partitions.keys()]
       starts = startsOf(name, selected, options.from ?? this.#options.from)
     } catch (cause) {
-      if (isNew) this.#cluster.release(name)
+      if (isNew) this.#cluster.release(name, this.#purpose)
       throw cause
     } finally {
       ending.release()
@@ -339,7 +347,7 @@ export class Consumer {
       this.#collector.fetcher.remove(reader)
     }
     this.#subscriptions.delete(name)
-    this.#cluster.release(name)
+    this.#cluster.release(name, this.#purpose)
     this.#updateReaders()
   }
 

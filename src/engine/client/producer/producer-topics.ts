@@ -60,7 +60,7 @@ export class ProducerTopics {
     if (producerTopic === undefined) {
       producerTopic = { name, queues: undefined, isResolving: false, waiting: new Set() }
       this.#topics.set(name, producerTopic)
-      this.#cluster.use(name)
+      this.#cluster.use(name, 'produce')
     }
     if (producerTopic.queues === undefined && !producerTopic.isResolving)
       this.#startResolving(producerTopic)
@@ -172,7 +172,7 @@ export class ProducerTopics {
   #forget(producerTopic: ProducerTopic): void {
     if (this.#topics.get(producerTopic.name) !== producerTopic) return
     this.#topics.delete(producerTopic.name)
-    this.#cluster.release(producerTopic.name)
+    this.#cluster.release(producerTopic.name, 'produce')
   }
 
   #fail(producerTopic: ProducerTopic, error: SluiceError): void {

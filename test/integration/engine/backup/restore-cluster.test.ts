@@ -172,6 +172,21 @@ test('a restore brings back records, configs, offsets, queue state, scheduled re
   await withTieredCluster(2, check, small)
 })
 
+test('a dry run that outlasts a metadata refresh creates nothing, so the restore can follow', async () => {
+  const check = async (fixture: TieredFixture): Promise<void> => {
+    const store = frozenStore(objects)
+    const get: typeof store.get = async (...call) => {
+      if (call[0].endsWith('.records')) await fixture.on.sleep(6000)
+      return store.get(...call)
+    }
+    const from = await openPoint({ ...store, get }, fixture.on.cluster.clock, -1)
+    await restoreCluster(fixture.client, from, { ...options, isDryRun: true })
+    expect(await fixture.admin.listTopics({ internal: true })).toEqual([])
+    await restore(fixture)
+  }
+  await withTieredCluster(1, check, { ...small, 'auto.create.topics.enable': 'true' })
+})
+
 test('a restore that is interrupted after each of its changes resumes with the same result', async () => {
   const check = async (fixture: TieredFixture): Promise<void> => {
     const { on } = fixture

@@ -75,7 +75,7 @@ async function write(
   const size = parseInteger(options.size, { what: '--size', max: 64 * mib })
   const value = randomText(size)
   const report = await withClient(shell, async (client) => {
-    await requireTopic(client, topic)
+    await requireTopic(client, topic, 'produce')
     await using producer = client.producer({ compression: options.compression })
     const report = new ProduceReport(shell.options.timeoutMs)
     for (let sent = 0; sent < recordCount && !report.hasFatalError; sent++) {

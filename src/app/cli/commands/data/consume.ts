@@ -137,7 +137,7 @@ async function consume(topic: string, options: ConsumeOptions, shell: Shell): Pr
   if (range.mayWait) shell.abortOnClosedPipe()
   try {
     await withClientInRack(shell, options.rack, async (client) => {
-      await requireTopic(client, topic)
+      await requireTopic(client, topic, 'consume')
       const plan = await withMissingAcls(client, { topics: [topic] }, async () =>
         planConsume(client, shell, { ...range, topic, signal }),
       )

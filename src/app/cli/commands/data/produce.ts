@@ -232,7 +232,7 @@ async function produce(
     await printWarnings(run)
     if (failure !== undefined || report.sentCount > 0 || stop.aborted) return failure
     // No record was sent, so nothing has checked that the topic exists.
-    return requireTopic(client, name).then(() => undefined, errorOf)
+    return requireTopic(client, name, 'produce').then(() => undefined, errorOf)
   })
   await ackedLog?.close()
   finish({ shell, report, ackedLog, failure })
