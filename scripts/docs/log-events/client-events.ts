@@ -10,6 +10,10 @@ export const clientEvents: LogEvents = {
     'An unknown option or record field was ignored.',
     'Correct the name that `reason` gives.',
   ),
+  'ambiguous-argument': warn(
+    'A key, value, delay, cron expression or time zone was accepted, but may not have the intended effect. Logged once per client and reason.',
+    'Use one of the forms that `reason` gives.',
+  ),
   'client-not-closed': warn(
     'A `close` that a handler started has failed.',
     'Read `cause`. Unacknowledged records may not have been written.',

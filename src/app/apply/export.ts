@@ -1,7 +1,7 @@
 /** Writes a cluster's state as the file of `sluice apply`. The output is sorted, so that exports can be compared. */
 import { aclKey, clusterName } from '../../core/security/acl.ts'
 import { isOperationalKey, ownershipOf, type State } from './plan.ts'
-import { aclFields, labelOf } from './spec.ts'
+import { aclFields, formatVersionMax, labelOf } from './spec.ts'
 
 function sorted<T>(items: readonly T[], keyOf: (item: T) => string): readonly T[] {
   return items.toSorted((left, right) => (keyOf(left) < keyOf(right) ? -1 : 1))
@@ -34,6 +34,7 @@ export function exportState(state: State): object {
     }),
   )
   return {
+    formatVersion: formatVersionMax,
     cluster: byName('cluster').get('') ?? {},
     brokers: Object.fromEntries(byName('broker')),
     topics: Object.fromEntries(

@@ -12,8 +12,9 @@ import { TopicOwnership } from '../../core/ownership/topic-ownership.ts'
 import { AclIndex } from '../../core/security/acl-index.ts'
 import { type Acl, aclKey, requestOperations } from '../../core/security/acl.ts'
 import { Scope } from './scope.ts'
-import { type ConfigSpec, labelOf, sectionOf, type Spec } from './spec.ts'
+import { type ConfigSpec, labelOf, sectionOf, type Spec, formatVersionMax } from './spec.ts'
 import { type Line, lineError } from './yaml-tree.ts'
+import { topicsKeptBySuffix } from './suffix-rule.ts'
 
 export interface State extends DescribeResourcesResponse {
   /** `isCurrent`: the user has the password that the file refers to. */
@@ -183,6 +184,16 @@ function planAccess(spec: Spec, state: State): readonly Change[] {
   return changes
 }
 
+/** The topics that a prune keeps only because a file lacks `formatVersion`. */
+export function topicsKeptByFormat(spec: Spec, state: State, scope: Scope): readonly string[] {
+  const deletedAt = (formatVersion: number): readonly string[] =>
+    planDeletions({ ...spec, formatVersion }, state, scope).flatMap((change) =>
+      change.type === 'delete-topic' ? change.name : [],
+    )
+  const deleted = new Set(deletedAt(spec.formatVersion))
+  return deletedAt(formatVersionMax).filter((name) => !deleted.has(name))
+}
+
 function planDeletions(spec: Spec, state: State, scope: Scope): readonly Change[] {
   const changes: Change[] = []
   const add = (section: string, action: Action, what: string): void => {
@@ -194,6 +205,7 @@ function planDeletions(spec: Spec, state: State, scope: Scope): readonly Change[
   )
   const kept = new Set([
     state.auditTopic,
+    ...(spec.formatVersion === 1 ? topicsKeptBySuffix(state.topics) : []),
     ...spec.configs.flatMap(({ resource }) => (resource.type === 'topic' ? resource.name : [])),
     ...[...spec.configs, ...unmanaged].map(({ values }) => values[deadLetterKey]),
   ])

@@ -41,7 +41,12 @@ export interface Spec {
   readonly acls: readonly { readonly line: Line; readonly acl: Acl }[]
   /** Topic names, or prefixes followed by `*`, that are never pruned. */
   readonly keepTopics: readonly string[]
+  /** The lowest `formatVersion` of the documents that have topics. */
+  readonly formatVersion: number
 }
+
+/** Version 1, the default, may come from an export that omitted topics by their suffix. See `suffix-rule.ts`. */
+export const formatVersionMax = 2
 
 export const sectionOf = {
   cluster: 'cluster',
@@ -68,7 +73,8 @@ export function labelOf({ type, name, clientId }: ConfigResource): string {
 /** Takes the files, or the text of a single one. */
 export async function parseSpec(input: string | readonly SourceFile[]): Promise<Spec> {
   const files = typeof input === 'string' ? [{ name: '', text: input }] : input
-  const sections = mergedSections(await parseDocuments(files))
+  const documents = await parseDocuments(files)
+  const sections = mergedSections(documents)
   const cluster = sections.get('cluster')
   const named = (type: 'broker' | 'group'): ConfigSpec[] =>
     [...mapOf(sections.get(sectionOf[type]))].map(([name, tree]) => configOf({ type, name }, tree))
@@ -92,13 +98,37 @@ export async function parseSpec(input: string | readonly SourceFile[]): Promise<
     users: [...mapOf(sections.get('users'))].map(([name, tree]) => userOf(name, tree)),
     acls: listOf(sections.get('acls')).flatMap(aclsOf),
     keepTopics: listOf(sections.get('keepTopics')).map(textOf),
+    formatVersion: formatVersionOf(documents),
   }
+}
+
+function formatVersionOf(documents: readonly Tree[]): number {
+  let lowest = formatVersionMax
+  for (const document of documents) {
+    const tree = mapOf(document).get('formatVersion')
+    const version = tree === undefined ? 1 : countOf(tree)
+    if (tree !== undefined && version > formatVersionMax)
+      throw lineError(
+        tree.line,
+        `formatVersion ${version} is above ${formatVersionMax}. Upgrade sluice.`,
+      )
+    if (mapOf(document).has('topics')) lowest = Math.min(lowest, version)
+  }
+  return lowest
 }
 
 /** Joins the sections of all documents. A name can be declared only once, so their order never decides anything. */
 function mergedSections(documents: readonly Tree[]): ReadonlyMap<string, Tree> {
-  const known = [...new Set(Object.values(sectionOf)), 'users', 'acls', 'keepTopics']
-  const parts = documents.flatMap((document) => [...mapOf(document, known)])
+  const known = [
+    ...new Set(Object.values(sectionOf)),
+    'users',
+    'acls',
+    'keepTopics',
+    'formatVersion',
+  ]
+  const parts = documents
+    .flatMap((document) => [...mapOf(document, known)])
+    .filter(([name]) => name !== 'formatVersion')
   for (const [name, { line, value }] of parts)
     if (value === undefined)
       throw lineError(line, `${name} has no value. Remove it, or write {} or [] for none.`)

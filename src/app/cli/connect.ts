@@ -47,14 +47,18 @@ export class UnresponsiveBrokers {
   }
 }
 
-/** Prints the reason for SDK retries on stderr, so that a command never waits silently. */
+/** Prints the SDK's warnings and the reason for its retries on stderr, so that a command never waits silently. */
 function retryLogger(shell: Shell): Logger {
   const ignore = (): void => undefined
   return {
     debug: ignore,
     info: ignore,
-    warn: ({ what, reason }) => {
+    warn: ({ what, reason }, event) => {
       if (typeof reason !== 'string') return
+      if (event === 'ambiguous-argument') {
+        shell.warn({ code: 'CONFIG_WARNING', message: `Warning: ${reason}` })
+        return
+      }
       const hasPrefix = typeof what !== 'string' || reason.startsWith(what)
       shell.note(`Still waiting: ${hasPrefix ? reason : `${what}: ${reason}`}`)
     },

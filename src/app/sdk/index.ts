@@ -200,6 +200,7 @@ export {
   type JsonSchemaOptions,
   type ProtobufOptions,
   type SchemaOptions,
+  type ValidatorOptions,
   serde,
 } from './serde.ts'
 export { type AvroValue, type JsonSchemaValue } from './schema-types.ts'

@@ -10,9 +10,11 @@ import { SluiceError } from '../../engine/client/errors.ts'
 import { checkedJson } from '../../engine/client/json-text.ts'
 import { type RegistryOptions, schemaSerde } from '../../engine/client/schemas/schema-serde.ts'
 import { serde as plain } from '../../engine/client/serde.ts'
-import { type StandardSchema, validatedJsonText } from '../../engine/client/validated-json.ts'
+import { type StandardSchema, validatedJsonWriter } from '../../engine/client/validated-json.ts'
 import { type SchemaCodec } from '../../engine/ports/schema-codec.ts'
 import { type AvroValue, type JsonSchemaValue } from './schema-types.ts'
+import { SerdeWarnings } from '../../engine/client/serde-warnings.ts'
+import { jsonCodec } from '../../edge/schema/json-codec.ts'
 
 /** Options common to all schema-based serdes. */
 export interface SchemaOptions {
@@ -53,6 +55,15 @@ export interface ProtobufOptions extends SchemaOptions {
    * that fits both rules is read if this serde would have written it, and is rejected otherwise.
    */
   readonly mapEntries?: 'skip' | 'count'
+}
+
+/** Options of `serde.json` when it is given a validator, such as Zod. */
+export interface ValidatorOptions extends SchemaOptions {
+  /**
+   * What a record holds: the validator's `output`, or its `input`, as in releases up to 0.3.3. The input includes the
+   * fields that the validator strips. Default `output`, with a warning if the two differ for a key.
+   */
+  readonly writes?: 'input' | 'output'
 }
 
 /** Options of `serde.json` when it is given a JSON Schema. */
@@ -123,17 +134,24 @@ function protobuf<T>(type: unknown, options: ProtobufOptions = {}): Serde<T> {
   })
 }
 
-function json<T>(schema?: StandardSchema<T>, options?: SchemaOptions): Serde<T>
+function json<T>(schema?: StandardSchema<T>, options?: ValidatorOptions): Serde<T>
 function json<const S extends object>(
   schema: S,
   options: JsonSchemaOptions,
 ): Serde<JsonSchemaValue<S>>
 function json<T>(schema: object, options: JsonSchemaOptions): Serde<T>
-function json<T>(schema?: object, options: Partial<JsonSchemaOptions> = {}): Serde<T> {
+function json<T>(
+  schema?: object,
+  { writes, ...options }: Partial<JsonSchemaOptions> & ValidatorOptions = {},
+): Serde<T> {
   const validator = schema as StandardSchema<T> | undefined // or a JSON Schema
-  if (options.registry === undefined && Object.keys(options).length === 0)
-    return plain.json(validator)
   const isValidator = '~standard' in Object(schema)
+  if (writes !== undefined && !(isValidator && ['input', 'output'].includes(writes))) {
+    const message = "serde.json: writes must be 'input' or 'output', and needs a validator"
+    throw new SluiceError('INVALID_ARGUMENT', message)
+  }
+  if (Object.keys(options).length === 0) return plain.json(validator, writes)
+  const warnings = new SerdeWarnings()
   const createCodec = (): SchemaCodec<T> => {
     if (validator === undefined)
       throw new Error('the registry needs a JSON Schema, or a validator that has one')
@@ -141,17 +159,18 @@ function json<T>(schema?: object, options: Partial<JsonSchemaOptions> = {}): Ser
     if (!isValidator)
       return jsonSchemaCodec<T>(JSON.stringify(schema), options, {
         deserialize: plain.json<T>().deserialize,
-        checkedJson,
+        checkedJson: (value) => checkedJson(value, warnings),
       })
-    return validatorCodec(jsonSchemaOf(validator), {
-      write: (value) => validatedJsonText(validator, value),
+    const text = jsonSchemaOf(validator)
+    const functions = {
+      write: validatedJsonWriter(validator, writes, warnings),
       read: plain.json(validator).deserialize,
-    })
+    }
+    // The schema describes the output, which the input need not match. Another schema would change the ID in each key.
+    return writes === 'input' ? jsonCodec({ text, imports: [] }, functions) : validatorCodec(text, functions)
   }
-  return registered('json', createCodec, {
-    options,
-    names: isValidator ? [] : ['imports', 'largeIntegers'],
-  })
+  const names = isValidator ? [] : ['imports', 'largeIntegers']
+  return warnings.attachTo(registered('json', createCodec, { options, names }))
 }
 
 function checkChoice(name: string, value: unknown, choices: readonly unknown[]): void {
@@ -225,6 +244,7 @@ export const serde = {
    *
    * With a validator, the record holds its output: stripped fields are not written, and defaults are. A value that the
    * validator would reject or change when it is read back, such as a `Date` for `z.date()`, is rejected with its path.
+   * `{ writes: 'input' }` stores the value as it was sent instead.
    *
    * `serde.json(schema, { registry: true })` registers the schema and prefixes each value with the schema ID. `schema`
    * must then be a JSON Schema, or a validator that can export one, such as Zod. With a JSON Schema, an integer that

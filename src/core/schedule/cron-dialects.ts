@@ -1,6 +1,6 @@
 /**
  * Recognizes cron expressions that are written for another scheduler, or that schedulers read differently. A new
- * schedule cannot use them, and the error offers a spelling for each meaning. A stored schedule keeps croner's reading.
+ * schedule cannot use the former. The latter have croner's reading, and a warning offers a spelling for each meaning.
  */
 
 const weekdays = ['SUN', 'MON', 'TUE', 'WED', 'THU', 'FRI', 'SAT']
@@ -21,10 +21,16 @@ export function cronDialectProblem(expression: string): string | undefined {
   const problem =
     foreignSyntax(text) ??
     yearField(fields) ??
-    (fields.length === 5 || fields.length === 6
-      ? (questionMark(fields) ?? openStep(fields) ?? quartzWeekday(fields) ?? dayAndWeekday(fields))
-      : undefined)
+    (fields.length === 5 || fields.length === 6 ? openStep(fields) : undefined)
   return problem === undefined ? undefined : `cron ${JSON.stringify(expression)} ${problem}`
+}
+
+/** Returns how another scheduler would read a valid expression, if that differs. */
+export function cronDialectWarning(expression: string): string | undefined {
+  const fields = expression.trim().split(/\s+/)
+  if (fields.length < 5) return undefined
+  const warning = questionMark(fields) ?? quartzWeekday(fields) ?? dayAndWeekday(fields)
+  return warning === undefined ? undefined : `cron ${JSON.stringify(expression)} ${warning}`
 }
 
 function foreignSyntax(text: string): string | undefined {
@@ -56,7 +62,7 @@ function questionMark(fields: readonly string[]): string | undefined {
     field.includes('?') && (field !== '?' || ![1, 3].includes(fields.length - at))
   if (!fields.some(isMisplaced)) return undefined
   const candidate = fields.map((field) => field.replaceAll('?', '*'))
-  return `is ambiguous, because ? stands only for a whole day or weekday: use ${quoted(candidate)}, or a number`
+  return `is ambiguous, because some schedulers replace ? with their start time, and here it means *: use ${quoted(candidate)}, or a number`
 }
 
 function openStep(fields: readonly string[]): string | undefined {
@@ -75,7 +81,7 @@ function quartzWeekday(fields: readonly string[]): string | undefined {
   if (fields.length !== 6 || fields[3] !== '?') return undefined
   const [quartz, cron] = [withWeekdayNames(fields, 1), withWeekdayNames(fields, 0)]
   if (quartz[5] === cron[5]) return undefined
-  return `is ambiguous, because weekday 1 is Sunday in Quartz and Monday elsewhere: use ${quoted(quartz)} as in Quartz, or ${quoted(cron)}`
+  return `is ambiguous, because weekday 1 is Sunday in Quartz and Monday here: use ${quoted(quartz)} as in Quartz, or ${quoted(cron)}`
 }
 
 /** Vixie cron requires both fields to match if either starts with `*`. POSIX and croner require one of them. */
@@ -86,7 +92,7 @@ function dayAndWeekday(fields: readonly string[]): string | undefined {
   if (!day.includes('*') && !weekday.includes('*')) return undefined
   const start = [...fields.slice(0, -3), day.replaceAll('*', '1-31'), month]
   const days = weekday.replaceAll('*', '0-6')
-  return `is ambiguous, because schedulers combine such a day and weekday differently: use ${quoted([...start, `+${days}`])} if both must match, or ${quoted([...start, days])} if either may`
+  return `is ambiguous, because schedulers combine such a day and weekday differently: use ${quoted([...start, `+${days}`])} if both must match, or ${quoted([...start, days])} if either may, which is its meaning here`
 }
 
 /** Replaces the numbers in the last field, where Sunday is `sunday`. Those after `#` or `/` are not weekdays. */

@@ -1,6 +1,7 @@
 /**
- * The time zones that a schedule accepts. `Intl` also resolves names that mean different zones to different people, such
- * as `BST`, which it takes for Bangladesh. A new schedule cannot use them, and a stored one keeps the meaning of `Intl`.
+ * The time zones that a schedule accepts. `Intl` also resolves abbreviations. One that it reads as most people do is
+ * accepted with a warning. A new schedule cannot use the others, such as `BST`, which it takes for Bangladesh, and a
+ * stored one keeps the meaning of `Intl`.
  */
 import { RecentMap } from '../../base/recent-map.ts'
 
@@ -31,6 +32,9 @@ const abbreviations: readonly (readonly [names: string, ...zones: string[]])[] =
   ['WET WEST', 'Europe/Lisbon'],
 ]
 
+/** The abbreviations that `Intl` does not resolve to their likeliest zone. */
+const misreadPattern = /^(ACT|ART|AST|BST|ECT|NST|SST)$/i
+
 /** Creating a formatter takes about 0.1 ms, and a listing has thousands of schedules. */
 const resolved = new RecentMap<string, string>(1000)
 
@@ -49,12 +53,12 @@ export function canonicalTimeZone(timeZone: string): string | undefined {
   }
 }
 
-/** Returns an unambiguous name with the meaning that this one has in a stored schedule. */
+/** Returns a name that a new schedule accepts, with the meaning that this one has in a stored schedule. */
 export function shownTimeZone(timeZone: string): string {
   const name = canonicalTimeZone(timeZone) ?? timeZone
   // Otherwise the user's name is kept, because `Intl` prefers old ones, such as Asia/Calcutta.
   const isCaseOnly = name.toLowerCase() === timeZone.toLowerCase()
-  return isCaseOnly || isAbbreviation(timeZone) ? name : timeZone
+  return isCaseOnly || misreadPattern.test(timeZone) ? name : timeZone
 }
 
 /** Returns why a new schedule cannot have this time zone, with the likely candidates. */
@@ -66,11 +70,9 @@ export function timeZoneProblem(timeZone: string): string | undefined {
   if (offset !== undefined)
     return `${subject} is ambiguous, because POSIX inverts the sign: use ${offset.iso} as in ISO 8601, ${offset.posix} as in POSIX, or an IANA name, such as Europe/Berlin, to follow daylight-saving time`
   const upper = timeZone.toUpperCase()
-  const [, ...meant] = abbreviations.find(([names]) => names.split(' ').includes(upper)) ?? []
-  if (meant.length > 0 || (name !== undefined && isAbbreviation(timeZone))) {
-    const zones = meant.length > 0 ? meant : [name]
-    return `${subject} is an abbreviation, which systems read differently: use an IANA name, such as ${zones.join(' or ')}`
-  }
+  const meant = zonesMeantBy(timeZone)
+  if (meant.length > 0 && (name === undefined || misreadPattern.test(timeZone)))
+    return `${subject} is an abbreviation, which systems read differently: use an IANA name, such as ${meant.join(' or ')}`
   // Only ICU has the SystemV zones, with the daylight-saving dates of the 1970s.
   if (name !== undefined && !name.startsWith('SystemV/')) return undefined
   const city = `/${upper.trim().replaceAll(' ', '_').replace(/^.*\//, '')}`
@@ -78,8 +80,17 @@ export function timeZoneProblem(timeZone: string): string | undefined {
   return `${subject} is unknown: use an IANA name, such as ${near ?? 'Europe/Berlin'}`
 }
 
-function isAbbreviation(timeZone: string): boolean {
-  return /^(?!gmt|uct)[a-z]{2,3}t$/i.test(timeZone)
+/** Returns how an accepted abbreviation is read. */
+export function timeZoneWarning(timeZone: string): string | undefined {
+  if (!/^(?!gmt|uct)[a-z]{2,3}t$/i.test(timeZone)) return undefined
+  const name = canonicalTimeZone(timeZone) ?? timeZone
+  const meant = zonesMeantBy(timeZone)
+  return `timeZone ${JSON.stringify(timeZone)} is an abbreviation, which systems read differently. Here it means ${name}: prefer a name such as ${meant.length > 0 ? meant.join(' or ') : name}`
+}
+
+function zonesMeantBy(timeZone: string): readonly string[] {
+  const upper = timeZone.toUpperCase()
+  return abbreviations.find(([names]) => names.split(' ').includes(upper))?.slice(1) ?? []
 }
 
 /** Returns both readings of a name such as `GMT+1`. Undefined for other names, and for an offset of 0. */

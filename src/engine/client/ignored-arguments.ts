@@ -1,5 +1,5 @@
 /**
- * Warns about arguments that have no effect. They are not rejected, because a program that passes one still works. Each
+ * Warns about arguments that have no effect, or that may not have the intended one. They are not rejected, because a program that passes one still works. Each
  * distinct message is logged once, at `warn`.
  */
 import { type Telemetry } from '../ports/telemetry.ts'
@@ -23,9 +23,18 @@ export class IgnoredArguments {
 
   /** Logs a warning, unless this client has already logged the same one. */
   warn(reason: string): void {
-    if (this.#logged.has(reason) || this.#logged.size >= loggedCountMax) return
+    if (this.#isNew(reason)) this.#telemetry.log('warn', 'argument-passed-over', { reason })
+  }
+
+  /** Like `warn`, for an argument that is used. */
+  warnAmbiguous(reason: string): void {
+    if (this.#isNew(reason)) this.#telemetry.log('warn', 'ambiguous-argument', { reason })
+  }
+
+  #isNew(reason: string): boolean {
+    if (this.#logged.has(reason) || this.#logged.size >= loggedCountMax) return false
     this.#logged.add(reason)
-    this.#telemetry.log('warn', 'argument-passed-over', { reason })
+    return true
   }
 
   /** Warns about the other options of `owner`, and omits them so that inner calls do not warn again. */

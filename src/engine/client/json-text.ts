@@ -6,16 +6,24 @@
 import { builtinNameOf, isDate, isError } from '../../base/builtin-types.ts'
 import { SluiceError } from './errors.ts'
 
+/** How to treat the data in `#private` fields, which JSON omits. */
+export interface PrivateFieldPolicy {
+  /** Called with the name of a getter that exposes such a field. */
+  readonly onOmitted?: (getter: string) => void
+  /** Accepts an object that is written as `{}`, for a caller that checks whether readers would get it. */
+  readonly allowsEmpty?: boolean
+}
+
 /** Serializes a value as JSON. Throws `SERIALIZATION_FAILED` if JSON cannot represent it. */
-export function checkedJsonText(value: unknown): string {
-  return checkedJson(value).text
+export function checkedJsonText(value: unknown, policy?: PrivateFieldPolicy): string {
+  return checkedJson(value, policy).text
 }
 
 /** Like `checkedJsonText`. `isVerbatim` is false if parsing the text may give another value, as for a `Date`. */
-export function checkedJson(value: unknown): WrittenJson {
+export function checkedJson(value: unknown, policy: PrivateFieldPolicy = {}): WrittenJson {
   if (value === undefined)
     throw new SluiceError('SERIALIZATION_FAILED', 'undefined is not JSON: use serde.nullable(…)')
-  const written = jsonTextOf(value)
+  const written = jsonTextOf(value, policy)
   if ('text' in written) return written
   throw new SluiceError('SERIALIZATION_FAILED', written.rejection)
 }
@@ -26,7 +34,10 @@ interface WrittenJson {
 }
 
 /** Returns the JSON text, or an error message such as `items[2].tags is a Set, which JSON cannot represent`. */
-function jsonTextOf(value: unknown): WrittenJson | { readonly rejection: string } {
+function jsonTextOf(
+  value: unknown,
+  policy: PrivateFieldPolicy,
+): WrittenJson | { readonly rejection: string } {
   let text: unknown // undefined for a function or for undefined, despite the declared return type
   let cause: unknown
   try {
@@ -35,7 +46,7 @@ function jsonTextOf(value: unknown): WrittenJson | { readonly rejection: string 
     cause = thrown
   }
   if (typeof text === 'string' && isPlain(value)) return { text, isVerbatim: true }
-  const invalid = findInvalidValue(value, 0)
+  const invalid = findInvalidValue(value, 0, policy)
   if (invalid !== undefined) {
     const path = invalid.path.replace(/^\./, '')
     const rejection = `${path === '' ? 'the value' : path} is ${invalid.what}, which JSON cannot represent`
@@ -73,7 +84,11 @@ interface InvalidValue {
   readonly what: string
 }
 
-function findInvalidValue(value: unknown, depth: number): InvalidValue | undefined {
+function findInvalidValue(
+  value: unknown,
+  depth: number,
+  policy: PrivateFieldPolicy,
+): InvalidValue | undefined {
   if (typeof value === 'string' || typeof value === 'boolean' || value === null) return undefined
   if (typeof value === 'number')
     return Number.isFinite(value) ? undefined : { path: '', what: String(value) }
@@ -83,24 +98,30 @@ function findInvalidValue(value: unknown, depth: number): InvalidValue | undefin
   if (isDate(value) && Number.isNaN(value.getTime())) return { path: '', what: 'an invalid Date' }
   if (depth > depthMax || ('toJSON' in value && typeof value.toJSON === 'function'))
     return undefined
-  if (Array.isArray(value)) return findInvalidItem(value, depth)
+  if (Array.isArray(value)) return findInvalidItem(value, depth, policy)
   const kind = kindOf(value)
   if (kind !== undefined) return { path: '', what: kind }
-  const hidden = findPrivateState(value)
-  if (hidden !== undefined) return hidden
+  if (policy.allowsEmpty !== true && hasOnlyPrivateFields(value))
+    return { path: '', what: 'an object with only #private fields and no toJSON' }
+  const { getter } = privateFieldsOf(Reflect.getPrototypeOf(value))
+  if (getter !== undefined && !Object.hasOwn(value, getter)) policy.onOmitted?.(getter)
   for (const name in value) {
     if (!Object.hasOwn(value, name)) continue
     const field = (value as Readonly<Record<string, unknown>>)[name]
     if (field === undefined) continue // omitted from the JSON, and read back as undefined
-    const invalid = findInvalidValue(field, depth + 1)
+    const invalid = findInvalidValue(field, depth + 1, policy)
     if (invalid !== undefined) return { ...invalid, path: `.${name}${invalid.path}` }
   }
   return undefined
 }
 
-function findInvalidItem(list: readonly unknown[], depth: number): InvalidValue | undefined {
+function findInvalidItem(
+  list: readonly unknown[],
+  depth: number,
+  policy: PrivateFieldPolicy,
+): InvalidValue | undefined {
   for (let index = 0; index < list.length; index++) {
-    const invalid = findInvalidValue(list[index], depth + 1)
+    const invalid = findInvalidValue(list[index], depth + 1, policy)
     if (invalid !== undefined) return { ...invalid, path: `[${index}]${invalid.path}` }
   }
   return undefined
@@ -129,17 +150,9 @@ interface PrivateFields {
 
 const privateFieldsByPrototype = new WeakMap<object, PrivateFields>()
 
-/**
- * Finds data that `JSON.stringify` would omit because it is in `#private` fields: a field that a getter exposes, or all
- * of an object's content. Any other private field, such as a cache, is not part of the value.
- */
-function findPrivateState(value: object): InvalidValue | undefined {
-  const { exist, getter } = privateFieldsOf(Reflect.getPrototypeOf(value))
-  if (getter !== undefined && !Object.hasOwn(value, getter))
-    return { path: `.${getter}`, what: 'a #private field of a class without toJSON' }
-  if (exist && Object.keys(value).length === 0)
-    return { path: '', what: 'an object with only #private fields and no toJSON' }
-  return undefined
+/** Whether `JSON.stringify` would write an object as `{}`, because all of its content is in `#private` fields. */
+export function hasOnlyPrivateFields(value: object): boolean {
+  return privateFieldsOf(Reflect.getPrototypeOf(value)).exist && Object.keys(value).length === 0
 }
 
 function privateFieldsOf(prototype: object | null): PrivateFields {

@@ -17,7 +17,13 @@ import {
 import { loneSurrogateMessage, isWellFormed } from '../../base/well-formed.ts'
 import { SluiceError } from './errors.ts'
 import { checkedJsonText } from './json-text.ts'
-import { type StandardSchema, validatedJsonText, validatedValue } from './validated-json.ts'
+import {
+  type StandardSchema,
+  validatedJsonWriter,
+  validatedValue,
+  type WrittenForm,
+} from './validated-json.ts'
+import { SerdeWarnings } from './serde-warnings.ts'
 
 function present(bytes: Uint8Array | undefined): Uint8Array {
   if (bytes !== undefined) return bytes
@@ -50,16 +56,21 @@ const utf8Serde: Serde<string> = {
 }
 const stringSerde = withFormat('text', markReadOnly(utf8Serde))
 
-function jsonSerde<T>(schema?: StandardSchema<T>): Serde<T> {
+function jsonSerde<T>(schema?: StandardSchema<T>, writes?: WrittenForm): Serde<T> {
+  const warnings = new SerdeWarnings()
+  const write =
+    schema === undefined
+      ? (value: T): string => checkedJsonText(value, warnings)
+      : validatedJsonWriter(schema, writes, warnings)
   const created = withFormat<T>('JSON', {
-    serialize: (value) =>
-      utf8(schema === undefined ? checkedJsonText(value) : validatedJsonText(schema, value)),
+    serialize: (value) => utf8(write(value)),
     deserialize: (bytes) => {
       const value = decoding(() => parseJson(present(bytes)), 'not JSON')
       // Without a schema the caller vouches for the type, as with JSON.parse itself.
       return schema === undefined ? (value as T) : validatedValue(schema, value)
     },
   })
+  warnings.attachTo(created)
   return schema === undefined ? markReadOnly(created) : created // a validator may modify its input
 }
 

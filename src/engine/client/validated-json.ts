@@ -3,10 +3,12 @@
  *
  * Invariant: a record holds the validator's output, and validating that record gives the same output again. A field
  * that the validator strips is therefore never stored, and a value that readers would reject or change is never written.
+ * `writes: 'input'` gives that up for the bytes of releases up to 0.3.3, because the bytes of a key are a stored format.
  */
 import { builtinNameOf, isPlainObject, isPromise } from '../../base/builtin-types.ts'
 import { SluiceError } from './errors.ts'
-import { checkedJsonText } from './json-text.ts'
+import { checkedJsonText, hasOnlyPrivateFields } from './json-text.ts'
+import { type SerdeWarnings } from './serde-warnings.ts'
 
 /** The subset of Standard Schema (v1) that the SDK uses. Asynchronous validators are rejected. */
 export interface StandardSchema<T> {
@@ -18,6 +20,8 @@ export interface StandardSchema<T> {
     readonly types?: { readonly input: unknown; readonly output: T } | undefined
   }
 }
+
+const inputOption = "serde.json(validator, { writes: 'input' })"
 
 type FailureCode = 'SERIALIZATION_FAILED' | 'DESERIALIZATION_FAILED'
 type Path = readonly PropertyKey[]
@@ -40,12 +44,32 @@ export function validatedValue<T>(schema: StandardSchema<T>, value: unknown): T 
   throw rejection('DESERIALIZATION_FAILED', 'the validator rejected the value', issues)
 }
 
-/** Returns the JSON to store for a value. Throws `SERIALIZATION_FAILED`, and names the field. */
-export function validatedJsonText(schema: StandardSchema<unknown>, value: unknown): string {
+/** Which side of its validator a serde stores. */
+export type WrittenForm = 'input' | 'output'
+
+/** Returns a function that gives the JSON to store for a value. It throws `SERIALIZATION_FAILED`, and names the field. */
+export function validatedJsonWriter(
+  schema: StandardSchema<unknown>,
+  writes: WrittenForm | undefined,
+  warnings: SerdeWarnings,
+): (value: unknown) => string {
+  const policy = { onOmitted: warnings.onOmitted, allowsEmpty: true }
+  return (value) => {
+    const given = checkedJsonText(value, policy)
+    const text = (writes === 'input' ? inputText : outputText)(schema, value, given)
+    if (text !== given && writes === undefined) warnings.onChanged()
+    return text
+  }
+}
+
+/** Readers validate the JSON, so a value whose JSON is invalid is rejected in this form too. */
+function inputText(schema: StandardSchema<unknown>, value: unknown, given: string): string {
+  outputOfJson(schema, value, JSON.parse(given))
+  return given
+}
+
+function outputOfJson(schema: StandardSchema<unknown>, value: unknown, json: unknown): unknown {
   const code = 'SERIALIZATION_FAILED'
-  const given = checkedJsonText(value)
-  // Readers see only the JSON, so that is what counts. It also lacks whatever a `toJSON` method hides.
-  const json: unknown = JSON.parse(given)
   const { value: output, issues } = validate(schema, json, code)
   if (issues !== undefined) {
     const isValidAsGiven = validate(schema, value, code).issues === undefined
@@ -54,13 +78,21 @@ export function validatedJsonText(schema: StandardSchema<unknown>, value: unknow
       : 'the value'
     throw rejection(code, `the validator rejected ${what}`, issues)
   }
+  return output
+}
+
+function outputText(schema: StandardSchema<unknown>, value: unknown, given: string): string {
+  const code = 'SERIALIZATION_FAILED'
+  // Readers see only the JSON, so that is what counts. It also lacks whatever a `toJSON` method hides.
+  const json: unknown = JSON.parse(given)
+  const output = outputOfJson(schema, value, json)
   let asGiven: Validation | undefined
   const direct = (): unknown => (asGiven ??= validate(schema, value, code)).value
   const lost = lostInstance({ sent: value, json, read: output, direct })
   if (lost !== undefined)
     throw unstable(
       lost,
-      'JSON keeps neither types nor getters. Convert it to plain data, or let the validator restore it',
+      'JSON keeps no types, getters or #private fields. Convert it to plain data, or let the validator restore it',
     )
   const text = checkedJsonText(inOrderOf(json, output))
   if (text === given) return text
@@ -68,7 +100,11 @@ export function validatedJsonText(schema: StandardSchema<unknown>, value: unknow
   const advice =
     'a validator runs on writes and on reads, so it must accept its own output without changing it'
   if (again.issues !== undefined)
-    throw rejection(code, `${advice}, but it rejected that output`, again.issues)
+    throw rejection(
+      code,
+      `without ${inputOption}, ${advice}, but it rejected that output`,
+      again.issues,
+    )
   const changed = firstDifference(output, again.value)
   if (changed !== undefined) throw unstable(changed, advice)
   return text
@@ -103,7 +139,7 @@ function unstable(path: Path, why: string): SluiceError {
   const where = path.length === 0 ? 'the value' : formatPath(path)
   return new SluiceError(
     'SERIALIZATION_FAILED',
-    `${where} would be read back as another value: ${why}`,
+    `${where} would be read back as another value: ${why}. If that is intended, use ${inputOption}`,
   )
 }
 
@@ -131,7 +167,7 @@ function lostInstance({ sent, json, read, direct }: Forms, isInCopy = false): Pa
   const hasOwnJson = typeof sent['toJSON'] === 'function'
   if (isInstance(sent)) {
     if (!isObject(read) || (hasOwnJson && builtinNameOf(sent) !== builtinNameOf(read))) return []
-    if (isInCopy && read === json) return []
+    if ((isInCopy && read === json) || (!hasOwnJson && hasOnlyPrivateFields(sent))) return []
     if (isInstance(read) && hasOwnJson && JSON.stringify(sent) !== JSON.stringify(read)) return []
   }
   if (hasOwnJson || !isObject(read)) return undefined

@@ -34,6 +34,7 @@ import { allowsNewGroup, requireShareGroup } from './require-share-group.ts'
 import { handleOf, nameOf, type NamedTopic, type TopicHandle } from '../topic-handle.ts'
 import { scheduleRecordOf } from './schedule-record.ts'
 import { type ScheduledClient } from './scheduled-admin.ts'
+import { timingWarnings } from '../../../core/schedule/timing-warnings.ts'
 
 /** When a schedule produces a record, and which. Exactly one of `cron` and `everyMs` is required. */
 export interface ScheduleInput<K, V> {
@@ -233,7 +234,9 @@ export class ScheduleAdmin {
       const request = { ...change, definition, metadataOffset: cluster.cache.offsetOf(handle.name) }
       const isFirst = validateOnly && (await this.#client.partitionCount(options)) === 0
       const preview = isFirst ? await this.#validateFirst(request, deadline) : undefined
-      return changedSchedule(change, preview ?? (await this.#create(request, deadline)))
+      const changed = changedSchedule(change, preview ?? (await this.#create(request, deadline)))
+      for (const warning of timingWarnings(definition)) cluster.ignored.warnAmbiguous(warning)
+      return changed
     } catch (cause) {
       if (!(cause instanceof SluiceError) || cause.code !== 'INVALID_REQUEST') throw cause
       throw new SluiceError('INVALID_ARGUMENT', cause.message, { cause })

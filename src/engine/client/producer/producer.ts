@@ -416,6 +416,7 @@ export class Producer {
 
   #encode<K, V>(topic: TopicHandle<K, V>, record: ProducerRecord<K, V>, atMs: number): RecordInput {
     const added = this.#cluster.ports.diagnostics?.sending(topic.name, record)
+    this.#fields.observeTopic(topic)
     const input = encodeRecord(topic, record, atMs, added)
     this.#fields.observe(record)
     this.#retentionWarner.observe(topic.name, input.timestampMs, atMs)

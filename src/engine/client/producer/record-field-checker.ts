@@ -5,6 +5,8 @@
 import { SluiceError } from '../errors.ts'
 import { hintFor } from '../option-checks.ts'
 import { callOptionNames, type IgnoredArguments } from '../ignored-arguments.ts'
+import { reportSerdeWarnings } from '../serde-warnings.ts'
+import { type TopicHandle } from '../topic-handle.ts'
 
 const known = [
   'key',
@@ -59,15 +61,27 @@ interface CheckedRecord {
   readonly delayMs?: unknown
   readonly deliverAtMs?: unknown
   readonly deduplicationId?: unknown
+  readonly deduplicationWindowMs?: unknown
+  readonly ifPending?: unknown
 }
 
 /** Checks the records of one producer. */
 export class RecordFieldChecker {
   readonly #ignored: IgnoredArguments
   readonly #reported = new Set<string>()
+  #keySerde: object | undefined
+  #valueSerde: object | undefined
 
   constructor(ignored: IgnoredArguments) {
     this.#ignored = ignored
+  }
+
+  /** Called for each record before it is serialized. */
+  observeTopic<K, V>(topic: TopicHandle<K, V>): void {
+    if (topic.key === this.#keySerde && topic.value === this.#valueSerde) return
+    this.#keySerde = topic.key
+    this.#valueSerde = topic.value
+    reportSerdeWarnings(topic, { name: topic.name, log: this.#ignored })
   }
 
   /** Called for each record before it is sent. Allocates nothing for a valid record. */
@@ -76,6 +90,10 @@ export class RecordFieldChecker {
     // `false` is accepted as "no headers", because `isTraced && { trace }` evaluates to it.
     if (typeof headers !== 'object' && headers !== undefined && headers !== false)
       this.#ignored.warn('headers of a record are ignored: they must be { name: value }')
+    if (record.deduplicationId !== undefined && isForgottenAtOnce(record))
+      this.#ignored.warnAmbiguous(
+        'A record with a deduplicationId and a delayMs of 0 is discarded if that ID is pending, but its own later duplicates are delivered. To discard those too, add deduplicationWindowMs.',
+      )
     for (const name in record) {
       if (name === 'value' || name === 'key') continue
       if (!known.includes(name)) this.#unknown(record, name)
@@ -109,6 +127,11 @@ export class RecordFieldChecker {
     const hint = hints.get(name) ?? hintFor(name, known) ?? `valid fields: ${known.join(', ')}`
     this.#ignored.warn(`The field ${name} of a record is ignored, ${hint}`)
   }
+}
+
+/** A replacement with a delay of 0 is meant to end the ID: it delivers a debounced record now. */
+function isForgottenAtOnce({ delayMs, deduplicationWindowMs, ifPending }: CheckedRecord): boolean {
+  return Number(delayMs) <= 0 && deduplicationWindowMs === undefined && ifPending !== 'replace'
 }
 
 function rejectWithoutId(record: CheckedRecord, name: string): void {

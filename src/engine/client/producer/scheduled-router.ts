@@ -53,16 +53,10 @@ export function dueOf(record: ProducerRecord<unknown, unknown>): Due {
 /** Without a window, an ID applies only while its record is pending. */
 function missingWindowProblem(record: ProducerRecord<unknown, unknown>): string | undefined {
   const { deduplicationWindowMs, ifPending, delayMs, deliverAtMs } = record
-  if (deduplicationWindowMs !== undefined || deliverAtMs !== undefined) return undefined
-  // A replacement with a delay of 0 is useful: it delivers a debounced record now.
-  if (ifPending === 'replace')
-    return delayMs === undefined ? "ifPending: 'replace' needs delayMs or deliverAtMs" : undefined
-  const advice = 'add deduplicationWindowMs, the time in which duplicates can arrive'
-  if (delayMs === undefined)
-    return `deduplicationId needs a window or a delay: ${advice}, or add delayMs or deliverAtMs`
-  return delayMs > 0
-    ? undefined
-    : `without a window, deduplicationId applies only while a record is pending, so delayMs must be above 0, not ${delayMs}: ${advice}`
+  if ((deduplicationWindowMs ?? deliverAtMs ?? delayMs) !== undefined) return undefined
+  return ifPending === 'replace'
+    ? "ifPending: 'replace' needs delayMs or deliverAtMs"
+    : 'deduplicationId needs a window or a delay: add deduplicationWindowMs, the time in which duplicates can arrive, or add delayMs or deliverAtMs'
 }
 
 function dueTimeOf(record: ProducerRecord<unknown, unknown>): Due {

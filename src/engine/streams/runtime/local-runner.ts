@@ -17,6 +17,7 @@ import { type TaskMetrics } from '../tasks/task-context.ts'
 import { planTasks } from '../plan/task-planner.ts'
 import { type TaskPlan } from '../plan/task-plan.ts'
 import { registerSchemas, usesSchemas } from '../plan/app-schemas.ts'
+import { reportSerdeWarnings } from '../../client/serde-warnings.ts'
 
 /** The time limit for validating and creating topics. */
 const prepareMsMax = 60_000
@@ -104,6 +105,8 @@ export class LocalRunner implements AppRunner {
       const { applicationId, onError } = options
       const deadLetter = typeof onError === 'object' ? nameOf(onError.deadLetter) : undefined
       const parts = { cluster, admin: client.admin, applicationId, deadline, deadLetter }
+      for (const serdes of topology.serdes())
+        reportSerdeWarnings(serdes, { name: parts.applicationId, log: parts.cluster.ignored })
       const plan = await planTasks(topology, parts)
       this.#plan = usesSchemas(topology)
         ? { ...plan, schemas: await registerSchemas(topology, { ...parts, ...plan }) }

@@ -226,7 +226,7 @@ test.each([
   expect(() => serde.json().serialize({ field })).toThrow(`field is ${kind}`)
 })
 
-test('without a validator, data in #private fields is rejected by name, and other private state is left out', () => {
+test('without a validator, an object with only #private fields is rejected by name, and other private state is left out', () => {
   class Price {
     readonly currency = 'EUR'
     readonly #cents = 1999
@@ -249,8 +249,10 @@ test('without a validator, data in #private fields is rejected by name, and othe
   }
   const encoded = Object.assign(new Price(), { toJSON: () => 1999 })
   const json = serde.json()
-  for (const price of [new Price(), Object.create(new Price()) as unknown])
-    expect(() => json.serialize({ price })).toThrow('price.cents is a #private field')
+  expect(json.deserialize(json.serialize(new Price()))).toEqual({ currency: 'EUR' })
+  expect(() => serde.json<unknown>(z.any()).serialize([new Token()])).toThrow(
+    '[0] would be read back',
+  )
   expect(() => json.serialize([new Token()])).toThrow('[0] is an object with only #private fields')
   expect(json.deserialize(json.serialize([new Cached(), encoded]))).toEqual([{ id: 'a' }, 1999])
 })

@@ -1,6 +1,6 @@
 /**
  * Tests the time zones and cron expressions that systems read differently. Each is used with its one meaning, or
- * rejected with candidates that are accepted. A schedule that an earlier release stored keeps its meaning.
+ * gets an error or a warning with candidates that are accepted. A schedule that an earlier release stored keeps its meaning.
  */
 import { expect, test } from 'vitest'
 import { offset, partitionIndex } from '../../../../src/base/id.ts'
@@ -14,11 +14,12 @@ import { withRepeat } from '../../../../src/core/schedule/repeating.ts'
 import { occurrenceAfter } from '../../../../src/core/schedule/timing.ts'
 import { type SluiceError } from '../../../../src/engine/client/errors.ts'
 import { onSchedule } from './schedule-fixture.ts'
+import { timingWarnings } from '../../../../src/core/schedule/timing-warnings.ts'
 
 /** A Thursday in northern summer. */
 const fromMs = Date.parse('2027-07-01T00:00Z')
 
-/** The UTC time of 09:00 on that day, or the candidates in the error. */
+/** The UTC time of 09:00 on that day, or the candidates in the error or warning. */
 // prettier-ignore
 const zones: Readonly<Record<string, string | readonly string[]>> = {
   UTC: '09:00', utc: '09:00', GMT: '09:00', 'Etc/UTC': '09:00', 'Etc/GMT+0': '09:00', UCT: '09:00',
@@ -35,7 +36,7 @@ const zones: Readonly<Record<string, string | readonly string[]>> = {
   'New York': ['America/New_York'], 'Europe/London ': ['Europe/London'], 'SystemV/EST5EDT': [], local: [],
 }
 
-/** The next two occurrences in UTC, or the candidates in the error. */
+/** The next two occurrences in UTC, or the candidates in the error or warning. */
 // prettier-ignore
 const expressions: Readonly<Record<string, string | readonly string[]>> = {
   '0 12 * * *': '01 12:00, 02 12:00', '0 12 * * * *': '01 00:12, 01 01:12', '0 0 12 * * ?': '01 12:00, 02 12:00',
@@ -54,6 +55,13 @@ const expressions: Readonly<Record<string, string | readonly string[]>> = {
   'cron(0 12 * * ? *)': [], 'H * * * *': [], '0 22-2 * * *': [], '0 0 * * FRI-MON': [], '*/90 * * * *': [], '@reboot': [],
 }
 
+/** The spellings above that are accepted with a warning. */
+// prettier-ignore
+const warned = [
+  'IST', 'CST', 'PST', 'EST', 'MST', 'HST', 'CET', 'EET', 'WET', 'JST',
+  '0 0 12 ? * 2', '0 0 12 ? * 6#3', '0 0 12 ? * 6L', '? ? * * *', '0 0 */2 * MON', '0 0 1-7 * */7', '0 0 *,5 * MON',
+]
+
 function occurrences(cron: string, timeZone: string, count: number): readonly string[] {
   let atMs = fromMs
   return Array.from({ length: count }, () => {
@@ -63,13 +71,13 @@ function occurrences(cron: string, timeZone: string, count: number): readonly st
   })
 }
 
-test('each spelling has one meaning, or is rejected with candidates that are accepted', async () => {
+test('each spelling has one meaning, or gets an error or a warning with candidates that are accepted', async () => {
   await onSchedule(1, async ({ client: { admin } }) => {
     const problemOf = async (timing: object): Promise<string | undefined> =>
       admin.schedules
         .upsert('jobs', 'a', { cron: '0 9 * * *', value: 'x', ...timing }, { validateOnly: true })
         .then(
-          () => undefined,
+          () => timingWarnings(timing)[0],
           (error: unknown) => `${(error as SluiceError).code} ${(error as SluiceError).message}`,
         )
     const tables = [
@@ -83,7 +91,9 @@ test('each spelling has one meaning, or is rejected with candidates that are acc
           expect.soft([problem, meaningOf(spelling)], spelling).toEqual([undefined, expected])
           continue
         }
-        expect.soft(problem ?? '', spelling).toContain(`INVALID_ARGUMENT ${option} `)
+        expect
+          .soft(problem ?? '', spelling)
+          .toMatch(new RegExp(`^${warned.includes(spelling) ? '' : 'INVALID_ARGUMENT '}${option} `))
         for (const candidate of expected) {
           expect
             .soft(problem ?? '', spelling)
@@ -108,7 +118,7 @@ test('each spelling has one meaning, or is rejected with candidates that are acc
 
 test.each([
   ['0 9 * * *', 'BST', 'Asia/Dhaka', '2027-07-01T03:00Z'],
-  ['0 9 * * *', 'EST', 'America/Panama', '2027-07-01T14:00Z'],
+  ['0 9 * * *', 'EST', 'EST', '2027-07-01T14:00Z'],
   ['0 9 * * *', 'Etc/GMT+5', 'Etc/GMT+5', '2027-07-01T14:00Z'],
   ['0 9 * * *', 'europe/london', 'Europe/London', '2027-07-01T08:00Z'],
   ['0 12 * * ? *', 'UTC', 'UTC', '2027-07-01T00:12Z'],
@@ -156,14 +166,6 @@ test.each([
       expect(change('upsert', zone)).toMatchObject({ value: { outcome: 'unchanged', description } })
     expect(change('pause')).toMatchObject({ value: { description: { isPaused: true } } })
     expect(change('resume')).toMatchObject({ value: { outcome: 'updated', description } })
-  })
-})
-
-test.each([0, -1])('a deduplication ID with delayMs %i is rejected', async (delayMs) => {
-  await onSchedule(1, async ({ producer }) => {
-    await expect(
-      producer.send('jobs', { value: 'x', deduplicationId: 'a', delayMs }),
-    ).rejects.toThrow('delayMs must be above 0')
   })
 })
 

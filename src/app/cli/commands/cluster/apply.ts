@@ -2,7 +2,7 @@
 import { dirname, resolve } from 'node:path'
 import { type Command } from 'commander'
 import { type PlanEntry, planEntriesOf } from '../../../apply/plan-entries.ts'
-import { lockoutsOf, planChanges } from '../../../apply/plan.ts'
+import { lockoutsOf, planChanges, topicsKeptByFormat } from '../../../apply/plan.ts'
 import { Reconciler } from '../../../apply/reconciler.ts'
 import { Scope } from '../../../apply/scope.ts'
 import { readSourceFiles } from '../../../apply/source-files.ts'
@@ -14,6 +14,7 @@ import { confirm } from '../../confirm.ts'
 import { withClient } from '../../connect.ts'
 import { readPassword } from '../../credentials.ts'
 import { collect, Shell } from '../../shell.ts'
+import { abbreviatedList } from '../../../doctor/check-cluster.ts'
 
 interface Options {
   readonly file: readonly string[]
@@ -75,6 +76,7 @@ async function run(options: Options, command: Command): Promise<void> {
     )
     const deleted = changes.flatMap((one) => (one.type === 'delete-topic' ? one.name : []))
     for (const effect of await explainPruning(client, deleted)) shell.note(effect)
+    if (prune) warnOfKept(topicsKeptByFormat(spec, state, scope), shell)
     if (check && changes.length > 0) process.exitCode = exitStatus.drift
     if (dryRun || changes.length === 0) return
     if (lockouts.length > 0 && options.allowLockout !== true)
@@ -100,6 +102,12 @@ async function run(options: Options, command: Command): Promise<void> {
     await reconciler.execute(changes, login)
     shell.note('Applied.')
   })
+}
+
+function warnOfKept(topics: readonly string[], shell: Shell): void {
+  if (topics.length === 0) return
+  const message = `Warning: not pruning ${abbreviatedList(topics)}, because an export of release 0.3.3 or earlier omitted such names. Declare the topics to keep, then add "formatVersion: 2" to each file that has topics.`
+  shell.warn({ code: 'CONFIG_WARNING', message })
 }
 
 async function readSpec(paths: readonly string[], shell: Shell): Promise<Spec> {
