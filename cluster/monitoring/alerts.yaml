@@ -100,6 +100,18 @@ groups:
           summary: The nodes have not agreed on the time, so schedules wait and expiry is delayed.
           action: Synchronize the clocks, and start the nodes that are down; sluice doctor names them.
           runbook_url: docs/operations/clocks.md#the-time-is-unconfirmed
+      - alert: SluiceRecordsMissed
+        # The gauge returns to 0 when the group resumes. A group that has read everything may miss one transaction marker.
+        expr: |
+          sum without (partition) (
+            max without (instance, pod, process) (max_over_time(sluice_consumergroup_missed_records[1h])) > 1
+          )
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: Records of {{ $labels.topic }} were deleted before group {{ $labels.consumergroup }} consumed them.
+          action: Check the retention of the topic; sluice why topic shows its recent config changes.
+          runbook_url: docs/operations/alerts-cluster.md#a-group-missed-records
       - alert: SluiceCertificateExpiring
         expr: min without (process) (sluice_certificate_expiry_timestamp_seconds) - time() < 14 * 86400
         for: 5m

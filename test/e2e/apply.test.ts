@@ -79,6 +79,7 @@ test('a pipeline applies several inputs, detects drift, and prunes only its scop
   })
   expect(JSON.parse(scoped.stderr)).toMatchObject({ warning: { code: 'INPUT_IGNORED' } })
 
+  for (const name of ['shop-a', 'other']) await run(`produce ${name}`, 'a record\n')
   // The node's own retention is shorter than the default, and than the override that would be pruned.
   expect(
     (await run('apply -f - --scope shop- --prune --dry-run', 'topics: { shop-a: {} }')).stdout,

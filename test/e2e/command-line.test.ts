@@ -108,7 +108,7 @@ test('delete-records advances the log start offset, and the remaining records ca
   await cli('produce', 'cut', file, '--partition', '0')
   const deleteRecords = async (...args: readonly string[]): Promise<CommandResult> =>
     cli('topic', 'delete-records', 'cut', ...args)
-  const deletion = ['topic', 'delete-records', 'cut', '--partition', '0', '--before'] as const
+  const deletion = ['topic', 'delete-records', 'cut', '--yes', '--partition', '0', '--before'] as const
   expect(await json(...deletion, '4')).toEqual({
     name: 'cut',
     partitions: [{ partition: 0, lowWatermark: 4 }],
@@ -129,7 +129,7 @@ test('delete-records advances the log start offset, and the remaining records ca
   expect((await deleteRecords('--partition', '7', '--before', 'end')).stderr).toMatch(
     /0 to 1, not 7/,
   )
-  expect(await json('topic', 'delete-records', 'cut', '--before', 'end')).toMatchObject({
+  expect(await json('topic', 'delete-records', 'cut', '--yes', '--before', 'end')).toMatchObject({
     partitions: [{ lowWatermark: 10 }, { lowWatermark: 0 }],
   })
   expect((await cli('consume', 'cut')).stdout).toBe('')

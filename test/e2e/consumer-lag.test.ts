@@ -70,6 +70,38 @@ test('lag excludes deleted records and includes transaction markers in every int
     await expect
       .poll(async () => lagsOf(group), { timeout: 30_000, interval: 250 })
       .toEqual({ cli: lag, sdk: lag, api: lag, metric: lag, isStuck: group !== 'marker' })
+
+  for (const [topic, count] of Object.entries({ behind: 0, deleted: 7, marker: 0 }))
+    await expect
+      .poll(async () => samplesOf('sluice_consumergroup_missed_records', topic), {
+        timeout: 30_000,
+      })
+      .toEqual([{ topic, count }])
+  const overtaken = client
+    .consumer({ outOfRange: 'fail' })
+    .batches('deleted', { from: 1 })
+  await expect(overtaken.next()).rejects.toMatchObject({ code: 'OFFSET_OUT_OF_RANGE' })
+  expect(await (await fetch(`http://${http}/metrics`)).text()).toMatch(
+    /^sluice_fetch_out_of_range_total [1-9]/m,
+  )
+}, 120_000)
+
+test('the jobs that are deleted while a queue has no worker count as missed', async () => {
+  await using client = new Client({ bootstrap: running.bootstrap })
+  await client.admin.createTopic('mails', { partitions: 1 })
+  const producer = client.producer()
+  await producer.send('mails', { value: 'done' })
+  {
+    await using queue = client.queue('mails', { group: 'mailer', from: 'earliest' })
+    await new Promise((resolve, reject) => void queue.run(resolve).catch(reject))
+  }
+  for (const value of ['a', 'b', 'c']) await producer.send('mails', { value })
+  await client.admin.deleteRecords('mails', [{ partition: 0, before: 3 }])
+  await expect
+    .poll(async () => samplesOf('sluice_consumergroup_missed_records', 'mailer'), {
+      timeout: 30_000,
+    })
+    .toContainEqual({ topic: 'mails', count: 2 })
 }, 120_000)
 
 test('every interface counts a share group’s unfinished jobs, delayed jobs and jobs in a long backoff', async () => {

@@ -185,7 +185,9 @@ for (const release of compared)
       for (const [serde, rows] of Object.entries(keysOf(old, {}))) {
         const expected = rows.map((row) => bytesOf(old, row))
         expect(expected[0]).toBeDefined()
-        const found = keys[serde]?.map((row, at) => (expected[at] === undefined ? undefined : bytesOf(current, row)))
+        const found = keys[serde]?.map((row, at) =>
+          expected[at] === undefined ? undefined : bytesOf(current, row),
+        )
         expect.soft(found, serde).toEqual(expected)
       }
     })

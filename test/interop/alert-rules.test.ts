@@ -116,6 +116,10 @@ const cases: readonly Case[] = [
   ]),
   ...gaugeCases('ClockSkewed', 'sluice_clock_skew_seconds{node_id="2"}', { bad: -121 }),
   ...healthCases('TimeUnconfirmed', 'clocks', 'unconfirmed', 1),
+  ...casesOf('RecordsMissed', [
+    ['seen in one scrape', { sluice_consumergroup_missed_records: '0x4 100 0x55' }, 6],
+    ['only a transaction marker', { sluice_consumergroup_missed_records: '1x60' }],
+  ]),
   ...casesOf('CertificateExpiring', [
     ['14 days before', { [certificate]: `${14 * day + 570}x60` }, 15],
     ['expired', { [certificate]: '0x60' }, 5],

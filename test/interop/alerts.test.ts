@@ -158,6 +158,8 @@ describe.runIf(isEnabled && hasS3Server() && process.getuid?.() === 0)('on one n
     await produce(client, 'orders', 20)
     await client.admin.groups.resetOffsets('billing', 'earliest', { topic: 'orders' })
     await expectFiring(prometheus, 'ConsumerLag')
+    await client.admin.deleteRecords('orders', [{ partition: 0, before: 20 }])
+    await expectFiring(prometheus, 'RecordsMissed')
     await client.admin.groups.resetOffsets('billing', 'latest', { topic: 'orders' })
     await expectFiring(prometheus)
   })

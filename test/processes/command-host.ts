@@ -46,8 +46,8 @@ function run({ args, input, isTyped, cwd, env }: CommandRequest): void {
   process.argv = [process.execPath, command, ...args]
   process.chdir(cwd)
   const stdin = Readable.from([Buffer.from(input)], { objectMode: false })
-  if (isTyped) Object.assign(stdin, { isTTY: true })
   const streams = { stdin, stdout: output('stdout'), stderr: output('stderr') }
+  if (isTyped) for (const stream of [stdin, streams.stderr]) Object.assign(stream, { isTTY: true })
   for (const [name, value] of Object.entries(streams))
     Object.defineProperty(process, name, { value, configurable: true })
   process.channel?.unref()

@@ -3,7 +3,13 @@ import { present, unreachable } from '../../base/assert.ts'
 import { type ConfigResource } from '../../core/api/cluster-admin.ts'
 import { type Acl } from '../../core/security/acl.ts'
 import { type Change, type State } from './plan.ts'
-import { RecordLoss } from './record-loss.ts'
+import { labelOf } from './spec.ts'
+import {
+  type RetentionCut,
+  retentionCuts,
+  type StoredConfigs,
+} from '../../core/config/retention-cuts.ts'
+import { storedConfigsOf } from '../operations/config-preview.ts'
 
 /** An item of `plan` in the output of `--json`. */
 export interface PlanEntry {
@@ -23,19 +29,38 @@ export interface PlanEntry {
 
 type Details = Omit<PlanEntry, 'text' | 'deletesRecords'> & { readonly deletesRecords?: boolean }
 
-export function planEntriesOf(changes: readonly Change[], state: State): readonly PlanEntry[] {
-  const loss = new RecordLoss(changes, state)
+/** The changes that shorten retention, whether or not their topics have records to lose. */
+export function retentionCutsOf(changes: readonly Change[], state: State): readonly RetentionCut[] {
+  const edits = changes.filter((change) => change.type === 'configure')
+  return retentionCuts(edits, storedConfigsOf(state, state.staticValues))
+}
+
+/** `losses` are the cuts that delete records. */
+export function planEntriesOf(
+  changes: readonly Change[],
+  state: State,
+  losses: readonly RetentionCut[],
+): readonly PlanEntry[] {
+  const stored = storedConfigsOf(state, state.staticValues)
+  const deleting = new Set(losses.map(({ resource, key }) => `${labelOf(resource)} ${key}`))
   return changes.flatMap((change) =>
-    detailsOf(change, state, loss).map(({ deletesRecords = false, ...details }, index) => {
-      const text = present(change.text[index], 'one line per difference')
-      // The line of a deleted topic already says so.
-      const mark = deletesRecords && details.type === 'config' ? ' (deletes records)' : ''
-      return { ...details, deletesRecords, text: text + mark }
-    }),
+    detailsOf(change, state, stored, deleting).map(
+      ({ deletesRecords = false, ...details }, index) => {
+        const text = present(change.text[index], 'one line per difference')
+        // The line of a deleted topic already says so.
+        const mark = deletesRecords && details.type === 'config' ? ' (deletes records)' : ''
+        return { ...details, deletesRecords, text: text + mark }
+      },
+    ),
   )
 }
 
-function detailsOf(change: Change, state: State, loss: RecordLoss): readonly Details[] {
+function detailsOf(
+  change: Change,
+  state: State,
+  stored: StoredConfigs,
+  deleting: ReadonlySet<string>,
+): readonly Details[] {
   switch (change.type) {
     case 'configure':
       return change.changes.map(({ key, value }) => ({
@@ -43,9 +68,9 @@ function detailsOf(change: Change, state: State, loss: RecordLoss): readonly Det
         type: 'config',
         resource: change.resource,
         key,
-        from: loss.storedValue(change.resource, key) ?? null,
+        from: stored.valuesOf(change.resource)[key] ?? null,
         to: value ?? null,
-        deletesRecords: loss.isCausedBy(change.resource, key),
+        deletesRecords: deleting.has(`${labelOf(change.resource)} ${key}`),
       }))
     case 'create-topic': {
       const { resource, partitionCount = null, replicationFactor = null, values } = change.topic

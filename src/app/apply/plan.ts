@@ -15,6 +15,7 @@ import { Scope } from './scope.ts'
 import { type ConfigSpec, labelOf, sectionOf, type Spec, formatVersionMax } from './spec.ts'
 import { type Line, lineError } from './yaml-tree.ts'
 import { topicsKeptBySuffix } from './suffix-rule.ts'
+import { protectionKey } from '../../core/config/deletion-protection.ts'
 
 export interface State extends DescribeResourcesResponse {
   /** `isCurrent`: the user has the password that the file refers to. */
@@ -145,9 +146,10 @@ function planConfigs(spec: Spec, state: State, prunes: boolean, scope: Scope): r
     const label = labelOf(resource)
     const now = stored.get(label) ?? {}
     const set = Object.entries(values).filter(([key, value]) => now[key] !== value)
-    const unset = Object.keys(now).filter(
-      (key) => prunes && !(key in values) && !isOperationalKey(key),
-    )
+    // Omitting the protection must not lift it, or the next prune could delete the topic.
+    const isKept = (key: string): boolean =>
+      isOperationalKey(key) || (key === protectionKey && now[key] === 'true')
+    const unset = Object.keys(now).filter((key) => prunes && !(key in values) && !isKept(key))
     const changes = [
       ...set.map(([key, value]) => ({ key, value })),
       ...unset.map((key) => ({ key })),

@@ -13,9 +13,11 @@ import { requestAnyBroker } from '../../engine/client/cluster/request-any-broker
 import { CommandError, describeFailure } from '../operations/failure.ts'
 import { type Client } from '../sdk/client.ts'
 import { type Change, type State } from './plan.ts'
-import { isRetentionKey } from './record-loss.ts'
 import { type Spec, type UserSpec } from './spec.ts'
 import { lineError, lineText } from './yaml-tree.ts'
+import { isRetentionKey } from '../../core/config/retention-cuts.ts'
+import { staticValuesOf, storedConfigsOf } from '../operations/config-preview.ts'
+import { rejectIfProtected } from '../../core/config/deletion-protection.ts'
 
 export class Reconciler {
   readonly #client: Client
@@ -79,6 +81,7 @@ export class Reconciler {
         .filter(({ values }) => values[deadLetterEnableKey] === 'true')
         .map(({ resource }) => resource.name),
     )
+    const { valuesOf } = storedConfigsOf(state, state.staticValues)
     for (const change of changes) {
       if (change.type === 'delete-topic' && !state.canDeleteTopics)
         throw lineError(change.line, `cannot delete ${change.name}: delete.topic.enable is false.`)
@@ -95,6 +98,9 @@ export class Reconciler {
             }
           : change
       const error =
+        (change.type === 'delete-topic'
+          ? rejectIfProtected(change.name, valuesOf({ type: 'topic', name: change.name }))
+          : undefined) ??
         (/-(user|acl)$/.test(change.type) ? state.securityError : undefined) ??
         (await this.#send(checked, true))
       if (error !== undefined) throw lineError(change.line, error.message)
@@ -133,12 +139,7 @@ export class Reconciler {
     const resources = [{ type: 'cluster', name: '' } as const]
     const [result] = (await this.#request('describe-configs', { resources })).resources
     if (result?.error !== undefined) throw new CommandError('FAILED', result.error.message)
-    return Object.fromEntries(
-      (result?.entries ?? []).map(({ key, value, synonyms = [] }) => [
-        key,
-        synonyms.find(({ source }) => source === 'static' || source === 'default')?.value ?? value,
-      ]),
-    )
+    return staticValuesOf(result?.entries ?? [])
   }
 
   async #send(change: Change, validateOnly: boolean): Promise<ItemError | undefined> {

@@ -5,17 +5,25 @@ import {
   type TopicDependents,
 } from '../../core/ownership/topic-state.ts'
 import { groupDependents } from '../../engine/client/admin/dependents.ts'
-import { type ClusterClient } from '../../engine/client/client.ts'
 import { isCancelledOrClosed, SluiceError } from '../../engine/client/errors.ts'
-
-type Client = Pick<ClusterClient, 'admin' | 'connection'>
+import { rejectIfProtected } from '../../core/config/deletion-protection.ts'
+import { throwItemError } from '../../engine/client/cluster/lost-response.ts'
+import { type AdminClient, unknownIfFailed } from './record-loss.ts'
 
 /** Each topic takes several requests to every broker. */
 const explainedTopicsMax = 20
 
+/** Lets a preview, or a change of several steps, fail before it starts. The controller checks the deletion itself. */
+export async function requireUnprotected({ admin }: AdminClient, name: string): Promise<void> {
+  const entries = (await admin.describeConfig({ type: 'topic', name }).catch(unknownIfFailed)) ?? []
+  throwItemError(
+    rejectIfProtected(name, Object.fromEntries(entries.map(({ key, value }) => [key, value]))),
+  )
+}
+
 /** Has no `dependents` if the topic cannot be described. The deletion itself then reports why. */
 export async function explainTopicDeletion(
-  { admin }: Client,
+  { admin }: AdminClient,
   name: string,
 ): Promise<{ readonly dependents?: TopicDependents; readonly effects: readonly string[] }> {
   try {
@@ -29,7 +37,7 @@ export async function explainTopicDeletion(
 
 /** Like `explainTopicDeletion` for topics that are deleted together. Each sentence starts with its topic. */
 export async function explainPruning(
-  client: Client,
+  client: AdminClient,
   names: readonly string[],
 ): Promise<readonly string[]> {
   const explained = await Promise.all(
@@ -48,7 +56,7 @@ export async function explainPruning(
 }
 
 export async function explainGroupDeletion(
-  client: Client,
+  client: AdminClient,
   group: string,
 ): Promise<{ readonly keptTopics: readonly string[]; readonly effects: readonly string[] }> {
   const dependents = await groupDependents(

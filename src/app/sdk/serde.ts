@@ -167,7 +167,9 @@ function json<T>(
       read: plain.json(validator).deserialize,
     }
     // The schema describes the output, which the input need not match. Another schema would change the ID in each key.
-    return writes === 'input' ? jsonCodec({ text, imports: [] }, functions) : validatorCodec(text, functions)
+    return writes === 'input'
+      ? jsonCodec({ text, imports: [] }, functions)
+      : validatorCodec(text, functions)
   }
   const names = isValidator ? [] : ['imports', 'largeIntegers']
   return warnings.attachTo(registered('json', createCodec, { options, names }))

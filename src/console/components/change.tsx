@@ -110,17 +110,18 @@ export function Changes(): VNode {
 }
 
 function Dialog({ change }: { readonly change: Change }): VNode {
-  const { title, fields = {}, confirmText = '' } = change
+  const { title, fields = {} } = change
   const dialog = useRef<HTMLDialogElement>(null)
   const values = useSignal(initialValues(fields))
   const confirmation = useSignal('')
   const isBusy = useSignal(false)
   const preview = usePreview(change, values.value)
+  const confirmText = change.confirmText ?? preview.value?.change?.confirmText ?? ''
   useEffect(() => dialog.current?.showModal(), [])
   const isReady =
     preview.value?.values === values.value &&
     preview.value.change !== undefined &&
-    confirmation.value === confirmText &&
+    ['', confirmation.value].includes(confirmText) &&
     !isBusy.value
   const submit = (event: Event): void => {
     event.preventDefault()
@@ -167,7 +168,7 @@ function Dialog({ change }: { readonly change: Change }): VNode {
           </button>
           <button
             type="submit"
-            class={change.isDangerous ? 'main danger' : 'main'}
+            class={change.isDangerous || confirmText !== '' ? 'main danger' : 'main'}
             disabled={!isReady}
           >
             {escapeControls(title)}

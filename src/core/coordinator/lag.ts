@@ -18,6 +18,11 @@ export function consumerLag(offsets: {
   return Math.max(0, highWatermark - Math.max(committed, logStart))
 }
 
+/** The number of offsets that were deleted before a group consumed them, which the lag omits. */
+export function missedOffsets(committed: number, logStart: number): number {
+  return Math.max(0, logStart - committed)
+}
+
 /** The number of offsets that a share group has not finished in one partition, including those in flight. */
 export function shareLag(
   { endOffset, open }: SavedShare,

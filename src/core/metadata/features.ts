@@ -53,6 +53,9 @@ export const queueLimitsLevel = 6
 /** Enables job statuses. Older partition leaders write none, so their failed jobs would read as completed. */
 export const jobStatusLevel = 6
 
+/** Enables `sluice.deletion.protection`, which older controllers and partition leaders would ignore. */
+export const protectionLevel = 8
+
 /** Enables Iceberg tables. Older builds would delete and compact records that a table has not read. */
 export const tablesLevel = 6
 

@@ -434,6 +434,10 @@ export const changeView = object(
       'For a dry run: likely mistakes that do not prevent the change.',
       list(text),
     ),
+    confirmText: described(
+      'Set if a config change deletes records. The console makes the user type it.',
+      text,
+    ),
     offsets: described(
       'For an offset reset: the old and new offsets.',
       list(object({ topic: text, partition: integer, from: nullable(integer), to: integer })),

@@ -15,7 +15,7 @@ import { type ScheduledTopicCounts } from '../../core/api/scheduled.ts'
 import { type PartitionId } from '../../core/replica/fetch-session.ts'
 import { type GroupCoordinator } from '../coordinator/group-coordinator.ts'
 import { mapBounded } from '../runtime/semaphore.ts'
-import { consumerLag, scheduledBacklog } from '../../core/coordinator/lag.ts'
+import { consumerLag, missedOffsets, scheduledBacklog } from '../../core/coordinator/lag.ts'
 import { type BrokerDeps } from './broker-deps.ts'
 
 /** Limits the group partitions that one broker reports, so that a scrape stays small. */
@@ -31,6 +31,8 @@ export interface GroupPosition {
   readonly committed: number
   /** Absent if the partition's leader did not respond. For a share group, the number of unprocessed records. */
   readonly lag?: number
+  /** The offsets that were deleted before the group consumed them. Absent if the partition's leader did not respond. */
+  readonly missedCount?: number
   /** For a share group, the scheduled records of the whole topic. Absent if they could not be counted. */
   readonly scheduledCount?: number
 }
@@ -49,7 +51,11 @@ export async function groupPositions(
     const [logStart, highWatermark] = [starts.get(key), ends.get(key)]
     const position = { group, topic, partition, committed }
     if (logStart === undefined || highWatermark === undefined) return position
-    return { ...position, lag: consumerLag({ committed, logStart, highWatermark }) }
+    return {
+      ...position,
+      lag: consumerLag({ committed, logStart, highWatermark }),
+      missedCount: missedOffsets(committed, logStart),
+    }
   })
   return [...consumerPositions, ...(await sharePositions(deps, groups))].slice(0, partitionCountMax)
 }
@@ -84,6 +90,7 @@ async function sharePositions(
         return {
           group,
           topic,
+          topicId,
           partition,
           committed: startOffset,
           ...(lag !== undefined && { lag }),
@@ -92,8 +99,14 @@ async function sharePositions(
     )
   })
   const [found, counts] = await Promise.all([describing, fetchScheduledCounts(deps)])
-  if (counts === undefined) return found.flat()
-  const positions = found.flat()
+  const starts = await fetchOffsetBounds(deps, found.flat(), 'earliest')
+  const positions = found.flat().map(({ topicId, ...one }): GroupPosition => {
+    const logStart = starts.get(partitionKey({ topicId, partition: one.partition }))
+    return logStart === undefined
+      ? one
+      : { ...one, missedCount: missedOffsets(one.committed, logStart) }
+  })
+  if (counts === undefined) return positions
   const topics = positions.map(({ topic }) => topic)
   const byTopic = new Map(
     scheduledBacklog(counts, topics).map(({ topic, count }) => [topic, count]),

@@ -32,6 +32,7 @@ export class NodeCounters {
   #leaderElections = 0
   #uncleanElections = 0
   #fetchedBytes = 0
+  #outOfRangeCount = 0
 
   constructor(clock: Clock) {
     this.#clock = clock
@@ -99,6 +100,7 @@ export class NodeCounters {
         this.#uncleanElections,
       ),
       metric('kafka_server_brokertopicmetrics_bytesout_total', this.#fetchedBytes),
+      metric('sluice_fetch_out_of_range_total', this.#outOfRangeCount),
     ]
   }
 
@@ -132,7 +134,9 @@ export class NodeCounters {
   }
 
   #recordFetch({ partitions }: FetchResponse): void {
-    for (const { records } of partitions)
+    for (const { records, error } of partitions) {
       for (const slice of records) this.#fetchedBytes += slice.length
+      if (error?.code === 'OFFSET_OUT_OF_RANGE') this.#outOfRangeCount += 1
+    }
   }
 }

@@ -128,6 +128,10 @@ function groupMetrics(positions: readonly GroupPosition[]): readonly Metric[] {
       samplesOf(({ lag }) => lag),
     ),
     metric(
+      'sluice_consumergroup_missed_records',
+      samplesOf(({ missedCount }) => missedCount),
+    ),
+    metric(
       'kafka_consumergroup_current_offset',
       samplesOf(({ committed }) => committed),
     ),

@@ -169,6 +169,15 @@ export const metricCatalog = {
     'topic',
     'partition',
   ),
+  sluice_consumergroup_missed_records: gauge(
+    'Records that were deleted before the group consumed them: the log start offset minus the committed offset. It returns to 0 when the group commits past them. Exported by the group coordinator.',
+    'consumergroup',
+    'topic',
+    'partition',
+  ),
+  sluice_fetch_out_of_range_total: counter(
+    'Fetches of a partition that failed with OFFSET_OUT_OF_RANGE, as when retention overtakes a running consumer.',
+  ),
   sluice_share_group_scheduled_records: gauge(
     'Delayed jobs and jobs in a long backoff that a share group will receive, which kafka_consumergroup_lag omits. Absent while they cannot be counted. Exported by the group coordinator.',
     'consumergroup',

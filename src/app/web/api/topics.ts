@@ -3,13 +3,23 @@ import { counted } from '../../../base/counted.ts'
 import { commandLine } from '../../../base/command-line.ts'
 import { SluiceError } from '../../../engine/client/errors.ts'
 import { sleep } from '../../../engine/runtime/sleep.ts'
-import { explainTopicDeletion } from '../../operations/deletion.ts'
+import { explainTopicDeletion, requireUnprotected } from '../../operations/deletion.ts'
 import { topicOf, unwrap } from '../visible-topics.ts'
 import { type ClusterAccess } from '../cluster-access.ts'
 import { readRecords } from '../records/read-records.ts'
 import { requirePermission, VisibleStatus } from '../status/visible-status.ts'
 import { withoutResult, type Handlers } from './handlers.ts'
 import { planProduce } from './produce.ts'
+import { previewRecordLosses } from '../../operations/config-preview.ts'
+import { protectionKey, protectionSetting } from '../../../core/config/deletion-protection.ts'
+
+const unprotected = {
+  key: protectionKey,
+  value: 'false',
+  source: 'default',
+  isReadOnly: false,
+  doc: protectionSetting.doc,
+} as const
 
 export const topicHandlers = {
   'GET /topics': async ({ access, input: requested }) => {
@@ -50,6 +60,7 @@ export const topicHandlers = {
   'DELETE /topics/{topic}': async ({ access, name }) => {
     const topic = await topicOf(access, name)
     await requirePermission(access, 'delete', 'topic', [name])
+    await requireUnprotected(access.client(), name)
     const { recordCount, readers } = (await VisibleStatus.of(access)).topicRow(topic)
     const records = recordCount === null ? 'records' : counted(recordCount, 'record')
     const read =
@@ -101,7 +112,10 @@ export const topicHandlers = {
       await access.request('describe-configs', { resources: [{ type: 'topic', name }] }),
     )
     throwFirstError(resources)
-    return (resources[0]?.entries ?? []).map(({ key, value, source, isReadOnly, doc }) => ({
+    const entries = resources[0]?.entries ?? []
+    // Brokers describe the protection only where it is set, and the console can change only what is listed.
+    const unset = entries.some(({ key }) => key === protectionKey) ? [] : [unprotected]
+    return [...entries, ...unset].map(({ key, value, source, isReadOnly, doc }) => ({
       key,
       value,
       source,
@@ -118,15 +132,18 @@ export const topicHandlers = {
     }))
     if (changes.length === 0)
       throw new SluiceError('INVALID_ARGUMENT', 'Specify at least one setting.')
+    const edit = { resource: { type: 'topic', name } as const, changes }
     const alter = async (validateOnly: boolean): Promise<void> => {
-      const resources = [{ resource: { type: 'topic', name } as const, changes }]
+      const resources = [edit]
       throwFirstError(
         unwrap(await access.request('alter-configs', { resources, validateOnly })).resources,
       )
     }
     await alter(true)
+    const warnings = await previewRecordLosses(access.client(), edit)
     return {
       ...settingChanges('config', ['topic', name], requested),
+      ...(warnings.length > 0 && { warnings, confirmText: name }),
       run: withoutResult(async () => alter(false)),
     }
   },

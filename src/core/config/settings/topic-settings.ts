@@ -6,6 +6,7 @@ import { boolean, int, type Setting, text, type ValueOf } from '../define.ts'
 import { remoteTopicSettings } from './remote-settings.ts'
 import { tableTopicSettings } from './table-settings.ts'
 import { settings, type SettingKey } from '../settings.ts'
+import { protectionKey, protectionSetting } from '../deletion-protection.ts'
 
 /** Maps each topic key to the node setting that provides its default. */
 export const topicSettings = {
@@ -40,7 +41,7 @@ export const ignoredDoc = 'Accepted for compatibility with Kafka tools, but has 
 
 /**
  * Kafka's other topic configs, including those of older releases, with Kafka's defaults. They have no effect, but are
- * accepted and stored because tools copy topics with all their configs. The tiered storage, Iceberg and dead-letter configs
+ * accepted and stored because tools copy topics with all their configs. The tiered storage, Iceberg, protection and dead-letter configs
  * do have an effect. They are listed here because they have no entry in `topicSettings`, and are described only if a topic
  * sets them.
  */
@@ -61,6 +62,7 @@ export const ignoredTopicSettings: Readonly<Record<string, Setting>> = {
   preallocate: boolean('topic', false, ignoredDoc),
   'segment.index.bytes': int('topic', 10_485_760, ignoredDoc, { min: 4, max: 2_147_483_647 }),
   'segment.jitter.ms': int('topic', 0, ignoredDoc),
+  [protectionKey]: protectionSetting,
   ...remoteTopicSettings,
   ...tableTopicSettings,
 }

@@ -35,6 +35,7 @@ import { rejectReceipts } from './receipts.ts'
 import { endedSeriesRecords, isOutdatedMark } from './store-marks.ts'
 import { rejectTable } from './tables.ts'
 import { rejectSchemaConfigs } from '../topics/schema-rules.ts'
+import { rejectRetentionCut, rejectUnsupportedProtection } from './protection.ts'
 
 type ResourceChange = AlterConfigsRequest['resources'][number]
 type Change = ResourceChange['changes'][number]
@@ -109,8 +110,10 @@ function alter(draft: Draft, { resource, changes }: ResourceChange): Rejection |
     after,
   )
   if (schemaRejection !== undefined) return schemaRejection
-  const receiptRejection = rejectReceipts(image, after)
-  if (receiptRejection !== undefined) return receiptRejection
+  const levelRejection = rejectReceipts(image, after) ?? rejectUnsupportedProtection(image, after)
+  if (levelRejection !== undefined) return levelRejection
+  const cutRejection = rejectRetentionCut(draft.view(), { resource, changes: records })
+  if (cutRejection !== undefined) return cutRejection
   if (resource.type === 'topic')
     records.push(
       ...tieringToggleRecords(draft.view(), { name: resource.name, after }),

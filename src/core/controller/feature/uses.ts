@@ -10,6 +10,7 @@ import {
   extensionsLevel,
   flushCountLevel,
   jobOptionsLevel,
+  protectionLevel,
   queueLimitsLevel,
   reassignmentLevel,
   schedulesLevel,
@@ -26,6 +27,7 @@ import { usesTables } from '../config/tables.ts'
 import { usesObjectStore } from '../config/tiered-storage.ts'
 import { partitionsWhere } from '../replication/partitions.ts'
 import { usesSchemas } from '../topics/schema-rules.ts'
+import { usesProtection } from '../config/protection.ts'
 
 interface FeatureUse {
   /** The lowest level that supports the feature. */
@@ -133,6 +135,11 @@ const uses: readonly FeatureUse[] = [
     isUsedIn: usesTables,
     message:
       'Older nodes would delete records that an Iceberg table has not read. Unset sluice.iceberg.mode on all topics first.',
+  },
+  {
+    level: protectionLevel,
+    isUsedIn: usesProtection,
+    message: 'Older nodes would ignore sluice.deletion.protection. Unset it on all topics first.',
   },
   {
     level: flushCountLevel,

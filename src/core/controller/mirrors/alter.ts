@@ -29,6 +29,8 @@ import { type ClusterView, type Decision, Draft } from '../decision.ts'
 import { rejectSchemasTopic } from '../topics/schema-rules.ts'
 import { applyFinalScan } from './final-scan.ts'
 import { findMirrorTopic, rejectUnknownMirror } from './sync.ts'
+import { rejectIfProtected } from '../../config/deletion-protection.ts'
+import { topicResource } from '../../config/effective-config.ts'
 
 export function decideAlterMirror(
   view: ClusterView,
@@ -156,8 +158,13 @@ function planRestart(
   if (mirror.phase !== 'running') return rejectStopped(mirror, 'start it again first')
   // The takeover mark would be deleted with the topic, which would silently turn the schema registry off.
   const what = 'be mirrored again until you run: sluice schema takeover --undo'
-  const [schemaRejection] = names.flatMap((name) => rejectSchemasTopic(image, name, what) ?? [])
-  if (schemaRejection !== undefined) return schemaRejection
+  const [rejection] = names.flatMap(
+    (name) =>
+      rejectSchemasTopic(image, name, what) ??
+      rejectIfProtected(name, image.configs.get(topicResource(name))) ??
+      [],
+  )
+  if (rejection !== undefined) return rejection
   return chosen.flatMap((topic) => [
     ...deletedTopicRecords(image, { id: topic.topicId, name: nameOf(image, topic) }),
     { type: 'remove-topic', topicId: topic.topicId } as const,

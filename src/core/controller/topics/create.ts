@@ -22,6 +22,7 @@ import { rejectTable } from '../config/tables.ts'
 import { validatePartitionCount, validateRequestSize } from '../../api/partition-limits.ts'
 import { rejectReceipts } from '../config/receipts.ts'
 import { rejectSchemaConfigs } from './schema-rules.ts'
+import { rejectUnsupportedProtection } from '../config/protection.ts'
 
 type TopicResult = CreateTopicsResponse['topics'][number]
 
@@ -77,6 +78,7 @@ function create(draft: Draft, topic: NewTopic, context: CreateContext): TopicRes
   const after = Object.fromEntries(configs.map(({ key, value }) => [key, value]))
   const conflict =
     validateCompactionLags(topic.configs) ??
+    rejectUnsupportedProtection(view.image, after) ??
     rejectRemote(view, { after }) ??
     rejectTable(view, { name: topic.name, after })
   if (conflict !== undefined) return conflict

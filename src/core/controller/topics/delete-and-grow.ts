@@ -18,6 +18,8 @@ import { DirectoryPlacement } from '../placement/directories.ts'
 import { newPartition, planAssignment } from './assignment.ts'
 import { validatePartitionCount, validateRequestSize } from '../../api/partition-limits.ts'
 import { rejectSchemasTopic } from './schema-rules.ts'
+import { rejectIfProtected } from '../../config/deletion-protection.ts'
+import { topicResource } from '../../config/effective-config.ts'
 
 type PartitionIncrease = CreatePartitionsRequest['topics'][number]
 type IncreaseResult = CreatePartitionsResponse['topics'][number]
@@ -41,6 +43,7 @@ export function decideDeleteTopics(
       ? rejectInternal(name, 'it cannot be deleted')
       : (rejectSchemasTopic(view.image, name, 'be deleted') ??
         rejectOtherId(view, name, expectedIds.get(name)) ??
+        rejectIfProtected(name, view.image.configs.get(topicResource(name))) ??
         findTopic(draft, name))
     if ('code' in topic) return { name, error: { code: topic.code, message: topic.message } }
     draft.add(deletedTopicRecords(view.image, topic))

@@ -21,6 +21,7 @@ import { mapDistinctItems, mapItems } from './item-mapping.ts'
 import { isList, isShown, toController, toKafka, typeOf } from './config-names.ts'
 import { kafkaEntries } from './described-configs.ts'
 import { errorFields, errorNumber, kafkaApi, type Step } from './plan.ts'
+import { protectionKey } from '../../config/deletion-protection.ts'
 
 interface NamedResource {
   readonly resourceType: number
@@ -251,7 +252,7 @@ function rejectAmbiguous(configs: readonly RequestedConfig[]): ItemError | undef
   return undefined
 }
 
-/** The legacy, non-incremental API: configs that the request omits revert to their defaults. */
+/** The legacy, non-incremental API: configs that the request omits revert to their defaults, except deletion protection. */
 export const alterConfigs = kafkaApi(alterConfigsApi, {
   needs: ['alter-configs', 'describe-configs'],
   plan: ({ resources, validateOnly }) =>
@@ -261,7 +262,10 @@ export const alterConfigs = kafkaApi(alterConfigsApi, {
         configs,
         changes: (current, type) => {
           const named = configs.map((config) => toController(type, config))
-          const kept = new Set(configs.map((config) => fromKafka(type, config).name))
+          const kept = new Set([
+            protectionKey,
+            ...configs.map((config) => fromKafka(type, config).name),
+          ])
           const others = current.filter(({ key, source }) => source === type && !kept.has(key))
           return [
             ...others.map(({ key }) => ({ key })),

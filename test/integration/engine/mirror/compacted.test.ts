@@ -83,6 +83,14 @@ test('a compacted mirror that lagged for longer than delete.retention.ms stops a
     expect(stopped.endOffset).toBe(2)
     expect(stopped.message).toMatch(/compacted offset 2 .* delete.retention.ms/)
     for (const name of ['no-gap', 'patient']) await fixture.awaitState('caught-up', name)
+    const protect = async (value: string) =>
+      fixture.client.admin.alterConfig(
+        { type: 'topic', name: 'orders' },
+        { 'sluice.deletion.protection': value },
+      )
+    await protect('true')
+    await expect(fixture.mirrors.restart('orders')).rejects.toThrow('is protected')
+    await protect('false')
     await fixture.mirrors.restart('orders')
     await fixture.awaitState('caught-up')
   })

@@ -1,10 +1,15 @@
 /** Tests which changes of `sluice apply` are marked as deleting records, and what a scope leaves alone. */
 import { expect, test } from 'vitest'
-import { type PlanEntry, planEntriesOf } from '../../../../src/app/apply/plan-entries.ts'
+import {
+  type PlanEntry,
+  planEntriesOf,
+  retentionCutsOf,
+} from '../../../../src/app/apply/plan-entries.ts'
 import { planChanges, type State } from '../../../../src/app/apply/plan.ts'
 import { Scope } from '../../../../src/app/apply/scope.ts'
 import { parseSpec } from '../../../../src/app/apply/spec.ts'
 import { settings } from '../../../../src/core/config/settings.ts'
+import { seriesKey } from '../../../../src/core/config/settings/backup-settings.ts'
 
 const staticValues = Object.fromEntries(
   Object.entries(settings).map(([key, setting]) => [key, String(setting.default)]),
@@ -24,7 +29,8 @@ async function plan(before: string, after: string, scope?: Scope): Promise<reado
     reservedPrincipals: [],
     staticValues,
   } as unknown as State
-  return planEntriesOf(planChanges(await parseSpec(after), state, true, scope), state)
+  const changes = planChanges(await parseSpec(after), state, true, scope)
+  return planEntriesOf(changes, state, retentionCutsOf(changes, state))
 }
 
 /** Keys that start with `log.` or `backup.` are set on the cluster, or with `1/` on broker 1, and others on a topic. */
@@ -72,7 +78,9 @@ test.each([
   ['retention.ms=-1', 'log.retention.ms=-1', ''],
   ['', '1/log.retention.ms=7', 'log.retention.ms'],
   ['1/log.retention.ms=7 retention.ms=9', '1/log.retention.ms=7', 'retention.ms'],
-  ['', 'backup.retention.ms=1', 'backup.retention.ms'],
+  ['', 'backup.retention.ms=1', ''],
+  [`${seriesKey}=AAAAAAAAAAAAAAAAAAAAAA`, 'backup.retention.ms=1', 'backup.retention.ms'],
+  ['cleanup.policy=compact retention.ms=-1', 'cleanup.policy=delete retention.ms=-1', ''],
   ['', 'segment.ms=1000', ''],
   ['', 'sluice.iceberg.retention.ms=7', 'sluice.iceberg.retention.ms'],
   ['sluice.iceberg.retention.ms=8', 'sluice.iceberg.retention.ms=7', 'sluice.iceberg.retention.ms'],

@@ -1,7 +1,7 @@
 /** `sluice apply`: makes topics, configuration, users, ACLs and quotas match YAML files. */
 import { dirname, resolve } from 'node:path'
 import { type Command } from 'commander'
-import { type PlanEntry, planEntriesOf } from '../../../apply/plan-entries.ts'
+import { type PlanEntry, planEntriesOf, retentionCutsOf } from '../../../apply/plan-entries.ts'
 import { lockoutsOf, planChanges, topicsKeptByFormat } from '../../../apply/plan.ts'
 import { Reconciler } from '../../../apply/reconciler.ts'
 import { Scope } from '../../../apply/scope.ts'
@@ -15,6 +15,7 @@ import { withClient } from '../../connect.ts'
 import { readPassword } from '../../credentials.ts'
 import { collect, Shell } from '../../shell.ts'
 import { abbreviatedList } from '../../../doctor/check-cluster.ts'
+import { describeRecordLosses, findRecordLosses } from '../../../operations/record-loss.ts'
 
 interface Options {
   readonly file: readonly string[]
@@ -68,12 +69,15 @@ async function run(options: Options, command: Command): Promise<void> {
     const state = await reconciler.read(file)
     const changes = planChanges(spec, state, prune, scope)
     await reconciler.validate(changes, state, spec)
-    const [plan, lockouts] = [planEntriesOf(changes, state), lockoutsOf(changes, state, login)]
+    const losses = await findRecordLosses(client, retentionCutsOf(changes, state))
+    const plan = planEntriesOf(changes, state, losses)
+    const lockouts = lockoutsOf(changes, state, login)
     const lines = plan.map(({ text }) => text)
     shell.printResult(
       { dryRun, changes: lines, plan, lockouts },
       lines.length === 0 ? 'No changes.' : [...lines, ...lockouts].join('\n'),
     )
+    for (const loss of describeRecordLosses(losses)) shell.note(loss)
     const deleted = changes.flatMap((one) => (one.type === 'delete-topic' ? one.name : []))
     for (const effect of await explainPruning(client, deleted)) shell.note(effect)
     if (prune) warnOfKept(topicsKeptByFormat(spec, state, scope), shell)
@@ -87,7 +91,12 @@ async function run(options: Options, command: Command): Promise<void> {
     if (options.yes !== true && plan.some((one) => one.action === 'delete' || one.deletesRecords)) {
       await requireConfirmation(plan, !shell.options.json && !options.file.includes('-'))
       const now = await reconciler.read(file)
-      const replanned = planEntriesOf(planChanges(spec, now, prune, scope), now)
+      const again = planChanges(spec, now, prune, scope)
+      const replanned = planEntriesOf(
+        again,
+        now,
+        await findRecordLosses(client, retentionCutsOf(again, now)),
+      )
       if (
         replanned
           .map(({ text }) => text)

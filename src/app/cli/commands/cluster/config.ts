@@ -15,6 +15,7 @@ import { printConfigWarnings } from '../../config-warnings.ts'
 import { configOption, readNodeConfig } from '../../node-config.ts'
 import { collect, Shell } from '../../shell.ts'
 import { parseInteger } from '../../../operations/integers.ts'
+import { DeletionGuard, type GuardOptions, yesOption } from '../../deletion-guard.ts'
 
 const help = `
 show reads the configuration of a node without a cluster. get, set and unset act on a running cluster.
@@ -52,10 +53,12 @@ export function addCommand(program: Command): void {
     .description(
       'Set key=value pairs on topic NAME, group NAME, broker ID, cluster, client ID (quotas) or clients',
     )
+    .option(...yesOption)
     .action(set)
   config
     .command('unset <type> [words...]')
     .description('Unset keys on topic NAME, group NAME, broker ID, cluster, client ID or clients')
+    .option(...yesOption)
     .action(unset)
 }
 
@@ -142,27 +145,33 @@ async function getClients(shell: Shell, only: string | undefined): Promise<void>
 async function set(
   type: string,
   words: readonly string[],
-  _: object,
+  options: GuardOptions,
   command: Command,
 ): Promise<void> {
   const { resource, rest } = resourceOf(type, words)
-  await alter(resource, Object.fromEntries(rest.map(parseKeyValue)), Shell.of(command))
+  await alter(resource, Object.fromEntries(rest.map(parseKeyValue)), Shell.of(command), options)
 }
 
 async function unset(
   type: string,
   words: readonly string[],
-  _: object,
+  options: GuardOptions,
   command: Command,
 ): Promise<void> {
   const { resource, rest } = resourceOf(type, words)
-  await alter(resource, Object.fromEntries(rest.map((key) => [key, undefined])), Shell.of(command))
+  await alter(
+    resource,
+    Object.fromEntries(rest.map((key) => [key, undefined])),
+    Shell.of(command),
+    options,
+  )
 }
 
 async function alter(
   resource: ConfigResource,
   changes: Readonly<Record<string, string | undefined>>,
   shell: Shell,
+  options: GuardOptions,
 ): Promise<void> {
   const count = Object.keys(changes).length
   if (count === 0)
@@ -170,11 +179,11 @@ async function alter(
       'USAGE',
       `Specify at least one setting of ${resource.type} ${resource.name}.`,
     )
-  await withClient(shell, async ({ admin }) => {
-    await admin.alterConfig(resource, changes)
+  await withClient(shell, async (client) => {
+    await new DeletionGuard(shell, options).alterConfig(client, resource, changes)
     printConfigWarnings(shell, resource.type, changes)
     if (resource.type !== 'broker') return
-    const down = brokersDown(await admin.describeCluster()).filter(
+    const down = brokersDown(await client.admin.describeCluster()).filter(
       (id) => `${id}` === resource.name,
     )
     if (down.length > 0) shell.note(`${areDown(down)}: it applies the change when it starts.`)

@@ -18,6 +18,8 @@ import { topicOfSubject } from '../../../../core/access/guards/schemas.ts'
 import { extensionsLevel, metadataVersionFeature } from '../../../../core/metadata/features.ts'
 import { tasksTopic } from '../../../../core/ownership/names.ts'
 import { resetTargetOf } from '../../../operations/positions.ts'
+import { DeletionGuard, type GuardOptions, yesOption } from '../../deletion-guard.ts'
+import { requireUnprotected } from '../../../operations/deletion.ts'
 
 const help = `
 Examples:
@@ -26,7 +28,7 @@ Examples:
   sluice streams reset billing              # reprocess from the earliest offsets
   sluice streams reset billing --to 2026-11-23T08:00:00Z --state-dir ./state`
 
-interface ResetOptions {
+interface ResetOptions extends GuardOptions {
   readonly to: string
   readonly stateDir?: string
   readonly dryRun?: boolean
@@ -51,6 +53,7 @@ export function addCommand(program: Command): void {
     )
     .option('--state-dir <dir>', 'also delete its local state stores in this directory')
     .option('--dry-run', 'only show what would change')
+    .option(...yesOption)
     .action(reset)
 }
 
@@ -152,10 +155,24 @@ async function reset(id: string, options: ResetOptions, command: Command): Promi
     requireStopped(id, found.group)
     const read = new Set(found.group.partitions.map(({ topic }) => topic))
     const inputs = [...read].filter((topic) => !found.topics.includes(topic))
-    const resets = await Promise.all(
-      inputs.map(async (topic) => client.admin.groups.resetOffsets(id, target, { topic, dryRun })),
+    // Reset offsets with a surviving changelog would count every record twice.
+    for (const topic of found.topics) await requireUnprotected(client, topic)
+    const deleted = dryRun ? [] : found.topics
+    const guard = new DeletionGuard(shell, options)
+    const resets = await guard.run(
+      () =>
+        deleted.length === 0 ? [] : [`This deletes the state of ${id}: ${deleted.join(', ')}.`],
+      async () => {
+        if (guard.asks) requireStopped(id, await client.admin.groups.describe(id))
+        const moved = await Promise.all(
+          inputs.map(async (topic) =>
+            client.admin.groups.resetOffsets(id, target, { topic, dryRun }),
+          ),
+        )
+        for (const topic of deleted) await client.admin.deleteTopic(topic)
+        return moved
+      },
     )
-    if (!dryRun) for (const topic of found.topics) await client.admin.deleteTopic(topic)
     const subjects = await resetSubjects(client, found.topics, dryRun)
     return { topics: found.topics, offsets: resets.flat(), subjects }
   })

@@ -7,7 +7,7 @@ import {
 import { mapBounded } from '../../../../engine/runtime/semaphore.ts'
 import { parseKeyValue } from '../../../config/read-config.ts'
 import { adviseLeaderless } from '../../../doctor/leaderless-advice.ts'
-import { explainTopicDeletion } from '../../../operations/deletion.ts'
+import { explainTopicDeletion, requireUnprotected } from '../../../operations/deletion.ts'
 import {
   gatherBrokerHealth,
   noteOfflineReplicas,
@@ -20,9 +20,14 @@ import { offsetsOf, partitionsOf, warnIfTimestamp } from '../../records/offsets.
 import { collect, Shell } from '../../shell.ts'
 import { parseInteger } from '../../../operations/integers.ts'
 import { parsePosition } from '../../../operations/positions.ts'
+import { DeletionGuard, type GuardOptions, yesOption } from '../../deletion-guard.ts'
+import { RecordCounter } from '../../../operations/record-loss.ts'
+import { counted } from '../../../../base/counted.ts'
 
 /** Maximum number of topics that are described concurrently. */
 const concurrencyMax = 16
+/** A deletion does not wait longer for the number of its records. */
+const countingMsMax = 3000
 
 interface CreateOptions {
   readonly partitions?: string
@@ -78,8 +83,13 @@ export function addCommand(program: Command): void {
     .description('Add partitions or change settings')
     .option('--partitions <n>', 'new total number of partitions')
     .option('--config <key=value>', 'topic setting (repeatable)', collect)
+    .option(...yesOption)
     .action(alter)
-  topic.command('delete <name>').description('Delete a topic and its records').action(remove)
+  topic
+    .command('delete <name>')
+    .description('Delete a topic and its records')
+    .option(...yesOption)
+    .action(remove)
   topic
     .command('delete-records <name>')
     .description('Delete records from the start of partitions')
@@ -88,6 +98,7 @@ export function addCommand(program: Command): void {
       '--before <OFFSET|end|-N|TIME>',
       'delete the records before an offset, the end, the last N of each partition, or a time (default: UTC)',
     )
+    .option(...yesOption)
     .action(removeRecords)
 }
 
@@ -228,7 +239,7 @@ function topicJson(topic: TopicDetail, options: DescribeOptions): PrintedTopic {
 
 async function alter(
   name: string,
-  options: { partitions?: string; config?: readonly string[] },
+  options: GuardOptions & { partitions?: string; config?: readonly string[] },
   command: Command,
 ): Promise<void> {
   const shell = Shell.of(command)
@@ -240,7 +251,8 @@ async function alter(
   await withClient(shell, async (client) => {
     const { admin } = client
     // Partitions are added last, because that could not be undone if a setting were rejected.
-    if (config.length > 0) await admin.alterConfig({ type: 'topic', name }, settings)
+    if (config.length > 0)
+      await new DeletionGuard(shell, options).alterConfig(client, { type: 'topic', name }, settings)
     printConfigWarnings(shell, 'topic', settings)
     if (partitionCount === undefined) return
     await admin.createPartitions(name, partitionCount)
@@ -249,20 +261,32 @@ async function alter(
   shell.printResult({ name, altered: true }, `Topic ${name} altered.`)
 }
 
-async function remove(name: string, _: object, command: Command): Promise<void> {
+async function remove(name: string, options: GuardOptions, command: Command): Promise<void> {
   const shell = Shell.of(command)
+  const guard = new DeletionGuard(shell, options)
   const { dependents, effects } = await withClient(shell, async (client) => {
-    const explained = await explainTopicDeletion(client, name)
-    await client.admin.deleteTopic(name)
+    // The ID spares a topic that is recreated during the prompt.
+    const shown = guard.asks ? { id: (await client.admin.describeTopic(name)).id } : {}
+    if (guard.asks) await requireUnprotected(client, name)
+    const [explained, recordCount] = await Promise.all([
+      explainTopicDeletion(client, name),
+      new RecordCounter(client, countingMsMax).count(name),
+    ])
+    const records = recordCount === undefined ? 'records' : counted(recordCount, 'record')
+    const loss = `This deletes topic ${name} and its ${records}.`
+    await guard.run(
+      () => (guard.asks ? [loss, ...explained.effects] : recordCount === 0 ? [] : [loss]),
+      async () => client.admin.deleteTopic(name, shown),
+    )
     return explained
   })
   shell.printResult({ name, deleted: true, dependents }, `Topic ${name} deleted.`)
-  for (const effect of effects) shell.note(effect)
+  if (!guard.asks) for (const effect of effects) shell.note(effect)
 }
 
 async function removeRecords(
   name: string,
-  options: { partition?: string; before?: string },
+  options: GuardOptions & { partition?: string; before?: string },
   command: Command,
 ): Promise<void> {
   const shell = Shell.of(command)
@@ -279,7 +303,19 @@ async function removeRecords(
       partition,
       before: bounds.get(partition) ?? 0,
     }))
-    return client.admin.deleteRecords(name, deletions)
+    const describeLoss = async (): Promise<readonly string[]> => {
+      const starts = await offsetsOf(client, name, { position: 'earliest' })
+      const recordCount = deletions.reduce(
+        (sum, { partition, before }) => sum + Math.max(0, before - (starts.get(partition) ?? 0)),
+        0,
+      )
+      return recordCount === 0
+        ? []
+        : [`This deletes up to ${counted(recordCount, 'record')} of topic ${name}.`]
+    }
+    return new DeletionGuard(shell, options).run(describeLoss, async () =>
+      client.admin.deleteRecords(name, deletions),
+    )
   })
   await shell.printTable(
     { name, partitions: deleted },

@@ -16,6 +16,8 @@ import { type BrokerDeps } from '../../broker-deps.ts'
 import { type HostedPartition } from '../../../partitions/hosted-partition.ts'
 import { isHighWatermarkCurrent, checkLeadership } from '../leader-checks.ts'
 import { notHosted } from '../not-hosted.ts'
+import { rejectIfProtected } from '../../../../core/config/deletion-protection.ts'
+import { topicResource } from '../../../../core/config/effective-config.ts'
 
 type DeletionEntry = DeleteRecordsRequest['partitions'][number]
 type DeletionError = NonNullable<DeletedRecords['error']>
@@ -103,8 +105,11 @@ function validate(
   const name = nameOf(hosted)
   const code = checkLeadership(deps, hosted)
   if (code !== undefined) return failure(code, `${name} is not led by this broker`)
-  const readOnly = deps.appender.readOnly(hosted)
-  if (readOnly !== undefined) return failure(readOnly.code, readOnly.message)
+  const overrides = deps.metadata.current().configs.get(topicResource(hosted.topicName))
+  const rejection =
+    deps.appender.readOnly(hosted) ??
+    rejectIfProtected(hosted.topicName, overrides, 'its records cannot be deleted')
+  if (rejection !== undefined) return failure(rejection.code, rejection.message)
   if (hosted.config()['cleanup.policy'] === 'compact')
     return failure(
       'POLICY_VIOLATION',

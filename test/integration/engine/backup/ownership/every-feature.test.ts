@@ -147,7 +147,11 @@ describe.each(['producer', 'gzip'])('with compression.type=%s', (compression) =>
     for (const pruned of Object.keys(userTopics).filter((name) => name !== 'broker-dlq')) {
       const { topics } = exportState(state) as { topics: object }
       const kept = Object.fromEntries(Object.entries(topics).filter(([name]) => name !== pruned))
-      const changes = planChanges(await parseSpec(JSON.stringify({ topics: kept })), state, true)
+      const changes = planChanges(
+        await parseSpec(JSON.stringify({ formatVersion: 2, topics: kept })),
+        state,
+        true,
+      )
       expect(namesOf(changes as never)).toEqual([pruned, ...(companions[pruned] ?? [])].toSorted())
     }
   })

@@ -1,0 +1,65 @@
+/**
+ * The guard of the commands that delete records and that scripts run without `--yes`. It asks on a terminal. In a script
+ * it only warns, because exit statuses never change.
+ */
+import { type ConfigResource } from '../../core/api/cluster-admin.ts'
+import { configChanges } from '../../engine/client/admin/admin-types.ts'
+import { CommandError } from '../operations/failure.ts'
+import type { Client } from '../sdk/client.ts'
+import { confirm } from './confirm.ts'
+import { type Shell } from './shell.ts'
+import { escapeControls } from './terminal-escape.ts'
+
+export const yesOption = ['--yes', 'delete records without a prompt or a warning'] as const
+
+export interface GuardOptions {
+  readonly yes?: boolean
+}
+
+export class DeletionGuard {
+  readonly #shell: Shell
+  readonly #isConfirmed: boolean
+
+  constructor(shell: Shell, { yes = false }: GuardOptions) {
+    this.#shell = shell
+    this.#isConfirmed = yes
+  }
+
+  /** A script that redirects stderr would wait at a prompt that the user cannot see. */
+  get asks(): boolean {
+    return (
+      !this.#isConfirmed && !this.#shell.options.json && process.stdin.isTTY && process.stderr.isTTY
+    )
+  }
+
+  /** `describe` returns a sentence for each loss, or none if the change is harmless. */
+  async run<T>(
+    describe: () => Promise<readonly string[]> | readonly string[],
+    change: () => Promise<T>,
+  ): Promise<T> {
+    const effect = this.#isConfirmed ? '' : (await describe()).join(' ')
+    if (effect === '') return change()
+    if (this.asks) {
+      if ((await confirm(`${escapeControls(effect)} Continue?`)) === true) return change()
+      throw new CommandError('FAILED', 'Nothing was changed.')
+    }
+    const result = await change()
+    const message = `Warning: ${effect} The change was made. To omit this warning, add --yes.`
+    this.#shell.warn({ code: 'RECORDS_DELETED', message })
+    return result
+  }
+
+  async alterConfig(
+    client: Client,
+    resource: ConfigResource,
+    values: Readonly<Record<string, string | undefined>>,
+  ): Promise<void> {
+    // Commands of the same modules that need no cluster must not load the client.
+    const { previewRecordLosses } = await import('../operations/config-preview.ts')
+    const edit = { resource, changes: configChanges(values) }
+    await this.run(
+      async () => previewRecordLosses(client, edit, this.#shell.options.timeoutMs),
+      async () => client.admin.alterConfig(resource, values),
+    )
+  }
+}
