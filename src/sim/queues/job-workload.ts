@@ -73,10 +73,11 @@ export class JobWorkload implements ScenarioWorkload {
   }
 
   async #run(): Promise<void> {
-    const { cluster, shape } = this.#context
+    const { cluster, shape, monitor } = this.#context
     const client = newClient(cluster)
     const spec = { partitions: 2, replicationFactor: shape.replicationFactor, ifNotExists: true }
-    // A worker that fails to create the retry topic backs off for a minute, which is longer than a seed waits.
+    // A worker that fails to create the retry topic or `__scheduled` backs off for a minute, longer than a seed waits.
+    while ((monitor.image()?.brokers.size ?? 0) < cluster.bootstrap().length) await this.#pause()
     for (const name of [retryTopic, topic])
       await this.#retried(async () => client.admin.createTopic(name, spec))
     const followers = Array.from({ length: followerCount }, async () => this.#follow(client))
