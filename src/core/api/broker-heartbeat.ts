@@ -51,6 +51,8 @@ const leaderlessLog = shape({
   isOffline: optional(trueOrAbsent),
   startOffset: optional(offset),
   lastEpochStartOffset: optional(offset),
+  /** The epoch before `lastEpoch` in the log. */
+  previousEpoch: optional(epoch),
   /** The end of the records that the replica knows to be committed, and the epoch of the last one. */
   committedOffset: optional(offset),
   committedEpoch: optional(epoch),

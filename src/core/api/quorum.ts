@@ -44,6 +44,10 @@ export type VoterGeneration = Value<typeof voterGeneration>
 /** The highest generation of each voter that the sender knows. */
 const generations = nonEmptyList(voterGeneration)
 
+/** An election that did not wait for all voters that might have had more, and the end of the winner's log before it. */
+const unconfirmedElection = shape({ epoch, lastEpoch: epoch, lastOffset: offset })
+export type UnconfirmedElection = Value<typeof unconfirmedElection>
+
 export const vote = {
   /** Requests a vote or pre-vote from one voter. */
   request: shape({
@@ -139,6 +143,7 @@ export const quorumFetch = {
     snapshot: optional(snapshotId),
     /** Complete batches in offset order. Empty if `diverging` or `snapshot` is set. */
     records,
+    unconfirmedElections: nonEmptyList(unconfirmedElection),
     generations,
     /** Absent with an error. Older releases omit it. */
     clock: optional(clockResponse),

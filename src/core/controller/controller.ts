@@ -4,7 +4,7 @@
  * but not yet committed, so this object is discarded when the node loses leadership. `engine/controller` appends, waits
  * for the commit and responds.
  */
-import { type BrokerEpoch, type ClusterId, type NodeId } from '../../base/id.ts'
+import { type ClusterId } from '../../base/id.ts'
 import { type Apis } from '../api/apis.ts'
 import { type HandledBy } from '../api/operations.ts'
 import { type NodeConfigContext } from '../config/effective-config.ts'
@@ -13,7 +13,7 @@ import { type MetadataImage } from '../metadata/image/image.ts'
 import { type MetadataRecord } from '../metadata/records/record.ts'
 import { decideHeartbeat } from './cluster/heartbeat.ts'
 import { decideRegister } from './cluster/register.ts'
-import { decideFence } from './cluster/fence-unresponsive.ts'
+import { decideFence, type FenceTarget } from './cluster/fence-unresponsive.ts'
 import { decideUnregister } from './cluster/unregister.ts'
 import { decideAlterConfigs } from './config/alter.ts'
 import { type ClusterView, type Decision } from './decision.ts'
@@ -102,11 +102,8 @@ export class Controller {
     return deciders[api](this.#view(), request, this.#context)
   }
 
-  /** Decides to fence an unresponsive broker. */
-  decideFence(expired: {
-    readonly brokerId: NodeId
-    readonly brokerEpoch: BrokerEpoch
-  }): Decision<{ readonly isFenced: boolean }> {
+  /** Decides to fence unresponsive brokers. */
+  decideFence(...expired: readonly FenceTarget[]): ReturnType<typeof decideFence> {
     return decideFence(this.#view(), expired)
   }
 

@@ -8,12 +8,14 @@
  * voters. A voter is *stale* if another one knows a higher generation of it than the one that it started with.
  */
 import { type DirectoryId, type Epoch, type Offset } from '../../base/id.ts'
-import { type VoterGeneration } from '../api/quorum.ts'
+import { type UnconfirmedElection, type VoterGeneration } from '../api/quorum.ts'
 import { type EpochEnd } from '../record/epoch-history.ts'
+import { type QuorumFetchResult } from './event.ts'
 
 /** What a quorum node stores about once a second. */
 export interface QuorumCheckpoint {
   readonly generations: readonly VoterGeneration[]
+  readonly unconfirmedElections?: readonly UnconfirmedElection[]
   /** The end of the entries that were both committed and on this disk. */
   readonly committed?: EpochEnd | undefined
 }
@@ -47,14 +49,15 @@ export interface WonRound {
   readonly log: EpochEnd
 }
 
-/** `timed-out`: proceed, although an absent voter may have committed entries that no other has. */
-export type RoundVerdict = 'proceed' | 'timed-out' | 'wait'
+/** `unconfirmed`: proceed, although an absent voter may have committed entries that no other has. */
+export type RoundVerdict = 'proceed' | 'unconfirmed' | 'wait'
 
 /** Why a majority does not elect a leader: all of it has restarted, or one of it is stale. */
 export type ElectionDelay = 'restarted' | 'stale'
 
 /** Longer than the pause between two rounds. After this long without a majority, the wait starts again. */
 const majorityLostAfterMs = 15_000
+const electionCountMax = 16
 
 export class RollbackGuard {
   readonly #localId: DirectoryId
@@ -63,6 +66,9 @@ export class RollbackGuard {
   readonly #committedAtStart: EpochEnd | undefined
   readonly #knownEnd: EpochEnd | undefined
   readonly #generations = new Map<DirectoryId, number>()
+  #elections: readonly UnconfirmedElection[] = []
+  /** The end of this node's log, if its last candidacy is unconfirmed. */
+  #unconfirmedLog: EpochEnd | undefined
   #isVerified = false
   #wasStale = false
   /** The first high watermark that the leader of an epoch reported. */
@@ -81,6 +87,7 @@ export class RollbackGuard {
     this.#waitMs = waitMs < 0 ? Infinity : waitMs
     this.#committedAtStart = stored?.committed
     this.learn(stored?.generations)
+    this.learnElections(stored?.unconfirmedElections)
     this.#startGeneration = this.#generations.get(localId) ?? 0
   }
 
@@ -146,24 +153,53 @@ export class RollbackGuard {
     this.#delay = undefined
   }
 
-  /** Whether a leader that reports this diverging epoch lacks entries that this node knew to be committed. */
-  wouldLoseCommitted({ epoch, endOffset }: EpochEnd): boolean {
-    const committed = this.#committedAtStart
-    return committed !== undefined && (epoch < committed.epoch || endOffset < committed.endOffset)
+  /** Called once this node's first entry as the leader of `epoch` is committed. */
+  committedEpoch(epoch: Epoch): void {
+    const log = this.#unconfirmedLog
+    if (log === undefined) return
+    this.#unconfirmedLog = undefined
+    this.learnElections([{ epoch, lastEpoch: log.epoch, lastOffset: log.endOffset }])
+  }
+
+  /** Snapshots keep no epoch history, so this list is how an absent voter learns where the log continued. */
+  unconfirmedElections(): readonly UnconfirmedElection[] {
+    return this.#elections
+  }
+
+  learnElections(elections: readonly UnconfirmedElection[] = []): void {
+    const newer = elections.filter(({ epoch }) => epoch > (this.#elections.at(-1)?.epoch ?? 0))
+    if (newer.length > 0) this.#elections = [...this.#elections, ...newer].slice(-electionCountMax)
+  }
+
+  /** Whether a fetch response shows that its leader lacks entries that this node knew to be committed. */
+  wouldLoseCommitted(
+    { diverging, unconfirmedElections = [] }: QuorumFetchResult,
+    committed: EpochEnd | undefined,
+  ): boolean {
+    if (committed === undefined) return false
+    // A delayed response may diverge from entries that were committed after it was sent.
+    const { epoch: firstEpoch = 0, endOffset: firstEnd = 0 } = this.#committedAtStart ?? {}
+    if (diverging !== undefined && (diverging.epoch < firstEpoch || diverging.endOffset < firstEnd))
+      return true
+    return unconfirmedElections.some(
+      ({ epoch, lastEpoch, lastOffset }) =>
+        epoch > committed.epoch && isBefore({ epoch: lastEpoch, endOffset: lastOffset }, committed),
+    )
   }
 
   /** False if a log with this end lacks committed entries that this node's broker has applied. */
-  mayLead({ epoch, endOffset }: EpochEnd): boolean {
-    const known = this.#knownEnd
-    return (
-      known === undefined ||
-      epoch > known.epoch ||
-      (epoch === known.epoch && endOffset >= known.endOffset)
-    )
+  mayLead(log: EpochEnd): boolean {
+    return this.#knownEnd === undefined || !isBefore(log, this.#knownEnd)
   }
 
   /** Decides whether a candidate with a majority of pre-votes may start the election. */
   decide(round: WonRound, nowMs: number): RoundVerdict {
+    const verdict = this.#verdictOf(round, nowMs)
+    this.#unconfirmedLog = verdict === 'unconfirmed' ? round.log : undefined
+    return verdict
+  }
+
+  #verdictOf(round: WonRound, nowMs: number): RoundVerdict {
     const { grants, majorityCount, voterCount, rejectedCount, silentCount } = round
     const verifiedCount = grants.filter((one) => one.unverifiedGeneration === undefined).length
     const soundCount = grants.filter((one) => !this.#isStale(one)).length
@@ -174,7 +210,8 @@ export class RollbackGuard {
     if (grants.length > majorityCount || rejectedCount + silentCount === 0 || round.log.epoch === 0)
       return 'proceed'
     // A voter that kept running lags only after a network partition, so unreachable voters are not awaited.
-    if (verifiedCount > 0 && rejectedCount === 0) return round.isOpen ? 'wait' : 'proceed'
+    if (verifiedCount > 0 && rejectedCount === 0 && this.#waitMs < Infinity)
+      return round.isOpen ? 'wait' : 'unconfirmed'
     return this.#wait('restarted', nowMs)
   }
 
@@ -183,10 +220,14 @@ export class RollbackGuard {
     const continues = before !== undefined && nowMs - before.lastAtMs < majorityLostAfterMs
     const sinceMs = continues ? before.sinceMs : nowMs
     this.#delay = { reason, sinceMs, lastAtMs: nowMs }
-    return reason === 'restarted' && nowMs - sinceMs >= this.#waitMs ? 'timed-out' : 'wait'
+    return reason === 'restarted' && nowMs - sinceMs >= this.#waitMs ? 'unconfirmed' : 'wait'
   }
 
   #isStale({ directoryId, unverifiedGeneration = Infinity }: Grant): boolean {
     return unverifiedGeneration < (this.#generations.get(directoryId) ?? 0)
   }
+}
+
+function isBefore(one: EpochEnd, other: EpochEnd): boolean {
+  return one.epoch === other.epoch ? one.endOffset < other.endOffset : one.epoch < other.epoch
 }

@@ -52,9 +52,21 @@ export function directoryDoubt(
   const { incarnationId, checkpointedDirectoryIds } = previous
   // A crash cannot be distinguished from a copy that was taken while the broker ran.
   if (stored.writtenBy === incarnationId) return stored.isFinal === true ? undefined : 'unverified'
+  // Many starts that fail to register push the last registered incarnation out of the list.
+  const isListComplete =
+    stored.openedBy.length < openedByCountMax ||
+    stored.openedBy.some((id) => id === stored.writtenBy)
   const hasMissedIt =
-    checkpointedDirectoryIds.includes(directoryId) && !stored.openedBy.includes(incarnationId)
+    isListComplete &&
+    checkpointedDirectoryIds.includes(directoryId) &&
+    !stored.openedBy.includes(incarnationId)
   return hasMissedIt ? 'stale' : 'unverified'
+}
+
+/** A log that ends before its committed records is older than its checkpoint, as after a copy file by file. */
+export function checkedEntry(entry: ReplicaEntry, logEndOffset: number): ReplicaEntry {
+  const [endOffset, lossCount, doubt = 'unverified'] = entry
+  return logEndOffset < endOffset ? [endOffset, lossCount, doubt] : entry
 }
 
 /** A doubt about a log survives clean restarts. Only rejoining the ISR ends it. */

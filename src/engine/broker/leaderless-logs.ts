@@ -67,6 +67,7 @@ function describeLog({
   state,
 }: HostedPartition): Omit<LeaderlessLog, keyof LeaderlessReplica> {
   const last = log.epochs().entries().at(-1)
+  const previous = log.epochs().entries().at(-2)
   const committedOffset = offset(state.committed().endOffset)
   const committedEpoch =
     committedOffset > log.startOffset()
@@ -77,6 +78,7 @@ function describeLog({
     endOffset: log.endOffset(),
     committedOffset,
     ...(committedEpoch !== undefined && { committedEpoch }),
+    ...(previous && { previousEpoch: previous.epoch }),
     ...(last && { lastEpoch: last.epoch, lastEpochStartOffset: last.startOffset }),
   }
 }

@@ -10,6 +10,7 @@ import { type EpochEnd } from '../../core/record/epoch-history.ts'
 import { type PartitionId } from '../../core/replica/fetch-session.ts'
 import {
   type CommittedPrefix,
+  checkedEntry,
   directoryDoubt,
   logDoubt,
   openedCheckpoint,
@@ -58,7 +59,7 @@ export class ReplicaCheckpoints {
     for (const log of options.directories.logs()) {
       const { stored } = this.#directories.get(log.directory().directoryId) ?? {}
       const entry = stored?.replicas[log.topicId]?.[log.partition]
-      if (entry !== undefined) this.#entries.set(log, entry)
+      if (entry !== undefined) this.#entries.set(log, checkedEntry(entry, log.endOffset()))
     }
   }
 

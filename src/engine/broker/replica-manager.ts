@@ -386,6 +386,7 @@ export class ReplicaManager {
       topicName,
       log,
       committed: this.#deps.checkpoints.committedOf(log),
+      isInDoubt: () => this.#deps.checkpoints.doubtOf(log) !== undefined,
       config,
       clock,
       hasFollowerReads: hasFollowerReads(this.#deps.nodeConfig.settings),

@@ -60,19 +60,27 @@ export class SessionMonitor {
     const image = term.controller.image()
     const nowMs = clock.nowMs()
     heartbeats.observe(image, nowMs)
+    // The sessions of brokers that failed together end within one heartbeat, and are fenced together.
+    const spreadMs = Math.min(settings['broker.heartbeat.interval.ms'], sessionMs / 4)
+    const expired: BrokerRegistration[] = []
+    let isAnotherExpiring = false
     let dueInMs = checkIntervalMsMax
     for (const broker of image.brokers.values()) {
       if (broker.isFenced) continue
       const sinceContactMs = heartbeats.msSinceContact(broker, nowMs)
       if (sinceContactMs >= sessionMs) {
-        await this.#fence(broker, 'session-timeout')
+        expired.push(broker)
         continue
       }
+      isAnotherExpiring ||= sinceContactMs >= sessionMs - spreadMs
       const withoutHeartbeatMs = heartbeats.msWithoutHeartbeat(broker, nowMs)
       if (withoutHeartbeatMs >= probeAfterMs) this.#probe(broker)
       else dueInMs = Math.min(dueInMs, probeAfterMs - withoutHeartbeatMs)
       dueInMs = Math.min(dueInMs, sessionMs - sinceContactMs)
     }
+    const limitMs = sessionMs + (isAnotherExpiring ? spreadMs : 0)
+    if (expired.some((broker) => heartbeats.msSinceContact(broker, nowMs) >= limitMs))
+      await this.#fence(expired, 'session-timeout')
     return Math.max(checkIntervalMsMin, dueInMs)
   }
 
@@ -88,19 +96,20 @@ export class SessionMonitor {
         const isUnresponsive = (): boolean =>
           heartbeats.msWithoutHeartbeat(broker, clock.nowMs()) >= probeAfterMs
         const probe = { clock, transport, endpoint, isUnresponsive, signal: term.signal }
-        if (await findCrashEvidence(probe)) await this.#fence(broker, 'crash-evidence')
+        if (await findCrashEvidence(probe)) await this.#fence([broker], 'crash-evidence')
       } finally {
         this.#probing.delete(broker.id)
       }
     })
   }
 
-  async #fence(broker: BrokerRegistration, reason: string): Promise<void> {
+  async #fence(brokers: readonly BrokerRegistration[], reason: string): Promise<void> {
     const { term, telemetry, heartbeats } = this.#options
-    const target = { brokerId: broker.id, brokerEpoch: broker.epoch }
-    const outcome = await term.perform(() => term.controller.decideFence(target))
-    if (!outcome.ok || !outcome.value.isFenced) return
-    heartbeats.end(broker.id)
-    telemetry.log('warn', 'broker-fenced', { ...target, reason })
+    const targets = brokers.map(({ id, epoch }) => ({ brokerId: id, brokerEpoch: epoch }))
+    const outcome = await term.perform(() => term.controller.decideFence(...targets))
+    for (const target of outcome.ok ? outcome.value.fenced : []) {
+      heartbeats.end(target.brokerId)
+      telemetry.log('warn', 'broker-fenced', { ...target, reason })
+    }
   }
 }

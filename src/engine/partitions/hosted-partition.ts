@@ -49,6 +49,8 @@ export interface HostedPartitionOptions {
   readonly clock: Clock
   /** What an earlier incarnation knew to be committed. */
   readonly committed?: CommittedPrefix | undefined
+  /** Whether the log may be an older copy. */
+  readonly isInDoubt?: () => boolean
   /** True if consumers may fetch from followers. */
   readonly hasFollowerReads?: boolean
   /** Finds a replica's remote records. Undefined if there are none. */
@@ -101,6 +103,7 @@ export class HostedPartition {
   readonly #clock: Clock
   readonly #hasFollowerReads: boolean
   readonly #tiers: HostedPartitionOptions['tiers']
+  readonly #isInDoubt: HostedPartitionOptions['isInDoubt']
   #config: TopicConfig
   /** The policy that was last applied to the log. */
   #policy: LogPolicy | undefined
@@ -128,6 +131,7 @@ export class HostedPartition {
     this.#clock = options.clock
     this.#hasFollowerReads = options.hasFollowerReads ?? false
     this.#tiers = options.tiers
+    this.#isInDoubt = options.isInDoubt
     this.producers = new ProducerStateManager(options.log, options.clock)
     this.#config = options.config
   }
@@ -394,8 +398,9 @@ export class HostedPartition {
     if (lastFetchedEpoch !== undefined) position.lastFetchedEpoch = lastFetchedEpoch
     if (corruptFrom !== undefined) position.isDamaged = true
     if (isFull) position.isFull = true
-    if (this.#isAsFound && lastFetchedEpoch !== undefined && isCompacted(this.#config))
-      position.mayMissTombstones = true
+    const isFoundCompacted =
+      this.#isAsFound && lastFetchedEpoch !== undefined && isCompacted(this.#config)
+    if (isFoundCompacted && this.#isInDoubt?.() === true) position.mayMissTombstones = true
     return position
   }
 

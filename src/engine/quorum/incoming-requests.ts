@@ -156,8 +156,13 @@ export class IncomingRequests {
     response: ResponseTo<'quorum-fetch'>,
   ): Promise<Apis['quorum-fetch']['response']> {
     const { read, error, leader, highWatermark, logStartOffset, diverging, snapshot } = response
-    const { generations } = response
-    const offsets = { highWatermark, logStartOffset, ...(generations && { generations }) }
+    const { generations, unconfirmedElections } = response
+    const offsets = {
+      highWatermark,
+      logStartOffset,
+      ...(generations && { generations }),
+      ...(unconfirmedElections && { unconfirmedElections }),
+    }
     if (read === undefined) {
       const found = { ...(error !== undefined && { error }), ...(diverging && { diverging }) }
       return { ...found, ...(snapshot && { snapshot }), leader, ...offsets, records: [] }

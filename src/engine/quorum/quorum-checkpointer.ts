@@ -64,8 +64,11 @@ export class QuorumCheckpointer {
 
   /** Returns the fault that must stop the node if the response would truncate committed entries. */
   conflictIn(response: RaftResponse): StorageFault | undefined {
-    if (response.api !== 'quorum-fetch' || response.diverging === undefined) return undefined
-    if (!this.guard.wouldLoseCommitted(response.diverging)) return undefined
+    if (
+      response.api !== 'quorum-fetch' ||
+      !this.guard.wouldLoseCommitted(response, this.committedEnd())
+    )
+      return undefined
     const message =
       `The quorum leader lacks committed metadata that ${this.#options.log.directory().path} has, so a controller was started from an older copy of its disk. ` +
       'This node stops and keeps its data. To continue from it, stop all nodes and see: sluice quorum recover --help'
@@ -84,7 +87,10 @@ export class QuorumCheckpointer {
         ports.telemetry.log('error', 'directory-rolled-back', { path: log.directory().path })
       isReported = true
       const generations = this.guard.planGenerations(voterIdsOf(raft()))
-      if (await this.#file.save({ generations, committed: this.committedEnd() }))
+      const unconfirmedElections = this.guard.unconfirmedElections()
+      if (
+        await this.#file.save({ generations, unconfirmedElections, committed: this.committedEnd() })
+      )
         this.guard.learn(generations)
     }
   }

@@ -1,19 +1,30 @@
-/** Decides to fence a broker whose session has expired or whose process has crashed. */
+/** Decides to fence brokers whose sessions have expired or whose processes have crashed. */
 import { type BrokerEpoch, type NodeId } from '../../../base/id.ts'
 import { type ClusterView, type Decision, Draft } from '../decision.ts'
 import { decided } from '../../state-machine/state-machine.ts'
-import { fence } from './fencing.ts'
+import { leaveIsrs, markFenced } from './fencing.ts'
 
-/** Produces no records if the broker is already fenced or has registered with another epoch. */
+export interface FenceTarget {
+  readonly brokerId: NodeId
+  readonly brokerEpoch: BrokerEpoch
+}
+
+/**
+ * Skips a broker that is already fenced or has registered with another epoch. The others leave each ISR in one step, so
+ * that all of them join the ELR.
+ */
 export function decideFence(
   view: ClusterView,
-  target: { readonly brokerId: NodeId; readonly brokerEpoch: BrokerEpoch },
-): Decision<{ readonly isFenced: boolean }> {
-  const broker = view.image.brokers.get(target.brokerId)
-  if (broker === undefined || broker.epoch !== target.brokerEpoch || broker.isFenced) {
-    return decided([], { isFenced: false })
-  }
+  targets: readonly FenceTarget[],
+): Decision<{ readonly fenced: readonly FenceTarget[] }> {
+  const brokers = targets.flatMap(({ brokerId, brokerEpoch }) => {
+    const broker = view.image.brokers.get(brokerId)
+    return broker?.epoch === brokerEpoch && !broker.isFenced ? [broker] : []
+  })
   const draft = new Draft(view)
-  fence(draft, broker)
-  return decided(draft.records(), { isFenced: true })
+  for (const broker of brokers) markFenced(draft, broker)
+  for (const broker of brokers) leaveIsrs(draft, broker)
+  return decided(draft.records(), {
+    fenced: brokers.map(({ id, epoch }) => ({ brokerId: id, brokerEpoch: epoch })),
+  })
 }

@@ -15,6 +15,7 @@ import { partitionsWhere } from '../replication/partitions.ts'
 import { type ChangeIntent, planChange } from '../replication/plan-change.ts'
 import { type SoftState } from '../soft-state.ts'
 import { electionContextOf } from './election-context.ts'
+import { electByComparison } from './eligible.ts'
 import { candidatesOf, obstacleOf } from './unclean.ts'
 
 type PartitionResult = ElectLeadersResponse['partitions'][number]
@@ -85,14 +86,17 @@ function describeObstacle(
     return isEligible(view.image, registrationAt(target), replica)
       ? undefined
       : `Broker ${replica} has no online replica of it. Start that broker, or choose another replica.`
-  const candidates = candidatesOf(
-    electionContextOf(view, { target, partition: registrationAt(target) }, {}),
-  )
-  const obstacle = obstacleOf(candidates)
+  const election = electionContextOf(view, { target, partition: registrationAt(target) }, {})
+  const candidates = candidatesOf(election)
+  const isComparing = !election.isRecovering && electByComparison(election) === 'wait'
+  const awaited = candidates.offline.length > 0 ? 'in-doubt' : 'pending'
+  const obstacle = obstacleOf(candidates) ?? (isComparing ? awaited : undefined)
   const [offline, pending] = [candidates.offline.join(', '), candidates.pending.join(', ')]
   if (obstacle === 'offline') return `None of its replicas is online. Start broker ${offline}.`
   if (obstacle === undefined || isForced === true) return undefined
   if (obstacle === 'pending') return `Broker ${pending} has not reported its log yet. Try again.`
+  if (obstacle === 'in-doubt')
+    return `Its online replica may be an older copy, and electing it could erase records on broker ${offline}. Start that broker, or run: sluice elect unclean --topic ${target.topic.name} --force`
   return `Its best online replica is empty because it is new or its disk was replaced, and electing it would erase the log on broker ${offline}. Start that broker. If its disk is lost too, run: sluice elect unclean --topic ${target.topic.name} --force`
 }
 

@@ -24,8 +24,6 @@ export interface ElectionContext {
   readonly lastKnownElr: readonly NodeId[]
   readonly wantsPreferred: boolean
   readonly allowsUnclean: () => boolean
-  /** An administrator has requested an unclean election. */
-  readonly isRequested: boolean
   /** The live replica that the administrator has chosen. */
   readonly designated: NodeId | undefined
   /** An administrator wants a leader now, even if offline or unreported replicas may have more records. */
@@ -88,7 +86,6 @@ export function electionContextOf(
     lastKnownElr: planned.lastKnownElr,
     wantsPreferred: intent.wantsPreferred === true,
     allowsUnclean: () => intent.mayBeUnclean === true || isAllowedBySetting(),
-    isRequested: intent.mayBeUnclean === true,
     designated: intent.designated,
     isForced: intent.isForced === true,
     isRecovering: isRecovering(partition),

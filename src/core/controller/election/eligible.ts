@@ -49,7 +49,7 @@ export function electByComparison(election: ElectionContext): ElectionResult | '
   const isGraceOver = live.some((id) => election.isActiveFor(id, graceMs))
   const isConclusive = haveAllReported || (members.length > 1 && isGraceOver)
   const isPending = reports.some(({ log }) => log === 'pending')
-  const mayEndWait = election.isRequested || (isGraceOver && !isPending && election.allowsUnclean())
+  const mayEndWait = election.isForced || (isGraceOver && !isPending && election.allowsUnclean())
   if (!isConclusive && !mayEndWait) return 'wait'
   const member = longestOf(members)
   // With a min ISR of 1 there is no second member, but another replica may still have the records that this one lost.
@@ -73,8 +73,11 @@ function longestOf(logs: readonly ReportedLog[]): ReportedLog | undefined {
 
 /** Whether `log` certainly consists of `prefix` and further records. */
 function continues(log: LeaderlessLog, prefix: LeaderlessLog): boolean {
+  const { lastEpoch, previousEpoch, lastEpochStartOffset = 0, committedOffset = 0 } = log
+  const epochAtEnd = lastEpochStartOffset >= prefix.endOffset ? previousEpoch : lastEpoch
   const isSameHistory =
-    prefix.endOffset === 0 || (log.lastEpoch !== undefined && log.lastEpoch === prefix.lastEpoch)
+    committedOffset >= prefix.endOffset ||
+    (epochAtEnd !== undefined && epochAtEnd === prefix.lastEpoch)
   return (
     isSameHistory &&
     log.endOffset > prefix.endOffset &&

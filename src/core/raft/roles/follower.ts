@@ -160,6 +160,7 @@ export class Follower implements Role {
       this.#snapshot = response.snapshot
       return
     }
+    this.#state.guard?.learnElections(response.unconfirmedElections)
     const synced = { epoch: this.#state.lastEpoch(), endOffset: this.#state.durableEnd() }
     this.#state.guard?.fetched(this.#state.epoch(), response.highWatermark, synced)
     const range = response.run

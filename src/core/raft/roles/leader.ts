@@ -103,6 +103,8 @@ export class Leader implements Role {
     }
     this.#state.timeouts.noteStableFor(nowMs - this.#electedAtMs)
     this.#commit()
+    if (this.#state.highWatermark() > this.epochStartOffset)
+      this.#state.guard?.committedEpoch(this.#state.epoch())
     this.#completeChange()
     const isRemoved = !this.#state.isVoter() && this.#state.isVoterSetCommitted()
     if (isRemoved) return this.resign()
@@ -438,7 +440,10 @@ export class Leader implements Role {
       leader: this.#state.currentLeader(),
       highWatermark: this.#state.highWatermark(),
       logStartOffset: this.#state.snapshots().start().endOffset,
-      ...(this.#state.guard && { generations: this.#state.guard.generations() }),
+      ...(this.#state.guard && {
+        generations: this.#state.guard.generations(),
+        unconfirmedElections: this.#state.guard.unconfirmedElections(),
+      }),
       ...('diverging' in what && { diverging: what.diverging }),
       ...('snapshot' in what && { snapshot: what.snapshot }),
       ...(hasEntries && { read: { from: what.from, upTo, bytesMax: what.bytesMax } }),

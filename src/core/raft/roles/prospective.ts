@@ -34,7 +34,7 @@ export class Prospective implements Role {
     const outcome = this.#round.outcome()
     if (outcome === 'won') {
       const verdict = this.#state.guard?.decide(this.#round.summary(nowMs >= this.#endsAtMs), nowMs)
-      if (verdict !== 'wait') return { to: 'candidate', skipsEpochs: verdict === 'timed-out' }
+      if (verdict !== 'wait') return { to: 'candidate', skipsEpochs: verdict === 'unconfirmed' }
     }
     if (outcome === 'lost' || nowMs >= this.#endsAtMs) return this.#abandonRound(nowMs)
     this.#round.sendRequests(nowMs)

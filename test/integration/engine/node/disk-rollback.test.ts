@@ -105,7 +105,10 @@ describe('a partition whose last ISR member restarts while the other replica is 
       expect(advice).toMatch(
         /waits for broker 2, because broker 1 .* sluice elect unclean --force$/,
       )
-      await on.request(1, 'elect-leaders', { isUnclean: true })
+      expect(JSON.stringify(await on.request(1, 'elect-leaders', { isUnclean: true }))).toMatch(
+        /could erase records on broker 2/,
+      )
+      await on.request(1, 'elect-leaders', { isUnclean: true, isForced: true })
       await inSync(on, 't', [1])
     })
   })
@@ -149,6 +152,78 @@ test.each(all)(
   },
 )
 
+test.each([4, 5, 6])(
+  'of three brokers whose sessions expire together, any two recover without broker %i',
+  async (lost) => {
+    await withBrokers(7, async (on) => {
+      const ids = [4, 5, 6]
+      await on.topic('t', ids)
+      await write(on, 't', ids, 'old')
+      await stop(on, ids, 'power-loss')
+      await on.sleep(10_000)
+      const left = ids.filter((id) => id !== lost)
+      await start(on, left, 5000)
+      await expectEverywhere(on, 't', left, ['old'])
+    })
+  },
+)
+
+test('with an unlimited wait, a voter that was cut off does not elect a leader with a restored one', async () => {
+  await onCluster(
+    async (on) => {
+      const { links } = on.cluster.network
+      await on.topic('t', all)
+      await on.sleep(checkpointMs)
+      for (const id of [1, 2]) {
+        links.cut(on.node(3).host, on.node(id).host)
+        links.cut(on.node(id).host, on.node(3).host)
+      }
+      await inSync(on, 't', [1, 2])
+      const copy = copyOf(on, 1, ['/data', '/metadata'])
+      await on.topic('later', [2])
+      await write(on, 'later', [2], 'only')
+      await stop(on, [1, 2])
+      copy.restore()
+      links.healAll()
+      await start(on, [1, 2], 15_000)
+      await expectEverywhere(on, 'later', [2], ['only'])
+    },
+    { 'controller.quorum.restart.wait.ms': '-1' },
+  )
+})
+
+test('with a min ISR of 1, a replica that continues the copy in a later epoch leads', async () => {
+  await onCluster(async (on) => {
+    await on.topic('t', [1, 2])
+    await write(on, 't', [1, 2], 'old')
+    await stop(on, [1], 'shutdown')
+    await start(on, [1])
+    await inSync(on, 't', [1, 2])
+    const copy = copyOf(on, 1)
+    await write(on, 't', [1, 2], 'new')
+    await stop(on, [2])
+    await inSync(on, 't', [1])
+    await stop(on, [1])
+    copy.restore()
+    await start(on, [2, 1])
+    await expectEverywhere(on, 't', [1, 2], ['old', 'new'])
+  })
+})
+
+test('older logs are not trusted because of a current checkpoint beside them', async () => {
+  await onCluster(async (on) => {
+    await on.topic('t', all)
+    const logs = copyOf(on, 1)
+    await write(on, 't', all, 'new')
+    await stop(on, [3, 2, 1], 'shutdown')
+    const checkpoint = copyOf(on, 1, ['/data/replica-checkpoint.0', '/data/replica-checkpoint.1'])
+    logs.restore()
+    checkpoint.restore()
+    await start(on, [1, 3, 2], 2 * waitMs)
+    await expectEverywhere(on, 't', all, ['new'])
+  })
+})
+
 test('two cold copies wait for the intact replica', async () => {
   await onCluster(async (on) => {
     await on.topic('t', all)
@@ -187,7 +262,7 @@ test.each([
 )
 
 describe('a voter whose copy was taken while the lagging voter was down', () => {
-  async function startWithoutSecond(on: BrokerFixture): Promise<void> {
+  async function startWithoutSecond(on: BrokerFixture, topicCount = 0): Promise<void> {
     await on.topic('t', all)
     await stop(on, [3])
     await inSync(on, 't', [1, 2])
@@ -197,7 +272,13 @@ describe('a voter whose copy was taken while the lagging voter was down', () => 
     await on.sleep(checkpointMs)
     await stop(on, [1, 2])
     copy.restore()
-    await start(on, [1, 3, 2], 4 * waitMs)
+    await start(on, [1, 3])
+    await on.sleep(4 * waitMs)
+    for (let index = 0; index < topicCount; index++) {
+      await on.topic(`more-${index}`, [1])
+      await on.sleep(1000)
+    }
+    await start(on, [2])
   }
 
   test('loses nothing while the quorum waits', async () => {
@@ -210,13 +291,24 @@ describe('a voter whose copy was taken while the lagging voter was down', () => 
     )
   })
 
-  test('stops the intact node instead of truncating its metadata, if that returns after the wait', async () => {
-    await onCluster(async (on) => {
-      await startWithoutSecond(on)
-      await on.sleep(5000)
-      expect(on.isRunning(on.node(2))).toBe(false)
-      expect(logOf(on)).toContain('The quorum leader lacks committed metadata')
-    })
+  test.each([
+    ['truncating its metadata', 0],
+    ['replacing its metadata with a snapshot', 12],
+  ])('stops the intact node after the wait, instead of %s', async (_, topicCount) => {
+    await onCluster(
+      async (on) => {
+        await startWithoutSecond(on, topicCount)
+        await on.sleep(5000)
+        expect(on.isRunning(on.node(2))).toBe(false)
+        expect(logOf(on)).toContain('The quorum leader lacks committed metadata')
+      },
+      topicCount === 0
+        ? {}
+        : {
+            'metadata.log.max.record.bytes.between.snapshots': '100',
+            'metadata.max.retention.bytes': '0',
+          },
+    )
   })
 })
 
