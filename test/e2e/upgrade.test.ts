@@ -20,7 +20,7 @@ for (const release of new Set([lastWithLowerLevel, lastRelease])) {
     `a cluster of ${release.name} is upgraded node by node under load${raise}`,
     async () => {
       const from = await buildOf(release)
-      // Groups and Streams cost the most CPU time, so only the upgrade from the latest release runs them.
+      // Groups, queues and Streams cost the most CPU time, so only the upgrade from the latest release runs them.
       const jobs: readonly Job[] = release === lastRelease ? release.jobs : ['write', 'read']
       const scenario = {
         from,

@@ -49,7 +49,7 @@ export class Load {
   #incarnation = 1
   /** The number of records written by programs that have finished. */
   #writtenCount = 0
-  /** The number of records that each program's group committed in earlier incarnations, by program name. */
+  /** The number of records that each consumer group and queue finished in earlier incarnations, by program name and job. */
   readonly #committed = new Map<string, number>()
 
   constructor(dir: string) {
@@ -109,14 +109,17 @@ export class Load {
     for (const { progress } of programs) this.#writtenCount += progress?.write ?? 0
     const total = this.#writtenCount
     const doneBy = ({ name, progress }: Program, job: Job): number =>
-      (progress?.[job] ?? 0) + (job === 'commit' ? (this.#committed.get(name) ?? 0) : 0)
+      (progress?.[job] ?? 0) + (this.#committed.get(`${name} ${job}`) ?? 0)
     await this.#until(`every job has processed exactly ${total} records`, () =>
       programs.every((one) =>
-        [...one.jobs].every((job) => job === 'write' || doneBy(one, job) === total),
+        [...one.jobs].every(
+          (job) => job === 'write' || job === 'schedule' || doneBy(one, job) === total,
+        ),
       ),
     )
     for (const program of programs) {
-      if (program.jobs.has('commit')) this.#committed.set(program.name, total)
+      for (const job of ['commit', 'queue'] as const)
+        if (program.jobs.has(job)) this.#committed.set(`${program.name} ${job}`, total)
       program.child.send('close')
       const [status] = (await once(program.child, 'close')) as [number | null]
       if (status !== 0) throw new Error(`${program.name} did not exit cleanly: ${program.output}`)

@@ -16,16 +16,32 @@ const entry = (path: string): string => pathToFileURL(join(root, 'src/app', path
 const { Client, serde } = (await import(entry('sdk/index.ts'))) as typeof Sdk
 
 const sendPauseMs = 100
+const scheduleMs = 1000
 const reportMs = 200
 const keyCount = 6
 const texts = { key: serde.string, value: serde.string }
 const client = new Client({ ...start.client, clientId: name })
 const numbers = client.topic(start.topic, texts)
-const progress: Progress = { write: 0, read: 0, commit: 0, stream: 0, isWriting: false }
+const progress: Progress = {
+  write: 0,
+  read: 0,
+  commit: 0,
+  stream: 0,
+  queue: 0,
+  schedule: 0,
+  isWriting: false,
+}
 const stopWriting = new AbortController()
 const closers: (() => Promise<void>)[] = []
 
-const jobs: Readonly<Record<Job, () => Promise<void>>> = { write, read, commit, stream }
+const jobs: Readonly<Record<Job, () => Promise<void>>> = {
+  write,
+  read,
+  commit,
+  stream,
+  queue,
+  schedule,
+}
 
 process.on('message', (order: ProgramCommand) => {
   execute(order).catch((cause: unknown) => {
@@ -114,6 +130,43 @@ async function stream(): Promise<void> {
     }
   }
   await Promise.all([app.finished, check()])
+}
+
+/**
+ * Processes each record as a job, and fails the first attempt of every tenth. Delivery is at least once, so it counts
+ * distinct jobs. A later incarnation must not get the jobs that this one has completed.
+ */
+async function queue(): Promise<void> {
+  const completed = new Set<string>()
+  const worker = client.queue(numbers, { group: `${name}-workers` })
+  closers.push(async () => worker.close())
+  await worker.run(
+    ({ key, value }, { attempt }) => {
+      if (attempt === 1 && value.endsWith('0')) throw new Error('the first attempt fails')
+      progress.queue = completed.add(`${String(key)} ${value}`).size
+    },
+    { concurrency: 16, retry: { attempts: 100, backoff: { initialMs: 1000, maxMs: 1000 } } },
+  )
+}
+
+/** Creates a schedule, and checks that each occurrence arrives once and in order. */
+async function schedule(): Promise<void> {
+  const ticks = client.topic(`${name}-ticks`, texts)
+  await client.admin.createTopic(ticks.name, { partitions: 1, ifNotExists: true })
+  await client.admin.schedules.upsert(ticks, 'tick', {
+    everyMs: scheduleMs,
+    catchUpMs: 3_600_000,
+    value: name,
+  })
+  let lastMs: number | undefined
+  for await (const { headers } of client.consumer({ from: 'beginning' }).subscribe(ticks)) {
+    const time = headers.find((header) => header.name === 'sluice-schedule-time')
+    const atMs = Number(Buffer.from(time?.value ?? []).toString())
+    if (lastMs !== undefined && atMs !== lastMs + scheduleMs)
+      throw new Error(`schedule: the occurrence of ${atMs} follows that of ${lastMs}`)
+    lastMs = atMs
+    progress.schedule += 1
+  }
 }
 
 /** Returns a function that throws unless the numbers of each key and incarnation arrive as 1, 2, 3 and so on. */

@@ -5,7 +5,7 @@ import { execFile } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { chmod, mkdir, mkdtemp, readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
+import { fileURLToPath, pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
 import { present } from '../../src/base/assert.ts'
 import { metadataVersionMax } from '../../src/core/metadata/features.ts'
@@ -15,7 +15,7 @@ const run = promisify(execFile)
 const checkout = fileURLToPath(new URL('../../', import.meta.url))
 
 /** The kinds of work that a program does. */
-export type Job = 'write' | 'read' | 'commit' | 'stream'
+export type Job = 'write' | 'read' | 'commit' | 'stream' | 'queue' | 'schedule'
 
 export interface Release {
   /** The commit ID, or `this` for the checkout. */
@@ -35,25 +35,33 @@ export interface Build extends Release {
   readonly command: string
 }
 
-const allJobs: readonly Job[] = ['write', 'read', 'commit', 'stream']
-const small = [
+const withGroups: readonly Job[] = ['write', 'read', 'commit', 'stream']
+const withQueues: readonly Job[] = [...withGroups, 'queue']
+const allJobs: readonly Job[] = [...withQueues, 'schedule']
+const smallGroups = [
   'offsets.topic.num.partitions=3',
   'transaction.state.log.num.partitions=3',
   // Frequent snapshots make each version start from a snapshot that the other version wrote.
   'metadata.log.max.record.bytes.between.snapshots=2000',
 ]
+const small = [
+  ...smallGroups,
+  'share.coordinator.state.topic.num.partitions=3',
+  'scheduled.topic.num.partitions=3',
+]
 
 /** Oldest first. */
 export const releases: readonly Release[] = [
   { name: 'cb9b4ae', jobs: ['write', 'read'], level: 1, set: [] },
-  { name: 'cfa61ff7', jobs: allJobs, level: 3, set: small },
-  { name: 'a7cfe02f', jobs: allJobs, level: 4, set: small },
-  { name: '57bb21c1', jobs: allJobs, level: 4, set: small },
+  { name: 'cfa61ff7', jobs: withGroups, level: 3, set: smallGroups },
+  { name: 'a7cfe02f', jobs: withQueues, level: 4, set: small },
+  { name: '57bb21c1', jobs: withQueues, level: 4, set: small },
   { name: 'a07948d3', jobs: allJobs, level: 5, set: small },
   { name: 'a8d63adc', jobs: allJobs, level: 5, set: small },
   { name: '0b0817f1', jobs: allJobs, level: 5, set: small },
   { name: '32781f14', jobs: allJobs, level: 5, set: small },
   { name: 'f3afc3e3', jobs: allJobs, level: 6, set: small },
+  { name: '2724cf4e', jobs: allJobs, level: 7, set: small },
 ]
 
 export const lastRelease = present(releases.at(-1), 'a release')
@@ -116,7 +124,7 @@ export async function buildOf(release: Release): Promise<Build> {
   return build
 }
 
-/** The checkout keeps the version of the last release until the next one, so the version alone does not identify a build. */
+/** Several commits have the same version, so the version alone does not identify a build. */
 async function appendCommitToVersion(file: string, commit: string): Promise<void> {
   const manifest = JSON.parse(await readFile(file, 'utf8')) as { readonly version: string }
   await writeFile(file, JSON.stringify({ ...manifest, version: `${manifest.version}+${commit}` }))
@@ -125,4 +133,9 @@ async function appendCommitToVersion(file: string, commit: string): Promise<void
 /** Runs the `sluice` command of a build, and returns its stdout. Rejects if the command fails. */
 export async function commandOf({ command }: Build, args: readonly string[]): Promise<string> {
   return (await run(process.execPath, [command, ...args])).stdout
+}
+
+/** Imports a source file of a build. `T` is the caller's claim about its exports. */
+export async function importFrom<T>({ root }: Build, path: string): Promise<T> {
+  return (await import(pathToFileURL(join(root, path)).href)) as T
 }

@@ -123,7 +123,7 @@ async function prepare({
 async function restartProgram({ load }: Scenario, { client }: Access): Promise<void> {
   await load.finish()
   await load.start({ name: program, root: thisBuild.root, client })
-  load.begin(program, thisBuild.jobs)
+  load.begin(program, ['write', 'read', 'commit', 'stream'])
   await load.waitForProgress()
 }
 
