@@ -7,9 +7,16 @@ import { type AddressInfo, createServer, type Socket } from 'node:net'
 import { handleFrame, type KafkaState } from '../../src/sim/mirror/kafka-handlers.ts'
 import { SourceLog } from '../../src/sim/mirror/source-log.ts'
 
+interface KafkaSource extends AsyncDisposable {
+  readonly address: string
+  readonly port: number
+  readonly append: (value: string) => void
+}
+
 export async function openKafkaSource(
   topic: string,
-): Promise<{ readonly address: string } & AsyncDisposable> {
+  timestampMs = Date.now(),
+): Promise<KafkaSource> {
   const sockets = new Set<Socket>()
   const server = createServer((socket) => {
     sockets.add(socket)
@@ -18,7 +25,10 @@ export async function openKafkaSource(
   await once(server, 'listening')
   const { port } = server.address() as AddressInfo
   const log = new SourceLog(1, () => undefined)
-  log.write({ values: ['old'], timestampMs: Date.now() })
+  const append = (value: string): void => {
+    log.write({ values: [value], timestampMs })
+  }
+  append('old')
   const kafka: KafkaState = {
     clusterId: 'the-source',
     isOld: true,
@@ -38,6 +48,8 @@ export async function openKafkaSource(
   }
   return {
     address: `127.0.0.1:${port}`,
+    port,
+    append,
     [Symbol.asyncDispose]: async () => {
       for (const socket of sockets) socket.destroy()
       await server[Symbol.asyncDispose]()
