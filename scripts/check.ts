@@ -1,13 +1,22 @@
 /**
- * Runs the static checks and the fast tests. `--all` adds the tests of real processes, containers and browsers, and those that
- * inject bugs; `--static` runs no tests. Tests that depend on real time run in the foreground, and everything else runs beside them at the
- * lowest priority. The last line is `N passed, N failed`, with each static check counted as one. Failures are repeated just above it.
+ * Runs the fast stages of `check-stages.ts`, those of CI with `--all`, or the named ones with `--stage A,B`. With `REQUIRE_ALL=1`, a
+ * skipped test fails. The last line is `N passed, N failed`, with each static check counted as one. Failures are repeated just above it.
  */
 import { spawn } from 'node:child_process'
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { mergeOutcomes, describeOutcome, type Outcome, outcomeOfReport } from './check-outcome.ts'
+import {
+  mergeOutcomes,
+  describeOutcome,
+  type Outcome,
+  outcomeOfReport,
+  describeStages,
+  noOutcome,
+  requireAll,
+  type StageResult,
+} from './check-outcome.ts'
+import { type Stage, stages } from './check-stages.ts'
 
 interface Step {
   readonly name: string
@@ -54,36 +63,55 @@ const steps: readonly Step[] = [
 
 async function main(): Promise<void> {
   const startedAtMs = performance.now()
-  const total = process.argv.includes('--static') ? await runAll(steps) : await runWithTests()
+  const selected = selectStages(process.argv.slice(2))
+  const lanes = await Promise.all([
+    runInTurn(
+      selected.filter(({ isBackground }) => isBackground === true),
+      'background',
+    ),
+    runInTurn(
+      selected.filter(({ isBackground }) => isBackground !== true),
+      'foreground',
+    ),
+  ])
+  const results = lanes.flat()
+  const total = results.reduce<Outcome>(mergeOutcomes, noOutcome)
   const seconds = ((performance.now() - startedAtMs) / 1000).toFixed(0)
-  process.stdout.write(`\nThe checks took ${seconds} s.\n`)
+  process.stdout.write(`\n${describeStages(results)}\nThe checks took ${seconds} s.\n`)
   process.stdout.write(describeOutcome(total))
   process.exitCode = total.failures.length === 0 ? 0 : 1
 }
 
-/** The vitest projects of each tier. `--all` selects by exclusion, so that it runs every new project. */
-const tiers = {
-  fast: { foreground: ['quick', 'alone'], background: ['computing'] },
-  all: {
-    foreground: ['!checks', '!computing'],
-    background: ['checks', 'computing'],
-  },
+function selectStages(args: readonly string[]): readonly Stage[] {
+  if (args.includes('--static')) return selectStages(['--stage', 'static'])
+  if (args.length === 0) return stages.filter(({ tier }) => tier === 'fast')
+  if (args.join() === '--all') return stages.filter(({ tier }) => tier !== 'release')
+  const names = new Set(args.slice(1).join().split(','))
+  const named = stages.filter(({ name }) => names.has(name))
+  if (args[0] === '--stage' && named.length === names.size) return named
+  const known = stages.map(({ name }) => name).join(', ')
+  console.error(`Cannot run '${args.join(' ')}'. Pass --all, or --stage with any of: ${known}.`)
+  return process.exit(2)
 }
 
-async function runWithTests(): Promise<Outcome> {
-  const tier = process.argv.includes('--all') ? tiers.all : tiers.fast
-  const foregroundRun = runTests(tier.foreground, 'foreground')
-  const staticOutcome = await runAll(steps)
-  const backgroundOutcome = await runTests(tier.background, 'background')
-  const foregroundOutcome = await foregroundRun
-  process.stdout.write(backgroundOutcome.output)
-  return [foregroundOutcome, backgroundOutcome].reduce(mergeOutcomes, staticOutcome)
+async function runInTurn(lane: readonly Stage[], mode: RunMode): Promise<StageResult[]> {
+  const results = []
+  for (const stage of lane) {
+    const startedAtMs = performance.now()
+    const outcome = stage.name === 'static' ? await runAll(steps) : await runTests(stage, mode)
+    results.push({
+      ...(process.env['REQUIRE_ALL'] === '1' ? requireAll(outcome, stage) : outcome),
+      name: stage.name,
+      durationMs: performance.now() - startedAtMs,
+    })
+  }
+  return results
 }
 
 /** Runs two steps at a time, because a CI host may have only two cores. */
 async function runAll(all: readonly Step[]): Promise<Outcome> {
   let next = 0
-  let total: Outcome = { passed: 0, failures: [] }
+  let total = noOutcome
   const worker = async (): Promise<void> => {
     for (let step = all[next++]; step !== undefined; step = all[next++]) {
       const outcome = await runStep(step)
@@ -99,15 +127,12 @@ async function runStep(step: Step): Promise<Outcome> {
   const { status, output } = await run(step.command, 'background')
   const seconds = ((performance.now() - startedAtMs) / 1000).toFixed(1)
   process.stdout.write(`${status === 0 ? '✓' : '✗'} ${step.name} (${seconds} s)\n`)
-  if (status === 0) return { passed: 1, failures: [] }
+  if (status === 0) return { ...noOutcome, passed: 1 }
   process.stdout.write(`${output.trimEnd()}\n`)
-  return { passed: 0, failures: [{ name: step.name, reason: output }] }
+  return { ...noOutcome, failures: [{ name: step.name, reason: output }] }
 }
 
-async function runTests(
-  projects: readonly string[],
-  mode: RunMode,
-): Promise<Outcome & { readonly output: string }> {
+async function runTests(stage: Stage, mode: RunMode): Promise<Outcome> {
   const directory = mkdtempSync(join(tmpdir(), 'sluice-gate-'))
   const report = join(directory, 'report.json')
   try {
@@ -116,14 +141,18 @@ async function runTests(
         tool('vitest/vitest.mjs'),
         ...['run', '--config', 'test/vitest.config.ts', '--reporter=default', '--reporter=json'],
         `--outputFile.json=${report}`,
-        ...projects.map((project) => `--project=${project}`),
+        ...(stage.select ?? [`--project=${stage.name}`]),
       ],
       mode,
+      stage.env,
     )
-    const { passed, failures } = outcomeOfReport(readFileSync(report, 'utf8'), root)
-    if (status === 0 || failures.length > 0) return { passed, failures, output }
+    process.stdout.write(output)
+    const outcome = existsSync(report)
+      ? outcomeOfReport(readFileSync(report, 'utf8'), root)
+      : noOutcome
+    if (status === 0 || outcome.failures.length > 0) return outcome
     const reason = `Vitest exited with status ${status} although no test failed: see "Unhandled Errors" above.`
-    return { passed, failures: [{ name: `the projects ${projects.join(', ')}`, reason }], output }
+    return { ...outcome, failures: [{ name: `the stage ${stage.name}`, reason }] }
   } finally {
     rmSync(directory, { recursive: true, force: true })
   }
@@ -132,6 +161,7 @@ async function runTests(
 async function run(
   command: readonly string[],
   mode: RunMode,
+  env: Stage['env'] = {},
 ): Promise<{ readonly status: number; readonly output: string }> {
   return new Promise((resolve, reject) => {
     let output = ''
@@ -139,6 +169,7 @@ async function run(
     const stdio = mode === 'background' ? 'pipe' : 'inherit'
     const child = spawn('nice', ['-n', niceness, process.execPath, ...command], {
       cwd: root,
+      env: { ...process.env, ...env },
       stdio: ['ignore', stdio, stdio],
     })
     const capture = (chunk: Buffer): void => {

@@ -1,7 +1,7 @@
 /**
  * The Vitest projects. Tests in `computing` are CPU-bound and do not depend on the host's clock. CI
  * (`scripts/check.ts`) runs them on the CPU time left over by the other tests, which mostly wait for disks, timers and
- * elections. Those other projects run in groups, one group after another. A cluster uses CPU time for as long as it
+ * elections. Those other projects are stages, which CI runs one after another. A cluster uses CPU time for as long as it
  * runs, so its test costs more when other tests slow it down. The chaos and upgrade tests, whose clusters are under
  * constant load, therefore run one file at a time, `processes` runs two, and the rest run three.
  *
@@ -24,11 +24,8 @@ const computing = [
   'test/soak/checkers.test.ts',
 ]
 
-/**
- * Tests of the checks themselves, which must catch injected bugs, and the simulated year. They are CPU-bound, and are not
- * part of the fast tier.
- */
-const checks = ['test/static-checks/**/*.test.ts', 'test/sim/{mutants,year}.test.ts']
+/** Tests of the checks themselves, which must catch injected bugs. They are CPU-bound, and are not part of the fast tier. */
+const checks = ['test/static-checks/**/*.test.ts', 'test/sim/mutants.test.ts']
 
 /**
  * Chromium aborts all requests when a network interface appears or disappears, so these tests never run alongside
@@ -44,7 +41,20 @@ const workCounts = 'test/e2e/work-counts.test.ts'
 
 const upgrade = 'test/e2e/upgrade.test.ts'
 
-const soak = 'test/soak/soak.test.ts'
+const formats = 'test/e2e/stored-formats.test.ts'
+
+/** Tests with downloaded programs: Kafka's Java client, Helm, and other versions of Node.js. */
+const clients = [
+  'test/interop/{java-client,helm-chart,newer-node}.test.ts',
+  'test/e2e/installed-client.test.ts',
+]
+
+/** Campaigns that run before a release, and not in CI. */
+const long = [
+  'test/soak/soak.test.ts',
+  'test/sim/year.test.ts',
+  'test/chaos/faults/operator-faults.test.ts',
+]
 
 const computingOptions = {
   maxWorkers: 2,
@@ -97,15 +107,20 @@ export default defineConfig({
   test: {
     projects: [
       project('checks', 1, { include: checks, ...computingOptions }),
-      project('computing', 1, { include: computing, exclude: checks, ...computingOptions }),
-      project('chaos', 2, { include: ['test/chaos/**/*.test.ts'], maxWorkers: 1 }),
+      project('computing', 1, {
+        include: computing,
+        exclude: [...checks, ...long],
+        ...computingOptions,
+      }),
+      project('chaos', 2, { include: ['test/chaos/**/*.test.ts'], exclude: long, maxWorkers: 1 }),
       project('upgrade', 2, { globalSetup: bundled, include: [upgrade], maxWorkers: 1 }),
-      // Projects of a group start in alphabetical order, so the soak run waits while the other worker runs these tests.
-      project('long', 3, { globalSetup: bundled, include: [soak], maxWorkers: 2 }),
+      project('long', 2, { globalSetup: bundled, include: long, maxWorkers: 1 }),
+      project('formats', 2, { globalSetup: bundled, include: [formats], maxWorkers: 1 }),
+      project('clients', 3, { globalSetup: bundled, include: clients, maxWorkers: 2 }),
       project('processes', 3, {
         globalSetup: bundled,
         include: ['test/{e2e,interop}/**/*.test.ts'],
-        exclude: [alone, workCounts, upgrade, withBrowser],
+        exclude: [alone, workCounts, upgrade, withBrowser, formats, ...clients],
         maxWorkers: 2,
       }),
       project('browser', 4, { globalSetup: bundled, include: [withBrowser] }),
@@ -115,7 +130,7 @@ export default defineConfig({
         exclude: computing,
         testTimeout: 30_000,
       }),
-      project('alone', 5, { globalSetup: bundled, include: [alone] }),
+      project('failover', 5, { globalSetup: bundled, include: [alone] }),
       project('work', 6, { globalSetup: bundled, include: [workCounts] }),
     ],
   },

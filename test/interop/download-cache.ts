@@ -1,9 +1,9 @@
 /**
- * Caches the libraries that only `npm run interop` needs. Each set is downloaded once, into a directory outside the
+ * Caches the libraries and programs that tests need. Each set is downloaded once, into a directory outside the
  * repository.
  */
 import { existsSync } from 'node:fs'
-import { mkdir, writeFile } from 'node:fs/promises'
+import { mkdir, rm, writeFile } from 'node:fs/promises'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
 
@@ -17,7 +17,12 @@ export async function cachedDownload(
   const dir = join(cache, name)
   if (existsSync(join(dir, '.complete'))) return dir
   await mkdir(dir, { recursive: true })
-  await fetch(dir)
+  // One failed request to a registry must not fail CI.
+  await fetch(dir).catch(async () => {
+    await rm(dir, { recursive: true })
+    await mkdir(dir)
+    await fetch(dir)
+  })
   await writeFile(join(dir, '.complete'), '')
   return dir
 }

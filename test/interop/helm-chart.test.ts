@@ -9,7 +9,7 @@ import { missingFeatureOf } from '../../src/core/config/unused-settings.ts'
 import { kafkaList } from '../golden/config/kafka-lists.ts'
 import { roundsOf, settingSamples } from '../unit/app/config/setting-samples.ts'
 import { isInstalled, outputOf } from './external-programs.ts'
-import { canRun, programPath } from './kubernetes/programs.ts'
+import { areAvailable, programPath } from './kubernetes/programs.ts'
 
 const chart = 'cluster/helm/sluice'
 const monitored = { podMonitor: { enabled: true }, prometheusRule: { enabled: true } }
@@ -41,7 +41,7 @@ async function render(values: object, kind: string): Promise<readonly Resource[]
     .filter((resource) => kind === '' || resource.kind === kind)
 }
 
-describe.runIf(canRun('helm'))('the Helm chart (INTEROP=all, with helm or micromamba)', () => {
+describe.runIf(areAvailable('helm'))('the Helm chart (with helm or micromamba)', () => {
   test('passes helm lint', async () => {
     for (const values of [{}, { ...monitored, external, controllers: { dedicated: true } }])
       expect(await helm(['lint', '--strict', chart], values)).toContain('0 chart(s) failed')

@@ -103,7 +103,8 @@ describe.each(filesIn('messages'))('%s', (file) => {
     }
   })
 
-  test.runIf(cases.unsupportedVersion)('an unsupported version gets a version 0 response', () => {
+  if (cases.unsupportedVersion === undefined) return
+  test('an unsupported version gets a version 0 response', () => {
     const api = apiOf(cases.apiKey)
     for (const { askedVersion, requestHeaderHex, responseHex } of cases.unsupportedVersion ?? []) {
       const header = readRequestHeader(new WireReader(fromHex(requestHeaderHex)), isFlexibleRequest)

@@ -23,7 +23,10 @@ function findInPath(name: string): string | undefined {
 
 /** Whether this is a full run, and the programs are installed or can be. */
 export function canRun(...names: readonly Program[]): boolean {
-  if (process.env['INTEROP'] !== 'all') return false
+  return process.env['INTEROP'] === 'all' && areAvailable(...names)
+}
+
+export function areAvailable(...names: readonly Program[]): boolean {
   return (
     names.every((name) => findInPath(name) !== undefined) || isInstalled('micromamba', '--version')
   )

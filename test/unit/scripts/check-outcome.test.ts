@@ -1,6 +1,8 @@
 /** Tests the summary of failed tests that CI prints at the end of its output. */
+import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { describeOutcome, outcomeOfReport } from '../../../scripts/check-outcome.ts'
+import { describeOutcome, outcomeOfReport, requireAll } from '../../../scripts/check-outcome.ts'
+import { stages } from '../../../scripts/check-stages.ts'
 
 const passing = { status: 'passed', fullName: 'one is one' }
 const failing = {
@@ -36,5 +38,26 @@ test('long reasons do not push the first names out of the last hundred lines', (
     name: `${at}`,
     reason: 'why\n'.repeat(500),
   }))
-  expect(describeOutcome({ passed: 0, failures }).split('\n').length).toBeLessThan(100)
+  expect(describeOutcome({ passed: 0, failures, skipped: [] }).split('\n').length).toBeLessThan(100)
+})
+
+test('a required test that is skipped fails, unless a release runs it', () => {
+  const assertionResults = ['now', 'later'].map((fullName) => ({ status: 'skipped', fullName }))
+  const report = { numPassedTests: 0, testResults: [{ name: '/tree/a.test.ts', assertionResults }] }
+  const outcome = outcomeOfReport(JSON.stringify(report), '/tree')
+  expect(requireAll(outcome, { name: 'a', tier: 'all', needs: 'Java', deferred: /later/ })).toEqual(
+    {
+      passed: 0,
+      failures: [
+        { name: 'a.test.ts > now', reason: 'The test was skipped. Its stage needs Java.' },
+      ],
+      skipped: ['a.test.ts > later'],
+    },
+  )
+})
+
+test('every Vitest project is a stage', () => {
+  const config = readFileSync(new URL('../../vitest.config.ts', import.meta.url), 'utf8')
+  const names = stages.filter(({ select }) => select === undefined).map(({ name }) => name)
+  expect(new Set(names)).toEqual(new Set(config.match(/(?<=project\(')[^']+/g)).add('static'))
 })
