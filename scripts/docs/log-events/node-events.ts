@@ -75,6 +75,10 @@ export const nodeEvents: LogEvents = {
     'The installed `@grpc/grpc-js` is not the tested version, so the faster message path is off. The SDK logs this too.',
     'Install the version in `tested`.',
   ),
+  'nodejs-version-untested': warn(
+    'The node does not run on the tested major version of Node.js, so its faster socket paths and its tuning of V8 are off. It uses more CPU time and memory.',
+    'Run the node on the version in `tested`.',
+  ),
   'memory-sized': info(
     'The memory limits that the node found, and the buffer sizes that it chose.',
   ),

@@ -1,8 +1,9 @@
-/** Tunes the Node.js runtime of a node. It is loaded before any other module, so it imports only built-in modules. */
+/** Tunes the Node.js runtime of a node. It is loaded before any other module, so it imports almost nothing. */
 import { createHook } from 'node:async_hooks'
 import { enableCompileCache } from 'node:module'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
+import { isTestedNode } from '../../edge/system/node-version.ts'
 
 /**
  * Enables the compile cache, and makes the thread pool large enough for file I/O to run alongside compression. Call it
@@ -11,7 +12,7 @@ import { runInNewContext } from 'node:vm'
 export function prepareProcess(): void {
   process.env['UV_THREADPOOL_SIZE'] ??= '16'
   enableCompileCache()
-  retainTickObject()
+  if (isTestedNode) retainTickObject()
 }
 
 const retained: object[] = []
@@ -50,6 +51,7 @@ function retainTickObject(): void {
  *   and HTTP/2 stream, and would look up each of their properties in a shared table.
  */
 export function tuneV8(): void {
+  if (!isTestedNode) return
   setFlagsFromString('--external-memory-accounted-in-global-limit')
   setFlagsFromString('--heap-growing-percent=150')
   setFlagsFromString('--semi-space-growth-factor=16')
@@ -65,6 +67,7 @@ export function tuneV8(): void {
  * instead of 117 MB, measured on three nodes 14 s after their start.
  */
 export function releaseStartMemory(): void {
+  if (!isTestedNode) return
   setFlagsFromString('--expose-gc')
   const collect: unknown = runInNewContext('gc')
   setFlagsFromString('--no-expose-gc')

@@ -4,6 +4,7 @@ import { Readable } from 'node:stream'
 import { TLSSocket } from 'node:tls'
 import { readDirectly, type ReadTarget } from '../system/sockets/direct-reads.ts'
 import { skipReadQueue } from '../system/sockets/skip-read-queue.ts'
+import { isTestedNode } from '../system/node-version.ts'
 
 /** Limits the uncounted copy that is queued if the socket is paused before the read. */
 const directReadBytesMax = 256 * 1024
@@ -16,7 +17,7 @@ export function readInto(socket: Socket, target: ReadTarget): void {
   if (!useOwnBuffers(socket, target)) skipReadQueue(socket)
   socket.on('data', (chunk: Buffer) => {
     target.onChunk(chunk)
-    freePreviousChunk(chunk)
+    if (isTestedNode) freePreviousChunk(chunk)
   })
 }
 

@@ -2,6 +2,7 @@
 import { performance } from 'node:perf_hooks'
 import { type Clock } from '../../engine/ports/clock.ts'
 import { type Histogram } from '../../engine/runtime/histogram.ts'
+import { isTestedNode } from './node-version.ts'
 
 /** The longest delay that `setTimeout` supports, 24 days. Longer delays are capped to it. */
 const delayMsMax = 0x7fffffff
@@ -16,7 +17,7 @@ const nativeNow: unknown = Reflect.getOwnPropertyDescriptor(
  * The same function is the getter of `nodeTiming.duration`.
  */
 export const monotonicMs: () => number =
-  typeof nativeNow === 'function' && nativeNow.name === 'now'
+  isTestedNode && typeof nativeNow === 'function' && nativeNow.name === 'now'
     ? (nativeNow as () => number) // decoder: Node defines it
     : () => performance.now()
 

@@ -12,7 +12,7 @@ import { readDirectly } from '../../system/sockets/direct-reads.ts'
 import { asBuffer, type WireMessage } from '../codec/wire-message.ts'
 import { frameBytesMax } from '../limits.ts'
 import { callIdKey } from '../metadata-keys.ts'
-import { isTestedGrpc } from './grpc-version.ts'
+import { usesFastPath } from './grpc-version.ts'
 import { MessageReader } from './message-reader.ts'
 import { type SendMessage, writeDirectly, writeQueued } from './message-writer.ts'
 
@@ -46,7 +46,7 @@ export function openCall<M>(
   metadata: Metadata,
   decode: (bytes: Buffer) => M,
 ): OpenCall<M> {
-  if (isTestedGrpc && !isSubscribed) subscribe('http2.client.stream.created', onStreamCreated)
+  if (usesFastPath && !isSubscribed) subscribe('http2.client.stream.created', onStreamCreated)
   isSubscribed = true
   const id = randomUUID()
   metadata.set(callIdKey, id)

@@ -5,11 +5,12 @@
  */
 import manifest from '@grpc/grpc-js/package.json' with { type: 'json' }
 import type { Telemetry } from '../../../engine/ports/telemetry.ts'
+import { isTestedNode } from '../../system/node-version.ts'
 
 /** Before you change this version, review this directory and run its tests. */
 const testedVersion = '1.14.7'
 
-export const isTestedGrpc: boolean = manifest.version === testedVersion
+export const usesFastPath: boolean = isTestedNode && manifest.version === testedVersion
 
 let hasWarned = false
 

@@ -7,7 +7,7 @@ import { readDirectly, type ReadTarget } from '../../system/sockets/direct-reads
 import { watchFlow } from '../../system/sockets/skip-read-queue.ts'
 import type { WireMessage } from '../codec/wire-message.ts'
 import { http2StreamOf, interceptData } from '../http2-internals.ts'
-import { isTestedGrpc } from './grpc-version.ts'
+import { usesFastPath } from './grpc-version.ts'
 import { MessageReader } from './message-reader.ts'
 import { type SendMessage, writeDirectly, writeQueued } from './message-writer.ts'
 
@@ -20,7 +20,7 @@ export function useFastPath<M>(
   decode: (bytes: Buffer) => M,
   messageBytesMax: number,
 ): SendMessage {
-  if (!isTestedGrpc) return writeQueued(call)
+  if (!usesFastPath) return writeQueued(call)
   const stream = http2StreamOf(call)
   call.sendMetadata(new Metadata())
   const receive = (chunk: Uint8Array): void => {

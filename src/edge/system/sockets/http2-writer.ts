@@ -5,8 +5,6 @@
 import type { Http2Stream } from 'node:http2'
 import { type NativeHandle, nativeHandleOf, type WriteRequest } from './native-handle.ts'
 
-/** The handle's write methods take other arguments in Node 26. */
-const isTestedNode = process.versions.node.startsWith('24.')
 /** Node does not export this class, so it is unknown until Node has made one write itself. */
 let WriteWrap: (new () => WriteRequest) | undefined
 
@@ -17,7 +15,7 @@ export class Http2Writer {
 
   constructor(stream: Http2Stream) {
     this.#stream = stream
-    this.#handle = isTestedNode ? nativeHandleOf(stream) : undefined
+    this.#handle = nativeHandleOf(stream)
     if (WriteWrap === undefined && this.#handle !== undefined) observeNextWrite(this.#handle)
   }
 

@@ -3,6 +3,7 @@
  * without one.
  */
 import type { Duplex } from 'node:stream'
+import { isTestedNode } from '../node-version.ts'
 
 /** Node's `WriteWrap`. */
 export interface WriteRequest {
@@ -21,15 +22,12 @@ export interface NativeHandle {
   writeBuffer: (request: WriteRequest, bytes: Uint8Array) => number
 }
 
-/** Other runtimes imitate Node's names, which does not mean that they behave the same. */
-const isNode = !('bun' in process.versions || 'deno' in process.versions)
-
 /** Returns undefined if the stream is not open, or if this runtime implements it differently. */
 export function nativeHandleOf(stream: Duplex): NativeHandle | undefined {
   const key = symbolOf(stream, 'kHandle')
   const handle = (key && Reflect.get(stream, key)) as Partial<NativeHandle> | null | undefined // decoder: Node defines it
   const isKnown = handle?.useUserBuffer && handle.writeBuffer && handle.writev
-  return isNode && isKnown ? (handle as NativeHandle) : undefined
+  return isTestedNode && isKnown ? (handle as NativeHandle) : undefined
 }
 
 /** Finds the key of an object's own or inherited member by the description of its symbol. */

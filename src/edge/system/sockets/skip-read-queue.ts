@@ -3,6 +3,7 @@
  * schedules a tick to request more data, which a socket is already reading.
  */
 import type { Readable } from 'node:stream'
+import { isTestedNode } from '../node-version.ts'
 
 /** A paused stream still queues its chunks, and stops reading at its high-water mark. */
 export function skipReadQueue(stream: Readable, onQueued?: () => void): void {
@@ -21,6 +22,7 @@ export function skipReadQueue(stream: Readable, onQueued?: () => void): void {
 
 /** Returns a function to call once for each chunk. Unless it returns true, the caller must push that chunk. */
 export function watchFlow(stream: Readable): () => boolean {
+  if (!isTestedNode) return () => false
   // At first and after a pause, the stream may not be reading until a chunk has passed through the queue.
   let needsQueue = true
   stream.on('pause', () => (needsQueue = true))
