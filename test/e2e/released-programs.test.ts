@@ -28,7 +28,9 @@ type Program = Modules & { readonly cluster: Testkit.TestCluster }
 
 /** Release 0.3.3, the last one that stored a validator's input. */
 const lastWithInput = '32781f14'
-const compared = releases.filter((one) => one.name === lastWithInput || one === lastRelease)
+const compared = releases.filter((one) =>
+  [lastWithInput, 'f3afc3e3', lastRelease.name].includes(one.name),
+)
 
 async function start({ root }: Build): Promise<Program> {
   const files = ['sdk/index', 'testkit/index', 'apply/plan', 'apply/spec', 'apply/export']
@@ -212,9 +214,8 @@ for (const release of compared)
       expect(Object.fromEntries(await timesOn(current))).toMatchObject(Object.fromEntries(right))
     })
 
-    test.runIf(release.name === lastWithInput)(
-      'an overdue record with a deduplication ID is delivered unless the ID is pending',
-      async () => {
+    if (release.name === lastWithInput)
+      test('an overdue record with a deduplication ID is delivered unless the ID is pending', async () => {
         const deliveredOn = async (program: Program) => {
           const { client } = loggingClient(program)
           const jobs = program.topic(name, { value: program.serde.string })
@@ -241,8 +242,7 @@ for (const release of compared)
         }
         for (const program of [old, current])
           expect(await deliveredOn(program)).toEqual(['a 2000', 'b 0', 'c -5'])
-      },
-    )
+      })
 
     test('a prune with the release’s export deletes nothing that the release kept', async () => {
       const suffixes = [
