@@ -118,6 +118,13 @@ class Campaign {
     await this.#next?.ended
   }
 
+  #faultsOf(cycle: number): CycleFaults {
+    const { shim, isAggressive = false } = this.#options
+    return isAggressive
+      ? {}
+      : drawCycleFaults(this.#random.fork(`faults ${cycle}`), shim !== undefined)
+  }
+
   #planOf(cycle: number): CyclePlan {
     const random = this.#random.fork(`plan ${cycle}`)
     const { shim, isAggressive = false } = this.#options
@@ -129,9 +136,7 @@ class Campaign {
     const bytes = survival[random.below(survival.length)] ?? 'none'
     const names = nameSurvivals[random.below(nameSurvivals.length)] ?? 'none'
     const workMs = 10 + random.below(killsAtCall ? 500 : 150)
-    const faults = isAggressive
-      ? {}
-      : drawCycleFaults(this.#random.fork(`faults ${cycle}`), shim !== undefined)
+    const faults = this.#faultsOf(cycle)
     if (faults.fault !== undefined) {
       // The power usually stays on, so that the next recovery reads the pages of a failed sync.
       const power = random.chance(0.2) ? { bytes, names } : undefined
@@ -143,6 +148,15 @@ class Campaign {
         power,
       }
     }
+    // A journal group that is only in the page cache must be lost before a checkpoint makes it unnecessary.
+    if (cycle > 0 && this.#faultsOf(cycle - 1).fault?.on === 'sync' && faults.copy === undefined)
+      return {
+        ...faults,
+        workMs: 0,
+        call: undefined,
+        isClosed: false,
+        power: { bytes: 'none', names },
+      }
     const isCounted = killsAtCall && shim !== undefined && faults.copy !== 'hot'
     return {
       ...faults,
