@@ -11,7 +11,6 @@ export const clockReport = shape({
   /** `sentAtMs` of the previous response, by which the leader recognizes a delayed report. */
   echoMs: optional(integer),
 })
-export type ClockReport = Value<typeof clockReport>
 
 const clockVerdict = shape({
   /** The cluster time. Without agreement, the latest time that may be right. */
@@ -29,4 +28,3 @@ export const clockResponse = shape({
   /** Absent until the leader has compared two clocks. */
   verdict: optional(clockVerdict),
 })
-export type ClockResponse = Value<typeof clockResponse>
