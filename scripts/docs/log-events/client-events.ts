@@ -147,6 +147,9 @@ export const streamsEvents: LogEvents = {
     'The stores in `stateDir` are corrupt, and are restored from their changelogs.',
     'Check that disk.',
   ),
+  'streams-partitions-added': info(
+    'Input topics have gained partitions. The process restarts its tasks to read them.',
+  ),
   'streams-tasks-moved': info('Tasks were assigned to this process or revoked from it.'),
   'streams-transaction-left': debug(
     'An open transaction could not be aborted, and is left to its timeout.',

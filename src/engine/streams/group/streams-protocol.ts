@@ -122,7 +122,7 @@ export class StreamsProtocol implements MemberProtocol {
     this.#listener.assign(share, recoveryLagMax)
   }
 
-  /** Ignores unknown tasks. They belong to partitions added since startup, and run after this process restarts. */
+  /** Ignores unknown tasks. They belong to added partitions, and run once `LocalRunner` has planned them. */
   #indexesOf(lists: readonly TaskList[]): ReadonlySet<number> {
     const indexes = lists.flatMap(({ subtopologyId, partitions }) =>
       partitions.flatMap((partition) => this.#indexes.get(`${subtopologyId}_${partition}`) ?? []),
@@ -146,8 +146,16 @@ export class StreamsProtocol implements MemberProtocol {
   }
 }
 
-/** Describes a topology to the group coordinator. Internal topics get their full names. */
-export function topologySpec(topology: Topology, applicationId: string): TopologySpec {
+/**
+ * Describes a topology to the group coordinator. Internal topics get their full names, and the partition counts that they
+ * have in `tasks`: the coordinator would derive larger ones after an input has grown.
+ */
+export function topologySpec(
+  topology: Topology,
+  applicationId: string,
+  tasks: readonly PlannedTask[] = [],
+): TopologySpec {
+  const planned = new Map(tasks.flatMap(({ topics }) => topics.map((topic) => [topic.name, topic])))
   const internal = new Map(topology.internalTopics.map((topic) => [topic.name, topic]))
   const fullNameOf = (name: string): string =>
     internal.has(name) ? `${applicationId}-${name}` : name
@@ -159,7 +167,7 @@ export function topologySpec(topology: Topology, applicationId: string): Topolog
       .filter((name) => internal.has(name))
       .map(fullNameOf),
     repartitionSourceTopics: subtopology.sourceTopics.flatMap((name) => {
-      const partitionCount = internal.get(name)?.partitionCount
+      const partitionCount = (planned.get(name) ?? internal.get(name))?.partitionCount
       const topic = { name: fullNameOf(name), configs: repartitionTopicConfig }
       return internal.has(name)
         ? [{ ...topic, ...(partitionCount !== undefined && { partitionCount }) }]

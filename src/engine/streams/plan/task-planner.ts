@@ -15,6 +15,7 @@ import { TopologyError } from '../../../core/topology/topology-error.ts'
 import { type Subtopology, type Topology } from '../../../core/topology/topology.ts'
 import { SluiceError } from '../../client/errors.ts'
 import { requirePermissions } from '../../client/cluster/permissions.ts'
+import { existingTopic } from '../../client/cluster/request-any-broker.ts'
 import { awaitTopic } from '../../client/cluster/topic-lookup.ts'
 import { mapBounded } from '../../runtime/semaphore.ts'
 import { fetchLimits } from './topic-limits.ts'
@@ -51,7 +52,7 @@ export async function planTasks(topology: Topology, deps: PlanDeps): Promise<Tas
   }
   if (deps.deadLetter !== undefined) await findTopic(deps.deadLetter, deps.deadLetter, deps)
   const counts = new Map([...found].map(([name, { partitionCount }]) => [name, partitionCount]))
-  for (const [name, partitionCount] of planPartitions(topology, counts)) {
+  for (const [name, partitionCount] of await internalCounts(topology, counts, deps)) {
     const spec = {
       name,
       fullName: fullNameOf(name),
@@ -104,6 +105,29 @@ export async function planTasks(topology: Topology, deps: PlanDeps): Promise<Tas
   return { tasks, tasksTopic: ofTasks, globalTopics, fullNameOf, limits }
 }
 
+/**
+ * Returns the partition count of each repartition topic. An existing one keeps its count when the inputs have grown, so
+ * that each key stays with the task that has its state.
+ */
+async function internalCounts(
+  topology: Topology,
+  userCounts: ReadonlyMap<string, number>,
+  { cluster, applicationId, deadline }: PlanDeps,
+): Promise<ReadonlyMap<string, number>> {
+  const counts = new Map(userCounts)
+  for (const { name } of topology.internalTopics) {
+    const topic = await existingTopic(cluster, applicationTopic(applicationId, name), deadline)
+    if (topic !== undefined) counts.set(name, topic.partitions.length)
+  }
+  try {
+    return planPartitions(topology, counts)
+  } catch (cause) {
+    if (!(cause instanceof TopologyError)) throw cause
+    // A join needs another count. `checkPartitionCount` then names the topic and the remedy.
+    return planPartitions(topology, userCounts)
+  }
+}
+
 /** Creates the tasks topic, or adds partitions to it if the topology has grown. Surplus partitions have no task. */
 async function ensureTasksTopic(taskCount: number, deps: PlanDeps): Promise<TaskTopic> {
   const { admin, applicationId } = deps
@@ -112,7 +136,10 @@ async function ensureTasksTopic(taskCount: number, deps: PlanDeps): Promise<Task
   await admin.createTopic(name, { partitions: taskCount, ifNotExists: true, config })
   const topic = await findTopic(name, name, deps)
   if (topic.partitionCount >= taskCount) return topic
-  await admin.createPartitions(name, taskCount)
+  await admin.createPartitions(name, taskCount).catch((cause: unknown) => {
+    // Another process has added them first.
+    if (!(cause instanceof SluiceError && cause.code === 'INVALID_PARTITIONS')) throw cause
+  })
   return { ...topic, partitionCount: taskCount }
 }
 
@@ -155,7 +182,7 @@ async function ensureTopic(
 function checkPartitionCount(topic: TaskTopic, partitionCount: number, deps: PlanDeps): TaskTopic {
   if (topic.partitionCount === partitionCount) return topic
   throw new TopologyError(
-    `${topic.fullName} has ${topic.partitionCount} partitions, but this topology needs ${partitionCount}: a different topology ran as ${deps.applicationId}, or partitions were added to its topics. Use another application ID, or reset the application: sluice streams reset ${deps.applicationId}`,
+    `${topic.fullName} has ${topic.partitionCount} partitions, but this topology needs ${partitionCount}: a different topology ran as ${deps.applicationId}, or partitions were added to its topics, which separates keys from their state. Use another application ID, or reset the application: sluice streams reset ${deps.applicationId}`,
   )
 }
 

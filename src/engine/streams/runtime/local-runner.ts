@@ -1,13 +1,19 @@
 /**
  * Runs an application's tasks in the calling thread. It locks the state directory, plans the tasks, and then runs one
- * `StreamThread` until the application closes or fails.
+ * `StreamThread` until the application closes or fails. When an input gains partitions, the thread commits and is
+ * replaced by one with a new plan.
  */
 import { nameOf } from '../../client/topic-handle.ts'
 import { type Topology } from '../../../core/topology/topology.ts'
 import { TopologyError } from '../../../core/topology/topology-error.ts'
-import { SluiceError } from '../../client/errors.ts'
+import { isCancelledOrClosed, SluiceError } from '../../client/errors.ts'
+import { classifyError } from '../../client/handler/error-classification.ts'
 import { type KeyValueStore } from '../../ports/key-value-store.ts'
 import { keepAlive } from '../../runtime/background.ts'
+import { Notifier } from '../../runtime/notifier.ts'
+import { offAbort, onAbort } from '../../runtime/on-abort.ts'
+import { sleep } from '../../runtime/sleep.ts'
+import { awaitAddedPartitions, checkTaskIndexes } from '../plan/added-partitions.ts'
 import { type AppRunner } from './app-runner.ts'
 import { lockStateDirectory, stateDirectoryOf } from '../state/state-directory.ts'
 import { type StoreView, createStoreView } from '../queries/store-view.ts'
@@ -15,11 +21,12 @@ import { type ProcessStreamsOptions, type StreamsClient } from '../streams-optio
 import { StreamThread } from './stream-thread.ts'
 import { type TaskMetrics } from '../tasks/task-context.ts'
 import { planTasks } from '../plan/task-planner.ts'
-import { type TaskPlan } from '../plan/task-plan.ts'
+import { type PlanDeps, type TaskPlan } from '../plan/task-plan.ts'
 import { registerSchemas, usesSchemas } from '../plan/app-schemas.ts'
 
 /** The time limit for validating and creating topics. */
 const prepareMsMax = 60_000
+const replanPauseMs = 1000
 
 export interface LocalRunnerDeps {
   readonly client: StreamsClient
@@ -35,6 +42,10 @@ export class LocalRunner implements AppRunner {
   #worker: StreamThread | undefined
   #plan: TaskPlan | undefined
   #isPaused = false
+  /** True while a thread shuts down. Another one may follow it. */
+  #isSwitching = false
+  /** Notified when a thread has been replaced or has ended. */
+  readonly #changed = new Notifier()
 
   constructor(deps: LocalRunnerDeps) {
     this.#deps = deps
@@ -89,46 +100,123 @@ export class LocalRunner implements AppRunner {
       planned: () => this.#plan?.tasks ?? [],
       localTask: (task) => worker().task(task),
       globals: () => worker().globals,
-      queryRemote: async (task, query) => worker().query(task, query),
+      queryRemote: async (task, query) => this.#query(worker(), task, query),
     })
+  }
+
+  /** A query that is interrupted by a change of plan is repeated on the next thread. */
+  async #query(worker: StreamThread, task: number, query: string): Promise<string> {
+    const taskId = this.#plan?.tasks[task]?.id
+    try {
+      return await worker.query(task, query)
+    } catch (cause) {
+      await this.#changed.until(() => !this.#isSwitching)
+      if (this.#worker === undefined || this.#worker === worker) throw cause
+      const index = this.#plan?.tasks.findIndex(({ id }) => id === taskId)
+      return this.#query(this.#worker, index ?? task, query)
+    }
   }
 
   async #startWorker(onFailure: (cause: unknown) => void): Promise<void> {
     const { signal } = this.#stop
-    const { client, options, topology } = this.#deps
-    const cluster = client.connection()
-    const deadline = { atMs: cluster.ports.clock.nowMs() + prepareMsMax, signal }
-    await cluster.refreshUntilReached(deadline)
+    const { topology } = this.#deps
+    const parts = this.#planDeps(signal)
+    await parts.cluster.refreshUntilReached(parts.deadline)
     const directory = await this.#lockStateDirectory()
+    let plan: TaskPlan
     try {
-      const { applicationId, onError } = options
-      const deadLetter = typeof onError === 'object' ? nameOf(onError.deadLetter) : undefined
-      const parts = { cluster, admin: client.admin, applicationId, deadline, deadLetter }
-      const plan = await planTasks(topology, parts)
-      this.#plan = usesSchemas(topology)
-        ? { ...plan, schemas: await registerSchemas(topology, { ...parts, ...plan }) }
-        : plan
+      plan = await planTasks(topology, parts)
+      if (usesSchemas(topology))
+        plan = { ...plan, schemas: await registerSchemas(topology, { ...parts, ...plan }) }
     } catch (cause) {
       await directory?.close()
       throw cause
     }
-    const isPaused = (): boolean => this.#isPaused
-    const worker = new StreamThread({ client, topology, plan: this.#plan, options, isPaused })
-    this.#worker = worker
     let failure: { readonly cause: unknown } | undefined
-    this.#running = worker
-      .run(signal)
+    this.#running = this.#run(plan)
       .catch((cause: unknown) => {
         failure = { cause }
         onFailure(cause)
-        worker.changed.notify()
+        this.#changed.notify()
       })
       .finally(async () => {
-        this.#plan?.schemas?.release()
+        plan.schemas?.release()
         return directory?.close()
       })
-    await worker.changed.until(() => failure !== undefined || worker.areTasksRunning(), { signal })
+    const isSettled = (): boolean =>
+      signal.aborted || failure !== undefined || this.#worker?.areTasksRunning() === true
+    while (!isSettled())
+      await Notifier.any([this.#changed, this.#worker?.changed ?? this.#changed], { signal })
     if (failure !== undefined) throw failure.cause
+  }
+
+  async #run(first: TaskPlan): Promise<void> {
+    let plan: TaskPlan | undefined = first
+    try {
+      while (plan !== undefined && !this.#stop.signal.aborted) plan = await this.#runPlan(plan)
+    } finally {
+      this.#isSwitching = false
+      this.#changed.notify()
+    }
+  }
+
+  /** Runs a thread until the application closes or its inputs grow. In the second case, it returns the next plan. */
+  async #runPlan(plan: TaskPlan): Promise<TaskPlan | undefined> {
+    const worker = new StreamThread({ ...this.#deps, plan, isPaused: () => this.#isPaused })
+    this.#plan = plan
+    this.#worker = worker
+    this.#isSwitching = false
+    this.#changed.notify()
+    const ended = new AbortController()
+    const end = (): void => {
+      this.#isSwitching = true
+      ended.abort()
+    }
+    onAbort(this.#stop.signal, end)
+    const [run, next] = await Promise.allSettled([
+      worker.run(ended.signal).finally(end),
+      this.#nextPlan(plan, ended.signal).finally(end),
+    ])
+    offAbort(this.#stop.signal, end)
+    // A thread that is stopped while it loads the global tables rejects as cancelled.
+    const isReplaced = next.status === 'rejected' || next.value !== undefined
+    if (run.status === 'rejected' && !(isReplaced && isCancelledOrClosed(run.reason)))
+      throw run.reason
+    if (next.status === 'rejected') throw next.reason
+    return next.value
+  }
+
+  /** Waits for added partitions and plans their tasks. Rejects if the application cannot read them. */
+  async #nextPlan(plan: TaskPlan, signal: AbortSignal): Promise<TaskPlan | undefined> {
+    const cluster = this.#deps.client.connection()
+    for (;;) {
+      const topics = await awaitAddedPartitions(cluster, plan, signal)
+      if (topics.length === 0) return undefined
+      try {
+        const parts = this.#planDeps(signal)
+        const next = await planTasks(this.#deps.topology, parts)
+        await checkTaskIndexes(plan, next, parts)
+        cluster.ports.telemetry.log('info', 'streams-partitions-added', { topics })
+        return { ...plan, ...next }
+      } catch (cause) {
+        if (cause instanceof TopologyError) {
+          const message = `The application has stopped, because it cannot read the partitions that were added to ${topics.join(', ')}. ${cause.message}`
+          throw new TopologyError(message, { cause })
+        }
+        // The existing tasks wait out an outage, and so do the new ones.
+        if (!signal.aborted && classifyError(cause) !== 'transient') throw cause
+        await sleep(cluster.ports.clock, replanPauseMs, signal)
+      }
+    }
+  }
+
+  #planDeps(signal: AbortSignal): PlanDeps {
+    const { client, options } = this.#deps
+    const { applicationId, onError } = options
+    const cluster = client.connection()
+    const deadline = { atMs: cluster.ports.clock.nowMs() + prepareMsMax, signal }
+    const deadLetter = typeof onError === 'object' ? nameOf(onError.deadLetter) : undefined
+    return { cluster, admin: client.admin, applicationId, deadline, deadLetter }
   }
 
   async #lockStateDirectory(): Promise<KeyValueStore | undefined> {

@@ -122,7 +122,7 @@ export class StreamThread {
       applicationId,
       tasksTopic: plan.tasksTopic,
       tasks: plan.tasks,
-      topology: topologySpec(deps.topology, applicationId),
+      topology: topologySpec(deps.topology, applicationId, plan.tasks),
       clientTags: clientTagsOf(deps.topology),
       processId: options.processId === '' ? cluster.ports.entropy.uuid() : options.processId,
       standbyCount: standbyReplicas,

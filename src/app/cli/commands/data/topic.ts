@@ -18,6 +18,7 @@ import { CommandError } from '../../../operations/failure.ts'
 import { printConfigWarnings } from '../../config-warnings.ts'
 import { offsetsOf, partitionsOf, warnIfTimestamp } from '../../records/offsets.ts'
 import { collect, Shell } from '../../shell.ts'
+import { explainAddedPartitions } from '../../../operations/added-partitions.ts'
 import { parseInteger } from '../../../operations/integers.ts'
 import { parsePosition } from '../../../operations/positions.ts'
 
@@ -244,6 +245,7 @@ async function alter(
     printConfigWarnings(shell, 'topic', settings)
     if (partitionCount === undefined) return
     await admin.createPartitions(name, partitionCount)
+    for (const effect of await explainAddedPartitions(client, name)) shell.note(effect)
     await noteOfflineReplicas(shell, client, name)
   })
   shell.printResult({ name, altered: true }, `Topic ${name} altered.`)

@@ -1,0 +1,65 @@
+/** A running application reads the partitions that are added to its inputs, or stops and says why. */
+import { expect, test } from 'vitest'
+import { explainAddedPartitions } from '../../../../src/app/operations/added-partitions.ts'
+import { appFixture, type Define, numbers, pairs, rowsOf } from './app-fixture.ts'
+
+const [input, rows, output] = [numbers('in'), numbers('rows'), numbers('out')]
+
+test.each(['at-least-once', 'exactly-once'] as const)(
+  'two processes read added partitions and keep the state behind a repartition topic: %s',
+  async (guarantee) => {
+    await using fixture = await appFixture({ in: 2, out: 1 }, { guarantee })
+    const { cluster, client, send, run } = fixture
+    const define: Define = (builder) => {
+      const stream = builder.stream(input)
+      stream.to(output)
+      stream.groupBy((value) => `r${value % 2}`).count({ store: 'counts' })
+    }
+    await send('in', pairs(0, 40))
+    const apps = [await run(define), await run(define, {}, cluster.client())] as const
+    await client.admin.createPartitions('in', 5)
+    for (let step = 0; step < 12; step++) {
+      await cluster.advance(500)
+      expect(await rowsOf(apps[0], 'counts')).toEqual({ r0: 20, r1: 20 })
+    }
+    await send('in', pairs(40, 100, 60))
+    await cluster.advance(8000)
+    expect((await fixture.read('out')).map(([, value]) => value).sort((a, b) => a - b)).toEqual(
+      pairs(0, 100).map(([, value]) => value),
+    )
+    expect(apps.flatMap((app) => app.taskIds())).toHaveLength(7)
+    for (const app of apps) await app.close()
+    expect(await rowsOf(await run(define), 'counts')).toEqual({ r0: 50, r1: 50 })
+    expect(await explainAddedPartitions(client, 'in')).toEqual([
+      'Streams application app reads in, and starts tasks for the new partitions.',
+    ])
+    expect(await explainAddedPartitions(client, 'out')).toEqual([])
+  },
+)
+
+test('a global table reads added partitions', async () => {
+  await using fixture = await appFixture({ in: 1, rows: 1 })
+  const app = await fixture.run((builder) => [builder.stream(input), builder.globalTable(rows)])
+  await fixture.client.admin.createPartitions('rows', 4)
+  await fixture.cluster.advance(6000)
+  await fixture.send('rows', pairs(0, 10))
+  await fixture.cluster.advance(2000)
+  expect(await rowsOf(app, 'rows')).toEqual(Object.fromEntries(pairs(0, 10)))
+})
+
+test.each<[string, Define]>([
+  ['an aggregation', (builder) => builder.stream(input).groupByKey().count({ store: 'counts' })],
+  [
+    'a table that a rekeyed stream joins',
+    (builder) =>
+      builder.stream(rows).selectKey(String).join(builder.table(input), Math.max, { name: 'join' }),
+  ],
+])('an application stops when partitions are added to the input of %s', async (_, define) => {
+  await using fixture = await appFixture({ in: 2, rows: 2 })
+  const app = await fixture.run(define)
+  await fixture.client.admin.createPartitions('in', 3)
+  await expect(app.finished).rejects.toThrow(/added to in\. .*sluice streams reset app$/)
+  expect(await explainAddedPartitions(fixture.client, 'in')).toEqual([
+    expect.stringMatching(/app keeps state .* stops.*sluice streams reset app$/),
+  ])
+})
