@@ -127,6 +127,18 @@ export const streamsEvents: LogEvents = {
     'An operator drops records that are late or lack a key.',
     'Read `reason`. Raise `graceMs`, or fix the keys or timestamps.',
   ),
+  'streams-join-misses': warn(
+    'A join misses matches, because its table is newer than its stream or its topics use different partitioners.',
+    'Apply the remedy in `reason`, then reset the application.',
+  ),
+  'streams-join-unordered': warn(
+    'A stream-table join cannot order its two sides by time, because its task reads its own repartition topic.',
+    'Send both sides of the join through `repartition()`.',
+  ),
+  'streams-watermarks-off': warn(
+    'The application uses stream time, because its group cannot use watermarks. This is expected during an upgrade.',
+    'Finish the upgrade, or fix what `reason` names.',
+  ),
   'streams-tasks-hindered': warn(
     'The coordinator reports why tasks cannot run, such as a missing topic.',
     'Fix what `detail` names.',

@@ -72,6 +72,7 @@ export function planFetches(input: {
   const paused: PartitionReader[] = []
   const fetchable = new Map<NodeId, { hot: PartitionReader[]; cold: PartitionReader[] }>()
   for (const reader of input.readers) {
+    if (reader.isBlocked && reader.bufferedBytes > 0) continue
     bufferedBytes += reader.bufferedBytes
     if (!reader.isPaused) aheadBytes += reader.bufferedBytes
     else if (reader.bufferedBytes > 0) paused.push(reader)

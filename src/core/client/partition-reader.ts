@@ -39,7 +39,11 @@ export class PartitionReader {
   isPaused = false
   /** True while delivery is suspended because a record is waiting for its next attempt. */
   isHeld = false
+  /** True while the buffered records wait for another partition. They must not keep that one from being fetched. */
+  isBlocked = false
   isInFlight = false
+  /** When the latest successful fetch was sent. `isBehind` is at least this recent. */
+  confirmedAtMs = -Infinity
   /** When the last records arrived. The reader that has waited longest goes first in the next request. */
   lastFetchedAtMs = 0
   /** Size of the records that arrived at `lastFetchedAtMs`. */

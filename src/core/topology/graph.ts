@@ -28,11 +28,24 @@ export type NodeRole =
       readonly serdes: SerdePair | undefined
     }
 
+/** How a node uses event time. `time/time-plan.ts` derives the watermarks from it. */
+export interface NodeTime {
+  /** True if the operator closes windows or releases records as time passes. */
+  readonly hasTimers?: boolean
+  /** How far event time may have passed a record's timestamp when the operator forwards it. Default: 0. */
+  readonly delayMs?: number
+  /** The parents of all sides of a join or cogroup, which share one watermark. */
+  readonly sides?: readonly GraphNode[]
+  /** The table in which a stream-table join looks up rows. */
+  readonly table?: GraphNode
+}
+
 export interface GraphNode {
   readonly name: string
   readonly role: NodeRole
   readonly operator: AnyOperator
   readonly children: GraphNode[]
+  readonly time: NodeTime
   /** Returns the stores that the node opens. Call it only after the topology is complete. */
   readonly stores: () => readonly StoreSpec[]
 }
@@ -53,6 +66,7 @@ export interface CopartitionGroup {
 export interface NodeOptions {
   readonly name: string
   readonly role?: NodeRole
+  readonly time?: NodeTime
   readonly parents?: readonly GraphNode[]
   readonly stores?: () => readonly StoreSpec[]
   /** The user's functions, which `add` validates. */
@@ -69,7 +83,7 @@ export class Graph {
   readonly #counts = new Map<string, number>()
 
   add<K1, V1, K2, V2>(operator: Operator<K1, V1, K2, V2>, options: NodeOptions): GraphNode {
-    const { name, role = { type: 'operator' }, stores = () => [] } = options
+    const { name, role = { type: 'operator' }, stores = () => [], time = {} } = options
     if (this.#names.has(name)) {
       throw new TopologyError(
         `two operators are named ${name}: rename one of them, or the store that it is named after`,
@@ -79,7 +93,7 @@ export class Graph {
     checkFunctions(name, options.functions ?? [])
     // The DSL interfaces check record types. The graph itself is untyped.
     const erased = operator as unknown as AnyOperator
-    const node: GraphNode = { name, role, operator: erased, children: [], stores }
+    const node: GraphNode = { name, role, operator: erased, children: [], time, stores }
     for (const parent of options.parents ?? []) parent.children.push(node)
     this.nodes.push(node)
     return node

@@ -58,6 +58,21 @@ export function encodeOffsetMetadata(
   return metadata
 }
 
+/** Appends entries of the form `x=...`. If the result would be too long, the last entries of `metadata` are omitted. */
+export function withEntries(metadata: string, entries: readonly string[]): string {
+  const added = entries.map((entry) => ` ${entry}`).join('')
+  const keptMax = metadataBytesMax - added.length
+  if (metadata.length <= keptMax) return metadata + added
+  return metadata.slice(0, metadata.lastIndexOf(' ', keptMax)) + added
+}
+
+/** Returns the rest of the entry that starts with `prefix`. */
+export function entryOf(metadata: string, prefix: string): string | undefined {
+  const [tag, ...entries] = metadata.split(' ')
+  if (tag !== formatTag) return undefined
+  return entries.find((entry) => entry.startsWith(prefix))?.slice(prefix.length)
+}
+
 /** True if an older version committed progress on these offsets. Its commits do not identify their changelogs. */
 export function hasLegacyProgress(offsets: readonly InputOffset[]): boolean {
   return offsets.some(({ offset, metadata }) => offset > 0 && metadata === legacyMetadata)

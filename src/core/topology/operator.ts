@@ -3,6 +3,7 @@
  * with a context, and the operator returns its record handler. Operators reach their children and the time only through
  * that context: they never wait, read a clock or use randomness.
  */
+import { type MissCause } from './discards.ts'
 import { type OutputRecord, type StreamRecord } from './record.ts'
 import { type Store, type StoreSpec } from './stores/store.ts'
 
@@ -29,6 +30,29 @@ export interface Punctuation {
   readonly startMs?: number
 }
 
+/** An operator's event time. */
+export interface Watermark {
+  /** The time that all of the operator's inputs have reached. */
+  readonly nowMs: () => number
+  /** The time that the current record's source partition had reached, which decides whether the record is late. */
+  readonly ofRecordMs: () => number
+  readonly setTimer: (timer: Timer) => void
+}
+
+/** Emits the results that an operator holds until its watermark reaches them. */
+export interface Timer {
+  /** Returns a lower bound on the time of the next result, or Infinity. */
+  readonly dueMs: () => number
+  /** Emits the results that are due at or before this time. */
+  readonly fire: (timeMs: number) => void
+}
+
+/** Reports the records for which a join found no match. */
+export interface JoinMisses {
+  readonly count: () => void
+  readonly explain: (cause: MissCause) => void
+}
+
 /**
  * The services that a task provides to an operator. `K` and `V` are the operator's output types.
  *
@@ -44,13 +68,17 @@ export interface OperatorContext<K, V> {
   readonly emit: (record: OutputRecord) => void
   readonly open: <S extends Store>(spec: StoreSpec<S>) => S
   readonly time: TaskTime
+  /** If undefined, the operator uses stream time: the highest timestamp that it has received. */
+  readonly watermark: Watermark | undefined
   /** True if the timestamp is implausibly far in the future. One such record would permanently close all windows. */
   readonly isTooFarAhead: (timestampMs: number) => boolean
-  /** Advances the task's stream time. Only source nodes call this. */
-  readonly advance: (timestampMs: number) => void
+  /** Advances the task's stream time. Only source nodes call this. See `Task.eventTimeOf` for `isEventTime`. */
+  readonly advance: (timestampMs: number, isEventTime: boolean) => void
   readonly schedule: (punctuation: Punctuation, call: (nowMs: number) => void) => { cancel(): void }
   /** Counts a dropped record and reports the reason. Omit the reason if the drop does not affect the result. */
   readonly drop: (reason?: DropReason) => void
+  /** Undefined if the runtime does not report them. */
+  readonly misses: JoinMisses | undefined
   /** The partition that the task processes. */
   readonly partition: number
   /** False if no operator consumes the records that this one forwards. */

@@ -11,6 +11,7 @@ import { copyOf } from '../../base/deep-copy.ts'
 import { type GraphNode } from './graph.ts'
 import {
   type DropReason,
+  type JoinMisses,
   type OperatorContext,
   type RecordHandler,
   type Punctuation,
@@ -18,6 +19,7 @@ import {
 import { type BytesRecord, type OutputRecord } from './record.ts'
 import { type Rows, RowTooLargeError } from './stores/rows.ts'
 import { type Store, type StoreSpec } from './stores/store.ts'
+import { type TaskClock } from './time/task-clock.ts'
 import { toOperatorError, TopologyError } from './topology-error.ts'
 import { type Subtopology } from './topology.ts'
 
@@ -38,12 +40,17 @@ export interface TaskOptions {
   readonly isCaching: boolean
   /** Called for each record that is dropped with a reason. */
   readonly onDropped?: (operator: string, reason: DropReason) => void
+  readonly missesOf?: (operator: string) => JoinMisses
   /** The time to check future timestamps against, if `nowMs` may be far in the past, as in the test driver. */
   readonly presentMs?: number
   /** True if the caller keeps calling `process` after it has thrown. */
   readonly continuesAfterError: boolean
   /** The task that maintains the global tables, if there are any. */
   readonly globals?: Task | undefined
+  /** The source of watermarks. Without it, operators use stream time. */
+  readonly clock?: TaskClock | undefined
+  /** Called with a record's `eventTimeOf` before its operators run. This spares the runtime a second deserialization. */
+  readonly onEventTime?: ((timeMs: number) => void) | undefined
 }
 
 interface Schedule extends Punctuation {
@@ -89,11 +96,14 @@ export class Task {
     return this.#schedules.some(({ time, nextMs }) => time === 'wall-clock' && nextMs <= nowMs)
   }
 
-  /** Returns a record's event time, which the runtime uses to process the oldest of several inputs first. */
-  timeOf(topic: string, record: BytesRecord, nowMs: number): number {
-    this.#time.nowMs = nowMs
+  /**
+   * Returns a record's event time, or -1 if it has none that may move a watermark: the time is too far ahead, or the
+   * timestamp extractor fails or has no value to read.
+   */
+  eventTimeOf(topic: string, record: BytesRecord, nowMs: number): number {
+    this.#updateWallClock(nowMs)
     const timestampMs = this.#timestampExtractors.get(topic)?.(record) ?? record.timestampMs
-    return this.#isTooFarAhead(timestampMs) ? record.timestampMs : timestampMs
+    return this.#isTooFarAhead(timestampMs) ? -1 : timestampMs
   }
 
   #isTooFarAhead(timestampMs: number): boolean {
@@ -187,8 +197,11 @@ export class Task {
 
   #contextOf(node: GraphNode, children: readonly AnyHandler[]): OperatorContext<unknown, unknown> {
     const names = new Map(node.children.map((child, at) => [child.name, children[at]]))
+    const { clock, onEventTime } = this.#options
+    const timers = node.time.hasTimers === true ? clock : undefined
     return {
-      forward: forwardToAll(children),
+      forward: timers?.guard(forwardToAll(children)) ?? forwardToAll(children),
+      watermark: timers?.watermarkOf(node),
       forwardTo: (name, record) => {
         const child = names.get(name)
         if (child === undefined) {
@@ -200,7 +213,8 @@ export class Task {
       emit: this.#options.emit,
       open: (spec) => this.#open(spec) as ReturnType<typeof spec.open>, // this same spec opened the store
       time: this.#time,
-      advance: (timestampMs) => {
+      advance: (timestampMs, isEventTime) => {
+        onEventTime?.(isEventTime && !this.#isTooFarAhead(timestampMs) ? timestampMs : -1)
         if (timestampMs > this.#time.streamTimeMs) this.#time.streamTimeMs = timestampMs
       },
       schedule: (punctuation, call) => this.#schedule(node.name, punctuation, call),
@@ -208,6 +222,7 @@ export class Task {
         this.#droppedCount++
         if (reason !== undefined) this.#options.onDropped?.(node.name, reason)
       },
+      misses: this.#options.missesOf?.(node.name),
       isTooFarAhead: (timestampMs) => this.#isTooFarAhead(timestampMs),
       partition: this.#options.partition,
       hasChildren: children.length > 0,

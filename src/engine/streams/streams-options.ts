@@ -83,6 +83,24 @@ export interface StreamsOptions {
   /** Interval between commits, in ms. Default: 1000. */
   readonly commitIntervalMs?: number
   /**
+   * How windows and joins measure time. With `watermarks`, they wait for the slowest input
+   * partition, so results do not depend on the partition count or the backlog. With `stream-time`,
+   * as in Kafka Streams, nothing waits, but the fastest partition makes the records of the others
+   * late after a key change. All processes use `stream-time` while one does. Default: `watermarks`.
+   */
+  readonly time?: 'watermarks' | 'stream-time'
+  /**
+   * An input partition is idle once it has been at its end for this long, in ms. It then no longer
+   * holds results back, and its next records may be late. Default: 2000.
+   */
+  readonly idlePartitionMs?: number
+  /**
+   * What event time does while all input partitions are idle. With `wait`, the last windows stay
+   * open until newer records arrive. With `follow-clock`, it advances to the wall clock minus
+   * `idlePartitionMs`, which closes them. Default: `wait`.
+   */
+  readonly whenIdle?: 'wait' | 'follow-clock'
+  /**
    * Number of standby replicas of each task's stores in other processes. With 1, the tasks of a
    * killed process fail over in about a second, regardless of store size. Default: 0, so stores are
    * restored from their changelogs.

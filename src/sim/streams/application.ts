@@ -53,6 +53,8 @@ export class Application {
         applicationId: 'app',
         standbyReplicas,
         commitIntervalMs,
+        time: operators.results.includes('spans') ? 'watermarks' : 'stream-time',
+        idlePartitionMs: 1e9, // faults delay the producer, and the records of an idle partition may be late
         guarantee: isExactlyOnce ? 'exactly-once' : 'at-least-once',
         ...(hasDisk && { stateDir: '/state' }),
         ...(this.#plan.hasTinyCache && { cachedRowsMax: 2, cachedBytesMax: 4096 }),

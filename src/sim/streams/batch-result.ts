@@ -8,6 +8,7 @@
  */
 import { TopologyTestDriver } from '../../core/topology/test-driver.ts'
 import {
+  endKeyPrefix,
   lefts,
   type OperatorPlan,
   type ResultTopic,
@@ -37,10 +38,27 @@ export function batchResults(
         addResult(results, name, { key, value })
   }
   // One driver per partition, because each task has its own stream time.
-  const taskLocal = plan.results.filter((name) => name !== 'digits')
+  const taskLocal = plan.results.filter((name) => name !== 'digits' && name !== 'spans')
   for (const partition of input.lefts.keys()) run([partition], taskLocal)
   if (plan.results.includes('digits')) run(input.lefts.keys(), ['digits'])
+  if (plan.results.includes('spans')) results.set('spans', spansOf(plan, input.lefts))
   return results
+}
+
+/** Computes `spans` without the library: a record counts unless its own partition had already closed its window. */
+function spansOf({ sizeMs, graceMs }: OperatorPlan, input: InputRecords): Map<string, string[]> {
+  const spans = new Map<string, string[]>()
+  for (const records of input.values()) {
+    let newestMs = -1
+    for (const { key, value, timestampMs } of records) {
+      newestMs = Math.max(newestMs, timestampMs)
+      const startMs = timestampMs - (timestampMs % sizeMs)
+      if (key.startsWith(endKeyPrefix) || startMs + sizeMs + graceMs <= newestMs) continue
+      const span = `${value.slice(-1)} ${startMs}`
+      spans.set(span, [`${spans.get(span)?.[0] ?? ''}${value} `])
+    }
+  }
+  return spans
 }
 
 /** Adds one output record to the results. */
@@ -112,6 +130,7 @@ const normalizers: Readonly<
 > = {
   windows: { exact: inOrder, repeated: lastOnce },
   digits: { exact: lastSorted, repeated: lastSortedOnce },
+  spans: { exact: lastSorted, repeated: lastSortedOnce },
   pairs: { exact: sorted, repeated: sortedOnce },
   newest: { exact: last, repeated: last },
 }

@@ -15,6 +15,9 @@ const stringSerdes = { key: serde.string, value: serde.string }
 /** No record of a seed is later than this, so joins drop none. */
 const joinGraceMs = 600_000
 
+/** Marks the last record of each input partition, whose timestamp releases all others from a repartition topic. */
+export const endKeyPrefix = 'end-'
+
 /** The input topics. */
 export const lefts = topic('lefts', stringSerdes)
 export const rights = topic('rights', stringSerdes)
@@ -25,6 +28,8 @@ export const resultTopics = {
   windows: topic('windows', stringSerdes),
   /** The lists of names by the name's last digit, which repartitions records across all tasks. */
   digits: topic('digits', stringSerdes),
+  /** The same by tumbling window, which needs watermarks. Without this result, the application uses stream time. */
+  spans: topic('spans', stringSerdes),
   /** Pairs of a left and a right record with the same key and nearly the same timestamp (stream-stream join). */
   pairs: topic('pairs', stringSerdes),
   /** The newest left and right record of each key (table-table join). */
@@ -49,13 +54,17 @@ export interface OperatorPlan {
 export function plannedOperators(random: Random): OperatorPlan {
   const kinds = ['tumbling', 'hopping', 'sliding', 'session'] as const
   const others = (['digits', 'pairs', 'newest'] as const).filter(() => random.chance(0.4))
-  return {
+  const plan: OperatorPlan = {
     window: kinds[random.below(kinds.length)] ?? 'tumbling',
     emit: random.chance(0.5) ? 'changes' : random.chance(0.5) ? 'final' : 'suppressed',
     sizeMs: 100 + random.below(1500),
     graceMs: random.below(500),
     results: ['windows', ...others],
   }
+  // The test driver uses stream time, with which `suppress` closes these windows a millisecond early.
+  const needsStreamTime = plan.emit === 'suppressed' && ['sliding', 'session'].includes(plan.window)
+  if (needsStreamTime || random.chance(0.3)) return plan
+  return { ...plan, results: [...plan.results, 'spans'] }
 }
 
 /** Builds a plan's topology. The application and the batch recomputation both use it. */
@@ -70,6 +79,14 @@ export function topologyOf(plan: OperatorPlan): Topology {
       .toStream()
       .mapValues((names) => names ?? '', { value: serde.string })
       .to(resultTopics.digits)
+  if (plan.results.includes('spans'))
+    left
+      .filter((_, key) => key?.startsWith(endKeyPrefix) !== true)
+      .groupBy((value) => value.slice(-1))
+      .windowedBy(timeWindow('tumbling', plan.sizeMs, plan.graceMs))
+      .aggregate(noNames, addName, { store: 'spans', value: serde.string })
+      .toStream((_, { key, startMs }) => `${key} ${startMs}`, { key: serde.string })
+      .to(resultTopics.spans)
   const needsRight = plan.results.includes('pairs') || plan.results.includes('newest')
   if (needsRight) sendJoins(left, builder.stream(rights), plan)
   return builder.build()

@@ -19,7 +19,14 @@ import { assertSdkError } from '../transactions/writer.ts'
 import { Application, type ApplicationPlan } from './application.ts'
 import { addResult, batchResults, differenceOf } from './batch-result.ts'
 import { type InputRecords, type TextRecord } from './results.ts'
-import { lefts, type ResultTopic, resultTopics, rights, topologyOf } from './planned-topology.ts'
+import {
+  endKeyPrefix,
+  lefts,
+  type ResultTopic,
+  resultTopics,
+  rights,
+  topologyOf,
+} from './planned-topology.ts'
 
 /** The configuration of a seed's application and input. */
 export interface StreamsPlan extends ApplicationPlan {
@@ -66,6 +73,7 @@ export class StreamsWorkload implements ScenarioWorkload {
   readonly #applications = new Set<Application>()
   readonly #counts = new Map<string, number>()
   #readCount = 0
+  #newestMs = 0
   #isFinishing = false
   #pendingWork: string | undefined = 'the application is still running'
   #failure: { readonly cause: unknown } | undefined
@@ -138,6 +146,7 @@ export class StreamsWorkload implements ScenarioWorkload {
         value: `${isLeft ? 'l' : 'r'}${count}`,
         timestampMs: clock.wallMs() - lateMs,
       }
+      this.#newestMs = Math.max(this.#newestMs, record.timestampMs)
       const sent: Promise<unknown> = producer
         .send(isLeft ? lefts : rights, record)
         .catch(assertSdkError)
@@ -166,7 +175,8 @@ export class StreamsWorkload implements ScenarioWorkload {
   ): Promise<void> {
     const { clock } = this.#context.cluster
     for (let isWritten = false; !isWritten;) {
-      const record = { key: `end-${partition}`, partition, value, timestampMs: clock.wallMs() }
+      const timestampMs = Math.max(clock.wallMs(), this.#newestMs + 1)
+      const record = { key: `${endKeyPrefix}${partition}`, partition, value, timestampMs }
       try {
         await producer.send(topic, record)
         isWritten = true

@@ -51,7 +51,7 @@ export const streamsMutants: readonly Mutant[] = [
     name: 'suppress keeps a session that was extended just before a crash',
     stagedIn: 'test/unit/core/topology/task.test.ts',
     file: 'src/core/topology/operators/suppress.ts',
-    find: 'deleteMergedSessions?.(record, streamTimeMs - options.waitMs)',
+    find: 'deleteMergedSessions?.(record, streamTimeMs - waitMs)',
     replacement: '',
   },
   {

@@ -5,7 +5,7 @@
 import { copyWith } from '../../../base/deep-copy.ts'
 import { windowedSerde, type Serde, type Windowed } from '../../../base/serde.ts'
 import { internalName } from '../../ownership/names.ts'
-import { storeNameOf, type GraphNode } from '../graph.ts'
+import { storeNameOf, type GraphNode, type NodeTime } from '../graph.ts'
 import { type Operator } from '../operator.ts'
 import { aggregate, type Aggregation } from '../operators/aggregate.ts'
 import { aggregateSessions } from '../operators/session-windows.ts'
@@ -81,6 +81,7 @@ export function aggregateInputs<K, A, O extends AggregateOptions<A>>(
       parents: [(streams[at] as KStreamPlan<K, unknown>).node], // there is one stream per input
       stores: () => [spec.store],
       functions,
+      time: { ...spec.time, sides: streams.map((stream) => stream.node) },
     }),
   )
   const mergeInputs: Operator<unknown, Change<A>, unknown, Change<A>> = (context) =>
@@ -105,6 +106,7 @@ export function aggregateInputs<K, A, O extends AggregateOptions<A>>(
 interface AggregationSpec<K, A> {
   readonly store: StoreSpec
   readonly windows?: WindowSource
+  readonly time?: NodeTime
   readonly key: Serde<unknown>
   readonly rows: MaterializationPlan<never, A>
   readonly operator: (
@@ -153,9 +155,11 @@ function windowedAggregation<K, A>(
   const rows = windowPlan(store, { isSession, value })
   const windowed = windowedSerde(key, sizeMs)
   const common = { store, plan: rows, value, isFinal, windowed }
+  const includesEnd = isSession || window.type === 'sliding'
   return {
     store,
-    windows: { stores: [store], isSession },
+    windows: { stores: [store], isSession, spanMs: sizeMs ?? 0, includesEnd },
+    time: { hasTimers: true, delayMs: isFinal ? retentionMsMin + Number(includesEnd) : 0 },
     key: windowed as Serde<unknown>,
     rows: rows,
     operator: (aggregation, input) => {

@@ -198,6 +198,12 @@ export interface KStream<K, V> {
     processor: Processor<K, V, K2, V2>,
     options?: NewSerdes<Present<K2>, V2> & {
       readonly stores?: readonly Pick<StoreHandle<never, never>, 'name'>[]
+      /**
+       * How far the timestamp of a forwarded record may be behind the processor's input, in ms. Pass
+       * 0 if it forwards records at once with their own timestamps. Default: unknown, so later windows
+       * and joins advance only with the records that reach them, instead of with the watermark.
+       */
+      readonly delayMsMax?: number
     },
   ): KStream<K2, V2>
 }

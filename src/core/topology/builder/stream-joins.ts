@@ -75,7 +75,13 @@ function withGlobalTable(
   }
   const ownKeyOf = (value: unknown, key: unknown): unknown =>
     keyOrNone(rowKey, requireSync(keyOf(copyOf(value), copyOf(key))))
-  const operator = joinStreamTable({ view, keyOf: ownKeyOf, joiner, isLeft: kind === 'leftJoin' })
+  const operator = joinStreamTable({
+    view,
+    keyOf: ownKeyOf,
+    joiner,
+    isLeft: kind === 'leftJoin',
+    isGlobal: true,
+  })
   const functions = [joiner, keyOf]
   return {
     ...stream,
@@ -110,7 +116,9 @@ function withTable(
   const buffer = options.graceMs === undefined ? undefined : bufferOf(name, plan, table, options)
   const stores = () => [...view.stores(), ...(buffer === undefined ? [] : [buffer.store])]
   const operator = joinStreamTable(lookup, buffer)
-  const node = graph.add(operator, { name, parents: [plan.node], stores, functions: [joiner] })
+  const time = { table: table.node, hasTimers: buffer !== undefined, delayMs: buffer?.graceMs ?? 0 }
+  const functions = [joiner]
+  const node = graph.add(operator, { name, parents: [plan.node], stores, functions, time })
   graph.coPartitions.push({ operator: name, topics: [...plan.topics, ...table.topics] })
   return { ...plan, node }
 }
@@ -164,6 +172,7 @@ function withStream(kind: JoinKind, left: Plan, right: Plan, { joiner, options }
   const rightStore = storeOf(other, 'right', keepsUnmatchedRight)
   const stores = () => [leftStore, rightStore]
   const functions = [joiner]
+  const time = { hasTimers: true, delayMs: delayMsOf(kind, window), sides: [one.node, other.node] }
   const addSide = (plan: Plan, side: 'left' | 'right'): GraphNode => {
     const isLeft = side === 'left'
     const { beforeMs, afterMs, graceMs } = window
@@ -175,7 +184,13 @@ function withStream(kind: JoinKind, left: Plan, right: Plan, { joiner, options }
       isLeft,
       keepsUnmatched: isLeft ? keepsUnmatchedLeft : keepsUnmatchedRight,
     })
-    return graph.add(operator, { name: `${name}-${side}`, parents: [plan.node], stores, functions })
+    return graph.add(operator, {
+      name: `${name}-${side}`,
+      parents: [plan.node],
+      stores,
+      functions,
+      time,
+    })
   }
   const parents = [addSide(one, 'left'), addSide(other, 'right')]
   const node = graph.add(passThrough(), { name, parents })
@@ -183,6 +198,12 @@ function withStream(kind: JoinKind, left: Plan, right: Plan, { joiner, options }
   graph.coPartitions.push({ operator: name, topics })
   const key = one.key ?? other.key
   return { type: 'stream', graph, node, key, value: undefined, isRekeyed: false, topics }
+}
+
+/** Returns how long a join holds an unmatched record. */
+function delayMsOf(kind: JoinKind, { beforeMs, afterMs, graceMs }: JoinWindow): number {
+  if (kind === 'join') return 0
+  return Math.max(afterMs, kind === 'outerJoin' ? beforeMs : 0) + graceMs + 1
 }
 
 function windowOf(name: string, options: JoinOptions): JoinWindow {

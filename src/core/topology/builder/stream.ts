@@ -274,6 +274,7 @@ export class Stream<K, V> implements KStream<K, V> {
     processor: Processor<K, V, K2, V2>,
     options: NewSerdes<Present<K2>, V2> & {
       readonly stores?: readonly Pick<StoreSpec, 'name'>[]
+      readonly delayMsMax?: number
     } = {},
   ): KStream<K2, V2> {
     const { graph, node: parent } = this.#plan
@@ -281,7 +282,20 @@ export class Stream<K, V> implements KStream<K, V> {
     const stores = (options.stores ?? []) as readonly StoreSpec[] // created by `builder.store`
     const operator = process(name, processor, stores)
     const functions = [processor]
-    const node = graph.add(operator, { name, parents: [parent], stores: () => stores, functions })
+    const { delayMsMax: delayMs = Infinity } = options
+    if (delayMs !== Infinity && !(Number.isSafeInteger(delayMs) && delayMs >= 0)) {
+      throw new TopologyError(
+        `${name} has delayMsMax ${String(delayMs)}: pass an integer of at least 0, in milliseconds`,
+      )
+    }
+    const time = { delayMs }
+    const node = graph.add(operator, {
+      name,
+      parents: [parent],
+      stores: () => stores,
+      functions,
+      time,
+    })
     const { key, value } = options
     return this.#dsl.stream({ ...this.#plan, node, key, value, isRekeyed: true })
   }

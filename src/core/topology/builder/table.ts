@@ -131,7 +131,9 @@ export class Table<K, V> implements KTable<K, V> {
       recordCountMax: isFinal ? Infinity : (options.maxRecords ?? Infinity),
       dropsTombstones: isFinal,
     })
-    const node = graph.add(operator, { name, parents: [parent], stores: () => [buffer] })
+    const { spanMs = Infinity, includesEnd = false } = this.#plan.windows ?? {}
+    const time = { hasTimers: true, delayMs: waitMs + (isFinal ? spanMs + Number(includesEnd) : 0) }
+    const node = graph.add(operator, { name, parents: [parent], stores: () => [buffer], time })
     return this.#dsl.table({ ...this.#plan, node })
   }
 

@@ -11,6 +11,7 @@ import { type StoreSpec } from '../stores/store.ts'
 import { type TimeEntry } from '../stores/time-rows.ts'
 import { type WindowStore } from '../stores/window-store.ts'
 import { aggregateOutput, type AggregateConfig } from './aggregate.ts'
+import { windowTime } from './window-time.ts'
 
 export interface SessionConfig<K, V, A> extends AggregateConfig<
   K,
@@ -31,7 +32,6 @@ export function aggregateSessions<K, V, A>(
   return (context) => {
     const store = context.open(config.store)
     const output = aggregateOutput(context, config, isFinal ? undefined : config.windowed)
-    const input = isFinal ? 0 : config.input
     const send = (key: Windowed<K>, value: A | undefined, old: A | undefined): void => {
       if (isFinal) return
       const window = { ...key, key: copyOf(key.key) }
@@ -45,13 +45,16 @@ export function aggregateSessions<K, V, A>(
         context.forward({ key: { key, startMs, endMs }, value, timestampMs: endMs, headers })
       }
     }
+    const closing = { afterMs: gapMs + graceMs + 1, sendFinal }
+    const time = windowTime(context.watermark, store, config, closing)
     return ({ key, value, timestampMs, headers }) => {
       if (key === undefined) {
         context.drop('they have no key')
         return
       }
-      const closedMs = store.rows.advance(timestampMs, input) - graceMs - gapMs
-      if (isFinal) sendFinal(closedMs - 1, headers)
+      const nowMs = time.advance(timestampMs)
+      const closedMs = nowMs - graceMs - gapMs
+      time.emitClosed(nowMs, headers)
       const merging = sessionsToMerge(store, key, { timestampMs, gapMs, closedMs })
       let startMs = timestampMs
       let endMs = timestampMs

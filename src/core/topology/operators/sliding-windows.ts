@@ -16,10 +16,18 @@ import { type Change, type StreamRecord } from '../record.ts'
 import { type TimeEntry } from '../stores/time-rows.ts'
 import { type Windowed } from '../../../base/serde.ts'
 import { aggregateOutput } from './aggregate.ts'
+import { windowTime } from './window-time.ts'
 import { finalResults, type WindowConfig } from './time-windows.ts'
 
 interface RecordWithKey<K, V> extends StreamRecord<K, V> {
   readonly key: K
+}
+
+interface WindowWrite<A> {
+  readonly value: A | undefined
+  readonly old: A | undefined
+  readonly timeMs: number
+  readonly isNew: boolean
 }
 
 /** Adds the record to the window that starts at `startMs`. `from` supplies the aggregate so far. */
@@ -38,19 +46,11 @@ export function aggregateSliding<K, V, A>(
     const store = context.open(config.store)
     const output = aggregateOutput(context, config, isFinal ? undefined : config.windowed)
     const sendFinal = finalResults(context, store, config)
-    const input = isFinal ? 0 : config.input
+    const closing = { afterMs: sizeMs + graceMs + 1, sendFinal }
+    const time = windowTime(context.watermark, store, config, closing)
     let closedMs = 0
 
-    const write = (
-      record: RecordWithKey<K, V>,
-      startMs: number,
-      row: {
-        readonly value: A | undefined
-        readonly old: A | undefined
-        readonly timeMs: number
-        readonly isNew: boolean
-      },
-    ): void => {
+    const write = (record: RecordWithKey<K, V>, startMs: number, row: WindowWrite<A>): void => {
       const { key, headers } = record
       if (isFinal && row.isNew) store.trackOpen(key, startMs, 0)
       store.put(key, startMs, row.value, row.timeMs)
@@ -86,7 +86,7 @@ export function aggregateSliding<K, V, A>(
         context.drop(key === undefined ? 'they have no key' : 'they have no value')
         return
       }
-      closedMs = store.rows.advance(timestampMs, input) - graceMs
+      closedMs = time.advance(timestampMs) - graceMs
       if (timestampMs + sizeMs < closedMs) {
         context.drop('they arrived too late')
         return
@@ -97,7 +97,7 @@ export function aggregateSliding<K, V, A>(
         addEarly(present, nearby, update, createRightWindow)
         return
       }
-      if (isFinal) sendFinal(closedMs - sizeMs - 1, headers)
+      time.emitClosed(closedMs + graceMs, headers)
       addSliding(present, { nearby, sizeMs }, update, createRightWindow)
     }
   }

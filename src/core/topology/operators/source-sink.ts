@@ -57,12 +57,12 @@ export function readTopic<K, V>(
         drop('their timestamp is too far in the future')
         return
       }
-      advance(record.timestampMs)
+      advance(record.timestampMs, isTable || timestamp === undefined || record.value !== undefined)
       forward(record)
     }
 }
 
-/** Returns a function that extracts a record's event time, so that the runtime can order inputs before processing. */
+/** Returns a function that extracts a record's event time, or -1, so that the runtime can order its inputs. */
 export function timestampExtractorOf<K, V>(
   topic: Topic<K, V>,
   options: { readonly isTable: boolean; readonly timestamp?: TimestampOf<K, V> | undefined },
@@ -72,9 +72,14 @@ export function timestampExtractorOf<K, V>(
   const decode = decoderOf(topic, isTable)
   return (record) => {
     try {
-      return withEventTime(decode(copyOfRecord(record)), timestamp).timestampMs
+      const decoded = decode(copyOfRecord(record))
+      // A table's tombstone is ordered by its record timestamp.
+      if (decoded.value === undefined) return isTable ? record.timestampMs : -1
+      return checkedEventTime(
+        timestamp(decoded.value, { ...decoded, headers: copyOf(decoded.headers) }),
+      )
     } catch {
-      return record.timestampMs // the error is reported when the record is processed
+      return -1 // the error is reported when the record is processed
     }
   }
 }
@@ -105,11 +110,16 @@ function withEventTime<K, V>(
 ): StreamRecord<K | undefined, V> {
   if (record.value === undefined) return record
   const own = copyOf(record)
-  const timestampMs = timestamp(own.value, own)
-  if (Number.isSafeInteger(timestampMs) && timestampMs >= 0) return { ...record, timestampMs }
-  throw new RangeError(
-    `its timestamp function returned ${String(timestampMs)}, which is not an integer in milliseconds`,
-  )
+  return { ...record, timestampMs: checkedEventTime(timestamp(own.value, own)) }
+}
+
+function checkedEventTime(timestampMs: number): number {
+  const isInteger = Number.isSafeInteger(timestampMs)
+  if (isInteger && timestampMs >= 0) return timestampMs
+  const problem = isInteger
+    ? 'but times before 1970 are not supported: add a constant to all event times'
+    : 'which is not an integer in milliseconds'
+  throw new RangeError(`its timestamp function returned ${String(timestampMs)}, ${problem}`)
 }
 
 /**

@@ -8,8 +8,14 @@
 import { copyOf, defensiveSerde } from '../../../base/deep-copy.ts'
 import { type Serde } from '../../../base/serde.ts'
 import { type Operator, type OperatorContext } from '../operator.ts'
-import { type RecordHeader } from '../record.ts'
-import { bytesFromText, textFromBytes, timeOfSortKey, timeSortKey } from '../stores/sort-key.ts'
+import { noHeaders, type RecordHeader } from '../record.ts'
+import {
+  bytesFromText,
+  textFromBytes,
+  timeOfEntry,
+  timeOfSortKey,
+  timeSortKey,
+} from '../stores/sort-key.ts'
 import { storeFormat } from '../stores/store-format.ts'
 import { OrderedRows } from '../stores/ordered-rows.ts'
 import { bytesOf } from '../stores/row-cache.ts'
@@ -47,6 +53,11 @@ export class JoinStore<K, V> {
   /** Removes the records with this key and timestamp from the unmatched index. */
   markMatched(key: K, timeMs: number): void {
     this.#unmatched?.delete(timeSortKey(timeMs) + textFromBytes(bytesOf(this.#key, key)))
+  }
+
+  /** The timestamp of the oldest unmatched record, or Infinity. */
+  get firstUnmatchedMs(): number {
+    return timeOfEntry(this.#unmatched?.next(''))
   }
 
   /** Removes and returns the unmatched records older than `beforeMs`, ordered by timestamp and key. */
@@ -119,8 +130,21 @@ export function joinStreams<K, V, VO, V2>(
   return (context) => {
     const own = context.open(side.own)
     const other = context.open(side.other)
+    const { watermark } = context
+    const advance = (timeMs: number): number =>
+      own.rows.advance(Math.max(timeMs, other.rows.streamTimeMs()))
+    if (side.isLeft && side.keepsUnmatched) {
+      watermark?.setTimer({
+        dueMs: () =>
+          Math.min(own.firstUnmatchedMs + afterMs, other.firstUnmatchedMs + beforeMs) + graceMs + 1,
+        fire: (streamTimeMs) => {
+          advance(streamTimeMs)
+          emitUnmatched(context, side, { own, other, streamTimeMs }, noHeaders)
+        },
+      })
+    }
     return ({ key, value, timestampMs, headers }) => {
-      const streamTimeMs = own.rows.advance(Math.max(timestampMs, other.rows.streamTimeMs()))
+      const streamTimeMs = advance(watermark?.nowMs() ?? timestampMs)
       if (key === undefined || value === undefined) {
         if (value === undefined || !side.keepsUnmatched) {
           context.drop(value === undefined ? 'they have no value' : 'they have no key')
@@ -130,8 +154,9 @@ export function joinStreams<K, V, VO, V2>(
         }
         return
       }
-      emitUnmatched(context, side, { own, other, streamTimeMs }, headers)
-      if (timestampMs + afterMs + graceMs < streamTimeMs) {
+      if (watermark === undefined)
+        emitUnmatched(context, side, { own, other, streamTimeMs }, headers)
+      if (timestampMs + afterMs + graceMs < Math.max(streamTimeMs, watermark?.ofRecordMs() ?? -1)) {
         context.drop('they arrived too late')
         return
       }
@@ -190,6 +215,7 @@ function emitUnmatched<K, V, VO, V2>(
   })
   for (const { key, timeMs, results } of due) {
     for (const value of results) {
+      context.misses?.count()
       context.forward({ key: copyOf(key), value, timestampMs: timeMs, headers })
     }
   }

@@ -6,13 +6,14 @@ import { copyOf } from '../../../base/deep-copy.ts'
 import { type Serde } from '../../../base/serde.ts'
 import { type Operator } from '../operator.ts'
 import { type StreamRecord } from '../record.ts'
-import { textFromBytes, timeSortKey } from '../stores/sort-key.ts'
+import { textFromBytes, timeOfEntry, timeSortKey } from '../stores/sort-key.ts'
 import { storeFormat } from '../stores/store-format.ts'
 import { OrderedRows } from '../stores/ordered-rows.ts'
 import { bytesOf } from '../stores/row-cache.ts'
 import { type StoreSpec } from '../stores/store.ts'
 import { type StoreBacking } from '../stores/time-rows.ts'
 import { requireSync } from '../topology-error.ts'
+import { lookupMisses } from './lookup-misses.ts'
 import { recordSerde } from './record-serde.ts'
 import { type ValueGetterSupplier } from './table.ts'
 
@@ -22,6 +23,7 @@ export interface StreamTableJoin<K, V, KT, VT, V2> {
   readonly keyOf: (value: V, key: K) => KT | undefined
   readonly joiner: (value: V, row: VT | undefined, key: K) => V2
   readonly isLeft: boolean
+  readonly isGlobal?: boolean
 }
 
 export function joinStreamTable<K, V, KT, VT, V2>(
@@ -31,24 +33,41 @@ export function joinStreamTable<K, V, KT, VT, V2>(
   return (context) => {
     const { get, getAsOf } = join.view.open(context)
     const graceBuffer = buffer && context.open(buffer.store)
+    const onLookup = lookupMisses(context, join.isGlobal === true ? undefined : get)
     const joinRecord = (record: StreamRecord<K, V>): void => {
       const { key, value, timestampMs, headers } = record
       const rowKey = join.keyOf(value, key)
       const row =
         rowKey === undefined ? undefined : getAsOf ? getAsOf(rowKey, timestampMs) : get(rowKey)
+      onLookup(rowKey, timestampMs, row !== undefined)
       if (row === undefined && !join.isLeft) return
       forwardJoined(requireSync(join.joiner(value, row?.value, copyOf(key))))
       function forwardJoined(joined: V2): void {
         context.forward({ key, value: joined, timestampMs, headers })
       }
     }
+    const { watermark } = context
+    const graceMs = buffer?.graceMs ?? 0
+    if (graceBuffer !== undefined) {
+      watermark?.setTimer({
+        dueMs: () => graceBuffer.firstMs + graceMs,
+        fire: (timeMs) => {
+          graceBuffer.release(timeMs - graceMs, joinRecord)
+        },
+      })
+    }
+    let streamTimeMs = -1
     return (record) => {
       if (record.value === undefined || (!join.isLeft && !canMatch(join, record))) {
         context.drop(record.value === undefined ? 'they have no value' : 'they have no key')
         return
       }
-      if (graceBuffer === undefined || buffer === undefined) joinRecord(record)
-      else graceBuffer.add(record, buffer.graceMs, joinRecord)
+      if (graceBuffer === undefined) {
+        joinRecord(record)
+        return
+      }
+      streamTimeMs = watermark?.nowMs() ?? Math.max(streamTimeMs, record.timestampMs)
+      graceBuffer.add(record, streamTimeMs - graceMs, joinRecord)
     }
   }
 }
@@ -64,7 +83,6 @@ function canMatch<K, V, KT, VT, V2>(
 export class RecordBuffer<K, V> {
   readonly #key: Serde<K>
   readonly #rows: OrderedRows<StreamRecord<K, V>>
-  #streamTimeMs = -1
 
   constructor(open: StoreBacking, key: Serde<K>, value: Serde<V>) {
     this.#key = key
@@ -77,16 +95,24 @@ export class RecordBuffer<K, V> {
    */
   add(
     record: StreamRecord<K, V>,
-    graceMs: number,
+    dueMs: number,
     onDue: (record: StreamRecord<K, V>) => void,
   ): void {
-    this.#streamTimeMs = Math.max(this.#streamTimeMs, record.timestampMs)
-    const dueMs = this.#streamTimeMs - graceMs
     if (record.timestampMs < dueMs || record.key === undefined) {
       onDue(record)
       return
     }
     this.#rows.set(this.#uniqueSortKey(record), record)
+    this.release(dueMs, onDue)
+  }
+
+  /** The timestamp of the oldest record, or Infinity. */
+  get firstMs(): number {
+    return timeOfEntry(this.#rows.next(''))
+  }
+
+  /** Removes the records with timestamps up to `dueMs`, and calls `onDue` for each. */
+  release(dueMs: number, onDue: (record: StreamRecord<K, V>) => void): void {
     if (dueMs < 0) return
     for (const { sortKey, value } of this.#rows.range('', timeSortKey(dueMs + 1))) {
       this.#rows.delete(sortKey)

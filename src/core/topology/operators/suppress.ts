@@ -7,7 +7,13 @@ import { copyOf } from '../../../base/deep-copy.ts'
 import { type Serde, type Windowed } from '../../../base/serde.ts'
 import { type Operator } from '../operator.ts'
 import { type Change, type StreamRecord } from '../record.ts'
-import { bytesFromText, textFromBytes, timeOfSortKey, timeSortKey } from '../stores/sort-key.ts'
+import {
+  bytesFromText,
+  textFromBytes,
+  timeOfEntry,
+  timeOfSortKey,
+  timeSortKey,
+} from '../stores/sort-key.ts'
 import { storeFormat } from '../stores/store-format.ts'
 import { OrderedRows } from '../stores/ordered-rows.ts'
 import { bytesOf, RowCache } from '../stores/row-cache.ts'
@@ -23,6 +29,10 @@ type SuppressedRecord<K, V> = StreamRecord<K, Change<V>>
 export interface WindowSource {
   readonly stores: readonly StoreSpec<Store & { readonly rows: { readonly newestMs: number } }>[]
   readonly isSession: boolean
+  /** How far a result's timestamp may precede the end of its window. */
+  readonly spanMs: number
+  /** True if a window contains its end, and so closes a millisecond later. */
+  readonly includesEnd: boolean
   /** True if the table is also joined with a non-aggregated table, which contributes timestamps too. */
   readonly hasOtherInput?: boolean
 }
@@ -38,6 +48,8 @@ export function joinedWindows(
     stores: sides.flatMap(({ stores }) => stores),
     // A change on one side does not imply that a session on the other side has grown.
     isSession: false,
+    spanMs: Math.max(...sides.map(({ spanMs }) => spanMs)),
+    includesEnd: sides.some(({ includesEnd }) => includesEnd),
     hasOtherInput: sides.length === 1 || sides.some((side) => side.hasOtherInput === true),
   }
 }
@@ -62,6 +74,11 @@ export class SuppressBuffer<K, V> {
   get size(): number {
     this.#size ??= [...this.#rows.range()].length // counted once, after a restart
     return this.#size
+  }
+
+  /** The buffer time of the first change, or Infinity. */
+  get firstMs(): number {
+    return timeOfEntry(this.#rows.next(''))
   }
 
   /** Iterates over the buffered changes in order. */
@@ -154,16 +171,22 @@ export function suppress<K, V>(options: {
     const send = (record: SuppressedRecord<K, V>): void => {
       if (record.value.value !== undefined || !options.dropsTombstones) context.forward(record)
     }
+    const { watermark } = context
+    const waitMs = options.waitMs + Number(watermark !== undefined && windows?.includesEnd === true)
+    const sendDue = (timeMs: number): void => {
+      const dueMs = timeMs - waitMs
+      for (let buffered = buffer.take(dueMs); buffered !== undefined; buffered = buffer.take(dueMs))
+        send(buffered)
+    }
+    watermark?.setTimer({ dueMs: () => buffer.firstMs + waitMs, fire: sendDue })
     return (record) => {
       // A window that survived a crash carries the timestamp of records that are yet to be reprocessed. That timestamp
       // must not close other windows, whose records are also yet to be reprocessed.
-      const timeMs = Math.min(record.timestampMs, newestMs())
+      const timeMs = watermark?.nowMs() ?? Math.min(record.timestampMs, newestMs())
       streamTimeMs = Math.max(streamTimeMs, timeMs)
-      deleteMergedSessions?.(record, streamTimeMs - options.waitMs)
+      deleteMergedSessions?.(record, streamTimeMs - waitMs)
       buffer.put(options.timeOf(record), record)
-      const dueMs = streamTimeMs - options.waitMs
-      for (let buffered = buffer.take(dueMs); buffered !== undefined; buffered = buffer.take(dueMs))
-        send(buffered)
+      sendDue(streamTimeMs)
       while (buffer.size > options.recordCountMax) {
         const buffered = buffer.take(Number.MAX_SAFE_INTEGER)
         if (buffered !== undefined) send(buffered)

@@ -1,7 +1,6 @@
 /**
  * The aggregation operator for tumbling and hopping windows `[start, end)` (`KStreamWindowAggregate` in Kafka Streams).
- * Stream time is the highest timestamp that the operator has seen across all keys. A window accepts records until
- * stream time reaches its end plus the grace period.
+ * A window accepts records until the operator's time (`window-time.ts`) reaches its end plus the grace period.
  */
 import { copyOf, copyWith } from '../../../base/deep-copy.ts'
 import { type Serde, type Windowed } from '../../../base/serde.ts'
@@ -11,6 +10,7 @@ import { type Change, type RecordHeader } from '../record.ts'
 import { type StoreSpec } from '../stores/store.ts'
 import { type WindowStore } from '../stores/window-store.ts'
 import { aggregateOutput, type AggregateConfig } from './aggregate.ts'
+import { windowTime } from './window-time.ts'
 
 export interface WindowConfig<K, V, A> extends AggregateConfig<
   K,
@@ -34,14 +34,16 @@ export function aggregateWindows<K, V, A>(
     const store = context.open(config.store)
     const output = aggregateOutput(context, config, isFinal ? undefined : config.windowed)
     const sendFinal = finalResults(context, store, config)
-    const input = isFinal ? 0 : config.input // final results need one stream time for all inputs
+    const closing = { afterMs: sizeMs + graceMs, sendFinal }
+    const time = windowTime(context.watermark, store, config, closing)
     return ({ key, value, timestampMs, headers }) => {
       if (key === undefined) {
         context.drop('they have no key')
         return
       }
-      const closedMs = store.rows.advance(timestampMs, input) - graceMs
-      if (isFinal) sendFinal(closedMs - sizeMs, headers)
+      const nowMs = time.advance(timestampMs)
+      const closedMs = nowMs - graceMs
+      time.emitClosed(nowMs, headers)
       let startMs = Math.max(0, timestampMs - offsetMs - sizeMs + advanceMs)
       startMs += offsetMs - (startMs % advanceMs)
       if (startMs > timestampMs) startMs = 0 // the record precedes the first complete window after the epoch

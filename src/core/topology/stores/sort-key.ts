@@ -48,3 +48,8 @@ export function timeOfSortKey(text: string, at = 0): number {
   for (let index = at; index < at + 8; index++) time = time * 256 + text.charCodeAt(index)
   return time
 }
+
+/** Returns the time of an entry in a time-ordered map, or Infinity if there is no entry. */
+export function timeOfEntry(entry: { readonly sortKey: string } | undefined): number {
+  return entry === undefined ? Infinity : timeOfSortKey(entry.sortKey)
+}

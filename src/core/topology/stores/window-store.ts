@@ -59,6 +59,8 @@ export class WindowStore<K, V> {
   /** A lower bound on the time of any open window. */
   #firstOpenMs = 0
   #newestMs = -1
+  /** Windows may be ahead of the watermark. They must not make open ones expire. */
+  #watermarkMs = Infinity
 
   constructor(open: StoreBacking, config: WindowStoreConfig<K, V>) {
     this.#config = config
@@ -72,6 +74,18 @@ export class WindowStore<K, V> {
     const last = open.rows.get(generationKey)
     this.#generation = timeSortKey(last === undefined ? 0 : timeOfSortKey(textFromBytes(last)) + 1)
     open.rows.put(generationKey, bytesFromText(this.#generation))
+  }
+
+  /** A lower bound on the time of the windows that `takeClosed` has yet to return. */
+  get firstOpenMs(): number {
+    return this.#firstOpenMs
+  }
+
+  /** Advances the stream time of an input to a watermark, and returns it. */
+  advanceWatermark(watermarkMs: number, input: number | undefined): number {
+    // Sliding windows and sessions are still open at the end of their grace period.
+    this.#watermarkMs = watermarkMs - Number(this.#config.starts === undefined)
+    return this.rows.advance(watermarkMs, input)
   }
 
   get(key: K, timeMs: number): TimeEntry<V> | undefined {
@@ -164,7 +178,7 @@ export class WindowStore<K, V> {
   }
 
   get #expiredMs(): number {
-    return this.#newestMs - this.#config.retentionMs
+    return Math.min(this.#newestMs, this.#watermarkMs) - this.#config.retentionMs
   }
 }
 

@@ -259,7 +259,8 @@ export class Fetcher {
     try {
       const outcome = await this.#request(group, request.abort.signal)
       const current = readers.filter((reader, index) => reader.generation === generations[index])
-      this.#onResponse(current, outcome)
+      if (outcome.ok) this.#onResponse(current, outcome.value, nowMs)
+      else for (const reader of current) this.#onError(reader, outcome)
     } catch (cause) {
       if (!(cause instanceof TransportFault)) throw cause
       if (cause.code !== 'cancelled' && !this.#lifecycle.isClosing) {
@@ -294,15 +295,12 @@ export class Fetcher {
     return this.#cluster.request(group.broker, 'fetch', body, limits)
   }
 
-  #onResponse(readers: readonly PartitionReader[], outcome: Outcome<FetchResponse>): void {
-    if (!outcome.ok) {
-      for (const reader of readers) this.#onError(reader, outcome)
-      return
-    }
+  #onResponse(readers: readonly PartitionReader[], fetched: FetchResponse, sentAtMs: number): void {
     for (const reader of readers) {
-      const response = outcome.value.partitions.find(
+      const response = fetched.partitions.find(
         ({ topicId, partition }) => topicId === reader.topicId && partition === reader.partition,
       )
+      if (response?.error === undefined) reader.confirmedAtMs = sentAtMs
       if (response === undefined) reader.isBehind = false
       else if (response.error !== undefined) this.#onError(reader, response.error)
       else this.#onRecords(reader, response)

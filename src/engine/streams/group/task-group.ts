@@ -90,6 +90,7 @@ export class TaskGroup implements AssignmentListener {
   #isStreamsGroup = false
   #lastStatus = ''
   #lossCount = 0
+  #described: readonly DescribedMember[] = []
 
   constructor(cluster: ClusterView, options: TaskGroupOptions, listener: TaskGroupListener) {
     const { applicationId, tasksTopic } = options
@@ -136,6 +137,11 @@ export class TaskGroup implements AssignmentListener {
     return this.#recoveryLagMax
   }
 
+  /** The group's members as of the last rebalance. Empty until this member has joined. */
+  get members(): readonly DescribedMember[] {
+    return this.#described
+  }
+
   get memberId(): string {
     return this.#membership.id
   }
@@ -175,6 +181,7 @@ export class TaskGroup implements AssignmentListener {
       const epoch = this.#membership.identity()?.memberEpoch ?? 0
       const members = await this.#members(signal)
       if (members === undefined) return
+      this.#described = members
       const left = before.filter(({ memberId }) => !hasMember(members, memberId))
       if (left.length > 0) this.#listener.onMembersLeft(left.map(({ memberId }) => memberId))
       if (!this.#isStreamsGroup) this.#standbys = this.#standbysOf(members, standbyCount)
@@ -257,6 +264,26 @@ export class TaskGroup implements AssignmentListener {
       partition === task.partition && task.topics.some(({ id }) => id === topicId)
     const offsets = await readStableOffsets(this.#calls, { clock, signal, isAwaited })
     return inputOffsetsOf(offsets.filter(isAwaited), task.topics)
+  }
+
+  /** Fetches all committed offsets without waiting for open transactions. Returns none if `signal` aborts. */
+  async offsets(signal: AbortSignal): Promise<readonly FetchedOffset[]> {
+    const request = {
+      groupId: this.#calls.key,
+      partitions: 'all',
+      isStableRequired: false,
+    } as const
+    try {
+      const outcome = await this.#calls.request('fetch-offsets', request, {
+        atMs: Infinity,
+        signal,
+      })
+      if (!outcome.ok) throw new SluiceError(outcome.code, outcome.message)
+      return outcome.value.partitions
+    } catch (cause) {
+      if (signal.aborted) return []
+      throw cause
+    }
   }
 
   /**

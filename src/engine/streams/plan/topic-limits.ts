@@ -2,7 +2,7 @@
  * Checks output records against their topic's size and timestamp limits before they are sent. A record that the broker
  * would reject can then be attributed to its operator and handled by `onError`.
  */
-import { type BytesRecord, type OutputRecord } from '../../../core/topology/record.ts'
+import { type BytesRecord } from '../../../core/topology/record.ts'
 import { type Admin } from '../../client/admin/admin.ts'
 import { type Clock } from '../../ports/clock.ts'
 import { SluiceError } from '../../client/errors.ts'
@@ -53,7 +53,7 @@ export function batchBytesOf({
 
 /** Throws if the topic would reject the record, so that its operator fails and `onError` can skip it. */
 export function checkLimits(
-  record: OutputRecord,
+  record: BytesRecord,
   { topic, limits }: { readonly topic: string; readonly limits: TopicLimits | undefined },
   nowMs: number,
   clock: Clock,

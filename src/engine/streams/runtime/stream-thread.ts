@@ -36,6 +36,7 @@ import { clientTagsOf, topologySpec } from '../group/streams-protocol.ts'
 import { type TaskContext, createTaskContext, type TaskMetrics } from '../tasks/task-context.ts'
 import { QueryChannel } from '../queries/query-channel.ts'
 import { type TaskPlan } from '../plan/task-plan.ts'
+import { ThreadTime } from '../time/thread-time.ts'
 import {
   abortTransactions,
   TransactionalWriter,
@@ -86,6 +87,7 @@ export class StreamThread {
   readonly #reading: FetchCollector
   readonly #restoring: FetchCollector
   readonly #group: TaskGroup
+  readonly #time: ThreadTime
   readonly #tasks = new Map<number, StreamTask>()
   readonly #flushEachRecord = new Set<string>()
   /** Tasks whose stores are being restored. */
@@ -111,21 +113,21 @@ export class StreamThread {
     const { client, options, plan } = deps
     const cluster = client.connection()
     this.#cluster = cluster
+    this.#time = new ThreadTime(deps, cluster.ports)
     this.#turns = new TimeSlicer(cluster.ports.clock, sliceMsMax)
     this.#lifecycle = new Lifecycle(cluster.ports.telemetry, (_name, cause) => {
       this.#fail(cause)
     })
-    const { applicationId, standbyReplicas } = options
     this.#taskOffsets = new TaskOffsetTracker(plan.tasks)
     this.#stores = stateDirectoryOf(cluster.ports.stores, options)
     const groupOptions = {
-      applicationId,
+      applicationId: options.applicationId,
       tasksTopic: plan.tasksTopic,
       tasks: plan.tasks,
-      topology: topologySpec(deps.topology, applicationId, plan.tasks),
-      clientTags: clientTagsOf(deps.topology),
+      topology: topologySpec(deps.topology, options.applicationId, plan.tasks),
+      clientTags: { ...clientTagsOf(deps.topology), ...this.#time.tags },
       processId: options.processId === '' ? cluster.ports.entropy.uuid() : options.processId,
-      standbyCount: standbyReplicas,
+      standbyCount: options.standbyReplicas,
       offsets: () => this.#taskOffsets.report(this.#standbys.progress()),
     }
     this.#group = new TaskGroup(cluster, groupOptions, {
@@ -235,6 +237,9 @@ export class StreamThread {
       this.#lifecycle.spawn('streams-group', async () =>
         this.#group.watch(stopMember.signal, standbyReplicas),
       )
+      this.#lifecycle.spawn('streams-time', async () =>
+        this.#time.poll(this.#group, stopMember.signal),
+      )
       await this.#runLoop(signal)
       await this.#commit({ withCheckpoint: true }).catch(async (cause: unknown) =>
         this.#rollBack(cause),
@@ -270,19 +275,19 @@ export class StreamThread {
     while (!signal.aborted) {
       this.#throwFailure()
       try {
-        await this.#reconcileTasks()
+        await this.#reconcileTasks({ restartsAll: this.#time.decide(this.#group.members) })
         await this.#globals?.work()
         if (this.#globals?.isOutdated === true) await this.#reloadGlobals(signal)
         await this.#processTasks()
         const isFull = this.#collector.isFull() || this.tasks().some(({ state }) => state.isFull())
-        if (clock.nowMs() >= commitAtMs || isFull) {
+        if (clock.nowMs() >= commitAtMs || isFull || this.#time.isCommitDue(this.#committedAtMs)) {
           await this.#commit({ withCheckpoint: clock.nowMs() >= this.#purgeAtMs })
           commitAtMs = clock.nowMs() + this.#deps.options.commitIntervalMs
         }
       } catch (cause) {
         await this.#rollBack(cause)
       }
-      if (this.#isReady()) {
+      if (this.#time.board?.refresh() === true || this.#isReady()) {
         await sleep(clock, 0) // yields to socket I/O and heartbeats
         continue
       }
@@ -318,6 +323,10 @@ export class StreamThread {
       }
       await this.#turns.pause()
     }
+    // In a transaction, no reader would see a marker before the commit, which writes one anyway.
+    if (this.#transactions !== undefined || !this.#time.takeMarkerTurn()) return
+    for (const task of this.#tasks.values()) task.markProgress()
+    await this.#collector.send()
   }
 
   #isReady(): boolean {
@@ -361,7 +370,7 @@ export class StreamThread {
       this.#collector.discard()
       if (!this.#isLost()) this.#atLeastOnceWriter?.resume()
     }
-    for (const index of assigned ?? []) {
+    for (const index of this.#time.isDecided ? (assigned ?? []) : []) {
       if (!this.#tasks.has(index) && !this.#starting.has(index)) this.#startTask(index)
     }
     const { tasks } = this.#deps.plan
@@ -495,6 +504,7 @@ export class StreamThread {
       restoring: this.#restoring,
       collector: this.#collector,
       stores: this.#stores,
+      time: this.#time,
       globals: this.#globals?.task,
       flushEachRecord: this.#flushEachRecord,
     })

@@ -52,15 +52,14 @@ export class ChangelogProgress {
     }
   }
 
-  /** Marks the rows written so far as committed. Returns true if there were any. */
-  commit(): boolean {
+  /** Marks the rows written so far as committed. */
+  commit(): void {
     const changed = [...this.#stores.values()].filter((each) => each.uncommittedRowCount > 0)
     for (const progress of changed) {
       progress.end = progress.nextOffset + progress.uncommittedRowCount
       progress.nextOffset = progress.end + this.#markerCount
       progress.uncommittedRowCount = 0
     }
-    return changed.length > 0
   }
 
   /** The metadata for an offset of `input`, as of the last `commit`. */

@@ -4,6 +4,7 @@
  */
 import { isPromise } from '../../../base/builtin-types.ts'
 import { copyOf } from '../../../base/deep-copy.ts'
+import { withoutProgress } from '../../../core/topology/time/progress-header.ts'
 import { OperatorError } from '../../../core/topology/topology-error.ts'
 import { type Clock } from '../../ports/clock.ts'
 import { type Telemetry } from '../../ports/telemetry.ts'
@@ -27,7 +28,8 @@ export function handleFailure(
   if (!(error instanceof OperatorError)) throw error
   const { phase, operator, cause } = error
   const { applicationId, onError, telemetry, outputs: collector, clock } = context
-  const original = record && copyOf(bytesRecordOf(record)) // copied because the handler may modify the record
+  // A copy, because the handler may modify the record.
+  const original = record && copyOf(bytesRecordOf(record, withoutProgress(record.headers)))
   const readAt = { offset: record?.offset }
   const failure = { phase, operator, error: cause, record }
   const decision = checkedDecision(typeof onError === 'function' ? onError(failure) : onError)

@@ -88,7 +88,7 @@ export class PartitionInput {
 }
 
 /** Converts a consumed record to the form that operators receive. A missing timestamp becomes 0. */
-export function bytesRecordOf(record: ConsumedBytes): BytesRecord {
+export function bytesRecordOf(record: ConsumedBytes, headers = record.headers): BytesRecord {
   const { key, value } = record.raw()
-  return { key, value, timestampMs: Math.max(0, record.timestampMs), headers: record.headers }
+  return { key, value, timestampMs: Math.max(0, record.timestampMs), headers }
 }

@@ -1,59 +1,56 @@
 /**
  * An active task: a `Task` from `core/topology`, connected to its input partitions, its stores and the record
- * collector. Among the next records of its partitions, the oldest is processed first. If a partition has no buffered
- * record but is known to have more, the task waits for it (KIP-695).
+ * collector. `TaskInputs` decides the order of its records.
  */
 import { assert } from '../../../base/assert.ts'
 import { isError } from '../../../base/builtin-types.ts'
-import { offset, partitionIndex } from '../../../base/id.ts'
-import { PartitionReader } from '../../../core/client/partition-reader.ts'
 import { changelogStages } from '../../../core/topology/changelog-order.ts'
 import { type InputOffset } from '../../../core/topology/offset-metadata.ts'
+import { type OutputRecord } from '../../../core/topology/record.ts'
 import { RowSerializationError, RowTooLargeError } from '../../../core/topology/stores/rows.ts'
 import { type StoreSpec } from '../../../core/topology/stores/store.ts'
 import { Task } from '../../../core/topology/task.ts'
 import { changelogTopic } from '../../../core/ownership/names.ts'
 import { SluiceError } from '../../client/errors.ts'
-import { GroupPartition } from '../../client/group/group-partition.ts'
+import { type GroupPartition } from '../../client/group/group-partition.ts'
 import { StorageFault } from '../../ports/fault.ts'
 import { type Tracer } from '../../ports/tracer.ts'
 import { type TimeSlicer } from '../../runtime/time-slicer.ts'
 import { type CheckedChangelog } from '../state/changelog-checks.ts'
 import { ChangelogProgress } from '../state/changelog-progress.ts'
-import { DroppedRecordLog } from './dropped-record-log.ts'
 import {
   type Changelog,
   changelogHeaders,
   changeLoggingRows,
 } from '../state/change-logging-rows.ts'
-import { bytesRecordOf, PartitionInput } from './partition-input.ts'
+import { StreamTimeInputs } from './stream-time-inputs.ts'
+import { TaskDiscards } from './task-discards.ts'
+import { type NextRecord, type TaskInputs, TaskSource } from './task-inputs.ts'
+import { type ProgressWriter } from '../time/progress-writer.ts'
+import { WatermarkInputs } from '../time/watermark-inputs.ts'
 import { changelogEnds, type ChangelogEnds, type StoreRestorer } from '../state/store-restorer.ts'
 import { type TaskContext, type TaskMetrics } from './task-context.ts'
 import { type FailedRecord } from '../streams-options.ts'
-import { type PlannedTask, type TaskTopic } from '../plan/task-plan.ts'
+import { type PlannedTask } from '../plan/task-plan.ts'
 import { checkLimits, type TopicLimits } from '../plan/topic-limits.ts'
 import { type TaskState } from '../state/task-state.ts'
 import { TransactionUndone } from '../producer/transactional-writer.ts'
 
-const earliest = { type: 'earliest' } as const
 /**
  * A step ends after reading or writing this many records, so that they are still in the CPU cache when they are sent.
  */
 const stepRecordCountMax = 256
-
-interface Source {
-  readonly topic: TaskTopic
-  readonly input: PartitionInput
-  readonly partition: GroupPartition
-  next?: { readonly record: FailedRecord; readonly timeMs: number }
-}
 
 export class StreamTask {
   readonly planned: PlannedTask
   readonly state: TaskState
   readonly task: Task
   readonly #context: TaskContext
-  readonly #sources: readonly Source[]
+  readonly #sources: readonly TaskSource[]
+  readonly #inputs: TaskInputs
+  /** The same as `#inputs`, if the task uses watermarks. */
+  readonly #watermarks: WatermarkInputs | undefined
+  readonly #sinks = new Map<string, SinkTopic>()
   readonly #progress: ChangelogProgress
   readonly #flushesEachRecord: boolean
   #recordCount = 0
@@ -61,7 +58,9 @@ export class StreamTask {
   #flushedCount = 0
   #committedCount = 0
   #failedCount = 0
-  readonly #droppedRecords: DroppedRecordLog
+  readonly #discards: TaskDiscards
+  /** The error with which a timer stopped the task. It passes through further handlers, but `onError` sees it once. */
+  #timerFailure: { readonly cause: unknown } | undefined
   /** The record being processed. */
   #current: FailedRecord | undefined
   /**
@@ -81,52 +80,40 @@ export class StreamTask {
     this.state = state
     this.#context = context
     this.#flushesEachRecord = context.flushEachRecord.has(planned.id)
-    this.#droppedRecords = new DroppedRecordLog(context.telemetry, context.clock)
-    const { collector, plan, globals } = context
+    this.#discards = new TaskDiscards(planned, context)
+    const { collector, globals, time } = context
     const { part: subtopology, partition } = planned
     this.#latestMs = context.wallMs()
-    const sinks = new Map<string, SinkTopic>()
+    const topics = time.plan?.tablesFirst(subtopology, planned.topics) ?? planned.topics
+    this.#sources = topics.map((topic) => new TaskSource(topic, partition, context))
+    const eventTimeOf = ({ source, bytes }: NextRecord): number =>
+      this.task.eventTimeOf(source.topic.name, bytes, context.wallMs())
+    const hooks = { eventTimeOf, onError: this.#handleTimerFailure.bind(this) }
+    const watermarks =
+      time.board?.plan.isTimed(subtopology) === true
+        ? new WatermarkInputs(planned, this.#sources, time.board, hooks)
+        : undefined
+    this.#watermarks = watermarks
+    this.#inputs = watermarks ?? new StreamTimeInputs(this.#sources, eventTimeOf)
     this.task = new Task(
       {
         subtopology,
         partition,
-        emit: (record) => {
-          let sink = sinks.get(record.topic)
-          if (sink === undefined) {
-            const fullName = plan.fullNameOf(record.topic)
-            sink = { topic: fullName, limits: plan.limits.get(fullName) }
-            sinks.set(record.topic, sink)
-          }
-          const { topic } = sink
-          checkLimits(record, sink, this.#latestMs, context.clock)
-          const { key, value, timestampMs, headers, partition: explicitPartition } = record
-          collector.add({ topic, key, value, timestampMs, headers, partition: explicitPartition })
-        },
+        emit: this.#emit.bind(this),
         rows: (store) => changeLoggingRows(state.rows(store), this.#changelogOf(store), collector),
         rowsMax: context.rowsMax,
         continuesAfterError: context.continuesAfterError,
         onDropped: (operator, reason) => {
-          this.#droppedRecords.dropped(operator, reason, this.#current)
+          this.#discards.dropped(operator, reason, this.#current)
         },
         isCaching: false,
         globals,
+        missesOf: (operator) => this.#discards.missesOf(operator),
+        clock: watermarks?.clock,
+        onEventTime: watermarks?.onEventTime.bind(watermarks),
       },
       context.wallMs(),
     )
-    this.#sources = planned.topics.map((topic) => {
-      const reader = new PartitionReader(topic.fullName, partitionIndex(partition))
-      // Inputs are merged by timestamp, and only a leader knows that an input has no older record to wait for.
-      if (planned.topics.length > 1) reader.replica.pinToLeader()
-      return {
-        topic,
-        input: new PartitionInput(context.reading, reader, plan.schemas?.ofSource(topic.fullName)),
-        partition: new GroupPartition(reader, topic.id, {
-          commit: async () => Promise.resolve(false), // the task commits all of its partitions together
-          marked: () => undefined,
-          metadata: () => progress.metadataFor(topic),
-        }),
-      }
-    })
   }
 
   /** Finishes restoring the stores, then creates the task. */
@@ -138,6 +125,22 @@ export class StreamTask {
   ): Promise<StreamTask> {
     const progress = new ChangelogProgress(restorer.planned, changelogs, context)
     return new StreamTask(restorer.planned, context, await restorer.finish(signal), progress)
+  }
+
+  #emit(record: OutputRecord): void {
+    const { collector, plan, clock } = this.#context
+    let sink = this.#sinks.get(record.topic)
+    if (sink === undefined) {
+      const topic = plan.fullNameOf(record.topic)
+      const progress = this.#watermarks?.writerOf(record.topic)
+      sink = { topic, limits: plan.limits.get(topic), progress }
+      this.#sinks.set(record.topic, sink)
+    }
+    const { key, value, timestampMs, partition } = record
+    const headers = sink.progress?.stamp(record) ?? record.headers
+    const output = { topic: sink.topic, key, value, timestampMs, headers, partition }
+    checkLimits(output, sink, this.#latestMs, clock)
+    collector.add(output)
   }
 
   #changelogOf(store: StoreSpec): Changelog {
@@ -179,15 +182,11 @@ export class StreamTask {
 
   /** Starts fetching from the committed offsets, or from the earliest offset where there is none. */
   start(offsets: readonly InputOffset[]): void {
-    for (const { topic, input, partition } of this.#sources) {
-      const committed = offsets.find(({ topicId }) => topicId === topic.id)
-      const start = committed && offset(committed.offset)
-      partition.phase = 'reading'
-      // An offset with outdated metadata is committed again, even if no record arrives.
-      partition.committed = committed?.metadata === partition.commitMetadata() ? start : undefined
-      const startAt = start === undefined ? earliest : ({ type: 'offset', offset: start } as const)
-      this.#context.reading.fetcher.add(input.reader, startAt)
+    for (const source of this.#sources) {
+      source.start(offsets.find(({ topicId }) => topicId === source.topic.id))
+      this.#discards.counts.addCommitted(source.metadata)
     }
+    this.#inputs.start()
   }
 
   /** Returns the committed offsets in repartition topics. Records below `before` can be deleted. */
@@ -206,30 +205,28 @@ export class StreamTask {
     const lags = this.#sources.map(({ input: { reader } }) => {
       return (reader.highWatermark ?? 0) - (reader.position ?? 0)
     })
+    const { waitingCount = 0, watermarkMs = -1 } = this.#watermarks ?? {}
     return {
       task: this.planned.id,
       state: 'running',
       recordCount: this.#recordCount,
       droppedCount: this.task.droppedCount,
       failedCount: this.#failedCount,
-      lag: lags.reduce((sum, lag) => sum + Math.max(0, lag), 0),
+      lag: lags.reduce((sum, lag) => sum + Math.max(0, lag), waitingCount),
+      ...(watermarkMs >= 0 && { watermarkMs }),
     }
   }
 
   /** Stops fetching and closes the stores. */
   async close(): Promise<void> {
     for (const { input } of this.#sources) this.#context.reading.fetcher.remove(input.reader)
+    this.#watermarks?.close()
     await this.state.close()
   }
 
   /** True if `process` can make progress. */
   isReady(): boolean {
-    const inputs = this.#sources.map(({ input }) => input)
-    if (inputs.some((input) => input.needsRefill())) return true
-    return (
-      inputs.some((input) => input.peek() !== undefined) &&
-      inputs.every((input) => input.peek() !== undefined || input.isAtEnd())
-    )
+    return this.#inputs.hasNext() || this.#sources.some(({ input }) => input.needsRefill())
   }
 
   /**
@@ -240,24 +237,42 @@ export class StreamTask {
     const nowMs = this.#context.wallMs()
     this.#latestMs = Math.max(this.#latestMs, nowMs)
     const tracer = this.#context.diagnostics?.tracer()
+    this.#watermarks?.update(this.#context.clock.nowMs())
+    let next: NextRecord | undefined
     for (let count = 0; count < stepRecordCountMax; count++) {
-      const source = this.#nextSource()
-      const record = source?.input.peek()
-      if (source === undefined || record === undefined) break
-      this.#current = record
-      if (tracer === undefined) this.#process(source, record, nowMs)
-      else this.#processTraced(tracer, source, record, nowMs)
-      source.input.take()
+      next = this.#inputs.next()
+      if (next === undefined) break
+      this.#current = next.record
+      this.#discards.checkPartition(next)
+      if (tracer === undefined) this.#process(next, nowMs)
+      else this.#processTraced(tracer, next, nowMs)
+      this.#inputs.take(next)
       this.#recordCount++
       if (this.#context.collector.pendingCount >= stepRecordCountMax || turns.isPauseDue()) break
     }
     this.#current = undefined
+    const isBlocked = next === undefined && !this.isReady()
+    for (const source of this.#sources) source.setBlocked(isBlocked)
     this.punctuate()
   }
 
-  #process(source: Source, record: FailedRecord, nowMs: number): void {
+  /** Writes the task's event-time progress to its repartition topics. */
+  markProgress(): void {
+    if (this.#canWrite())
+      this.#watermarks?.mark(this.#context.collector, this.#context.clock.nowMs())
+  }
+
+  /** The group fences a transaction by its offsets, and there are none until an input position is known. */
+  #canWrite(): boolean {
+    return (
+      !this.#context.isTransactional ||
+      this.#sources.some(({ input }) => input.reader.position !== undefined)
+    )
+  }
+
+  #process({ source, record, bytes }: NextRecord, nowMs: number): void {
     try {
-      this.task.process(source.topic.name, bytesRecordOf(record), nowMs)
+      this.task.process(source.topic.name, bytes, nowMs)
       if (this.#flushesEachRecord) this.#flushRecord()
     } catch (error) {
       this.#handleFailure(error, record)
@@ -265,8 +280,11 @@ export class StreamTask {
   }
 
   /** The operators see the span's context in the record's headers, and pass it on to their output with the other headers. */
-  #processTraced(tracer: Tracer, source: Source, record: FailedRecord, nowMs: number): void {
-    const input = bytesRecordOf(record)
+  #processTraced(
+    tracer: Tracer,
+    { source, record, bytes: input }: NextRecord,
+    nowMs: number,
+  ): void {
     const { topic, partition, offset: at } = record
     const place = { topic, partition, offset: at, group: this.#context.applicationId }
     const span = tracer.start({ name: 'process', ...place, headers: input.headers })
@@ -293,10 +311,7 @@ export class StreamTask {
   /** Runs the wall-clock punctuations that are due. */
   punctuate(): void {
     const nowMs = this.#context.wallMs()
-    if (!this.task.isPunctuationDue(nowMs)) return
-    // The group fences a transaction by its offsets, and there are none until an input position is known.
-    const hasPosition = this.#sources.some(({ input }) => input.reader.position !== undefined)
-    if (this.#context.isTransactional && !hasPosition) return
+    if (!this.task.isPunctuationDue(nowMs) || !this.#canWrite()) return
     try {
       this.task.punctuate(nowMs)
       if (this.#flushesEachRecord) this.#flushRecord()
@@ -308,14 +323,19 @@ export class StreamTask {
   /** Flushes the stores. Throws `TransactionUndone` if a row cannot be written. */
   commit(): void {
     try {
-      this.task.commit()
+      if (this.#flushesEachRecord) this.#flushRecord() // a timer may have changed rows
+      else this.task.commit()
     } catch (error) {
       this.#handleFailure(error, undefined)
     }
     this.#flushedCount = this.#recordCount
-    // New rows change the metadata, so even offsets that have not moved are committed.
-    if (this.#progress.commit())
-      for (const { partition } of this.#sources) partition.committed = undefined
+    this.markProgress()
+    this.#progress.commit()
+    for (const [at, source] of this.#sources.entries()) {
+      const { offset, entries } = this.#inputs.positionOf(source)
+      const all = at === 0 ? [...entries, ...this.#discards.counts.entries()] : entries
+      source.prepareCommit({ offset, entries: all }, this.#progress.metadataFor(source.topic))
+    }
   }
 
   /** Flushes the rows that one record changed. If some fail, it writes all others and then throws the first error. */
@@ -334,13 +354,14 @@ export class StreamTask {
   }
 
   #handleFailure(error: unknown, record: FailedRecord | undefined): void {
+    if (this.#timerFailure !== undefined) throw this.#timerFailure.cause
     // A disk fault would affect the next record too, so it is never a reason to skip a record.
     const fault = causesOf(error).find((cause) => cause instanceof StorageFault)
     if (fault !== undefined) throw fault
     if (!isRowError(error) || this.#flushesEachRecord) {
       this.#context.onFailure(error, record)
       this.#failedCount += 1
-      this.#droppedRecords.failed(error, record)
+      this.#discards.failed(error, record)
       return
     }
     // Several records may have changed the row. Reprocess them with a flush after each one to find the culprit.
@@ -349,36 +370,13 @@ export class StreamTask {
     throw new TransactionUndone('a row cannot be written', { cause })
   }
 
-  /** Returns the event time of a partition's next record. The result is cached, so the extractor runs once here. */
-  #timeOf(source: Source, record: FailedRecord): number {
-    if (source.next?.record !== record) {
-      const timeMs = this.task.timeOf(
-        source.topic.name,
-        bytesRecordOf(record),
-        this.#context.wallMs(),
-      )
-      source.next = { record, timeMs }
+  #handleTimerFailure(error: unknown): void {
+    try {
+      this.#handleFailure(error, undefined)
+    } catch (cause) {
+      this.#timerFailure = { cause }
+      throw cause
     }
-    return source.next.timeMs
-  }
-
-  /**
-   * Returns the partition with the oldest next record, or undefined while an empty one may still deliver an older
-   * record.
-   */
-  #nextSource(): Source | undefined {
-    if (this.#sources.length === 1) return this.#sources[0]
-    let oldest: Source | undefined
-    let oldestMs = Infinity
-    for (const source of this.#sources) {
-      const record = source.input.peek()
-      if (record === undefined && !source.input.isAtEnd()) return undefined
-      const timeMs = record === undefined ? Infinity : this.#timeOf(source, record)
-      if (timeMs >= oldestMs) continue
-      oldest = source
-      oldestMs = timeMs
-    }
-    return oldest
   }
 }
 
@@ -398,4 +396,5 @@ function causesOf(error: unknown): readonly unknown[] {
 interface SinkTopic {
   readonly topic: string
   readonly limits: TopicLimits | undefined
+  readonly progress: ProgressWriter | undefined
 }

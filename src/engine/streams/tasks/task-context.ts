@@ -1,6 +1,7 @@
 /** `TaskContext`, the services that a `StreamThread` provides to its tasks, and the public `TaskMetrics` type. */
 import { streamsDefaults } from '../../../core/config/client-defaults.ts'
 import { type Task } from '../../../core/topology/task.ts'
+import { type Topology } from '../../../core/topology/topology.ts'
 import { type Admin } from '../../client/admin/admin.ts'
 import { type FetchCollector } from '../../client/consumer/fetch-collector.ts'
 import { type Clock } from '../../ports/clock.ts'
@@ -15,11 +16,14 @@ import {
   type StreamsClient,
 } from '../streams-options.ts'
 import { type TaskPlan } from '../plan/task-plan.ts'
+import { type ThreadTime } from '../time/thread-time.ts'
 
 /** The services and settings that all tasks of a thread share. */
 export interface TaskContext {
   readonly applicationId: string
   readonly plan: Pick<TaskPlan, 'fullNameOf' | 'limits' | 'schemas' | 'tasks'>
+  readonly coPartitions: Topology['coPartitions']
+  readonly time: Pick<ThreadTime, 'plan' | 'board'>
   readonly admin: Admin
   /** True with exactly-once. */
   readonly isTransactional: boolean
@@ -54,12 +58,13 @@ export interface TaskContext {
 export function createTaskContext(
   app: {
     readonly client: StreamsClient
+    readonly topology: Topology
     readonly plan: TaskPlan
     readonly options: Required<ProcessStreamsOptions>
   },
   shared: Pick<
     TaskContext,
-    'reading' | 'restoring' | 'collector' | 'stores' | 'globals' | 'flushEachRecord'
+    'reading' | 'restoring' | 'collector' | 'stores' | 'globals' | 'flushEachRecord' | 'time'
   >,
 ): TaskContext {
   const { plan, options, client } = app
@@ -69,6 +74,7 @@ export function createTaskContext(
     ...shared,
     applicationId,
     plan,
+    coPartitions: app.topology.coPartitions,
     admin: client.admin,
     isTransactional: options.guarantee === 'exactly-once',
     rowsMax: options.cachedRowsMax,
@@ -104,6 +110,8 @@ export interface TaskMetrics {
   readonly droppedCount: number
   /** Records that failed and were skipped or sent to the dead-letter topic. */
   readonly failedCount: number
-  /** Input records not yet read, based on the last known end offsets. For a standby, the changelog lag. */
+  /** Input records not yet processed, based on the last known end offsets. For a standby, the changelog lag. */
   readonly lag: number
+  /** The event time that all inputs of the task have reached. Absent if it has no watermark. */
+  readonly watermarkMs?: number
 }

@@ -214,7 +214,7 @@ async function resultsOf(
   const results: Results = { records: [], rows: {} }
   const app = new StreamsApp(client, joinsOf(run, results).build(), { applicationId: run })
   await app.start()
-  await cluster.advance(1000)
+  await cluster.advance(5000) // the topics that end first become idle
   expect(app.metrics()).toMatchObject([{ lag: 0, failedCount: 0 }])
   await app.close()
   return { ...results, records: results.records.toSorted() }

@@ -1,0 +1,63 @@
+/**
+ * Chooses which input of a task is processed next, and how far the task's clock may advance. The lowest stamp goes
+ * first, and the earlier input wins a tie. An input without a record makes the others wait, as `TimePlan.waitOf` says.
+ */
+import { type Progress } from './progress-header.ts'
+import { type ClockInput } from './task-clock.ts'
+import { type Wait } from './time-plan.ts'
+
+export interface OrderedInput extends Progress {
+  readonly clock: ClockInput
+  /** The next record, if it is known. Its stamp is then `watermarkMs`. */
+  readonly head: object | undefined
+  /** True for a partition of a user's topic that has been processed to its end, idle or not (KIP-695). */
+  readonly isAtEnd: boolean
+  /** True while the input is too far ahead of its topic's other partitions. */
+  readonly isLeading: boolean
+}
+
+interface Entry<T> {
+  readonly input: T
+  readonly awaited: readonly { readonly other: T; readonly wait: Wait; readonly winsTie: boolean }[]
+}
+
+export class InputOrder<T extends OrderedInput> {
+  readonly #entries: readonly Entry<T>[]
+
+  constructor(inputs: readonly T[], waitOf: (input: T, other: T) => Wait) {
+    this.#entries = inputs.map((input, at) => ({
+      input,
+      awaited: inputs
+        .map((other, otherAt) => ({ other, wait: waitOf(input, other), winsTie: otherAt < at }))
+        .filter(({ wait }) => wait !== 'none'),
+    }))
+  }
+
+  /** Raises the clock's targets, and returns the input whose head may be processed. */
+  next(): T | undefined {
+    let next: T | undefined
+    let nextMs = Infinity
+    for (const { input, awaited } of this.#entries) {
+      const { watermarkMs, clock } = input
+      let targetMs = watermarkMs
+      let isFree = input.head !== undefined && !input.isLeading
+      for (const { other, wait, winsTie } of awaited) {
+        const throughMs = passableMs(other, wait)
+        targetMs = Math.min(targetMs, throughMs + 1)
+        if (throughMs < (winsTie ? watermarkMs : watermarkMs - 1)) isFree = false
+      }
+      if (targetMs > clock.targetMs) clock.targetMs = targetMs
+      if (!isFree || watermarkMs >= nextMs) continue
+      next = input
+      nextMs = watermarkMs
+    }
+    return next
+  }
+}
+
+/** Returns the highest stamp that is certain to precede the input's remaining records. */
+function passableMs(input: OrderedInput, wait: Wait): number {
+  if (input.head !== undefined) return input.watermarkMs - 1
+  if (wait === 'watermark') return Math.min(input.throughMs, input.watermarkMs)
+  return input.isAtEnd ? Infinity : input.throughMs
+}

@@ -1,0 +1,104 @@
+/**
+ * The watermark of one partition of a user's topic, and the rule for idleness. A partition is idle once its leader has
+ * confirmed for the idle timeout that it has no further record. It then follows the other partitions, but only to
+ * records that have themselves existed for the timeout. A burst that reaches the partitions at slightly different times
+ * therefore makes none of its records late.
+ */
+
+/** What a source partition reports to the others. */
+export interface SourceState {
+  /** The highest event time read, including records that wait to be processed. */
+  readonly readMs: number
+  /** The highest event time of the records that have existed for the idle timeout. */
+  readonly agedMs: number
+  readonly isIdle: boolean
+}
+
+/** The combined state of several source partitions. */
+export interface SourceSummary {
+  /** The lowest `readMs` of those that are not idle. Infinity if all are idle. */
+  readonly activeMs: number
+  /** The highest `agedMs`. */
+  readonly agedMs: number
+}
+
+/** What the partition's reader knows. Times are those of a monotonic clock. */
+export interface SourceObservation {
+  readonly nowMs: number
+  readonly readOffset: number
+  readonly endOffset: number
+  /** When the leader last confirmed the end of the log. Undefined while records remain to be processed. */
+  readonly atEndMs: number | undefined
+}
+
+/** An older confirmation proves nothing: the process was suspended, or the leader is unreachable. Four long polls. */
+const confirmationAgeMsMax = 2000
+const sampleCountMax = 32
+
+export class SourceWatermark implements SourceState {
+  readMs: number
+  agedMs: number
+  isIdle = false
+  /** `Progress.throughMs` while no record waits. */
+  throughMs = -1
+  readonly #idleMs: number
+  readonly #samples: { readonly atMs: number; readonly end: number; readonly readMs: number }[] = []
+  #agedOffset = -1
+  #quiet: { readonly offset: number; readonly sinceMs: number } | undefined
+  #isAtEnd = false
+
+  constructor(idleMs: number, committedMs: number) {
+    this.#idleMs = idleMs
+    this.readMs = committedMs
+    this.agedMs = committedMs
+  }
+
+  /** Accounts for a record and returns its stamp. */
+  read(timeMs: number): number {
+    if (timeMs > this.readMs) this.readMs = timeMs
+    this.isIdle = false
+    this.throughMs = this.readMs - 1
+    return this.readMs
+  }
+
+  observe(seen: SourceObservation): void {
+    const { nowMs, readOffset, atEndMs } = seen
+    this.#age(seen)
+    this.#isAtEnd = atEndMs !== undefined && nowMs - atEndMs <= confirmationAgeMsMax
+    // After an outage, producers get the whole timeout to deliver what they could not send.
+    if (!this.#isAtEnd) this.#quiet = undefined
+    else if (this.#quiet?.offset !== readOffset)
+      this.#quiet = { offset: readOffset, sinceMs: nowMs }
+    this.isIdle = this.#quiet !== undefined && nowMs - this.#quiet.sinceMs >= this.#idleMs
+  }
+
+  /**
+   * Call after `observe`. `domain` and `related` are those of `TimePlan`. With `wallMs`, the watermark follows the wall
+   * clock while the whole domain is idle.
+   */
+  follow(domain: SourceSummary, related: SourceSummary, wallMs: number | undefined): void {
+    if (this.isIdle) {
+      const isByClock = wallMs !== undefined && domain.activeMs === Infinity
+      const targetMs = Math.max(domain.agedMs, isByClock ? Math.floor(wallMs - this.#idleMs) : -1)
+      this.readMs = Math.max(this.readMs, Math.min(targetMs, domain.activeMs))
+      this.agedMs = this.readMs
+    }
+    this.throughMs = this.isIdle ? this.readMs : this.readMs - 1
+    // Until the watermark has caught up with its domain, timers may still emit records with older stamps.
+    if (this.#isAtEnd && this.readMs >= domain.agedMs)
+      this.throughMs = Math.max(this.throughMs, related.agedMs)
+  }
+
+  /** A backlog ages as a whole, from the time when its end offset became known. */
+  #age({ nowMs, readOffset, endOffset }: SourceObservation): void {
+    const samples = this.#samples
+    if (nowMs - (samples.at(-1)?.atMs ?? -Infinity) > this.#idleMs / sampleCountMax)
+      samples.push({ atMs: nowMs, end: endOffset, readMs: this.readMs })
+    for (let first = samples[0]; first && nowMs - first.atMs >= this.#idleMs; first = samples[0]) {
+      this.#agedOffset = first.end
+      this.agedMs = Math.max(this.agedMs, first.readMs)
+      samples.shift()
+    }
+    if (readOffset <= this.#agedOffset) this.agedMs = this.readMs
+  }
+}

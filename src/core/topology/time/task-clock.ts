@@ -1,0 +1,143 @@
+/**
+ * The event-time clock of one task. The runtime says how far each input has advanced, and the clock moves there in
+ * steps, from one due timer to the next. An operator thus receives an upstream timer's results before its own watermark
+ * passes them.
+ */
+import { assert, present } from '../../../base/assert.ts'
+import { type GraphNode } from '../graph.ts'
+import { type Timer, type Watermark } from '../operator.ts'
+import { toOperatorError } from '../topology-error.ts'
+import { type TimePlan } from './time-plan.ts'
+
+/** The time of an input. */
+export interface ClockInput {
+  ms: number
+  /** Where `advance` moves `ms`. */
+  targetMs: number
+}
+
+interface NodeTimer {
+  readonly node: GraphNode
+  readonly timer: Timer
+  readonly inputs: readonly ClockInput[]
+  readonly delayMs: number
+}
+
+export class TaskClock {
+  /** The stamp of the record being processed, or -1. */
+  stampMs = -1
+  readonly #plan: TimePlan
+  readonly #topics: ReadonlyMap<string, ClockInput>
+  readonly #inputs: ClockInput[]
+  readonly #nodes: ReadonlyMap<GraphNode, ClockInput[]>
+  readonly #timers: NodeTimer[] = []
+  readonly #onError: (error: unknown) => void
+  #isFiring = false
+
+  /** `onError` receives the errors of timers, and throws if the task must stop. */
+  constructor(
+    plan: TimePlan,
+    task: { readonly nodes: readonly GraphNode[]; readonly topics: readonly string[] },
+    onError: (error: unknown) => void,
+  ) {
+    this.#plan = plan
+    this.#onError = onError
+    this.#topics = new Map(task.topics.map((topic) => [topic, { ms: -1, targetMs: -1 }]))
+    this.#inputs = [...this.#topics.values()]
+    const inputsOf = (node: GraphNode): ClockInput[] =>
+      plan.inputsOf(node).flatMap((topic) => this.#topics.get(topic) ?? [])
+    this.#nodes = new Map(task.nodes.map((node) => [node, inputsOf(node)]))
+  }
+
+  input(topic: string): ClockInput {
+    return present(this.#topics.get(topic), `the clock of ${topic}`)
+  }
+
+  /** Returns a function that gives the stamp for a node's output. */
+  stampsOf(node: GraphNode): () => number {
+    const inputs = this.#inputsOf(node)
+    return () => lowestMs(inputs)
+  }
+
+  /** Returns undefined if the node's records may have any timestamp. */
+  watermarkOf(node: GraphNode): Watermark | undefined {
+    const delayMs = this.#plan.delayMsBefore(node)
+    if (delayMs === Infinity) return undefined
+    const inputs = this.#inputsOf(node)
+    return {
+      nowMs: () => lowestMs(inputs) - delayMs,
+      ofRecordMs: () => this.stampMs - delayMs,
+      setTimer: (timer) => {
+        const order = [...this.#nodes.keys()] // parents come first
+        this.#timers.push({ node, timer, inputs, delayMs })
+        this.#timers.sort((one, other) => order.indexOf(one.node) - order.indexOf(other.node))
+      },
+    }
+  }
+
+  /** Wraps an operator's `forward`, so that a timer's failed result can be skipped without losing its other results. */
+  guard<R>(forward: (record: R) => void): (record: R) => void {
+    return (record) => {
+      try {
+        forward(record)
+      } catch (error) {
+        if (!this.#isFiring) throw error
+        this.#onError(error)
+      }
+    }
+  }
+
+  /** Moves every input to its target, and fires the timers on the way. */
+  advance(): void {
+    assert(!this.#isFiring, 'a timer advances its own clock')
+    this.stampMs = -1
+    for (let next = this.#nextDue(); next !== undefined; next = this.#nextDue()) this.#fire(next)
+    this.#moveTo(Infinity)
+  }
+
+  #nextDue(): NodeTimer | undefined {
+    let first: NodeTimer | undefined
+    let firstMs = Infinity
+    for (const each of this.#timers) {
+      const atMs = each.timer.dueMs() + each.delayMs
+      if (atMs >= firstMs || !reaches(each.inputs, atMs)) continue
+      first = each
+      firstMs = atMs
+    }
+    return first
+  }
+
+  #fire({ node, timer, delayMs }: NodeTimer): void {
+    const dueMs = timer.dueMs()
+    this.#moveTo(dueMs + delayMs)
+    this.#isFiring = true
+    try {
+      timer.fire(dueMs)
+    } catch (error) {
+      this.#onError(toOperatorError(node.name, 'process', error))
+      if (timer.dueMs() <= dueMs) throw error // skipping it would repeat the failure endlessly
+    } finally {
+      this.#isFiring = false
+    }
+    assert(timer.dueMs() > dueMs, 'a timer is still due after it has fired')
+  }
+
+  #moveTo(ms: number): void {
+    for (const input of this.#inputs) input.ms = Math.max(input.ms, Math.min(input.targetMs, ms))
+  }
+
+  #inputsOf(node: GraphNode): readonly ClockInput[] {
+    return present(this.#nodes.get(node), `the clock of ${node.name}`)
+  }
+}
+
+function lowestMs(inputs: readonly ClockInput[]): number {
+  let ms = Infinity
+  for (const input of inputs) if (input.ms < ms) ms = input.ms
+  return ms
+}
+
+function reaches(inputs: readonly ClockInput[], ms: number): boolean {
+  for (const input of inputs) if (input.targetMs < ms) return false
+  return true
+}

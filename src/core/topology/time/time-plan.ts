@@ -1,0 +1,196 @@
+/**
+ * Derives from a topology how event time flows through it: which subtopologies need watermarks, which inputs determine
+ * each operator's watermark, and which inputs wait for each other. Topics have their names in the topology.
+ */
+import { type GraphNode } from '../graph.ts'
+import { type Subtopology, type Topology } from '../topology.ts'
+
+/**
+ * How an input waits for another. `order`: until the other has no older record. `watermark`: until the other cannot get
+ * an older record, because both feed one repartition topic, whose stamps must not decrease.
+ */
+export type Wait = 'none' | 'order' | 'watermark'
+
+export class TimePlan {
+  readonly #topology: Topology
+  readonly #parents = new Map<GraphNode, GraphNode[]>()
+  /** The sink node of each repartition topic. */
+  readonly #sinks = new Map<string, GraphNode>()
+  readonly #timed: ReadonlySet<Subtopology>
+  readonly #delaysMs = new Map<GraphNode, number>()
+  /** Sets of source topics whose records meet, and so must measure the same time. */
+  readonly #domains: readonly (readonly string[])[]
+
+  constructor(topology: Topology) {
+    this.#topology = topology
+    const internal = new Set(topology.internalTopics.map(({ name }) => name))
+    for (const node of topology.nodes) {
+      for (const child of node.children)
+        this.#parents.set(child, [...(this.#parents.get(child) ?? []), node])
+      const { role } = node
+      if (role.type === 'sink' && role.topic !== undefined && internal.has(role.topic))
+        this.#sinks.set(role.topic, node)
+    }
+    const users = topology.subtopologies.filter(({ nodes, sourceTopics }) => {
+      const isRepartitioned = sourceTopics.some((topic) => internal.has(topic))
+      return nodes.some(
+        ({ time }) => time.hasTimers === true || (isRepartitioned && time.table !== undefined),
+      )
+    })
+    this.#timed = reachable(users, (part) => this.#writersOf(part))
+    const stamped = [...this.#timed].flatMap((part) => [...this.stampedSinks(part).values()])
+    const meetings = [...stamped, ...topology.nodes.filter(({ time }) => time.hasTimers === true)]
+    this.#domains = meetings.map((node) =>
+      topicsOf(reachable([node], (each) => this.#feedersOf(each))).filter(
+        (topic) => !internal.has(topic),
+      ),
+    )
+  }
+
+  /** True if the subtopology uses time, or is upstream of one that does. */
+  isTimed(part: Subtopology): boolean {
+    return this.#timed.has(part)
+  }
+
+  /** Returns the repartition topics to which a subtopology writes stamps and markers, with their sink nodes. */
+  stampedSinks({ nodes }: Subtopology): ReadonlyMap<string, GraphNode> {
+    const read = [...this.#timed].flatMap(({ sourceTopics }) => sourceTopics)
+    return new Map(
+      [...this.#sinks].filter(([topic, sink]) => nodes.includes(sink) && read.includes(topic)),
+    )
+  }
+
+  /** Returns the node, and the nodes of its task that determine its watermark. */
+  upstreamOf(node: GraphNode): ReadonlySet<GraphNode> {
+    return reachable([node], (each) => this.#parentsOf(each))
+  }
+
+  /** Returns the input topics that determine a node's watermark. */
+  inputsOf(node: GraphNode): readonly string[] {
+    return topicsOf(this.upstreamOf(node))
+  }
+
+  /** Returns how long the operators before a node may hold a record back, in event time. Infinity if it is unknown. */
+  delayMsBefore(node: GraphNode): number {
+    let ms = this.#delaysMs.get(node)
+    if (ms !== undefined) return ms
+    ms = this.#hasSecondaryTime(node) ? Infinity : 0
+    for (const feeder of this.#feedersOf(node))
+      ms = Math.max(ms, this.delayMsBefore(feeder) + (feeder.time.delayMs ?? 0))
+    this.#delaysMs.set(node, ms)
+    return ms
+  }
+
+  /** Returns the source topics whose watermarks an idle partition of this topic follows. */
+  domainOf(topic: string): readonly string[] {
+    return connected(topic, this.#domains)
+  }
+
+  /** Returns the source topics whose records may have to wait for this topic. */
+  relatedTo(topic: string): readonly string[] {
+    const groups = Array.from(this.#timed, (part) => [
+      ...part.sourceTopics,
+      ...this.stampedSinks(part).keys(),
+    ])
+    return connected(topic, groups).filter((name) => !this.#sinks.has(name))
+  }
+
+  /** Sorts a task's inputs for ties: a lookup sees the table's changes that have its own timestamp. */
+  tablesFirst<T extends { readonly name: string }>(
+    part: Subtopology,
+    inputs: readonly T[],
+  ): readonly T[] {
+    const lookups = this.#lookupsOf(part)
+    const rankOf = ({ name }: T): number => {
+      if (!lookups.some(({ tables }) => tables.includes(name))) return 2
+      return lookups.some(({ streams }) => streams.includes(name)) ? 1 : 0
+    }
+    return inputs.toSorted((one, other) => rankOf(one) - rankOf(other))
+  }
+
+  waitOf(part: Subtopology, topic: string, other: string): Wait {
+    if (topic === other) return 'none'
+    const upstream = reachable([part], (each) => this.#writersOf(each))
+    const sinks = [...this.stampedSinks(part)]
+    const loops = sinks.flatMap(([name, sink]) =>
+      [...upstream].some(({ sourceTopics }) => sourceTopics.includes(name)) ? [sink] : [],
+    )
+    const feeding = topicsOf(
+      reachable(loops, (node) => [...this.#parentsOf(node), ...listOf(node.time.table)]),
+    )
+    if (feeding.includes(topic)) {
+      const writers = reachable(this.#writersOf({ sourceTopics: [other] }), (each) =>
+        this.#writersOf(each),
+      )
+      // An input outside the loop waits for the loop's output, so the loop cannot wait for it either.
+      if (writers.has(part) || !feeding.includes(other)) return 'none'
+    }
+    const shared = sinks.map(([, sink]) => this.inputsOf(sink))
+    return shared.some((all) => all.includes(topic) && all.includes(other)) ? 'watermark' : 'order'
+  }
+
+  /** Returns the names of the stream-table joins whose two sides cannot wait for each other. */
+  unorderedJoins(): readonly string[] {
+    return [...this.#timed].flatMap((part) => {
+      const isUnordered = (one: string, other: string): boolean =>
+        one !== other &&
+        [this.waitOf(part, one, other), this.waitOf(part, other, one)].includes('none')
+      return this.#lookupsOf(part).flatMap(({ name, streams, tables }) =>
+        streams.some((stream) => tables.some((table) => isUnordered(stream, table))) ? [name] : [],
+      )
+    })
+  }
+
+  #lookupsOf({ nodes }: Subtopology) {
+    return nodes.flatMap((node) =>
+      listOf(node.time.table).map((table) => {
+        return { name: node.name, streams: this.inputsOf(node), tables: this.inputsOf(table) }
+      }),
+    )
+  }
+
+  #parentsOf(node: GraphNode): readonly GraphNode[] {
+    return node.time.sides ?? this.#parents.get(node) ?? []
+  }
+
+  /** Like `#parentsOf`, but continues through repartition topics. */
+  #feedersOf(node: GraphNode): readonly GraphNode[] {
+    const { role } = node
+    return role.type === 'source' ? listOf(this.#sinks.get(role.topic)) : this.#parentsOf(node)
+  }
+
+  #writersOf({ sourceTopics }: Pick<Subtopology, 'sourceTopics'>): readonly Subtopology[] {
+    return this.#topology.subtopologies.filter(({ sinkTopics }) =>
+      sinkTopics.some((topic) => this.#sinks.has(topic) && sourceTopics.includes(topic)),
+    )
+  }
+
+  /** A partition has one watermark. If several sources read it, the last timestamp extractor sets it. */
+  #hasSecondaryTime(node: GraphNode): boolean {
+    const own = node.role
+    if (own.type !== 'source') return false
+    const part = this.#topology.subtopologies.find(({ nodes }) => nodes.includes(node))
+    const last = part?.nodes.findLast(
+      ({ role }) => role.type === 'source' && role.topic === own.topic && role.timeOf !== undefined,
+    )
+    return last !== undefined && last !== node
+  }
+}
+
+function reachable<T>(from: readonly T[], next: (item: T) => readonly T[]): ReadonlySet<T> {
+  const found = new Set(from)
+  for (const item of found) for (const other of next(item)) found.add(other)
+  return found
+}
+
+function connected(topic: string, groups: readonly (readonly string[])[]): readonly string[] {
+  return [...reachable([topic], (each) => groups.filter((group) => group.includes(each)).flat())]
+}
+
+function topicsOf(nodes: ReadonlySet<GraphNode>): readonly string[] {
+  return [...new Set([...nodes].flatMap(({ role }) => (role.type === 'source' ? role.topic : [])))]
+}
+
+function listOf(node: GraphNode | undefined): readonly GraphNode[] {
+  return node === undefined ? [] : [node]
+}

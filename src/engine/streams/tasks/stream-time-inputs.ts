@@ -1,0 +1,103 @@
+/**
+ * Orders a task's input without watermarks, as Kafka Streams does. Among the next records of its partitions, the oldest
+ * is processed first. If a partition has no buffered record but is known to have more, the task waits for it (KIP-695).
+ */
+import { decodePosition, encodePosition } from '../../../core/topology/time/input-report.ts'
+import {
+  isMarker,
+  progressValueOf,
+  withoutProgress,
+  writerOf,
+} from '../../../core/topology/time/progress-header.ts'
+import { isProcessed, type MergePosition } from '../../../core/topology/time/writer-merge.ts'
+import { bytesRecordOf } from './partition-input.ts'
+import {
+  type NextRecord,
+  type SourcePosition,
+  type TaskInputs,
+  type TaskSource,
+} from './task-inputs.ts'
+
+interface Lane {
+  readonly source: TaskSource
+  /** What the task had processed beyond the committed offset, if it ran with watermarks before. */
+  resumed: MergePosition
+  next: NextRecord | undefined
+  /** The time of `next`, once it has been extracted. */
+  timeMs: number | undefined
+}
+
+export class StreamTimeInputs implements TaskInputs {
+  readonly #lanes: readonly Lane[]
+  readonly #eventTimeOf: (next: NextRecord) => number
+
+  /** The earlier of `sources` wins a tie. */
+  constructor(sources: readonly TaskSource[], eventTimeOf: (next: NextRecord) => number) {
+    const resumed = decodePosition('')
+    this.#lanes = sources.map((source) => ({ source, resumed, next: undefined, timeMs: undefined }))
+    this.#eventTimeOf = eventTimeOf
+    // Only a leader knows that an input has no older record to wait for.
+    if (sources.length > 1) for (const { input } of sources) input.reader.replica.pinToLeader()
+  }
+
+  start(): void {
+    for (const lane of this.#lanes) lane.resumed = decodePosition(lane.source.metadata)
+  }
+
+  hasNext(): boolean {
+    return this.next() !== undefined
+  }
+
+  next(): NextRecord | undefined {
+    const lanes = this.#lanes
+    if (lanes.length === 1) return lanes[0] && peek(lanes[0])
+    let oldest: NextRecord | undefined
+    let oldestMs = Infinity
+    for (const lane of lanes) {
+      const next = peek(lane)
+      if (next === undefined) {
+        if (lane.source.input.isAtEnd()) continue
+        return undefined
+      }
+      lane.timeMs ??= this.#eventTimeOf(next)
+      if (lane.timeMs >= oldestMs) continue
+      oldest = next
+      oldestMs = lane.timeMs
+    }
+    return oldest
+  }
+
+  take({ source }: NextRecord): void {
+    source.input.take()
+  }
+
+  positionOf(source: TaskSource): SourcePosition {
+    const offset = source.input.reader.position
+    const own = this.#lanes.filter((lane) => lane.source === source)
+    return { offset, entries: own.flatMap(({ resumed }) => encodePosition(resumed, offset ?? 0)) }
+  }
+}
+
+/** Returns a partition's next record, without anything that watermarks have left in a repartition topic. */
+function peek(lane: Lane): NextRecord | undefined {
+  const { source, resumed } = lane
+  for (let record = source.input.peek(); record !== undefined; record = source.input.peek()) {
+    if (lane.next?.record === record) return lane.next
+    let bytes = bytesRecordOf(record)
+    if (source.isRepartition && (bytes.headers.length > 0 || record.offset < resumed.end)) {
+      const value = progressValueOf(bytes.headers)
+      if (
+        isMarker(bytes.headers) ||
+        isProcessed(resumed, value && writerOf(value), record.offset)
+      ) {
+        source.input.take()
+        continue
+      }
+      bytes = bytesRecordOf(record, withoutProgress(bytes.headers))
+    }
+    lane.next = { source, record, bytes }
+    lane.timeMs = undefined
+    return lane.next
+  }
+  return undefined
+}

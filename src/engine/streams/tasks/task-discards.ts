@@ -1,0 +1,63 @@
+/** Counts and logs the records for which an active task gave no result, and warns of the causes that it recognizes. */
+import { partitionOfKey } from '../../../core/client/murmur2.ts'
+import { Discards, type MissCause, missCauses } from '../../../core/topology/discards.ts'
+import { type DropReason, type JoinMisses } from '../../../core/topology/operator.ts'
+import { PartitionerCheck } from '../../../core/topology/partitioner-check.ts'
+import { OperatorError } from '../../../core/topology/topology-error.ts'
+import { type Telemetry } from '../../ports/telemetry.ts'
+import { type PlannedTask } from '../plan/task-plan.ts'
+import { type FailedRecord } from '../streams-options.ts'
+import { DroppedRecordLog } from './dropped-record-log.ts'
+import { type TaskContext } from './task-context.ts'
+import { type NextRecord } from './task-inputs.ts'
+
+export class TaskDiscards {
+  readonly counts = new Discards()
+  readonly #log: DroppedRecordLog
+  readonly #telemetry: Telemetry
+  readonly #partitioners: PartitionerCheck | undefined
+
+  constructor({ part }: PlannedTask, { telemetry, clock, coPartitions }: TaskContext) {
+    this.#telemetry = telemetry
+    this.#log = new DroppedRecordLog(telemetry, clock)
+    const joins = coPartitions.filter(({ topics }) =>
+      topics.every((topic) => part.sourceTopics.includes(topic)),
+    )
+    this.#partitioners = joins.length === 0 ? undefined : new PartitionerCheck(joins)
+  }
+
+  dropped(operator: string, reason: DropReason, record: FailedRecord | undefined): void {
+    this.counts.of(operator)[reason === 'they arrived too late' ? 'lateCount' : 'droppedCount']++
+    this.#log.dropped(operator, reason, record)
+  }
+
+  /** Counts a record that failed and was skipped or dead-lettered. */
+  failed(error: unknown, record: FailedRecord | undefined): void {
+    if (error instanceof OperatorError) this.counts.of(error.operator).droppedCount++
+    this.#log.failed(error, record)
+  }
+
+  missesOf(operator: string): JoinMisses {
+    return {
+      count: () => {
+        this.counts.of(operator).unmatchedCount++
+      },
+      explain: (cause) => {
+        this.#explain(operator, cause)
+      },
+    }
+  }
+
+  checkPartition({ source: { topic }, record, bytes: { key } }: NextRecord): void {
+    if (this.#partitioners?.needsSample(topic.name) !== true || key === undefined) return
+    const isDefault = partitionOfKey(key, topic.partitionCount) === record.partition
+    for (const operator of this.#partitioners.add(topic.name, isDefault, topic.partitionCount))
+      this.#explain(operator, 'partitioner')
+  }
+
+  #explain(operator: string, cause: MissCause): void {
+    this.counts.of(operator).cause = cause
+    const reason = `${operator} is missing matches: ${missCauses[cause]}`
+    this.#telemetry.log('warn', 'streams-join-misses', { operator, reason })
+  }
+}

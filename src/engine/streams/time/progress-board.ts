@@ -1,0 +1,137 @@
+/**
+ * One thread's view of the event time of all input partitions of its application. Local tasks report directly, and
+ * remote ones through their committed offsets. The view may be stale: that delays results, but never makes a record
+ * late, because only the markers in a repartition topic release its records.
+ */
+import { present } from '../../../base/assert.ts'
+import { type FetchedOffset } from '../../../core/api/group-offsets.ts'
+import { decodeReport, type InputReport } from '../../../core/topology/time/input-report.ts'
+import { type SourceSummary } from '../../../core/topology/time/source-watermark.ts'
+import { type TimePlan } from '../../../core/topology/time/time-plan.ts'
+import { type Clock } from '../../ports/clock.ts'
+import { type PlannedTask, type TaskTopic } from '../plan/task-plan.ts'
+import { type StreamsOptions } from '../streams-options.ts'
+
+type TimeOptions = Required<Pick<StreamsOptions, 'idlePartitionMs' | 'whenIdle' | 'cachedBytesMax'>>
+
+interface TopicProgress {
+  readonly topic: TaskTopic
+  /** By partition. Undefined until the partition's task has reported. */
+  readonly reports: (InputReport | undefined)[]
+  readonly local: Map<number, () => InputReport>
+  readonly domain: readonly string[]
+  readonly related: readonly string[]
+}
+
+interface TopicSummary {
+  /** The lowest watermark of the topic's partitions. */
+  readonly slowestMs: number
+  readonly domain: SourceSummary
+  readonly related: SourceSummary
+}
+
+/** The wall clock is followed in steps, so that an idle application does not send markers continuously. */
+const wallStepMs = 250
+
+export class ProgressBoard {
+  readonly plan: TimePlan
+  readonly options: TimeOptions
+  /** One input's share of the memory for records that wait for a watermark. */
+  waitingBytesMax = Infinity
+  /** True if some input has reached that limit. */
+  isStalled = false
+  readonly #clock: Clock
+  readonly #topics = new Map<string, TopicProgress>()
+  readonly #writerCounts = new Map<string, number>()
+  #summaries = new Map<string, TopicSummary>()
+  #summariesText = ''
+
+  constructor(plan: TimePlan, tasks: readonly PlannedTask[], options: TimeOptions, clock: Clock) {
+    this.plan = plan
+    this.options = options
+    this.#clock = clock
+    for (const { part, partition, topics } of tasks) {
+      if (!plan.isTimed(part) || partition > 0) continue
+      const writerCount = tasks.filter((task) => task.part === part).length
+      for (const name of plan.stampedSinks(part).keys()) this.#writerCounts.set(name, writerCount)
+      for (const topic of topics) {
+        const reports = Array.from({ length: topic.partitionCount }, () => undefined)
+        const peers = { domain: plan.domainOf(topic.name), related: plan.relatedTo(topic.name) }
+        this.#topics.set(topic.name, { topic, reports, local: new Map(), ...peers })
+      }
+    }
+    this.refresh()
+  }
+
+  /** The number of tasks that write each repartition topic with stamps. */
+  get writerCounts(): ReadonlyMap<string, number> {
+    return this.#writerCounts
+  }
+
+  /** True if this thread has some of the inputs, but not all. */
+  get needsRemote(): boolean {
+    const all = [...this.#topics.values()]
+    return (
+      all.some(({ local }) => local.size > 0) &&
+      all.some(({ local, reports }) => local.size < reports.length)
+    )
+  }
+
+  topicOf(name: string): TopicProgress {
+    return present(this.#topics.get(name), `the progress of ${name}`)
+  }
+
+  /** As of the last `refresh`. */
+  summaryOf(name: string): TopicSummary {
+    return present(this.#summaries.get(name), `the progress of ${name}`)
+  }
+
+  /** Returns the wall-clock time, if idle inputs follow it. */
+  followedWallMs(): number | undefined {
+    if (this.options.whenIdle === 'wait') return undefined
+    return Math.floor(this.#clock.wallMs() / wallStepMs) * wallStepMs
+  }
+
+  /** Takes the reports of remote tasks from the group's committed offsets. */
+  learn(offsets: readonly FetchedOffset[]): void {
+    const byId = new Map(Array.from(this.#topics.values(), (each) => [each.topic.id, each]))
+    for (const { topicId, partition, committed } of offsets) {
+      const known = byId.get(topicId)
+      if (known === undefined || committed === undefined || known.local.has(partition)) continue
+      if (partition < known.reports.length)
+        known.reports[partition] = decodeReport(committed.metadata)
+    }
+  }
+
+  /** Collects the local reports. Returns true if a summary has changed, so that a waiting task may continue. */
+  refresh(): boolean {
+    const all = [...this.#topics.values()]
+    const localCount = all.reduce((sum, { local }) => sum + local.size, 0)
+    this.waitingBytesMax = this.options.cachedBytesMax / 2 / Math.max(1, localCount)
+    for (const { local, reports } of all)
+      for (const [partition, report] of local) reports[partition] = report()
+    this.isStalled = all.some(({ reports }) => reports.some((report) => report?.isStalled === true))
+    this.#summaries = new Map(
+      all.map(({ topic, reports, domain, related }) => {
+        const slowestMs = Math.min(...reports.map((report) => report?.watermarkMs ?? -1))
+        return [
+          topic.name,
+          { slowestMs, domain: this.#combine(domain), related: this.#combine(related) },
+        ]
+      }),
+    )
+    const before = this.#summariesText
+    this.#summariesText = JSON.stringify([...this.#summaries.values()])
+    return this.#summariesText !== before
+  }
+
+  #combine(names: readonly string[]): SourceSummary {
+    let activeMs = Infinity
+    let agedMs = -1
+    for (const report of names.flatMap((name) => this.topicOf(name).reports)) {
+      if (report?.isIdle !== true) activeMs = Math.min(activeMs, report?.readMs ?? -1)
+      agedMs = Math.max(agedMs, report?.agedMs ?? -1)
+    }
+    return { activeMs, agedMs }
+  }
+}

@@ -1,0 +1,61 @@
+/** Writes one task's event-time progress to one repartition topic: a stamp on each record, and markers to all partitions. */
+import { type OutputRecord, type RecordHeader } from '../../../core/topology/record.ts'
+import { waitingOverheadBytes } from '../../../core/topology/time/lead-limit.ts'
+import {
+  markerHeaders,
+  type Progress,
+  stamperOf,
+} from '../../../core/topology/time/progress-header.ts'
+import { type RecordCollector } from '../producer/record-collector.ts'
+import { type ProgressBoard } from './progress-board.ts'
+import { type TimedInput } from './timed-input.ts'
+
+/** The interval at which an unchanged marker is repeated for a reader that asks for it. */
+const repeatIntervalMs = 1000
+
+export class ProgressWriter {
+  /** The memory that all records so far would take while they wait downstream. */
+  writtenBytes = 0
+  readonly #topic: string
+  readonly #writer: number
+  readonly #stampMs: () => number
+  readonly #stamp: ReturnType<typeof stamperOf>
+  readonly #board: ProgressBoard
+  #sent: (Progress & { readonly bytes: number; readonly atMs: number }) | undefined
+
+  constructor(topic: string, writer: number, stampMs: () => number, board: ProgressBoard) {
+    this.#topic = topic
+    this.#writer = writer
+    this.#stampMs = stampMs
+    this.#stamp = stamperOf(writer)
+    this.#board = board
+  }
+
+  /** Returns the headers with which to write a record. */
+  stamp({ key, value, headers, timestampMs }: OutputRecord): readonly RecordHeader[] {
+    this.writtenBytes += (key?.length ?? 0) + (value?.length ?? 0) + waitingOverheadBytes
+    return this.#stamp(headers, timestampMs, this.#stampMs())
+  }
+
+  /** Sends markers if anything has changed. `inputs` are those whose records reach this topic. */
+  mark(inputs: readonly TimedInput[], collector: RecordCollector, nowMs: number): void {
+    const watermarkMs = this.#stampMs()
+    // A clock that is behind its inputs has timers or held records to come.
+    const isHeld = watermarkMs < Math.min(...inputs.map((input) => input.watermarkMs))
+    const throughMs = isHeld
+      ? watermarkMs - 1
+      : Math.max(watermarkMs - 1, Math.min(...inputs.map((input) => input.throughMs)))
+    const sent = this.#sent
+    const bytes = this.writtenBytes
+    const isSame =
+      sent?.watermarkMs === watermarkMs && sent.throughMs === throughMs && sent.bytes === bytes
+    if (isSame && nowMs - sent.atMs < repeatIntervalMs) return
+    this.#sent = { watermarkMs, throughMs, bytes, atMs: nowMs }
+    const headers = markerHeaders(this.#writer, this.#sent)
+    const { topic, reports } = this.#board.topicOf(this.#topic)
+    for (const [partition, report] of reports.entries()) {
+      if (isSame && report?.lacksProgress !== true) continue
+      collector.add({ topic: topic.fullName, partition, key: undefined, value: undefined, headers })
+    }
+  }
+}

@@ -1,0 +1,124 @@
+/**
+ * The event-time duties of one `StreamThread`: it decides whether the group can use watermarks, polls the progress of
+ * remote tasks, and says when progress must be sent. It does nothing for a topology that does not use time.
+ */
+import { type DescribedMember } from '../../../core/api/consumer-groups.ts'
+import { type FetchedOffset } from '../../../core/api/group-offsets.ts'
+import { writerCountMax } from '../../../core/topology/time/input-report.ts'
+import { TimePlan } from '../../../core/topology/time/time-plan.ts'
+import { type Topology } from '../../../core/topology/topology.ts'
+import { type ClientPorts } from '../../client/cluster/cluster-view.ts'
+import { sleep } from '../../runtime/sleep.ts'
+import { type TaskPlan } from '../plan/task-plan.ts'
+import { type StreamsOptions } from '../streams-options.ts'
+import { ProgressBoard } from './progress-board.ts'
+
+const tagKey = 'sluice.time'
+const pollIntervalMs = 250
+/** The interval of polls and commits while an input is stalled, and the shortest interval between markers. */
+const hurryIntervalMs = 100
+/** Each writer sends a marker to each partition, so markers are rarer in larger topics. */
+const markerMsPerWriter = 8
+
+export class ThreadTime {
+  /** Undefined with `time: 'stream-time'`. */
+  readonly plan: TimePlan | undefined
+  readonly #ports: Pick<ClientPorts, 'clock' | 'telemetry'>
+  readonly #board: ProgressBoard | undefined
+  readonly #writerCount: number
+  #mode: 'unknown' | 'watermarks' | 'stream-time'
+  #markedAtMs = -Infinity
+
+  constructor(
+    app: {
+      readonly topology: Topology
+      readonly plan: TaskPlan
+      readonly options: Required<StreamsOptions>
+    },
+    ports: Pick<ClientPorts, 'clock' | 'telemetry'>,
+  ) {
+    const { topology, options } = app
+    const plan = options.time === 'watermarks' ? new TimePlan(topology) : undefined
+    const isTimed = plan !== undefined && topology.subtopologies.some((part) => plan.isTimed(part))
+    this.plan = plan
+    this.#ports = ports
+    this.#board = isTimed
+      ? new ProgressBoard(plan, app.plan.tasks, options, ports.clock)
+      : undefined
+    this.#writerCount = Math.max(0, ...(this.#board?.writerCounts.values() ?? []))
+    this.#mode = isTimed ? 'unknown' : 'stream-time'
+    for (const operator of plan?.unorderedJoins() ?? []) {
+      const reason = `${operator} may miss table rows or see them early, because its task also writes a repartition topic that the join depends on. Send both sides of the join through repartition()`
+      ports.telemetry.log('warn', 'streams-join-unordered', { operator, reason })
+    }
+  }
+
+  /** The client tags with which this member announces that it uses watermarks. */
+  get tags(): Readonly<Record<string, string>> {
+    return this.#board === undefined ? {} : { [tagKey]: 'watermarks' }
+  }
+
+  /** Undefined while the tasks use stream time. */
+  get board(): ProgressBoard | undefined {
+    return this.#mode === 'watermarks' ? this.#board : undefined
+  }
+
+  /** No task may start until this is true. */
+  get isDecided(): boolean {
+    return this.#mode !== 'unknown'
+  }
+
+  /** Chooses the time that all members support. Returns true if it has changed, so that the tasks must restart. */
+  decide(members: readonly DescribedMember[]): boolean {
+    if (this.#board === undefined || members.length === 0) return false
+    const obstacle = this.#obstacleIn(members)
+    const mode = obstacle === undefined ? 'watermarks' : 'stream-time'
+    if (mode === this.#mode) return false
+    this.#mode = mode
+    if (obstacle !== undefined) {
+      const reason = `The application uses stream time instead of watermarks, so a backlog can make records late: ${obstacle}`
+      this.#ports.telemetry.log('warn', 'streams-watermarks-off', { reason })
+    }
+    return true
+  }
+
+  /** True at most once per marker interval. */
+  takeMarkerTurn(): boolean {
+    if (this.board === undefined) return false
+    const nowMs = this.#ports.clock.nowMs()
+    const intervalMs = Math.max(hurryIntervalMs, markerMsPerWriter * this.#writerCount)
+    if (nowMs - this.#markedAtMs < intervalMs) return false
+    this.#markedAtMs = nowMs
+    return true
+  }
+
+  /** True if a task waits for progress that only a commit publishes. */
+  isCommitDue(committedAtMs: number): boolean {
+    return (
+      this.board?.isStalled === true && this.#ports.clock.nowMs() - committedAtMs >= hurryIntervalMs
+    )
+  }
+
+  /** Polls the group's offsets until `signal` aborts. */
+  async poll(
+    group: { readonly offsets: (signal: AbortSignal) => Promise<readonly FetchedOffset[]> },
+    signal: AbortSignal,
+  ): Promise<void> {
+    const board = this.#board
+    if (board === undefined) return
+    while (!signal.aborted) {
+      if (board.needsRemote) board.learn(await group.offsets(signal))
+      await sleep(this.#ports.clock, board.isStalled ? hurryIntervalMs : pollIntervalMs, signal)
+    }
+  }
+
+  #obstacleIn(members: readonly DescribedMember[]): string | undefined {
+    if (this.#writerCount > writerCountMax)
+      return `${this.#writerCount} tasks write one repartition topic, and the limit is ${writerCountMax}. Use fewer input partitions`
+    const other = members.find(({ streams }) => streams?.clientTags[tagKey] === undefined)
+    if (other === undefined) return undefined
+    return other.streams === undefined
+      ? 'its group uses the consumer protocol. Upgrade the brokers and all instances, then stop all instances at the same time once'
+      : `${other.clientId} at ${other.host} runs an older version or has time: 'stream-time'. Upgrade or reconfigure it`
+  }
+}

@@ -1,0 +1,188 @@
+/**
+ * Orders the input of a task that uses watermarks, advances its clock, and passes its progress on to the repartition
+ * topics that it writes. `core/topology/time` has the rules.
+ */
+import { present } from '../../../base/assert.ts'
+import { InputOrder } from '../../../core/topology/time/input-order.ts'
+import { encodeReport } from '../../../core/topology/time/input-report.ts'
+import { LeadLimit } from '../../../core/topology/time/lead-limit.ts'
+import { TaskClock } from '../../../core/topology/time/task-clock.ts'
+import { type PlannedTask } from '../plan/task-plan.ts'
+import { type RecordCollector } from '../producer/record-collector.ts'
+import { bytesRecordOf } from '../tasks/partition-input.ts'
+import {
+  type NextRecord,
+  type SourcePosition,
+  type TaskInputs,
+  type TaskSource,
+} from '../tasks/task-inputs.ts'
+import { type ProgressBoard } from './progress-board.ts'
+import { ProgressWriter } from './progress-writer.ts'
+import { RepartitionInput } from './repartition-input.ts'
+import { SourceInput } from './source-input.ts'
+import { type TimedInput } from './timed-input.ts'
+
+interface TaskHooks {
+  readonly eventTimeOf: (next: NextRecord) => number
+  /** Handles the error of a timer. Throws if the task must stop. */
+  readonly onError: (error: unknown) => void
+}
+
+export class WatermarkInputs implements TaskInputs {
+  readonly clock: TaskClock
+  readonly #planned: PlannedTask
+  readonly #sources: readonly TaskSource[]
+  readonly #board: ProgressBoard
+  readonly #hooks: TaskHooks
+  /** By repartition topic, with the input topics whose records reach it. */
+  readonly #sinks = new Map<
+    string,
+    { readonly writer: ProgressWriter; readonly topics: readonly string[] }
+  >()
+  readonly #leads = new Map<TimedInput, LeadLimit>()
+  #inputs: readonly TimedInput[] = []
+  #order = new InputOrder<TimedInput>([], () => 'none')
+  #chosen: TimedInput | undefined
+  /** The only input, if it is a user's topic. Its records need no ordering, and get their stamps in `onEventTime`. */
+  #direct: SourceInput | undefined
+
+  /** The earlier of `sources` wins a tie. */
+  constructor(
+    planned: PlannedTask,
+    sources: readonly TaskSource[],
+    board: ProgressBoard,
+    hooks: TaskHooks,
+  ) {
+    const { part, partition } = planned
+    const { plan } = board
+    this.#planned = planned
+    this.#sources = sources
+    this.#board = board
+    this.#hooks = hooks
+    const topics = sources.map(({ topic }) => topic.name)
+    this.clock = new TaskClock(plan, { nodes: part.nodes, topics }, hooks.onError)
+    for (const [name, sink] of plan.stampedSinks(part)) {
+      const writer = new ProgressWriter(name, partition, this.clock.stampsOf(sink), board)
+      this.#sinks.set(name, { writer, topics: plan.inputsOf(sink) })
+    }
+  }
+
+  get waitingCount(): number {
+    return this.#inputs.reduce((sum, { waitingCount }) => sum + waitingCount, 0)
+  }
+
+  /** The lowest watermark of the inputs, or -1. */
+  get watermarkMs(): number {
+    return Math.min(...this.#inputs.map(({ watermarkMs }) => watermarkMs))
+  }
+
+  /** Returns undefined if the topic's records have no stamps. */
+  writerOf(topic: string): ProgressWriter | undefined {
+    return this.#sinks.get(topic)?.writer
+  }
+
+  start(): void {
+    const { part, partition } = this.#planned
+    const board = this.#board
+    this.#inputs = this.#sources.map((source) => {
+      const { name } = source.topic
+      const clock = this.clock.input(name)
+      const input = source.isRepartition
+        ? new RepartitionInput(source, clock, present(board.writerCounts.get(name), name))
+        : new SourceInput(source, clock, board, this.#hooks.eventTimeOf)
+      board.topicOf(name).local.set(partition, () => input.report())
+      this.#leads.set(input, new LeadLimit())
+      return input
+    })
+    this.#order = new InputOrder(this.#inputs, (input, other) =>
+      board.plan.waitOf(part, input.source.topic.name, other.source.topic.name),
+    )
+    const [first] = this.#inputs
+    const hasOneSource = part.nodes.filter(({ role }) => role.type === 'source').length === 1
+    if (hasOneSource && first instanceof SourceInput) this.#direct = first
+  }
+
+  close(): void {
+    for (const { source } of this.#inputs)
+      this.#board.topicOf(source.topic.name).local.delete(this.#planned.partition)
+  }
+
+  /** Applies the passage of time and the progress of other tasks. Call it before each step. */
+  update(nowMs: number): void {
+    const board = this.#board
+    for (const [input, lead] of this.#leads) {
+      const { name } = input.source.topic
+      if (input instanceof SourceInput) input.observe(nowMs)
+      let bytes = 0
+      for (const { writer, topics } of this.#sinks.values())
+        if (topics.includes(name)) bytes += writer.writtenBytes
+      const own = { watermarkMs: input.clock.ms, bytes }
+      input.isLeading = lead.isExceeded(own, board.summaryOf(name).slowestMs, board.waitingBytesMax)
+    }
+    if (this.#direct !== undefined) this.#advanceTo(this.#direct, this.#direct.watermarkMs)
+    else if (!this.hasNext() && this.#waitsForWatermark())
+      for (const input of this.#inputs) if (input instanceof SourceInput) input.readAhead()
+  }
+
+  hasNext(): boolean {
+    const direct = this.#direct
+    if (direct === undefined) return this.#choose() !== undefined
+    return !direct.isLeading && direct.source.input.peek() !== undefined
+  }
+
+  next(): NextRecord | undefined {
+    const direct = this.#direct
+    if (direct !== undefined) {
+      const record = direct.isLeading ? undefined : direct.source.input.peek()
+      return record && { source: direct.source, record, bytes: bytesRecordOf(record) }
+    }
+    const input = this.#choose()
+    this.#chosen = input
+    this.clock.advance()
+    if (input?.head === undefined) return undefined
+    const { record, headers, stampMs } = input.head
+    this.clock.stampMs = stampMs
+    return { source: input.source, record, bytes: bytesRecordOf(record, headers) }
+  }
+
+  /** See `TaskOptions.onEventTime`. */
+  onEventTime(timeMs: number): void {
+    const direct = this.#direct
+    if (direct !== undefined) this.#advanceTo(direct, direct.watermark.read(timeMs))
+  }
+
+  take({ source }: NextRecord): void {
+    if (this.#direct === undefined) this.#chosen?.take()
+    else source.input.take()
+  }
+
+  /** Sends the task's progress to the repartition topics, after the records that it has written. */
+  mark(collector: RecordCollector, nowMs: number): void {
+    for (const { writer, topics } of this.#sinks.values()) {
+      const inputs = this.#inputs.filter(({ source }) => topics.includes(source.topic.name))
+      writer.mark(inputs, collector, nowMs)
+    }
+  }
+
+  positionOf(source: TaskSource): SourcePosition {
+    const input = present(this.#inputs[this.#sources.indexOf(source)], source.topic.name)
+    const { offset, entries } = input.position()
+    return { offset, entries: [...entries, encodeReport(input.report())] }
+  }
+
+  #advanceTo({ clock }: SourceInput, ms: number): void {
+    if (ms <= clock.targetMs) return
+    clock.targetMs = ms
+    this.clock.advance()
+  }
+
+  #choose(): TimedInput | undefined {
+    for (const input of this.#inputs) input.fill()
+    return this.#order.next()
+  }
+
+  /** False if the task only waits for a fetch. */
+  #waitsForWatermark(): boolean {
+    return this.#inputs.some(({ head, source }) => head === undefined && source.input.isAtEnd())
+  }
+}

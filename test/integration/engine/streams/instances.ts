@@ -1,0 +1,67 @@
+/** Runs instances of a Streams application on simulated machines that a test can kill, and collects their output. */
+import { type Client } from '../../../../src/app/sdk/client.ts'
+import { type TestCluster } from '../../../../src/app/testkit/index.ts'
+import { type Topology } from '../../../../src/core/topology/topology.ts'
+import { ClusterClient } from '../../../../src/engine/client/client.ts'
+import { type ConsumedRecord } from '../../../../src/engine/client/consumer/consumed-record.ts'
+import { type TopicHandle } from '../../../../src/engine/client/topic-handle.ts'
+import { StreamsApp } from '../../../../src/engine/streams/streams-app.ts'
+import { type StreamsOptions } from '../../../../src/engine/streams/streams-options.ts'
+import { type TaskMetrics } from '../../../../src/engine/streams/tasks/task-context.ts'
+import { type SimMachine } from '../../../../src/sim/runtime/sim-machine.ts'
+
+export interface Instance {
+  readonly app: StreamsApp
+  readonly machine: SimMachine
+  readonly warnings: readonly string[]
+  readonly kill: () => void
+  /** Returns the metrics of the running tasks. Throws the error that has stopped the instance. */
+  readonly tasks: () => readonly TaskMetrics[]
+}
+
+/** Starts an instance of the application `app` in the background. */
+export function startInstance(
+  test: TestCluster,
+  topology: Topology,
+  options: Partial<StreamsOptions> = {},
+): Instance {
+  const { machine, ports } = test.parts().cluster.clientMachine()
+  const warnings: string[] = []
+  const log: typeof ports.telemetry.log = (level, event, fields) => {
+    if (level === 'warn') warnings.push(`${event}: ${String(fields?.['reason'])}`)
+  }
+  const bootstrap = test
+    .parts()
+    .cluster.bootstrap()
+    .map(({ host, port }) => `${host}:${port}`)
+  const client = new ClusterClient({ ...ports, telemetry: { log } }, { bootstrap })
+  const app = new StreamsApp(client, topology, { applicationId: 'app', ...options })
+  const failures: unknown[] = []
+  Promise.all([app.start(), app.finished]).catch((cause: unknown) => failures.push(cause))
+  return {
+    app,
+    machine,
+    warnings,
+    kill: (): void => {
+      machine.kill()
+    },
+    tasks: () => {
+      if (failures.length > 0) throw failures[0]
+      return app.metrics().filter(({ state }) => state === 'running')
+    },
+  }
+}
+
+/** Returns a list that receives a topic's records until the client closes. */
+export function collect<K, V>(
+  client: Client,
+  from: TopicHandle<K, V>,
+): readonly ConsumedRecord<K, V>[] {
+  const records: ConsumedRecord<K, V>[] = []
+  const read = async (): Promise<void> => {
+    for await (const record of client.consumer({ from: 'earliest' }).subscribe(from))
+      records.push(record)
+  }
+  read().catch(() => records.splice(0))
+  return records
+}

@@ -1,0 +1,109 @@
+/**
+ * The result of a query over its whole input, from the definitions of the operators. It knows nothing of partitions,
+ * watermarks or stores, and imports nothing from the library.
+ */
+import {
+  digest,
+  isKept,
+  type JoinQuery,
+  newKeyOf,
+  type Query,
+  type QueryCase,
+  type Row,
+  type WindowQuery,
+} from './random-query.ts'
+
+export function batchResult(query: Query, input: QueryCase['input']): readonly Row[] {
+  if (query.type === 'source') return input.get(query.name) ?? []
+  const sorted = (of: Query) =>
+    batchResult(of, input).toSorted((one, two) => one.timeMs - two.timeMs)
+  const rows = sorted(query.from)
+  const others = 'other' in query ? sorted(query.other) : []
+  switch (query.type) {
+    case 'repartition':
+    case 'merge':
+      return [...rows, ...others]
+    case 'filter':
+      return rows.filter(({ value }) => isKept(query.name, value))
+    case 'rekey':
+      return rows.map((row) => ({ ...row, key: newKeyOf(query.name, row.value) }))
+    case 'running':
+      return rows.map((row, at) => {
+        const earlier = rows.slice(0, at + 1).filter(({ key }) => key === row.key)
+        return {
+          ...row,
+          value: earlier.reduce((state, { value }) => `${digest(state + value)}`, ''),
+        }
+      })
+    case 'lookup':
+      return rows.flatMap((row) => {
+        const found = others.findLast(({ key, timeMs }) => key === row.key && timeMs <= row.timeMs)
+        if (found === undefined && query.kind === 'join') return []
+        return { ...row, value: `${row.value}+${found?.value ?? ''}` }
+      })
+    case 'join':
+      return joined(query, rows, others)
+    case 'window':
+      return [...new Set(rows.map(({ key }) => key))].flatMap((key) =>
+        windowSums(
+          query,
+          rows.filter((row) => row.key === key),
+        ),
+      )
+  }
+}
+
+function windowSums(query: WindowQuery, rows: readonly Row[]): readonly Row[] {
+  const times = rows.map(({ timeMs }) => timeMs)
+  return rangesOf(query, times).flatMap(([firstMs, lastMs]) => {
+    const inside = rows.filter(({ timeMs }) => timeMs >= firstMs && timeMs <= lastMs)
+    const sum = inside.reduce((total, { value }) => total + digest(value), 0)
+    return inside.slice(-1).map((newest) => ({ ...newest, value: `${firstMs}:${sum}` }))
+  })
+}
+
+/** A form in which results can be compared regardless of their order. */
+export function linesOf(rows: readonly Row[]): readonly string[] {
+  return rows.map(({ key, value, timeMs }) => `${timeMs} ${key} ${value}`).sort()
+}
+
+function joined(
+  { kind, beforeMs, afterMs }: JoinQuery,
+  lefts: readonly Row[],
+  rights: readonly Row[],
+): readonly Row[] {
+  const isPair = (left: Row, right: Row): boolean =>
+    left.key === right.key &&
+    right.timeMs >= left.timeMs - beforeMs &&
+    right.timeMs <= left.timeMs + afterMs
+  const fromLeft = lefts.flatMap((left) => {
+    const matches = rights.filter((right) => isPair(left, right))
+    if (matches.length === 0 && kind !== 'join') return { ...left, value: `${left.value}+` }
+    return matches.map(({ key, value, timeMs }) => {
+      return { key, value: `${left.value}+${value}`, timeMs: Math.max(left.timeMs, timeMs) }
+    })
+  })
+  const alone = rights.filter(
+    (right) => kind === 'outerJoin' && !lefts.some((left) => isPair(left, right)),
+  )
+  return [...fromLeft, ...alone.map((right) => ({ ...right, value: `+${right.value}` }))]
+}
+
+/** Returns the first and last millisecond of the windows around these ascending times. */
+function rangesOf(
+  { kind, sizeMs }: WindowQuery,
+  times: readonly number[],
+): readonly (readonly [number, number])[] {
+  if (kind === 'session') {
+    const firsts = times.filter((ms, at) => ms - (times[at - 1] ?? -Infinity) > sizeMs)
+    return firsts.map((ms, at) => [ms, (firsts[at + 1] ?? Infinity) - 1])
+  }
+  const halfMs = sizeMs / 2
+  const starts = times.flatMap((ms) => {
+    if (kind === 'sliding') return [ms - sizeMs, ms + 1]
+    return kind === 'tumbling'
+      ? [ms - (ms % sizeMs)]
+      : [ms - (ms % halfMs), ms - (ms % halfMs) - halfMs]
+  })
+  return [...new Set(starts)].map((ms) => [ms, ms + sizeMs - (kind === 'sliding' ? 0 : 1)])
+}

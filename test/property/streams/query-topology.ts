@@ -1,0 +1,98 @@
+/** Builds a random query with the library. Its result goes to the topic `out`. */
+import { type KStream } from '../../../src/core/topology/builder/dsl.ts'
+import { StreamsBuilder } from '../../../src/core/topology/builder/streams-builder.ts'
+import { windows } from '../../../src/core/topology/builder/windows.ts'
+import { type Topology } from '../../../src/core/topology/topology.ts'
+import { serde } from '../../../src/engine/client/serde.ts'
+import { topic, type TopicHandle } from '../../../src/engine/client/topic-handle.ts'
+import {
+  digest,
+  isKept,
+  newKeyOf,
+  type Query,
+  type QueryCase,
+  type WindowQuery,
+} from './random-query.ts'
+
+type Texts = KStream<string | undefined, string>
+
+const text = { value: serde.string }
+const pair = (one = '', other = ''): string => `${one}+${other}`
+
+export const textTopic = (name: string): TopicHandle<string, string> =>
+  topic(name, { key: serde.string, ...text })
+
+export function topologyOf({ query: root, graceMs }: Omit<QueryCase, 'input'>): Topology {
+  const builder = new StreamsBuilder()
+  const build = (query: Query): Texts => {
+    const { name } = query
+    if (query.type === 'source') return builder.stream(textTopic(name))
+    const from = build(query.from)
+    switch (query.type) {
+      case 'filter':
+        return from.filter((value) => isKept(name, value))
+      case 'rekey':
+        return from.selectKey((value) => newKeyOf(name, value))
+      case 'repartition':
+        return from.repartition({ name })
+      case 'merge':
+        return from.merge(build(query.other))
+      case 'running':
+        return from
+          .groupByKey()
+          .aggregate(
+            () => '',
+            (state, value) => `${digest(state + value)}`,
+            { store: name, ...text },
+          )
+          .toStream()
+      case 'lookup':
+        return from[query.kind as 'leftJoin'](
+          build(query.other).toTable({ store: `${name}-rows` }),
+          pair,
+          {
+            name,
+            ...text,
+          },
+        )
+      case 'join': {
+        const { kind, other, beforeMs, afterMs } = query
+        return from[kind as 'outerJoin'](build(other), pair, {
+          store: name,
+          beforeMs,
+          afterMs,
+          graceMs,
+          ...text,
+        })
+      }
+      case 'window':
+        return windowed(from, query, graceMs)
+    }
+  }
+  build(root).to(textTopic('out'))
+  return builder.build()
+}
+
+function windowed(
+  from: Texts,
+  { name, kind, sizeMs, isSuppressed }: WindowQuery,
+  graceMs: number,
+): Texts {
+  const window = {
+    tumbling: windows.tumbling({ sizeMs, graceMs }),
+    hopping: windows.hopping({ sizeMs, advanceMs: sizeMs / 2, graceMs }),
+    sliding: windows.sliding({ differenceMs: sizeMs, graceMs }),
+    session: windows.session({ gapMs: sizeMs, graceMs }),
+  }[kind]
+  const sums = from
+    .groupByKey()
+    .windowedBy(window, { emit: isSuppressed ? 'on-update' : 'on-window-close' })
+    .aggregate(
+      () => 0,
+      (sum, value) => sum + digest(value),
+      { store: name, value: serde.int64, merge: (one: number, other: number) => one + other },
+    )
+  return (isSuppressed ? sums.suppress({ store: `${name}-held`, until: 'window-closes' }) : sums)
+    .toStream()
+    .map((sum, { key, startMs }) => [key, `${startMs}:${sum}`], { key: serde.string, ...text })
+}
