@@ -31,7 +31,7 @@ builder
   })
 
 await using client = new Client({ bootstrap: '127.0.0.1:7092' })
-await client.admin.createTopic('flights', { partitions: 1 })
+await client.admin.createTopic('flights', { partitions: 6 })
 await using producer = client.producer()
 const data = readFileSync('node_modules/vega-datasets/data/flights-20k.json', 'utf8')
 const rows = (JSON.parse(data) as Flight[]).map((value) => ({ value }))
