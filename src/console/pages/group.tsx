@@ -13,6 +13,7 @@ import {
 import { ChangeButton, numberField } from '../components/change.tsx'
 import { History } from '../components/charts.tsx'
 import { type Column, Table } from '../components/table.tsx'
+import { EventTime } from '../components/event-time.tsx'
 import { Topology } from '../components/topology.tsx'
 import { link, recordLink } from '../route.ts'
 import { useQuery } from '../use-query.ts'
@@ -69,6 +70,7 @@ export function Group({ name }: { readonly name: string }): VNode {
             {group.topology.length > 0 && (
               <Section title="Topology">
                 <Topology group={group} />
+                <EventTime group={group} />
               </Section>
             )}
             <Section title="Lag by partition">

@@ -138,6 +138,7 @@ export function StuckNote(props: {
     'no-leader': [link(['topics', topic, 'partitions']), 'View partitions'],
     'no-members': historyLink,
     'no-owner': historyLink,
+    watermark: [link(['streams']), 'View watermarks'],
     rebalance: historyLink,
   }[cause]
   return (

@@ -1,6 +1,7 @@
 /** The Streams page: each application, with its topology and the tasks of its instances. */
 import type { VNode } from 'preact'
 import { PageHeader, Loaded, ResourceLink, Section } from '../components/basics.tsx'
+import { EventTime } from '../components/event-time.tsx'
 import { Topology } from '../components/topology.tsx'
 import { EmptyText, UnresponsiveBrokers } from '../components/unresponsive-brokers.tsx'
 import { useQuery } from '../use-query.ts'
@@ -41,6 +42,7 @@ export function Streams(): VNode {
                   {group.topology.length > 0 && <Topology group={group} />}
                   <Members group={group} />
                 </div>
+                <EventTime group={group} />
               </Section>
             ))
           )

@@ -66,11 +66,17 @@ export function withEntries(metadata: string, entries: readonly string[]): strin
   return metadata.slice(0, metadata.lastIndexOf(' ', keptMax)) + added
 }
 
+export function isStreamsMetadata(metadata = ''): boolean {
+  return metadata.startsWith(`${formatTag} `)
+}
+
 /** Returns the rest of the entry that starts with `prefix`. */
 export function entryOf(metadata: string, prefix: string): string | undefined {
-  const [tag, ...entries] = metadata.split(' ')
-  if (tag !== formatTag) return undefined
-  return entries.find((entry) => entry.startsWith(prefix))?.slice(prefix.length)
+  if (!isStreamsMetadata(metadata)) return undefined
+  return metadata
+    .split(' ')
+    .find((entry) => entry.startsWith(prefix))
+    ?.slice(prefix.length)
 }
 
 /** True if an older version committed progress on these offsets. Its commits do not identify their changelogs. */

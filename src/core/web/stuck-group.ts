@@ -17,6 +17,8 @@ export interface PartitionProgress {
   readonly owner: string | undefined
   /** How long the offset has not advanced despite lag. */
   readonly stuckMs: number
+  /** True if a Streams task holds the partition's records until another partition advances. */
+  readonly awaitsWatermark?: boolean
 }
 
 /**
@@ -63,7 +65,7 @@ export function diagnoseStuckGroup(
   const lagging = partitions
     .filter((each) => lagOf(each) > 0 && (memberCount === 0 || each.stuckMs >= stuckAfterMs))
     .toSorted((left, right) => lagOf(right) - lagOf(left))
-  const [worst] = lagging
+  const worst = lagging.find(({ awaitsWatermark }) => awaitsWatermark !== true) ?? lagging[0]
   if (worst === undefined) return undefined
   if (memberCount === 0)
     return diagnosis(
@@ -89,6 +91,12 @@ export function diagnoseStuckGroup(
       worst,
       'no-owner',
       `No member is assigned ${nameOf(worst)}: the group consumed that topic before, but no member subscribes to it now.`,
+    )
+  if (worst.awaitsWatermark === true)
+    return diagnosis(
+      worst,
+      'watermark',
+      `The records of ${nameOf(worst)} wait for a partition that is behind in event time. The application's watermarks name that partition.`,
     )
   return diagnosis(
     worst,

@@ -252,7 +252,15 @@ const stuckView = described(
   'Why the group is stuck despite having lag; null if it is making progress. In the state Unknown, the last diagnosis.',
   nullable(
     object({
-      cause: enumOf(['no-leader', 'no-members', 'rebalance', 'no-owner', 'transaction', 'record']),
+      cause: enumOf([
+        'no-leader',
+        'no-members',
+        'rebalance',
+        'no-owner',
+        'transaction',
+        'watermark',
+        'record',
+      ]),
       message: text,
       topic: text,
       partition: integer,
@@ -330,6 +338,35 @@ export const groupView = object({
           list(text),
         ),
         changelogs: list(text),
+      }),
+    ),
+  ),
+  watermarks: described(
+    'The event time of each input topic of a Sluice Streams application that uses watermarks.',
+    list(
+      object({
+        topic: text,
+        watermarkMs: nullable(integer),
+        heldBy: described(
+          'The partition that must advance first. Null if the input is idle.',
+          nullable(object({ topic: text, partition: integer })),
+        ),
+      }),
+    ),
+  ),
+  operators: described(
+    'The operators of a Sluice Streams application that have discarded records since its last reset.',
+    list(
+      object({
+        operator: text,
+        lateCount: integer,
+        droppedCount: integer,
+        unmatchedCount: integer,
+        cause: described(
+          'Why a join misses matches, if known.',
+          nullable(enumOf(['newer-table', 'partitioner'])),
+        ),
+        advice: nullable(text),
       }),
     ),
   ),

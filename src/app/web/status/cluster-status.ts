@@ -28,6 +28,8 @@ export interface GroupPosition {
   readonly topicId: TopicId
   readonly partition: number
   readonly committed: number | undefined
+  /** The metadata of the committed offset. Set only if a Sluice Streams application committed it. */
+  readonly metadata?: string | undefined
   /** The next offset that the group has to process. */
   readonly offset: number
   /** Undefined if the leader did not report both ends of the log. */

@@ -9,7 +9,7 @@ import { nextStuckMs } from '../../../core/web/stuck-group.ts'
 import { type ClusterStatus, type GroupPosition, type PolledGroup } from './cluster-status.ts'
 
 export type FetchedOffset = Pick<GroupPosition, 'topicId' | 'partition' | 'committed' | 'shared'> &
-  Partial<Pick<GroupPosition, 'lag'>>
+  Partial<Pick<GroupPosition, 'lag' | 'metadata'>>
 
 export interface FetchedGroup {
   readonly described: DescribedGroup
@@ -63,7 +63,8 @@ export function positionsOf(
   const all = new Map<string, FetchedOffset>(
     [...owned, ...offsets].map((position) => [keyOf(position), position]),
   )
-  return [...all].flatMap(([key, { topicId, partition, committed, shared, lag: shareLag }]) => {
+  return [...all].flatMap(([key, fetched]) => {
+    const { topicId, partition, committed, shared, metadata, lag: shareLag } = fetched
     const polled = topics.get(topicId)?.partitions[partition]
     if (polled === undefined) return []
     const { start, end } = polled
@@ -92,6 +93,7 @@ export function positionsOf(
       memberId: owners.get(key),
       stuckMs,
       shared,
+      metadata,
     }
   })
 }

@@ -4,6 +4,7 @@
  * the previous poll.
  */
 import { type NodeId, type TopicId } from '../../../base/id.ts'
+import { isStreamsMetadata } from '../../../core/topology/offset-metadata.ts'
 import { type DescribedGroup } from '../../../core/api/consumer-groups.ts'
 import { type Outcome } from '../../../core/api/error-code.ts'
 import { offsetsTopic, scheduledTopic } from '../../../core/api/internal-topics.ts'
@@ -235,6 +236,7 @@ async function offsetsOf(
     topicId,
     partition,
     committed: committed?.offset,
+    ...(isStreamsMetadata(committed?.metadata) && { metadata: committed?.metadata }),
   }))
   return { ok: true, value }
 }

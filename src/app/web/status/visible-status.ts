@@ -17,6 +17,8 @@ import {
   type ResourceType,
 } from '../../../core/security/acl.ts'
 import { isRemoteStorageEnabled } from '../../../core/tiered/policy.ts'
+import { applicationStatus } from '../../../core/topology/application-status.ts'
+import { decodeReport } from '../../../core/topology/time/input-report.ts'
 import { type DayHistory } from '../../../core/web/day-history.ts'
 import { type PartitionProgress, diagnoseStuckGroup } from '../../../core/web/stuck-group.ts'
 import {
@@ -184,6 +186,9 @@ export class VisibleStatus {
         return { topic, partition, committed, end, lag, member, stuckMs, stillMs: stuckMs, shared }
       },
     )
+    const offsets = this.#progressOf(group).map(({ topic, partition, position }) => {
+      return { topic, partition, metadata: position.metadata ?? '' }
+    })
     const visibleNames = new Set(this.#names.values())
     const named = (topics: readonly (string | { readonly name: string })[]): readonly string[] =>
       topics
@@ -191,6 +196,7 @@ export class VisibleStatus {
         .filter((name) => visibleNames.has(name))
     return {
       ...this.#groupSummary(group),
+      ...applicationStatus(offsets, topology?.subtopologies),
       protocol,
       members: members.map(({ memberId: id, clientId, host, assignment, streams }) => ({
         id,
@@ -345,9 +351,21 @@ export class VisibleStatus {
         this.#status.topics.get(topicId)?.partitions[partition] ?? {}
       const stuckMs = Math.round(position.stuckMs)
       const owner = clients.get(memberId)
+      const awaitsWatermark =
+        stuckMs > 0 && decodeReport(position.metadata ?? '')?.isWaiting === true
       return topic === undefined
         ? []
-        : { topic, partition, offset, end, lastStableOffset, owner, stuckMs, position }
+        : {
+            topic,
+            partition,
+            offset,
+            end,
+            lastStableOffset,
+            owner,
+            stuckMs,
+            awaitsWatermark,
+            position,
+          }
     })
   }
 }

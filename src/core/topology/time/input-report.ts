@@ -21,11 +21,17 @@ export interface InputReport extends SourceState {
   readonly lacksProgress: boolean
   /** True if the input has reached a memory limit while it waits. All processes then exchange progress sooner. */
   readonly isStalled: boolean
+  /** True if the input has records that wait for another partition. Only for display. */
+  readonly isWaiting?: boolean
 }
 
 export function encodeReport(report: InputReport): string {
   const { watermarkMs, readMs, agedMs, slowestWriter, isIdle, lacksProgress, isStalled } = report
-  const flags = Number(isIdle) + 2 * Number(lacksProgress) + 4 * Number(isStalled)
+  const flags =
+    Number(isIdle) +
+    2 * Number(lacksProgress) +
+    4 * Number(isStalled) +
+    (report.isWaiting === true ? 8 : 0)
   return `t=${encodeNumbers([watermarkMs, readMs, agedMs, slowestWriter, flags])}`
 }
 
@@ -35,7 +41,7 @@ export function decodeReport(metadata: string): InputReport | undefined {
   )
   if (flags === undefined) return undefined
   const has = (flag: number): boolean => (flags & flag) !== 0
-  const state = { isIdle: has(1), lacksProgress: has(2), isStalled: has(4) }
+  const state = { isIdle: has(1), lacksProgress: has(2), isStalled: has(4), isWaiting: has(8) }
   return { watermarkMs, readMs, agedMs, slowestWriter, ...state }
 }
 

@@ -88,7 +88,9 @@ export class RepartitionInput implements TimedInput {
   }
 
   report(): InputReport {
-    const { slowestWriter, lacksProgress } = this.#merge
+    const { lacksProgress } = this.#merge
+    const isCaughtUp = this.head === undefined && this.source.input.isAtEnd()
+    const slowestWriter = isCaughtUp ? this.#merge.slowestWriter : -1
     const { watermarkMs, isLeading: isStalled } = this
     return {
       watermarkMs,

@@ -167,7 +167,8 @@ export class WatermarkInputs implements TaskInputs {
   positionOf(source: TaskSource): SourcePosition {
     const input = present(this.#inputs[this.#sources.indexOf(source)], source.topic.name)
     const { offset, entries } = input.position()
-    return { offset, entries: [...entries, encodeReport(input.report())] }
+    const isWaiting = source.input.reader.isBlocked && (input.waitingCount > 0 || input.isLeading)
+    return { offset, entries: [...entries, encodeReport({ ...input.report(), isWaiting })] }
   }
 
   #advanceTo({ clock }: SourceInput, ms: number): void {

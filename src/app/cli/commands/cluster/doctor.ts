@@ -60,13 +60,15 @@ async function diagnose(
   if (group !== undefined) throw new CommandError('USAGE', '--group needs --no-loss TOPIC.')
   const { checkCluster } = await import('../../../doctor/check-cluster.ts')
   const { checkTables } = await import('../../../doctor/check-tables.ts')
-  const [cluster, tables] = await withClient(shell, async ({ admin }) =>
+  const { checkStreams } = await import('../../../doctor/check-streams.ts')
+  const [cluster, tables, streams] = await withClient(shell, async (client) =>
     Promise.all([
-      gatherCluster(admin),
-      checkTables(admin, shell.options.timeoutMs ?? 2 * probeTimeoutMs),
+      gatherCluster(client.admin),
+      checkTables(client.admin, shell.options.timeoutMs ?? 2 * probeTimeoutMs),
+      checkStreams(client, probeTimeoutMs),
     ]),
   )
-  printFindings(shell, [...checkCluster(cluster), ...tables])
+  printFindings(shell, [...checkCluster(cluster), ...tables, ...streams])
 }
 
 async function noLoss(shell: Shell, topic: string, group: string | undefined): Promise<void> {

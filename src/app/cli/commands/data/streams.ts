@@ -8,6 +8,7 @@ import { type Command } from 'commander'
 import { type ListOptions } from '../../../../engine/client/cluster/request-all-brokers.ts'
 import { SluiceError } from '../../../../engine/client/errors.ts'
 import { type GroupDetail, type GroupTask } from '../../../../engine/client/admin/group-admin.ts'
+import { fetchAppStatus } from '../../../../engine/streams/plan/app-status.ts'
 import { findAppTopics } from '../../../../engine/streams/plan/app-topics.ts'
 import { type Client } from '../../../sdk/client.ts'
 import { withClientWarnIfStale } from '../../unavailable-nodes.ts'
@@ -18,6 +19,7 @@ import { topicOfSubject } from '../../../../core/access/guards/schemas.ts'
 import { extensionsLevel, metadataVersionFeature } from '../../../../core/metadata/features.ts'
 import { tasksTopic } from '../../../../core/ownership/names.ts'
 import { resetTargetOf } from '../../../operations/positions.ts'
+import { describeDiscards, describeWatermark } from '../../../operations/streams-status.ts'
 
 const help = `
 Examples:
@@ -39,7 +41,9 @@ export function addCommand(program: Command): void {
     .addHelpText('after', help)
   streams
     .command('describe <application-id>')
-    .description('Show the instances, tasks, lag and internal topics of an application')
+    .description(
+      'Show the instances, tasks, lag, watermarks and discarded records of an application',
+    )
     .action(describe)
   streams
     .command('reset <application-id>')
@@ -86,9 +90,10 @@ async function find(client: Client, id: string, options: ListOptions = {}): Prom
 
 async function describe(id: string, _: object, command: Command): Promise<void> {
   const shell = Shell.of(command)
-  const { group, topics } = await withClientWarnIfStale(shell, async (client) =>
-    find(client, id, { onUnresponsiveBroker: () => undefined }),
-  )
+  const { group, topics, status } = await withClientWarnIfStale(shell, async (client) => ({
+    ...(await find(client, id, { onUnresponsiveBroker: () => undefined })),
+    status: await fetchAppStatus(client.connection(), id, shell.options.timeoutMs),
+  }))
   const activeTaskIds = activeTaskIdsOf(group)
   const members = group.members.map(({ memberId, clientId, host, assignment, tasks: all = [] }) => {
     const named = (role: GroupTask['role']): readonly string[] =>
@@ -108,7 +113,7 @@ async function describe(id: string, _: object, command: Command): Promise<void> 
       return { topic, partition, committed, end, lag, isOwn: topics.includes(topic) }
     })
   await shell.printTable(
-    { applicationId: id, state: group.state, members, partitions, topics },
+    { applicationId: id, state: group.state, members, partitions, topics, ...status },
     {
       head: ['TOPIC', 'PARTITION', 'COMMITTED', 'END', 'LAG'],
       rows: partitions.map((one) => [
@@ -126,6 +131,10 @@ async function describe(id: string, _: object, command: Command): Promise<void> 
       standbyTaskIds.length === 0 ? '' : `, and standby replicas of ${standbyTaskIds.join(', ')}`
     shell.note(`  ${clientId} at ${host} runs ${tasks.length} tasks${which}${standbyText}`)
   }
+  if (status.watermarks.length > 0) shell.note('Watermarks:')
+  for (const watermark of status.watermarks) shell.note(`  ${describeWatermark(watermark)}`)
+  if (status.operators.length > 0) shell.note('Discarded records:')
+  for (const counts of status.operators) shell.note(`  ${describeDiscards(counts)}`)
   shell.note(`Internal topics: ${topics.length === 0 ? 'none' : topics.join(', ')}.`)
 }
 

@@ -1,0 +1,68 @@
+/** The watermarks of a Streams application, and the records that its operators have discarded. */
+import type { VNode } from 'preact'
+import type { GroupView } from '../../core/web/views.ts'
+import { count, dateTime, escapeControls } from '../format.ts'
+import { Note, ResourceLink } from './basics.tsx'
+import { Table } from './table.tsx'
+
+export function EventTime({
+  group: { operators, watermarks },
+}: {
+  readonly group: GroupView
+}): VNode {
+  return (
+    <>
+      {operators.map(({ operator, advice, lateCount }) => (
+        <>
+          {advice !== null && (
+            <Note tone="warn">{`${operator} is missing matches: ${advice}.`}</Note>
+          )}
+          {lateCount > 0 && (
+            <Note tone="warn">{`${operator} has dropped late records. To accept more of them, raise graceMs or idlePartitionMs.`}</Note>
+          )}
+        </>
+      ))}
+      <div class="beside">
+        {watermarks.length > 0 && (
+          <Table
+            label="Watermarks"
+            rows={watermarks}
+            empty=""
+            columns={[
+              { head: 'Input', cell: ({ topic }) => <ResourceLink to="topics" name={topic} /> },
+              {
+                head: 'Watermark',
+                cell: ({ watermarkMs }) =>
+                  watermarkMs === null ? 'none yet' : dateTime(watermarkMs),
+              },
+              {
+                head: 'Held by',
+                cell: ({ heldBy }) =>
+                  heldBy === null
+                    ? 'idle input'
+                    : escapeControls(`${heldBy.topic}-${heldBy.partition}`),
+              },
+            ]}
+          />
+        )}
+        {operators.length > 0 && (
+          <Table
+            label="Discarded records"
+            rows={operators}
+            empty=""
+            columns={[
+              { head: 'Operator', cell: ({ operator }) => operator },
+              { head: 'Late', is: 'number', cell: ({ lateCount }) => count(lateCount) },
+              { head: 'Dropped', is: 'number', cell: ({ droppedCount }) => count(droppedCount) },
+              {
+                head: 'Unmatched',
+                is: 'number',
+                cell: ({ unmatchedCount }) => count(unmatchedCount),
+              },
+            ]}
+          />
+        )}
+      </div>
+    </>
+  )
+}

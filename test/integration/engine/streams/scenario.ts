@@ -1,0 +1,83 @@
+/** A one-broker cluster with input topics of strings, on which a test runs a topology that writes to the topic `out`. */
+import { type Client } from '../../../../src/app/sdk/client.ts'
+import { type TestCluster } from '../../../../src/app/testkit/index.ts'
+import { type ApplicationStatus } from '../../../../src/core/topology/application-status.ts'
+import { type KStream } from '../../../../src/core/topology/builder/dsl.ts'
+import { StreamsBuilder } from '../../../../src/core/topology/builder/streams-builder.ts'
+import { type ConsumedRecord } from '../../../../src/engine/client/consumer/consumed-record.ts'
+import { type Producer } from '../../../../src/engine/client/producer/producer.ts'
+import { fetchAppStatus } from '../../../../src/engine/streams/plan/app-status.ts'
+import { type StreamsOptions } from '../../../../src/engine/streams/streams-options.ts'
+import { textTopic } from '../../../property/streams/query-topology.ts'
+import { startCluster } from '../client/start-cluster.ts'
+import { collect, type Instance, startInstance } from './instances.ts'
+
+type Texts = KStream<string | undefined, string>
+
+export type Definition = (dsl: {
+  readonly builder: StreamsBuilder
+  readonly stream: (name: string) => Texts
+}) => Texts
+
+interface Scenario extends AsyncDisposable {
+  readonly cluster: TestCluster
+  readonly client: Client
+  readonly producer: Producer
+  readonly output: readonly ConsumedRecord<string, string>[]
+  /** Writes records with the key `k`. Their values default to their timestamps. */
+  readonly write: (
+    topic: string,
+    partition: number,
+    timesMs: readonly number[],
+    value?: string,
+  ) => Promise<void>
+  readonly start: (define: Definition, options?: Partial<StreamsOptions>) => Instance
+  /** Advances virtual time, and returns all values written so far. */
+  readonly outputAfter: (ms: number) => Promise<readonly string[]>
+  readonly status: () => Promise<ApplicationStatus>
+}
+
+export async function scenario(
+  partitionCounts: Readonly<Record<string, number>>,
+): Promise<Scenario> {
+  const cluster = await startCluster(1)
+  const client = cluster.client()
+  for (const [name, partitions] of Object.entries({ ...partitionCounts, out: 1 }))
+    await client.admin.createTopic(name, { partitions })
+  const producer = client.producer()
+  const output = collect(client, textTopic('out'))
+  const instances: Instance[] = []
+  return {
+    cluster,
+    client,
+    producer,
+    output,
+    write: async (name, partition, timesMs, value) => {
+      const records = timesMs.map((ms) => ({
+        key: 'k',
+        value: value ?? `${ms}`,
+        partition,
+        timestampMs: ms,
+      }))
+      await producer.sendMany(textTopic(name), records)
+      await producer.flush()
+    },
+    start: (define, options) => {
+      const builder = new StreamsBuilder()
+      define({ builder, stream: (name) => builder.stream(textTopic(name)) }).to(textTopic('out'))
+      const instance = startInstance(cluster, builder.build(), options)
+      instances.push(instance)
+      return instance
+    },
+    outputAfter: async (ms) => {
+      await cluster.advance(ms)
+      return output.map(({ value }) => value)
+    },
+    status: async () => fetchAppStatus(client.connection(), 'app'),
+    [Symbol.asyncDispose]: async () => {
+      for (const { kill } of instances) kill()
+      await client.close()
+      await cluster.close()
+    },
+  }
+}
