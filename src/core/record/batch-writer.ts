@@ -84,7 +84,7 @@ export class BatchWriter {
     if (delta === 0) this.#baseTimestampMs = timestampMs
     if (timestampMs > this.#maxTimestampMs) this.#maxTimestampMs = timestampMs
     const timestampDelta = timestampMs - this.#baseTimestampMs
-    const names = headers.length === 0 ? undefined : headers.map((header) => utf8(header.name))
+    const names = headers.length === 0 ? undefined : namesOf(headers)
     const length =
       1 +
       varintBytesOf(timestampDelta) +
@@ -160,6 +160,16 @@ export function encodeBatch(batch: {
   const length = writer.seal({ isControl, isTransactional, ...(producer && { producer }) })
   stampBatch(writer.bytes, 0, batch)
   return writer.bytes.slice(0, length)
+}
+
+/** The names of the latest record with one header. Consecutive records mostly have the same header. */
+let soleName = { text: '', names: [utf8('')] }
+
+function namesOf(headers: readonly RecordHeader[]): readonly Uint8Array[] {
+  const text = headers.length === 1 ? headers[0]?.name : undefined
+  if (text === undefined) return headers.map((header) => utf8(header.name))
+  if (text !== soleName.text) soleName = { text, names: [utf8(text)] }
+  return soleName.names
 }
 
 function headersBytes(names: readonly Uint8Array[], headers: readonly RecordHeader[]): number {

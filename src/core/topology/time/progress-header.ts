@@ -5,6 +5,7 @@
  * Its value is the writer's number (uint16), then the stamp (float64) unless that equals the record's timestamp. In a
  * marker, which has no key or value, the number is followed by both times of `Progress` (float64 each).
  */
+import { utf8 } from '../../../base/bytes.ts'
 import { noHeaders, type RecordHeader } from '../record.ts'
 
 /** Short, because every record has it. */
@@ -12,6 +13,8 @@ const name = '~wm'
 const writerBytes = 2
 const stampBytes = 10
 const markerBytes = 18
+/** A record's encoded headers up to the writer's number, if this is the only one. Small varints are doubled. */
+const solePrefix = Uint8Array.of(2, 2 * name.length, ...utf8(name), 2 * writerBytes)
 const scratch = new Uint8Array(markerBytes)
 const scratchView = new DataView(scratch.buffer)
 
@@ -66,8 +69,19 @@ export function isMarker(headers: readonly RecordHeader[]): boolean {
   return progressValueOf(headers)?.length === markerBytes
 }
 
-export function writerOf(value: Uint8Array): number {
-  return ((value[0] ?? 0) << 8) | (value[1] ?? 0)
+export function writerOf(value: Uint8Array, at = 0): number {
+  return ((value[at] ?? 0) << 8) | (value[at + 1] ?? 0)
+}
+
+/**
+ * Reads the writer from the encoded headers of the most common record: one that is in order and has no other header.
+ * Returns undefined for any other record.
+ */
+export function soleWriterAt(bytes: Uint8Array, from: number, to: number): number | undefined {
+  if (to - from !== solePrefix.length + writerBytes) return undefined
+  for (let at = 0; at < solePrefix.length; at++)
+    if (bytes[from + at] !== solePrefix[at]) return undefined
+  return writerOf(bytes, to - writerBytes)
 }
 
 export function stampOf(value: Uint8Array, timestampMs: number): number {

@@ -94,6 +94,14 @@ export class ConsumedRecord<K, V> {
     return new ConsumedRecord(record.#source, own, cursor)
   }
 
+  /** @internal Passes the encoded headers to `read`, without allocating. */
+  static scanHeaders<K, V, R>(
+    record: ConsumedRecord<K, V>,
+    read: (bytes: Uint8Array, from: number, to: number) => R,
+  ): R {
+    return read(record.#bytes.bytes, record.#valueAt() + record.valueBytes, record.#recordEnd)
+  }
+
   /** Name of the topic. */
   get topic(): string {
     return this.#source.topic.name

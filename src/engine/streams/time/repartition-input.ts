@@ -2,6 +2,7 @@
  * A partition of a repartition topic in a task with watermarks. It feeds records and markers to a `WriterMerge`, and
  * reads only as far as the merge needs.
  */
+import { noHeaders } from '../../../core/topology/record.ts'
 import {
   decodePosition,
   decodeReport,
@@ -11,6 +12,7 @@ import {
 import {
   markedProgress,
   progressValueOf,
+  soleWriterAt,
   stampOf,
   withoutProgress,
   writerOf,
@@ -21,6 +23,7 @@ import {
   type MergePosition,
   WriterMerge,
 } from '../../../core/topology/time/writer-merge.ts'
+import { ConsumedRecord } from '../../client/consumer/consumed-record.ts'
 import { type FailedRecord } from '../streams-options.ts'
 import { type SourcePosition, type TaskSource } from '../tasks/task-inputs.ts'
 import { type TimedInput, type WaitingRecord } from './timed-input.ts'
@@ -104,7 +107,19 @@ export class RepartitionInput implements TimedInput {
   }
 
   #add(record: FailedRecord): void {
-    const { offset, headers: all } = record
+    const { offset, timestampMs } = record
+    const sole = ConsumedRecord.scanHeaders(record, soleWriterAt)
+    if (sole !== undefined && offset >= this.#resumed.end) {
+      this.#merge.add(sole, {
+        record,
+        headers: noHeaders,
+        offset,
+        stampMs: timestampMs,
+        next: undefined,
+      })
+      return
+    }
+    const all = record.headers
     const value = progressValueOf(all)
     if (value === undefined) {
       if (!isProcessed(this.#resumed, undefined, offset))
@@ -115,7 +130,7 @@ export class RepartitionInput implements TimedInput {
     const progress = markedProgress(value)
     if (progress !== undefined) this.#merge.mark(writer, progress)
     else {
-      const stampMs = stampOf(value, record.timestampMs)
+      const stampMs = stampOf(value, timestampMs)
       const headers = withoutProgress(all)
       if (isProcessed(this.#resumed, writer, offset))
         this.#merge.mark(writer, { watermarkMs: stampMs, throughMs: stampMs - 1 })
