@@ -9,7 +9,7 @@ import { pathToFileURL } from 'node:url'
 import { type Browser, type Locator, type Page } from 'playwright-core'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { Client, serde } from '../../src/app/sdk/index.ts'
-import { StreamsApp, StreamsBuilder } from '../../src/app/streams/index.ts'
+import { StreamsApp, StreamsBuilder, windows } from '../../src/app/streams/index.ts'
 import { TestCluster } from '../../src/app/testkit/index.ts'
 import { type BackupsView } from '../../src/core/web/operator-views.ts'
 import { until } from '../chaos/until.ts'
@@ -268,12 +268,21 @@ describe.runIf(hasBrowser)('in the browser', () => {
     await addJobs()
     const builder = new StreamsBuilder()
     const text = { key: serde.string, value: serde.string }
-    builder.stream(client.topic('orders', text)).to(client.topic(longTopic, text))
+    const orders = builder.stream(client.topic('orders', text))
+    orders.to(client.topic(longTopic, text))
+    orders
+      .mapValues(() => undefined)
+      .groupByKey()
+      .windowedBy(windows.sliding({ differenceMs: 1000, graceMs: 0 }))
+      .count({ store: 'recent' })
     await using app = new StreamsApp(client, builder.build(), { applicationId: 'copier' })
     await app.start()
     await expect
-      .poll(async () => (await api.call('GET /streams'))[0]?.topology, polling)
-      .toMatchObject([{ reads: ['orders'], outputs: [longTopic] }])
+      .poll(async () => (await api.call('GET /streams'))[0], polling)
+      .toMatchObject({
+        topology: [{ reads: ['orders'], outputs: [longTopic] }],
+        operators: [{ operator: 'recent' }],
+      })
     await logIn('admin')
     const first = [
       '#/overview',
@@ -289,7 +298,7 @@ describe.runIf(hasBrowser)('in the browser', () => {
       'topics/*/settings':
         /Cleanup and retention.*retention\.ms.*Overrides.*remote\.storage\.enable.*Defaults/,
       'groups/*': /This group is inactive/,
-      streams: /output/,
+      streams: /output.*Watermark.*Held by.*Unmatched.*recent/s,
       'brokers/*': /Log directories.*online.*orders-0leader/,
       'brokers/*/settings': /sasl\.jaas\.config.*\[hidden\]/,
       tables: /ordersrunningschema22/,

@@ -2,18 +2,16 @@
  * Follows the tutorial and the restore drill with real processes, and runs the recipes that need PostgreSQL. Only the
  * ports and the installation of the package differ from what a reader types. `npm run interop` runs it.
  */
-import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { type Client } from '../../src/app/sdk/index.ts'
 import { TestCluster } from '../../src/app/testkit/index.ts'
 import { freePort } from '../processes/free-port.ts'
 import { blocksOf, importSnippet, shellLinesOf } from '../snippets.ts'
-import { startPostgres } from './apps/postgres.ts'
+import { startTestPostgres } from './test-postgres.ts'
 import { cachedDownload } from './download-cache.ts'
 import { isInstalled, outputOf } from './external-programs.ts'
 import { Project } from './manual-project.ts'
@@ -142,17 +140,7 @@ async function startDatabase(): Promise<Database> {
     const install = ['install', '--no-audit', '--no-fund', '--ignore-scripts', 'pg@8.23.1']
     await outputOf('npm', install, { cwd, limitMs: 280_000 })
   })
-  const dir = mkdtempSync(join(tmpdir(), 'sluice-postgres-'))
-  const { port } = await startPostgres({
-    dir,
-    spawn: (_name, [program = '', ...args], { user, stopSignal } = {}) => {
-      const server = spawn(program, args, { cwd: dir, stdio: 'ignore', ...user })
-      onTestFinished(async () => {
-        if (server.kill(stopSignal)) await once(server, 'exit')
-        rmSync(dir, { recursive: true })
-      })
-    },
-  })
+  const { port } = await startTestPostgres()
   const { Pool } = createRequire(join(driver, 'package.json'))('pg') as {
     readonly Pool: new (options: object) => Database & { readonly end: () => Promise<void> }
   }

@@ -14,6 +14,8 @@ export interface Postgres {
   readonly port: number
   /** Runs statements as the user `postgres` in the database `postgres`. */
   readonly execute: (sql: string) => Promise<void>
+  /** Returns the rows of a query, with spaces between their columns. */
+  readonly query: (sql: string) => Promise<readonly string[]>
 }
 
 export async function startPostgres({
@@ -45,6 +47,12 @@ export async function startPostgres({
   const psql = [...address, '--no-psqlrc', '--set=ON_ERROR_STOP=1']
   return {
     port,
+    query: async (input) => {
+      const format = ['--tuples-only', '--no-align', '--field-separator= ']
+      return (await outputOf(join(bin, 'psql'), [...psql, ...format], { input, limitMs }))
+        .trimEnd()
+        .split('\n')
+    },
     execute: async (input) => {
       await outputOf(join(bin, 'psql'), psql, { input, limitMs })
     },
