@@ -110,22 +110,11 @@ export class TimePlan {
 
   waitOf(part: Subtopology, topic: string, other: string): Wait {
     if (topic === other) return 'none'
-    const upstream = reachable([part], (each) => this.#writersOf(each))
-    const sinks = [...this.stampedSinks(part)]
-    const loops = sinks.flatMap(([name, sink]) =>
-      [...upstream].some(({ sourceTopics }) => sourceTopics.includes(name)) ? [sink] : [],
-    )
-    const feeding = topicsOf(
-      reachable(loops, (node) => [...this.#parentsOf(node), ...listOf(node.time.table)]),
-    )
-    if (feeding.includes(topic)) {
-      const writers = reachable(this.#writersOf({ sourceTopics: [other] }), (each) =>
-        this.#writersOf(each),
-      )
-      // An input outside the loop waits for the loop's output, so the loop cannot wait for it either.
-      if (writers.has(part) || !feeding.includes(other)) return 'none'
-    }
-    const shared = sinks.map(([, sink]) => this.inputsOf(sink))
+    const early = this.#inputsBeforeLoop(part)
+    // The other inputs wait for the loop's output, so the loop cannot wait for them either.
+    if (early.includes(topic) && (this.#isFeedback(part, other) || !early.includes(other)))
+      return 'none'
+    const shared = Array.from(this.stampedSinks(part).values(), (sink) => this.inputsOf(sink))
     return shared.some((all) => all.includes(topic) && all.includes(other)) ? 'watermark' : 'order'
   }
 
@@ -139,6 +128,33 @@ export class TimePlan {
         streams.some((stream) => tables.some((table) => isUnordered(stream, table))) ? [name] : [],
       )
     })
+  }
+
+  /** True if an input of the subtopology depends on the subtopology's own output. */
+  #isFeedback(part: Subtopology, topic: string): boolean {
+    return reachable(this.#writersOf({ sourceTopics: [topic] }), (each) =>
+      this.#writersOf(each),
+    ).has(part)
+  }
+
+  /** Returns the inputs whose records come back to the subtopology, and those that share an operator or store with them. */
+  #inputsBeforeLoop(part: Subtopology): readonly string[] {
+    const upstream = [...reachable([part], (each) => this.#writersOf(each))]
+    const loops = [...this.stampedSinks(part)].flatMap(([name, sink]) =>
+      upstream.some(({ sourceTopics }) => sourceTopics.includes(name)) ? [sink] : [],
+    )
+    if (loops.length === 0) return []
+    const feeding = topicsOf(
+      reachable(loops, (node) => [...this.#parentsOf(node), ...listOf(node.time.table)]),
+    )
+    const sharing = part.stores.map((store) =>
+      part.nodes.filter((node) => node.stores().includes(store)),
+    )
+    const outer = part.sourceTopics.filter((topic) => !this.#isFeedback(part, topic))
+    const groups = [...part.nodes.map((node) => [node]), ...sharing].map((nodes) =>
+      nodes.flatMap((node) => this.inputsOf(node)).filter((topic) => outer.includes(topic)),
+    )
+    return feeding.flatMap((topic) => connected(topic, groups))
   }
 
   #lookupsOf({ nodes }: Subtopology) {

@@ -199,7 +199,7 @@ test.each(['in', 'other'])(
   'an unreadable or future event time in %s moves no watermark',
   async (name) => {
     await using run = await scenario({ in: 1, other: 1 })
-    const values = ['10', 'none', '-5', '9e15', '20', '110']
+    const values = ['10', '-5', 'none', '9e15', '20', '110']
     await run.producer.sendMany(
       textTopic(name),
       values.map((value) => ({ key: 'k', value })),
@@ -212,6 +212,7 @@ test.each(['in', 'other'])(
       { onError: 'skip' },
     )
     expect(await run.outputAfter(4000)).toEqual(['0=2'])
+    expect(warnings.join()).toContain('times before 1970 are not supported')
     expect(warnings.join()).toContain('too far in the future')
     expect((await run.status()).operators).toMatchObject([{ droppedCount: 3, lateCount: 0 }])
   },
@@ -276,4 +277,35 @@ test('a topology that does not use time writes no stamps or markers', async () =
   const headers: unknown[] = []
   for await (const record of all) headers.push(record.headers)
   expect(headers).toEqual([[]])
+})
+
+test('a table that also feeds a foreign-key join does not run ahead of the stream that looks it up', async () => {
+  await using run = await scenario({ in: 1, rows: 1, other: 1 })
+  await run.write('rows', 0, [10, 30, 50])
+  await run.write('in', 0, [20, 40, 60])
+  const { warnings } = run.start(({ stream, builder }) => {
+    const rows = builder.table(textTopic('rows'))
+    const byValue = { store: 'joined', value: serde.string, foreignKey: (row: string) => row }
+    rows.join(builder.table(textTopic('other')), (row) => row, byValue)
+    return stream('in').join(rows, (_, row) => row)
+  })
+  expect(await run.outputAfter(5000)).toEqual(['10', '30', '50'])
+  expect(warnings.join()).not.toContain('streams-join')
+})
+
+test('a stream waits for the rows of a foreign-key join', async () => {
+  await using run = await scenario({ in: 2, rows: 2, other: 2 })
+  for (const [name, timestampMs] of Object.entries({ other: 1, rows: 2, in: 3 }))
+    await run.producer.sendMany(
+      textTopic(name),
+      times(8).map((at) => ({ key: `${at}`, value: `${7 - at}`, timestampMs })),
+    )
+  run.start(({ stream, builder }) => {
+    const byValue = { store: 'joined', value: serde.string, foreignKey: (row: string) => row }
+    const joined = builder
+      .table(textTopic('rows'))
+      .join(builder.table(textTopic('other')), (_, row) => row, byValue)
+    return stream('in').join(joined, (_, row) => row)
+  })
+  expect((await run.outputAfter(5000)).toSorted()).toEqual(times(8).map(String))
 })

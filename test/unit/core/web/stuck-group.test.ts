@@ -20,6 +20,7 @@ const stuck: PartitionProgress = {
 test.each([
   ['Stable', 1, {}, 'record'],
   ['Stable', 1, { stuckMs: 5000 }, undefined],
+  ['Stable', 1, { awaitsWatermark: true }, 'watermark'],
   ['Stable', 1, { offset: 9 }, undefined],
   ['Stable', 1, { lastStableOffset: 5 }, 'transaction'],
   ['Stable', 1, { owner: undefined }, 'no-owner'],
