@@ -35,7 +35,9 @@ export const programPages = [
 export const vitestPages = [
   'docs/guides/skipped-time.md',
   'docs/guides/stream-processing.md',
+  'docs/guides/streams-joins.md',
   'docs/guides/streams-time.md',
+  'docs/guides/streams-windows.md',
   'docs/guides/testing.md',
   'docs/guides/virtual-time.md',
 ]

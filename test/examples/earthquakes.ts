@@ -36,6 +36,7 @@ await using client = new Client({ bootstrap: '127.0.0.1:7092' })
 await client.admin.createTopic('earthquakes', { partitions: 3 })
 await client.admin.createTopic('capitals', { partitions: 3 }) // a join needs co-partitioned topics
 await using producer = client.producer()
+// A record sees only rows that are not newer than itself, so the capitals must predate the earthquakes.
 for (const value of read('us-state-capitals') as Capital[]) {
   await producer.send(capitals, { key: value.state, value, timestampMs: 0 })
 }

@@ -39,7 +39,7 @@ export interface ClientOptions {
   /**
    * Rack or availability zone of this client, like Kafka's `client.rack`. If the brokers set `replica.selector.class`,
    * consumers and Streams applications fetch from an in-sync replica whose `broker.rack` is the same. A Streams task
-   * with several input topics, such as a join, reads them from their leaders. Default: none.
+   * with several input topics or with watermarks reads them from their leaders. Default: none.
    */
   readonly rack?: string
   /** Timeout for the initial connection to the cluster, in ms. Default 10 000. */

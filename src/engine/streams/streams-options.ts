@@ -115,7 +115,8 @@ export interface StreamsOptions {
    * With `stateDir`: the memory limit in bytes for the rows of all stores of a thread. Each row has
    * about 50 bytes of overhead. Stores that fit perform like in-memory stores; larger stores read
    * and write most rows on disk. The application commits early if its uncommitted changes do not
-   * fit. Default: 256 MiB.
+   * fit. With or without `stateDir`, records that wait for a watermark may use half as much again.
+   * Default: 256 MiB.
    */
   readonly cachedBytesMax?: number
   /**

@@ -53,12 +53,10 @@ if (work === 'upgrade') {
 } else {
   const daily = departures.groupByKey().windowedBy(days(1), final).count({ store: 'daily' })
   write('daily', daily)
-  const byLetter = daily
-    .toStream()
-    .map((count = 0, { key }) => [key.slice(0, 1), count], {
-      key: serde.string,
-      value: serde.int64,
-    })
+  const byLetter = daily.toStream().map((count = 0, { key }) => [key.slice(0, 1), count], {
+    key: serde.string,
+    value: serde.int64,
+  })
   write(
     'peaks',
     byLetter

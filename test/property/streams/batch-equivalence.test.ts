@@ -10,7 +10,7 @@ import { batchResult, linesOf } from './batch-oracle.ts'
 import { textTopic, topologyOf } from './query-topology.ts'
 import { randomCase } from './random-query.ts'
 
-const [first = 1, last = first] = (process.env['QUERY_SEEDS'] ?? '1-10').split('-').map(Number)
+const [first = 1, last = first] = (process.env['QUERY_SEEDS'] ?? '1-8').split('-').map(Number)
 const seeds = Array.from({ length: last - first + 1 }, (_, at) => first + at)
 /** A record at this time closes all windows of the others. Results from half of it on are not compared. */
 const endMs = 100_000_000

@@ -1,6 +1,5 @@
 /**
- * Iterates over one input partition, record by record. The reader's position advances only when a record is taken, so
- * it is always the offset at which another process would resume.
+ * Iterates over one input partition, record by record. The reader's position advances only when a record is taken.
  */
 import { offset } from '../../../base/id.ts'
 import { type PartitionReader, type StoredBatch } from '../../../core/client/partition-reader.ts'
