@@ -12,6 +12,7 @@
  * Database keys:
  * - Checkpoint: the byte 0, the store name.
  * - Row: the byte 1, the store name, the byte 0, the row's key.
+ * - Batch number: the byte 2, the number (`numbered-batches.ts`).
  */
 import { present } from '../../../base/assert.ts'
 import { concatBytes, textOf, utf8 } from '../../../base/bytes.ts'
@@ -29,6 +30,7 @@ import { type Telemetry } from '../../ports/telemetry.ts'
 import { Semaphore } from '../../runtime/semaphore.ts'
 import { TimeSlicer } from '../../runtime/time-slicer.ts'
 import { DiskRows, type UnwrittenRows } from './disk-rows.ts'
+import { withNumberedBatches } from './numbered-batches.ts'
 import { type RowVisitor, type TaskState } from './task-state.ts'
 
 /** The memory budget for cached rows, divided equally among the active tasks of a thread. */
@@ -326,7 +328,7 @@ async function openOrReplace(
     const reason = `The stores in ${path} are corrupt and will be restored from their changelogs: ${found.message}`
     telemetry.log('warn', 'streams-stores-damaged', { path, reason })
   }
-  return stores.open(path, { create: true, replace: true })
+  return withNumberedBatches(await stores.open(path, { create: true, replace: true }))
 }
 
 /** Returns the fault instead of throwing it if the database is missing or corrupt. */
@@ -335,7 +337,7 @@ async function tryOpen(
   path: string,
 ): Promise<KeyValueStore | StorageFault> {
   try {
-    return await stores.open(path, { create: false })
+    return await withNumberedBatches(await stores.open(path, { create: false }))
   } catch (cause) {
     if (cause instanceof StorageFault && ['not-found', 'corrupt'].includes(cause.code)) return cause
     throw cause
