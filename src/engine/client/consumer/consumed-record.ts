@@ -34,6 +34,12 @@ export interface RecordTracker {
   readonly commit: (to: Offset) => Promise<boolean>
 }
 
+/**
+ * A structured clone would silently omit every getter, and own getters would slow down all consumption. A field that
+ * holds a symbol makes the clone fail with this text instead.
+ */
+const cloneGuard = Symbol('pass record.toJSON(): a ConsumedRecord')
+
 async function commitThrough(owner: RecordTracker | undefined, to: number): Promise<boolean> {
   if (owner !== undefined) return owner.commit(offset(to))
   const message = 'committing requires a consumer group: client.consumer({ group })'
@@ -45,7 +51,7 @@ async function commitThrough(owner: RecordTracker | undefined, to: number): Prom
  * Retaining the record retains its whole fetch response (up to 1 MiB).
  *
  * `console.log` shows all fields. Use `toJSON()` to compare it with a plain object, or to pass it to a worker or
- * `structuredClone`.
+ * `structuredClone`, which both reject the record itself.
  */
 export class ConsumedRecord<K, V> {
   /** Offset of the record in its partition. */
@@ -57,6 +63,8 @@ export class ConsumedRecord<K, V> {
    * but not getters, distinguish records.
    */
   declare readonly fingerprint: number
+  /** @internal */
+  declare readonly cloneGuard: symbol
   /**
    * The record's location is kept in as few flat fields as possible: a nested object, or more fields, slows down all
    * consumption.
@@ -73,6 +81,7 @@ export class ConsumedRecord<K, V> {
     this.offset = cursor.offset as Offset // decoder: the batch header was verified
     this.timestampMs = cursor.timestampMs
     this.fingerprint = bytes.fingerprint
+    this.cloneGuard = cloneGuard
     this.#source = source
     this.#bytes = bytes.shared
     this.#keyAt = cursor.keyAt
