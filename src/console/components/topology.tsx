@@ -84,8 +84,9 @@ function graphOf({ group, state, topology, partitions, members }: GroupView): {
   readonly edges: readonly (readonly [string, string])[]
 } {
   const boxes = new Map<string, Box>()
+  const internal = new Set(topology.flatMap(({ writes, changelogs }) => [...writes, ...changelogs]))
   const shortName = (topic: string): string =>
-    topic.startsWith(`${group}-`) ? topic.slice(group.length + 1) : topic
+    internal.has(topic) && topic.startsWith(`${group}-`) ? topic.slice(group.length + 1) : topic
   const edges = topology.flatMap(({ id, reads, writes, outputs, changelogs }) => {
     const tasks = members.flatMap((member) =>
       member.tasks.filter(({ task, role }) => role === 'active' && task.startsWith(`${id}_`)),
