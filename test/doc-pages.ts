@@ -35,6 +35,8 @@ export const programPages = [
 export const vitestPages = [
   'docs/guides/skipped-time.md',
   'docs/guides/stream-processing.md',
+  'docs/guides/streams-async.md',
+  'docs/guides/streams-changes.md',
   'docs/guides/streams-joins.md',
   'docs/guides/streams-time.md',
   'docs/guides/streams-windows.md',

@@ -159,6 +159,17 @@ export const streamsEvents: LogEvents = {
     'The stores in `stateDir` are corrupt, and are restored from their changelogs.',
     'Check that disk.',
   ),
+  'streams-call-retried': warn(
+    'A call of an asynchronous operator has failed and is retried. Logged at most once a minute for each operator.',
+    'Check the service that it calls.',
+  ),
+  'streams-topology-changed': warn(
+    'The operators or topics before an existing store have changed. The change applies only to later records.',
+    'To apply it to earlier records too, rename the store or run `sluice streams reset`.',
+  ),
+  'streams-store-filling': info(
+    'A new store is computed from earlier records before its tasks start.',
+  ),
   'streams-partitions-added': info(
     'Input topics have gained partitions. The process restarts its tasks to read them.',
   ),

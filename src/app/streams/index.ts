@@ -34,6 +34,16 @@ export {
   type SessionWindow,
   type TimeWindow,
 } from '../../core/topology/builder/windows.ts'
+export {
+  compareTopologies,
+  type TopologyComparison,
+} from '../../core/topology/changes/compare-topologies.ts'
+export { type TopologyChange } from '../../core/topology/changes/input-changes.ts'
+export {
+  type AsyncContext,
+  type AsyncFunction,
+  type AsyncOptions,
+} from '../../core/topology/async/async-call.ts'
 export { type Punctuation, type TaskTime } from '../../core/topology/operator.ts'
 export {
   type Forwarded,
@@ -53,7 +63,7 @@ export {
   type DriverOptions,
   type PipedRecord,
   type ReadRecord,
-} from '../../core/topology/test-driver.ts'
+} from '../../engine/streams/test-driver.ts'
 export { OperatorError, TopologyError } from '../../core/topology/topology-error.ts'
 export { type Topology } from '../../core/topology/topology.ts'
 export { type Serde, type Windowed } from '../../base/serde.ts'

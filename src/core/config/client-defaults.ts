@@ -69,6 +69,7 @@ export const streamsDefaults = {
   cachedBytesMax: 256 * mib,
   processId: '',
   workers: 0,
+  acceptChanges: [],
   onError: (): 'fail' => 'fail',
   onEvent: (): void => undefined,
 } as const

@@ -3,6 +3,7 @@
  * creation order, which is also the order in which a record visits a node's children. `KStream` and `KTable` are typed
  * wrappers around these nodes.
  */
+import { type AsyncCall } from './async/async-call.ts'
 import { type Operator } from './operator.ts'
 import { type BytesRecord } from './record.ts'
 import { type SerdePair, type StoreSpec } from './stores/store.ts'
@@ -42,10 +43,16 @@ export interface NodeTime {
 
 export interface GraphNode {
   readonly name: string
+  /** The DSL method that added the node, such as `filter`. Absent in the auxiliary nodes of an operator. */
+  readonly kind?: string | undefined
+  /** Present if the node emits the changes of a table. `store` returns the store that materializes it. */
+  table?: { readonly store: () => StoreSpec | undefined }
   readonly role: NodeRole
   readonly operator: AnyOperator
   readonly children: GraphNode[]
   readonly time: NodeTime
+  /** Present in an asynchronous node. Its operator receives each record with the `CallResult` as its value. */
+  readonly call?: AsyncCall | undefined
   /** Returns the stores that the node opens. Call it only after the topology is complete. */
   readonly stores: () => readonly StoreSpec[]
 }
@@ -67,6 +74,7 @@ export interface NodeOptions {
   readonly name: string
   readonly role?: NodeRole
   readonly time?: NodeTime
+  readonly call?: AsyncCall
   readonly parents?: readonly GraphNode[]
   readonly stores?: () => readonly StoreSpec[]
   /** The user's functions, which `add` validates. */
@@ -80,10 +88,11 @@ export class Graph {
   /** Callbacks that `build` runs once, in this order, after all nodes have been added. */
   readonly completions: (() => void)[] = []
   readonly #names = new Set<string>()
+  readonly #kinds = new Map<string, string>()
   readonly #counts = new Map<string, number>()
 
   add<K1, V1, K2, V2>(operator: Operator<K1, V1, K2, V2>, options: NodeOptions): GraphNode {
-    const { name, role = { type: 'operator' }, stores = () => [], time = {} } = options
+    const { name, role = { type: 'operator' }, stores = () => [], time = {}, call } = options
     if (this.#names.has(name)) {
       throw new TopologyError(
         `two operators are named ${name}: rename one of them, or the store that it is named after`,
@@ -93,7 +102,8 @@ export class Graph {
     checkFunctions(name, options.functions ?? [])
     // The DSL interfaces check record types. The graph itself is untyped.
     const erased = operator as unknown as AnyOperator
-    const node: GraphNode = { name, role, operator: erased, children: [], time, stores }
+    const kind = this.#kinds.get(name)
+    const node: GraphNode = { name, kind, role, operator: erased, children: [], time, stores, call }
     for (const parent of options.parents ?? []) parent.children.push(node)
     this.nodes.push(node)
     return node
@@ -101,7 +111,12 @@ export class Graph {
 
   /** Returns the given name, or generates one such as `filter-2`. Generated names are never persisted. */
   nameFor(kind: string, given?: string): string {
-    if (given !== undefined) return checkName(given, kind)
+    const name = given === undefined ? this.#generateName(kind) : checkName(given, kind)
+    this.#kinds.set(name, kind)
+    return name
+  }
+
+  #generateName(kind: string): string {
     const count = (this.#counts.get(kind) ?? 0) + 1
     this.#counts.set(kind, count)
     return `${kind}-${count}`

@@ -4,7 +4,8 @@
  * would then give wrong results without an error.
  *
  * Format: `streams1 INPUT NAME:ID:START:END NAME:ID ...`. `INPUT` and `ID` are hashes of topic IDs, and `NAME` is a hash
- * of the changelog's name. Changelogs of other subtopologies have no offsets.
+ * of the changelog's name. Changelogs of other subtopologies have no offsets. Other entries, such as those of
+ * `changes/lineage.ts`, are ignored here.
  */
 import { utf8 } from '../../base/bytes.ts'
 import { crc32c } from '../../base/crc32c.ts'
@@ -12,6 +13,7 @@ import { crc32c } from '../../base/crc32c.ts'
 const formatTag = 'streams1'
 /** Below the default of `offset.metadata.max.bytes`. Changelogs that do not fit are not checked. */
 const metadataBytesMax = 4000
+const entryBytesMax = 50
 /** The metadata that Streams applications committed before this format. A plain consumer never commits a count of 0. */
 const legacyMetadata = 'first 0'
 
@@ -43,12 +45,13 @@ interface Reference {
   readonly range: ChangelogRange | undefined
 }
 
-/** Builds the metadata for an offset of the topic `inputTopicId`. */
+/** Builds the metadata for an offset of the topic `inputTopicId`. `lineage` comes first, so that it always fits. */
 export function encodeOffsetMetadata(
   inputTopicId: string,
   changelogs: readonly (ChangelogIdentity & { readonly range?: ChangelogRange })[],
+  lineage: readonly string[] = [],
 ): string {
-  let metadata = `${formatTag} ${hashOf(inputTopicId)}`
+  let metadata = [formatTag, hashOf(inputTopicId), ...lineage].join(' ')
   for (const { fullName, id, range } of changelogs) {
     const offsets = range === undefined ? '' : `:${range.start}:${range.end}`
     const entry = ` ${hashOf(fullName)}:${hashOf(id)}${offsets}`
@@ -82,6 +85,15 @@ export function entryOf(metadata: string, prefix: string): string | undefined {
 /** True if an older version committed progress on these offsets. Its commits do not identify their changelogs. */
 export function hasLegacyProgress(offsets: readonly InputOffset[]): boolean {
   return offsets.some(({ offset, metadata }) => offset > 0 && metadata === legacyMetadata)
+}
+
+/** Whether the offset's metadata lists a changelog. Undefined if it has no list, or one that may have been cut short. */
+export function listsChangelog(offset: InputOffset, changelogName: string): boolean | undefined {
+  if (referencesTo([offset], changelogName).length > 0) return true
+  const { metadata } = offset
+  return metadata.startsWith(formatTag) && metadata.length < metadataBytesMax - entryBytesMax
+    ? false
+    : undefined
 }
 
 /** True if the offsets depend on records in this changelog. False for a new store, and for one that never had a row. */
@@ -135,6 +147,6 @@ function referencesTo(offsets: readonly InputOffset[], name: string): readonly R
   })
 }
 
-function hashOf(text: string): string {
+export function hashOf(text: string): string {
   return (crc32c(utf8(text)) >>> 0).toString(36)
 }

@@ -8,6 +8,7 @@
  */
 import { textOf } from '../../base/bytes.ts'
 import { copyOf } from '../../base/deep-copy.ts'
+import { type StageQueues } from './async/stage-queues.ts'
 import { type GraphNode } from './graph.ts'
 import {
   type DropReason,
@@ -15,6 +16,7 @@ import {
   type OperatorContext,
   type RecordHandler,
   type Punctuation,
+  type TaskTime,
 } from './operator.ts'
 import { type BytesRecord, type OutputRecord } from './record.ts'
 import { type Rows, RowTooLargeError } from './stores/rows.ts'
@@ -51,9 +53,12 @@ export interface TaskOptions {
   readonly clock?: TaskClock | undefined
   /** Called with a record's `eventTimeOf` before its operators run. This spares the runtime a second deserialization. */
   readonly onEventTime?: ((timeMs: number) => void) | undefined
+  /** Required if a node is asynchronous. */
+  readonly queues?: StageQueues | undefined
 }
 
 interface Schedule extends Punctuation {
+  readonly stage: number
   nextMs: number
   readonly call: (nowMs: number) => void
 }
@@ -69,6 +74,8 @@ export class Task {
   readonly #commitCallbacks: (() => void)[] = []
   #schedules: Schedule[] = []
   readonly #time = { nowMs: 0, streamTimeMs: -1 }
+  /** The stages after the first that have a processor, which may follow stream time. */
+  readonly #processorStages = new Set<number>()
   #droppedCount = 0
 
   /** Opens the stores and initializes the processors. */
@@ -116,7 +123,16 @@ export class Task {
     const sources = this.#sources.get(topic)
     if (sources === undefined) throw new TopologyError(`no operator of this task reads ${topic}`)
     for (const source of sources) source(record)
-    if (this.#schedules.length > 0) this.#punctuate('stream', this.#time.streamTimeMs)
+    if (this.#schedules.length > 0) this.#punctuate('stream', this.#time.streamTimeMs, 0)
+    if (this.#processorStages.size > 0) this.#deferPunctuations()
+  }
+
+  #deferPunctuations(): void {
+    const { streamTimeMs } = this.#time
+    for (const stage of this.#processorStages)
+      this.#options.queues?.defer(0, stage, () => {
+        this.#punctuate('stream', streamTimeMs, stage)
+      })
   }
 
   /** Runs the wall-clock punctuations that are due. */
@@ -175,7 +191,10 @@ export class Task {
   #handlerOf(node: GraphNode): AnyHandler {
     const known = this.#handlers.get(node)
     if (known !== undefined) return known
-    const children = node.children.map((child) => this.#handlerOf(child))
+    const children = node.children.map((child) => {
+      const handler = this.#handlerOf(child)
+      return this.#options.queues?.connect(node, child, handler) ?? handler
+    })
     const run = startOperator(node, this.#contextOf(node, children))
     const process: AnyHandler = (record) => {
       try {
@@ -197,8 +216,11 @@ export class Task {
 
   #contextOf(node: GraphNode, children: readonly AnyHandler[]): OperatorContext<unknown, unknown> {
     const names = new Map(node.children.map((child, at) => [child.name, children[at]]))
-    const { clock, onEventTime } = this.#options
-    const timers = node.time.hasTimers === true ? clock : undefined
+    const { clock, onEventTime, queues } = this.#options
+    const stage = queues?.stages.stageOf(node) ?? 0
+    const stageTime = queues?.timeOf(stage)
+    if (stage > 0 && node.kind === 'process') this.#processorStages.add(stage)
+    const timers = node.time.hasTimers === true ? clock?.ofStage(stage) : undefined
     return {
       forward: timers?.guard(forwardToAll(children)) ?? forwardToAll(children),
       watermark: timers?.watermarkOf(node),
@@ -212,12 +234,13 @@ export class Task {
       },
       emit: this.#options.emit,
       open: (spec) => this.#open(spec) as ReturnType<typeof spec.open>, // this same spec opened the store
-      time: this.#time,
+      time: stageTime === undefined ? this.#time : timeOfStage(this.#time, stageTime),
       advance: (timestampMs, isEventTime) => {
         onEventTime?.(isEventTime && !this.#isTooFarAhead(timestampMs) ? timestampMs : -1)
         if (timestampMs > this.#time.streamTimeMs) this.#time.streamTimeMs = timestampMs
+        if (stageTime !== undefined) stageTime.streamTimeMs = this.#time.streamTimeMs
       },
-      schedule: (punctuation, call) => this.#schedule(node.name, punctuation, call),
+      schedule: (punctuation, call) => this.#schedule(node.name, { ...punctuation, stage }, call),
       drop: (reason) => {
         this.#droppedCount++
         if (reason !== undefined) this.#options.onDropped?.(node.name, reason)
@@ -236,7 +259,7 @@ export class Task {
 
   #schedule(
     name: string,
-    punctuation: Punctuation,
+    punctuation: Punctuation & Pick<Schedule, 'stage'>,
     call: (nowMs: number) => void,
   ): { cancel(): void } {
     const { everyMs, time, startMs } = punctuation
@@ -277,13 +300,25 @@ export class Task {
   }
 
   /** Runs the punctuations that are due. Several missed intervals result in one call. */
-  #punctuate(time: Punctuation['time'], nowMs: number): void {
+  #punctuate(time: Punctuation['time'], nowMs: number, stage?: number): void {
     for (const schedule of this.#schedules) {
       if (schedule.time !== time || schedule.nextMs > nowMs) continue
+      if (stage !== undefined && schedule.stage !== stage) continue
       const missedCount = Math.floor((nowMs - schedule.nextMs) / schedule.everyMs)
       schedule.nextMs += (missedCount + 1) * schedule.everyMs
       schedule.call(nowMs)
     }
+  }
+}
+
+function timeOfStage(task: TaskTime, stage: Pick<TaskTime, 'streamTimeMs'>): TaskTime {
+  return {
+    get nowMs() {
+      return task.nowMs
+    },
+    get streamTimeMs() {
+      return stage.streamTimeMs
+    },
   }
 }
 

@@ -49,12 +49,12 @@ export function toOperatorError(
     : new OperatorError(operator, phase, error)
 }
 
-/** Returns the result of a user function. Throws if it is a promise, because operators never await. */
+/** Returns the result of a user function. Throws if it is a promise, because only the operators in `async/` await. */
 export function requireSync<T>(result: T): T {
   if (isPromise(result)) {
     result.catch(() => undefined) // avoids an unhandled rejection
     throw new TypeError(
-      'its function returned a promise, but operators are synchronous: do asynchronous lookups in a consumer, then stream the result',
+      'its function returned a promise, but this operator is synchronous: to await, use mapValuesAsync, filterAsync, foreachAsync or another asynchronous operator',
     )
   }
   return result
@@ -82,7 +82,7 @@ export function checkFunctions(operator: string, functions: readonly unknown[]):
     }
     if (Object.prototype.toString.call(given) !== '[object AsyncFunction]') continue
     throw new TopologyError(
-      `${operator} was given an async function, but operators are synchronous: do asynchronous lookups in a consumer, then stream the result`,
+      `${operator} was given an async function, but it is synchronous: to await, use mapValuesAsync, filterAsync, foreachAsync or another asynchronous operator`,
     )
   }
 }

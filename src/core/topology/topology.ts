@@ -92,7 +92,10 @@ function createSubtopology(
   }
 }
 
-/** Groups the nodes that are connected by an edge or a shared store. Groups are ordered by their first node. */
+/**
+ * Groups the nodes that are connected by an edge, a shared store or a shared source topic, whose partitions
+ * have only one committed offset each. Groups are ordered by their first node.
+ */
 function connectedComponents(
   nodes: readonly GraphNode[],
   globals: ReadonlySet<StoreSpec>,
@@ -106,7 +109,12 @@ function connectedComponents(
     const [root, otherRoot] = [rootOf(one), rootOf(other)]
     if (root !== otherRoot) parts.set(otherRoot, root)
   }
+  const sources = new Map<string, GraphNode>()
   for (const node of nodes) {
+    if (node.role.type === 'source') {
+      connect(sources.get(node.role.topic) ?? node, node)
+      sources.set(node.role.topic, node)
+    }
     for (const child of node.children) connect(node, child)
     for (const store of node.stores()) if (!globals.has(store)) connect(node, store)
   }

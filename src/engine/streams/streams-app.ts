@@ -58,6 +58,7 @@ export class StreamsApp {
     checkName((options as StreamsOptions | undefined)?.applicationId, 'the application')
     const resolved = withDefaults<ProcessStreamsOptions>(streamsDefaults, options)
     if (typeof resolved.onError !== 'function') checkedDecision(resolved.onError)
+    checkAcceptedNames(resolved.acceptChanges)
     this.#runner = runnerOf(client, topology, resolved)
     const resolvers: Resolvers = { resolve: () => undefined, reject: () => undefined }
     this.#finishedResolvers = resolvers
@@ -143,6 +144,12 @@ export class StreamsApp {
 export interface ModuleUrl {
   /** The URL of the module, as a string. */
   readonly href: string
+}
+
+function checkAcceptedNames(names: unknown): void {
+  if (Array.isArray(names) && names.every((name) => typeof name === 'string')) return
+  const message = `acceptChanges is ${String(names)}, it must be a list of store or topic names, such as ['counts']`
+  throw new SluiceError('INVALID_ARGUMENT', message)
 }
 
 function runnerOf(

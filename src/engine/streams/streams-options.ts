@@ -125,6 +125,12 @@ export interface StreamsOptions {
    * function, the module must export it too. Default: 1 for a module URL, none for a `Topology`.
    */
   readonly workers?: number
+  /**
+   * Names of stores and topics whose changes are deployed without a check. A new store starts empty
+   * instead of being filled, a changed store keeps its rows, and unprocessed records of a removed
+   * repartition topic are abandoned. Remove the names after the deployment. Default: none.
+   */
+  readonly acceptChanges?: readonly string[]
   /** Called when tasks are assigned to or revoked from this process. */
   readonly onEvent?: (event: StreamsEvent) => void
   /**

@@ -6,7 +6,7 @@
  * duplicate names within a result are ignored. Results may also be emitted twice, so only the last one for each window
  * and key is compared. Sliding and session windows need further rules (`repeated-windows.ts`).
  */
-import { TopologyTestDriver } from '../../core/topology/test-driver.ts'
+import { TopologyTestDriver } from '../../engine/streams/test-driver.ts'
 import {
   endKeyPrefix,
   lefts,

@@ -1,9 +1,10 @@
 /**
  * Random queries give the result of a batch computation, on 1 to 12 partitions and 1 to 3 instances, with backlogs,
- * kills and restarts. `QUERY_SEEDS=100-400` runs other seeds.
+ * kills and restarts. Every third has asynchronous operators. `QUERY_SEEDS=100-400` runs other seeds.
  */
 import { expect, test } from 'vitest'
 import { seededRandom } from '../../../src/base/random.ts'
+import { sleep } from '../../../src/engine/runtime/sleep.ts'
 import { startCluster } from '../../integration/engine/client/start-cluster.ts'
 import { collect, startInstance } from '../../integration/engine/streams/instances.ts'
 import { batchResult, linesOf } from './batch-oracle.ts'
@@ -41,7 +42,9 @@ test.each(seeds)('query %i gives the result of a batch computation', async (seed
     commitIntervalMs: 100 + random.below(900),
     ...(random.chance(0.3) && { cachedBytesMax: 20_000 }), // makes the leading tasks wait
   } as const
-  const start = () => startInstance(cluster, topologyOf(drawn), options)
+  const { clock } = client.connection().ports
+  const pause = seed % 3 === 0 ? async (ms: number) => sleep(clock, ms) : undefined
+  const start = () => startInstance(cluster, topologyOf(drawn, pause), options)
   const output = collect(client, textTopic('out'))
   const cut = random.below(120)
   await write(0, cut)

@@ -22,9 +22,18 @@ const pair = (one = '', other = ''): string => `${one}+${other}`
 export const textTopic = (name: string): TopicHandle<string, string> =>
   topic(name, { key: serde.string, ...text })
 
-export function topologyOf({ query: root, graceMs }: Omit<QueryCase, 'input'>): Topology {
+/** With `pause`, about half of the operators are followed by an asynchronous one that changes nothing. */
+export function topologyOf(
+  { query: root, graceMs }: Omit<QueryCase, 'input'>,
+  pause?: (ms: number) => Promise<void>,
+): Topology {
   const builder = new StreamsBuilder()
   const build = (query: Query): Texts => {
+    const stream = buildOperator(query)
+    if (pause === undefined || digest(JSON.stringify(query)) % 2 === 0) return stream
+    return stream.filterAsync(async (value) => pause(digest(value) % 30).then(() => true))
+  }
+  const buildOperator = (query: Query): Texts => {
     const { name } = query
     if (query.type === 'source') return builder.stream(textTopic(name))
     const from = build(query.from)

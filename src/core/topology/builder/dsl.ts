@@ -1,12 +1,13 @@
 /**
  * The public DSL interfaces: `KStream`, `KTable` and their options. Names and semantics follow Kafka Streams, with
  * `undefined` for null. User functions take the value first, as in `(value, key)` or `(state, value, key)`, and must be
- * synchronous.
+ * synchronous unless the operator's name ends in `Async`.
  *
  * A stateful operator requires a store name, and its internal topics are named after the store. Adding another operator
  * therefore never orphans state. The `name` option identifies an operator in `describe()` and in errors.
  */
 import { type Serde, type Windowed } from '../../../base/serde.ts'
+import { type AsyncFunction, type AsyncOptions } from '../async/async-call.ts'
 import { type Processor, type StoreHandle } from '../operators/processor.ts'
 import { type TopicSink } from '../operators/source-sink.ts'
 import { type Present } from '../record.ts'
@@ -109,6 +110,33 @@ export interface KStream<K, V> {
   peek(fn: (value: V, key: K) => void, options?: Named): KStream<K, V>
   /** Calls `fn` for each record. This is a terminal operation. */
   foreach(fn: (value: V, key: K) => void, options?: Named): void
+  /** Like `filter`, with a function that may await. See `mapValuesAsync`. */
+  filterAsync(fn: AsyncFunction<K, V, boolean>, options?: AsyncOptions): KStream<K, V>
+  /**
+   * Like `mapValues`, with a function that may await. Calls run concurrently, and their results keep
+   * the order of the input. Commits and watermarks wait for them. A crash repeats uncommitted calls.
+   */
+  mapValuesAsync<V2>(
+    fn: AsyncFunction<K, V, V2>,
+    options?: AsyncOptions & NewValueSerde<V2>,
+  ): KStream<K, V2>
+  /** Like `map`, with a function that may await. See `mapValuesAsync`. */
+  mapAsync<K2, V2>(
+    fn: AsyncFunction<K, V, readonly [K2, V2]>,
+    options?: AsyncOptions & NewSerdes<Present<K2>, V2>,
+  ): KStream<K2, V2>
+  /** Like `flatMapValues`, with a function that may await. See `mapValuesAsync`. */
+  flatMapValuesAsync<V2>(
+    fn: AsyncFunction<K, V, Iterable<V2>>,
+    options?: AsyncOptions & NewValueSerde<V2>,
+  ): KStream<K, V2>
+  /** Like `flatMap`, with a function that may await. See `mapValuesAsync`. */
+  flatMapAsync<K2, V2>(
+    fn: AsyncFunction<K, V, Iterable<readonly [K2, V2]>>,
+    options?: AsyncOptions & NewSerdes<Present<K2>, V2>,
+  ): KStream<K2, V2>
+  /** Like `foreach`, with a function that may await. A task's calls for one key run in order, one at a time. */
+  foreachAsync(fn: AsyncFunction<K, V, unknown>, options?: AsyncOptions): void
   /** Routes each record to the first branch whose predicate matches, or to `otherwise`. */
   split<B extends string>(
     branches: Readonly<Record<B, (value: V, key: K) => boolean>>,

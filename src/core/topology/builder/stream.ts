@@ -2,6 +2,7 @@
 import { copyOf } from '../../../base/deep-copy.ts'
 import { type Serde } from '../../../base/serde.ts'
 import { internalName } from '../../ownership/names.ts'
+import { type AsyncFunction, type AsyncOptions } from '../async/async-call.ts'
 import { checkName } from '../graph.ts'
 import { type Operator } from '../operator.ts'
 import { type Present } from '../record.ts'
@@ -29,6 +30,7 @@ import {
   addRepartition,
   type KStreamPlan,
 } from './plans.ts'
+import { addAsyncNode, type AsyncKind } from './async-operators.ts'
 import { joinStream } from './stream-joins.ts'
 
 type PlanChanges<K, V> = Partial<Pick<KStreamPlan<K, V>, 'key' | 'value' | 'isRekeyed'>>
@@ -114,6 +116,45 @@ export class Stream<K, V> implements KStream<K, V> {
 
   foreach(fn: (value: V, key: K) => void, options: Named = {}): void {
     this.#addOperator(stateless.forEach(fn), ['foreach', options, fn], {})
+  }
+
+  filterAsync(fn: AsyncFunction<K, V, boolean>, options: AsyncOptions = {}): KStream<K, V> {
+    return this.#addAsync('filterAsync', fn, options, this.#plan)
+  }
+
+  mapValuesAsync<V2>(
+    fn: AsyncFunction<K, V, V2>,
+    options: AsyncOptions & NewValueSerde<V2> = {},
+  ): KStream<K, V2> {
+    return this.#addAsync('mapValuesAsync', fn, options, { ...this.#plan, value: options.value })
+  }
+
+  mapAsync<K2, V2>(
+    fn: AsyncFunction<K, V, readonly [K2, V2]>,
+    options: AsyncOptions & NewSerdes<Present<K2>, V2> = {},
+  ): KStream<K2, V2> {
+    return this.#addAsync('mapAsync', fn, options, { ...options, isRekeyed: true })
+  }
+
+  flatMapValuesAsync<V2>(
+    fn: AsyncFunction<K, V, Iterable<V2>>,
+    options: AsyncOptions & NewValueSerde<V2> = {},
+  ): KStream<K, V2> {
+    return this.#addAsync('flatMapValuesAsync', fn, options, {
+      ...this.#plan,
+      value: options.value,
+    })
+  }
+
+  flatMapAsync<K2, V2>(
+    fn: AsyncFunction<K, V, Iterable<readonly [K2, V2]>>,
+    options: AsyncOptions & NewSerdes<Present<K2>, V2> = {},
+  ): KStream<K2, V2> {
+    return this.#addAsync('flatMapAsync', fn, options, { ...options, isRekeyed: true })
+  }
+
+  foreachAsync(fn: AsyncFunction<K, V, unknown>, options: AsyncOptions = {}): void {
+    this.#addAsync('foreachAsync', fn, options, {})
   }
 
   split<B extends string>(
@@ -304,6 +345,16 @@ export class Stream<K, V> implements KStream<K, V> {
     const join = (other: never, joiner: never, options?: object): unknown =>
       this.#dsl.stream(joinStream(kind, this.plan, other, { joiner, options: options ?? {} }))
     return join as never
+  }
+
+  #addAsync<K2, V2>(
+    kind: AsyncKind,
+    fn: unknown,
+    options: AsyncOptions,
+    { key, value, isRekeyed = false }: PlanChanges<K2, V2>,
+  ): KStream<K2, V2> {
+    const node = addAsyncNode(this.#plan, kind, fn, options)
+    return this.#dsl.stream({ ...this.#plan, node, key, value, isRekeyed })
   }
 
   #addOperator<K2, V2>(

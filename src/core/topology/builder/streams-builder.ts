@@ -29,7 +29,10 @@ import { Table } from './table.ts'
 
 const dsl: DslFactory = {
   stream: (plan) => new Stream(dsl, plan),
-  table: (plan) => new Table(dsl, plan),
+  table: (plan) => {
+    plan.node.table = plan.rows
+    return new Table(dsl, plan)
+  },
   grouped: (plan) => new GroupedStream(dsl, plan),
 }
 
@@ -178,7 +181,11 @@ export class StreamsBuilder {
     },
   ): this {
     const stores = (options.stores ?? []) as readonly StoreSpec[] // created by `store`
-    const operator = process(checkName(name, 'a processor'), processor, stores)
+    const operator = process(
+      this.#graph.nameFor('process', checkName(name, 'a processor')),
+      processor,
+      stores,
+    )
     const functions = [processor]
     return this.#link(this.#graph.add(operator, { name, stores: () => stores, functions }), options)
   }

@@ -30,7 +30,10 @@ export interface Forwarded<K, V> {
 
 /** The context that a processor receives when its task starts. `K` and `V` are its output types. */
 export interface ProcessorContext<K, V> {
-  /** Forwards a record to all child nodes, or only to the named child. */
+  /**
+   * Forwards a record to all child nodes, or only to the named child. Throws `TopologyError` if it is
+   * called later than the record handler or punctuation, as from a promise or a timer.
+   */
   readonly forward: (record: Forwarded<K, V>, child?: string) => void
   /** Opens a state store that was connected with `process(…, { stores: [handle] })`. */
   readonly store: <SK, SV>(handle: StoreHandle<SK, SV>) => KeyValueStore<SK, SV>
@@ -75,24 +78,15 @@ export function process<K, V, K2, V2>(
   processor: Processor<K, V, K2, V2>,
   stores: readonly StoreSpec[],
 ): Operator<K, V, K2, V2> {
-  for (const store of stores as readonly (Partial<StoreSpec> | undefined)[]) {
-    if (typeof store?.open === 'function') continue
-    throw new TopologyError(
-      `${name} was given ${JSON.stringify(store)} as a store: pass the handle that builder.store(…) returned`,
-    )
-  }
+  checkStores(name, stores)
   return (context) => {
     let timestampMs = 0
     let headers = noHeaders
+    let isRunning = true
     const forward = (record: Forwarded<K2, V2>, child?: string): void => {
-      const given: unknown = record // a bare key or value from untyped JavaScript would become a tombstone
-      if (typeof given !== 'object' || given === null || !('value' in given || 'key' in given))
-        throw new TypeError('forward takes { key, value }')
+      checkForward(name, record, isRunning)
       const forwardedMs = record.timestampMs ?? timestampMs
-      if (forwardedMs !== timestampMs && !(Number.isSafeInteger(forwardedMs) && forwardedMs >= 0))
-        throw new RangeError(
-          `it forwarded the timestamp ${String(forwardedMs)}, which is not an integer in milliseconds`,
-        )
+      if (forwardedMs !== timestampMs) checkTimestamp(forwardedMs)
       // The input record's own timestamp was already accepted by its source, however far ahead it is.
       if (forwardedMs > timestampMs && context.isTooFarAhead(forwardedMs)) {
         context.drop('their timestamp is too far in the future')
@@ -121,15 +115,19 @@ export function process<K, V, K2, V2>(
           const punctuate: (nowMs: number) => unknown = call // it may return a promise despite its type
           timestampMs = nowMs
           headers = noHeaders
+          isRunning = true
           try {
             requireSync(punctuate(nowMs))
           } catch (error) {
             throw toOperatorError(name, 'process', error)
+          } finally {
+            isRunning = false
           }
         }),
       time: context.time,
       partition: context.partition,
     })
+    isRunning = false
     if (typeof run !== 'function') {
       throw new TopologyError(
         `${name} did not return a record handler: a processor is (context) => (record) => …`,
@@ -138,7 +136,39 @@ export function process<K, V, K2, V2>(
     return (record) => {
       timestampMs = record.timestampMs
       headers = record.headers
-      requireSync(run({ ...record, headers: copyOf(headers) }))
+      isRunning = true
+      try {
+        requireSync(run({ ...record, headers: copyOf(headers) }))
+      } finally {
+        isRunning = false
+      }
     }
   }
+}
+
+function checkStores(name: string, stores: readonly StoreSpec[]): void {
+  for (const store of stores as readonly (Partial<StoreSpec> | undefined)[]) {
+    if (typeof store?.open === 'function') continue
+    throw new TopologyError(
+      `${name} was given ${JSON.stringify(store)} as a store: pass the handle that builder.store(…) returned`,
+    )
+  }
+}
+
+function checkForward(name: string, record: unknown, isRunning: boolean): void {
+  if (!isRunning)
+    throw new TopologyError(
+      `${name} called forward after its handler had returned, when the input record may already be committed: to await, use mapValuesAsync or another asynchronous operator`,
+    )
+  // A bare key or value from untyped JavaScript would become a tombstone.
+  if (typeof record !== 'object' || record === null || !('value' in record || 'key' in record))
+    throw new TypeError('forward takes { key, value }')
+}
+
+function checkTimestamp(ms: number): void {
+  if (Number.isSafeInteger(ms) && ms >= 0) return
+  const problem = Number.isSafeInteger(ms)
+    ? 'but times before 1970 are not supported'
+    : 'which is not an integer in milliseconds'
+  throw new RangeError(`it forwarded the timestamp ${String(ms)}, ${problem}`)
 }

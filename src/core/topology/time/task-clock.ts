@@ -32,6 +32,8 @@ export class TaskClock {
   readonly #nodes: ReadonlyMap<GraphNode, ClockInput[]>
   readonly #timers: NodeTimer[] = []
   readonly #onError: (error: unknown) => void
+  /** The clock of the next stage, if the task has asynchronous operators. */
+  #next: TaskClock | undefined
   #isFiring = false
 
   /** `onError` receives the errors of timers, and throws if the task must stop. */
@@ -47,6 +49,28 @@ export class TaskClock {
     const inputsOf = (node: GraphNode): ClockInput[] =>
       plan.inputsOf(node).flatMap((topic) => this.#topics.get(topic) ?? [])
     this.#nodes = new Map(task.nodes.map((node) => [node, inputsOf(node)]))
+  }
+
+  get isFiring(): boolean {
+    return this.#isFiring
+  }
+
+  /** Returns the clock of a stage (`async/stages.ts`). This one is that of stage 0. */
+  ofStage(stage: number): TaskClock {
+    if (stage === 0) return this
+    const task = { nodes: [...this.#nodes.keys()], topics: [...this.#topics.keys()] }
+    this.#next ??= new TaskClock(this.#plan, task, this.#onError)
+    return this.#next.ofStage(stage - 1)
+  }
+
+  inputTimesMs(): readonly number[] {
+    return this.#inputs.map(({ ms }) => ms)
+  }
+
+  /** Advances to the `inputTimesMs` that the previous stage has or once had. */
+  follow(timesMs: readonly number[]): void {
+    for (const [at, input] of this.#inputs.entries()) input.targetMs = timesMs[at] ?? -1
+    this.advance()
   }
 
   input(topic: string): ClockInput {

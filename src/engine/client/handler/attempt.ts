@@ -33,6 +33,17 @@ export interface AttemptRules {
   readonly onAbandoned: (error: SluiceError) => void
 }
 
+export interface TimeLimit extends Pick<AttemptRules, 'onAbandoned'> {
+  readonly cluster: {
+    readonly ports: Pick<ClusterView['ports'], 'clock'>
+    readonly waits: Pick<ClusterView['waits'], 'clusterReason'>
+  }
+  readonly timeoutMs: number
+  /** The option that the error names. Default: `handlerTimeoutMs`. */
+  readonly option?: string
+  readonly stopping: AbortSignal
+}
+
 interface AttemptContext {
   readonly signal: AbortSignal
   readonly attempt: number
@@ -113,9 +124,9 @@ function isAborted({ signal }: Partial<AttemptContext>): boolean {
  * Rejects if `work` exceeds the time limit, even if it then returns normally: a handler may react to its signal by
  * returning early.
  */
-async function withTimeLimit(
+export async function withTimeLimit(
   work: (signal: AbortSignal) => unknown,
-  limit: AttemptRules & { readonly timeoutMs: number; readonly stopping: AbortSignal },
+  limit: TimeLimit,
 ): Promise<void> {
   const { cluster, timeoutMs, stopping } = limit
   const { clock } = cluster.ports
@@ -129,7 +140,7 @@ async function withTimeLimit(
   const state: { timer?: Timer; timeout?: SluiceError } = {}
   const abandoned = new Promise<void>((resolve) => {
     state.timer = clock.after(timeoutMs, () => {
-      const error = timeoutError(timeoutMs, cluster.waits.clusterReason(startedAtMs))
+      const error = timeoutError(limit, cluster.waits.clusterReason(startedAtMs))
       state.timeout = error
       state.timer = clock.after(cleanupMs, () => {
         limit.onAbandoned(error)
@@ -150,8 +161,11 @@ async function withTimeLimit(
 }
 
 /** While the client waits for the cluster, the handler probably does too, so the error is transient. */
-function timeoutError(timeoutMs: number, clusterError: SluiceError | undefined): SluiceError {
-  const message = `the handler exceeded handlerTimeoutMs (${timeoutMs})`
+function timeoutError(
+  { timeoutMs, option = 'handlerTimeoutMs' }: TimeLimit,
+  clusterError: SluiceError | undefined,
+): SluiceError {
+  const message = `the handler exceeded ${option} (${timeoutMs})`
   const facts = { isRetriable: clusterError !== undefined, cause: clusterError }
   return new SluiceError('HANDLER_TIMED_OUT', message, { ...facts, outcome: 'unknown' })
 }

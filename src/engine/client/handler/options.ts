@@ -72,7 +72,10 @@ export const failureHints: Readonly<Record<string, string>> = {
 export const retryNames = ['attempts', 'backoff', 'when']
 
 /** Throws `INVALID_ARGUMENT` for failure options that cannot work. They may come from untyped code or from a file. */
-export function checkFailureOptions(options: FailureOptions, ignored: IgnoredArguments): void {
+export function checkFailureOptions(
+  options: FailureOptions,
+  ignored: Pick<IgnoredArguments, 'warnUnknown'>,
+): void {
   const { retry, onFailure, onAttemptFailed, handlerTimeoutMs } = options
   checkCount('retry.attempts', retry?.attempts)
   checkCount('handlerTimeoutMs', handlerTimeoutMs)

@@ -23,6 +23,7 @@ import { readStableOffsets } from '../../client/group/stable-offsets.ts'
 import { TransactionalOffsets } from '../../client/group/transactional-offsets.ts'
 import { type WriteGuard } from '../../client/producer/produce-sender.ts'
 import { Notifier } from '../../runtime/notifier.ts'
+import { Semaphore } from '../../runtime/semaphore.ts'
 import { inputOffsetsOf } from '../state/changelog-checks.ts'
 import {
   type ProcessOptions,
@@ -90,6 +91,10 @@ export class TaskGroup implements AssignmentListener {
   #isStreamsGroup = false
   #lastStatus = ''
   #lossCount = 0
+  /** A member's commits are numbered, so they take turns. At most the thread and each starting task wait here. */
+  readonly #committing = new Semaphore({ concurrencyMax: 1, queueCountMax: Infinity })
+  /** The partition of the `commitAlone` call that has the turn. */
+  #alone: GroupPartition | undefined
   #described: readonly DescribedMember[] = []
 
   constructor(cluster: ClusterView, options: TaskGroupOptions, listener: TaskGroupListener) {
@@ -114,7 +119,10 @@ export class TaskGroup implements AssignmentListener {
       partitions: listener.partitions,
       timeoutMs: commitTimeoutMs,
     }
-    this.#commits = new OffsetCommitter(this.#deps)
+    this.#commits = new OffsetCommitter({
+      ...this.#deps,
+      partitions: () => (this.#alone === undefined ? listener.partitions() : [this.#alone]),
+    })
   }
 
   /** The active tasks assigned to this member. Undefined until the first assignment. */
@@ -293,8 +301,30 @@ export class TaskGroup implements AssignmentListener {
   async commit(transactions: TransactionalWriter | undefined): Promise<boolean> {
     if (transactions?.isOpen === true && this.forTransaction().isEmpty()) this.#repeatOffset()
     const hasOffsets = !this.forTransaction().isEmpty()
-    await (transactions?.commit(this) ?? this.#commits.flush())
+    await (transactions?.commit(this) ?? this.#flush(undefined))
     return hasOffsets && !this.#hasLostPartitions()
+  }
+
+  /** Commits one partition of a task that has not started yet. The caller marks it as lost if this member is fenced. */
+  async commitAlone(
+    partition: GroupPartition,
+    transactions: TransactionalWriter | undefined,
+  ): Promise<void> {
+    const forTransaction = (): TransactionalOffsets =>
+      new TransactionalOffsets({
+        ...this.#deps,
+        partitions: () => [partition],
+        hasLostWork: partition.phase === 'lost',
+        restartFromCommitted: () => undefined,
+      })
+    await (transactions?.commit({ forTransaction }) ?? this.#flush(partition))
+  }
+
+  async #flush(alone: GroupPartition | undefined): Promise<void> {
+    await this.#committing.run(async () => {
+      this.#alone = alone
+      await this.#commits.flush()
+    })
   }
 
   /**

@@ -52,4 +52,5 @@ export interface PlanDeps {
   readonly deadline: Deadline
   /** The dead-letter topic. Undefined if there is none, or if `onError` chooses one per record. */
   readonly deadLetter: string | undefined
+  readonly acceptChanges: readonly string[]
 }

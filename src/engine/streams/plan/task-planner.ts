@@ -18,6 +18,7 @@ import { requirePermissions } from '../../client/cluster/permissions.ts'
 import { existingTopic } from '../../client/cluster/request-any-broker.ts'
 import { awaitTopic } from '../../client/cluster/topic-lookup.ts'
 import { mapBounded } from '../../runtime/semaphore.ts'
+import { checkTopologyChanges } from '../changes/startup-check.ts'
 import { fetchLimits } from './topic-limits.ts'
 import { ChangelogTopicCheck } from '../state/changelog-checks.ts'
 import { type PlannedTask, type PlanDeps, type TaskPlan, type TaskTopic } from './task-plan.ts'
@@ -51,15 +52,11 @@ export async function planTasks(topology: Topology, deps: PlanDeps): Promise<Tas
     found.set(name, await findTopic(name, name, deps))
   }
   if (deps.deadLetter !== undefined) await findTopic(deps.deadLetter, deps.deadLetter, deps)
+  await checkTopologyChanges(topology, deps)
   const counts = new Map([...found].map(([name, { partitionCount }]) => [name, partitionCount]))
   for (const [name, partitionCount] of await internalCounts(topology, counts, deps)) {
-    const spec = {
-      name,
-      fullName: fullNameOf(name),
-      partitionCount,
-      config: repartitionTopicConfig,
-    }
-    found.set(name, await ensureTopic(spec, deps))
+    const spec = { name, fullName: fullNameOf(name), partitionCount }
+    found.set(name, await ensureTopic({ ...spec, config: repartitionTopicConfig }, deps))
   }
   const topicsOf = (subtopology: Subtopology): readonly TaskTopic[] =>
     subtopology.sourceTopics.flatMap((name) => found.get(name) ?? [])

@@ -59,8 +59,16 @@ export class RecordCollector {
   /** The limits of each dead-letter topic. Undefined if they cannot be read. */
   readonly #limits = new Map<string, TopicLimits | undefined>()
 
-  /** `admin` is queried once per dead-letter topic. */
-  constructor(writer: OutputWriter, admin: Pick<Admin, 'describeConfig'>) {
+  readonly #holdsOutput: boolean
+  /** The size of the pending records, if they are held. */
+  #heldBytes = 0
+
+  /**
+   * `admin` is queried once per dead-letter topic. With `holdsOutput`, nothing is sent before a flush, so that no
+   * transaction is open, and can time out, while the tasks wait for a call.
+   */
+  constructor(writer: OutputWriter, admin: Pick<Admin, 'describeConfig'>, holdsOutput = false) {
+    this.#holdsOutput = holdsOutput
     this.#writer = writer
     this.#admin = admin
   }
@@ -73,7 +81,9 @@ export class RecordCollector {
   add({ topic: name, key, value, timestampMs, headers, partition }: Output): void {
     const records = this.#pending.get(name) ?? []
     if (records.length === 0) this.#pending.set(name, records)
-    this.#pendingCount += 1
+    if (this.#holdsOutput)
+      this.#heldBytes += (key?.length ?? 0) + (value?.length ?? 0) + rowOverheadBytes
+    else this.#pendingCount += 1
     // Nearly all records take the first branch, which avoids the object spreads.
     if (timestampMs !== undefined && headers !== undefined && partition === undefined)
       records.push({ key, value, timestampMs, headers })
@@ -111,7 +121,7 @@ export class RecordCollector {
 
   /** True if only a commit can free the buffer, because later stages must wait until every store has been flushed. */
   isFull(): boolean {
-    return this.#stagedBytes >= rowsBytesMax
+    return this.#stagedBytes + this.#heldBytes >= rowsBytesMax
   }
 
   /** Adds a record for `flushLast`. */
@@ -124,6 +134,7 @@ export class RecordCollector {
    * producer's buffer is full.
    */
   async send(): Promise<void> {
+    if (this.#holdsOutput) return
     await (this.#rowsBytes < rowsBytesMax ? this.#sendPending() : this.#sendRows(0))
   }
 
@@ -149,6 +160,7 @@ export class RecordCollector {
     if (pending.size === 0) return
     this.#pending = new Map()
     this.#pendingCount = 0
+    this.#heldBytes = 0
     for (const [name, records] of pending) await this.#writer.sendMany(untracedTopic(name), records)
   }
 
@@ -156,6 +168,7 @@ export class RecordCollector {
   discard(): void {
     this.#pending = new Map()
     this.#pendingCount = 0
+    this.#heldBytes = 0
     this.#rows = new Map()
     this.#rowsBytes = 0
     this.#stagedBytes = 0

@@ -13,6 +13,7 @@ import { keepAlive } from '../../runtime/background.ts'
 import { Notifier } from '../../runtime/notifier.ts'
 import { offAbort, onAbort } from '../../runtime/on-abort.ts'
 import { sleep } from '../../runtime/sleep.ts'
+import { checkRetryOptions } from '../async/call-pool.ts'
 import { awaitAddedPartitions, checkTaskIndexes } from '../plan/added-partitions.ts'
 import { type AppRunner } from './app-runner.ts'
 import { lockStateDirectory, stateDirectoryOf } from '../state/state-directory.ts'
@@ -48,6 +49,7 @@ export class LocalRunner implements AppRunner {
   readonly #changed = new Notifier()
 
   constructor(deps: LocalRunnerDeps) {
+    checkRetryOptions(deps.topology)
     this.#deps = deps
   }
 
@@ -212,11 +214,11 @@ export class LocalRunner implements AppRunner {
 
   #planDeps(signal: AbortSignal): PlanDeps {
     const { client, options } = this.#deps
-    const { applicationId, onError } = options
+    const { applicationId, onError, acceptChanges } = options
     const cluster = client.connection()
     const deadline = { atMs: cluster.ports.clock.nowMs() + prepareMsMax, signal }
     const deadLetter = typeof onError === 'object' ? nameOf(onError.deadLetter) : undefined
-    return { cluster, admin: client.admin, applicationId, deadline, deadLetter }
+    return { cluster, admin: client.admin, applicationId, deadline, deadLetter, acceptChanges }
   }
 
   async #lockStateDirectory(): Promise<KeyValueStore | undefined> {

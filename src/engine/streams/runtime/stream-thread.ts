@@ -10,21 +10,24 @@
  */
 import { assert, present } from '../../../base/assert.ts'
 import { copyOf } from '../../../base/deep-copy.ts'
-import { consumerDefaults, producerDefaults } from '../../../core/config/client-defaults.ts'
+import { consumerDefaults } from '../../../core/config/client-defaults.ts'
 import { type Topology } from '../../../core/topology/topology.ts'
 import { type ClusterView } from '../../client/cluster/cluster-view.ts'
 import { sluiceErrorOf } from '../../client/errors.ts'
-import { Producer } from '../../client/producer/producer.ts'
+import { type Producer } from '../../client/producer/producer.ts'
 import { FetchCollector } from '../../client/consumer/fetch-collector.ts'
 import { Notifier } from '../../runtime/notifier.ts'
 import { Lifecycle } from '../../runtime/lifecycle.ts'
 import { sleep } from '../../runtime/sleep.ts'
 import { TimeSlicer } from '../../runtime/time-slicer.ts'
-import { checkChangelogs } from '../state/changelog-checks.ts'
+import { type CallPool } from '../async/call-pool.ts'
+import { createCallPool, drainCalls } from '../async/thread-calls.ts'
+import { TaskStarter } from '../changes/task-starter.ts'
+import { createWriter } from '../producer/writers.ts'
 import { GlobalTables } from '../tasks/global-tables.ts'
 import { RecordCollector } from '../producer/record-collector.ts'
-import { AtLeastOnceWriter } from '../producer/at-least-once-writer.ts'
-import { StreamTask } from '../tasks/stream-task.ts'
+import { type AtLeastOnceWriter } from '../producer/at-least-once-writer.ts'
+import { type StreamTask } from '../tasks/stream-task.ts'
 import { StandbyTasks } from '../tasks/standby-tasks.ts'
 import { type StateDirectory, stateDirectoryOf } from '../state/state-directory.ts'
 import { StoreRestorer } from '../state/store-restorer.ts'
@@ -48,15 +51,8 @@ const turnStepCountMax = 16
 const sliceMsMax = 20 // then the loop yields to heartbeats, timers and signals
 /** Changelog and query readers are mostly idle, so they long-poll for longer than input readers do. */
 const longPollOptions = { ...consumerDefaults, fetchWaitMsMax: 5000 } as const
-/** Records linger for up to 50 ms while a request is in flight. With 5 ms, the brokers do a third more work. */
-const producerOptions = { ...producerDefaults, lingerMs: 50 } as const
 /** The longest sleep while no records arrive, and so the maximum delay of a wall-clock punctuation. */
 const idleMsMax = 100
-/**
- * The coordinator aborts the transaction of an unresponsive process after this long. Until then, the new owner of its
- * tasks waits.
- */
-const transactionTimeoutMs = 10_000
 /** The application fails if no transaction has committed for this long. */
 const rollbackMsMax = 120_000
 /** The interval between checkpoints, and between purges of processed records from repartition topics. */
@@ -88,6 +84,8 @@ export class StreamThread {
   readonly #restoring: FetchCollector
   readonly #group: TaskGroup
   readonly #time: ThreadTime
+  readonly #calls: CallPool
+  readonly #starter: TaskStarter
   readonly #tasks = new Map<number, StreamTask>()
   readonly #flushEachRecord = new Set<string>()
   /** Tasks whose stores are being restored. */
@@ -105,6 +103,7 @@ export class StreamThread {
   #seenLossCount = 0
   #purgeAtMs = 0
   #committedAtMs = 0
+  #closing: AbortSignal | undefined
   #isStopping = false
   #failure: { readonly cause: unknown } | undefined
 
@@ -145,23 +144,13 @@ export class StreamThread {
       },
     })
     const isExactlyOnce = options.guarantee === 'exactly-once'
-    if (isExactlyOnce) {
-      const transactionalId = this.#transactionalIdOf(this.#group.memberId)
-      const timeoutMs = Math.max(transactionTimeoutMs, 3 * options.commitIntervalMs)
-      const requestOptions = {
-        lingerMs: producerOptions.lingerMs,
-        transactionalId,
-        transactionTimeoutMs: timeoutMs,
-      }
-      this.#transactions = new TransactionalWriter(() => client.producer(requestOptions))
-      this.#collector = new RecordCollector(this.#transactions, client.admin)
-    } else {
-      const { writePermit: guard } = this.#group
-      this.#atLeastOnceWriter = new AtLeastOnceWriter(
-        () => new Producer(cluster, producerOptions, { guard }),
-      )
-      this.#collector = new RecordCollector(this.#atLeastOnceWriter, client.admin)
-    }
+    const { memberId, writePermit } = this.#group
+    const writer = createWriter(deps, this.#transactionalIdOf(memberId), writePermit)
+    if (writer instanceof TransactionalWriter) this.#transactions = writer
+    else this.#atLeastOnceWriter = writer
+    this.#calls = createCallPool(deps.topology, cluster, options.applicationId)
+    this.#collector = new RecordCollector(writer, client.admin, isExactlyOnce && this.#calls.isUsed)
+    this.#starter = new TaskStarter(deps, this.#group)
     const isClosed = (): boolean => this.#lifecycle.isClosing
     this.#reading = new FetchCollector(cluster, consumerDefaults, { isClosed })
     const isolation = isExactlyOnce ? 'committed' : 'uncommitted'
@@ -228,6 +217,7 @@ export class StreamThread {
   /** Runs the tasks until `signal` aborts, then commits and leaves the group. Rejects if an error stops it first. */
   async run(signal: AbortSignal): Promise<void> {
     const stopMember = new AbortController()
+    this.#closing = signal
     try {
       await this.#loadGlobals(signal)
       const { stores, wallMs } = this.#taskContext()
@@ -253,6 +243,8 @@ export class StreamThread {
   async #shutDown(stopMember: AbortController): Promise<void> {
     this.#isStopping = true
     for (const abort of this.#starting.values()) abort.abort()
+    for (const { calls } of this.#tasks.values()) calls?.close()
+    await this.#starter.awaitFills()
     await this.#atLeastOnceWriter?.close().catch(() => undefined) // heartbeats must still run, to confirm that it may write
     stopMember.abort()
     await this.#transactions?.abort()
@@ -293,7 +285,7 @@ export class StreamThread {
       }
       const ms = Math.min(idleMsMax, Math.max(0, commitAtMs - clock.nowMs()))
       const notifiers = [this.#reading.fetcher.arrived, this.#group.changed, this.changed]
-      await Notifier.any(notifiers, { signal, timeout: { clock, ms } })
+      await Notifier.any([...notifiers, this.#calls.ended], { signal, timeout: { clock, ms } })
     }
   }
 
@@ -344,6 +336,10 @@ export class StreamThread {
     if (clock.nowMs() - this.#committedAtMs > rollbackMsMax)
       throw sluiceErrorOf(cause.cause, 'a commit')
     telemetry.log('warn', 'streams-tasks-begin-anew', { cause: cause.cause })
+    await this.#discardTasks()
+  }
+
+  async #discardTasks(): Promise<void> {
     await this.#transactions?.abort()
     this.#collector.discard()
     for (const index of [...this.#tasks.keys()]) await this.#closeTask(index)
@@ -423,11 +419,13 @@ export class StreamThread {
     this.#lifecycle.spawn('restore-task', async () => {
       try {
         const committed = await this.#group.committed(planned, signal)
-        // Check before opening the stores, because opening deletes local rows that are ahead of their changelog.
-        const changelogs = await checkChangelogs(planned, committed, this.#taskContext(), signal)
-        const restorer =
-          (await this.#standbys.take(index)) ?? (await this.#openRestorer(index, signal))
-        const task = await StreamTask.begin(restorer, changelogs, this.#taskContext(), signal)
+        const open = async (): Promise<StoreRestorer> =>
+          (await this.#standbys.take(index)) ?? this.#openRestorer(index, signal)
+        const task = await this.#starter.begin(
+          { planned, committed, open, signal },
+          this.#taskContext(),
+        )
+        if (task === undefined) return
         if (signal.aborted) {
           await task.close()
           return
@@ -447,6 +445,7 @@ export class StreamThread {
 
   async #commit(options: { readonly withCheckpoint: boolean }): Promise<void> {
     const active = [...this.#tasks] // a snapshot: more tasks may start during the commit
+    if (this.#calls.isUsed && !(await this.#drainCalls())) return this.#discardTasks()
     // Without a transaction, a crash may preserve only some records. Output therefore precedes the store rows that
     // would keep it from being emitted again, and those rows precede the stream times that would reject the input as
     // late.
@@ -480,6 +479,16 @@ export class StreamThread {
     this.#lifecycle.spawn('forget-records', async () => this.#purgeRepartitionTopics(signal))
   }
 
+  async #drainCalls(): Promise<boolean> {
+    return drainCalls(this.tasks(), {
+      pool: this.#calls,
+      collector: this.#collector,
+      turns: this.#turns,
+      isClosing: () => this.#closing?.aborted === true || this.#failure !== undefined,
+      isLost: () => this.#isLost(),
+    })
+  }
+
   /** Deletes the processed records of repartition topics. A failure in one partition does not stop the others. */
   async #purgeRepartitionTopics(signal: AbortSignal): Promise<void> {
     for (const { topic, partition, before } of this.tasks().flatMap((task) =>
@@ -505,6 +514,7 @@ export class StreamThread {
       collector: this.#collector,
       stores: this.#stores,
       time: this.#time,
+      calls: this.#calls,
       globals: this.#globals?.task,
       flushEachRecord: this.#flushEachRecord,
     })

@@ -5,6 +5,7 @@
  */
 import { isUnlimitedRetention } from '../../../core/config/value.ts'
 import { type FetchedOffset } from '../../../core/api/group-offsets.ts'
+import { type SubtopologySpec } from '../../../core/api/streams-groups.ts'
 import { tasksTopic } from '../../../core/ownership/names.ts'
 import {
   type ChangelogRange,
@@ -37,7 +38,7 @@ export interface CheckedChangelog extends ChangelogRange {
 /** Returns the committed offsets that belong to `topics`. */
 export function inputOffsetsOf(
   fetched: readonly FetchedOffset[],
-  topics: readonly TaskTopic[],
+  topics: readonly { readonly id: string }[],
 ): readonly InputOffset[] {
   return fetched.flatMap(({ topicId, partition, committed }) =>
     committed !== undefined && topics.some(({ id }) => id === topicId)
@@ -91,16 +92,24 @@ export class ChangelogTopicCheck {
  * knows the last topology of a streams group. If the tasks topic is missing, the offsets were restored without the
  * application's topics, so every changelog is required.
  */
-async function legacyStores(
+export async function legacyStores(
   calls: CoordinatorClient,
   { cluster, applicationId, deadline }: PlanDeps,
 ): Promise<(changelogName: string) => boolean> {
   if ((await existingTopic(cluster, tasksTopic(applicationId), deadline)) === undefined)
     return () => true
-  const outcome = await calls.request('describe-groups', { groupIds: [applicationId] }, deadline)
-  const { subtopologies = [] } = (outcome.ok ? outcome.value.groups[0]?.topology : undefined) ?? {}
+  const subtopologies = await lastSubtopologies(calls, deadline)
   const changelogs = subtopologies.flatMap(({ changelogTopics }) => changelogTopics)
   return (changelogName) => changelogs.some(({ name }) => name === changelogName)
+}
+
+/** The topology that a streams group ran last. Empty for a consumer group. */
+export async function lastSubtopologies(
+  calls: CoordinatorClient,
+  deadline: PlanDeps['deadline'],
+): Promise<readonly SubtopologySpec[]> {
+  const outcome = await calls.request('describe-groups', { groupIds: [calls.key] }, deadline)
+  return (outcome.ok ? outcome.value.groups[0]?.topology?.subtopologies : undefined) ?? []
 }
 
 /** Throws unless the changelog partitions of a task hold everything that its committed `offsets` depend on. */
@@ -140,7 +149,7 @@ export async function checkChangelogs(
   return new Map(await Promise.all(checked))
 }
 
-async function startOf(
+export async function startOf(
   admin: Admin,
   topic: string,
   partition: number,

@@ -4,8 +4,11 @@
  * the rows are acknowledged.
  */
 import { present } from '../../../base/assert.ts'
+import { changelogStages } from '../../../core/topology/changelog-order.ts'
+import { encodeLineage, type Lineage } from '../../../core/topology/changes/lineage.ts'
 import { encodeOffsetMetadata } from '../../../core/topology/offset-metadata.ts'
 import { type StoreSpec } from '../../../core/topology/stores/store.ts'
+import { type Changelog, changelogHeaders } from './change-logging-rows.ts'
 import { type CheckedChangelog } from './changelog-checks.ts'
 import { type TaskContext } from '../tasks/task-context.ts'
 import { type PlannedTask, type TaskTopic } from '../plan/task-plan.ts'
@@ -25,12 +28,18 @@ export class ChangelogProgress {
   /** Changelogs of other subtopologies. Listing them with partition 0 is enough, and keeps commits small. */
   readonly #others: readonly TaskTopic[]
   readonly #markerCount: number
+  readonly #planned: PlannedTask
+  readonly #limits: TaskContext['plan']['limits']
+  readonly #lineages = new Map<TaskTopic, readonly string[]>()
 
   constructor(
-    { changelogs, partition }: PlannedTask,
+    planned: PlannedTask,
     checked: ReadonlyMap<StoreSpec, CheckedChangelog>,
     { plan, isTransactional }: TaskContext,
   ) {
+    const { changelogs, partition } = planned
+    this.#planned = planned
+    this.#limits = plan.limits
     this.#stores = new Map(
       Array.from(changelogs, ([store, topic]) => {
         const { start, end, requiredEnd } = present(checked.get(store), topic.fullName)
@@ -44,12 +53,25 @@ export class ChangelogProgress {
     this.#markerCount = isTransactional ? 1 : 0
   }
 
-  /** Returns the function to call for each row that `store` writes. */
-  counterOf(store: StoreSpec): () => void {
+  /** Describes where the rows of `store` go. Each row that is written there is counted. */
+  changelogOf(store: StoreSpec): Changelog {
     const progress = present(this.#stores.get(store), `the changelog of ${store.name}`)
-    return () => {
-      progress.uncommittedRowCount += 1
+    const topic = progress.topic.fullName
+    return {
+      topic,
+      partition: this.#planned.partition,
+      recordBytesMax: this.#limits.get(topic)?.recordBytesMax,
+      headers: changelogHeaders(store),
+      stage: changelogStages(this.#planned.part).get(store) ?? 0,
+      onRow: () => {
+        progress.uncommittedRowCount += 1
+      },
     }
+  }
+
+  /** Sets the lineage that is committed with the offsets of `input`. */
+  setLineage(input: TaskTopic, lineage: Lineage): void {
+    this.#lineages.set(input, encodeLineage(lineage))
   }
 
   /** Marks the rows written so far as committed. */
@@ -67,6 +89,6 @@ export class ChangelogProgress {
     const own = Array.from(this.#stores.values(), ({ topic, start, end }) => {
       return { ...topic, range: { start, end } }
     })
-    return encodeOffsetMetadata(input.id, [...own, ...this.#others])
+    return encodeOffsetMetadata(input.id, [...own, ...this.#others], this.#lineages.get(input))
   }
 }

@@ -4,25 +4,18 @@
  */
 import { assert } from '../../../base/assert.ts'
 import { isError } from '../../../base/builtin-types.ts'
-import { changelogStages } from '../../../core/topology/changelog-order.ts'
 import { type InputOffset } from '../../../core/topology/offset-metadata.ts'
 import { type OutputRecord } from '../../../core/topology/record.ts'
 import { RowSerializationError, RowTooLargeError } from '../../../core/topology/stores/rows.ts'
-import { type StoreSpec } from '../../../core/topology/stores/store.ts'
 import { Task } from '../../../core/topology/task.ts'
-import { changelogTopic } from '../../../core/ownership/names.ts'
 import { SluiceError } from '../../client/errors.ts'
 import { type GroupPartition } from '../../client/group/group-partition.ts'
 import { StorageFault } from '../../ports/fault.ts'
 import { type Tracer } from '../../ports/tracer.ts'
 import { type TimeSlicer } from '../../runtime/time-slicer.ts'
-import { type CheckedChangelog } from '../state/changelog-checks.ts'
-import { ChangelogProgress } from '../state/changelog-progress.ts'
-import {
-  type Changelog,
-  changelogHeaders,
-  changeLoggingRows,
-} from '../state/change-logging-rows.ts'
+import { type ChangelogProgress } from '../state/changelog-progress.ts'
+import { changeLoggingRows } from '../state/change-logging-rows.ts'
+import { TaskCalls } from '../async/task-calls.ts'
 import { StreamTimeInputs } from './stream-time-inputs.ts'
 import { TaskDiscards } from './task-discards.ts'
 import { type NextRecord, type TaskInputs, TaskSource } from './task-inputs.ts'
@@ -45,6 +38,8 @@ export class StreamTask {
   readonly planned: PlannedTask
   readonly state: TaskState
   readonly task: Task
+  /** Undefined if no operator is asynchronous. */
+  readonly calls: TaskCalls<FailedRecord> | undefined
   readonly #context: TaskContext
   readonly #sources: readonly TaskSource[]
   readonly #inputs: TaskInputs
@@ -95,21 +90,24 @@ export class StreamTask {
         : undefined
     this.#watermarks = watermarks
     this.#inputs = watermarks ?? new StreamTimeInputs(this.#sources, eventTimeOf)
+    this.calls = TaskCalls.of(subtopology.nodes, context.calls, watermarks?.clock)
     this.task = new Task(
       {
         subtopology,
         partition,
         emit: this.#emit.bind(this),
-        rows: (store) => changeLoggingRows(state.rows(store), this.#changelogOf(store), collector),
+        rows: (store) =>
+          changeLoggingRows(state.rows(store), progress.changelogOf(store), collector),
         rowsMax: context.rowsMax,
         continuesAfterError: context.continuesAfterError,
         onDropped: (operator, reason) => {
-          this.#discards.dropped(operator, reason, this.#current)
+          this.#discards.dropped(operator, reason, this.#current ?? this.calls?.queues.origin)
         },
         isCaching: false,
         globals,
         missesOf: (operator) => this.#discards.missesOf(operator),
         clock: watermarks?.clock,
+        queues: this.calls?.queues,
         onEventTime: watermarks?.onEventTime.bind(watermarks),
       },
       context.wallMs(),
@@ -119,11 +117,10 @@ export class StreamTask {
   /** Finishes restoring the stores, then creates the task. */
   static async begin(
     restorer: StoreRestorer,
-    changelogs: ReadonlyMap<StoreSpec, CheckedChangelog>,
+    progress: ChangelogProgress,
     context: TaskContext,
     signal: AbortSignal,
   ): Promise<StreamTask> {
-    const progress = new ChangelogProgress(restorer.planned, changelogs, context)
     return new StreamTask(restorer.planned, context, await restorer.finish(signal), progress)
   }
 
@@ -141,18 +138,6 @@ export class StreamTask {
     const output = { topic: sink.topic, key, value, timestampMs, headers, partition }
     checkLimits(output, sink, this.#latestMs, clock)
     collector.add(output)
-  }
-
-  #changelogOf(store: StoreSpec): Changelog {
-    const topic = changelogTopic(this.#context.applicationId, store)
-    return {
-      topic,
-      partition: this.planned.partition,
-      recordBytesMax: this.#context.plan.limits.get(topic)?.recordBytesMax,
-      headers: changelogHeaders(store),
-      stage: changelogStages(this.planned.part).get(store) ?? 0,
-      onRow: this.#progress.counterOf(store),
-    }
   }
 
   /** Fetches the end offsets of the task's changelogs, to pass to `save` after the commit. */
@@ -212,7 +197,7 @@ export class StreamTask {
       recordCount: this.#recordCount,
       droppedCount: this.task.droppedCount,
       failedCount: this.#failedCount,
-      lag: lags.reduce((sum, lag) => sum + Math.max(0, lag), waitingCount),
+      lag: lags.reduce((sum, lag) => sum + Math.max(0, lag), waitingCount + this.#awaitedCount),
       ...(watermarkMs >= 0 && { watermarkMs }),
     }
   }
@@ -221,11 +206,14 @@ export class StreamTask {
   async close(): Promise<void> {
     for (const { input } of this.#sources) this.#context.reading.fetcher.remove(input.reader)
     this.#watermarks?.close()
+    this.calls?.close()
     await this.state.close()
   }
 
   /** True if `process` can make progress. */
   isReady(): boolean {
+    if (this.calls?.queues.isReady === true) return true
+    if (this.calls?.hasCapacity() === false) return false
     return this.#inputs.hasNext() || this.#sources.some(({ input }) => input.needsRefill())
   }
 
@@ -240,9 +228,10 @@ export class StreamTask {
     this.#watermarks?.update(this.#context.clock.nowMs())
     let next: NextRecord | undefined
     for (let count = 0; count < stepRecordCountMax; count++) {
-      next = this.#inputs.next()
+      next = this.calls?.hasCapacity() === false ? undefined : this.#inputs.next()
       if (next === undefined) break
       this.#current = next.record
+      if (this.calls !== undefined) this.calls.queues.origin = next.record
       this.#discards.checkPartition(next)
       if (tracer === undefined) this.#process(next, nowMs)
       else this.#processTraced(tracer, next, nowMs)
@@ -251,14 +240,37 @@ export class StreamTask {
       if (this.#context.collector.pendingCount >= stepRecordCountMax || turns.isPauseDue()) break
     }
     this.#current = undefined
+    this.processResults(turns)
     const isBlocked = next === undefined && !this.isReady()
     for (const source of this.#sources) source.setBlocked(isBlocked)
     this.punctuate()
   }
 
-  /** Writes the task's event-time progress to its repartition topics. */
+  /** Passes one step of the results of asynchronous operators on to the operators after them. */
+  processResults(turns: TimeSlicer): void {
+    const queues = this.calls?.queues
+    if (queues === undefined) return
+    queues.advance()
+    for (let count = 0; count < stepRecordCountMax && queues.isReady; count++) {
+      try {
+        queues.runNext()
+        if (this.#flushesEachRecord) this.#flushRecord()
+      } catch (error) {
+        this.#handleFailure(error, queues.origin)
+      }
+      queues.advance()
+      if (turns.isPauseDue()) break
+    }
+    queues.origin = undefined
+  }
+
+  get #awaitedCount(): number {
+    return this.calls?.queues.size ?? 0
+  }
+
+  /** Writes the task's event-time progress to its repartition topics, unless it would pass records that await a call. */
   markProgress(): void {
-    if (this.#canWrite())
+    if (this.#canWrite() && this.#awaitedCount === 0)
       this.#watermarks?.mark(this.#context.collector, this.#context.clock.nowMs())
   }
 
@@ -322,6 +334,7 @@ export class StreamTask {
 
   /** Flushes the stores. Throws `TransactionUndone` if a row cannot be written. */
   commit(): void {
+    assert(this.#awaitedCount === 0, 'a task commits while its calls are in progress')
     try {
       if (this.#flushesEachRecord) this.#flushRecord() // a timer may have changed rows
       else this.task.commit()

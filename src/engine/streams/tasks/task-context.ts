@@ -7,6 +7,7 @@ import { type FetchCollector } from '../../client/consumer/fetch-collector.ts'
 import { type Clock } from '../../ports/clock.ts'
 import { type Diagnostics } from '../../ports/diagnostics.ts'
 import { type Telemetry } from '../../ports/telemetry.ts'
+import { type CallPool } from '../async/call-pool.ts'
 import { handleFailure } from './error-handler.ts'
 import { type RecordCollector } from '../producer/record-collector.ts'
 import { type StateDirectory } from '../state/state-directory.ts'
@@ -32,6 +33,7 @@ export interface TaskContext {
   /** Fetches changelog records only. */
   readonly restoring: FetchCollector
   readonly collector: RecordCollector
+  readonly calls: CallPool
   /** Undefined if the stores are in memory. */
   readonly stores: StateDirectory | undefined
   readonly globals: Task | undefined
@@ -64,7 +66,14 @@ export function createTaskContext(
   },
   shared: Pick<
     TaskContext,
-    'reading' | 'restoring' | 'collector' | 'stores' | 'globals' | 'flushEachRecord' | 'time'
+    | 'reading'
+    | 'restoring'
+    | 'collector'
+    | 'stores'
+    | 'globals'
+    | 'flushEachRecord'
+    | 'time'
+    | 'calls'
   >,
 ): TaskContext {
   const { plan, options, client } = app

@@ -3,6 +3,7 @@
  * topics that it writes. `core/topology/time` has the rules.
  */
 import { present } from '../../../base/assert.ts'
+import { planStages } from '../../../core/topology/async/stages.ts'
 import { InputOrder } from '../../../core/topology/time/input-order.ts'
 import { encodeReport } from '../../../core/topology/time/input-report.ts'
 import { LeadLimit } from '../../../core/topology/time/lead-limit.ts'
@@ -62,7 +63,8 @@ export class WatermarkInputs implements TaskInputs {
     const topics = sources.map(({ topic }) => topic.name)
     this.clock = new TaskClock(plan, { nodes: part.nodes, topics }, hooks.onError)
     for (const [name, sink] of plan.stampedSinks(part)) {
-      const writer = new ProgressWriter(name, partition, this.clock.stampsOf(sink), board)
+      const clock = this.clock.ofStage(planStages(part.nodes).stageOf(sink))
+      const writer = new ProgressWriter(name, partition, clock.stampsOf(sink), board)
       this.#sinks.set(name, { writer, topics: plan.inputsOf(sink) })
     }
   }

@@ -195,8 +195,9 @@ test.each<Case & { readonly next?: Shape; readonly values: readonly number[] }>(
     values: [4],
   },
   {
-    name: 'an older version ran and a store was added',
+    name: 'an older version ran and an empty store was added',
     next: 'two stores',
+    options: { acceptChanges: ['added'] },
     change: async ({ recommit }) => recommit(() => 'first 0'),
     values: [4],
   },

@@ -16,7 +16,7 @@ test('an async function is rejected when its operator is added', () => {
   const stream = new StreamsBuilder().stream(orders)
   const lookUp = async (): Promise<boolean> => Promise.resolve(true)
   expect(() => stream.filter(lookUp as never, { name: 'known' })).toThrow(
-    'known was given an async function, but operators are synchronous',
+    'known was given an async function, but it is synchronous',
   )
 })
 

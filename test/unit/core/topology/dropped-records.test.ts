@@ -126,8 +126,9 @@ test('a timestamp that a processor forwards is validated like a source timestamp
     task.process('texts', record, dayMs)
   }
   for (const timeMs of [dayMs * 1000, dayMs + 1, 0]) forward(timeMs)()
-  for (const timeMs of [Number.NaN, 0.5, -5])
+  for (const timeMs of [Number.NaN, 0.5])
     expect(forward(timeMs)).toThrow('not an integer in milliseconds')
+  expect(forward(-5)).toThrow('times before 1970 are not supported')
   expect(seen).toEqual([dayMs + 1, 0])
   expect([...reasons]).toEqual(['their timestamp is too far in the future'])
 })

@@ -1,7 +1,7 @@
 /** Tests how the `streams` oracle checks sliding and session windows when records are reprocessed. */
 import { expect, test } from 'vitest'
 import { seededRandom } from '../../../../src/base/random.ts'
-import { TopologyTestDriver } from '../../../../src/core/topology/test-driver.ts'
+import { TopologyTestDriver } from '../../../../src/engine/streams/test-driver.ts'
 import { addResult, batchResults, differenceOf } from '../../../../src/sim/streams/batch-result.ts'
 import { type TextRecord } from '../../../../src/sim/streams/results.ts'
 import {

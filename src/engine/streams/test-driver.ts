@@ -1,18 +1,26 @@
 /**
- * The test driver, which runs a topology without a broker, promises or a real clock. Each topic has one partition, and
+ * The test driver, which runs a topology without a broker or a real clock. Each topic has one partition, and
  * a single task runs all subtopologies. `pipe` returns once the record has been fully processed, including through
- * repartition topics.
+ * repartition topics, unless it waits for an asynchronous operator.
  */
 import { Heap } from '../../base/heap.ts'
 import { allowOffline, type Serde } from '../../base/serde.ts'
-import { type KTable } from './builder/dsl.ts'
-import { type Topic } from './operators/source-sink.ts'
-import { noHeaders, type BytesRecord, type OutputRecord, type RecordHeader } from './record.ts'
-import { MemoryRows } from './stores/rows.ts'
-import { type StoreRow, type StoreSpec } from './stores/store.ts'
-import { Task, type TaskOptions } from './task.ts'
-import { TopologyError } from './topology-error.ts'
-import { type Topology } from './topology.ts'
+import { type KTable } from '../../core/topology/builder/dsl.ts'
+import { type Topic } from '../../core/topology/operators/source-sink.ts'
+import {
+  noHeaders,
+  type BytesRecord,
+  type OutputRecord,
+  type RecordHeader,
+} from '../../core/topology/record.ts'
+import { MemoryRows } from '../../core/topology/stores/rows.ts'
+import { type StoreRow, type StoreSpec } from '../../core/topology/stores/store.ts'
+import { Task, type TaskOptions } from '../../core/topology/task.ts'
+import { TopologyError } from '../../core/topology/topology-error.ts'
+import { type Topology } from '../../core/topology/topology.ts'
+import { CallPool, checkRetryOptions } from './async/call-pool.ts'
+import { driverHost } from './async/driver-host.ts'
+import { TaskCalls } from './async/task-calls.ts'
 
 /** The year 2100, so that a test can use any event time although its wall clock starts at 0. */
 const presentMs = 4_102_444_800_000
@@ -83,6 +91,9 @@ export class TopologyTestDriver {
   readonly #topology: Topology
   readonly #rows = new Map<string, MemoryRows>()
   readonly #task: Task
+  readonly #host = driverHost(() => this.#nowMs)
+  readonly #pool: CallPool
+  readonly #calls: TaskCalls<TopicPath> | undefined
   readonly #globals: Task | undefined
   readonly #internal: ReadonlySet<string>
   readonly #sources: ReadonlySet<string>
@@ -121,8 +132,11 @@ export class TopologyTestDriver {
     const nodes = subtopologies.flatMap((part) => part.nodes)
     const order = new Map(topology.nodes.map((node, at) => [node, at]))
     nodes.sort((one, other) => (order.get(one) ?? 0) - (order.get(other) ?? 0))
+    checkRetryOptions(topology)
+    this.#pool = new CallPool(topology, this.#host)
+    this.#calls = TaskCalls.of(nodes, this.#pool)
     this.#task = new Task(
-      { ...common, subtopology: { nodes }, globals: this.#globals },
+      { ...common, subtopology: { nodes }, globals: this.#globals, queues: this.#calls?.queues },
       this.#nowMs,
     )
   }
@@ -149,9 +163,30 @@ export class TopologyTestDriver {
     this.#drainQueues()
   }
 
-  /** Advances the wall clock and runs the punctuations that are due. */
+  /**
+   * Waits for the calls of asynchronous operators and processes their results. Retries run without
+   * their backoff. Rejects with the `OperatorError` of a record that fails; call it again to continue.
+   */
+  async settle(): Promise<void> {
+    const queues = this.#calls?.queues
+    this.#drainQueues()
+    while (queues !== undefined && queues.size > 0) {
+      if (!queues.isReady) {
+        await this.#pool.ended.wait()
+        continue
+      }
+      queues.runNext()
+      this.#path = queues.origin
+      this.#task.commit()
+      this.#sendFeedback()
+      this.#drainQueues()
+    }
+  }
+
+  /** Advances the wall clock, runs the punctuations that are due, and times out the calls that exceed `timeoutMs`. */
   advanceWallClock(ms: number): void {
     this.#nowMs += ms
+    this.#host.fireTimers()
     this.#resetLoopDetection()
     this.#task.punctuate(this.#nowMs)
     this.#task.commit()
@@ -167,6 +202,7 @@ export class TopologyTestDriver {
    */
   read(topic: string): readonly ReadRecord[]
   read(topic: Topic<unknown, unknown> | string): readonly ReadRecord[] {
+    this.#checkSettled()
     const name = typeof topic === 'string' ? topic : topic.name
     const serdes = typeof topic === 'string' ? undefined : topic
     const records = this.#unread.filter((record) => record.topic === name)
@@ -176,6 +212,7 @@ export class TopologyTestDriver {
 
   /** Returns the records written to any topic since the last read, in order. */
   readAll(): readonly ReadRecord[] {
+    this.#checkSettled()
     const records = this.#unread
     this.#unread = []
     return records.map((record) => decoded(record, undefined))
@@ -206,6 +243,14 @@ export class TopologyTestDriver {
   /** Describes the topology as text or as a Mermaid diagram. */
   describe(form: 'text' | 'mermaid' = 'text'): string {
     return this.#topology.describe(form)
+  }
+
+  /** Without this check, a test that expects no output would pass by accident. */
+  #checkSettled(): void {
+    if ((this.#calls?.queues.size ?? 0) > 0)
+      throw new TopologyError(
+        'records are waiting for an asynchronous operator: await driver.settle() before reading',
+      )
   }
 
   #resetLoopDetection(): void {
@@ -239,15 +284,14 @@ export class TopologyTestDriver {
 
   /** Processes the queued records one at a time, always from the topic whose first record is the oldest. */
   #drainQueues(): void {
-    for (
-      let queue = this.#nonEmptyQueues.pop();
-      queue !== undefined;
-      queue = this.#nonEmptyQueues.pop()
-    ) {
+    while (this.#calls?.hasCapacity() !== false) {
+      const queue = this.#nonEmptyQueues.pop()
+      if (queue === undefined) return
       const next = queue.records.shift()
       if (queue.records.length > 0) this.#nonEmptyQueues.push(queue)
       if (next === undefined) continue
       this.#path = next.path
+      if (this.#calls !== undefined) this.#calls.queues.origin = next.path
       this.#task.process(queue.topic, next.record, this.#nowMs)
       this.#task.commit()
       this.#sendFeedback()

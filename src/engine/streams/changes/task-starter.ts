@@ -1,0 +1,107 @@
+/**
+ * Creates an active task once its stores describe the same input as its committed offsets. Each start checks this again,
+ * because another version of the application may have run the task in between.
+ */
+import { Dataflow } from '../../../core/topology/changes/dataflow.ts'
+import { type InputOffset } from '../../../core/topology/offset-metadata.ts'
+import { sluiceErrorOf } from '../../client/errors.ts'
+import { Notifier } from '../../runtime/notifier.ts'
+import { sleep } from '../../runtime/sleep.ts'
+import { type TaskGroup } from '../group/task-group.ts'
+import { type PlannedTask } from '../plan/task-plan.ts'
+import { TransactionUndone } from '../producer/transactional-writer.ts'
+import { checkChangelogs } from '../state/changelog-checks.ts'
+import { ChangelogProgress } from '../state/changelog-progress.ts'
+import { type StoreRestorer } from '../state/store-restorer.ts'
+import { StreamTask } from '../tasks/stream-task.ts'
+import { type TaskContext } from '../tasks/task-context.ts'
+import { changesAt, throwIfRefused } from './offset-changes.ts'
+import { type FillDeps, StoreFill } from './store-fill.ts'
+
+/** The application fails after this many failed transactions at one position of a fill. */
+const failureCountMax = 20
+const retryPauseMs = 1000
+
+interface TaskStart {
+  readonly planned: PlannedTask
+  readonly committed: readonly InputOffset[]
+  readonly open: () => Promise<StoreRestorer>
+  readonly signal: AbortSignal
+}
+
+export class TaskStarter {
+  readonly #app: FillDeps['app']
+  readonly #group: TaskGroup
+  readonly #flow: Dataflow
+  readonly #failures = new Map<PlannedTask, { readonly metadata: string; readonly count: number }>()
+  readonly #fillEnded = new Notifier()
+  #fillCount = 0
+
+  constructor(app: FillDeps['app'], group: TaskGroup) {
+    this.#app = app
+    this.#group = group
+    this.#flow = new Dataflow(app.topology)
+  }
+
+  /** Returns undefined after a step of a fill. The caller then starts the task again, from its new committed offsets. */
+  async begin(start: TaskStart, context: TaskContext): Promise<StreamTask | undefined> {
+    const { planned, open, signal } = start
+    const [app, group] = [this.#app, this.#group]
+    const { lossCount } = group
+    // Check before opening the stores, because opening deletes local rows that are ahead of their changelog.
+    const changelogs = await checkChangelogs(planned, start.committed, context, signal)
+    const progress = new ChangelogProgress(planned, changelogs, context)
+    const deps = { ...app.options, flow: this.#flow, admin: context.admin, signal }
+    for (const topic of planned.topics) {
+      const committed = start.committed.find(({ topicId }) => topicId === topic.id)
+      const { changes, steps, during, after } = await changesAt(topic.name, committed, deps)
+      throwIfRefused(changes, context.applicationId)
+      progress.setLineage(topic, after)
+      if (committed === undefined || during.fill.step >= steps.length) continue
+      const state = await (await open()).finish(signal)
+      await this.#fill({
+        app,
+        group,
+        lossCount,
+        context,
+        planned,
+        state,
+        progress,
+        topic,
+        committed,
+        steps,
+        during,
+        after,
+        signal,
+      })
+      return undefined
+    }
+    return StreamTask.begin(await open(), progress, context, signal)
+  }
+
+  /** An aborted fill finishes the commit that it has begun, for which this member must still be in its group. */
+  async awaitFills(): Promise<void> {
+    await this.#fillEnded.until(() => this.#fillCount === 0)
+  }
+
+  async #fill(deps: FillDeps): Promise<void> {
+    const { planned, context, state, signal } = deps
+    this.#fillCount++
+    try {
+      await new StoreFill(deps).run()
+    } catch (cause) {
+      if (!(cause instanceof TransactionUndone)) throw cause
+      const { metadata } = deps.committed
+      const last = this.#failures.get(planned)
+      const count = last?.metadata === metadata ? last.count + 1 : 1
+      if (count >= failureCountMax) throw sluiceErrorOf(cause.cause, 'filling a new store')
+      this.#failures.set(planned, { metadata, count })
+      context.telemetry.log('warn', 'streams-tasks-begin-anew', { cause: cause.cause })
+      await sleep(context.clock, retryPauseMs, signal)
+    } finally {
+      this.#fillCount--
+      this.#fillEnded.notify()
+      await state.close()
+    }
+  }
+}
