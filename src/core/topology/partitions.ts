@@ -30,7 +30,8 @@ export function planPartitions(
     checkCopartitioning(topology.coPartitions, counts)
     hasProgressed =
       resolveFromCopartitions(topology.coPartitions, counts, unresolved) ||
-      resolveFromUpstream(topology, counts, unresolved)
+      resolveFromUpstream(topology, counts, unresolved, false) ||
+      resolveFromUpstream(topology, counts, unresolved, true)
   }
   return new Map(
     topology.internalTopics.map(({ name }) => {
@@ -89,17 +90,21 @@ function resolveFromCopartitions(
 
 /**
  * Resolves a single topic, so that its co-partitioned topics can be matched to it next. Its count is the largest among
- * the topics upstream of it or of its co-partitioned topics.
+ * the topics upstream of it or of its co-partitioned topics. If the remaining topics depend on each other, as when a
+ * stream is joined with its own aggregate, `skipsUnresolved` ignores those upstream topics that have no count yet.
  */
 function resolveFromUpstream(
   { coPartitions, subtopologies }: TopologyTopics,
   counts: Map<string, number>,
   unresolved: Set<string>,
+  skipsUnresolved: boolean,
 ): boolean {
   const countOf = (topic: string): number | undefined => {
     const writers = subtopologies.filter(({ sinkTopics }) => sinkTopics.includes(topic))
     const sources = writers.flatMap(({ sourceTopics }) => sourceTopics)
-    const known = sources.map((source) => counts.get(source))
+    const known = sources.map((source) =>
+      skipsUnresolved && unresolved.has(source) ? 0 : counts.get(source),
+    )
     return known.length === 0 || known.includes(undefined)
       ? undefined
       : Math.max(...(known as number[]))
@@ -108,7 +113,7 @@ function resolveFromUpstream(
     const groups = coPartitions.filter(({ topics }) => topics.includes(topic))
     const matched = new Set([topic, ...groups.flatMap(({ topics }) => topics)])
     const needed = [...matched].map(countOf)
-    if (needed.includes(undefined)) continue
+    if (needed.includes(undefined) || needed.every((count) => count === 0)) continue
     counts.set(topic, Math.max(...(needed as number[])))
     unresolved.delete(topic)
     return true

@@ -9,7 +9,7 @@ import { startCluster } from '../../integration/engine/client/start-cluster.ts'
 import { collect, startInstance } from '../../integration/engine/streams/instances.ts'
 import { batchResult, linesOf } from './batch-oracle.ts'
 import { textTopic, topologyOf } from './query-topology.ts'
-import { randomCase } from './random-query.ts'
+import { randomCase, withLoop } from './random-query.ts'
 
 const [first = 1, last = first] = (process.env['QUERY_SEEDS'] ?? '1-8').split('-').map(Number)
 const seeds = Array.from({ length: last - first + 1 }, (_, at) => first + at)
@@ -18,7 +18,9 @@ const endMs = 100_000_000
 
 test.each(seeds)('query %i gives the result of a batch computation', async (seed) => {
   const random = seededRandom(seed)
-  const drawn = randomCase(random.fork('query'))
+  const tree = randomCase(random.fork('query'))
+  const drawn =
+    seed % 2 === 0 ? tree : { ...tree, query: withLoop(tree.query, random.fork('loop')) }
   const partitions = 1 + random.below(random.chance(0.3) ? 12 : 4)
   await using cluster = await startCluster(1, { seed: `query ${seed}` })
   await using client = cluster.client()

@@ -28,7 +28,13 @@ export function topologyOf(
   pause?: (ms: number) => Promise<void>,
 ): Topology {
   const builder = new StreamsBuilder()
+  const built = new Map<Query, Texts>()
   const build = (query: Query): Texts => {
+    const stream = built.get(query) ?? add(query)
+    built.set(query, stream)
+    return stream
+  }
+  const add = (query: Query): Texts => {
     const stream = buildOperator(query)
     if (pause === undefined || digest(JSON.stringify(query)) % 2 === 0) return stream
     return stream.filterAsync(async (value) => pause(digest(value) % 30).then(() => true))

@@ -130,3 +130,24 @@ export function randomCase(random: Random, recordCount = 120): QueryCase {
   }
   return { query, graceMs, input }
 }
+
+/** Joins or merges a query with a rekeyed part of itself. Tasks then write several repartition topics, or read their own. */
+export function withLoop(from: Query, random: Random): Query {
+  let part = from
+  // A lookup inside a loop has no defined order.
+  while ('from' in part && part.type !== 'lookup' && part.type !== 'running' && random.chance(0.6))
+    part = part.from
+  const rekeyed = { type: 'rekey', name: 'again', from: part } as const
+  const other = random.chance(0.5) || part === from ? rekeyed : part
+  if (random.chance(0.6))
+    return { type: 'join', name: 'loop', kind: 'outerJoin', from, other, beforeMs: 20, afterMs: 50 }
+  const merged = { type: 'merge', name: 'both', from, other } as const
+  return {
+    type: 'window',
+    name: 'loop',
+    kind: 'tumbling',
+    from: merged,
+    sizeMs: 100,
+    isSuppressed: false,
+  }
+}

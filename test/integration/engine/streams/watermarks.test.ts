@@ -309,3 +309,21 @@ test('a stream waits for the rows of a foreign-key join', async () => {
   })
   expect((await run.outputAfter(5000)).toSorted()).toEqual(times(8).map(String))
 })
+
+test('a rekeyed stream can be joined with its own windowed aggregate', async () => {
+  await using run = await scenario({ in: 2 })
+  await run.write('in', 0, [10, 20, 1000])
+  run.start(({ stream }) => {
+    const all = stream('in').repartition({ name: 'all' })
+    const counts = counted(all).map((value) => ['k', value], {
+      key: serde.string,
+      value: serde.string,
+    })
+    return all.join(counts, (value, count) => `${value} ${count}`, {
+      store: 'pairs',
+      withinMs: 100,
+      graceMs: 0,
+    })
+  })
+  expect(await run.outputAfter(5000)).toEqual(['10 0=2', '20 0=2'])
+})
