@@ -52,7 +52,7 @@ export function rowOf(metric: Metric, pairs: readonly Pair[]): Row {
   }
 }
 
-async function afterSync(measure: () => Promise<number>): Promise<number> {
+export async function afterSync<T>(measure: () => Promise<T>): Promise<T> {
   await run('sync', [], { limitSeconds: 120, what: 'sync' })
   return measure()
 }

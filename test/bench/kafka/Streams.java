@@ -1,45 +1,39 @@
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Properties;
-import java.util.concurrent.atomic.AtomicLong;
+import java.util.concurrent.CountDownLatch;
 import org.apache.kafka.common.serialization.Serdes;
 import org.apache.kafka.streams.KafkaStreams;
+import org.apache.kafka.streams.KeyValue;
 import org.apache.kafka.streams.StreamsBuilder;
 import org.apache.kafka.streams.StreamsConfig;
 import org.apache.kafka.streams.kstream.Consumed;
 import org.apache.kafka.streams.kstream.KStream;
-import org.apache.kafka.streams.kstream.Materialized;
-import org.apache.kafka.streams.kstream.Produced;
 import org.apache.kafka.streams.kstream.Repartitioned;
 import org.apache.kafka.streams.kstream.TimeWindows;
 import org.apache.kafka.streams.state.BuiltInDslStoreSuppliers;
 
 /**
- * The Kafka Streams side of the `streams` suite, with the same topologies as load/streams.ts. It reads the topic `lines`
- * from its beginning and prints the lines per second, measured from the first to the last record that reaches the
- * stateful operator.
+ * The Kafka Streams side of the `streams` suite, with the same topologies, measurements and output as load/streams.ts.
  *
  * `count-changes` emits every update of a count, as `sluice/streams` does. By default, Kafka Streams caches updates
  * until it commits, and emits only the last one for each word.
  */
 public class Streams {
-  public static void main(String[] args) {
-    String work = args[1];
-    long lineCount = Long.parseLong(args[2]);
-    long total = work.startsWith("count") ? 8 * lineCount : lineCount;
-    AtomicLong count = new AtomicLong();
-    AtomicLong startedAt = new AtomicLong();
-    StreamsBuilder builder = new StreamsBuilder();
-    KStream<String, String> lines = builder.stream("lines");
-    Runnable probe = () -> {
-      long now = count.incrementAndGet();
-      if (now == 1) startedAt.set(System.nanoTime());
-      if (now < total) return;
-      System.out.println(1e9 * lineCount / (System.nanoTime() - startedAt.get()));
-      System.out.flush();
-      Runtime.getRuntime().halt(0);
-    };
-    switch (work) {
+  static final double MEASURED_SHARE = 0.9;
+
+  public static void main(String[] args) throws Exception {
+    measure(args, args[3] + ".warmup");
+    String measured = measure(args, args[3]);
+    String peak = Files.readAllLines(Path.of("/proc/self/status")).stream().filter(line -> line.startsWith("VmHWM")).findFirst().get();
+    System.out.println(measured + " " + Long.parseLong(peak.replaceAll("\\D", "")) / 1024.0);
+  }
+
+  static KStream<String, String> resultsOf(String work, StreamsBuilder builder, KStream<String, String> lines, Runnable probe) {
+    return switch (work) {
+      case "map" -> lines.peek((key, line) -> probe.run()).mapValues(line -> line.toUpperCase());
       case "count", "count-changes" ->
         lines
           .flatMapValues(line -> List.of(line.split(" ")))
@@ -49,32 +43,64 @@ public class Streams {
           .groupByKey()
           .count()
           .toStream()
-          .to("results", Produced.valueSerde(Serdes.Long()));
+          .mapValues(count -> count.toString());
       case "window" ->
         lines
+          .selectKey((key, line) -> line.substring(0, line.indexOf(' ')))
+          .repartition(Repartitioned.as("words"))
           .peek((key, line) -> probe.run())
           .groupByKey()
-          .windowedBy(TimeWindows.ofSizeWithNoGrace(Duration.ofMinutes(1)))
-          .aggregate(() -> 0L, (key, line, sum) -> sum + line.length(), Materialized.with(Serdes.String(), Serdes.Long()))
+          .windowedBy(TimeWindows.ofSizeAndGrace(Duration.ofMinutes(1), Duration.ofSeconds(5)))
+          .count()
           .toStream()
-          .selectKey((window, sum) -> window.key())
-          .to("results", Produced.with(Serdes.String(), Serdes.Long()));
+          .map((window, count) -> KeyValue.pair(window.key() + "@" + window.window().start(), count.toString()));
       case "join" ->
         lines
           .peek((key, line) -> probe.run())
-          .join(builder.table("names", Consumed.with(Serdes.String(), Serdes.String())), (line, name) -> name + ": " + line)
-          .to("results");
+          .join(builder.table("names", Consumed.with(Serdes.String(), Serdes.String())), (line, name) -> name + ": " + line);
       default -> throw new IllegalArgumentException(work);
-    }
+    };
+  }
+
+  static long cpuNanos() {
+    return ProcessHandle.current().info().totalCpuDuration().get().toNanos();
+  }
+
+  static String measure(String[] args, String id) throws InterruptedException {
+    String work = args[1];
+    long lineCount = Long.parseLong(args[2]);
+    long total = work.startsWith("count") ? 8 * lineCount : lineCount;
+    long measuredCount = Math.round(MEASURED_SHARE * total);
+    CountDownLatch done = new CountDownLatch(1);
+    // Only the stream thread writes these, and the latch publishes them.
+    var run = new Object() { long readCount, count, nanos, cpuNanos; };
+    StreamsBuilder builder = new StreamsBuilder();
+    KStream<String, String> lines = builder.<String, String>stream("lines").peek((key, line) -> {
+      if (++run.readCount > 1) return;
+      run.cpuNanos = -cpuNanos();
+      run.nanos = -System.nanoTime();
+    });
+    resultsOf(work, builder, lines, () -> {
+      if (++run.count == measuredCount) {
+        run.nanos += System.nanoTime();
+        run.cpuNanos += cpuNanos();
+      }
+      if (run.count == total) done.countDown();
+    }).to(id);
     Properties options = new Properties();
     options.put(StreamsConfig.BOOTSTRAP_SERVERS_CONFIG, args[0]);
-    options.put(StreamsConfig.APPLICATION_ID_CONFIG, args[3]);
+    options.put(StreamsConfig.APPLICATION_ID_CONFIG, id);
     options.put(StreamsConfig.STATE_DIR_CONFIG, args[4]);
     options.put(StreamsConfig.DEFAULT_KEY_SERDE_CLASS_CONFIG, Serdes.String().getClass());
     options.put(StreamsConfig.DEFAULT_VALUE_SERDE_CLASS_CONFIG, Serdes.String().getClass());
     options.put(StreamsConfig.DSL_STORE_SUPPLIERS_CLASS_CONFIG, BuiltInDslStoreSuppliers.InMemoryDslStoreSuppliers.class);
     options.put("auto.offset.reset", "earliest");
     if (work.equals("count-changes")) options.put(StreamsConfig.STATESTORE_CACHE_MAX_BYTES_CONFIG, 0);
-    new KafkaStreams(builder.build(), options).start();
+    try (KafkaStreams streams = new KafkaStreams(builder.build(), options)) {
+      streams.start();
+      done.await();
+    }
+    double measuredLines = MEASURED_SHARE * lineCount;
+    return 1e9 * measuredLines / run.nanos + " " + run.cpuNanos / 1e3 / measuredLines;
   }
 }

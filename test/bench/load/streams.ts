@@ -1,8 +1,11 @@
 /**
- * The `sluice/streams` application of the `streams` suite. It reads the topic `lines` from its beginning and prints the
- * lines per second, measured from the first to the last record that reaches the stateful operator. kafka/Streams.java
- * has the same topologies and arguments.
+ * The `sluice/streams` application of the `streams` suite. It processes the topic `lines` twice, under two application
+ * IDs, and prints the measurements of the second, warm run. They span from the first line that is read until 90% of the
+ * records have reached the last operator. kafka/Streams.java has the same topologies and arguments.
  */
+import { EventEmitter, once } from 'node:events'
+import { readFileSync } from 'node:fs'
+import { setTimeout as pause } from 'node:timers/promises'
 import { Client } from '../../../src/app/sdk/index.ts'
 import {
   type KStream,
@@ -13,61 +16,85 @@ import {
   windows,
 } from '../../../src/app/streams/index.ts'
 
+type Lines = KStream<string | undefined, string>
+
 const [bootstrap = '', work = '', lineCountText, applicationId = ''] = process.argv.slice(2)
 const lineCount = Number(lineCountText)
+const total = work === 'count' ? 8 * lineCount : lineCount
+/** The last records of a windowed topology wait until the input is idle, which is no measure of throughput. */
+const measuredShare = 0.9
 const text = { key: serde.string, value: serde.string }
-const numbers = topic('results', { key: serde.string, value: serde.int64 })
 
-let count = 0
-let startedAtMs = 0
-
-/** Returns a callback for each record that reaches the stateful operator. The last record exits the process. */
-function probe(total: number): () => void {
-  return () => {
-    count += 1
-    if (count === 1) startedAtMs = performance.now()
-    if (count < total) return
-    const seconds = (performance.now() - startedAtMs) / 1000
-    process.stdout.write(`${lineCount / seconds}\n`, () => process.exit())
+function resultsOf(builder: StreamsBuilder, lines: Lines, probe: () => void): Lines {
+  switch (work) {
+    case 'map':
+      return lines.peek(probe).mapValues((line) => line.toUpperCase())
+    case 'async':
+      return lines
+        .mapValuesAsync(async (line) => pause(20, line.toUpperCase()), { concurrency: 200 })
+        .peek(probe)
+    case 'count':
+      return lines
+        .flatMapValues((line) => line.split(' '))
+        .selectKey((word) => word)
+        .repartition({ name: 'words', value: serde.string })
+        .peek(probe)
+        .groupByKey()
+        .count({ store: 'counts' })
+        .toStream()
+        .mapValues(String)
+    case 'window':
+      return lines
+        .selectKey((line) => line.slice(0, line.indexOf(' ')))
+        .repartition({ name: 'words' })
+        .peek(probe)
+        .groupByKey()
+        .windowedBy(windows.tumbling({ sizeMs: 60_000, graceMs: 5000 }))
+        .count({ store: 'counts' })
+        .toStream()
+        .map((count, { key, startMs }) => [`${key}@${startMs}`, String(count)])
+    case 'join':
+      return lines
+        .peek(probe)
+        .join(builder.table(topic('names', text)), (line, name) => `${name}: ${line}`)
+    default:
+      throw new Error(`unknown topology ${work}`)
   }
 }
 
-const builder = new StreamsBuilder()
-const lines = builder.stream(topic('lines', text))
-
-const topologies: Readonly<Record<string, (from: KStream<string | undefined, string>) => void>> = {
-  count: (from) => {
-    from
-      .flatMapValues((line) => line.split(' '))
-      .selectKey((word) => word)
-      .repartition({ name: 'words', value: serde.string })
-      .peek(probe(8 * lineCount))
-      .groupByKey()
-      .count({ store: 'counts' })
-      .toStream()
-      .to(numbers)
-  },
-  window: (from) => {
-    from
-      .peek(probe(lineCount))
-      .groupByKey()
-      .windowedBy(windows.tumbling({ sizeMs: 60_000, graceMs: 0 }))
-      .aggregate(
-        () => 0,
-        (sum, line) => sum + line.length,
-        { store: 'sums', value: serde.int64 },
-      )
-      .toStream()
-      .selectKey((_, window) => window.key, { key: serde.string })
-      .to(numbers)
-  },
-  join: (from) => {
-    from
-      .peek(probe(lineCount))
-      .join(builder.table(topic('names', text)), (line, name) => `${name}: ${line}`)
-      .to(topic('results', text))
-  },
+function sample(): { readonly ms: number; readonly cpuMicros: number } {
+  const { user, system } = process.cpuUsage()
+  return { ms: performance.now(), cpuMicros: user + system }
 }
 
-topologies[work]?.(lines)
-await new StreamsApp(new Client({ bootstrap }), builder.build(), { applicationId }).start()
+/** Returns lines per second and microseconds of CPU time per line. The output topic is named like the application. */
+async function measure(id: string): Promise<readonly number[]> {
+  const events = new EventEmitter()
+  const done = once(events, 'done')
+  const measuredCount = Math.round(measuredShare * total)
+  let [start, end] = [sample(), sample()]
+  let [readCount, count] = [0, 0]
+  const builder = new StreamsBuilder()
+  const lines = builder.stream(topic('lines', text)).peek(() => {
+    if (++readCount === 1) start = sample()
+  })
+  resultsOf(builder, lines, () => {
+    if (++count === measuredCount) end = sample()
+    if (count === total) events.emit('done')
+  }).to(topic(id, text))
+  await using client = new Client({ bootstrap })
+  await using app = new StreamsApp(client, builder.build(), { applicationId: id })
+  await app.start()
+  await Promise.race([done, app.finished])
+  const measuredLines = measuredShare * lineCount
+  return [
+    (1000 * measuredLines) / (end.ms - start.ms),
+    (end.cpuMicros - start.cpuMicros) / measuredLines,
+  ]
+}
+
+await measure(`${applicationId}.warmup`)
+const measured = await measure(applicationId)
+// `maxRSS` would include the memory of the parent at the fork.
+const peakKib = Number(/VmHWM:\s*(\d+)/.exec(readFileSync('/proc/self/status', 'utf8'))?.[1])
+process.stdout.write(`${[...measured, peakKib / 1024].join(' ')}\n`)

@@ -5,84 +5,104 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { Producer, stringSerializers } from '@platformatic/kafka'
 import { run } from '../../child.ts'
-import { javaProgram, type KafkaServer } from '../../kafka/java.ts'
-import { createTopic } from '../../kafka/topics.ts'
+import { javaProgram } from '../../kafka/java.ts'
+import { createTopic, deleteTopic } from '../../kafka/topics.ts'
 import { registerCleanup } from '../../cleanup.ts'
 import { startClusterPair } from '../../cluster-pair.ts'
-import { type Row, type Suite } from '../../row.ts'
-import { measureAlternating } from '../../alternate.ts'
+import { median, type Row, type Suite } from '../../row.ts'
+import { afterSync, rowOf } from '../../alternate.ts'
+import { countWrongResults, writeInput } from './streams-data.ts'
 
 const program = new URL('../../load/streams.ts', import.meta.url).pathname
 const limitSeconds = 300
-const keyCount = 10_000
-const chunkCount = 2000
 const rounds = [
-  { work: 'count', name: 'word count, 8 words per line, through a repartition topic' },
+  { work: 'map', name: 'stateless map' },
+  { work: 'window', name: 'rekeyed count in one-minute windows' },
+  { work: 'join', name: 'join with a table' },
+  { work: 'count', name: 'word count' },
   { work: 'count', theirWork: 'count-changes', name: 'word count, each change written by both' },
-  { work: 'window', name: 'sums by key in one-minute windows' },
-  { work: 'join', name: 'lines joined with a table' },
 ]
+const metrics = [
+  { field: 'rate', label: 'rate', unit: 'records/s', goal: 1 },
+  { field: 'cpuMicros', label: 'CPU time', unit: 'µs/record', isLowerBetter: true, goal: 1 },
+  { field: 'peakMib', label: 'peak memory', unit: 'MiB', isLowerBetter: true },
+] as const
 
-/** Reports lines per second on one thread, with 10,000 keys and 10,000 words. */
+type Result = Readonly<Record<(typeof metrics)[number]['field'] | 'wrongCount', number>>
+
+/** Measures one warm thread on a backlog in six partitions. CPU time and memory are those of the application's process. */
 export const streams: Suite = async ({ isQuick }) => {
-  const lineCount = isQuick ? 20_000 : 300_000
+  const lineCount = isQuick ? 10_000 : 300_000
+  // Recent timestamps are safe from retention.
+  const input = { lineCount, startMs: Date.now() - lineCount }
   const stateDir = await mkdtemp(join(tmpdir(), 'sluice-bench-streams-'))
   registerCleanup(async () => rm(stateDir, { recursive: true, force: true }))
   await using clusters = await startClusterPair(1)
-  const { ours, theirs } = clusters
-  for (const server of [ours, theirs]) await fill(server, lineCount)
-  const rows: Row[] = []
+  for (const server of [clusters.ours, clusters.theirs]) await writeInput(server, input)
   let runCount = 0
-  for (const { work, theirWork = work, name } of rounds) {
-    const argsFor = ({ bootstrap }: KafkaServer, topology: string): readonly string[] => [
-      ...[bootstrap, topology, String(lineCount), `${topology}-${(runCount += 1)}`, stateDir],
-    ]
-    const comparison = {
-      name: `streams: ${name}`,
-      unit: 'lines/s',
-      goal: 1,
-      ours: async () => {
-        const topology = `streams, ${work}`
-        const output = await run(process.execPath, [program, ...argsFor(ours, work)], {
-          limitSeconds,
-          what: topology,
-        })
-        return Number(output.stdout)
-      },
-      theirs: async () =>
-        Number((await javaProgram('Streams', argsFor(theirs, theirWork), limitSeconds)).stdout),
-    }
-    rows.push(await measureAlternating(comparison, isQuick ? 1 : 4))
+  const measure = async (
+    side: 'ours' | 'theirs',
+    work: string,
+    topology = work,
+  ): Promise<Result> => {
+    const server = clusters[side]
+    const id = `${topology}-${(runCount += 1)}`
+    const outputs = [id, `${id}.warmup`]
+    for (const topic of outputs) await createTopic(server, topic, { flush: 'interval' })
+    const args = [server.bootstrap, topology, String(lineCount), id, stateDir]
+    const { stdout } = await afterSync(async () =>
+      side === 'ours'
+        ? run(process.execPath, [program, ...args], { limitSeconds, what: id })
+        : javaProgram('Streams', args, limitSeconds),
+    )
+    const [rate = NaN, cpuMicros = NaN, peakMib = NaN] = (stdout.trim().split('\n').at(-1) ?? '')
+      .split(' ')
+      .map(Number)
+    const wrongCount = await countWrongResults(server, id, work, input)
+    for (const topic of outputs) await deleteTopic(server, topic)
+    process.stderr.write(`  ${id}, ${side}: ${rate.toFixed(0)} records/s, ${wrongCount} wrong\n`)
+    return { rate, cpuMicros, peakMib, wrongCount }
   }
-  return rows
+  const rows: Row[] = []
+  for (const { work, theirWork, name } of isQuick ? rounds.slice(0, 3) : rounds) {
+    const pairs: Record<'ours' | 'theirs', Result>[] = []
+    for (let round = 0; round < (isQuick ? 1 : 3); round++)
+      pairs.push(
+        round % 2 === 0
+          ? { ours: await measure('ours', work), theirs: await measure('theirs', work, theirWork) }
+          : { theirs: await measure('theirs', work, theirWork), ours: await measure('ours', work) },
+      )
+    for (const { field, label, ...metric } of metrics) {
+      const values = pairs.map(({ ours, theirs }) => ({ ours: ours[field], theirs: theirs[field] }))
+      rows.push(rowOf({ ...metric, name: `streams: ${name}, ${label}` }, values))
+    }
+    const baseline = median(pairs.map(({ theirs }) => theirs.wrongCount))
+    rows.push({
+      ...wrongResultsRow(
+        name,
+        pairs.map(({ ours }) => ours),
+      ),
+      baseline,
+    })
+  }
+  // Kafka Streams has no asynchronous operator.
+  const name = '200 concurrent calls of 20 ms'
+  const calls = await measure('ours', 'async')
+  return [
+    ...rows,
+    { name: `streams: ${name}, rate`, unit: 'records/s', value: calls.rate, atLeast: 5000 },
+    wrongResultsRow(name, [calls]),
+  ]
 }
 
-/** Writes a table row for each key, then the lines, 1 ms apart. Timestamps are recent, to be safe from retention. */
-async function fill(server: KafkaServer, lineCount: number): Promise<void> {
-  for (const topic of ['names', 'lines', 'results'])
-    await createTopic(server, topic, { flush: 'interval' })
-  const producer = new Producer({
-    clientId: 'bench',
-    bootstrapBrokers: server.bootstrap.split(','),
-    serializers: stringSerializers,
-  })
-  const startedAtMs = Date.now() - lineCount
-  const send = async (topic: string, count: number, valueOf: (i: number) => string) => {
-    for (let first = 0; first < count; first += chunkCount) {
-      const messages = Array.from({ length: chunkCount }, (_, index) => ({
-        topic,
-        key: `key-${((first + index) * 7919) % keyCount}`,
-        value: valueOf(first + index),
-        timestamp: BigInt(startedAtMs + first + index),
-      }))
-      await producer.send({ messages })
-    }
+function wrongResultsRow(name: string, results: readonly Result[]): Row {
+  const value = Math.max(...results.map(({ wrongCount }) => wrongCount))
+  return {
+    name: `streams: ${name}, wrong results`,
+    unit: 'results',
+    value,
+    isLowerBetter: true,
+    atMost: 0,
   }
-  await send('names', keyCount, (index) => `name ${index}`)
-  await send('lines', lineCount, (index) =>
-    Array.from({ length: 8 }, (_, at) => `word-${((8 * index + at) * 7919) % keyCount}`).join(' '),
-  )
-  await producer.close()
 }
