@@ -40,6 +40,8 @@ export interface AssignmentListener {
   /** Returns the active tasks: those that are assigned, and those that are revoked but not yet released. */
   readonly owned: () => ReadonlySet<number>
   readonly assign: (tasks: TaskAssignment, recoveryLagMax: number) => void
+  /** Called when the coordinator knows of added partitions before this process does. */
+  readonly onUnknownTasks: () => void
   readonly lost: (rejection: Rejection) => void
   /** Receives the statuses in each heartbeat response. */
   readonly onStatuses: (statuses: readonly StreamsStatus[]) => void
@@ -119,6 +121,8 @@ export class StreamsProtocol implements MemberProtocol {
       standby: this.#indexesOf([...standby, ...warmup]),
       warmup: this.#indexesOf(warmup),
     }
+    if (active.flatMap(({ partitions }) => partitions).length > share.active.size)
+      this.#listener.onUnknownTasks()
     this.#listener.assign(share, recoveryLagMax)
   }
 

@@ -384,6 +384,10 @@ export class TaskGroup implements AssignmentListener {
     this.changed.notify()
   }
 
+  onUnknownTasks(): void {
+    this.#cluster.refreshSoon()
+  }
+
   onStatuses(statuses: readonly StreamsStatus[]): void {
     const statusText = statuses.map(({ detail }) => detail).join(' ')
     if (statusText === this.#lastStatus) return

@@ -43,7 +43,7 @@ export class LocalRunner implements AppRunner {
   #worker: StreamThread | undefined
   #plan: TaskPlan | undefined
   #isPaused = false
-  /** True while a thread shuts down. Another one may follow it. */
+  /** True from when a thread's plan is outdated, or the thread ends, until the next one runs. */
   #isSwitching = false
   /** Notified when a thread has been replaced or has ended. */
   readonly #changed = new Notifier()
@@ -164,7 +164,11 @@ export class LocalRunner implements AppRunner {
 
   /** Runs a thread until the application closes or its inputs grow. In the second case, it returns the next plan. */
   async #runPlan(plan: TaskPlan): Promise<TaskPlan | undefined> {
-    const worker = new StreamThread({ ...this.#deps, plan, isPaused: () => this.#isPaused })
+    const worker = new StreamThread({
+      ...this.#deps,
+      plan,
+      isPaused: () => this.#isPaused || this.#isSwitching,
+    })
     this.#plan = plan
     this.#worker = worker
     this.#isSwitching = false
@@ -194,6 +198,8 @@ export class LocalRunner implements AppRunner {
     for (;;) {
       const topics = await awaitAddedPartitions(cluster, plan, signal)
       if (topics.length === 0) return undefined
+      // The watermarks must not advance without the new partitions.
+      this.#isSwitching = true
       try {
         const parts = this.#planDeps(signal)
         const next = await planTasks(this.#deps.topology, parts)
@@ -205,7 +211,7 @@ export class LocalRunner implements AppRunner {
           const message = `The application has stopped, because it cannot read the partitions that were added to ${topics.join(', ')}. ${cause.message}`
           throw new TopologyError(message, { cause })
         }
-        // The existing tasks wait out an outage, and so do the new ones.
+        // An outage does not stop a running application.
         if (!signal.aborted && classifyError(cause) !== 'transient') throw cause
         await sleep(cluster.ports.clock, replanPauseMs, signal)
       }

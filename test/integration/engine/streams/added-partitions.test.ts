@@ -1,6 +1,7 @@
 /** A running application reads the partitions that are added to its inputs, or stops and says why. */
 import { expect, test } from 'vitest'
 import { explainAddedPartitions } from '../../../../src/app/operations/added-partitions.ts'
+import { windows } from '../../../../src/app/streams/index.ts'
 import { appFixture, type Define, numbers, pairs, rowsOf } from './app-fixture.ts'
 
 const [input, rows, output] = [numbers('in'), numbers('rows'), numbers('out')]
@@ -36,6 +37,25 @@ test.each(['at-least-once', 'exactly-once'] as const)(
     expect(await explainAddedPartitions(client, 'out')).toEqual([])
   },
 )
+
+test('windows wait for added partitions', async () => {
+  await using fixture = await appFixture({ in: 2 })
+  const window = windows.tumbling({ sizeMs: 5, graceMs: 0 })
+  const app = await fixture.run((builder) =>
+    builder
+      .stream(input, { timestamp: (value) => value })
+      .groupBy(() => 'all')
+      .windowedBy(window)
+      .count({ store: 'counts' }),
+  )
+  await fixture.cluster.advance(1500) // just after a periodic metadata refresh
+  await fixture.client.admin.createPartitions('in', 5)
+  await fixture.cluster.advance(500)
+  const records = pairs(0, 60, 17).map(([key, value]) => ({ key, value }))
+  await fixture.cluster.client().producer().sendMany(input, records)
+  await fixture.cluster.advance(20_000)
+  expect((await app.store('counts').all()).map(({ value }) => value)).toEqual(Array(12).fill(5))
+})
 
 test('a global table reads added partitions', async () => {
   await using fixture = await appFixture({ in: 1, rows: 1 })
