@@ -33,6 +33,8 @@ export const otherLimits: Readonly<Record<string, readonly string[]>> = {
     'edge/leveldb/level-stores.ts#openFilesMax',
     'engine/broker/share/leader-share-partition.ts#memberCountMax',
     'core/coordinator/share/permit-ledger.ts#startsCountMax',
+    'core/raft/rollback-guard.ts#electionCountMax',
+    'core/replica/replica-checkpoint.ts#openedByCountMax',
     'core/replica/share/permit-allowance.ts#demandCountMax',
     'engine/controller/heartbeat-manager.ts#incarnationCountMax',
     'engine/coordinator/past-events.ts#eventCountMax',

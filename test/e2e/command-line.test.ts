@@ -108,7 +108,15 @@ test('delete-records advances the log start offset, and the remaining records ca
   await cli('produce', 'cut', file, '--partition', '0')
   const deleteRecords = async (...args: readonly string[]): Promise<CommandResult> =>
     cli('topic', 'delete-records', 'cut', ...args)
-  const deletion = ['topic', 'delete-records', 'cut', '--yes', '--partition', '0', '--before'] as const
+  const deletion = [
+    'topic',
+    'delete-records',
+    'cut',
+    '--yes',
+    '--partition',
+    '0',
+    '--before',
+  ] as const
   expect(await json(...deletion, '4')).toEqual({
     name: 'cut',
     partitions: [{ partition: 0, lowWatermark: 4 }],

@@ -77,9 +77,7 @@ test('lag excludes deleted records and includes transaction markers in every int
         timeout: 30_000,
       })
       .toEqual([{ topic, count }])
-  const overtaken = client
-    .consumer({ outOfRange: 'fail' })
-    .batches('deleted', { from: 1 })
+  const overtaken = client.consumer({ outOfRange: 'fail' }).batches('deleted', { from: 1 })
   await expect(overtaken.next()).rejects.toMatchObject({ code: 'OFFSET_OUT_OF_RANGE' })
   expect(await (await fetch(`http://${http}/metrics`)).text()).toMatch(
     /^sluice_fetch_out_of_range_total [1-9]/m,

@@ -131,6 +131,18 @@ export const streamsEvents: LogEvents = {
     'An operator drops records that are late or lack a key.',
     'Read `reason`. Raise `graceMs`, or fix the keys or timestamps.',
   ),
+  'streams-join-misses': warn(
+    'A join misses matches, because its table is newer than its stream or its topics use different partitioners.',
+    'Apply the remedy in `reason`, then reset the application.',
+  ),
+  'streams-join-unordered': warn(
+    'A stream-table join cannot order its two sides by time, because its task reads its own repartition topic.',
+    'Send both sides of the join through `repartition()`.',
+  ),
+  'streams-watermarks-off': warn(
+    'The application uses stream time, because its group cannot use watermarks. This is expected during an upgrade.',
+    'Finish the upgrade, or fix what `reason` names.',
+  ),
   'streams-tasks-hindered': warn(
     'The coordinator reports why tasks cannot run, such as a missing topic.',
     'Fix what `detail` names.',
@@ -150,6 +162,20 @@ export const streamsEvents: LogEvents = {
   'streams-stores-damaged': warn(
     'The stores in `stateDir` are corrupt, and are restored from their changelogs.',
     'Check that disk.',
+  ),
+  'streams-call-retried': warn(
+    'A call of an asynchronous operator has failed and is retried. Logged at most once a minute for each operator.',
+    'Check the service that it calls.',
+  ),
+  'streams-topology-changed': warn(
+    'The operators or topics before an existing store have changed. The change applies only to later records.',
+    'To apply it to earlier records too, rename the store or run `sluice streams reset`.',
+  ),
+  'streams-store-filling': info(
+    'A new store is computed from earlier records before its tasks start.',
+  ),
+  'streams-partitions-added': info(
+    'Input topics have gained partitions. The process restarts its tasks to read them.',
   ),
   'streams-tasks-moved': info('Tasks were assigned to this process or revoked from it.'),
   'streams-transaction-left': debug(

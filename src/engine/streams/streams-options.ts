@@ -83,6 +83,24 @@ export interface StreamsOptions {
   /** Interval between commits, in ms. Default: 1000. */
   readonly commitIntervalMs?: number
   /**
+   * How windows and joins measure time. With `watermarks`, they wait for the slowest input
+   * partition, so results do not depend on the partition count or the backlog. With `stream-time`,
+   * as in Kafka Streams, nothing waits, but the fastest partition makes the records of the others
+   * late after a key change. All processes use `stream-time` while one does. Default: `watermarks`.
+   */
+  readonly time?: 'watermarks' | 'stream-time'
+  /**
+   * An input partition is idle once it has been at its end for this long, in ms. It then no longer
+   * holds results back, and its next records may be late. Default: 2000.
+   */
+  readonly idlePartitionMs?: number
+  /**
+   * What event time does while all input partitions are idle. With `wait`, the last windows stay
+   * open until newer records arrive. With `follow-clock`, it advances to the wall clock minus
+   * `idlePartitionMs`, which closes them. Default: `wait`.
+   */
+  readonly whenIdle?: 'wait' | 'follow-clock'
+  /**
    * Number of standby replicas of each task's stores in other processes. With 1, the tasks of a
    * killed process fail over in about a second, regardless of store size. Default: 0, so stores are
    * restored from their changelogs.
@@ -97,7 +115,8 @@ export interface StreamsOptions {
    * With `stateDir`: the memory limit in bytes for the rows of all stores of a thread. Each row has
    * about 50 bytes of overhead. Stores that fit perform like in-memory stores; larger stores read
    * and write most rows on disk. The application commits early if its uncommitted changes do not
-   * fit. Default: 256 MiB.
+   * fit. With or without `stateDir`, records that wait for a watermark may use half as much again.
+   * Default: 256 MiB.
    */
   readonly cachedBytesMax?: number
   /**
@@ -106,6 +125,12 @@ export interface StreamsOptions {
    * function, the module must export it too. Default: 1 for a module URL, none for a `Topology`.
    */
   readonly workers?: number
+  /**
+   * Names of stores and topics whose changes are deployed without a check. A new store starts empty
+   * instead of being filled, a changed store keeps its rows, and unprocessed records of a removed
+   * repartition topic are abandoned. Remove the names after the deployment. Default: none.
+   */
+  readonly acceptChanges?: readonly string[]
   /** Called when tasks are assigned to or revoked from this process. */
   readonly onEvent?: (event: StreamsEvent) => void
   /**

@@ -23,6 +23,7 @@ import { readStableOffsets } from '../../client/group/stable-offsets.ts'
 import { TransactionalOffsets } from '../../client/group/transactional-offsets.ts'
 import { type WriteGuard } from '../../client/producer/produce-sender.ts'
 import { Notifier } from '../../runtime/notifier.ts'
+import { Semaphore } from '../../runtime/semaphore.ts'
 import { inputOffsetsOf } from '../state/changelog-checks.ts'
 import {
   type ProcessOptions,
@@ -90,6 +91,11 @@ export class TaskGroup implements AssignmentListener {
   #isStreamsGroup = false
   #lastStatus = ''
   #lossCount = 0
+  /** A member's commits are numbered, so they take turns. At most the thread and each starting task wait here. */
+  readonly #committing = new Semaphore({ concurrencyMax: 1, queueCountMax: Infinity })
+  /** The partition of the `commitAlone` call that has the turn. */
+  #alone: GroupPartition | undefined
+  #described: readonly DescribedMember[] = []
 
   constructor(cluster: ClusterView, options: TaskGroupOptions, listener: TaskGroupListener) {
     const { applicationId, tasksTopic } = options
@@ -113,7 +119,10 @@ export class TaskGroup implements AssignmentListener {
       partitions: listener.partitions,
       timeoutMs: commitTimeoutMs,
     }
-    this.#commits = new OffsetCommitter(this.#deps)
+    this.#commits = new OffsetCommitter({
+      ...this.#deps,
+      partitions: () => (this.#alone === undefined ? listener.partitions() : [this.#alone]),
+    })
   }
 
   /** The active tasks assigned to this member. Undefined until the first assignment. */
@@ -134,6 +143,11 @@ export class TaskGroup implements AssignmentListener {
   /** The maximum lag at which a warm-up task has caught up, like `acceptable.recovery.lag` in Kafka Streams. */
   get recoveryLagMax(): number {
     return this.#recoveryLagMax
+  }
+
+  /** The group's members as of the last rebalance. Empty until this member has joined. */
+  get members(): readonly DescribedMember[] {
+    return this.#described
   }
 
   get memberId(): string {
@@ -175,6 +189,7 @@ export class TaskGroup implements AssignmentListener {
       const epoch = this.#membership.identity()?.memberEpoch ?? 0
       const members = await this.#members(signal)
       if (members === undefined) return
+      this.#described = members
       const left = before.filter(({ memberId }) => !hasMember(members, memberId))
       if (left.length > 0) this.#listener.onMembersLeft(left.map(({ memberId }) => memberId))
       if (!this.#isStreamsGroup) this.#standbys = this.#standbysOf(members, standbyCount)
@@ -259,6 +274,26 @@ export class TaskGroup implements AssignmentListener {
     return inputOffsetsOf(offsets.filter(isAwaited), task.topics)
   }
 
+  /** Fetches all committed offsets without waiting for open transactions. Returns none if `signal` aborts. */
+  async offsets(signal: AbortSignal): Promise<readonly FetchedOffset[]> {
+    const request = {
+      groupId: this.#calls.key,
+      partitions: 'all',
+      isStableRequired: false,
+    } as const
+    try {
+      const outcome = await this.#calls.request('fetch-offsets', request, {
+        atMs: Infinity,
+        signal,
+      })
+      if (!outcome.ok) throw new SluiceError(outcome.code, outcome.message)
+      return outcome.value.partitions
+    } catch (cause) {
+      if (signal.aborted) return []
+      throw cause
+    }
+  }
+
   /**
    * Commits the positions of all partitions, within the open transaction if `transactions` is set. Resolves to true if
    * the coordinator accepted offsets, and to false if there were none to commit or the partitions were lost.
@@ -266,8 +301,30 @@ export class TaskGroup implements AssignmentListener {
   async commit(transactions: TransactionalWriter | undefined): Promise<boolean> {
     if (transactions?.isOpen === true && this.forTransaction().isEmpty()) this.#repeatOffset()
     const hasOffsets = !this.forTransaction().isEmpty()
-    await (transactions?.commit(this) ?? this.#commits.flush())
+    await (transactions?.commit(this) ?? this.#flush(undefined))
     return hasOffsets && !this.#hasLostPartitions()
+  }
+
+  /** Commits one partition of a task that has not started yet. The caller marks it as lost if this member is fenced. */
+  async commitAlone(
+    partition: GroupPartition,
+    transactions: TransactionalWriter | undefined,
+  ): Promise<void> {
+    const forTransaction = (): TransactionalOffsets =>
+      new TransactionalOffsets({
+        ...this.#deps,
+        partitions: () => [partition],
+        hasLostWork: partition.phase === 'lost',
+        restartFromCommitted: () => undefined,
+      })
+    await (transactions?.commit({ forTransaction }) ?? this.#flush(partition))
+  }
+
+  async #flush(alone: GroupPartition | undefined): Promise<void> {
+    await this.#committing.run(async () => {
+      this.#alone = alone
+      await this.#commits.flush()
+    })
   }
 
   /**
@@ -325,6 +382,10 @@ export class TaskGroup implements AssignmentListener {
     this.#warmups = warmup
     this.#recoveryLagMax = recoveryLagMax
     this.changed.notify()
+  }
+
+  onUnknownTasks(): void {
+    this.#cluster.refreshSoon()
   }
 
   onStatuses(statuses: readonly StreamsStatus[]): void {

@@ -1,6 +1,5 @@
 /**
- * Iterates over one input partition, record by record. The reader's position advances only when a record is taken, so
- * it is always the offset at which another process would resume.
+ * Iterates over one input partition, record by record. The reader's position advances only when a record is taken.
  */
 import { offset } from '../../../base/id.ts'
 import { type PartitionReader, type StoredBatch } from '../../../core/client/partition-reader.ts'
@@ -88,7 +87,7 @@ export class PartitionInput {
 }
 
 /** Converts a consumed record to the form that operators receive. A missing timestamp becomes 0. */
-export function bytesRecordOf(record: ConsumedBytes): BytesRecord {
+export function bytesRecordOf(record: ConsumedBytes, headers = record.headers): BytesRecord {
   const { key, value } = record.raw()
-  return { key, value, timestampMs: Math.max(0, record.timestampMs), headers: record.headers }
+  return { key, value, timestampMs: Math.max(0, record.timestampMs), headers }
 }
