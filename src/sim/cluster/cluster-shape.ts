@@ -108,7 +108,7 @@ const everyKind: readonly FaultKind[] = [
   'slow-disk',
 ]
 
-/** Failed file operations that destroy nothing, in any flush mode. They can hit all nodes at once. */
+/** Failed file operations that destroy nothing while the page cache lasts. They can hit all nodes at once. */
 const fileFaults: readonly FaultKind[] = ['sync-error', 'no-descriptors']
 
 /** Faults that can lose acknowledged records with `log.flush=interval`. */

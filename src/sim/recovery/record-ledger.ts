@@ -22,6 +22,8 @@ export class RecordLedger {
   readonly #survivors = new Map<string, readonly number[]>()
   /** How many surviving replicas have each record. */
   readonly #copyCounts = new Map<AckedRecord, number>()
+  /** Likewise, including the replicas whose disks are lost. */
+  readonly #storedCounts = new Map<AckedRecord, number>()
   #sentCount = 0
 
   constructor(topics: readonly string[]) {
@@ -50,16 +52,35 @@ export class RecordLedger {
     await producer.close()
   }
 
-  /** Records a replica whose disk will survive. Call it at the moment when its broker stops. */
-  noteSurvivor(broker: number, { topicName, partition, log }: HostedPartition): void {
+  /** Records a replica, and whether its disk will survive. Call it at the moment when its broker stops. */
+  noteReplica(
+    broker: number,
+    { topicName, partition, log }: HostedPartition,
+    survives: boolean,
+  ): void {
     const name = `${topicName}-${partition}`
-    this.#survivors.set(name, [...this.survivorsOf(name), broker])
+    if (survives) this.#survivors.set(name, [...this.survivorsOf(name), broker])
     for (const record of this.#acked) {
       const isHere = record.topic === topicName && record.partition === partition
       if (!isHere || record.offset >= log.durableOffset()) continue
+      this.#storedCounts.set(record, (this.#storedCounts.get(record) ?? 0) + 1)
+      if (!survives) continue
       this.#expected.add(record)
       this.#copyCounts.set(record, (this.#copyCounts.get(record) ?? 0) + 1)
     }
+  }
+
+  /** Once all brokers have stopped: a lost disk excuses no record that too few replicas had in the first place. */
+  checkReplication(topic: string, replicaCountMin: number): readonly Violation[] {
+    return this.#acked
+      .filter(
+        (record) =>
+          record.topic === topic && (this.#storedCounts.get(record) ?? 0) < replicaCountMin,
+      )
+      .map(({ value }) => ({
+        rule: 'recovery',
+        message: `${value} of ${topic} is on fewer than ${replicaCountMin} disks`,
+      }))
   }
 
   survivorsOf(partitionName: string): readonly number[] {

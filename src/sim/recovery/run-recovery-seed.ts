@@ -79,6 +79,9 @@ class RecoveryRun {
     for (const node of cluster.nodes) cluster.start(node)
     await this.#until('the first start', () => this.#areAllRunning())
     await this.#fillAndStop()
+    for (const { name, replicationFactor } of this.#shape.topics)
+      for (const violation of this.#ledger.checkReplication(name, replicationFactor < 3 ? 1 : 2))
+        this.#violate(violation)
     for (const node of cluster.nodes)
       for (const path of this.#lostPathsOf(node)) node.machine.disk.wipe(path)
     const voters = this.#controllers.filter(
@@ -123,8 +126,11 @@ class RecoveryRun {
     await sleep(this.cluster.clock, 500)
     for (const node of this.#shuffled(this.cluster.nodes)) {
       for (const hosted of this.cluster.partsOf(node)?.hosted() ?? [])
-        if (!this.#lostPathsOf(node).includes(hosted.log.directory().path))
-          this.#ledger.noteSurvivor(node.planned.id, hosted)
+        this.#ledger.noteReplica(
+          node.planned.id,
+          hosted,
+          !this.#lostPathsOf(node).includes(hosted.log.directory().path),
+        )
       this.cluster.stop(node, 'power-loss')
       if (this.#random.chance(0.4) || !this.cluster.nodes.some(({ shouldRun }) => shouldRun))
         continue

@@ -8,7 +8,7 @@ const defaults = { scenario: 'streams', seedCountMax: 20 } as const
 export const streamsMutants: readonly Mutant[] = [
   {
     ...defaults,
-    firstSeed: 9,
+    firstSeed: 6,
     seedCountMax: 2,
     name: 'stores are restored with the writes of aborted transactions',
     inGate: true,

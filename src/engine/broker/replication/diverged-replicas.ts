@@ -8,10 +8,7 @@ import { type Telemetry } from '../../ports/telemetry.ts'
 
 export class DivergedReplicas {
   readonly #telemetry: Telemetry
-  readonly #replicas = new Map<
-    HostedPartition,
-    DivergedReplica & { readonly leaderEpoch: number | undefined }
-  >()
+  readonly #replicas = new Map<HostedPartition, DivergedReplica & { readonly lossCount: number }>()
 
   constructor(telemetry: Telemetry) {
     this.#telemetry = telemetry
@@ -19,31 +16,36 @@ export class DivergedReplicas {
 
   /** Whether the follower may discard its records from this offset on. If not, the replica is reported. */
   mayTruncate(hosted: HostedPartition, to: number): boolean {
+    // The leader may since have deleted its own records at those offsets, which decides nothing.
+    if (this.#isDiverged(hosted)) return false
     const { topicName, partition, state, log } = hosted
     const from = Math.max(to, log.startOffset())
-    const upTo = state.committed().endOffset
-    if (from >= upTo) {
-      this.#replicas.delete(hosted)
-      return true
-    }
-    const { leaderId, leaderEpoch } = state.following() ?? {}
-    if (this.#replicas.get(hosted)?.leaderEpoch !== leaderEpoch)
-      this.#telemetry.log('error', 'replica-diverged', {
-        topic: topicName,
-        partition,
-        leaderId,
-        from,
-        upTo,
-      })
-    this.#replicas.set(hosted, { topicName, partition, from, upTo, leaderEpoch })
+    const { endOffset: upTo, lossCount } = state.committed()
+    if (from >= upTo) return true
+    const leaderId = state.following()?.leaderId
+    this.#telemetry.log('error', 'replica-diverged', {
+      topic: topicName,
+      partition,
+      leaderId,
+      from,
+      upTo,
+    })
+    this.#replicas.set(hosted, { topicName, partition, from, upTo, lossCount })
     return false
   }
 
-  /** The replicas that diverge from their current leader. */
   list(): readonly DivergedReplica[] {
-    for (const [hosted, { leaderEpoch }] of this.#replicas)
-      if (hosted.isDropped() || hosted.state.following()?.leaderEpoch !== leaderEpoch)
-        this.#replicas.delete(hosted)
+    for (const hosted of this.#replicas.keys())
+      if (!this.#isDiverged(hosted)) this.#replicas.delete(hosted)
     return [...this.#replicas.values()]
+  }
+
+  /** Ends with an unclean election, or when the replica leads or commits further records. */
+  #isDiverged(hosted: HostedPartition): boolean {
+    const known = this.#replicas.get(hosted)
+    if (known === undefined || hosted.isDropped() || hosted.state.leader() !== undefined)
+      return false
+    const { endOffset, lossCount } = hosted.state.committed()
+    return lossCount === known.lossCount && endOffset === known.upTo
   }
 }

@@ -261,6 +261,22 @@ test.each([
   },
 )
 
+test('a diverged follower keeps its records when the leader deletes its own at those offsets', async () => {
+  await onCluster(async (on) => {
+    await divergeThird(on)
+    await on.until(() => logOf(on).includes('replica-diverged'))
+    for (const value of ['a', 'b']) await write(on, 't', [1, 2], value)
+    const leader = await inSync(on, 't', [1, 2])
+    const partitions = [{ topicId: on.replica(leader, 't')?.topicId, partition: 0, before: 3 }]
+    await on.request(leader, 'delete-records', { partitions, waitMsMax: 5000 } as never)
+    await on.sleep(5000)
+    expect([await valuesOn(on, leader, 't'), await valuesOn(on, 3, 't')]).toEqual([
+      [],
+      ['old', 'new'],
+    ])
+  })
+})
+
 describe('a voter whose copy was taken while the lagging voter was down', () => {
   async function startWithoutSecond(on: BrokerFixture, topicCount = 0): Promise<void> {
     await on.topic('t', all)
