@@ -41,8 +41,9 @@ export class JobRunner {
   /** Repeats the job until `stop` is called. */
   async run(clock: Clock): Promise<void> {
     const { random, pauseMsMax } = this.#options
-    while (!this.#isStopped) {
+    for (;;) {
       await sleep(clock, random.next() * pauseMsMax)
+      if (this.#isStopped) break
       await this.#job.runOnce().catch(ignoreSdkError)
     }
     await this.#job.close?.().catch(ignoreSdkError)
