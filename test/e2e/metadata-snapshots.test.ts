@@ -68,6 +68,8 @@ test('killed nodes, and a node with an empty disk, catch up from a metadata snap
   await cluster.kill(2)
   await churn()
   expect(await cluster.start(2)).toBe(true)
+  // Until node 2 has rejoined, node 3 has the only in-sync replica of some partitions.
+  await expect.poll(async () => isQuiet(bootstrap), { timeout: 60_000 }).toBe(true)
 
   // A controller with a new disk joins as an empty observer, and then becomes a voter.
   await cluster.kill(3)
