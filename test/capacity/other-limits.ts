@@ -22,6 +22,9 @@ export const otherLimits: Readonly<Record<string, readonly string[]>> = {
   connections: ['max.connections', 'max.connections.per.ip', 'max.connections.per.ip.overrides'],
   // Caches, free lists and histories. A full one drops entries, and rejects nothing.
   caches: [
+    'core/topology/time/lead-limit.ts#sampleCountMax',
+    'core/topology/time/source-watermark.ts#sampleCountMax',
+    'core/topology/operators/lookup-misses.ts#sampleCountMax',
     'base/fair-share.ts#idleCountMax',
     'core/wire/apis/resuming-producers.ts#partitionCountMax',
     'core/wire/apis/resuming-producers.ts#sequenceCountMax',
@@ -47,6 +50,8 @@ export const otherLimits: Readonly<Record<string, readonly string[]>> = {
   ],
   // Work in progress of one client, connection or task. At the limit, only that one is slowed down.
   flowControl: [
+    'engine/streams/time/source-input.ts#readAheadCountMax',
+    'core/topology/time/writer-merge.ts#tiedCountMax',
     'core/client/fetch-planner.ts#coldCountMax',
     'core/client/fetch-planner.ts#hotCountMax',
     'core/client/partition-queue.ts#runsInFlightMax',
@@ -63,6 +68,13 @@ export const otherLimits: Readonly<Record<string, readonly string[]>> = {
   ],
   // The size of one request, response, batch, value or pass. Nothing is held afterwards.
   sizes: [
+    'engine/streams/changes/store-fill.ts#chunkRecordCountMax',
+    'engine/streams/changes/task-starter.ts#failureCountMax',
+    'engine/streams/async/driver-host.ts#repeatCountMax',
+    'engine/storage/recovery/lift-quarantine.ts#ioErrorCountMax',
+    'core/topology/partitioner-check.ts#sampleCountMax',
+    'core/topology/partitioner-check.ts#coincidenceMax',
+    'core/topology/time/input-report.ts#writerCountMax',
     'base/legacy-pattern.ts#copiesMax',
     'base/legacy-pattern.ts#sizeMax',
     'base/topic-pattern.ts#expandedSizeMax',
