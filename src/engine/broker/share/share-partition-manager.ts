@@ -32,9 +32,11 @@ import { type Holder } from '../../../core/replica/share/open-ranges.ts'
 import { type Metric, metric } from '../../ports/telemetry.ts'
 import { Notifier } from '../../runtime/notifier.ts'
 import { type BrokerDeps } from '../broker-deps.ts'
+import { coordinatorTopic } from '../handlers/find-coordinator.ts'
 import { LeaderShareGroup } from './leader-share-group.ts'
 import { LeaderSharePartition, readRetryMs } from './leader-share-partition.ts'
 import { originsOf } from './origin-cache.ts'
+import { shareStorage } from './share-storage.ts'
 
 /** After a disconnect, a member's locks expire this soon unless it renews them over another connection. */
 const reconnectGraceMs = 3000
@@ -94,6 +96,11 @@ export class SharePartitionManager {
       return reject('INVALID_REQUEST', 'A share fetch requires a group ID and a member ID.')
     if (new Set(partitions.map(partitionKey)).size < partitions.length)
       return reject('INVALID_REQUEST', 'A share fetch must not list a partition twice.')
+    // A job can be cancelled before any group has joined, and so before the topic for share state exists.
+    if (coordinatorTopic(this.#deps, 'share group') === undefined && partitions.some(hasDiscard)) {
+      const unprepared = await shareStorage(this.#deps).prepare(context)
+      if (unprepared !== undefined) return unprepared
+    }
     const forgetIfUnused = (): void => {
       if (this.#groups.get(groupId)?.isUnused === true) this.#groups.delete(groupId)
     }
@@ -400,4 +407,8 @@ function responseOf(
   }
   const fetched = { topicId, partition, ...errors, lost, acquired, records, ...forWorker }
   return [rules?.order && request.worker?.unpacks === true ? packAcquired(fetched) : fetched]
+}
+
+function hasDiscard({ acknowledgements }: SharePartitionFetch): boolean {
+  return acknowledgements.some(({ type }) => type === 'discard')
 }
