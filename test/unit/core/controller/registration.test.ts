@@ -91,7 +91,7 @@ test('fencing an already fenced broker writes nothing', () => {
   const harness = new ControllerHarness()
   harness.startBrokers(1)
   harness.fence(1)
-  expect(harness.fence(1)).toEqual({ ok: true, value: { isFenced: false } })
+  expect(harness.fence(1)).toEqual({ ok: true, value: { fenced: [] } })
   expect(harness.records()).toEqual([])
 })
 

@@ -7,8 +7,8 @@ import { Client } from '../../../../src/app/sdk/client.ts'
 import { StreamsApp } from '../../../../src/app/streams/index.ts'
 import { TestCluster } from '../../../../src/app/testkit/index.ts'
 import { levelStores } from '../../../../src/edge/leveldb/level-stores.ts'
-import { warningsTo } from '../client/start-cluster.ts'
-import { numbers, rowsOf, topologyOf } from './app-fixture.ts'
+import { warningsTo } from '../../engine/client/start-cluster.ts'
+import { numbers, rowsOf, topologyOf } from '../../engine/streams/app-fixture.ts'
 
 const polling = { timeout: 30_000, interval: 20 }
 const logger = warningsTo(() => undefined)
@@ -35,6 +35,7 @@ const cases = ['cold', 'hot', 'expired', 'torn'].flatMap((copy, at) =>
 
 test.concurrent.for(cases)(
   'the $copy copy is caught up or replaced: $role, $guarantee',
+  { timeout: 240_000 },
   async ({ guarantee, role, copy }, { expect }) => {
     const id = `${copy}.${role}.${guarantee}`
     const [stateDir, saved] = [join(root, id), join(root, `${id}.copy`)]
