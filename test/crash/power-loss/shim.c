@@ -319,8 +319,9 @@ static FILE *open_stream(const char *path, const char *how) {
   int is_emptied = how[0] == 'w';
   int fd = open_watched(whole, O_RDWR | (how[0] == 'r' ? 0 : O_CREAT) | (is_emptied ? O_TRUNC : 0), 0666);
   if (fd < 0) return NULL;
-  raw_close(fd);
+  /* In this order, because another thread may get the descriptor as soon as it is closed. */
   forget(fd);
+  raw_close(fd);
   FILE *stream = real_fopen64(path, is_emptied ? "r+" : how);
   if (!stream) return NULL;
   remember(fileno(stream), 0, 1);
