@@ -44,7 +44,7 @@ test('a wrong cluster ID, missing directories or listeners, and an unsupported v
   expect(codeOf({ clusterId: clusterId(idOf('other')) })).toBe('INCONSISTENT_CLUSTER_ID')
   expect(codeOf({ directories: [] })).toBe('INVALID_REQUEST')
   expect(codeOf({ endpoints: [] })).toBe('INVALID_REQUEST')
-  expect(codeOf({ features: [{ name: 'metadata.version', min: 9, max: 10 }] })).toBe(
+  expect(codeOf({ features: [{ name: 'metadata.version', min: 10, max: 11 }] })).toBe(
     'UNSUPPORTED_VERSION',
   )
 })
