@@ -19,7 +19,7 @@ const indirectCalls: Readonly<Record<string, RegExp | readonly string[]>> = {
   'src/engine/client/group/group-session.ts': ['assigned', 'revoked', 'lost'].map(
     (type) => `group-partitions-${type}`,
   ),
-  'src/engine/client/queue/': /#warn\(\s*'([a-z-]+)'/g,
+  'src/engine/client/queue/worker/': /#warn\(\s*'([a-z-]+)'/g,
   'src/engine/node/node-counters.ts': [],
   'src/engine/schedule/dispatcher.ts': [],
   'src/engine/state-machine/': /#reportChange\(\s*'([a-z-]+)'/g,

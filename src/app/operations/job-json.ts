@@ -1,6 +1,6 @@
 /** Shows a job in JSON, with every field present. */
 import { type JobView } from '../../core/web/job-views.ts'
-import { type JobInfo } from '../../engine/client/admin/job-types.ts'
+import { type JobInfo } from '../../engine/client/queue/admin/job-types.ts'
 import { jsonBytes } from './json-record.ts'
 
 export function jobJson(job: JobInfo): JobView {

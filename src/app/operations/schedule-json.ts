@@ -4,7 +4,7 @@ import {
   type ChangedSchedule,
   type Schedule,
   type ScheduleDetails,
-} from '../../engine/client/admin/schedule-admin.ts'
+} from '../../engine/client/queue/schedules/schedule-admin.ts'
 import { type Client } from '../sdk/client.ts'
 import { jsonBytes, jsonHeaders } from './json-record.ts'
 import { withReadableFields } from './readable-previews.ts'

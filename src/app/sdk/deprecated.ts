@@ -1,7 +1,7 @@
 /** The earlier names of exported types. Programs that use them keep compiling. */
 import { type OffsetSpec } from '../../core/api/list-offsets.ts'
-import { type DeadLetterRetryResult } from '../../engine/client/admin/dead-letter-admin.ts'
-import { type DeadLetterSelector } from '../../engine/client/admin/dead-letter-selection.ts'
+import { type DeadLetterRetryResult } from '../../engine/client/queue/admin/dead-letter-admin.ts'
+import { type DeadLetterSelector } from '../../engine/client/queue/admin/dead-letter-selection.ts'
 import { type MirrorSelector } from '../../engine/client/admin/mirror-admin.ts'
 import {
   type NewReassignment,

@@ -118,8 +118,8 @@ export {
   type UserAdmin,
 } from '../../engine/client/admin/security-admin.ts'
 export { type Producer } from '../../engine/client/producer/producer.ts'
-export { withPriority } from '../../engine/client/queue/priorities.ts'
-export { type Queue } from '../../engine/client/queue/queue.ts'
+export { withPriority } from '../../engine/client/queue/worker/priorities.ts'
+export { type Queue } from '../../engine/client/queue/worker/queue.ts'
 export {
   type QueueContext,
   type QueuedRecord,
@@ -128,7 +128,7 @@ export {
   type QueueRunOptions,
   type ResultContext,
   type ResultOptions,
-} from '../../engine/client/queue/queue-options.ts'
+} from '../../engine/client/queue/worker/queue-options.ts'
 export {
   type CallOptions,
   type HeadersInput,
@@ -156,7 +156,7 @@ export {
   type ScheduledAdmin,
   type ScheduledCounts,
   type ScheduledRecord,
-} from '../../engine/client/admin/scheduled-admin.ts'
+} from '../../engine/client/queue/schedules/scheduled-admin.ts'
 export {
   type ChangedSchedule,
   type ScheduleRun,
@@ -166,20 +166,20 @@ export {
   type ScheduleChangeOptions,
   type ScheduleUpsertOptions,
   type ScheduleInput,
-} from '../../engine/client/admin/schedule-admin.ts'
+} from '../../engine/client/queue/schedules/schedule-admin.ts'
 export {
   type DeadLetter,
   type DeadLetterAdmin,
   type DeadLetterSelector,
   type DeadLetterList,
   type DeadLetterRetryResult,
-} from '../../engine/client/admin/dead-letter-admin.ts'
+} from '../../engine/client/queue/admin/dead-letter-admin.ts'
 export {
   type PurgedQueue,
   type PurgeOptions,
   type QueueAdmin,
-} from '../../engine/client/admin/queue-admin.ts'
-export { type QueueLimitChanges } from '../../engine/client/admin/queue-limit-configs.ts'
+} from '../../engine/client/queue/admin/queue-admin.ts'
+export { type QueueLimitChanges } from '../../engine/client/queue/admin/queue-limit-configs.ts'
 export { type QueueLimits } from '../../core/config/settings/queue-limits.ts'
 export {
   type CancelJobOptions,
@@ -188,8 +188,8 @@ export {
   type JobListOptions,
   type JobOptions,
   type JobState,
-} from '../../engine/client/admin/job-types.ts'
-export { type ScheduledBacklog } from '../../engine/client/admin/scheduled-backlog.ts'
+} from '../../engine/client/queue/admin/job-types.ts'
+export { type ScheduledBacklog } from '../../engine/client/queue/schedules/scheduled-backlog.ts'
 export { type Transaction } from '../../engine/client/producer/transaction.ts'
 export { type TransactionAdmin } from '../../engine/client/admin/transaction-admin.ts'
 export { type Serde, type Windowed } from '../../base/serde.ts'

@@ -1,6 +1,6 @@
 /**
  * The headers of a record in a queue's retry topic. One holds the job's identity and attempt count, and a second one
- * names its queue. Workers write them (`engine/client/queue/retry-topic.ts`), and a purge checks them.
+ * names its queue. Workers write them (`engine/client/queue/worker/retry-topic.ts`), and a purge checks them.
  */
 import { utf8 } from '../../base/bytes.ts'
 import { type RecordHeader } from './batch-writer.ts'

@@ -2,7 +2,7 @@
  * Checks the promises about individual jobs: a cancelled job gets no further attempt, and a job's reported state is what
  * its handlers and its canceller saw.
  */
-import { type JobInfo, type JobState } from '../../engine/client/admin/job-types.ts'
+import { type JobInfo, type JobState } from '../../engine/client/queue/admin/job-types.ts'
 import { type Violation } from './history.ts'
 
 interface JobHistory {

@@ -8,8 +8,11 @@ import { type Random } from '../../base/random.ts'
 import { type Acknowledgement, type SharePartitionFetch } from '../../core/api/share-groups.ts'
 import { ClusterClient } from '../../engine/client/client.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
-import { type QueueContext, type QueuedRecord } from '../../engine/client/queue/queue-options.ts'
-import { ShareMember } from '../../engine/client/queue/share-member.ts'
+import {
+  type QueueContext,
+  type QueuedRecord,
+} from '../../engine/client/queue/worker/queue-options.ts'
+import { ShareMember } from '../../engine/client/queue/worker/share-member.ts'
 import { type Clock } from '../../engine/ports/clock.ts'
 import { TransportFault } from '../../engine/ports/fault.ts'
 import { sleep } from '../../engine/runtime/sleep.ts'

@@ -3,7 +3,7 @@
  * replace the pending one. Short delays race with delivery. A long delay is ended by a request with that ID.
  */
 import { type Random } from '../../base/random.ts'
-import { type ScheduledAdmin } from '../../engine/client/admin/scheduled-admin.ts'
+import { type ScheduledAdmin } from '../../engine/client/queue/schedules/scheduled-admin.ts'
 import { type Producer } from '../../engine/client/producer/producer.ts'
 import { sleep } from '../../engine/runtime/sleep.ts'
 import { type ScheduledChecker, type TrackedRecord } from '../checker/scheduled-checker.ts'

@@ -4,7 +4,7 @@
  * - It produces at most that many records, besides those of its manual runs.
  * - A call of `runNow` produces at most one record, however often its request is retried, and one if it succeeds.
  */
-import { type ScheduleAdmin } from '../../engine/client/admin/schedule-admin.ts'
+import { type ScheduleAdmin } from '../../engine/client/queue/schedules/schedule-admin.ts'
 import { type Violation } from '../checker/history.ts'
 import { occurrenceMs } from '../checker/occurrence-checker.ts'
 

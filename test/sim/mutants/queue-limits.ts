@@ -28,7 +28,7 @@ export const queueLimitMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'limits: a long backoff goes to the retry topic and frees its key',
-    file: 'src/engine/client/queue/job.ts',
+    file: 'src/engine/client/queue/worker/job.ts',
     find: 'job.isOrdered = response.isOrdered === true',
     replacement: '',
     stagedIn: scripted,

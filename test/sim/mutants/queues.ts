@@ -4,7 +4,7 @@ import { type Mutant } from './mutant.ts'
 const partition = 'src/core/replica/share/share-partition.ts'
 const states = 'src/core/coordinator/share/share-state-machine.ts'
 const leader = 'src/engine/broker/share'
-const worker = 'src/engine/client/queue'
+const worker = 'src/engine/client/queue/worker'
 const defaults = { scenario: 'queues', seedCountMax: 20 } as const
 const jobs = { scenario: 'jobs', seedCountMax: 10 } as const
 const retries = { scenario: 'retries', seedCountMax: 10 } as const
@@ -138,7 +138,7 @@ export const queueMutants: readonly Mutant[] = [
   {
     ...jobs,
     name: 'jobs: the handler of a cancelled job is not aborted',
-    file: `${worker}/shared-partition.ts`,
+    file: `${worker}/worker-partition.ts`,
     find: 'if (!job.isAborted()) job.abort(',
     replacement: 'if (false) job.abort(',
   },
@@ -160,7 +160,7 @@ export const queueMutants: readonly Mutant[] = [
   {
     ...retries,
     name: 'retries: a purge leaves the retries that are already due',
-    file: 'src/engine/client/admin/queue-admin.ts',
+    file: 'src/engine/client/queue/admin/queue-admin.ts',
     find: 'retryCount += await this.#skip(retryTopic, ends, { ...plan, dryRun })',
     replacement: '',
   },

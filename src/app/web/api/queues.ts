@@ -4,7 +4,7 @@ import { commandLine } from '../../../base/command-line.ts'
 import {
   type DeadLetterSelector,
   type DeadLetterList,
-} from '../../../engine/client/admin/dead-letter-admin.ts'
+} from '../../../engine/client/queue/admin/dead-letter-admin.ts'
 import { SluiceError } from '../../../engine/client/errors.ts'
 import { jsonBytes } from '../../operations/json-record.ts'
 import { withReadableFields } from '../../operations/readable-previews.ts'

@@ -6,7 +6,7 @@ import { type EndpointRequest } from '../../../core/web/endpoints.ts'
 import {
   type ChangedSchedule,
   type ScheduleDetails,
-} from '../../../engine/client/admin/schedule-admin.ts'
+} from '../../../engine/client/queue/schedules/schedule-admin.ts'
 import { isAuthorizationError } from '../../../engine/client/cluster/permissions.ts'
 import { SluiceError } from '../../../engine/client/errors.ts'
 import { jsonHeaders, recordOfJson, type RecordToSend } from '../../operations/json-record.ts'

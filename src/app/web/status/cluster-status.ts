@@ -3,7 +3,7 @@ import { type NodeId, type TopicId } from '../../../base/id.ts'
 import { type DescribedGroup } from '../../../core/api/consumer-groups.ts'
 import { type DescribedLogDir } from '../../../core/api/log-directories.ts'
 import { type SharedProgress } from '../../../engine/client/admin/group-admin.ts'
-import { type ScheduledBacklog } from '../../../engine/client/admin/scheduled-backlog.ts'
+import { type ScheduledBacklog } from '../../../engine/client/queue/schedules/scheduled-backlog.ts'
 
 /** Offsets are undefined if there is no leader, or if it has not responded for a while. */
 export interface PolledPartition {

@@ -17,8 +17,8 @@ import { type NamedTopic, nameOf } from '../topic-handle.ts'
 import { type SchemaAdmin } from '../schemas/schema-admin.ts'
 import { type GroupAdmin } from './group-admin.ts'
 import { readGroupFacts, readOverrides } from './ownership-facts.ts'
-import { type ScheduleAdmin } from './schedule-admin.ts'
-import { type ScheduledAdmin } from './scheduled-admin.ts'
+import { type ScheduleAdmin } from '../queue/schedules/schedule-admin.ts'
+import { type ScheduledAdmin } from '../queue/schedules/scheduled-admin.ts'
 
 interface DependentsDeps {
   readonly cluster: ClusterView

@@ -22,11 +22,14 @@ import { type CallOptions } from '../records.ts'
 import { type NamedTopic, nameOf } from '../topic-handle.ts'
 import { retryUnknownTopic } from '../cluster/topic-lookup.ts'
 import { type Deadline, deadlineOf } from '../cluster/deadline.ts'
-import { alterShareOffsets } from './alter-share-offsets.ts'
+import { alterShareOffsets } from '../queue/admin/alter-share-offsets.ts'
 import { checkReset } from './check-reset.ts'
 import { type GroupOffsetTarget, selectPartitions, targetOf } from './reset-plan.ts'
-import { type ScheduledAdmin } from './scheduled-admin.ts'
-import { readScheduledBacklogs, type ScheduledBacklog } from './scheduled-backlog.ts'
+import { type ScheduledAdmin } from '../queue/schedules/scheduled-admin.ts'
+import {
+  readScheduledBacklogs,
+  type ScheduledBacklog,
+} from '../queue/schedules/scheduled-backlog.ts'
 import { type Topic, topicNamed, topicsById } from '../group/topics-by-id.ts'
 import { CoordinatorClient } from '../cluster/coordinator-client.ts'
 import { consumerLag } from '../../../core/coordinator/lag.ts'

@@ -11,7 +11,7 @@ import {
 } from '../../../core/api/scheduled.ts'
 import { type Lifecycle } from '../../runtime/lifecycle.ts'
 import { type Notifier } from '../../runtime/notifier.ts'
-import { ScheduledClient } from '../admin/scheduled-admin.ts'
+import { ScheduledClient } from '../queue/schedules/scheduled-admin.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
 import { SluiceError, sluiceErrorOf } from '../errors.ts'
 import { type Delivery } from './deliveries.ts'

@@ -1,6 +1,6 @@
 /** Tests deduplication windows, the maximum wait of debouncing, and receipts, on a simulated cluster. */
 import { expect, test } from 'vitest'
-import { ScheduledClient } from '../../../../src/engine/client/admin/scheduled-admin.ts'
+import { ScheduledClient } from '../../../../src/engine/client/queue/schedules/scheduled-admin.ts'
 import { acl, onSchedule, secured } from './schedule-fixture.ts'
 
 const dayMs = 86_400_000

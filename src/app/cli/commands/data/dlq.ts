@@ -7,7 +7,7 @@ import { type Admin } from '../../../../engine/client/admin/admin.ts'
 import {
   type DeadLetterSelector,
   type DeadLetterList,
-} from '../../../../engine/client/admin/dead-letter-admin.ts'
+} from '../../../../engine/client/queue/admin/dead-letter-admin.ts'
 import { withClientWarnIfStale } from '../../unavailable-nodes.ts'
 import { confirm } from '../../confirm.ts'
 import { withMissingAcls, withClient } from '../../connect.ts'

@@ -5,7 +5,7 @@ import {
   type JobInfo,
   type JobState,
   jobStates,
-} from '../../../../engine/client/admin/job-types.ts'
+} from '../../../../engine/client/queue/admin/job-types.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import { parseInteger } from '../../../operations/integers.ts'
 import { jobJson } from '../../../operations/job-json.ts'

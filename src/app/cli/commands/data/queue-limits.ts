@@ -2,7 +2,7 @@
 import { type Command } from 'commander'
 import { commandLine } from '../../../../base/command-line.ts'
 import { type QueueLimits } from '../../../../core/config/settings/queue-limits.ts'
-import { type QueueLimitChanges } from '../../../../engine/client/admin/queue-limit-configs.ts'
+import { type QueueLimitChanges } from '../../../../engine/client/queue/admin/queue-limit-configs.ts'
 import { type Client } from '../../../sdk/client.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import { parseInteger } from '../../../operations/integers.ts'

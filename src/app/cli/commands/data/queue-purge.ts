@@ -2,7 +2,7 @@
 import { type Command } from 'commander'
 import { counted } from '../../../../base/counted.ts'
 import { commandLine } from '../../../../base/command-line.ts'
-import { type PurgedQueue } from '../../../../engine/client/admin/queue-admin.ts'
+import { type PurgedQueue } from '../../../../engine/client/queue/admin/queue-admin.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import { confirm } from '../../confirm.ts'
 import { withClient } from '../../connect.ts'

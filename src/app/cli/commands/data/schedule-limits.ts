@@ -1,7 +1,7 @@
 /** The options of `sluice schedule set` and `edit` that limit which occurrences produce a record. */
 import { type Command } from 'commander'
 import { type ScheduleView } from '../../../../core/web/schedule-views.ts'
-import { type ScheduleInput } from '../../../../engine/client/admin/schedule-admin.ts'
+import { type ScheduleInput } from '../../../../engine/client/queue/schedules/schedule-admin.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import { parseInteger } from '../../../operations/integers.ts'
 import { parseTime } from '../../../operations/times.ts'

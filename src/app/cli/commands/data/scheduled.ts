@@ -2,7 +2,7 @@
 import { type Command } from 'commander'
 import { counted } from '../../../../base/counted.ts'
 import { scheduledCountMax } from '../../../../core/api/scheduled.ts'
-import { type ScheduledRecord } from '../../../../engine/client/admin/scheduled-admin.ts'
+import { type ScheduledRecord } from '../../../../engine/client/queue/schedules/scheduled-admin.ts'
 import { withClientWarnIfStale } from '../../unavailable-nodes.ts'
 import { withMissingAcls } from '../../connect.ts'
 import { checkedIds, requireAllFound, withTopicAdmin } from './dlq.ts'

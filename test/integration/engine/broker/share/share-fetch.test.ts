@@ -14,7 +14,7 @@ import {
 } from '../../../../../src/core/api/share-groups.ts'
 import { verifyBatch } from '../../../../../src/core/record/verify-batch.ts'
 import { readRecords } from '../../../../../src/core/record/batch-reader.ts'
-import { ShareMember } from '../../../../../src/engine/client/queue/share-member.ts'
+import { ShareMember } from '../../../../../src/engine/client/queue/worker/share-member.ts'
 import { startCluster, warningsTo } from '../../client/start-cluster.ts'
 
 type FetchOptions = Partial<ShareFetchRequest> & { readonly acks?: readonly Acknowledgement[] }

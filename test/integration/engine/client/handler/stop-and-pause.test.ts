@@ -7,7 +7,7 @@ import { type Client } from '../../../../../src/app/sdk/client.ts'
 import { type TestCluster } from '../../../../../src/app/testkit/index.ts'
 import { type ApiName } from '../../../../../src/core/api/apis.ts'
 import { type GroupConsumer } from '../../../../../src/engine/client/group/group-consumer.ts'
-import { type QueueRunOptions } from '../../../../../src/engine/client/queue/queue-options.ts'
+import { type QueueRunOptions } from '../../../../../src/engine/client/queue/worker/queue-options.ts'
 import { interceptedClient, startCluster } from '../start-cluster.ts'
 
 const recordCount = 60

@@ -5,7 +5,7 @@ import { type Client } from '../../../../../src/app/sdk/client.ts'
 import { type TestCluster } from '../../../../../src/app/testkit/index.ts'
 import { present } from '../../../../../src/base/assert.ts'
 import { RetryAfterError } from '../../../../../src/engine/client/handler/retry-after.ts'
-import { type QueueRunOptions } from '../../../../../src/engine/client/queue/queue-options.ts'
+import { type QueueRunOptions } from '../../../../../src/engine/client/queue/worker/queue-options.ts'
 import { startCluster } from '../start-cluster.ts'
 import { numbers } from './jobs.ts'
 

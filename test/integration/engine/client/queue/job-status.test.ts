@@ -3,13 +3,13 @@ import { once } from 'node:events'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type Client } from '../../../../../src/app/sdk/client.ts'
 import { type TestCluster } from '../../../../../src/app/testkit/index.ts'
-import { type JobState } from '../../../../../src/engine/client/admin/job-types.ts'
+import { type JobState } from '../../../../../src/engine/client/queue/admin/job-types.ts'
 import { RetryAfterError } from '../../../../../src/engine/client/handler/retry-after.ts'
-import { withPriority } from '../../../../../src/engine/client/queue/priorities.ts'
+import { withPriority } from '../../../../../src/engine/client/queue/worker/priorities.ts'
 import {
   type QueueRunOptions,
   type ResultContext,
-} from '../../../../../src/engine/client/queue/queue-options.ts'
+} from '../../../../../src/engine/client/queue/worker/queue-options.ts'
 import { serde } from '../../../../../src/engine/client/serde.ts'
 import { topic } from '../../../../../src/engine/client/topic-handle.ts'
 import { startCluster, warningsTo } from '../start-cluster.ts'

@@ -7,12 +7,12 @@ import { groupBy } from '../../../../../src/base/group-by.ts'
 import { reject } from '../../../../../src/core/api/error-code.ts'
 import { type ShareFetchRequest } from '../../../../../src/core/api/share-groups.ts'
 import { type CompressionName } from '../../../../../src/core/record/compression.ts'
-import { discardJobs } from '../../../../../src/engine/client/admin/discard-jobs.ts'
+import { discardJobs } from '../../../../../src/engine/client/queue/admin/discard-jobs.ts'
 import { RetryAfterError } from '../../../../../src/engine/client/handler/retry-after.ts'
 import {
   type QueueContext,
   type QueueRunOptions,
-} from '../../../../../src/engine/client/queue/queue-options.ts'
+} from '../../../../../src/engine/client/queue/worker/queue-options.ts'
 import { sleep } from '../../../../../src/engine/runtime/sleep.ts'
 import { onSchedule, secured } from '../../schedule/schedule-fixture.ts'
 import { interceptedClient, startCluster, warningsTo } from '../start-cluster.ts'

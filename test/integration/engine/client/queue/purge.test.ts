@@ -5,7 +5,7 @@ import { type TestCluster } from '../../../../../src/app/testkit/index.ts'
 import { textOf } from '../../../../../src/base/bytes.ts'
 import { type ListScheduledResponse } from '../../../../../src/core/api/scheduled.ts'
 import { RetryAfterError } from '../../../../../src/engine/client/handler/retry-after.ts'
-import { type QueueRunOptions } from '../../../../../src/engine/client/queue/queue-options.ts'
+import { type QueueRunOptions } from '../../../../../src/engine/client/queue/worker/queue-options.ts'
 import { interceptedClient, startCluster } from '../start-cluster.ts'
 import { numbers } from './jobs.ts'
 

@@ -1,0 +1,86 @@
+/** Makes partition leaders discard records for one share group, whether or not its workers are running. */
+import { offset } from '../../../../base/id.ts'
+import { type Outcome, reject } from '../../../../core/api/error-code.ts'
+import { type JobReport } from '../../../../core/api/jobs.ts'
+import { type OffsetRange } from '../../../../core/api/share-groups.ts'
+import { keepAlive } from '../../../runtime/background.ts'
+import { type ClusterView } from '../../cluster/cluster-view.ts'
+import { type Deadline, remainingMs } from '../../cluster/deadline.ts'
+import {
+  type PartitionQuery,
+  requestLeaders,
+  retryUntilDone,
+  type SendToLeader,
+} from '../../cluster/request-leaders.ts'
+
+/** The offsets from `first` to `last` of one partition, which must be below its high watermark. */
+interface Discard extends PartitionQuery {
+  readonly first: number
+  readonly last: number
+  /** Makes it the cancellation of one job instead of a purge. */
+  readonly report?: JobReport
+}
+
+/** Time for a leader to claim the share state and to save it. */
+const attemptMsMax = 9000
+
+/**
+ * Takes at most one entry per partition. Returns, for each, the offsets that were already finished. After a retry those
+ * include the offsets that an earlier attempt has discarded. Rejects with `UNSUPPORTED_VERSION` below
+ * `metadata.version` 6, or with `INVALID_REQUEST` if the broker is older.
+ */
+export async function discardJobs(
+  cluster: ClusterView,
+  groupId: string,
+  discards: readonly Discard[],
+  deadline: Deadline,
+): Promise<readonly (readonly OffsetRange[])[]> {
+  const send: SendToLeader<Discard, readonly OffsetRange[]> = async (leader, queries) => {
+    const partitions = queries.map(({ topicIdPartition, first, last, report }) => ({
+      ...topicIdPartition,
+      from: 'earliest' as const,
+      acknowledgements: [
+        {
+          first: offset(first),
+          last: offset(last),
+          type: 'discard' as const,
+          ...(report && { report }),
+        },
+      ],
+    }))
+    const request = {
+      groupId,
+      memberId: 'admin',
+      waitMsMax: 0,
+      bytesMax: 0,
+      recordCountMax: 0,
+      partitions,
+    }
+    const timeoutMs = Math.min(attemptMsMax, remainingMs(cluster.ports.clock, deadline))
+    const options = { timeoutMs, ...(deadline.signal && { signal: deadline.signal }) }
+    const outcome = await cluster.request(leader, 'share-fetch', request, options)
+    if (!outcome.ok) return outcome
+    const value = partitions.map((one): Outcome<readonly OffsetRange[]> => {
+      const response = outcome.value.partitions.find(
+        ({ topicId, partition }) => topicId === one.topicId && partition === one.partition,
+      )
+      const { acknowledgeError: error, lost = [] } = response ?? {}
+      return error === undefined ? { ok: true, value: lost } : reject(error.code, error.message)
+    })
+    return { ok: true, value }
+  }
+  const topics = new Set(discards.map(({ topic }) => topic))
+  for (const topic of topics) cluster.use(topic, 'inspect')
+  // A share fetch is a background request, which alone would let the process exit.
+  const keepAliveTimer = keepAlive(cluster.ports.clock)
+  try {
+    await cluster.refreshUntilReached(deadline)
+    const results = await retryUntilDone(cluster, discards, deadline, async (pending) =>
+      requestLeaders(cluster, pending, { send, onFault: 'BROKER_NOT_AVAILABLE' }),
+    )
+    return discards.map((discard) => results.get(discard) ?? [])
+  } finally {
+    keepAliveTimer?.cancel()
+    for (const topic of topics) cluster.release(topic, 'inspect')
+  }
+}

@@ -1,0 +1,316 @@
+/** Implements the calls of `admin.queues` that find, list, cancel and await individual jobs. */
+import { groupBy } from '../../../../base/group-by.ts'
+import { lenientTextOf } from '../../../../base/bytes.ts'
+import { offset, partitionIndex } from '../../../../base/id.ts'
+import { type JobDescription } from '../../../../core/api/jobs.ts'
+import { receiptKey } from '../../../../core/config/settings/schedule-settings.ts'
+import { recordIdOf } from '../../../../core/record/record-id.ts'
+import { mapBounded } from '../../../runtime/semaphore.ts'
+import { sleep } from '../../../runtime/sleep.ts'
+import { checkDeadline, type Deadline, deadlineOf, remainingMs } from '../../cluster/deadline.ts'
+import { requestAnyBroker } from '../../cluster/request-any-broker.ts'
+import { awaitTopic } from '../../cluster/topic-lookup.ts'
+import { SluiceError } from '../../errors.ts'
+import { topicsById } from '../../group/topics-by-id.ts'
+import { rejectOption } from '../../handler/options.ts'
+import { checkSelector } from '../../option-checks.ts'
+import { type NamedTopic, nameOf } from '../../topic-handle.ts'
+import { discardJobs } from './discard-jobs.ts'
+import { type GroupAdminDeps } from '../../admin/group-admin.ts'
+import {
+  checkJobId,
+  type DelayedJob,
+  type FoundJob,
+  JobFinder,
+  type JobQuery,
+  type LoggedJob,
+} from './job-finder.ts'
+import { type JobPreview, readPreviews } from './job-records.ts'
+import {
+  type CancelJobOptions,
+  type CancelledJob,
+  type JobInfo,
+  type JobListOptions,
+  type JobOptions,
+  type JobState,
+  jobStates,
+} from './job-types.ts'
+import { allowsNewGroup, requireShareGroup } from './require-share-group.ts'
+import { ScheduledAdmin, type ScheduledClient } from '../schedules/scheduled-admin.ts'
+
+type JobAdminDeps = GroupAdminDeps & { readonly scheduledClient: ScheduledClient }
+
+const listedCountMax = 1000
+const readConcurrencyMax = 8
+/** A caller polls at a fifth of the time that it has waited, within these limits. */
+const pollMs = { min: 2, max: 500 }
+
+export class JobAdmin {
+  readonly #deps: JobAdminDeps
+  readonly #finder: JobFinder
+
+  constructor(deps: JobAdminDeps) {
+    this.#deps = deps
+    this.#finder = new JobFinder(deps.cluster, deps.scheduledClient)
+  }
+
+  async get(topic: NamedTopic, id: string, options: JobOptions): Promise<JobInfo | undefined> {
+    const query = this.#queryOf('getJob', topic, id, options)
+    const job = await this.#finder.find(query)
+    return job && this.#infoOf(job, query)
+  }
+
+  async list(given: NamedTopic, options: JobListOptions): Promise<readonly JobInfo[]> {
+    const deadline = this.#deadlineOf('listJobs', options, ['state', 'countMax'])
+    const { group: groupId, state, countMax = 100 } = options
+    if (!jobStates.includes(state))
+      rejectOption(`state is ${JSON.stringify(state)}, it must be one of ${jobStates.join(', ')}`)
+    if (!Number.isInteger(countMax) || countMax < 0 || countMax > listedCountMax)
+      rejectOption(`countMax must be an integer from 0 to ${listedCountMax}, not ${countMax}`)
+    const topic = nameOf(given)
+    const topicId = await this.#finder.idOf(topic, deadline)
+    const call = this.#finder.callOf(deadline)
+    if (state === 'scheduled') {
+      const records = await new ScheduledAdmin(this.#deps.scheduledClient).list(topic, {
+        ...call,
+        countMax,
+      })
+      return records.map(({ scheduleId: id, deliverAtMs, partition, key, value, valueBytes }) => {
+        const preview = { partition, key, value, valueBytes }
+        return { id, topic, state, attempts: 0, nextAttemptAtMs: deliverAtMs, ...preview }
+      })
+    }
+    const { cluster, listOffsets } = this.#deps
+    const [starts, ends] = await Promise.all([
+      listOffsets(topic, { type: 'earliest' }, call),
+      listOffsets(topic, { type: 'latest' }, call),
+    ])
+    const partitions = ends.map((end, index) => ({
+      partition: partitionIndex(end.partition),
+      startOffset: starts[index]?.offset ?? offset(0),
+      endOffset: end.offset ?? offset(0),
+    }))
+    // Up to every second offset of a partition is a transaction marker.
+    const hasMarkers = state === 'waiting' || state === 'completed'
+    const listing = { state, countMax: hasMarkers ? 2 * countMax : countMax, partitions }
+    const request = { groupId, topicId, jobs: [], listing }
+    const { jobs } = await requestAnyBroker(cluster, 'describe-jobs', request, { deadline })
+    return (await this.#infosOf(topic, jobs, deadline)).slice(0, countMax)
+  }
+
+  async cancel(topic: NamedTopic, id: string, options: CancelJobOptions): Promise<CancelledJob> {
+    const query = this.#queryOf('cancelJob', topic, id, options)
+    const allowsNew = allowsNewGroup(options)
+    const sinceMs = this.#deps.cluster.ports.clock.nowMs()
+    let job = await this.#finder.find(query)
+    while (job?.type === 'delayed') {
+      const { state } = job.outcome
+      if (state === 'dead') return { isCancelled: false, state }
+      if (state === 'cancelled' || (await this.#cancelDelayed(job, query)))
+        return { isCancelled: true, state: 'scheduled' }
+      // The job is being delivered.
+      await this.#pause(sinceMs, query.deadline, `the cancellation of job ${id}`)
+      job = await this.#finder.refresh(job, query)
+    }
+    const state = job && (await this.#infoOf(job, query))?.state
+    if (job === undefined || state === undefined || state === 'completed' || state === 'dead')
+      return { isCancelled: false, state }
+    const use = { option: 'group', group: query.group, allowsNew: () => allowsNew }
+    await requireShareGroup(this.#deps.cluster, use, query.deadline)
+    return this.#cancelLogged(job, query)
+  }
+
+  async waitForResult(topic: NamedTopic, id: string, options: JobOptions): Promise<unknown> {
+    const query = this.#queryOf('waitForResult', topic, id, options)
+    const sinceMs = this.#deps.cluster.ports.clock.nowMs()
+    let job = await this.#finder.find(query)
+    while (job !== undefined && isUnfinished(stateOf(job))) {
+      const what = `waiting for job ${id}, which is ${stateOf(job)} in group ${query.group},`
+      await this.#pause(sinceMs, query.deadline, what)
+      job = await this.#finder.refresh(job, query)
+    }
+    // A stored status proves that the job exists, which saves reading its record.
+    const isProven = job?.type === 'logged' && job.description.isInferred !== true
+    const info =
+      job?.type === 'logged' && isProven
+        ? loggedInfo(job.topic, job.description, {})
+        : job && (await this.#infoOf(job, query))
+    return resultOf(info, query)
+  }
+
+  /** Resolves with false if the job is no longer scheduled. */
+  async #cancelDelayed(
+    { scheduleId, topic }: DelayedJob,
+    { deadline }: JobQuery,
+  ): Promise<boolean> {
+    const scheduled = new ScheduledAdmin(this.#deps.scheduledClient)
+    return scheduled.cancel(scheduleId, { ...this.#finder.callOf(deadline), topic })
+  }
+
+  /** Every step can be repeated, so a cancellation that fails midway is completed by the next. */
+  async #cancelLogged(job: LoggedJob, query: JobQuery): Promise<CancelledJob> {
+    const { cluster } = this.#deps
+    const { id, group, deadline } = query
+    const { partition, offset: at } = job.position
+    const discard = { topic: job.topic, partition, first: at, last: at, report: {} }
+    await discardJobs(cluster, group, [discard], deadline)
+    const after = await this.#finder.refresh(job, query)
+    const { state, cancelledIn, retry, originId } =
+      after?.type === 'logged' ? after.description : job.description
+    if (isUnfinished(state)) {
+      const message = `job ${id} was not cancelled: group ${group} has too many cancelled jobs in a long backoff. Raise share.coordinator.job.status.max.bytes, or purge the queue`
+      throw new SluiceError('POLICY_VIOLATION', message)
+    }
+    if (state !== 'cancelled')
+      return { isCancelled: false, state: state === 'unknown' ? undefined : state }
+    const retryTopic = retry && (await topicsById(cluster, deadline)).get(retry.topicId)?.name
+    if (retry !== undefined && retryTopic !== undefined) {
+      const report = { job: { ...job.position, originId } }
+      const range = { partition: retry.partition, first: retry.offset, last: retry.offset }
+      await discardJobs(cluster, group, [{ topic: retryTopic, ...range, report }], deadline)
+    }
+    return { isCancelled: true, state: cancelledIn === 'unknown' ? undefined : cancelledIn }
+  }
+
+  /** Rejects if the deadline has passed, or would during the pause. */
+  async #pause(sinceMs: number, deadline: Deadline, what: string): Promise<void> {
+    const { clock } = this.#deps.cluster.ports
+    const ms = Math.min(pollMs.max, Math.max(pollMs.min, (clock.nowMs() - sinceMs) / 5))
+    const leftMs = remainingMs(clock, deadline)
+    // A lookup just before the deadline would time out with a less useful message.
+    await sleep(clock, leftMs < 2 * ms ? Math.ceil(leftMs) + 1 : ms, deadline.signal)
+    checkDeadline(clock, deadline, { what })
+  }
+
+  async #infoOf(job: FoundJob, { id, deadline }: JobQuery): Promise<JobInfo | undefined> {
+    if (job.type === 'delayed') return { id, ...delayedInfo(job) }
+    const [info] = await this.#infosOf(job.topic, [job.description], deadline)
+    return info && { ...info, id }
+  }
+
+  /** Adds the previews, and omits the positions that hold no job. */
+  async #infosOf(
+    topic: string,
+    jobs: readonly JobDescription[],
+    deadline: Deadline,
+  ): Promise<readonly JobInfo[]> {
+    const { cluster } = this.#deps
+    const known = jobs.filter(({ state }) => state !== 'unknown')
+    const previews = new Map<number, ReadonlyMap<number, JobPreview>>()
+    cluster.use(topic, 'inspect')
+    try {
+      if (known.length > 0) await awaitTopic(cluster, topic, deadline)
+      const byPartition = [...groupBy(known, ({ partition }) => partition)]
+      await mapBounded(readConcurrencyMax, byPartition, async ([partition, own]) => {
+        const offsets = own.map((job) => job.offset)
+        const endOf = async (): Promise<number> => {
+          const call = { ...this.#finder.callOf(deadline), partitions: [partition] }
+          return (await this.#deps.listOffsets(topic, { type: 'latest' }, call))[0]?.offset ?? 0
+        }
+        previews.set(
+          partition,
+          await readPreviews(cluster, { topic, partition, offsets, endOf }, deadline),
+        )
+      })
+    } finally {
+      cluster.release(topic, 'inspect')
+    }
+    return known.flatMap((job) => {
+      const preview = previews.get(job.partition)?.get(job.offset)
+      if (preview === undefined && job.isInferred === true) return []
+      return loggedInfo(topic, job, preview ?? {}) ?? []
+    })
+  }
+
+  #queryOf(method: string, topic: NamedTopic, id: string, options: JobOptions): JobQuery {
+    const deadline = this.#deadlineOf(
+      method,
+      options,
+      method === 'cancelJob' ? ['allowNewGroup'] : [],
+    )
+    checkJobId(id)
+    return { topic: nameOf(topic), group: options.group, id, deadline }
+  }
+
+  #deadlineOf(method: string, options: JobOptions, names: readonly string[]): Deadline {
+    const { cluster, timeoutMs } = this.#deps
+    checkSelector(`queues.${method}`, options, ['group', ...names])
+    const { group, timeoutMs: ms = 0 }: { group?: unknown; timeoutMs?: unknown } = options
+    if (typeof group !== 'string' || group === '')
+      rejectOption(`queues.${method} requires a group name, such as { group: 'resize' }`)
+    if (typeof ms !== 'number' || !(ms >= 0))
+      rejectOption(`timeoutMs is ${String(ms)}, it must be a number of milliseconds`)
+    if (cluster.isClosed) throw new SluiceError('CLOSED', 'the client is closed')
+    return deadlineOf(cluster.ports.clock, options, timeoutMs)
+  }
+}
+
+function isUnfinished(state: JobState | 'unknown'): boolean {
+  return state === 'scheduled' || state === 'waiting' || state === 'running' || state === 'retrying'
+}
+
+function stateOf(job: FoundJob): JobState | 'unknown' {
+  return job.type === 'logged' ? job.description.state : delayedInfo(job).state
+}
+
+function delayedInfo({ topic, outcome }: DelayedJob): Omit<JobInfo, 'id'> {
+  const { partition, reason, record } = outcome
+  const state =
+    outcome.state === 'dead' || outcome.state === 'cancelled' ? outcome.state : 'scheduled'
+  return {
+    topic,
+    state,
+    attempts: 0,
+    ...(partition !== undefined && { partition }),
+    ...(reason !== undefined && { lastError: reason }),
+    ...(record && { key: record.key, value: record.value, valueBytes: record.valueBytes }),
+    ...(record &&
+      (state === 'dead' ? { finishedAtMs: record.atMs } : { nextAttemptAtMs: record.atMs })),
+  }
+}
+
+function loggedInfo(topic: string, job: JobDescription, preview: JobPreview): JobInfo | undefined {
+  const { originId, partition, offset: at, state, attempts } = job
+  const { lastError, nextAttemptAtMs, finishedAtMs, progress, result, resultError } = job
+  if (state === 'unknown') return undefined
+  return {
+    id: recordIdOf(originId, partition, at),
+    topic,
+    state,
+    attempts,
+    partition,
+    offset: at,
+    ...(lastError !== undefined && { lastError }),
+    ...(nextAttemptAtMs !== undefined && { nextAttemptAtMs }),
+    ...(finishedAtMs !== undefined && { finishedAtMs }),
+    ...(progress && { progress: parsed(progress) }),
+    ...(result && { result: parsed(result) }),
+    ...(resultError !== undefined && { resultError }),
+    ...preview,
+  }
+}
+
+/** A worker in another language may have reported something other than JSON. */
+function parsed(bytes: Uint8Array): unknown {
+  const text = lenientTextOf(bytes)
+  try {
+    return JSON.parse(text)
+  } catch {
+    return text
+  }
+}
+
+function resultOf(job: JobInfo | undefined, { topic, group, id }: JobQuery): unknown {
+  if (job === undefined) {
+    const delayed = id.includes(':')
+      ? ''
+      : ` The topic config ${receiptKey} says how long the ID of a delayed job lasts after its delivery.`
+    const message = `${topic} has no job ${id} for group ${group}, or the job's status is no longer kept.${delayed}`
+    throw new SluiceError('JOB_NOT_FOUND', message)
+  }
+  const { state, lastError = 'its worker reported no error', resultError } = job
+  if (state === 'cancelled') throw new SluiceError('JOB_CANCELLED', `job ${id} was cancelled`)
+  if (state === 'dead') throw new SluiceError('JOB_FAILED', `job ${id} failed: ${lastError}`)
+  if (resultError === undefined) return job.result
+  throw new SluiceError('SERIALIZATION_FAILED', `job ${id} is completed, but ${resultError}`)
+}

@@ -1,0 +1,152 @@
+/**
+ * Resolves a job ID to where the job is. An ID is either a position in a log, or the `scheduleId` of a delayed job,
+ * which leads to a position once the job is delivered. The job may be in any priority level of its queue.
+ */
+import { offset, partitionIndex, type TopicId } from '../../../../base/id.ts'
+import { RecentMap } from '../../../../base/recent-map.ts'
+import { type JobDescription } from '../../../../core/api/jobs.ts'
+import { type ScheduledOutcome, scheduleIdOf } from '../../../../core/api/scheduled.ts'
+import { type JobPosition } from '../../../../core/coordinator/share/job-records.ts'
+import { priorityParentOf } from '../../../../core/ownership/names.ts'
+import { parseRecordId } from '../../../../core/record/record-id.ts'
+import { type ClusterView } from '../../cluster/cluster-view.ts'
+import { type Deadline, remainingMs } from '../../cluster/deadline.ts'
+import { existingTopic } from '../../cluster/request-any-broker.ts'
+import { SluiceError } from '../../errors.ts'
+import { topicsById } from '../../group/topics-by-id.ts'
+import { type CallOptions } from '../../records.ts'
+import { JobLookups } from './job-lookups.ts'
+import { type ScheduledClient } from '../schedules/scheduled-admin.ts'
+
+export interface JobQuery {
+  readonly topic: string
+  readonly group: string
+  readonly id: string
+  readonly deadline: Deadline
+}
+
+/** A job in the log of `topic`, which is the topic of its priority level. */
+export interface LoggedJob {
+  readonly type: 'logged'
+  readonly topic: string
+  readonly position: JobPosition
+  readonly description: JobDescription
+}
+
+/** A delayed job that has not reached its topic. `scheduleId` is the original's if the job was a duplicate. */
+export interface DelayedJob {
+  readonly type: 'delayed'
+  readonly topic: string
+  readonly scheduleId: string
+  readonly outcome: ScheduledOutcome
+}
+
+export type FoundJob = LoggedJob | DelayedJob
+
+const scheduleIdPattern = /^(\d{1,4})-\d{1,15}$/
+const knownTopicCountMax = 1000
+
+/** Throws `INVALID_ARGUMENT` unless `id` has the form of a job ID. */
+export function checkJobId(id: unknown): void {
+  if (typeof id === 'string' && (scheduleIdPattern.test(id) || parseRecordId(id) !== undefined))
+    return
+  const shown =
+    typeof id === 'string' ? JSON.stringify(id.slice(0, 100)) : `a value of type ${typeof id}`
+  const message = `${shown} is not a job ID: use the id of the result of send, or record.id in a handler`
+  throw new SluiceError('INVALID_ARGUMENT', message)
+}
+
+export class JobFinder {
+  readonly #cluster: ClusterView
+  readonly #scheduled: ScheduledClient
+  readonly #lookups: JobLookups
+  /** The topic in which the last job with an origin was found, by queue and origin. */
+  readonly #known = new RecentMap<string, { readonly name: string; readonly id: TopicId }>(
+    knownTopicCountMax,
+  )
+
+  constructor(cluster: ClusterView, scheduled: ScheduledClient) {
+    this.#cluster = cluster
+    this.#scheduled = scheduled
+    this.#lookups = new JobLookups(cluster)
+  }
+
+  /** Returns undefined if the ID is not of this queue. Rejects if the queue's topic does not exist. */
+  async find(query: JobQuery): Promise<FoundJob | undefined> {
+    const parsed = parseRecordId(query.id)
+    const key = `${parsed?.originId} ${query.topic}`
+    const known = parsed && this.#known.get(key)
+    // A topic that was restored since has another ID.
+    const again = known && (await this.#findIn(known, query).catch(ignoreDeletedTopic))
+    if (again !== undefined) return again
+    for await (const topic of this.#topicsOf(query)) {
+      const found = await this.#findIn(topic, query)
+      if (found === undefined) continue
+      if (parsed !== undefined) this.#known.set(key, topic)
+      return found
+    }
+    return undefined
+  }
+
+  /** Returns the current state of a job that was found before. */
+  async refresh(job: FoundJob, query: JobQuery): Promise<FoundJob | undefined> {
+    if (job.type === 'delayed') return this.find({ ...query, topic: job.topic, id: job.scheduleId })
+    const description = await this.#lookups.describe(query.group, job.position, query.deadline)
+    return { ...job, description }
+  }
+
+  /** The ID of an existing topic. */
+  async idOf(name: string, deadline: Deadline): Promise<TopicId> {
+    const id = (await existingTopic(this.#cluster, name, deadline))?.id
+    if (id !== undefined) return id
+    throw new SluiceError('UNKNOWN_TOPIC_OR_PARTITION', `there is no topic ${name}`)
+  }
+
+  /** The options that end a call at this deadline. */
+  callOf(deadline: Deadline): CallOptions {
+    const timeoutMs = remainingMs(this.#cluster.ports.clock, deadline, 1)
+    return { timeoutMs, ...(deadline.signal && { signal: deadline.signal }) }
+  }
+
+  /** The queue's own topic, then its priority levels. */
+  async *#topicsOf({ topic, deadline }: JobQuery): AsyncGenerator<{ name: string; id: TopicId }> {
+    yield { name: topic, id: await this.idOf(topic, deadline) }
+    for (const { name, id } of (await topicsById(this.#cluster, deadline)).values())
+      if (priorityParentOf(name) === topic) yield { name, id }
+  }
+
+  async #findIn(
+    { name: topic, id: topicId }: { readonly name: string; readonly id: TopicId },
+    { id, group, deadline }: JobQuery,
+  ): Promise<FoundJob | undefined> {
+    const describe = async (at: { partition: number; offset: number }): Promise<LoggedJob> => {
+      const position = {
+        topicId,
+        partition: partitionIndex(at.partition),
+        offset: offset(at.offset),
+      }
+      const description = await this.#lookups.describe(group, position, deadline)
+      return { type: 'logged', topic, position, description }
+    }
+    const parsed = parseRecordId(id)
+    if (parsed !== undefined) {
+      const job = await describe(parsed)
+      // The send of a duplicate names a restored original by the topic's current ID. A missing partition has no origin.
+      const { originId } = job.description
+      const isSame = parsed.originId === originId || parsed.originId === topicId
+      return isSame && originId !== '' ? job : undefined
+    }
+    const outcome = await this.#scheduled.describe(topic, id, this.callOf(deadline))
+    const { state, partition, offset: at, originalId } = outcome
+    if (state === 'delivered' && partition !== undefined && at !== undefined)
+      return describe({ partition, offset: at })
+    if (state === 'delivered' || state === 'unknown') return undefined
+    const scheduleId = originalId === undefined ? id : scheduleIdOf(Number.parseInt(id), originalId)
+    return { type: 'delayed', topic, scheduleId, outcome }
+  }
+}
+
+function ignoreDeletedTopic(cause: unknown): undefined {
+  if (cause instanceof SluiceError && cause.code === 'UNKNOWN_TOPIC_ID') return undefined
+  throw cause
+}

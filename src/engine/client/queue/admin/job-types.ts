@@ -1,0 +1,85 @@
+/** The public types of the calls that find, list, cancel and await a queue's jobs. */
+import { type CallOptions } from '../../records.ts'
+
+/** The states of a job, in the order of its life cycle. */
+export const jobStates = [
+  'scheduled',
+  'waiting',
+  'running',
+  'retrying',
+  'completed',
+  'dead',
+  'cancelled',
+] as const
+
+/**
+ * The state of a job in one share group. A `running` job is held by a worker, which may not have started it yet. A
+ * `dead` job was dead-lettered or skipped.
+ *
+ * @useDeclaredType
+ */
+export type JobState = (typeof jobStates)[number]
+
+/** A job and its state in one share group. */
+export interface JobInfo {
+  /** The ID by which the job was requested, or in a listing the one that `send` returned. */
+  readonly id: string
+  /** The topic that holds the job, which depends on its priority level. */
+  readonly topic: string
+  /** The job's state. */
+  readonly state: JobState
+  /** Attempts so far, including a running one. */
+  readonly attempts: number
+  /** Index of the partition. Absent for a job that was cancelled while it was scheduled. */
+  readonly partition?: number
+  /** Offset of the record. Absent until the job is in its topic. */
+  readonly offset?: number
+  /** The message of the last failed attempt, with those of its causes, truncated to 1,000 characters. */
+  readonly lastError?: string
+  /** When a scheduled or retrying job is due, in ms since the Unix epoch. */
+  readonly nextAttemptAtMs?: number
+  /** When the job ended, in ms since the Unix epoch. Absent if its first attempt succeeded without `results`. */
+  readonly finishedAtMs?: number
+  /** The last value that a handler passed to `reportProgress`. */
+  readonly progress?: unknown
+  /** What the handler returned, if its worker has `results`. A listing omits it. */
+  readonly result?: unknown
+  /** Why the result of a completed job was not stored. */
+  readonly resultError?: string
+  /** The serialized key, truncated to 1024 bytes. Like the next three fields, absent once retention has deleted the record. */
+  readonly key?: Uint8Array | undefined
+  /** The serialized value, truncated to 1024 bytes. */
+  readonly value?: Uint8Array | undefined
+  /** Size of the untruncated value, in bytes. */
+  readonly valueBytes?: number
+  /** The record's timestamp, in ms since the Unix epoch. */
+  readonly timestampMs?: number
+}
+
+/** Options of a call about one job. */
+export interface JobOptions extends CallOptions {
+  /** The share group. Each group that reads a topic has its own state for every job. */
+  readonly group: string
+}
+
+/** Options of `queues.cancelJob`. */
+export interface CancelJobOptions extends JobOptions {
+  /** Accepts a group whose first worker has not started yet. Default `false`, so that a mistyped name is rejected. */
+  readonly allowNewGroup?: boolean | undefined
+}
+
+/** Options of `queues.listJobs`. */
+export interface JobListOptions extends JobOptions {
+  /** The state of the jobs to list. */
+  readonly state: JobState
+  /** Maximum number of jobs, up to 1000. Default 100. */
+  readonly countMax?: number | undefined
+}
+
+/** The result of `queues.cancelJob`. */
+export interface CancelledJob {
+  /** True if this or an earlier call has cancelled the job. False if it had already ended, or was not found. */
+  readonly isCancelled: boolean
+  /** The state in which the job was cancelled, or else its final state. Undefined if it was not found. */
+  readonly state: JobState | undefined
+}

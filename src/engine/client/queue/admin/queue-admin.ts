@@ -1,0 +1,363 @@
+/**
+ * Implements `admin.queues`. A purge deletes nothing from a log: it moves one share group past the records of its topic
+ * and its retry topic, and cancels the retries that are still scheduled. Every step can be repeated, so a purge that
+ * fails midway is completed by the next.
+ */
+import { offset } from '../../../../base/id.ts'
+import { scheduledTopic } from '../../../../core/api/internal-topics.ts'
+import { scheduleIdOf } from '../../../../core/api/scheduled.ts'
+import { type QueueLimits } from '../../../../core/config/settings/queue-limits.ts'
+import { defaultRetryTopic } from '../../../../core/ownership/names.ts'
+import { sleep } from '../../../runtime/sleep.ts'
+import { checkDeadline, type Deadline, deadlineOf } from '../../cluster/deadline.ts'
+import { existingTopic } from '../../cluster/request-any-broker.ts'
+import { SluiceError } from '../../errors.ts'
+import { rejectOption } from '../../handler/options.ts'
+import { checkSelector } from '../../option-checks.ts'
+import { type CallOptions } from '../../records.ts'
+import { type NamedTopic, nameOf } from '../../topic-handle.ts'
+import { discardJobs } from './discard-jobs.ts'
+import { type GroupAdmin, type GroupAdminDeps, type GroupDetail } from '../../admin/group-admin.ts'
+import { JobAdmin } from './job-admin.ts'
+import {
+  type CancelJobOptions,
+  type CancelledJob,
+  type JobInfo,
+  type JobListOptions,
+  type JobOptions,
+} from './job-types.ts'
+import { formatSnapshot, parseSnapshot, type PurgeSnapshot } from './purge-snapshot.ts'
+import {
+  changeLimits,
+  configsOf,
+  type QueueLimitChanges,
+  readLimits,
+} from './queue-limit-configs.ts'
+import { requireOwnRetries, topicsOf } from './retry-ownership.ts'
+import { type ScheduledClient } from '../schedules/scheduled-admin.ts'
+
+/** Options of `queues.purge`. */
+export interface PurgeOptions extends CallOptions {
+  /** The share group whose jobs are discarded. */
+  readonly group: string
+  /** The `retry.topic` of the group's workers. Default: `TOPIC.GROUP.retry`. */
+  readonly retryTopic?: NamedTopic | undefined
+  /** Also cancels the records scheduled for the topic, such as delayed jobs. No group then receives them. Default false. */
+  readonly scheduled?: boolean | undefined
+  /** Returns the counts without changing anything. Default false. */
+  readonly dryRun?: boolean | undefined
+  /** The `snapshot` of a dry run. Jobs that were sent after that dry run are kept. */
+  readonly snapshot?: string | undefined
+}
+
+/** The result of `queues.purge`. */
+export interface PurgedQueue {
+  /** Unfinished jobs that were discarded in the queue's topic, including those in a backoff of up to a minute. */
+  readonly jobCount: number
+  /** Jobs that were discarded in a longer backoff, or in the retry topic. */
+  readonly retryCount: number
+  /** Records scheduled for the queue's topic. They were cancelled with `scheduled`, and are otherwise still pending. */
+  readonly scheduledCount: number
+  /** Other topics of the group, which were not purged. If one is this queue's retry topic, pass it as `retryTopic`. */
+  readonly otherTopics: readonly string[]
+  /** An opaque string. Pass it to the next call to purge only the jobs that a dry run counted. */
+  readonly snapshot: string
+}
+
+interface QueueAdminDeps extends GroupAdminDeps {
+  readonly groups: GroupAdmin
+  readonly scheduledClient: ScheduledClient
+}
+
+/** A validated purge. */
+interface PurgePlan {
+  readonly topic: string
+  readonly group: GroupDetail
+  /** Undefined if it does not exist. */
+  readonly retryTopic: string | undefined
+  readonly snapshot: PurgeSnapshot
+  readonly call: CallOptions
+}
+
+const optionNames = ['group', 'retryTopic', 'scheduled', 'dryRun', 'snapshot']
+/** Interval at which a purge checks whether a delivery in flight, which cannot be cancelled, has ended. */
+const deliveryPollMs = 100
+
+/**
+ * Manages job queues. Available as `client.admin.queues`. Every call accepts `signal` and a per-request `timeoutMs`.
+ *
+ * @example
+ * const { jobCount, retryCount } = await client.admin.queues.purge('jobs', { group: 'resize' })
+ */
+export class QueueAdmin {
+  readonly #deps: QueueAdminDeps
+  readonly #jobs: JobAdmin
+
+  constructor(deps: QueueAdminDeps) {
+    this.#deps = deps
+    this.#jobs = new JobAdmin(deps)
+  }
+
+  /**
+   * Returns a job's state in one group, by the `id` that `send` returned or a handler received. The job may be in any
+   * priority level of `topic`. Resolves with undefined if there is no such job, or its status is no longer kept.
+   *
+   * @example
+   * const job = await client.admin.queues.getJob('jobs', id, { group: 'resize' })
+   */
+  async getJob(topic: NamedTopic, id: string, options: JobOptions): Promise<JobInfo | undefined> {
+    return this.#jobs.get(topic, id, options)
+  }
+
+  /**
+   * Lists jobs of one topic in one state. It takes them from each partition in turn: the oldest unfinished jobs, or the
+   * newest finished ones.
+   */
+  async listJobs(topic: NamedTopic, options: JobListOptions): Promise<readonly JobInfo[]> {
+    return this.#jobs.list(topic, options)
+  }
+
+  /**
+   * Cancels a job for one group, so that it is not delivered again. If it is running, its handler's `signal` aborts. A
+   * job that is still scheduled is cancelled for every group. After an error, the call can safely be repeated.
+   *
+   * @throws SluiceError `GROUP_ID_NOT_FOUND` if there is no such share group.
+   */
+  async cancelJob(topic: NamedTopic, id: string, options: CancelJobOptions): Promise<CancelledJob> {
+    return this.#jobs.cancel(topic, id, options)
+  }
+
+  /**
+   * Waits until a job is completed, and resolves with what its handler returned, or with undefined unless its worker has
+   * `results`. Rejects with `JOB_FAILED`, `JOB_CANCELLED` or `JOB_NOT_FOUND`, with `SERIALIZATION_FAILED` if the result
+   * could not be stored, and with `TIMED_OUT` after `timeoutMs`, which does not cancel the job.
+   */
+  async waitForResult(topic: NamedTopic, id: string, options: JobOptions): Promise<unknown> {
+    return this.#jobs.waitForResult(topic, id, options)
+  }
+
+  /**
+   * Discards the unfinished jobs of one share group, including those that wait for a retry. Other groups still receive
+   * the topic's records, and dead-letter records are kept. The `signal` of a running job aborts. Rejects with
+   * `GROUP_ID_NOT_FOUND` unless it is a share group, and with `INVALID_ARGUMENT` if it would discard the jobs of another
+   * queue that uses the same retry topic. Below `metadata.version` 6 it rejects with `NON_EMPTY_GROUP` while the group
+   * has workers.
+   */
+  async purge(given: NamedTopic, options: PurgeOptions): Promise<PurgedQueue> {
+    checkPurge(options)
+    const plan = await this.#plan(nameOf(given), options)
+    const { topic, group, retryTopic, snapshot, call } = plan
+    const { dryRun = false, scheduled = false } = options
+    if (retryTopic !== undefined) {
+      const deps = { ...this.#deps, deadline: (): Deadline => this.#deadline(call) }
+      await requireOwnRetries(deps, { topic, retryTopic, group, call })
+    }
+    const pending = await this.#deps.scheduled.counts(call)
+    const pendingOf = (name: string): number =>
+      pending.find((each) => each.topic === name)?.waitingCount ?? 0
+    const cancel = async (name: string): Promise<number> =>
+      dryRun ? pendingOf(name) : this.#cancelScheduled(name, plan)
+    // This comes first, so that workers add no more retries, and because an older cluster may reject it.
+    const jobCount = await this.#skip(topic, snapshot.ends, { ...plan, dryRun })
+    let retryCount = 0
+    if (retryTopic !== undefined) {
+      retryCount = await cancel(retryTopic)
+      // A retry that became due before it could be cancelled is in the retry topic by now.
+      const ends = await this.#offsets(retryTopic, 'latest', call)
+      retryCount += await this.#skip(retryTopic, ends, { ...plan, dryRun })
+    }
+    const scheduledCount = scheduled ? await cancel(topic) : pendingOf(topic)
+    const otherTopics = topicsOf(group).filter((name) => name !== topic && name !== retryTopic)
+    return { jobCount, retryCount, scheduledCount, otherTopics, snapshot: formatSnapshot(snapshot) }
+  }
+
+  /**
+   * Stops delivering jobs to all workers of a share group, until `resume`. Jobs that workers already hold still run. The
+   * group need not exist yet. Like the next three methods, it needs `metadata.version` 6.
+   */
+  async pause(group: string, options: CallOptions = {}): Promise<void> {
+    checkSelector('queues.pause', options)
+    const configs = { 'sluice.share.paused': 'true' }
+    await changeLimits(this.#deps.cluster, { group, configs }, this.#deadline(options))
+  }
+
+  /** Undoes `pause`. Deliveries resume within a second. */
+  async resume(group: string, options: CallOptions = {}): Promise<void> {
+    checkSelector('queues.resume', options)
+    const configs = { 'sluice.share.paused': undefined }
+    await changeLimits(this.#deps.cluster, { group, configs }, this.#deadline(options))
+  }
+
+  /**
+   * Changes the limits that the brokers enforce for all workers of a share group together. The group need not exist yet.
+   *
+   * @example
+   * await client.admin.queues.setLimits('resize', { keyConcurrency: 1, rateLimit: { max: 100, intervalMs: 60_000 } })
+   */
+  async setLimits(
+    group: string,
+    changes: QueueLimitChanges,
+    options: CallOptions = {},
+  ): Promise<void> {
+    checkSelector('queues.setLimits', options)
+    const configs = configsOf(changes)
+    await changeLimits(this.#deps.cluster, { group, configs }, this.#deadline(options))
+  }
+
+  /** Returns whether a share group is paused, and its limits. */
+  async limits(group: string, options: CallOptions = {}): Promise<QueueLimits> {
+    return readLimits(this.#deps.cluster, group, this.#deadline(options))
+  }
+
+  async #plan(topic: string, options: PurgeOptions): Promise<PurgePlan> {
+    const { cluster, groups, scheduledClient } = this.#deps
+    const { signal, timeoutMs } = options
+    const call = { ...(signal && { signal }), ...(timeoutMs !== undefined && { timeoutMs }) }
+    const topicId = (await existingTopic(cluster, topic, this.#deadline(call)))?.id
+    if (topicId === undefined)
+      throw new SluiceError('UNKNOWN_TOPIC_OR_PARTITION', `there is no topic ${topic}`)
+    const group = await groups.describe(options.group, call)
+    const retryTopic = checkedRetryTopic(topic, group, options)
+    const hasRetryTopic =
+      (await existingTopic(cluster, retryTopic, this.#deadline(call))) !== undefined
+    const hasScheduled = (await scheduledClient.partitionCount(call)) > 0
+    const snapshot =
+      options.snapshot === undefined
+        ? {
+            topicId,
+            ends: await this.#offsets(topic, 'latest', call),
+            scheduledEnds: hasScheduled ? await this.#offsets(scheduledTopic, 'latest', call) : [],
+          }
+        : parseSnapshot(options.snapshot, topicId)
+    return { topic, group, retryTopic: hasRetryTopic ? retryTopic : undefined, snapshot, call }
+  }
+
+  /** Moves the group to `ends` in a topic, but never backward. Returns the number of unfinished records before them. */
+  async #skip(
+    topic: string,
+    ends: readonly number[],
+    { group, call, dryRun }: PurgePlan & { readonly dryRun: boolean },
+  ): Promise<number> {
+    const starts = await this.#offsets(topic, 'earliest', call)
+    let count = 0
+    const resets = ends.map((end, partition) => {
+      const known = group.partitions.find(
+        (one) => one.topic === topic && one.partition === partition,
+      )
+      count += Math.max(0, end - (known ? known.end - known.lag : (starts[partition] ?? 0)))
+      return { topic, partition, to: offset(Math.max(end, known?.committed ?? 0)) }
+    })
+    if (dryRun) return count
+    try {
+      await this.#deps.groups.applyReset(group.group, resets, call)
+    } catch (cause) {
+      if (!(cause instanceof SluiceError) || cause.code !== 'NON_EMPTY_GROUP') throw cause
+      await this.#discard({ topic, ends, group: group.group, call }, cause)
+    }
+    return count
+  }
+
+  /** Skips the records under running workers. A cluster that cannot do that is left with `refusal`. */
+  async #discard(
+    {
+      topic,
+      ends,
+      group,
+      call,
+    }: Pick<PurgePlan, 'topic' | 'call'> & {
+      readonly ends: readonly number[]
+      readonly group: string
+    },
+    refusal: SluiceError,
+  ): Promise<void> {
+    const discards = ends.flatMap((end, partition) =>
+      end === 0 ? [] : { topic, partition, first: 0, last: end - 1 },
+    )
+    try {
+      await discardJobs(this.#deps.cluster, group, discards, this.#deadline(call))
+    } catch (cause) {
+      const isOlder =
+        cause instanceof SluiceError &&
+        ['UNSUPPORTED_VERSION', 'INVALID_REQUEST'].includes(cause.code)
+      if (!isOlder) throw cause
+      const message = `${refusal.message} Purging while workers run needs metadata.version 6: sluice features upgrade`
+      throw new SluiceError(refusal.code, message, { cause })
+    }
+  }
+
+  /** Cancels the records that were scheduled for a topic before the snapshot, and returns their number. */
+  async #cancelScheduled(topic: string, plan: PurgePlan): Promise<number> {
+    const { clock } = this.#deps.cluster.ports
+    let count = 0
+    for (let deadline = this.#deadline(plan.call); ;) {
+      const { foundCount, doneCount } = await this.#cancelListed(topic, plan)
+      if (foundCount === 0) return count
+      count += doneCount
+      if (doneCount > 0) deadline = this.#deadline(plan.call)
+      else await sleep(clock, deliveryPollMs, plan.call.signal)
+      checkDeadline(clock, deadline, { what: `cancelling the records scheduled for ${topic}` })
+    }
+  }
+
+  async #cancelListed(
+    topic: string,
+    { snapshot, call }: PurgePlan,
+  ): Promise<{ readonly foundCount: number; readonly doneCount: number }> {
+    const { scheduledClient } = this.#deps
+    let [foundCount, doneCount] = [0, 0]
+    for (const [partition, end] of snapshot.scheduledEnds.entries()) {
+      for await (const page of scheduledClient.pages({ topic, isDead: false }, partition, call)) {
+        const ids = page.filter(({ id }) => id < end).map(({ id }) => scheduleIdOf(partition, id))
+        const result = await scheduledClient.change({ action: 'cancel' }, ids, { ...call, topic })
+        foundCount += ids.length
+        doneCount += result.doneCount
+      }
+    }
+    return { foundCount, doneCount }
+  }
+
+  /** By partition. */
+  async #offsets(topic: string, type: 'earliest' | 'latest', call: CallOptions): Promise<number[]> {
+    const found = await this.#deps.listOffsets(topic, { type }, call)
+    return found
+      .toSorted((left, right) => left.partition - right.partition)
+      .map((one) => one.offset ?? 0)
+  }
+
+  #deadline(call: CallOptions): Deadline {
+    const { cluster, timeoutMs } = this.#deps
+    return deadlineOf(cluster.ports.clock, call, timeoutMs)
+  }
+}
+
+function checkPurge(options: PurgeOptions): void {
+  checkSelector('queues.purge', options, optionNames)
+  const { group, scheduled, dryRun }: Partial<Record<keyof PurgeOptions, unknown>> = options
+  if (typeof group !== 'string' || group === '')
+    rejectOption("queues.purge requires a group name: purge(topic, { group: 'resize' })")
+  for (const [name, value] of Object.entries({ scheduled, dryRun }))
+    if (value !== undefined && typeof value !== 'boolean')
+      rejectOption(`${name} is ${JSON.stringify(value)}, it must be true or false`)
+}
+
+/** Returns the name of the retry topic. Throws unless the group works on this queue, so that a typo discards nothing. */
+function checkedRetryTopic(topic: string, detail: GroupDetail, options: PurgeOptions): string {
+  const { group, type } = detail
+  if (type !== 'share') {
+    const message = `group ${group} is not a share group. To skip its records, run: sluice group reset-offsets ${group} --topic ${topic} --to latest`
+    throw new SluiceError('GROUP_ID_NOT_FOUND', message)
+  }
+  const usual = defaultRetryTopic(topic, group)
+  const retryTopic = options.retryTopic === undefined ? usual : nameOf(options.retryTopic)
+  if (retryTopic === topic) rejectOption(`retryTopic is ${topic}, which is the queue's own topic`)
+  const topics = topicsOf(detail)
+  // A group has no state in a recreated topic until a worker has read it.
+  const unread = [topic, retryTopic].find(
+    (name) => !topics.includes(name) && (name === topic ? !topics.includes(usual) : name !== usual),
+  )
+  if (unread !== undefined)
+    rejectOption(
+      `group ${group} does not read ${unread}. Its topics: ${topics.length === 0 ? 'none' : topics.join(', ')}`,
+    )
+  return retryTopic
+}

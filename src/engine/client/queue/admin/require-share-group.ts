@@ -1,0 +1,65 @@
+/** Checks the group name of a call that a broker would accept for any name, so that a mistyped one is rejected. */
+import { sleep } from '../../../runtime/sleep.ts'
+import { type ClusterView } from '../../cluster/cluster-view.ts'
+import { CoordinatorClient } from '../../cluster/coordinator-client.ts'
+import { type Deadline, remainingMs } from '../../cluster/deadline.ts'
+import { errorOfRejection, SluiceError } from '../../errors.ts'
+
+interface GroupUse {
+  /** The option that names the group. */
+  readonly option: string
+  readonly group: string
+  /** Called if the group does not exist. */
+  readonly allowsNew: () => boolean | Promise<boolean>
+}
+
+/** An application may have just started the group's first worker, so a missing group is awaited this long. */
+const joinMs = 3000
+const pollMs = 200
+
+/** Throws `INVALID_ARGUMENT` unless this is a valid `allowNewGroup` option. */
+export function allowsNewGroup({
+  allowNewGroup = false,
+}: {
+  readonly allowNewGroup?: unknown
+}): boolean {
+  if (typeof allowNewGroup === 'boolean') return allowNewGroup
+  throw new SluiceError('INVALID_ARGUMENT', 'allowNewGroup must be true or false')
+}
+
+/** Rejects with `GROUP_ID_NOT_FOUND` if the group is of another type or missing. A denial is left to the call itself. */
+export async function requireShareGroup(
+  cluster: ClusterView,
+  { option, group, allowsNew }: GroupUse,
+  deadline: Deadline,
+): Promise<void> {
+  const { clock } = cluster.ports
+  const untilMs = clock.nowMs() + Math.min(joinMs, remainingMs(clock, deadline) / 2)
+  let found = await lookUp(cluster, group, deadline)
+  if (found === 'missing' && (await allowsNew())) return
+  while (found === 'missing' && clock.nowMs() + pollMs <= untilMs) {
+    await sleep(clock, pollMs, deadline.signal)
+    found = await lookUp(cluster, group, deadline)
+  }
+  if (found === 'accepted') return
+  const message =
+    found === 'missing'
+      ? `${option} is ${group}, but there is no such share group: correct the name, or start its first worker. The SDK's option allowNewGroup accepts a group that has none yet`
+      : `${option} is ${group}, which is not a share group: pass the group of a queue`
+  throw new SluiceError('GROUP_ID_NOT_FOUND', message)
+}
+
+async function lookUp(
+  cluster: ClusterView,
+  group: string,
+  deadline: Deadline,
+): Promise<'accepted' | 'missing' | 'other-type'> {
+  const calls = new CoordinatorClient(cluster, { type: 'group', key: group, createsNothing: true })
+  const outcome = await calls.request('describe-groups', { groupIds: [group] }, deadline)
+  const described = outcome.ok ? outcome.value.groups[0] : undefined
+  const error = outcome.ok ? described?.error : outcome
+  if (error === undefined) return described?.type === 'share' ? 'accepted' : 'other-type'
+  if (error.code === 'GROUP_ID_NOT_FOUND') return 'missing'
+  if (error.code === 'GROUP_AUTHORIZATION_FAILED') return 'accepted'
+  throw errorOfRejection({ ok: false, ...error })
+}

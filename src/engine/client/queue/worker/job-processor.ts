@@ -1,0 +1,335 @@
+/**
+ * Runs one attempt of a queue record and decides how to acknowledge it. The broker counts deliveries, so any worker may
+ * make the next attempt. `handler/` decides what follows a failure.
+ */
+import { type JobReport } from '../../../../core/api/jobs.ts'
+import { recordIdOf, topicIdOf } from '../../../../core/record/record-id.ts'
+import { type RetryOwner } from '../../../../core/record/retry-headers.ts'
+import { ttlMsOf } from '../../../../core/record/ttl-header.ts'
+import {
+  type Acknowledgement,
+  orderedWaitMsMax,
+  releaseWaitMsMax,
+} from '../../../../core/api/share-groups.ts'
+import { Notifier } from '../../../runtime/notifier.ts'
+import { readOrigins } from '../../admin/ownership-facts.ts'
+import { type ClusterView } from '../../cluster/cluster-view.ts'
+import { existingTopic } from '../../cluster/request-any-broker.ts'
+import { type ConsumedRecord } from '../../consumer/consumed-record.ts'
+import { SluiceError } from '../../errors.ts'
+import { decode, runAttempt, startSpan } from '../../handler/attempt.ts'
+import { reasonOf } from '../../handler/dead-letter.ts'
+import { FailureHandler, positionOf, type RecordWriter } from '../../handler/failure-handler.ts'
+import { type FailureOptions, type HandledRecord } from '../../handler/options.ts'
+import {
+  delayMsOf,
+  type Failure,
+  nextStep,
+  queuePolicy,
+  type RetryStep,
+} from '../../handler/retry-policy.ts'
+import { type TopicHandle } from '../../topic-handle.ts'
+import { type Admission } from './admission.ts'
+import { type Job, JobContext } from './job.ts'
+import { failureReport, JobReporter } from './job-reporter.ts'
+import { type QueueHandler, type QueueRunOptions } from './queue-options.ts'
+import { type OriginalRecord, originalOf, retryOf } from './retry-topic.ts'
+
+/** The acknowledgement that the worker sends for a record. */
+export type AckDecision = Pick<Acknowledgement, 'type' | 'waitMs' | 'report'>
+
+/** Messages to a job's partition leader before the job is acknowledged. */
+interface JobChannel<K, V> {
+  readonly reportStart: (job: Job<K, V>) => void
+  readonly announce: (job: Job<K, V>, signal: AbortSignal) => Promise<void>
+}
+
+export interface JobProcessorDeps<K, V> {
+  readonly cluster: ClusterView
+  readonly group: string
+  readonly topic: TopicHandle<K, V>
+  readonly retryTopic: string
+  /** Creates the retry topic if it does not exist. A handler may request a long delay, whatever `retry.backoff` is. */
+  readonly requireRetryTopic: () => Promise<void>
+  readonly admission: Admission
+  readonly handler: QueueHandler<K, V>
+  readonly options: QueueRunOptions<K, V>
+  /** Writes dead-letter and retry records. */
+  readonly producer: () => RecordWriter
+  /** Aborts when no more handlers may start. */
+  readonly ending: AbortSignal
+}
+
+/**
+ * A record gets at least this many unacknowledged deliveries, even if `attempts` is lower, since a worker can crash for
+ * unrelated reasons.
+ */
+const crashCountMin = 3
+
+const accept: AckDecision = { type: 'accept' }
+/** Returns a record to the broker without counting the delivery. */
+export const returnUncounted: AckDecision = { type: 'return' }
+
+/** Whether a backoff may be too long for the record to stay in flight in its partition. */
+export function needsRetryTopic(options: FailureOptions): boolean {
+  const { attempts, backoff } = queuePolicy(options)
+  const longestMs = Math.min(backoff.maxMs, backoff.initialMs * 2 ** Math.min(attempts - 2, 20))
+  return attempts > 1 && longestMs > releaseWaitMsMax
+}
+
+export class JobProcessor<K, V> {
+  readonly #deps: JobProcessorDeps<K, V>
+  /** The attempt in which a record is processed in isolation, after workers crashed during the earlier ones. */
+  readonly #isolatedAttempt: number
+  readonly #failures: FailureHandler<K, V>
+  readonly #reporter: JobReporter<K, V>
+  /** Notified when `ending` aborts. With one abort listener per waiting record, Node.js 20 would warn of a leak. */
+  readonly #ended = new Notifier()
+  #hasLoggedOtherQueue = false
+
+  constructor(deps: JobProcessorDeps<K, V>) {
+    const { cluster, group, options } = deps
+    const policy = queuePolicy(options)
+    this.#deps = deps
+    this.#reporter = new JobReporter(deps)
+    deps.ending.addEventListener('abort', () => {
+      this.#ended.notify()
+    })
+    const isStopping = (): boolean => deps.ending.aborted
+    this.#isolatedAttempt = Math.max(policy.attempts, crashCountMin) + 1
+    this.#failures = new FailureHandler({ cluster, group, options, policy, isStopping })
+  }
+
+  /**
+   * Whether the record may be crashing its workers. If so, the worker holds no other record during the attempt. Records
+   * that were always delivered together have the same delivery count, but only one of them is at fault.
+   */
+  needsIsolation(job: Job<K, V>): boolean {
+    const priorAttempts = this.#isRetry(job) ? this.#originalOf(job, job.record).priorAttempts : 0
+    return priorAttempts + job.deliveryCount === this.#isolatedAttempt
+  }
+
+  /**
+   * Processes a record. Rejects if its last failure stops the run. Transient errors are retried here, under the same
+   * lock and as the same attempt.
+   */
+  async process(job: Job<K, V>, channel: JobChannel<K, V>): Promise<AckDecision> {
+    const { cluster, admission, ending } = this.#deps
+    const { clock, entropy } = cluster.ports
+    const rules = this.#failures.attemptRules
+    let sinceMs: number | undefined
+    for (let repeatCount = 0; ; repeatCount++) {
+      const read = repeatCount === 0 ? job.record : job.restore()
+      const original = this.#originalOf(job, read)
+      const { id, record, priorAttempts, owner } = original
+      // Jobs from the queue's own topic must reach the handler synchronously.
+      if (owner !== undefined && !this.#isOfCurrentTopic(id, owner)) {
+        const decision = await this.#divert(job, original, owner)
+        if (decision !== undefined) return decision
+        if (ending.aborted || job.isAborted()) return returnUncounted
+      }
+      const report = this.#reporter.begin(job, original)
+      if (report?.job !== undefined && repeatCount === 0) {
+        if (await this.#reporter.isCancelled(job, report, channel)) return { ...accept, report }
+        if (ending.aborted) return returnUncounted
+      }
+      if (job.isAborted()) return returnUncounted
+      const attempt = priorAttempts + job.deliveryCount
+      const decoded =
+        attempt > this.#isolatedAttempt ? deliveryLimitFailure(attempt - 1) : decode(record)
+      const expiry = 'error' in decoded ? undefined : this.#expiryOf(decoded, attempt)
+      // An expired job does not count toward the rate limit, or a backlog of them would hold up the live ones.
+      if (expiry !== undefined) return this.#rejectUnhandled(job, original, expiry, report)
+      if (!admission.tryStart()) return returnUncounted
+      if ('error' in decoded) return this.#rejectUnhandled(job, original, decoded, report)
+      if (job.reportsStart && repeatCount === 0) channel.reportStart(job)
+      const { topic, partition, offset, timestampMs, key, value, headers } = decoded
+      const queued = { topic, partition, offset, timestampMs, key, value, headers, id }
+      const context = new JobContext(job, attempt)
+      const span = startSpan(queued, attempt, rules)
+      const handler = this.#reporter.recording(this.#deps.handler, job, report)
+      const outcome = runAttempt(handler, { record: queued, context, span }, rules)
+      const failure = outcome === undefined ? undefined : await outcome
+      if (failure === undefined) {
+        span?.end()
+        const completion = this.#reporter.completion(report)
+        return completion === undefined ? accept : { ...accept, report: completion }
+      }
+      // A handler that was aborted has not failed.
+      const step = job.isAborted() ? undefined : nextStep(failure, this.#failures.policy)
+      if (step?.type === 'give-up') return this.#reject(job, failure, report)
+      span?.end(failure)
+      if (step === undefined) return returnUncounted
+      if (step.type === 'retry')
+        return this.#retry(job, step, attempt, report && failureReport(report, failure.error))
+      sinceMs ??= clock.nowMs()
+      this.#failures.reportTransient(record, failure.error, sinceMs)
+      const timeout = { clock, ms: delayMsOf(step, repeatCount, entropy) }
+      await this.#ended.until(() => ending.aborted, { timeout })
+      if (ending.aborted || job.isAborted()) return returnUncounted
+    }
+  }
+
+  #expiryOf({ headers, timestampMs }: HandledRecord<K, V>, attempt: number): Failure | undefined {
+    const ttlMs = (headers.length > 0 ? ttlMsOf(headers) : undefined) ?? this.#deps.options.ttlMs
+    // A Kafka producer may omit the timestamp, which is then -1.
+    if (ttlMs === undefined || timestampMs < 0) return undefined
+    if (this.#deps.cluster.ports.clock.wallMs() - timestampMs <= ttlMs) return undefined
+    const error = new SluiceError('JOB_EXPIRED', `the job outlived its ttlMs (${ttlMs})`)
+    return { error, attemptCount: attempt - 1, errorClass: 'record' }
+  }
+
+  #isOfCurrentTopic(id: string, owner: RetryOwner): boolean {
+    const { cluster, topic } = this.#deps
+    return queueTopicIdOf(id, owner) === cluster.cache.topic(topic.name)?.id
+  }
+
+  /**
+   * Decides on a retry record whose job came from a topic with another ID. Returns undefined if the handler should get
+   * it anyway, because it would otherwise be lost.
+   */
+  async #divert(
+    job: Job<K, V>,
+    original: OriginalRecord<K, V>,
+    owner: RetryOwner,
+  ): Promise<AckDecision | undefined> {
+    const { id, priorAttempts } = original
+    const { cluster, group, topic, ending } = this.#deps
+    if (owner.group !== group) {
+      // Each group has its own delivery state in the retry topic, so the owner still receives the record.
+      this.#logOtherQueue(owner)
+      return accept
+    }
+    if (owner.topic !== topic.name || owner.retryTopicId !== job.source.topicId) return undefined
+    try {
+      // The cached ID may be the outdated one.
+      const current = await existingTopic(cluster, topic.name, { atMs: Infinity, signal: ending })
+      const oldId = queueTopicIdOf(id, owner)
+      if (current?.id === oldId) return undefined
+      // A topic that was restored after its deletion continues the old one, so its retries are still wanted.
+      const deadline = { atMs: Infinity, signal: ending }
+      const origins = current === undefined ? [] : await readOrigins(cluster, topic.name, deadline)
+      if (origins.some(({ topicId }) => topicId === oldId)) return undefined
+    } catch (cause) {
+      if (ending.aborted) return returnUncounted
+      throw cause
+    }
+    const message = `the topic ${topic.name} was deleted while this job waited for its next attempt`
+    const error = new SluiceError('HANDLER_FAILED', message)
+    return this.#rejectUnhandled(job, original, {
+      error,
+      attemptCount: priorAttempts,
+      errorClass: 'record',
+    })
+  }
+
+  #logOtherQueue(owner: RetryOwner): void {
+    if (this.#hasLoggedOtherQueue) return
+    this.#hasLoggedOtherQueue = true
+    const { cluster, group, retryTopic } = this.#deps
+    const reason = `Group ${group} skips the jobs of topic ${owner.topic} and group ${owner.group} in ${retryTopic}, and leaves them to that group. Give each queue its own retry.topic.`
+    cluster.ports.telemetry.log('warn', 'retry-topic-shared', { group, reason })
+  }
+
+  async #retry(
+    job: Job<K, V>,
+    step: RetryStep,
+    priorAttempts: number,
+    report: JobReport | undefined,
+  ): Promise<AckDecision> {
+    const release = (waitMs: number): AckDecision => ({
+      type: 'release',
+      waitMs,
+      ...(report && { report }),
+    })
+    const { cluster, group, producer, retryTopic, requireRetryTopic } = this.#deps
+    const delayMs = Math.ceil(delayMsOf(step, priorAttempts - 1, cluster.ports.entropy))
+    if (job.isOrdered) return release(Math.min(delayMs, orderedWaitMsMax))
+    if (delayMs <= releaseWaitMsMax) return release(delayMs)
+    const original = this.#originalOf(job, job.restore())
+    try {
+      await requireRetryTopic()
+      const retryTopicId = cluster.cache.topic(retryTopic)?.id
+      const topicId = topicIdOf(original.id) === job.source.topicId ? undefined : job.source.topicId
+      const owner =
+        this.#isRetry(job) || retryTopicId === undefined
+          ? original.owner
+          : { retryTopicId, topicId, topic: this.#deps.topic.name, group }
+      await producer().send(retryTopic, retryOf({ ...original, owner }, { priorAttempts, delayMs }))
+      return { ...accept, ...(report && { report: { ...report, delayMs } }) }
+    } catch (cause) {
+      const reason = `${positionOf(original.record)} will be retried in a minute, not in ${delayMs} ms, because the write to ${retryTopic} failed: ${reasonOf(cause)}`
+      cluster.ports.telemetry.log('warn', 'retry-not-written', { group, reason })
+      return release(releaseWaitMsMax)
+    }
+  }
+
+  /** Rejects a job that fails without a call of its handler. The failure still gets a span. */
+  async #rejectUnhandled(
+    job: Job<K, V>,
+    { id, record, priorAttempts }: OriginalRecord<K, V>,
+    failure: Failure,
+    report?: JobReport,
+  ): Promise<AckDecision> {
+    const { topic, partition, offset, headers } = record
+    const attempt = priorAttempts + job.deliveryCount
+    const span = startSpan(
+      { topic, partition, offset, headers, id },
+      attempt,
+      this.#failures.attemptRules,
+    )
+    // This delivery was no attempt.
+    return this.#reject(job, { ...failure, span }, report && { ...report, attempts: attempt - 1 })
+  }
+
+  async #reject(
+    job: Job<K, V>,
+    failure: Failure,
+    report: JobReport | undefined,
+  ): Promise<AckDecision> {
+    const read = (): ConsumedRecord<K, V> => this.#originalOf(job, job.restore()).record
+    try {
+      await this.#failures.giveUp(read, failure, this.#deps.producer())
+    } catch (cause) {
+      throw withRecoveryHint(cause, failure)
+    } finally {
+      failure.span?.end(failure)
+    }
+    return { type: 'reject', ...(report && { report: failureReport(report, failure.error) }) }
+  }
+
+  #isRetry({ source }: Job<K, V>): boolean {
+    return source.topic !== this.#deps.topic
+  }
+
+  #originalOf(job: Job<K, V>, record: ConsumedRecord<K, V>): OriginalRecord<K, V> {
+    const original = this.#isRetry(job) ? originalOf(record, this.#deps.topic) : undefined
+    if (original !== undefined) return original
+    const id = recordIdOf(job.originId, job.source.partition, record.offset)
+    return { id, record, priorAttempts: 0 }
+  }
+}
+
+/** The ID that the queue's topic had when a job went to the retry topic. */
+function queueTopicIdOf(recordId: string, { topicId }: RetryOwner): string {
+  return topicId ?? topicIdOf(recordId)
+}
+
+/**
+ * An error classified as fatal may be specific to one record after all. That record would then stop one worker after
+ * another.
+ */
+function withRecoveryHint(cause: unknown, { error, errorClass }: Failure): unknown {
+  const isStop = cause instanceof SluiceError && cause.code === 'HANDLER_FAILED'
+  if (!isStop || errorClass !== 'fatal') return cause
+  const message = `${cause.message.replace(/\.$/, '')}. The record stays in the queue and will stop the next run too. If only this record is affected, as when it names a topic that is missing or forbidden, catch the error in the handler, or have onFailure return 'dead-letter' or 'skip'.`
+  return new SluiceError('HANDLER_FAILED', message, { cause: error })
+}
+
+/**
+ * The broker counts deliveries but not how they ended, so the message names both ways of exceeding the last attempt.
+ */
+function deliveryLimitFailure(attemptCount: number): Failure {
+  const message = `${attemptCount} deliveries exceed retry.attempts: its worker crashed or became unresponsive, even with no other record in progress, or attempts was lowered`
+  return { error: new SluiceError('HANDLER_FAILED', message), attemptCount, errorClass: 'record' }
+}

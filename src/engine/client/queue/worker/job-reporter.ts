@@ -1,0 +1,159 @@
+/**
+ * Builds what a worker reports about a job with its acknowledgements: errors, progress and results. It also finds out
+ * whether a job was cancelled while it waited in the retry topic.
+ */
+import { utf8 } from '../../../../base/bytes.ts'
+import { offset, partitionIndex } from '../../../../base/id.ts'
+import { type JobReport, progressBytesMax } from '../../../../core/api/jobs.ts'
+import { parseRecordId } from '../../../../core/record/record-id.ts'
+import { JobLookups } from '../admin/job-lookups.ts'
+import { type ClusterView } from '../../cluster/cluster-view.ts'
+import { isCancelledOrClosed, SluiceError } from '../../errors.ts'
+import { reasonOf } from '../../handler/dead-letter.ts'
+import { checkedJsonText } from '../../json-text.ts'
+import { type Job, type JobContext } from './job.ts'
+import { type QueueRunOptions } from './queue-options.ts'
+import { type OriginalRecord } from './retry-topic.ts'
+
+interface ReporterDeps {
+  readonly cluster: ClusterView
+  readonly group: string
+  readonly topic: { readonly name: string }
+  readonly options: Pick<QueueRunOptions, 'results'>
+  readonly ending: AbortSignal
+}
+
+/** What an attempt has to report. The processor completes it during the attempt. */
+type AttemptReport = { -readonly [Field in keyof JobReport]: JobReport[Field] }
+
+const resultDefaults = { retentionMs: 86_400_000, bytesMax: 16_384 }
+
+export class JobReporter<K, V> {
+  /** Undefined unless the run stores results. */
+  readonly #results: typeof resultDefaults | undefined
+  readonly #deps: ReporterDeps
+  readonly #lookups: JobLookups
+  #hasLoggedResult = false
+
+  constructor(deps: ReporterDeps) {
+    const { results = false } = deps.options
+    const given = typeof results === 'object' ? results : {}
+    const { retentionMs = resultDefaults.retentionMs, bytesMax = resultDefaults.bytesMax } = given
+    this.#results = results === false ? undefined : { retentionMs, bytesMax }
+    this.#deps = deps
+    this.#lookups = new JobLookups(deps.cluster)
+  }
+
+  /** Starts the report of an attempt. Returns undefined if the cluster keeps no job statuses. */
+  begin(job: Job<K, V>, original: OriginalRecord<K, V>): AttemptReport | undefined {
+    const { cluster, topic } = this.#deps
+    if (!job.isTracked) {
+      if (this.#results === undefined) return undefined
+      const message =
+        'results needs metadata.version 6. Once all nodes run this version, run: sluice features upgrade'
+      throw new SluiceError('UNSUPPORTED_VERSION', message)
+    }
+    const report: AttemptReport = { attempts: original.priorAttempts + job.deliveryCount }
+    if (original.owner?.topic !== topic.name) return report
+    const [id, topicId] = [parseRecordId(original.id), cluster.cache.topic(topic.name)?.id]
+    if (id !== undefined && topicId !== undefined)
+      report.job = {
+        ...id,
+        topicId,
+        partition: partitionIndex(id.partition),
+        offset: offset(id.offset),
+      }
+    return report
+  }
+
+  /**
+   * Whether a job from the retry topic was cancelled. The worker first stores where the job is, and a cancellation first
+   * stores itself, so at least one of them sees the other.
+   */
+  async isCancelled(
+    job: Job<K, V>,
+    report: JobReport,
+    channel: { readonly announce: (job: Job<K, V>, signal: AbortSignal) => Promise<void> },
+  ): Promise<boolean> {
+    const { group, ending } = this.#deps
+    if (report.job === undefined) return false
+    job.report = { ...report }
+    await channel.announce(job, ending)
+    try {
+      const deadline = { atMs: Infinity, signal: ending }
+      const { state, originId } = await this.#lookups.describe(group, report.job, deadline)
+      return state === 'cancelled' && originId === report.job.originId
+    } catch (cause) {
+      // The caller returns the job if the run has ended, and the next attempt handles a deleted topic.
+      const isDeleted = cause instanceof SluiceError && cause.code === 'UNKNOWN_TOPIC_ID'
+      if (!isDeleted && !isCancelledOrClosed(cause)) throw cause
+      job.abort()
+      return false
+    }
+  }
+
+  /** In a run with results, wraps a handler so that its progress and its result go into the report. */
+  recording<R>(
+    handler: (record: R, context: JobContext<K, V>) => unknown,
+    job: Job<K, V>,
+    report: AttemptReport | undefined,
+  ): (record: R, context: JobContext<K, V>) => unknown {
+    if (this.#results === undefined || report === undefined) return handler
+    const reportProgress = (value: unknown): void => {
+      const progress = encoded(value, progressBytesMax)
+      if (typeof progress === 'string')
+        throw new SluiceError('INVALID_ARGUMENT', `the progress ${progress}`)
+      if (progress === undefined) return
+      report.progress = progress
+      const { job: retried, attempts = 0 } = report
+      job.report = { ...(retried && { job: retried }), attempts, progress }
+    }
+    return async (record, context) => {
+      const result = await handler(record, Object.assign(context, { reportProgress }))
+      this.#noteResult(result, report)
+    }
+  }
+
+  /** The job has succeeded, so a result that cannot be stored must not make it run again. */
+  #noteResult(value: unknown, report: AttemptReport): void {
+    const { cluster, group } = this.#deps
+    const result = encoded(value, this.#results?.bytesMax ?? 0)
+    if (typeof result !== 'string') {
+      if (result !== undefined) report.result = result
+      return
+    }
+    report.resultError = reasonOf(`its result ${result}`).toWellFormed()
+    if (this.#hasLoggedResult) return
+    this.#hasLoggedResult = true
+    const reason = `A job of group ${group} is completed, but ${report.resultError}. Return less, or raise results.bytesMax. Further such jobs are not logged.`
+    cluster.ports.telemetry.log('warn', 'job-result-not-stored', { group, reason })
+  }
+
+  /** The report of a successful attempt. Undefined if the acknowledgement alone says as much. */
+  completion(report: AttemptReport | undefined): JobReport | undefined {
+    if (report === undefined || this.#results === undefined) return report?.job && report
+    return { ...report, retentionMs: this.#results.retentionMs }
+  }
+}
+
+/** The report of a failed attempt. A handler that ran out of time may still have returned a result. */
+export function failureReport(
+  { job, attempts = 0, progress }: JobReport,
+  error: unknown,
+): JobReport {
+  const failure = reasonOf(error).toWellFormed()
+  return { attempts, failure, ...(job && { job }), ...(progress && { progress }) }
+}
+
+/** Returns JSON, or the predicate of a sentence that says why the value cannot be stored. */
+function encoded(value: unknown, bytesMax: number): Uint8Array | string | undefined {
+  if (value === undefined) return undefined
+  try {
+    const bytes = utf8(checkedJsonText(value))
+    return bytes.length <= bytesMax
+      ? bytes
+      : `has ${bytes.length} bytes of JSON, and at most ${bytesMax} are stored`
+  } catch (cause) {
+    return `cannot be stored as JSON: ${reasonOf(cause)}`
+  }
+}

@@ -1,0 +1,123 @@
+/**
+ * The topics of one `queue.run`: the queue's own, its retry topic and its dead-letter topic. It checks them at the start,
+ * keeps their metadata current until `release`, and creates the retry topic when it is first needed.
+ */
+import { type TopicDescription } from '../../../../core/api/metadata.ts'
+import { defaultRetryTopic } from '../../../../core/ownership/names.ts'
+import { Notifier } from '../../../runtime/notifier.ts'
+import { type ClusterView } from '../../cluster/cluster-view.ts'
+import { type Deadline } from '../../cluster/deadline.ts'
+import { requirePermissions } from '../../cluster/permissions.ts'
+import { awaitCluster, awaitTopic } from '../../cluster/topic-lookup.ts'
+import { SluiceError } from '../../errors.ts'
+import { nameOf } from '../../topic-handle.ts'
+import { discardFormerRetries } from './former-retries.ts'
+import { needsRetryTopic } from './job-processor.ts'
+import { type QueueRunOptions } from './queue-options.ts'
+import { awaitRetryTopic, prepareRetryTopic } from './retry-topic.ts'
+import { type SharedTopic } from './share-fetcher.ts'
+
+interface QueueSpec<K, V> extends SharedTopic<K, V> {
+  readonly group: string
+  readonly options: QueueRunOptions<K, V>
+}
+
+/** Time limit for creating the retry topic while a failed job waits for it. */
+const creationMsMax = 10_000
+
+export class QueueTopics<K, V> {
+  readonly retryTopic: string
+  readonly #cluster: ClusterView
+  readonly #spec: QueueSpec<K, V>
+  readonly #deadLetter: string | undefined
+  /** Aborts when the run is asked to stop. */
+  readonly #signal: AbortSignal
+  readonly #used = new Set<string>()
+  readonly #created = new Notifier()
+  /** Set once the retry topic is known to exist, or while it is being created. */
+  #creating: Promise<void> | undefined
+
+  /** Throws `INVALID_ARGUMENT` unless the three topics differ. */
+  constructor(cluster: ClusterView, spec: QueueSpec<K, V>, signal: AbortSignal) {
+    const { topic, group, options } = spec
+    this.#cluster = cluster
+    this.#spec = spec
+    this.#signal = signal
+    this.retryTopic = nameOf(options.retry?.topic ?? defaultRetryTopic(topic.name, group))
+    this.#deadLetter = options.deadLetter === undefined ? undefined : nameOf(options.deadLetter)
+    if (new Set([topic.name, this.retryTopic, this.#deadLetter]).size < 3) {
+      const message =
+        'the queue, its retry topic and its dead-letter topic must be three different topics'
+      throw new SluiceError('INVALID_ARGUMENT', message)
+    }
+  }
+
+  /** Waits for the cluster, then checks permissions and topics. Returns the topics to consume. */
+  async prepare(): Promise<readonly SharedTopic<K, V>[]> {
+    const [cluster, signal, deadLetter] = [this.#cluster, this.#signal, this.#deadLetter]
+    const { topic, group, from, options } = this.#spec
+    const { retryTopic } = this
+    const isNeeded = needsRetryTopic(options)
+    const deadline = { atMs: Infinity, signal }
+    await awaitCluster(cluster, signal)
+    const resources = { topics: [topic.name], group, deadLetter }
+    await requirePermissions(cluster, { ...resources, ...(isNeeded && { retryTopic }) }, signal)
+    const source = await this.#awaitTopic(topic.name, deadline)
+    if (deadLetter !== undefined) await this.#awaitTopic(deadLetter, deadline)
+    if (!(await prepareRetryTopic(cluster, { name: retryTopic, isNeeded, source }, deadline)))
+      return [{ topic, from }]
+    const retries = await this.#awaitTopic(retryTopic, deadline)
+    if (from === 'latest')
+      await discardFormerRetries(cluster, { group, topic: source, retryTopic: retries, signal })
+    this.#creating = Promise.resolve()
+    return [{ topic, from }, this.#retrySource()]
+  }
+
+  /** Creates the retry topic unless it exists. It also works while the run is stopping, since handlers still finish. */
+  async requireRetryTopic(): Promise<void> {
+    this.#creating ??= this.#createRetryTopic().catch((cause: unknown) => {
+      this.#creating = undefined
+      throw cause
+    })
+    await this.#creating
+  }
+
+  /** Resolves once any worker has created the retry topic, or with undefined when `signal` aborts. */
+  async awaitRetryTopic(signal: AbortSignal): Promise<SharedTopic<K, V> | undefined> {
+    const spec = { name: this.retryTopic, group: this.#spec.group, created: this.#created }
+    if (!(await awaitRetryTopic(this.#cluster, spec, signal))) return undefined
+    this.#use(this.retryTopic)
+    this.#cluster.refreshSoon()
+    return this.#retrySource()
+  }
+
+  release(): void {
+    for (const name of this.#used) this.#cluster.release(name)
+  }
+
+  async #createRetryTopic(): Promise<void> {
+    const cluster = this.#cluster
+    const { retryTopic } = this
+    const deadline = { atMs: cluster.ports.clock.nowMs() + creationMsMax }
+    // A job must not go to a topic that the worker cannot read.
+    await requirePermissions(cluster, { retryTopic }, undefined)
+    const source = await this.#awaitTopic(this.#spec.topic.name, deadline)
+    await prepareRetryTopic(cluster, { name: retryTopic, isNeeded: true, source }, deadline)
+    await this.#awaitTopic(retryTopic, deadline)
+    this.#created.notify()
+  }
+
+  async #awaitTopic(name: string, deadline: Deadline): Promise<TopicDescription> {
+    this.#use(name)
+    return awaitTopic(this.#cluster, name, deadline)
+  }
+
+  #use(name: string): void {
+    if (!this.#used.has(name)) this.#cluster.use(name)
+    this.#used.add(name)
+  }
+
+  #retrySource(): SharedTopic<K, V> {
+    return { topic: { ...this.#spec.topic, name: this.retryTopic }, from: 'earliest' }
+  }
+}

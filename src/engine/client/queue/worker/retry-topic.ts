@@ -1,0 +1,183 @@
+/**
+ * The retry topic of a queue. A record whose backoff exceeds a minute is sent there as a scheduled record and then
+ * accepted, which frees its in-flight slot. One header holds the record's identity and attempt count, and a second
+ * one names its queue. The worker strips both, so handlers and dead-letter records see the original record.
+ */
+import { textOf, utf8 } from '../../../../base/bytes.ts'
+import { epoch, offset, partitionIndex } from '../../../../base/id.ts'
+import { type NewTopic } from '../../../../core/api/cluster-admin.ts'
+import { type TopicDescription } from '../../../../core/api/metadata.ts'
+import { retryTopicConfigs } from '../../../../core/ownership/names.ts'
+import { nextOffset } from '../../../../core/record/batch-header.ts'
+import { encodeBatch } from '../../../../core/record/batch-writer.ts'
+import {
+  ownerHeaderOf,
+  ownerOf,
+  retryHeaderName,
+  type RetryOwner,
+} from '../../../../core/record/retry-headers.ts'
+import { type Notifier } from '../../../runtime/notifier.ts'
+import { longTermOf } from '../../../runtime/skipped-time.ts'
+import { isAuthorizationError, missingPermissions } from '../../cluster/permissions.ts'
+import { existingTopic, requestAnyBroker } from '../../cluster/request-any-broker.ts'
+import { type ClusterView } from '../../cluster/cluster-view.ts'
+import { BatchIterator, type ConsumedRecord } from '../../consumer/consumed-record.ts'
+import { SluiceError } from '../../errors.ts'
+import { type ProducerRecord } from '../../records.ts'
+import { type TopicHandle } from '../../topic-handle.ts'
+import { type Deadline } from '../../cluster/deadline.ts'
+
+/** A record in its original form, whether it came from the queue's topic or from the retry topic. */
+export interface OriginalRecord<K, V> {
+  readonly id: string
+  readonly record: ConsumedRecord<K, V>
+  /** Number of attempts before the record was written to the retry topic. */
+  readonly priorAttempts: number
+  /** Set for a retry record, unless a worker of release 0.1 wrote it. */
+  readonly owner?: RetryOwner | undefined
+}
+
+/** The retry header is `TOPIC-ID:PARTITION:OFFSET ATTEMPTS TIMESTAMP`. The first field is the record's ID. */
+const headerPattern = /^([\w-]{22}:(\d{1,9}):(\d{1,15})) (\d{1,9}) (-?\d{1,16})$/
+/** How often a worker looks for a retry topic that did not exist at its start. */
+const lookupIntervalMs = 30_000
+/** The interval while ACLs deny access, because brokers audit each denial. */
+const deniedLookupIntervalMs = 600_000
+
+/** The record to send to the retry topic. */
+export function retryOf<K, V>(
+  { id, record, owner }: OriginalRecord<K, V>,
+  next: { readonly priorAttempts: number; readonly delayMs: number },
+): ProducerRecord<Uint8Array, Uint8Array | undefined> {
+  const header = {
+    name: retryHeaderName,
+    value: utf8(`${id} ${next.priorAttempts} ${record.timestampMs}`),
+  }
+  const headers = [...record.headers, header]
+  if (owner !== undefined) headers.push(ownerHeaderOf(owner))
+  return { ...record.raw(), headers, delayMs: next.delayMs }
+}
+
+/** Reconstructs the original record from a retry record. Returns undefined if no worker wrote the retry record. */
+export function originalOf<K, V>(
+  retried: ConsumedRecord<K, V>,
+  topic: TopicHandle<K, V>,
+): OriginalRecord<K, V> | undefined {
+  const { headers } = retried
+  // Any later headers name the owner, or were added by a tracer when the retry record was sent.
+  const index = headers.findLastIndex(({ name }) => name === retryHeaderName)
+  const header = headers[index]
+  if (header?.value?.every((byte) => byte < 128) !== true) return undefined
+  const [, id, partition, at, priorAttempts, timestampMs] =
+    headerPattern.exec(textOf(header.value)) ?? []
+  if (id === undefined || !Number.isSafeInteger(Number(timestampMs))) return undefined
+  const { key, value } = retried.raw()
+  const content = { ...(key && { key }), ...(value && { value }), headers: headers.slice(0, index) }
+  const baseOffset = offset(Number(at))
+  const records = [{ ...content, timestampMs: Number(timestampMs) }]
+  const bytes = encodeBatch({ records, baseOffset, leaderEpoch: epoch(0) })
+  const range = { baseOffset, nextOffset: nextOffset(bytes, 0) }
+  const stored = { bytes, at: 0, length: bytes.length, ...range, compression: 'none' } as const
+  const source = { topic, partition: partitionIndex(Number(partition)) }
+  const all = { from: 0, to: Infinity }
+  const record = new BatchIterator(source, [{ stored, decompressed: undefined }], all).nextRecord()
+  const owner = ownerOf(headers[index + 1])
+  return record && { id, record, priorAttempts: Number(priorAttempts), owner }
+}
+
+/**
+ * Waits until a worker has created the retry topic and this client may read it. `created` is notified if this worker
+ * creates it. Returns false if `signal` aborts first.
+ */
+export async function awaitRetryTopic(
+  cluster: ClusterView,
+  {
+    name,
+    group,
+    created,
+  }: { readonly name: string; readonly group: string; readonly created: Notifier },
+  signal: AbortSignal,
+): Promise<boolean> {
+  const { clock, telemetry } = cluster.ports
+  for (let pauseMs = lookupIntervalMs; ;) {
+    await created.wait({ signal, timeout: { clock: longTermOf(clock), ms: pauseMs } })
+    if (signal.aborted) return false
+    pauseMs = lookupIntervalMs
+    try {
+      if ((await existingTopic(cluster, name, { atMs: Infinity, signal })) === undefined) continue
+      const missing = await missingPermissions(cluster, { topics: [name] }, signal)
+      if (missing === undefined) return true
+      const reason = `Jobs in the retry topic ${name} wait for a worker that may read it: ${missing.message}`
+      telemetry.log('warn', 'retry-topic-unreadable', { group, reason })
+      pauseMs = deniedLookupIntervalMs
+    } catch (cause) {
+      // The worker's fetches report any error that affects the queue itself.
+      if (!(cause instanceof SluiceError)) throw cause
+      if (isAuthorizationError(cause)) pauseMs = deniedLookupIntervalMs
+    }
+  }
+}
+
+/**
+ * Creates the retry topic if it `isNeeded`, and returns whether it exists. A retry topic that is no longer needed is
+ * still consumed, because it may hold records from when the backoff was longer.
+ */
+export async function prepareRetryTopic(
+  cluster: ClusterView,
+  spec: { readonly name: string; readonly isNeeded: boolean; readonly source: TopicDescription },
+  deadline: Deadline,
+): Promise<boolean> {
+  const { name, isNeeded, source } = spec
+  const lookup = { topics: [name], createsNothing: true } as const
+  const { topics } = await requestAnyBroker(cluster, 'metadata', lookup, { deadline })
+  const exists = topics[0]?.id !== undefined
+  if (exists || !isNeeded) return exists
+  const configRequest = { resources: [{ type: 'topic', name: source.name }] } as const
+  const [described] = (
+    await requestAnyBroker(cluster, 'describe-configs', configRequest, { deadline })
+  ).resources
+  const configs = new Map(described?.entries.map(({ key, value }) => [key, value]))
+  const request = { topics: [{ name, ...retryTopicSpec(source, configs) }], validateOnly: false }
+  const { error } =
+    (await requestAnyBroker(cluster, 'create-topics', request, { deadline })).topics[0] ?? {}
+  if (error === undefined && described?.error !== undefined) {
+    const reason = `Topic ${name} has unlimited retention and the cluster's min.insync.replicas. Give it the settings of ${source.name}, which this client cannot read: ${described.error.message}`
+    cluster.ports.telemetry.log('warn', 'retry-topic-unbounded', { topic: name, reason })
+  }
+  if (error === undefined || error.code === 'TOPIC_ALREADY_EXISTS') return true
+  const advice =
+    error.code === 'INVALID_TOPIC_EXCEPTION'
+      ? 'Set retry.topic to a valid topic name.'
+      : 'Create it, or set retry.topic to another topic.'
+  const message = `backoffs of more than a minute need the topic ${name}, which cannot be created: ${error.message} ${advice}`
+  throw new SluiceError(error.code, message)
+}
+
+/**
+ * Plans a topic with the durability and retention of `source`. A job is accepted in `source` once its retry record is
+ * written, so the cluster's defaults must not lose that record. If the source's `configs` are unknown, retention is
+ * unlimited.
+ */
+function retryTopicSpec(
+  { partitions }: TopicDescription,
+  configs: ReadonlyMap<string, string>,
+): Omit<NewTopic, 'name'> {
+  const deletes = configs.get('cleanup.policy')?.includes('delete') === true
+  const limit = (key: string): number => (deletes ? Number(configs.get(key) ?? -1) : -1)
+  // The limit applies per partition, and all retry records may go to one partition.
+  const bytes = Math.min(limit('retention.bytes') * partitions.length, Number.MAX_SAFE_INTEGER)
+  const copied = ['min.insync.replicas', 'unclean.leader.election.enable']
+  return {
+    replicationFactor: partitions.reduce(
+      (count, { replicas, addingReplicas = [] }) =>
+        Math.max(count, replicas.length - addingReplicas.length),
+      1,
+    ),
+    configs: {
+      ...Object.fromEntries([...configs].filter(([key]) => copied.includes(key))),
+      ...retryTopicConfigs,
+      'retention.ms': String(limit('retention.ms')),
+      'retention.bytes': String(Math.max(-1, bytes)),
+    },
+  }
+}
