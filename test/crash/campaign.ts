@@ -10,7 +10,7 @@ import path from 'node:path'
 import { type Readable, type Writable } from 'node:stream'
 import { type Random, seededRandom } from '../../src/base/random.ts'
 import { type Mutant } from '../sim/mutants/mutant.ts'
-import { losePower, type PowerLoss } from './power-loss/lose-power.ts'
+import { keepPower, losePower, type PowerLoss } from './power-loss/lose-power.ts'
 import { type Message, readMessages } from './protocol.ts'
 import { formatDirectory, configOf } from './campaign-config.ts'
 import { CampaignModel } from './campaign-model.ts'
@@ -64,11 +64,15 @@ const nameSurvivals = ['none', 'some', 'all'] as const
 export async function runCampaign(options: CampaignOptions): Promise<CampaignResult> {
   const base = mkdtempSync(path.join(tmpdir(), 'sluice-crash-'))
   const campaign = new Campaign(options, base)
+  let isKept = false
   try {
-    return await campaign.run()
+    const result = await campaign.run()
+    // A seed does not fix the order of real I/O, so the files may be the only evidence.
+    isKept = result.violation !== undefined && options.mutant === undefined
+    return isKept ? { ...result, violation: `${result.violation}\nfiles kept in ${base}` } : result
   } finally {
     await campaign.close()
-    rmSync(base, { recursive: true, force: true })
+    if (!isKept) rmSync(base, { recursive: true, force: true })
   }
 }
 
@@ -244,7 +248,8 @@ class Campaign {
     const [violation] = this.#violations
     if (violation !== undefined)
       this.#violations[0] = `${violation} (cycle ${cycle}) ${worker.errors()}`
-    else if (plan.power !== undefined) this.#losePower(cycle, plan.power)
+    else if (plan.power === undefined) keepPower({ root: this.#path, notes: this.#undoDirectory })
+    else this.#losePower(cycle, plan.power)
     this.#wasKilledWithPower = plan.power === undefined && !seen.isClosed
   }
 

@@ -2,7 +2,7 @@
  * Tests the power-loss simulation itself: the shim must record every call that changes files, and `losePower` must keep
  * synced changes and discard unsynced ones.
  */
-import { execFileSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
@@ -11,7 +11,7 @@ import { textOf, utf8 } from '../../src/base/bytes.ts'
 import { seededRandom } from '../../src/base/random.ts'
 import { levelStores } from '../../src/edge/leveldb/level-stores.ts'
 import { compile, compiler } from './power-loss/compile.ts'
-import { losePower, type PowerLoss } from './power-loss/lose-power.ts'
+import { keepPower, losePower, type PowerLoss } from './power-loss/lose-power.ts'
 
 const old = 'a'.repeat(8192)
 const calls = {
@@ -58,6 +58,7 @@ describe.skipIf(compiler === undefined)('the power-loss shim (needs a C compiler
     mkdirSync(root)
     mkdirSync(path.join(undoDirectory, 'kept'), { recursive: true })
     setUp(root)
+    keepPower({ root, notes: undoDirectory })
     const command: readonly string[] = call.startsWith('node ')
       ? [process.execPath, path.join(import.meta.dirname, 'power-loss/probe-node.ts'), root]
       : [probe, call, path.join(root, 'file'), path.join(root, 'other')]
@@ -138,6 +139,34 @@ describe.skipIf(compiler === undefined)('the power-loss shim (needs a C compiler
     expect(torn).toContain('b')
   })
 
+  test.each(['unlink', 'rename', 'ftruncate'])(
+    '%s that a kill prevented does not happen at a later power loss',
+    (call) => {
+      const root = afterPowerLoss('append', all, (directory) => {
+        withFile(directory)
+        const env = {
+          LD_PRELOAD: shim,
+          SLUICE_POWER_ROOT: directory,
+          SLUICE_POWER_NOTES: path.join(directory, '../notes'),
+          SLUICE_POWER_CUT: '1',
+        }
+        const files = ['file', 'other'].map((name) => path.join(directory, name))
+        expect(spawnSync(probe, [call, ...files], { env }).signal).toBe('SIGKILL')
+      })
+      expect(read(root)).toBe(old + 'b'.repeat(6000))
+    },
+  )
+
+  test('an undo record that a kill left incomplete does not hide the next process', () => {
+    const root = afterPowerLoss('pwrite', none, (directory) => {
+      withFile(directory)
+      const incomplete = Buffer.alloc(4096)
+      incomplete.writeUInt32LE(65_536)
+      writeFileSync(path.join(directory, '../notes/undo'), incomplete)
+    })
+    expect(read(root)).toBe(old)
+  })
+
   test('the shim intercepts every call that Node and LevelDB make', async () => {
     const directory = afterPowerLoss('node ', none, (root) => {
       for (const name of ['table', 'files']) mkdirSync(path.join(root, name))
@@ -150,6 +179,7 @@ describe.skipIf(compiler === undefined)('the power-loss shim (needs a C compiler
     expect(left).toEqual([old, old, old, undefined, undefined])
     const synced = readFileSync(path.join(directory, 'files/durable'), 'utf8')
     expect(synced).toBe('ccc')
+    expect(read(directory, 'files/flushed')).toBe('ddd')
     const store = await levelStores().open(path.join(directory, 'table'), { create: false })
     const kept = await store.get(utf8('synced'))
     expect(kept !== undefined && textOf(kept)).toBe('synced')

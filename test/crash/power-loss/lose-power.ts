@@ -18,6 +18,7 @@ import {
   openSync,
   readdirSync,
   readSync,
+  renameSync,
   rmSync,
   statSync,
   truncateSync,
@@ -31,6 +32,7 @@ import {
   type NameChange,
   type UndoLog,
   readUndoLog,
+  recordFailure,
   type Sync,
 } from './undo-log.ts'
 
@@ -41,7 +43,7 @@ export type Survival = 'all' | 'none' | 'some' | 'sectors' | 'pages'
 export interface PowerLoss {
   /** The directory that the shim watched. */
   readonly root: string
-  /** The directory with the shim's undo log. `losePower` empties it. */
+  /** The directory with the shim's undo log. `losePower` renames the log to `undo.previous`. */
   readonly notes: string
   /** The directories, relative to the root, whose entries persist in order. */
   readonly journaled: readonly string[]
@@ -66,17 +68,37 @@ export function losePower(loss: PowerLoss): Lost {
   const tailBytes = truncateStdioFiles(undoLog, loss, inodes)
   const writes = loseBytes(undoLog, loss, inodes)
   const names = loseNames(undoLog, loss)
-  rmSync(path.join(loss.notes, 'undo'))
+  renameSync(path.join(loss.notes, 'undo'), path.join(loss.notes, 'undo.previous'))
   for (const kept of readdirSync(keptIn(loss))) rmSync(path.join(keptIn(loss), kept))
   return { writes, names, tailBytes }
 }
 
-function keptIn({ notes: undoLog }: PowerLoss): string {
+type Location = Pick<PowerLoss, 'root' | 'notes'>
+
+/**
+ * Prepares the undo log for another process after a kill without a power loss. An incomplete last record would hide all
+ * later ones. And a call that the kill prevented must not be redone later, on a file that is in use again by then.
+ */
+export function keepPower(location: Location): void {
+  const undo = path.join(location.notes, 'undo')
+  if (!existsSync(undo)) return
+  const { names, bytes } = readUndoLog(undo)
+  const inodes = pathsByInode(location)
+  const wasPrevented = (change: NameChange | BytesChange): boolean => {
+    if ('path' in change) return existsSync(change.path) !== (change.kind === 'create')
+    const at = inodes.get(change.inode)
+    return change.kind === 'resize' && at !== undefined && statSync(at).size !== change.position
+  }
+  for (const change of [...names, ...bytes])
+    if (change.doneAt === undefined && wasPrevented(change)) recordFailure(undo, change)
+}
+
+function keptIn({ notes: undoLog }: Location): string {
   return path.join(undoLog, 'kept')
 }
 
 /** Maps each inode to a path, including the inodes of files that were unlinked or replaced. */
-function pathsByInode(loss: PowerLoss): ReadonlyMap<number, string> {
+function pathsByInode(loss: Location): ReadonlyMap<number, string> {
   const found = new Map<number, string>()
   const directories = [loss.root, keptIn(loss)]
   for (const directory of directories)

@@ -2,6 +2,7 @@
  * A test program for the shim. It changes files and a LevelDB database through the storage engine's ports, and syncs
  * almost nothing. Usage: `node probe-node.ts ROOT`.
  */
+import { writeFileSync } from 'node:fs'
 import path from 'node:path'
 import { utf8 } from '../../../src/base/bytes.ts'
 import { levelStores } from '../../../src/edge/leveldb/level-stores.ts'
@@ -16,6 +17,11 @@ const durable = await files.open(at('durable'), { mode: 'create', durable: true 
 await writeAt(durable, 0, [utf8('ccc')])
 await files.syncDirectory(path.join(root, 'files'))
 await durable.close()
+
+writeFileSync(at('flushed'), 'ddd', { flush: true })
+// This file is not watched, and gets the same descriptor.
+writeFileSync(path.join(root, '..', 'outside'), 'e')
+await files.syncDirectory(path.join(root, 'files'))
 
 const existing = await files.open(at('there'), { mode: 'write' })
 await writeAt(existing, 100, [utf8('one slice')])

@@ -134,8 +134,11 @@ static const char *resolved(int directory, const char *path, char *into) {
   return into;
 }
 
+/* Compares the inode, because libuv closes files with a raw system call, and another file may have the descriptor now. */
 static struct watched *watched(int fd) {
-  return fd >= 0 && fd < files_max && files[fd].is_watched ? &files[fd] : NULL;
+  struct stat about;
+  if (fd < 0 || fd >= files_max || !files[fd].is_watched || fstat(fd, &about) != 0) return NULL;
+  return about.st_ino == files[fd].inode ? &files[fd] : NULL;
 }
 
 static void maybe_kill(int is_after) {

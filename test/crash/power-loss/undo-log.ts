@@ -2,7 +2,7 @@
  * Parses the shim's undo log: changes of data and directory entries in the order in which they started, their
  * completion status, and the syncs. The record layout is `struct record` in `shim.c`.
  */
-import { readFileSync, truncateSync } from 'node:fs'
+import { appendFileSync, readFileSync, truncateSync } from 'node:fs'
 
 interface RecordedCall {
   /** The record's position in the undo log, which orders all records in time. */
@@ -87,7 +87,8 @@ export function readUndoLog(path: string): UndoLog {
   const changes = [...started.values()]
   return {
     bytes: changes.filter(
-      (each): each is BytesChange => each.kind === 'write' || each.kind === 'resize',
+      (each): each is BytesChange =>
+        each.kind === 'write' || (each.kind === 'resize' && !each.hasFailed),
     ),
     names: changes.filter(
       (each) => each.kind === 'create' || each.kind === 'unlink' || each.kind === 'rename',
@@ -95,6 +96,16 @@ export function readUndoLog(path: string): UndoLog {
     syncs: changes.filter((each) => each.kind === 'sync'),
     stdio,
   }
+}
+
+/** Records that an interrupted call had no effect. */
+export function recordFailure(path: string, { at }: RecordedCall): void {
+  const record = Buffer.alloc(headerBytes)
+  record.writeUInt32LE(headerBytes, 0)
+  record.writeUInt32LE(8, 4)
+  record.writeBigUInt64LE(BigInt(at), 16)
+  record.writeBigUInt64LE(1n, 32)
+  appendFileSync(path, record)
 }
 
 function change(record: Buffer, at: number, kind: number): BytesChange | NameChange | Sync {
