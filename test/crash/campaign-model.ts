@@ -2,6 +2,7 @@
  * What the logs of a campaign must contain, according to the workers' requests and the driver's faults. It keeps its own
  * steps, so that it can return to an earlier state together with the directory.
  */
+import { isDeepStrictEqual } from 'node:util'
 import { CompactedLog } from '../../src/sim/storage/compacted-log.ts'
 import { LogModel } from '../../src/sim/storage/log-model.ts'
 import { topicOf } from '../../src/sim/storage/storage-fixture.ts'
@@ -17,6 +18,8 @@ export class CampaignModel {
   readonly #config: CampaignConfig
   readonly #histories: readonly AppendHistory[]
   readonly #steps: ((log: LogModel) => unknown)[] = []
+  /** The commit mark of a hot copy whose log is older. It must stay ahead, because it reveals the loss to the quorum. */
+  #copiedMark: Opened['markedEnd']
 
   constructor(
     config: CampaignConfig,
@@ -33,6 +36,7 @@ export class CampaignModel {
   copy(): CampaignModel {
     const copy = new CampaignModel(this.#config, this.#histories)
     for (const step of this.#steps) copy.forEachLog(step)
+    copy.#copiedMark = this.#copiedMark
     return copy
   }
 
@@ -63,13 +67,19 @@ export class CampaignModel {
 
   /** Returns the violations of a hot copy, and continues with its contents. */
   adoptHotCopy(opened: Opened): readonly string[] {
-    this.forEachLog((log) => {
+    const violations = this.#resumeHistories(opened)
+    const appended = opened.logs.map(
+      (found, index) => found && this.#histories[index]?.batchesFrom(found.start),
+    )
+    this.#copiedMark = this.#isBehindMark(opened) ? opened.markedEnd : undefined
+    const ofProducers = this.forEachLog((log) => {
       const found = opened.logs[log.index]
       log.presence = found === undefined ? 'gone' : 'there'
       log.flush = opened.flushes[log.index] ?? log.flush
-      if (found !== undefined) log.adopt(found)
+      if (found !== undefined) log.adopt(found, appended[log.index])
+      return found?.producers && log.checkProducers(found.producers)
     })
-    return this.#resumeHistories(opened)
+    return [...violations, ...ofProducers].filter((each) => each !== undefined)
   }
 
   #resumeHistories({ logs }: Opened): readonly string[] {
@@ -81,10 +91,15 @@ export class CampaignModel {
     })
   }
 
-  #markMismatch({ logs: [log], lastEpochs: [epoch = -1], markedEnd }: Opened): string | undefined {
-    if (!this.#config.isMetadata || markedEnd === undefined || log === undefined) return undefined
-    const isShort = epoch === markedEnd.epoch && log.end < markedEnd.endOffset
-    if (epoch >= markedEnd.epoch && !isShort) return undefined
-    return `the log ends at ${log.end} in epoch ${epoch}, but its commit mark says ${markedEnd.endOffset} in epoch ${markedEnd.epoch}`
+  #isBehindMark({ logs: [log], lastEpochs: [epoch = -1], markedEnd }: Opened): boolean {
+    if (!this.#config.isMetadata || markedEnd === undefined || log === undefined) return false
+    return epoch === markedEnd.epoch ? log.end < markedEnd.endOffset : epoch < markedEnd.epoch
+  }
+
+  #markMismatch(opened: Opened): string | undefined {
+    const { logs, lastEpochs, markedEnd } = opened
+    if (!this.#isBehindMark(opened) || isDeepStrictEqual(markedEnd, this.#copiedMark))
+      return undefined
+    return `the log ends at ${logs[0]?.end} in epoch ${lastEpochs[0]}, but its commit mark says ${JSON.stringify(markedEnd)}`
   }
 }

@@ -39,6 +39,11 @@ export class AppendHistory {
     else this.#histories.push([...current.filter(({ next }) => next <= append.base), append])
   }
 
+  /** Returns the batches of the current history that end above `start`. */
+  batchesFrom(start: number): readonly Append[] {
+    return this.#histories.at(-1)?.filter(({ next }) => next > start) ?? []
+  }
+
   /** Continues with the history of which `found` is a part. Returns false if there is none. */
   resume(found: RecoveredLog, isCompacted: boolean): boolean {
     const { start, end, bytes } = found

@@ -86,10 +86,8 @@ export function crashPointsOf(directory: CrashedDirectory): ReadonlySet<FileCras
         ({ generation, keptThrough }) =>
           generation > group.generation && keptThrough < group.number,
       )
-    const isReusedTorn = files.some(
-      (file) => file.groups.length > 0 && decodeGroup(file.bytes, 0, seed) === undefined,
-    )
-    if (isReusedTorn) points.add('first write of a reused journal torn')
+    if (files.some((file) => isReusedTorn(file.groups, seed)))
+      points.add('first write of a reused journal torn')
     if (groups.some(({ isVoid }) => isVoid))
       points.add('second crash after a torn group was truncated')
     if (endsTorn(groups, seed, directory))
@@ -112,6 +110,18 @@ function groupsIn(bytes: Uint8Array, seed: number): readonly JournalGroup[] {
   return groups
 }
 
+/** Whether a file with groups of an earlier generation starts with a torn header or a torn body. */
+function isReusedTorn([first, ...rest]: readonly JournalGroup[], seed: number): boolean {
+  if (first === undefined) return false
+  if (decodeGroup(first.bytes, 0, seed) === undefined) return true
+  return rest.some(({ generation }) => generation < first.generation) && hasTornBody(first)
+}
+
+function hasTornBody({ bytes, bodiesAt, bodiesBytes, entries }: JournalGroup): boolean {
+  const bodies = bytes.subarray(bodiesAt, bodiesAt + bodiesBytes)
+  return entries.some((entry) => entry.kind === 'held' && heldRun(entry, bodies) === undefined)
+}
+
 /** Whether the newest journal group is incomplete, or is followed by a partly written one. */
 function endsTorn(
   groups: readonly JournalGroup[],
@@ -126,12 +136,11 @@ function endsTorn(
     undefined,
   )
   if (last === undefined) return false
-  const { bytes, endAt, bodiesAt, bodiesBytes } = last
+  const { bytes, endAt } = last
   const isStarted = endAt < bytes.length && groupHeadBytesAt(bytes, endAt) !== undefined
   if (isStarted && decodeGroup(bytes, endAt, seed) === undefined) return true
-  const bodies = bytes.subarray(bodiesAt, bodiesAt + bodiesBytes)
+  if (hasTornBody(last)) return true
   return last.entries.some((entry) => {
-    if (entry.kind === 'held') return heldRun(entry, bodies) === undefined
     if (entry.kind !== 'extent') return false
     const { run, position, fileId } = entry
     const stored = directory.segments.get(fileId)?.subarray(position, position + run.length)

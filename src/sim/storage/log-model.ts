@@ -24,6 +24,8 @@ interface ModelBatch {
   readonly base: number
   readonly next: number
   readonly bytes: Uint8Array
+  /** The batch as it was appended, if `bytes` is only what compaction left of it. */
+  readonly original?: Uint8Array
 }
 
 interface Timeline {
@@ -231,13 +233,21 @@ export class LogModel {
     return `log ${this.index} (${this.flush}): ${mismatches.join('; ')}`
   }
 
-  /** Continues with the recovered log without checking it. */
-  adopt(found: RecoveredLog): void {
+  /**
+   * Continues with the recovered log without checking it. `appended` has its batches before compaction, because a
+   * producer snapshot may follow one that compaction has removed.
+   */
+  adopt(found: RecoveredLog, appended: readonly ModelBatch[] = []): void {
     const batches: ModelBatch[] = []
     forEachBatch(found.bytes, (at, length) => {
       const bytes = found.bytes.subarray(at, at + length)
       batches.push({ base: baseOffset(bytes, 0), next: nextOffset(bytes, 0), bytes })
     })
+    const remaining = new Set(batches.map(({ next }) => next))
+    for (const { base, next, bytes } of appended)
+      if (!remaining.has(next))
+        batches.push({ base, next, bytes: new Uint8Array(0), original: bytes })
+    batches.sort((a, b) => a.next - b.next)
     const below = found.producers?.endOffset === found.start ? found.producers.bytes : undefined
     this.#timelines = [{ start: found.start, batches, acked: found.end, synced: found.end, below }]
     this.#former = []
@@ -277,8 +287,13 @@ export class LogModel {
   }
 }
 
+function batchBefore(batches: readonly ModelBatch[], end: number): Uint8Array | undefined {
+  const batch = batches.find(({ next }) => next === end)
+  return batch?.original ?? batch?.bytes
+}
+
 function startedAt({ start, batches, acked, synced }: Timeline): Timeline {
-  const below = batches.find(({ next }) => next === start)?.bytes
+  const below = batchBefore(batches, start)
   return { start, batches: batches.filter(({ next }) => next > start), acked, synced, below }
 }
 
@@ -292,7 +307,7 @@ function producersMismatch(
   { endOffset, bytes }: ProducersSnapshot,
   compacted: CompactedLog | undefined,
 ): string | undefined {
-  const last = endOffset === start ? below : batches.find(({ next }) => next === endOffset)?.bytes
+  const last = endOffset === start ? below : batchBefore(batches, endOffset)
   // A crash worker knows only the batches that it recovered. Compaction keeps their offsets and leader epoch.
   const isCorrect =
     last !== undefined &&
