@@ -20,9 +20,9 @@ export class RecordLedger {
   readonly #expected = new Set<AckedRecord>()
   /** The brokers with a surviving replica, by partition name. */
   readonly #survivors = new Map<string, readonly number[]>()
-  /** How many surviving replicas have each record. */
-  readonly #copyCounts = new Map<AckedRecord, number>()
-  /** Likewise, including the replicas whose disks are lost. */
+  /** The brokers whose surviving replica has each record. */
+  readonly #holders = new Map<AckedRecord, readonly number[]>()
+  /** How many replicas have each record, including those whose disks are lost. */
   readonly #storedCounts = new Map<AckedRecord, number>()
   #sentCount = 0
 
@@ -66,7 +66,7 @@ export class RecordLedger {
       this.#storedCounts.set(record, (this.#storedCounts.get(record) ?? 0) + 1)
       if (!survives) continue
       this.#expected.add(record)
-      this.#copyCounts.set(record, (this.#copyCounts.get(record) ?? 0) + 1)
+      this.#holders.set(record, [...(this.#holders.get(record) ?? []), broker])
     }
   }
 
@@ -87,14 +87,15 @@ export class RecordLedger {
     return this.#survivors.get(partitionName) ?? []
   }
 
-  /** Stops expecting the records of a topic that one of the surviving replicas lacks. */
-  excuseContested(topic: string): void {
-    for (const record of this.#expected)
-      if (
-        record.topic === topic &&
-        this.survivorsOf(`${topic}-${record.partition}`).length >
-          (this.#copyCounts.get(record) ?? 0)
-      )
+  /** At an unclean election of a surviving replica, stops expecting the records that no online broker has. */
+  excuseOffline(
+    partitionName: string,
+    leader: number,
+    isOnline: (broker: number) => boolean,
+  ): void {
+    if (!this.survivorsOf(partitionName).includes(leader)) return
+    for (const [record, holders] of this.#holders)
+      if (`${record.topic}-${record.partition}` === partitionName && !holders.some(isOnline))
         this.#expected.delete(record)
   }
 

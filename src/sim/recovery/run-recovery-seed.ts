@@ -29,7 +29,9 @@ export const runRecoverySeed: RunSeed = async ({ seed, host }) => {
   const violations: Violation[] = []
   const run = new RecoveryRun(scheduler, (violation) => violations.push(violation))
   await runUntilViolation(scheduler, violations, {
-    inspect: () => undefined,
+    inspect: () => {
+      run.inspect()
+    },
     main: async () => run.runPhases(),
     eventCountMax,
   })
@@ -51,6 +53,8 @@ class RecoveryRun {
   readonly #violate: (violation: Violation) => void
   readonly #controllers: readonly ClusterNode[]
   #recoveryCount = 0
+  /** By partition name. Absent while `unclean.leader.election.enable` must not cost a record. */
+  #uncleanCounts: Map<string, number> | undefined
   /** The brokers that a quorum recovery treated as lost. Absent without a recovery. */
   #declaredLost: readonly number[] | undefined
 
@@ -73,6 +77,25 @@ class RecoveryRun {
     }
   }
 
+  /** The setting prefers a replica that is online to a more complete one that is not. */
+  inspect(): void {
+    const counts = this.#uncleanCounts
+    if (counts === undefined) return
+    for (const { topic, partition, registration } of this.#partitions()) {
+      const { leader, uncleanElectionCount } = registration
+      const name = `${topic}-${partition}`
+      if (leader === undefined || uncleanElectionCount <= (counts.get(name) ?? 0)) continue
+      counts.set(name, uncleanElectionCount)
+      const isOnline = (id: number): boolean =>
+        id === leader ||
+        this.cluster.nodes.some(
+          ({ planned, node }) => planned.id === id && node?.status().broker?.state === 'running',
+        )
+      if (this.#shape.topics.some((one) => one.name === topic && one.allowsUnclean))
+        this.#ledger.excuseOffline(name, leader, isOnline)
+    }
+  }
+
   async runPhases(): Promise<readonly Violation[]> {
     const { cluster } = this
     await cluster.format()
@@ -89,10 +112,7 @@ class RecoveryRun {
     )
     const isQuorumLost = voters.length * 2 <= this.#controllers.length
     if (isQuorumLost) await this.#recoverQuorum(voters)
-    // The setting prefers the first replica that returns to a more complete one that is still down.
-    else
-      for (const { name, allowsUnclean } of this.#shape.topics)
-        if (allowsUnclean) this.#ledger.excuseContested(name)
+    else this.#uncleanCounts = new Map()
     const client = this.#newClient()
     await this.#startAll(client)
     if (isQuorumLost)
