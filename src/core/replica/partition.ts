@@ -56,6 +56,8 @@ export class Partition {
   /** With `#lossCount`, the `CommittedPrefix`. Unlike the high watermark, it survives a restart. */
   #committedTo: number
   #lossCount: number
+  /** The committed prefix when a leader was found to lack a part of it. */
+  #diverged: CommittedPrefix | undefined
 
   constructor(options: {
     readonly localId: NodeId
@@ -67,6 +69,7 @@ export class Partition {
     this.#highWatermark = options.log.startOffset()
     this.#committedTo = Math.min(options.committed?.endOffset ?? 0, options.log.endOffset())
     this.#lossCount = options.committed?.lossCount ?? 0
+    if (options.committed?.divergedFrom !== undefined) this.#diverged = options.committed
   }
 
   /** Undefined unless this broker is the leader. */
@@ -91,7 +94,20 @@ export class Partition {
   /** The records that no leader may make this replica truncate. */
   committed(): CommittedPrefix {
     const known = Math.max(this.#committedTo, this.#leader?.highWatermark() ?? 0)
-    return { endOffset: Math.min(known, this.#log.endOffset()), lossCount: this.#lossCount }
+    const endOffset = Math.min(known, this.#log.endOffset())
+    const lossCount = this.#lossCount
+    const diverged = this.#diverged
+    return diverged?.endOffset === endOffset && diverged.lossCount === lossCount
+      ? diverged
+      : { endOffset, lossCount }
+  }
+
+  /**
+   * Records that the leader lacks the committed records from this offset on. That ends with an unclean election, or when
+   * this replica leads or commits further records.
+   */
+  diverge(divergedFrom: number): void {
+    this.#diverged = { ...this.committed(), divergedFrom }
   }
 
   /** Applies the latest committed state. Returns true if the role or the leader epoch changed. */
@@ -119,6 +135,7 @@ export class Partition {
       this.#lossCount = lossCountOf(registration)
       this.#committedTo = 0
     }
+    if (leads) this.#diverged = undefined
     if (leads) this.#becomeLeader(update)
     else this.#following = following
     this.#hasFollowed = !leads && (this.#hasFollowed || following !== undefined)

@@ -12,10 +12,17 @@ export interface CommittedPrefix {
   readonly endOffset: number
   /** The partition's `lossCountOf` at the time. */
   readonly lossCount: number
+  /** Set if a leader lacked these records from this offset on. */
+  readonly divergedFrom?: number | undefined
 }
 
 /** A stored format: a replica's `CommittedPrefix`, and the doubt about its log if there was one. */
-export type ReplicaEntry = readonly [endOffset: number, lossCount: number, doubt?: LogDoubt]
+export type ReplicaEntry = readonly [
+  endOffset: number,
+  lossCount: number,
+  doubt?: LogDoubt,
+  divergedFrom?: number,
+]
 
 /** A stored format. */
 export interface ReplicaCheckpoint {
@@ -63,10 +70,19 @@ export function directoryDoubt(
   return hasMissedIt ? 'stale' : 'unverified'
 }
 
+/** A diverged replica is outside the ISR, so its log is always in doubt. */
+export function replicaEntry(
+  { endOffset, lossCount, divergedFrom }: CommittedPrefix,
+  doubt: LogDoubt | undefined,
+): ReplicaEntry {
+  if (divergedFrom !== undefined) return [endOffset, lossCount, doubt ?? 'unverified', divergedFrom]
+  return doubt === undefined ? [endOffset, lossCount] : [endOffset, lossCount, doubt]
+}
+
 /** A log that ends before its committed records is older than its checkpoint, as after a copy file by file. */
 export function checkedEntry(entry: ReplicaEntry, logEndOffset: number): ReplicaEntry {
-  const [endOffset, lossCount, doubt = 'unverified'] = entry
-  return logEndOffset < endOffset ? [endOffset, lossCount, doubt] : entry
+  const [endOffset, lossCount, doubt = 'unverified', ...rest] = entry
+  return logEndOffset < endOffset ? [endOffset, lossCount, doubt, ...rest] : entry
 }
 
 /** A doubt about a log survives clean restarts. Only rejoining the ISR ends it. */

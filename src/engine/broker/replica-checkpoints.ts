@@ -14,6 +14,7 @@ import {
   directoryDoubt,
   logDoubt,
   openedCheckpoint,
+  replicaEntry,
   type ReplicaCheckpoint,
   type ReplicaEntry,
 } from '../../core/replica/replica-checkpoint.ts'
@@ -142,7 +143,7 @@ export class ReplicaCheckpoints {
   /** The records that an earlier incarnation knew to be committed. */
   committedOf(log: PartitionLog): CommittedPrefix | undefined {
     const entry = this.#entries.get(log)
-    return entry && { endOffset: entry[0], lossCount: entry[1] }
+    return entry && { endOffset: entry[0], lossCount: entry[1], divergedFrom: entry[3] }
   }
 
   /** Writes the checkpoints. `hosted` must have all replicas of an up-to-date image. */
@@ -163,11 +164,8 @@ export class ReplicaCheckpoints {
   #entriesOf(hosted: readonly HostedPartition[]): ReplicaCheckpoint['replicas'] {
     const replicas: Record<string, Record<number, ReplicaEntry>> = {}
     for (const one of hosted) {
-      const { endOffset, lossCount } = one.state.committed()
-      const doubt = this.doubtOf(one)
       const topic = (replicas[one.topicId] ??= {})
-      topic[one.partition] =
-        doubt === undefined ? [endOffset, lossCount] : [endOffset, lossCount, doubt]
+      topic[one.partition] = replicaEntry(one.state.committed(), this.doubtOf(one))
     }
     return replicas
   }

@@ -8,7 +8,7 @@ import { type Telemetry } from '../../ports/telemetry.ts'
 
 export class DivergedReplicas {
   readonly #telemetry: Telemetry
-  readonly #replicas = new Map<HostedPartition, DivergedReplica & { readonly lossCount: number }>()
+  readonly #reported = new Set<HostedPartition>()
 
   constructor(telemetry: Telemetry) {
     this.#telemetry = telemetry
@@ -16,36 +16,27 @@ export class DivergedReplicas {
 
   /** Whether the follower may discard its records from this offset on. If not, the replica is reported. */
   mayTruncate(hosted: HostedPartition, to: number): boolean {
+    const { topicName: topic, partition, state, log } = hosted
+    const { endOffset: upTo, divergedFrom } = state.committed()
+    if (divergedFrom !== undefined && this.#reported.has(hosted)) return false
     // The leader may since have deleted its own records at those offsets, which decides nothing.
-    if (this.#isDiverged(hosted)) return false
-    const { topicName, partition, state, log } = hosted
-    const from = Math.max(to, log.startOffset())
-    const { endOffset: upTo, lossCount } = state.committed()
+    const from = divergedFrom ?? Math.max(to, log.startOffset())
     if (from >= upTo) return true
     const leaderId = state.following()?.leaderId
-    this.#telemetry.log('error', 'replica-diverged', {
-      topic: topicName,
-      partition,
-      leaderId,
-      from,
-      upTo,
-    })
-    this.#replicas.set(hosted, { topicName, partition, from, upTo, lossCount })
+    this.#telemetry.log('error', 'replica-diverged', { topic, partition, leaderId, from, upTo })
+    state.diverge(from)
+    this.#reported.add(hosted)
     return false
   }
 
   list(): readonly DivergedReplica[] {
-    for (const hosted of this.#replicas.keys())
-      if (!this.#isDiverged(hosted)) this.#replicas.delete(hosted)
-    return [...this.#replicas.values()]
-  }
-
-  /** Ends with an unclean election, or when the replica leads or commits further records. */
-  #isDiverged(hosted: HostedPartition): boolean {
-    const known = this.#replicas.get(hosted)
-    if (known === undefined || hosted.isDropped() || hosted.state.leader() !== undefined)
-      return false
-    const { endOffset, lossCount } = hosted.state.committed()
-    return lossCount === known.lossCount && endOffset === known.upTo
+    const replicas: DivergedReplica[] = []
+    for (const hosted of this.#reported) {
+      const { topicName, partition, state } = hosted
+      const { divergedFrom: from, endOffset: upTo } = state.committed()
+      if (from === undefined || hosted.isDropped()) this.#reported.delete(hosted)
+      else replicas.push({ topicName, partition, from, upTo })
+    }
+    return replicas
   }
 }

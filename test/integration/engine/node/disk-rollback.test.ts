@@ -261,7 +261,7 @@ test.each([
   },
 )
 
-test('a diverged follower keeps its records when the leader deletes its own at those offsets', async () => {
+test('a diverged follower keeps its records when the leader deletes its own at those offsets, also after a restart', async () => {
   await onCluster(async (on) => {
     await divergeThird(on)
     await on.until(() => logOf(on).includes('replica-diverged'))
@@ -269,6 +269,9 @@ test('a diverged follower keeps its records when the leader deletes its own at t
     const leader = await inSync(on, 't', [1, 2])
     const partitions = [{ topicId: on.replica(leader, 't')?.topicId, partition: 0, before: 3 }]
     await on.request(leader, 'delete-records', { partitions, waitMsMax: 5000 } as never)
+    await on.sleep(5000)
+    await stop(on, [3])
+    await start(on, [3])
     await on.sleep(5000)
     expect([await valuesOn(on, leader, 't'), await valuesOn(on, 3, 't')]).toEqual([
       [],
