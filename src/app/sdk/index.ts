@@ -184,6 +184,8 @@ export { type QueueLimits } from '../../core/config/settings/queue-limits.ts'
 export {
   type CancelJobOptions,
   type CancelledJob,
+  type GetJobOptions,
+  type JobCounts,
   type JobInfo,
   type JobListOptions,
   type JobOptions,

@@ -101,6 +101,17 @@ const jobDescription = shape({
 })
 export type JobDescription = Value<typeof jobDescription>
 
+/** Offsets without a job, such as transaction markers, count as waiting or completed. */
+const offsetCounts = shape({
+  waiting: count,
+  running: count,
+  retrying: count,
+  completed: count,
+  dead: count,
+  cancelled: count,
+})
+export type OffsetCounts = Value<typeof offsetCounts>
+
 /** Both the request of a client, which any broker takes, and its forwarded form, `read-jobs`. */
 export const describeJobs = {
   request: shape({
@@ -113,11 +124,13 @@ export const describeJobs = {
         state: jobState,
         countMax: count,
         partitions: nonEmptyList(shape({ partition, startOffset: offset, endOffset: offset })),
+        /** Also counts the offsets in every state, except those in `jobs`. */
+        wantsCounts: optional(trueOrAbsent),
       }),
     ),
   }),
   /** For `jobs`, the results of a non-empty prefix. The caller sends another request for the rest. */
-  response: shape({ jobs: list(jobDescription) }),
+  response: shape({ jobs: list(jobDescription), counts: optional(offsetCounts) }),
 }
 export type DescribeJobsRequest = Value<typeof describeJobs.request>
 export type DescribeJobsResponse = Value<typeof describeJobs.response>

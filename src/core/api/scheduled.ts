@@ -224,6 +224,8 @@ export const describeScheduled = {
     ids: list(offset),
     /** How long the leader may wait while the first record is `due`. */
     waitMsMax: count,
+    /** Does not truncate the key and the value of `record`. */
+    isWhole: optional(flag),
   }),
   /** Results for the first `scheduledCountMax` of `ids`. */
   response: shape({ outcomes: list(scheduledOutcome) }),

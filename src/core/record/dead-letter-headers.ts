@@ -29,6 +29,7 @@ export interface ParsedDeadLetter {
   /** The `contentChecksum` of the original record, if it was stored in place of the content. */
   readonly checksum: string | undefined
   readonly group: string | undefined
+  readonly jobId: string | undefined
   readonly code: string | undefined
   readonly stack: string | undefined
   /** False if only the location of the original record was stored. */
@@ -94,6 +95,7 @@ export function readDeadLetter(record: {
     offset: Number(fields.get('offset')),
     checksum: fields.get('checksum'),
     group: fields.get('group'),
+    jobId: fields.get('job-id'),
     code: fields.get('code'),
     stack: fields.get('stack'),
     hasContent: isFromSdk ? !fields.has('lacks') : !isEmpty,

@@ -35,7 +35,7 @@ const deadRecords = list(
       group: nullable(text),
       ...previewFields,
     },
-    readableFields,
+    { ...readableFields, jobId: described('The ID of the job, if a queue worker failed.', text) },
   ),
 )
 

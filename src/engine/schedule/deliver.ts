@@ -19,10 +19,14 @@ import { type DeliveryBatch } from '../../core/schedule/records.ts'
 import { type StoredEntry } from '../../core/schedule/round.ts'
 import { type LeaderLookup } from '../state-machine/leader-calls.ts'
 import { type ScheduleDeps } from './schedule-deps.ts'
+import { hasJobIdPlaceholder, withJobIdHeader } from '../../core/record/job-id-header.ts'
+import { scheduleIdOf } from '../../core/api/scheduled.ts'
 
 export interface DeliveryJob {
   readonly delivery: DeliveryBatch
   readonly entries: readonly StoredEntry[]
+  /** The partition of `__scheduled` that holds the entries. */
+  readonly scheduledPartition: number
   /** An earlier leader created the batch and may have sent it. */
   readonly isInherited: boolean
   readonly timeOfDayMs: () => number
@@ -125,13 +129,15 @@ async function sendOnce(
 }
 
 /** Encodes the batch again for each attempt, because a leader takes ownership of the bytes that it appends. */
-function batchOf({ delivery, entries, timeOfDayMs }: DeliveryJob): Uint8Array {
+function batchOf({ delivery, entries, scheduledPartition, timeOfDayMs }: DeliveryJob): Uint8Array {
   const nowMs = timeOfDayMs()
   return encodeBatch({
-    records: entries.map(({ entry: { key, value, headers, timestampMs } }) => ({
+    records: entries.map(({ id, entry: { key, value, headers, timestampMs } }) => ({
       ...(key && { key }),
       ...(value && { value }),
-      headers,
+      headers: hasJobIdPlaceholder(headers)
+        ? withJobIdHeader(headers, scheduleIdOf(scheduledPartition, id))
+        : headers,
       timestampMs: timestampMs === -1 ? nowMs : timestampMs,
     })),
     producer: { id: delivery.producerId, epoch: delivery.producerEpoch, baseSequence: 0 },

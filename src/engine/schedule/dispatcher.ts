@@ -210,7 +210,7 @@ export class Dispatcher {
 
   /** Starts sending the delivery batches in the index, and drops those that it no longer contains. */
   async #send(): Promise<void> {
-    const { deps, now, wake } = this.#options
+    const { deps, log, now, wake } = this.#options
     const { deliveries } = this.index.schedule
     for (const [key, { delivery }] of this.#inFlight)
       if (deliveries.get(key) !== delivery) this.#inFlight.delete(key)
@@ -222,7 +222,12 @@ export class Dispatcher {
       }
       this.#inFlight.set(key, inFlight)
       const isInherited = this.#inherited.has(delivery)
-      const job = { ...inFlight, isInherited, timeOfDayMs: () => now().timeOfDayMs }
+      const job = {
+        ...inFlight,
+        isInherited,
+        scheduledPartition: log.partition,
+        timeOfDayMs: () => now().timeOfDayMs,
+      }
       deps.background.spawn('delivery', async () => {
         inFlight.end = await deliver(deps, job, this.#abort.signal)
         if (inFlight.end !== undefined) this.#resize(key, delivery.ids.length, inFlight.end)

@@ -122,7 +122,8 @@ export async function describeEntries(
   if (entry === undefined || entry.kind === 'receipt') return outcomes
   const now = replica.now()
   const atMs = entry.dueMs + now.timeOfDayMs - timeFor(entry.incoming?.kind ?? entry.kind, now)
-  return [{ ...only, record: listedEntry(id, entry, Math.max(0, atMs)) }]
+  const whole = request.isWhole === true && previewOf(entry, Infinity)
+  return [{ ...only, record: { ...listedEntry(id, entry, Math.max(0, atMs)), ...whole } }]
 }
 
 /** Returns all schedules, those of one topic with the start of their keys and values, or one with its definition. */
@@ -151,9 +152,12 @@ export async function listSchedules(
   return schedules
 }
 
-function previewOf({ key, value }: Entry): Pick<ScheduledEntry, 'key' | 'value'> {
+function previewOf(
+  { key, value }: Entry,
+  bytesMax = shownBytesMax,
+): Pick<ScheduledEntry, 'key' | 'value'> {
   return {
-    ...(key && { key: new Uint8Array(key.subarray(0, shownBytesMax)) }),
-    ...(value && { value: new Uint8Array(value.subarray(0, shownBytesMax)) }),
+    ...(key && { key: new Uint8Array(key.subarray(0, bytesMax)) }),
+    ...(value && { value: new Uint8Array(value.subarray(0, bytesMax)) }),
   }
 }

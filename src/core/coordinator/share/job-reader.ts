@@ -8,6 +8,8 @@ import {
   jobCountMax,
   type JobDescription,
   type StoredJobState,
+  type DescribeJobsResponse,
+  type OffsetCounts,
 } from '../../api/jobs.ts'
 import { type PartitionId } from '../../replica/fetch-session.ts'
 import { decodeShare, type SavedRange, type SavedShare } from '../../replica/share/saved-share.ts'
@@ -40,6 +42,11 @@ export class JobReader {
     this.#source = source
     this.#groupId = groupId
     this.#wallMs = wallMs
+  }
+
+  respond(request: DescribeJobsRequest): DescribeJobsResponse {
+    const counts = request.listing?.wantsCounts && this.#count(request, request.listing)
+    return { jobs: this.read(request), ...(counts && { counts }) }
   }
 
   /** Leaves `originId` to the caller, who has the metadata. */
@@ -137,8 +144,43 @@ export class JobReader {
     return isOpen ? range : undefined
   }
 
-  /** Takes the partitions' jobs in turn: unfinished ones from the oldest on, finished ones from the newest. */
-  #list(topicId: TopicId, { state, countMax, partitions = [] }: Listing): readonly JobPosition[] {
+  /**
+   * Counts what a listing of each state would yield. The state changes only at the edge of a range, a status or the
+   * window, so one offset stands for all up to the next edge.
+   */
+  #count(
+    { topicId, jobs: excluded }: DescribeJobsRequest,
+    { partitions = [] }: Listing,
+  ): OffsetCounts {
+    const counts = { waiting: 0, running: 0, retrying: 0, completed: 0, dead: 0, cancelled: 0 }
+    const withStatus = this.#offsetsWithStatus(topicId)
+    for (const [partition, bounds] of new Map(partitions.map((one) => [one.partition, one]))) {
+      const id = { topicId, partition }
+      const { open = [], endOffset: cursor = 0 } = this.shareOf(id) ?? {}
+      const { knownFrom = 0, purgedEnd = 0 } = this.#source.jobs.windowOf(this.#groupId, id) ?? {}
+      const stored = new Set(withStatus.get(partition))
+      const edges = [bounds.startOffset, bounds.endOffset, cursor, knownFrom, purgedEnd]
+      for (const { first, last } of open) edges.push(first, last + 1)
+      for (const at of stored) edges.push(at, at + 1)
+      let from = 0
+      for (const to of Float64Array.from(edges).sort()) {
+        const isListed = from < to && (from >= bounds.startOffset || stored.has(from))
+        const { state } = isListed
+          ? this.#describe({ topicId, partition, offset: offset(from) })
+          : unknown
+        if (state !== 'unknown') counts[state] += to - from
+        from = to
+      }
+    }
+    for (const position of excluded.slice(0, jobCountMax)) {
+      const { state, isInferred } = this.#describe({ topicId, ...position })
+      if (state !== 'unknown' && isInferred === true && counts[state] > 0) counts[state] -= 1
+    }
+    return counts
+  }
+
+  /** By partition. */
+  #offsetsWithStatus(topicId: TopicId): ReadonlyMap<number, readonly number[]> {
     const withStatus = new Map<number, number[]>()
     for (const one of this.#source.jobs.groups.get(this.#groupId)?.statuses.values() ?? []) {
       if (one.topicId !== topicId) continue
@@ -146,6 +188,12 @@ export class JobReader {
       offsets.push(one.offset)
       withStatus.set(one.partition, offsets)
     }
+    return withStatus
+  }
+
+  /** Takes the partitions' jobs in turn: unfinished ones from the oldest on, finished ones from the newest. */
+  #list(topicId: TopicId, { state, countMax, partitions = [] }: Listing): readonly JobPosition[] {
+    const withStatus = this.#offsetsWithStatus(topicId)
     const distinct = new Map(partitions.map((bounds) => [bounds.partition, bounds]))
     let sources = Array.from(distinct.values(), (bounds) =>
       this.#jobsIn(state, { topicId, ...bounds }, withStatus.get(bounds.partition) ?? []),

@@ -28,7 +28,7 @@ export async function describeJobs(
     ...job,
     originId: originIdOf(image, { topicId, ...job }) ?? '',
   }))
-  return { ok: true, value: { jobs } }
+  return { ok: true, value: { ...outcome.value, jobs } }
 }
 
 /** A cluster that has had no share group has no state, and a read must not create the topic for it. */
@@ -43,7 +43,7 @@ async function readJobs(
       request.groupId,
       deps.ports.clock.wallMs(),
     )
-    return { ok: true, value: { jobs: reader.read(request) } }
+    return { ok: true, value: reader.respond(request) }
   }
   const call = { api: 'read-jobs', request } as const
   return callShareCoordinator(deps, request.groupId, () => call, context.deadlineAtMs)

@@ -145,7 +145,7 @@ export class ShareCoordinator {
   ): Promise<Outcome<DescribeJobsResponse>> {
     return this.execute(request, context, (states) => {
       const reader = new JobReader(states, request.groupId, this.#deps.time.now().wallMs)
-      return decided([], { jobs: reader.read(request) })
+      return decided([], reader.respond(request))
     })
   }
 

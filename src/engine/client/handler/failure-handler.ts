@@ -185,7 +185,7 @@ export class FailureHandler<K, V> {
   async #writeDeadLetter(
     record: ConsumedRecord<K, V>,
     content: RawRecord & Pick<HandledRecord<K, V>, 'headers'>,
-    { error, attemptCount, omits }: FinalFailure,
+    { error, attemptCount, omits, jobId }: FinalFailure,
     writer: RecordWriter,
   ): Promise<void> {
     const { options, group } = this.#deps
@@ -196,7 +196,13 @@ export class FailureHandler<K, V> {
     const to = nameOf(options.deadLetter)
     const isLocationOnly = omits === 'content'
     const stack = omits === undefined ? stackOf(error) : undefined
-    const details = { error, attempts: attemptCount, group, ...(stack !== undefined && { stack }) }
+    const details = {
+      error,
+      attempts: attemptCount,
+      group,
+      ...(jobId !== undefined && { 'job-id': jobId }),
+      ...(stack !== undefined && { stack }),
+    }
     const deadLetter = isLocationOnly
       ? {
           value: undefined,

@@ -24,6 +24,8 @@ export interface RetryPolicy {
 
 /** A failed attempt. */
 export interface Failure {
+  /** Set for the job of a queue. */
+  readonly jobId?: string
   readonly error: unknown
   readonly errorClass: ErrorClass
   /** Attempts so far, including this one. 0 if the record could not be deserialized. */

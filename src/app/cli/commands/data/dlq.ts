@@ -18,6 +18,7 @@ import { withReadableFields } from '../../../operations/readable-previews.ts'
 import { Shell } from '../../shell.ts'
 import { requireTopic } from '../../records/topic-rules.ts'
 import { parseInteger } from '../../../operations/integers.ts'
+import { isJobId } from '../../../../core/record/job-id-header.ts'
 
 interface SelectionOptions {
   readonly reason?: string
@@ -141,7 +142,7 @@ export async function printDeadLetters(
   await shell.printTable(records, {
     head: ['ID', 'TIME', 'TOPIC', 'GROUP', 'KEY', 'VALUE', 'REASON'],
     rows: records.map((record) => [
-      record.id,
+      record.jobId ?? record.id,
       new Date(Math.max(0, record.atMs)).toISOString(),
       record.topic,
       record.group ?? '-',
@@ -233,7 +234,7 @@ function selectionOf(
 
 /** The IDs without duplicates. Throws for a malformed ID. */
 export function checkedIds(topic: string, ids: readonly string[]): readonly string[] {
-  const malformed = ids.find((id) => !/^\d+[-@]\d+$/.test(id))
+  const malformed = ids.find((id) => !/^\d+[-@]\d+$/.test(id) && !isJobId(id))
   if (malformed === undefined) return [...new Set(ids)]
   const message = `'${malformed}' is not a record ID such as 2-1517 or 0@17. To list the IDs: sluice queue list ${topic}`
   throw new CommandError('USAGE', message)

@@ -29,6 +29,8 @@ export { type DeadLetterSelector } from './dead-letter-selection.ts'
 export interface DeadLetter {
   /** The `scheduleId` of a scheduled record (`2-1517`), or the partition and offset in a dead-letter topic (`0@17`). */
   readonly id: string
+  /** The ID of the job, if a queue worker dead-lettered the record. */
+  readonly jobId?: string
   /** Why the record was dead-lettered. */
   readonly reason: string
   /** The `code` of the handler's error, or of its first cause that has one. Absent if there is none. */
@@ -338,10 +340,19 @@ function fromScheduled(
   return { id, reason, atMs, topic, group: undefined, key, value, valueBytes }
 }
 
-function fromTopic({ record, reason, code, stack, topic, group }: StoredDeadLetter): DeadLetter {
+function fromTopic({
+  record,
+  jobId,
+  reason,
+  code,
+  stack,
+  topic,
+  group,
+}: StoredDeadLetter): DeadLetter {
   const { key, value } = record.raw()
   return {
     id: `${record.partition}@${record.offset}`,
+    ...(jobId !== undefined && { jobId }),
     reason,
     ...(code !== undefined && { code }),
     ...(stack !== undefined && { stack }),

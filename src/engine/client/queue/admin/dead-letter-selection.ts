@@ -12,7 +12,7 @@ export interface DeadLetterSelector {
   readonly reason?: string | undefined
   /** Records with exactly this reason, as in `reasons` of a list. */
   readonly exactReason?: string | undefined
-  /** Records with these IDs. */
+  /** Records whose `id` or `jobId` is one of these. */
   readonly ids?: readonly string[] | undefined
   /** The `snapshot` of an earlier list. Records that were dead-lettered after that list are not selected. */
   readonly snapshot?: string | undefined
@@ -26,6 +26,7 @@ export interface DeadLetterSelector {
 /** The fields of a dead-letter record that a selection looks at. */
 interface Candidate {
   readonly id: string
+  readonly jobId?: string
   readonly reason: string
   readonly atMs: number
 }
@@ -97,7 +98,7 @@ export function selectorOf(
   return (record, topicId) =>
     record.reason.includes(reason ?? '') &&
     record.reason === (exactReason ?? record.reason) &&
-    (chosen?.has(record.id) ?? true) &&
+    (chosen === undefined || chosen.has(record.id) || chosen.has(record.jobId ?? record.id)) &&
     (listed?.includes(record, topicId) ?? true)
 }
 

@@ -1,22 +1,13 @@
 /** Implements the calls of `admin.queues` that find, list, cancel and await individual jobs. */
-import { groupBy } from '../../../../base/group-by.ts'
-import { lenientTextOf } from '../../../../base/bytes.ts'
-import { offset, partitionIndex } from '../../../../base/id.ts'
-import { type JobDescription } from '../../../../core/api/jobs.ts'
 import { receiptKey } from '../../../../core/config/settings/schedule-settings.ts'
-import { recordIdOf } from '../../../../core/record/record-id.ts'
-import { mapBounded } from '../../../runtime/semaphore.ts'
 import { sleep } from '../../../runtime/sleep.ts'
 import { checkDeadline, type Deadline, deadlineOf, remainingMs } from '../../cluster/deadline.ts'
-import { requestAnyBroker } from '../../cluster/request-any-broker.ts'
-import { awaitTopic } from '../../cluster/topic-lookup.ts'
 import { SluiceError } from '../../errors.ts'
 import { topicsById } from '../../group/topics-by-id.ts'
 import { rejectOption } from '../../handler/options.ts'
 import { checkSelector } from '../../option-checks.ts'
 import { type NamedTopic, nameOf } from '../../topic-handle.ts'
 import { discardJobs } from './discard-jobs.ts'
-import { type GroupAdminDeps } from '../../admin/group-admin.ts'
 import {
   checkJobId,
   type DelayedJob,
@@ -25,7 +16,6 @@ import {
   type JobQuery,
   type LoggedJob,
 } from './job-finder.ts'
-import { type JobPreview, readPreviews } from './job-records.ts'
 import {
   type CancelJobOptions,
   type CancelledJob,
@@ -33,69 +23,49 @@ import {
   type JobListOptions,
   type JobOptions,
   type JobState,
-  jobStates,
+  type GetJobOptions,
+  type JobCounts,
 } from './job-types.ts'
 import { allowsNewGroup, requireShareGroup } from './require-share-group.ts'
-import { ScheduledAdmin, type ScheduledClient } from '../schedules/scheduled-admin.ts'
+import { ScheduledAdmin } from '../schedules/scheduled-admin.ts'
+import { type JobAdminDeps, JobLister, loggedInfo } from './job-lister.ts'
 
-type JobAdminDeps = GroupAdminDeps & { readonly scheduledClient: ScheduledClient }
-
-const listedCountMax = 1000
-const readConcurrencyMax = 8
+/** The options of the calls about one job, besides `group`. */
+const optionNames: Readonly<Record<string, readonly string[]>> = {
+  getJob: ['wholeRecord'],
+  cancelJob: ['allowNewGroup'],
+}
 /** A caller polls at a fifth of the time that it has waited, within these limits. */
 const pollMs = { min: 2, max: 500 }
 
 export class JobAdmin {
   readonly #deps: JobAdminDeps
   readonly #finder: JobFinder
+  readonly #lister: JobLister
 
   constructor(deps: JobAdminDeps) {
     this.#deps = deps
     this.#finder = new JobFinder(deps.cluster, deps.scheduledClient)
+    this.#lister = new JobLister(deps, this.#finder)
   }
 
-  async get(topic: NamedTopic, id: string, options: JobOptions): Promise<JobInfo | undefined> {
-    const query = this.#queryOf('getJob', topic, id, options)
+  async get(topic: NamedTopic, id: string, options: GetJobOptions): Promise<JobInfo | undefined> {
+    const query = {
+      ...this.#queryOf('getJob', topic, id, options),
+      isWhole: options.wholeRecord === true,
+    }
     const job = await this.#finder.find(query)
     return job && this.#infoOf(job, query)
   }
 
-  async list(given: NamedTopic, options: JobListOptions): Promise<readonly JobInfo[]> {
-    const deadline = this.#deadlineOf('listJobs', options, ['state', 'countMax'])
-    const { group: groupId, state, countMax = 100 } = options
-    if (!jobStates.includes(state))
-      rejectOption(`state is ${JSON.stringify(state)}, it must be one of ${jobStates.join(', ')}`)
-    if (!Number.isInteger(countMax) || countMax < 0 || countMax > listedCountMax)
-      rejectOption(`countMax must be an integer from 0 to ${listedCountMax}, not ${countMax}`)
-    const topic = nameOf(given)
-    const topicId = await this.#finder.idOf(topic, deadline)
-    const call = this.#finder.callOf(deadline)
-    if (state === 'scheduled') {
-      const records = await new ScheduledAdmin(this.#deps.scheduledClient).list(topic, {
-        ...call,
-        countMax,
-      })
-      return records.map(({ scheduleId: id, deliverAtMs, partition, key, value, valueBytes }) => {
-        const preview = { partition, key, value, valueBytes }
-        return { id, topic, state, attempts: 0, nextAttemptAtMs: deliverAtMs, ...preview }
-      })
-    }
-    const { cluster, listOffsets } = this.#deps
-    const [starts, ends] = await Promise.all([
-      listOffsets(topic, { type: 'earliest' }, call),
-      listOffsets(topic, { type: 'latest' }, call),
-    ])
-    const partitions = ends.map((end, index) => ({
-      partition: partitionIndex(end.partition),
-      startOffset: starts[index]?.offset ?? offset(0),
-      endOffset: end.offset ?? offset(0),
-    }))
-    // Up to every second offset of a partition is a transaction marker.
-    const hasMarkers = state === 'waiting' || state === 'completed'
-    const listing = { state, countMax: hasMarkers ? 2 * countMax : countMax, partitions }
-    const request = { groupId, topicId, jobs: [], listing }
-    const { jobs } = await requestAnyBroker(cluster, 'describe-jobs', request, { deadline })
-    return (await this.#infosOf(topic, jobs, deadline)).slice(0, countMax)
+  async list(topic: NamedTopic, options: JobListOptions): Promise<readonly JobInfo[]> {
+    const deadline = this.#deadlineOf('listJobs', options, ['state', 'countMax', 'key'])
+    return this.#lister.list({ topic: nameOf(topic), group: options.group, deadline }, options)
+  }
+
+  async count(topic: NamedTopic, options: JobOptions): Promise<JobCounts> {
+    const deadline = this.#deadlineOf('countJobs', options, [])
+    return this.#lister.count({ topic: nameOf(topic), group: options.group, deadline })
   }
 
   async cancel(topic: NamedTopic, id: string, options: CancelJobOptions): Promise<CancelledJob> {
@@ -182,52 +152,15 @@ export class JobAdmin {
     checkDeadline(clock, deadline, { what })
   }
 
-  async #infoOf(job: FoundJob, { id, deadline }: JobQuery): Promise<JobInfo | undefined> {
+  async #infoOf(job: FoundJob, query: JobQuery): Promise<JobInfo | undefined> {
+    const { id } = query
     if (job.type === 'delayed') return { id, ...delayedInfo(job) }
-    const [info] = await this.#infosOf(job.topic, [job.description], deadline)
+    const [info] = await this.#lister.infosOf(job.topic, [job.description], query)
     return info && { ...info, id }
   }
 
-  /** Adds the previews, and omits the positions that hold no job. */
-  async #infosOf(
-    topic: string,
-    jobs: readonly JobDescription[],
-    deadline: Deadline,
-  ): Promise<readonly JobInfo[]> {
-    const { cluster } = this.#deps
-    const known = jobs.filter(({ state }) => state !== 'unknown')
-    const previews = new Map<number, ReadonlyMap<number, JobPreview>>()
-    cluster.use(topic, 'inspect')
-    try {
-      if (known.length > 0) await awaitTopic(cluster, topic, deadline)
-      const byPartition = [...groupBy(known, ({ partition }) => partition)]
-      await mapBounded(readConcurrencyMax, byPartition, async ([partition, own]) => {
-        const offsets = own.map((job) => job.offset)
-        const endOf = async (): Promise<number> => {
-          const call = { ...this.#finder.callOf(deadline), partitions: [partition] }
-          return (await this.#deps.listOffsets(topic, { type: 'latest' }, call))[0]?.offset ?? 0
-        }
-        previews.set(
-          partition,
-          await readPreviews(cluster, { topic, partition, offsets, endOf }, deadline),
-        )
-      })
-    } finally {
-      cluster.release(topic, 'inspect')
-    }
-    return known.flatMap((job) => {
-      const preview = previews.get(job.partition)?.get(job.offset)
-      if (preview === undefined && job.isInferred === true) return []
-      return loggedInfo(topic, job, preview ?? {}) ?? []
-    })
-  }
-
   #queryOf(method: string, topic: NamedTopic, id: string, options: JobOptions): JobQuery {
-    const deadline = this.#deadlineOf(
-      method,
-      options,
-      method === 'cancelJob' ? ['allowNewGroup'] : [],
-    )
+    const deadline = this.#deadlineOf(method, options, optionNames[method] ?? [])
     checkJobId(id)
     return { topic: nameOf(topic), group: options.group, id, deadline }
   }
@@ -266,37 +199,6 @@ function delayedInfo({ topic, outcome }: DelayedJob): Omit<JobInfo, 'id'> {
     ...(record && { key: record.key, value: record.value, valueBytes: record.valueBytes }),
     ...(record &&
       (state === 'dead' ? { finishedAtMs: record.atMs } : { nextAttemptAtMs: record.atMs })),
-  }
-}
-
-function loggedInfo(topic: string, job: JobDescription, preview: JobPreview): JobInfo | undefined {
-  const { originId, partition, offset: at, state, attempts } = job
-  const { lastError, nextAttemptAtMs, finishedAtMs, progress, result, resultError } = job
-  if (state === 'unknown') return undefined
-  return {
-    id: recordIdOf(originId, partition, at),
-    topic,
-    state,
-    attempts,
-    partition,
-    offset: at,
-    ...(lastError !== undefined && { lastError }),
-    ...(nextAttemptAtMs !== undefined && { nextAttemptAtMs }),
-    ...(finishedAtMs !== undefined && { finishedAtMs }),
-    ...(progress && { progress: parsed(progress) }),
-    ...(result && { result: parsed(result) }),
-    ...(resultError !== undefined && { resultError }),
-    ...preview,
-  }
-}
-
-/** A worker in another language may have reported something other than JSON. */
-function parsed(bytes: Uint8Array): unknown {
-  const text = lenientTextOf(bytes)
-  try {
-    return JSON.parse(text)
-  } catch {
-    return text
   }
 }
 

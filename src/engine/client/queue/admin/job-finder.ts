@@ -17,12 +17,15 @@ import { topicsById } from '../../group/topics-by-id.ts'
 import { type CallOptions } from '../../records.ts'
 import { JobLookups } from './job-lookups.ts'
 import { type ScheduledClient } from '../schedules/scheduled-admin.ts'
+import { isJobId } from '../../../../core/record/job-id-header.ts'
 
 export interface JobQuery {
   readonly topic: string
   readonly group: string
   readonly id: string
   readonly deadline: Deadline
+  /** Reads the key and the value without truncating them. */
+  readonly isWhole?: boolean
 }
 
 /** A job in the log of `topic`, which is the topic of its priority level. */
@@ -43,16 +46,14 @@ export interface DelayedJob {
 
 export type FoundJob = LoggedJob | DelayedJob
 
-const scheduleIdPattern = /^(\d{1,4})-\d{1,15}$/
 const knownTopicCountMax = 1000
 
 /** Throws `INVALID_ARGUMENT` unless `id` has the form of a job ID. */
 export function checkJobId(id: unknown): void {
-  if (typeof id === 'string' && (scheduleIdPattern.test(id) || parseRecordId(id) !== undefined))
-    return
+  if (typeof id === 'string' && isJobId(id)) return
   const shown =
     typeof id === 'string' ? JSON.stringify(id.slice(0, 100)) : `a value of type ${typeof id}`
-  const message = `${shown} is not a job ID: use the id of the result of send, or record.id in a handler`
+  const message = `${shown} is not a job ID: use the id of the result of add or send, or record.id in a handler`
   throw new SluiceError('INVALID_ARGUMENT', message)
 }
 
@@ -79,7 +80,7 @@ export class JobFinder {
     // A topic that was restored since has another ID.
     const again = known && (await this.#findIn(known, query).catch(ignoreDeletedTopic))
     if (again !== undefined) return again
-    for await (const topic of this.#topicsOf(query)) {
+    for await (const topic of this.topicsOf(query)) {
       const found = await this.#findIn(topic, query)
       if (found === undefined) continue
       if (parsed !== undefined) this.#known.set(key, topic)
@@ -109,7 +110,10 @@ export class JobFinder {
   }
 
   /** The queue's own topic, then its priority levels. */
-  async *#topicsOf({ topic, deadline }: JobQuery): AsyncGenerator<{ name: string; id: TopicId }> {
+  async *topicsOf({
+    topic,
+    deadline,
+  }: Pick<JobQuery, 'topic' | 'deadline'>): AsyncGenerator<{ name: string; id: TopicId }> {
     yield { name: topic, id: await this.idOf(topic, deadline) }
     for (const { name, id } of (await topicsById(this.#cluster, deadline)).values())
       if (priorityParentOf(name) === topic) yield { name, id }
@@ -117,7 +121,7 @@ export class JobFinder {
 
   async #findIn(
     { name: topic, id: topicId }: { readonly name: string; readonly id: TopicId },
-    { id, group, deadline }: JobQuery,
+    { id, group, deadline, isWhole }: JobQuery,
   ): Promise<FoundJob | undefined> {
     const describe = async (at: { partition: number; offset: number }): Promise<LoggedJob> => {
       const position = {
@@ -136,7 +140,7 @@ export class JobFinder {
       const isSame = parsed.originId === originId || parsed.originId === topicId
       return isSame && originId !== '' ? job : undefined
     }
-    const outcome = await this.#scheduled.describe(topic, id, this.callOf(deadline))
+    const outcome = await this.#scheduled.describe(topic, id, this.callOf(deadline), isWhole)
     const { state, partition, offset: at, originalId } = outcome
     if (state === 'delivered' && partition !== undefined && at !== undefined)
       return describe({ partition, offset: at })

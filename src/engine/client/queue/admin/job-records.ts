@@ -2,7 +2,13 @@
 import { offset } from '../../../../base/id.ts'
 import { type Outcome, reject } from '../../../../core/api/error-code.ts'
 import { type Isolation, type PartitionFetched } from '../../../../core/api/fetch.ts'
-import { forEachBatch, lastOffset } from '../../../../core/record/batch-header.ts'
+import {
+  forEachBatch,
+  lastOffset,
+  baseOffset,
+  isControl,
+  recordCount,
+} from '../../../../core/record/batch-header.ts'
 import { keepAlive } from '../../../runtime/background.ts'
 import { sleep } from '../../../runtime/sleep.ts'
 import { type ClusterView } from '../../cluster/cluster-view.ts'
@@ -15,11 +21,15 @@ import {
 import { openDelivery } from '../worker/job.ts'
 import { topic as handleOf } from '../../topic-handle.ts'
 import { type JobInfo } from './job-types.ts'
+import { jobIdIn } from '../../../../core/record/job-id-header.ts'
 
-export type JobPreview = Pick<JobInfo, 'key' | 'value' | 'valueBytes' | 'timestampMs'>
+export type JobPreview = Pick<JobInfo, 'key' | 'value' | 'valueBytes' | 'timestampMs'> & {
+  readonly id?: string
+}
 
 interface PreviewQuery extends PartitionQuery {
   readonly offsets: readonly number[]
+  readonly isWhole: boolean
   /** Requests the partition's latest offset. */
   readonly endOf: () => Promise<number>
 }
@@ -73,16 +83,49 @@ export async function readPreviews(
         end = Math.max(end, lastOffset(slice, at) + 1)
       })
     const reached = wanted.filter((at) => at < end)
-    for (const [at, preview] of await previewsIn(cluster, query.topic, fetched, reached))
+    for (const [at, preview] of await previewsIn(cluster, query, fetched, reached))
       previews.set(at, preview)
     wanted = wanted.slice(reached.length)
   }
   return previews
 }
 
+/**
+ * Returns the offsets of transaction markers and aborted records from `from` up to `end`, as far as `bytesMax` reaches.
+ * It decodes only batch headers. The caller must `use` the topic.
+ */
+export async function readEmptyOffsets(
+  cluster: ClusterView,
+  { end, ...query }: Omit<FetchQuery, 'isolation'> & { readonly end: number },
+  deadline: Deadline,
+): Promise<readonly number[]> {
+  const empty: number[] = []
+  let { from, bytesMax } = query
+  const scan = (slice: Uint8Array): void => {
+    bytesMax -= slice.length
+    forEachBatch(slice, (at) => {
+      const next = lastOffset(slice, at) + 1
+      const isEmpty = isControl(slice, at) || recordCount(slice, at) === 0
+      const emptyEnd = Math.min(end, isEmpty ? next : baseOffset(slice, at))
+      while (from < emptyEnd) empty.push(from++)
+      from = next
+    })
+  }
+  while (from < end && bytesMax > 0) {
+    const fetched = await fetchAt(
+      cluster,
+      { ...query, from, bytesMax, isolation: 'committed' },
+      deadline,
+    )
+    if (fetched === undefined || fetched.records.length === 0) break
+    fetched.records.forEach(scan)
+  }
+  return empty
+}
+
 async function previewsIn(
   cluster: ClusterView,
-  topic: string,
+  { topic, isWhole }: Pick<PreviewQuery, 'topic' | 'isWhole'>,
   { topicId, partition, records }: PartitionFetched,
   offsets: readonly number[],
 ): Promise<readonly (readonly [number, JobPreview])[]> {
@@ -94,11 +137,14 @@ async function previewsIn(
     budgetBytes: Infinity,
   }
   const { jobs } = await openDelivery(cluster, source, { acquired, records }, options)
+  const bytesMax = isWhole ? Infinity : shownBytesMax
   return jobs.map(({ record }) => {
     const { key, value } = record.raw()
+    const id = jobIdIn(record.headers)
     const preview = {
-      key: key && new Uint8Array(key.subarray(0, shownBytesMax)),
-      value: value && new Uint8Array(value.subarray(0, shownBytesMax)),
+      ...(id !== undefined && { id }),
+      key: key && new Uint8Array(key.subarray(0, bytesMax)),
+      value: value && new Uint8Array(value.subarray(0, bytesMax)),
       valueBytes: value?.length ?? 0,
       timestampMs: record.timestampMs,
     }

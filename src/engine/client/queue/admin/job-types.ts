@@ -22,7 +22,7 @@ export type JobState = (typeof jobStates)[number]
 
 /** A job and its state in one share group. */
 export interface JobInfo {
-  /** The ID by which the job was requested, or in a listing the one that `send` returned. */
+  /** The ID by which the job was requested, or in a listing the one that its handler receives. */
   readonly id: string
   /** The topic that holds the job, which depends on its priority level. */
   readonly topic: string
@@ -62,6 +62,15 @@ export interface JobOptions extends CallOptions {
   readonly group: string
 }
 
+/** The number of a queue's jobs in each state. A finished job counts while its status is kept. */
+export type JobCounts = Readonly<Record<JobState, number>>
+
+/** Options of `queues.getJob`. */
+export interface GetJobOptions extends JobOptions {
+  /** Returns the key and the value without truncating them. Default `false`. */
+  readonly wholeRecord?: boolean | undefined
+}
+
 /** Options of `queues.cancelJob`. */
 export interface CancelJobOptions extends JobOptions {
   /** Accepts a group whose first worker has not started yet. Default `false`, so that a mistyped name is rejected. */
@@ -72,6 +81,8 @@ export interface CancelJobOptions extends JobOptions {
 export interface JobListOptions extends JobOptions {
   /** The state of the jobs to list. */
   readonly state: JobState
+  /** Only the jobs with this key, among the first 1000 of each priority level. Default: all keys. */
+  readonly key?: string | undefined
   /** Maximum number of jobs, up to 1000. Default 100. */
   readonly countMax?: number | undefined
 }

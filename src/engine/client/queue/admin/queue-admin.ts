@@ -25,6 +25,8 @@ import {
   type JobInfo,
   type JobListOptions,
   type JobOptions,
+  type GetJobOptions,
+  type JobCounts,
 } from './job-types.ts'
 import { formatSnapshot, parseSnapshot, type PurgeSnapshot } from './purge-snapshot.ts'
 import {
@@ -105,16 +107,25 @@ export class QueueAdmin {
    * @example
    * const job = await client.admin.queues.getJob('jobs', id, { group: 'resize' })
    */
-  async getJob(topic: NamedTopic, id: string, options: JobOptions): Promise<JobInfo | undefined> {
+  async getJob(
+    topic: NamedTopic,
+    id: string,
+    options: GetJobOptions,
+  ): Promise<JobInfo | undefined> {
     return this.#jobs.get(topic, id, options)
   }
 
   /**
-   * Lists jobs of one topic in one state. It takes them from each partition in turn: the oldest unfinished jobs, or the
+   * Lists the jobs in one state. It takes them from each priority level and partition in turn: the oldest unfinished jobs, or the
    * newest finished ones.
    */
   async listJobs(topic: NamedTopic, options: JobListOptions): Promise<readonly JobInfo[]> {
     return this.#jobs.list(topic, options)
+  }
+
+  /** Counts the jobs in each state, in all priority levels of `topic`. */
+  async countJobs(topic: NamedTopic, options: JobOptions): Promise<JobCounts> {
+    return this.#jobs.count(topic, options)
   }
 
   /**

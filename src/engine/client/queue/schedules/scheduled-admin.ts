@@ -230,10 +230,11 @@ export class ScheduledClient {
     topic: string,
     scheduleId: string,
     options: CallOptions,
+    isWhole = false,
   ): Promise<ScheduledOutcome> {
     const { scheduledPartition, id } = parseScheduleId(scheduleId)
     if (scheduledPartition >= (await this.partitionCount(options))) return { state: 'unknown' }
-    const request = { topic, ids: [id], waitMsMax: 0 }
+    const request = { topic, ids: [id], waitMsMax: 0, ...(isWhole && { isWhole }) }
     const call = { scheduledPartition, request, deadline: this.deadline(options) }
     const { response } = await this.request('describe-scheduled', call)
     return present(response.outcomes[0], 'the outcome of a scheduled record')

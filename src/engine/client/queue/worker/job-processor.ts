@@ -34,6 +34,7 @@ import { type Job, JobContext } from './job.ts'
 import { failureReport, JobReporter } from './job-reporter.ts'
 import { type QueueHandler, type QueueRunOptions } from './queue-options.ts'
 import { type OriginalRecord, originalOf, retryOf } from './retry-topic.ts'
+import { jobIdIn } from '../../../../core/record/job-id-header.ts'
 
 /** The acknowledgement that the worker sends for a record. */
 export type AckDecision = Pick<Acknowledgement, 'type' | 'waitMs' | 'report'>
@@ -144,7 +145,16 @@ export class JobProcessor<K, V> {
       if ('error' in decoded) return this.#rejectUnhandled(job, original, decoded, report)
       if (job.reportsStart && repeatCount === 0) channel.reportStart(job)
       const { topic, partition, offset, timestampMs, key, value, headers } = decoded
-      const queued = { topic, partition, offset, timestampMs, key, value, headers, id }
+      const queued = {
+        topic,
+        partition,
+        offset,
+        timestampMs,
+        key,
+        value,
+        headers,
+        id: jobIdOf(original),
+      }
       const context = new JobContext(job, attempt)
       const span = startSpan(queued, attempt, rules)
       const handler = this.#reporter.recording(this.#deps.handler, job, report)
@@ -267,14 +277,15 @@ export class JobProcessor<K, V> {
   /** Rejects a job that fails without a call of its handler. The failure still gets a span. */
   async #rejectUnhandled(
     job: Job<K, V>,
-    { id, record, priorAttempts }: OriginalRecord<K, V>,
+    original: OriginalRecord<K, V>,
     failure: Failure,
     report?: JobReport,
   ): Promise<AckDecision> {
+    const { record, priorAttempts } = original
     const { topic, partition, offset, headers } = record
     const attempt = priorAttempts + job.deliveryCount
     const span = startSpan(
-      { topic, partition, offset, headers, id },
+      { topic, partition, offset, headers, id: jobIdOf(original) },
       attempt,
       this.#failures.attemptRules,
     )
@@ -289,7 +300,8 @@ export class JobProcessor<K, V> {
   ): Promise<AckDecision> {
     const read = (): ConsumedRecord<K, V> => this.#originalOf(job, job.restore()).record
     try {
-      await this.#failures.giveUp(read, failure, this.#deps.producer())
+      const jobId = jobIdOf(this.#originalOf(job, job.restore()))
+      await this.#failures.giveUp(read, { ...failure, jobId }, this.#deps.producer())
     } catch (cause) {
       throw withRecoveryHint(cause, failure)
     } finally {
@@ -308,6 +320,11 @@ export class JobProcessor<K, V> {
     const id = recordIdOf(job.originId, job.source.partition, record.offset)
     return { id, record, priorAttempts: 0 }
   }
+}
+
+/** The ID that applications see. Brokers know a job by its position. */
+function jobIdOf<K, V>({ id, record: { headers } }: OriginalRecord<K, V>): string {
+  return (headers.length > 0 ? jobIdIn(headers) : undefined) ?? id
 }
 
 /** The ID that the queue's topic had when a job went to the retry topic. */

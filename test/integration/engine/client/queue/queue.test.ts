@@ -103,6 +103,7 @@ test('a failing record is overtaken by thousands, keeps its ID, and is finally d
     'dead-letter-partition': '0',
     'dead-letter-offset': '0',
     'dead-letter-attempts': '3',
+    'dead-letter-job-id': expect.stringMatching(/:0:0$/) as unknown,
     'dead-letter-stack': expect.stringMatching(/^Error: no good\n +at /) as unknown,
     'dead-letter-group': 'g',
   })

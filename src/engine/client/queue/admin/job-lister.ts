@@ -1,0 +1,283 @@
+/**
+ * Lists and counts the jobs of a queue, in all of its priority levels. Both follow from the same states, so a count is
+ * the length that the list would have without its limit. The SDK, the CLI and the console all count here.
+ */
+import { groupBy } from '../../../../base/group-by.ts'
+import { lenientTextOf } from '../../../../base/bytes.ts'
+import { offset, partitionIndex, type TopicId } from '../../../../base/id.ts'
+import {
+  type JobDescription,
+  type DescribeJobsRequest,
+  type DescribeJobsResponse,
+  jobCountMax,
+  type OffsetCounts,
+  type StoredJobState,
+} from '../../../../core/api/jobs.ts'
+import { recordIdOf } from '../../../../core/record/record-id.ts'
+import { mapBounded } from '../../../runtime/semaphore.ts'
+import { requestAnyBroker } from '../../cluster/request-any-broker.ts'
+import { awaitTopic } from '../../cluster/topic-lookup.ts'
+import { SluiceError } from '../../errors.ts'
+import { rejectOption } from '../../handler/options.ts'
+import { type GroupAdminDeps } from '../../admin/group-admin.ts'
+import { type JobFinder, type JobQuery } from './job-finder.ts'
+import { type JobPreview, readPreviews, readEmptyOffsets } from './job-records.ts'
+import { type JobInfo, type JobListOptions, jobStates, type JobCounts } from './job-types.ts'
+import { type ScheduledClient } from '../schedules/scheduled-admin.ts'
+import { scheduleIdOf } from '../../../../core/api/scheduled.ts'
+
+export type JobAdminDeps = GroupAdminDeps & { readonly scheduledClient: ScheduledClient }
+
+type QueueQuery = Pick<JobQuery, 'topic' | 'group' | 'deadline'>
+type LevelQuery = QueueQuery & { readonly topicId: TopicId }
+type Bounds = NonNullable<NonNullable<DescribeJobsRequest['listing']>['partitions']>
+
+const listedCountMax = 1000
+const readConcurrencyMax = 8
+/** How much of a topic a count reads to find the offsets that hold no job. */
+const scanBytesMax = 1_048_576
+
+export class JobLister {
+  readonly #deps: JobAdminDeps
+  readonly #finder: JobFinder
+
+  constructor(deps: JobAdminDeps, finder: JobFinder) {
+    this.#deps = deps
+    this.#finder = finder
+  }
+
+  /** Takes the levels' jobs in turn, so that a long level does not hide the others. */
+  async list(
+    query: QueueQuery,
+    { state, countMax = 100, key }: JobListOptions,
+  ): Promise<readonly JobInfo[]> {
+    if (!jobStates.includes(state))
+      rejectOption(`state is ${JSON.stringify(state)}, it must be one of ${jobStates.join(', ')}`)
+    if (!Number.isInteger(countMax) || countMax < 0 || countMax > listedCountMax)
+      rejectOption(`countMax must be an integer from 0 to ${listedCountMax}, not ${countMax}`)
+    if (key !== undefined && typeof (key as unknown) !== 'string')
+      rejectOption('key must be a string')
+    const readCount = key === undefined ? countMax : listedCountMax
+    const lists: (readonly JobInfo[])[] = []
+    for await (const { name: topic, id: topicId } of this.#finder.topicsOf(query)) {
+      const level = { ...query, topic, topicId }
+      if (state !== 'scheduled') lists.push(await this.#listLogged(level, state, readCount))
+      if (state === 'scheduled' || state === 'dead')
+        lists.push(await this.#listDelayed(level, state, readCount))
+    }
+    return lists
+      .flatMap((jobs) => jobs.map((job, turn) => ({ job, turn })))
+      .filter(({ job }) => key === undefined || (job.key && lenientTextOf(job.key)) === key)
+      .sort((left, right) => left.turn - right.turn)
+      .slice(0, countMax)
+      .map(({ job }) => job)
+  }
+
+  async count(query: QueueQuery): Promise<JobCounts> {
+    const sums = {
+      scheduled: 0,
+      waiting: 0,
+      running: 0,
+      retrying: 0,
+      completed: 0,
+      dead: 0,
+      cancelled: 0,
+    }
+    // A job that becomes due meanwhile is then counted twice instead of not at all.
+    const delayed = await this.#deps.scheduled.counts(this.#finder.callOf(query.deadline))
+    for await (const { name: topic, id: topicId } of this.#finder.topicsOf(query)) {
+      const { waitingCount = 0, deadCount = 0 } = delayed.find((one) => one.topic === topic) ?? {}
+      const counts = {
+        ...(await this.#countLogged({ ...query, topic, topicId })),
+        scheduled: waitingCount,
+      }
+      for (const state of jobStates) sums[state] += counts[state]
+      sums.dead += deadCount
+    }
+    return sums
+  }
+
+  /** Adds the previews, and omits the positions that hold no job. */
+  async infosOf(
+    topic: string,
+    jobs: readonly JobDescription[],
+    { deadline, isWhole = false }: Pick<JobQuery, 'deadline' | 'isWhole'>,
+  ): Promise<readonly JobInfo[]> {
+    const { cluster } = this.#deps
+    const known = jobs.filter(({ state }) => state !== 'unknown')
+    const previews = new Map<number, ReadonlyMap<number, JobPreview>>()
+    cluster.use(topic, 'inspect')
+    try {
+      if (known.length > 0) await awaitTopic(cluster, topic, deadline)
+      const byPartition = [...groupBy(known, ({ partition }) => partition)]
+      await mapBounded(readConcurrencyMax, byPartition, async ([partition, own]) => {
+        const offsets = own.map((job) => job.offset)
+        const endOf = async (): Promise<number> => {
+          const call = { ...this.#finder.callOf(deadline), partitions: [partition] }
+          return (await this.#deps.listOffsets(topic, { type: 'latest' }, call))[0]?.offset ?? 0
+        }
+        previews.set(
+          partition,
+          await readPreviews(cluster, { topic, partition, offsets, endOf, isWhole }, deadline),
+        )
+      })
+    } finally {
+      cluster.release(topic, 'inspect')
+    }
+    return known.flatMap((job) => {
+      const preview = previews.get(job.partition)?.get(job.offset)
+      if (preview === undefined && job.isInferred === true) return []
+      return loggedInfo(topic, job, preview ?? {}) ?? []
+    })
+  }
+
+  async #listLogged(
+    level: LevelQuery,
+    state: StoredJobState,
+    countMax: number,
+  ): Promise<readonly JobInfo[]> {
+    const partitions = await this.#boundsOf(level)
+    // Some offsets may turn out to be transaction markers or aborted records.
+    for (let count = countMax; ; count = Math.min(4 * count, jobCountMax)) {
+      const { jobs } = await this.#request(level, {
+        jobs: [],
+        listing: { state, countMax: count, partitions },
+      })
+      const infos = await this.infosOf(level.topic, jobs, level)
+      if (infos.length >= countMax || jobs.length < count || count === jobCountMax) return infos
+    }
+  }
+
+  /** A delayed job is dead if it could not be written to its topic. */
+  async #listDelayed(
+    { topic, deadline }: LevelQuery,
+    state: 'scheduled' | 'dead',
+    countMax: number,
+  ): Promise<readonly JobInfo[]> {
+    const isDead = state === 'dead'
+    const lists = await this.#deps.scheduledClient.listAll(
+      { topic, isDead, countMax },
+      this.#finder.callOf(deadline),
+    )
+    return lists
+      .flatMap(({ entries }, index) =>
+        entries.map((entry) => ({ ...entry, id: scheduleIdOf(index, entry.id) })),
+      )
+      .sort((left, right) => left.atMs - right.atMs)
+      .map(({ id, atMs, reason = '', partition, key, value, valueBytes }) => {
+        const times = isDead ? { finishedAtMs: atMs, lastError: reason } : { nextAttemptAtMs: atMs }
+        return { id, topic, state, attempts: 0, ...times, partition, key, value, valueBytes }
+      })
+  }
+
+  async #countLogged(level: LevelQuery): Promise<OffsetCounts> {
+    const partitions = await this.#boundsOf(level)
+    const listing = { state: 'waiting', countMax: 0, partitions, wantsCounts: true } as const
+    const { counts } = await this.#request(level, {
+      jobs: await this.#emptyOffsets(level, partitions),
+      listing,
+    })
+    if (counts !== undefined) return counts
+    throw new SluiceError(
+      'UNSUPPORTED_VERSION',
+      'a broker is too old to count jobs: upgrade all nodes',
+    )
+  }
+
+  /** The recent offsets that hold no job. Finding all of them would mean reading the whole topic. */
+  async #emptyOffsets(
+    { topic, deadline }: LevelQuery,
+    partitions: Bounds,
+  ): Promise<DescribeJobsRequest['jobs']> {
+    const { cluster } = this.#deps
+    const used = partitions.filter(({ startOffset, endOffset }) => startOffset < endOffset)
+    const [count, bytesMax] = [
+      Math.floor(jobCountMax / used.length),
+      Math.ceil(scanBytesMax / used.length),
+    ]
+    cluster.use(topic, 'inspect')
+    try {
+      await awaitTopic(cluster, topic, deadline)
+      const found = await mapBounded(
+        readConcurrencyMax,
+        used,
+        async ({ partition, startOffset, endOffset: end }) => {
+          const range = {
+            topic,
+            partition,
+            from: Math.max(startOffset, end - count),
+            end,
+            bytesMax,
+          }
+          return (await readEmptyOffsets(cluster, range, deadline)).map((at) => ({
+            partition,
+            offset: offset(at),
+          }))
+        },
+      )
+      return found.flat()
+    } finally {
+      cluster.release(topic, 'inspect')
+    }
+  }
+
+  async #boundsOf({ topic, deadline }: LevelQuery): Promise<Bounds> {
+    const call = this.#finder.callOf(deadline)
+    const [starts, ends] = await Promise.all([
+      this.#deps.listOffsets(topic, { type: 'earliest' }, call),
+      this.#deps.listOffsets(topic, { type: 'latest' }, call),
+    ])
+    return ends.map((end, index) => ({
+      partition: partitionIndex(end.partition),
+      startOffset: starts[index]?.offset ?? offset(0),
+      endOffset: end.offset ?? offset(0),
+    }))
+  }
+
+  async #request(
+    { group: groupId, topicId, deadline }: LevelQuery,
+    request: Pick<DescribeJobsRequest, 'jobs' | 'listing'>,
+  ): Promise<DescribeJobsResponse> {
+    return requestAnyBroker(
+      this.#deps.cluster,
+      'describe-jobs',
+      { groupId, topicId, ...request },
+      { deadline },
+    )
+  }
+}
+
+export function loggedInfo(
+  topic: string,
+  job: JobDescription,
+  preview: JobPreview,
+): JobInfo | undefined {
+  const { originId, partition, offset: at, state, attempts } = job
+  const { lastError, nextAttemptAtMs, finishedAtMs, progress, result, resultError } = job
+  if (state === 'unknown') return undefined
+  return {
+    id: recordIdOf(originId, partition, at),
+    topic,
+    state,
+    attempts,
+    partition,
+    offset: at,
+    ...(lastError !== undefined && { lastError }),
+    ...(nextAttemptAtMs !== undefined && { nextAttemptAtMs }),
+    ...(finishedAtMs !== undefined && { finishedAtMs }),
+    ...(progress && { progress: parsed(progress) }),
+    ...(result && { result: parsed(result) }),
+    ...(resultError !== undefined && { resultError }),
+    ...preview,
+  }
+}
+
+/** A worker in another language may have reported something other than JSON. */
+function parsed(bytes: Uint8Array): unknown {
+  const text = lenientTextOf(bytes)
+  try {
+    return JSON.parse(text)
+  } catch {
+    return text
+  }
+}
