@@ -28,7 +28,7 @@ const retainedSlices = new WeakMap<Uint8Array, RefCount>()
 /** Starts reference counting for a buffer. `slices` must be its only views. */
 export function trackBuffer(memory: ArrayBufferLike, slices: readonly Uint8Array[]): void {
   trackedBuffers.set(memory, { count: 0 })
-  for (let index = 0, slice; (slice = slices[index]) !== undefined; index++) retainSlice(slice)
+  for (const slice of slices) retainSlice(slice)
 }
 
 /** Whether a received frame is worth tracking, and no other frame can share its buffer. */

@@ -6,7 +6,6 @@
 import { assert } from '../../base/assert.ts'
 import { viewInt64At, setViewInt64 } from '../../base/big-endian.ts'
 import { type Epoch, type Offset } from '../../base/id.ts'
-import { withItem } from '../../base/short-list.ts'
 import { attributeBits, batchHeaderBytes, lengthFrom } from './batch-header.ts'
 import { compressionNames, type CompressionName } from './compression.ts'
 
@@ -48,17 +47,17 @@ export interface ParsedBatches {
 
 /** Stops after `countMax` batches, or at the first one that is partial or has an invalid length. */
 export function parseBatches(bytes: Uint8Array, countMax = Infinity): ParsedBatches {
-  let headers: ParsedHeader[] | undefined
+  const headers: ParsedHeader[] = []
   let view: DataView | undefined
   let end = 0
   for (let count = 0; count < countMax && bytes.length - end >= batchHeaderBytes; count++) {
     view ??= new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
     const header = parseHeader(view, end)
     if (header.length < batchHeaderBytes || header.length > bytes.length - end) break
-    headers = withItem(headers, header)
+    headers.push(header)
     end += header.length
   }
-  return { bytes, headers: headers ?? [], end }
+  return { bytes, headers, end }
 }
 
 /**
@@ -71,7 +70,7 @@ export function stampBatches(
   leaderEpoch: Epoch,
 ): ParsedBatches {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
-  let headers: ParsedHeader[] | undefined
+  const headers: ParsedHeader[] = []
   let end = 0
   for (let next: number = baseOffset; end < bytes.length;) {
     setViewInt64(view, end, next)
@@ -79,10 +78,10 @@ export function stampBatches(
     const header = parseHeader(view, end)
     end += header.length
     assert(header.length >= batchHeaderBytes && end <= bytes.length, 'a partial batch was stamped')
-    headers = withItem(headers, header)
+    headers.push(header)
     next = header.nextOffset
   }
-  return { bytes, headers: headers ?? [], end }
+  return { bytes, headers, end }
 }
 
 /** The view must have a whole header at `at`. */

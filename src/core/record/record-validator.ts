@@ -44,7 +44,7 @@ export function validateUncompressed(
   { bytes, headers }: ParsedBatches,
   rules: RecordRules,
 ): BatchRejection | undefined {
-  for (let index = 0, header; (header = headers[index]) !== undefined; index++) {
+  for (const [index, header] of headers.entries()) {
     if (header.compression !== 'none') continue
     const verdict = new RecordValidator(bytes, header, rules).step(Infinity)
     if (typeof verdict !== 'string')

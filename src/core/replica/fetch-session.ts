@@ -11,7 +11,6 @@
  */
 import { type BrokerEpoch, type NodeId, type PartitionIndex, type TopicId } from '../../base/id.ts'
 import { LinkedQueue, QueueLink } from '../../base/linked-queue.ts'
-import { withItem } from '../../base/short-list.ts'
 import { type ReplicaFetchRequest, type ReplicaPosition } from '../api/replica-fetch.ts'
 import { PartitionMap } from './partition-map.ts'
 
@@ -87,12 +86,12 @@ export class FollowerSession {
 
   /** Builds the next request. A partition that has no position now is omitted until `touch` is called for it. */
   plan(positionOf: (id: PartitionId) => ReplicaPosition | undefined): PlannedFetch {
-    let positions: ReplicaPosition[] = []
+    const positions: ReplicaPosition[] = []
     while (positions.length < partitionCountMax) {
       const id = this.#dirty.shift()
       if (id === undefined) break
       const position = positionOf(id)
-      if (position !== undefined) positions = withItem(positions, position)
+      if (position !== undefined) positions.push(position)
     }
     const forgotten = this.#forgotten.size === 0 ? [] : this.#takeForgotten()
     return { sessionEpoch: this.#sessionEpoch, sequence: this.#sequence++, positions, forgotten }
@@ -179,11 +178,11 @@ export class LeaderSession {
     this.#brokerEpoch = brokerEpoch
     this.#sessionEpoch = sessionEpoch
     this.#sequence = request.sequence
-    for (let index = 0, id; (id = request.forgotten[index]) !== undefined; index++) {
+    for (const id of request.forgotten) {
       this.unmark(id)
       this.#entries.delete(id)
     }
-    for (let index = 0, position; (position = request.positions[index]) !== undefined; index++) {
+    for (const position of request.positions) {
       let entry = this.#entries.get(position)
       if (entry === undefined) {
         entry = new SessionEntry(position)

@@ -259,7 +259,7 @@ export class Leader {
     if (!this.hasEnoughInSync()) return false
     let durable = this.#log.durableOffset()
     const isr = this.maximalIsr()
-    for (let index = 0, id; (id = isr[index]) !== undefined; index++) {
+    for (const id of isr) {
       if (id === this.#localId) continue
       const acknowledged = this.#followers.get(id)?.durableOffset
       if (acknowledged === undefined) return false
@@ -274,7 +274,7 @@ export class Leader {
   decideIsr(inputs: IsrInputs): IsrProposal | undefined {
     // A fully caught-up follower never counts as lagging, but it blocks reads if it stops confirming them.
     const overdue = this.confirmations.overdueSince(inputs.nowMs - inputs.lagMsMax)
-    for (let index = 0, id; (id = overdue[index]) !== undefined; index++) this.suspect(id)
+    for (const id of overdue) this.suspect(id)
     if (this.#proposal !== undefined || this.#isFullyInSync(inputs)) return undefined
     const lacking = this.#findIncompleteReplica()
     const planned = planIsr({
@@ -359,7 +359,7 @@ export class Leader {
       nowMs,
       lagMsMax,
     }
-    for (let index = 0, id; (id = replicas[index]) !== undefined; index++)
+    for (const id of replicas)
       if (id !== this.#localId && mustLeave(this.#followers.get(id), context)) return false
     return true
   }

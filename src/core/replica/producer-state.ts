@@ -244,7 +244,7 @@ export class ProducerState {
   /** Like `replayBatches`, for batches whose headers are already parsed. */
   replayParsed({ bytes, headers, end }: ParsedBatches, nowMs: number): void {
     assert(end === bytes.length, 'replayed bytes end with a partial batch')
-    for (let index = 0, header; (header = headers[index]) !== undefined; index++) {
+    for (const header of headers) {
       const id = header.producerId
       if (id >= 0 && Number.isSafeInteger(id)) this.#replayOfProducer(bytes, header, nowMs)
       else if (header.isControl && isProducerReset(bytes, header.at)) this.#producers.clear()
@@ -363,7 +363,7 @@ export function producerAppendOf(
   if (first === undefined) return 'none'
   const { producerId: id, producerEpoch: epoch, baseSequence: firstSequence } = first
   let count = 0
-  for (let index = 0, header; (header = headers[index]) !== undefined; index++) {
+  for (const header of headers) {
     if (header.producerId !== id) return undefined
     if (id < 0) continue // Ignore epoch and sequence: JavaScript clients leave them at 0.
     if (header.producerEpoch !== epoch) return undefined

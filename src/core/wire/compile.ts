@@ -3,7 +3,6 @@
  * interprets the tables. `codecs.ts` caches the results.
  */
 import { MalformedBytesError } from '../../base/bytes.ts'
-import { withItem } from '../../base/short-list.ts'
 import { type FieldLayout, fieldReader, fieldWriter, type Struct } from './field-access.ts'
 import { type WireReader } from './reader.ts'
 import {
@@ -68,7 +67,7 @@ export function compile(fields: Fields, options: CompileOptions): Codec<Struct> 
       const struct = readFields(from)
       if (options.isFlexible) readTagged(from, tagged, struct)
       if (items !== undefined && items.elementCount > elementCount)
-        for (let index = 0, name; (name = strings[index]) !== undefined; index++)
+        for (const name of strings)
           items.addRepeatedName((struct[name] as string | null)?.length ?? 0, elementCount)
       return struct
     },
@@ -171,11 +170,10 @@ function readTagged(from: WireReader, members: readonly TaggedMember[], struct: 
 }
 
 function writeTagged(to: WireWriter, members: readonly TaggedMember[], struct: Struct): void {
-  let present: TaggedMember[] | undefined
-  for (let index = 0, member; (member = members[index]) !== undefined; index++)
-    if (!isDefault(struct[member.name], member.codec.defaultValue))
-      present = withItem(present, member)
-  if (present === undefined) to.int8(0)
+  const present: TaggedMember[] = []
+  for (const member of members)
+    if (!isDefault(struct[member.name], member.codec.defaultValue)) present.push(member)
+  if (present.length === 0) to.int8(0)
   else writePresent(to, present, struct)
 }
 

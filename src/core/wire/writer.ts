@@ -3,7 +3,6 @@
  * be copied: the writer closes its current part, appends the batches by reference and starts a new part.
  */
 import { utf8 } from '../../base/bytes.ts'
-import { withItem } from '../../base/short-list.ts'
 import { fitsKafkaString, stringBytesMax, truncateUtf8 } from '../api/request-limits.ts'
 import { setInt16, setInt32, setInt64 } from '../../base/big-endian.ts'
 import { Slab } from '../../base/slab.ts'
@@ -24,7 +23,7 @@ export class WireWriter {
   #bytes: Uint8Array
   #length = 0
   #partStart = 0
-  #parts: Uint8Array[] = []
+  readonly #parts: Uint8Array[] = []
   #partsBytes = 0
 
   /** Takes ownership of `firstBuffer`, and replaces it when it is full. */
@@ -133,7 +132,7 @@ export class WireWriter {
   #closePart(): void {
     if (this.#length === this.#partStart) return
     const part = this.#bytes.subarray(this.#partStart, this.#length)
-    this.#parts = withItem(this.#parts, part)
+    this.#parts.push(part)
     this.#partsBytes += part.length
     this.#partStart = this.#length
   }

@@ -67,8 +67,7 @@ export function dispatch<A extends ApiName>(
 /** The reference of the frame itself keeps the request readable until its response has been built. */
 function trackRecords(frame: Uint8Array, { partitions }: ProduceRequest): void {
   trackBuffer(frame.buffer, [frame])
-  for (let index = 0, entry; (entry = partitions[index]) !== undefined; index++)
-    retainSlice(entry.records)
+  for (const entry of partitions) retainSlice(entry.records)
 }
 
 /** Logs an exception of this node and converts it to a rejection. A `Defect` also terminates the process. */

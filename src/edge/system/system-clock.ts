@@ -2,24 +2,13 @@
 import { performance } from 'node:perf_hooks'
 import { type Clock } from '../../engine/ports/clock.ts'
 import { type Histogram } from '../../engine/runtime/histogram.ts'
-import { isTestedNode } from './node-version.ts'
 
 /** The longest delay that `setTimeout` supports, 24 days. Longer delays are capped to it. */
 const delayMsMax = 0x7fffffff
 
-const nativeNow: unknown = Reflect.getOwnPropertyDescriptor(
-  Object(performance.nodeTiming) as object,
-  'duration',
-)?.get
-
-/**
- * `performance.now()`. Node wraps its native function in three others, and a request reads the clock about thirty times.
- * The same function is the getter of `nodeTiming.duration`.
- */
-export const monotonicMs: () => number =
-  isTestedNode && typeof nativeNow === 'function' && nativeNow.name === 'now'
-    ? (nativeNow as () => number) // decoder: Node defines it
-    : () => performance.now()
+export function monotonicMs(): number {
+  return performance.now()
+}
 
 /**
  * Monotonic time comes from `performance`, wall time from `Date`. Timers keep the process alive, except those

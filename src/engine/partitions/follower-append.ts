@@ -43,7 +43,7 @@ export function planFollowerAppends(
   let runFrom = 0
   let runEpoch: number | undefined
   let epochMin: number = follower.lastEpoch ?? 0
-  for (let index = 0, header; (header = fetched.headers[index]) !== undefined; index++) {
+  for (const header of fetched.headers) {
     const problem = verifyParsed(bytes, header)
     if (problem !== undefined) return notABatch(problem)
     const { at, baseOffset: base, nextOffset: next, leaderEpoch: epoch } = header

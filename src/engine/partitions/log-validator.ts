@@ -107,7 +107,7 @@ export class LogValidator {
     if (mustWait || this.#queues.has(key)) return 'enqueue'
     const rules = this.#rulesOf(policy)
     const batches = parseProduced(records)
-    for (let index = 0, header; (header = batches.headers[index]) !== undefined; index++)
+    for (const header of batches.headers)
       if (this.#needsCodec(records, header, policy, rules)) return 'enqueue'
     return (
       validateBatches(batches, policy.batchBytesMax) ??

@@ -158,7 +158,7 @@ export class Purgatory {
   #completePrefix(hosted: HostedPartition, list: WatchList, entries: ProduceEntry[]): void {
     let completedCount = 0
     let isUnsure = false
-    for (let index = 0, entry; (entry = entries[index]) !== undefined; index++) {
+    for (const entry of entries) {
       const status = entry.isComplete ? 'done' : statusOf(hosted, entry.operation)
       if (status === 'wait') break
       if (status === 'unsure') {

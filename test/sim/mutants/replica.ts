@@ -12,8 +12,8 @@ export const replicaMutants: readonly Mutant[] = [
     // it is correct by accident. This mutant instead counts the records that the leader has sent.
     name: 'the leader counts records sent to a follower as durable there',
     file: 'src/engine/broker/replication/replica-fetch-sessions.ts',
-    find: 'updates = withItem(updates, update)',
-    replacement: `updates = withItem(updates, update)
+    find: 'updates.push(update)',
+    replacement: `updates.push(update)
       hosted?.state.leader()?.followerFetched({
         brokerId: state.session.replicaId,
         brokerEpoch: state.session.brokerEpoch,

@@ -3,7 +3,6 @@
  * the request's structure. An invalid or unknown partition gets its error immediately and is left out of the operation.
  */
 import { type PartitionIndex, type TopicId } from '../../../base/id.ts'
-import { withItem } from '../../../base/short-list.ts'
 import { type ItemError, type Outcome } from '../../api/error-code.ts'
 import { type TopicNames } from '../../api/topic-names.ts'
 import { noTopicId, toPartitionIndex, topLevelErrorOf, topicIdOf } from './plan.ts'
@@ -45,9 +44,9 @@ export function mapPartitions<T extends NamedTopic, E extends object>(
   entryOf: (id: TopicId, index: PartitionIndex, partition: PartitionOf<T>) => E,
   indexOf: (partition: PartitionOf<T>) => number,
 ): PartitionMapping<T, Exclude<E, ItemError>> {
-  let entries: Exclude<E, ItemError>[] = []
+  const entries: Exclude<E, ItemError>[] = []
   /** For each partition in request order, the index of its entry or the error that prevented one. */
-  let slots: (number | ItemError)[] = []
+  const slots: (number | ItemError)[] = []
   for (const topic of topics) {
     const id = topicIdOf(names, topic)
     for (const partition of topic.partitions) {
@@ -57,9 +56,9 @@ export function mapPartitions<T extends NamedTopic, E extends object>(
           ? unknownPartition(names, topic, id)
           : entryOf(id, index, partition)
       if (isEntry<E>(entry)) {
-        slots = withItem(slots, entries.length)
-        entries = withItem(entries, entry)
-      } else slots = withItem(slots, entry as ItemError)
+        slots.push(entries.length)
+        entries.push(entry)
+      } else slots.push(entry as ItemError)
     }
   }
   return {

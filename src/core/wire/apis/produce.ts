@@ -1,5 +1,4 @@
 /** Produce. Record batches are passed to the log as the bytes that arrived. */
-import { withItem } from '../../../base/short-list.ts'
 import { type Writable } from '../../../base/writable.ts'
 import { type ErrorCode, type ItemError } from '../../api/error-code.ts'
 import {
@@ -135,11 +134,11 @@ function topicsOf(
   { topicData }: Read<typeof produceApi.request>,
   version: number,
 ): readonly ProducedTopic[] {
-  let topics: ProducedTopic[] | undefined
+  const topics: ProducedTopic[] = []
   for (const { name, topicId, partitionData: partitions } of topicData)
     if (partitions.length > 0)
-      topics = withItem(topics, { name: version < topicIdsFrom ? name : null, topicId, partitions })
-  return topics ?? []
+      topics.push({ name: version < topicIdsFrom ? name : null, topicId, partitions })
+  return topics
 }
 
 function isAppendError(result: PartitionProduced | undefined): boolean {

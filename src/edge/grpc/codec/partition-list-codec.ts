@@ -1,5 +1,4 @@
 /** The responses to Produce, Fetch and ReplicaFetch consist of one entry per partition, in field 1. */
-import { withItem } from '../../../base/short-list.ts'
 import { intFieldsUpTo, type ReadFields } from './protobuf-reader.ts'
 import { type WriteFields } from './protobuf-writer.ts'
 
@@ -12,18 +11,17 @@ const noInts = intFieldsUpTo(0)
 /** Returns the writer of such a response, given the writer of an entry. */
 export function partitionListWriter<P>(writeEntry: WriteFields<P>): WriteFields<PartitionList<P>> {
   return (writer, { partitions }) => {
-    for (let index = 0, entry; (entry = partitions[index]) !== undefined; index++)
-      writer.message(1, writeEntry, entry)
+    for (const entry of partitions) writer.message(1, writeEntry, entry)
   }
 }
 
 /** Returns the reader of such a response, given the reader of an entry. */
 export function partitionListReader<P>(readEntry: ReadFields<P>): ReadFields<PartitionList<P>> {
   return (reader) => {
-    let partitions: P[] | undefined
+    const partitions: P[] = []
     for (let field; (field = reader.next(noInts)) !== 0;)
-      if (field === 1) partitions = withItem(partitions, reader.message(readEntry))
-    return { partitions: partitions ?? [] }
+      if (field === 1) partitions.push(reader.message(readEntry))
+    return { partitions }
   }
 }
 

@@ -82,12 +82,10 @@ export class ProtobufWriter {
   /** Writes one bytes field from slices of a log, unless they are empty. Takes over the release of the slices. */
   storedRecords(field: number, slices: readonly Uint8Array[]): void {
     let length = 0
-    for (let index = 0, slice; (slice = slices[index]) !== undefined; index++)
-      length += slice.length
+    for (const slice of slices) length += slice.length
     if (length === 0) return
     this.#put((field << 3) | lengthDelimited, length)
-    for (let index = 0, slice; (slice = slices[index]) !== undefined; index++)
-      this.#attach(slice, true)
+    for (const slice of slices) this.#attach(slice, true)
   }
 
   /** Writes fields that are already encoded. They must not change until the message is copied. */

@@ -3,7 +3,6 @@
  * record bytes.
  */
 import { type TopicId } from '../../../base/id.ts'
-import { withItem } from '../../../base/short-list.ts'
 import type {
   ReplicaFetched,
   ReplicaFetchRequest,
@@ -45,10 +44,8 @@ export function writeReplicaFetchRequest(
   writer.int(4, request.sequence)
   writer.int(5, request.waitMsMax)
   writer.int(6, request.bytesMax)
-  for (let index = 0, position; (position = request.positions[index]) !== undefined; index++)
-    writer.message(7, writePosition, position)
-  for (let index = 0, entry; (entry = request.forgotten[index]) !== undefined; index++)
-    writer.message(8, writeForgotten, entry)
+  for (const position of request.positions) writer.message(7, writePosition, position)
+  for (const entry of request.forgotten) writer.message(8, writeForgotten, entry)
   writer.int(9, request.sessionEpoch)
   writer.int(10, request.copyAfterMs)
 }
@@ -61,10 +58,10 @@ export function shortRequestItemCount({ length }: Uint8Array): number | undefine
 export function readReplicaFetchRequest(bytes: Buffer): ReplicaFetchRequest {
   const reader = new ProtobufReader(bytes)
   const ints = cleared(requestInts)
-  let positions: ReplicaPosition[] | undefined
+  const positions: ReplicaPosition[] = []
   const forgotten: Forgotten[] = []
   for (let field; (field = reader.next(ints)) !== 0;) {
-    if (field === 7) positions = withItem(positions, reader.message(readPosition))
+    if (field === 7) positions.push(reader.message(readPosition))
     else if (field === 8) forgotten.push(reader.message(readForgotten))
   }
   return {
@@ -76,7 +73,7 @@ export function readReplicaFetchRequest(bytes: Buffer): ReplicaFetchRequest {
     waitMsMax: ints[5] ?? 0,
     bytesMax: ints[6] ?? 0,
     copyAfterMs: ints[10] ?? 0,
-    positions: positions ?? [],
+    positions,
     forgotten,
   }
 }

@@ -3,7 +3,6 @@
  * copied at most once: into the outgoing frame.
  */
 import { releaseSlice } from '../../../base/buffer-refcount.ts'
-import { withItem } from '../../../base/short-list.ts'
 
 /**
  * The only members that grpc-js 1.14 uses on a serialized message: `length` on the client, `byteLength` on the server,
@@ -70,12 +69,8 @@ export class EncodedMessage implements WireMessage {
   }
 
   /** With `skipsReferable`, large stored records are returned instead of being copied, and the caller releases them. */
-  copy(
-    out: Uint8Array,
-    start: number,
-    skipsReferable = false,
-  ): readonly ReferencedSlice[] | undefined {
-    let references: ReferencedSlice[] | undefined
+  copy(out: Uint8Array, start: number, skipsReferable = false): readonly ReferencedSlice[] {
+    const references: ReferencedSlice[] = []
     const { slab, from, to, attachments } = this.#parts
     let next = from
     let at = start
@@ -89,7 +84,7 @@ export class EncodedMessage implements WireMessage {
       } else while (next < end) out[at++] = slab[next++] ?? 0
       if (attachment === undefined) break
       const { bytes, isReferable, isStored } = attachment
-      if (isReferable && skipsReferable) references = withItem(references, { at, slice: bytes })
+      if (isReferable && skipsReferable) references.push({ at, slice: bytes })
       else {
         out.set(bytes, at)
         at += bytes.length

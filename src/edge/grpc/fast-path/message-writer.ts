@@ -54,7 +54,7 @@ export function writeDirectly(call: Writable, stream: Http2Stream): SendMessage 
 function tryWrite(writer: Http2Writer, message: WireMessage, onSent: () => void): boolean {
   const isEncoded = message instanceof EncodedMessage
   let frame: Uint8Array
-  let references: readonly ReferencedSlice[] | undefined
+  let references: readonly ReferencedSlice[] = []
   try {
     frame = newFrame(message.length, isEncoded ? message.referableBytes : 0)
     if (isEncoded) references = message.copy(frame, prefixBytes, true)
@@ -62,11 +62,10 @@ function tryWrite(writer: Http2Writer, message: WireMessage, onSent: () => void)
   } catch {
     return false
   }
-  const parts = references === undefined ? [frame] : partsOf(frame, references)
+  const parts = references.length === 0 ? [frame] : partsOf(frame, references)
   writer.write(parts, prefixBytes + message.length, () => {
     pool.release(frame)
-    for (let index = 0, reference; (reference = references?.[index]) !== undefined; index++)
-      releaseSlice(reference.slice)
+    for (const reference of references) releaseSlice(reference.slice)
     onSent()
   })
   return true

@@ -92,7 +92,7 @@ export class DirectIo {
     const buffer = fd === undefined ? undefined : this.#options.buffers.take()
     if (fd === undefined || buffer === undefined) return undefined
     let at = 0
-    for (let index = 0, slice; (slice = slices[index]) !== undefined; index++) {
+    for (const slice of slices) {
       const part = at + slice.length > bufferBytes ? slice.subarray(0, bufferBytes - at) : slice
       buffer.set(part, at)
       at += part.length

@@ -177,8 +177,7 @@ export class SystemFile implements File {
     const { position, slices, cacheMode } = write
     const { canWrite, directIo } = this.#options
     let totalBytes = 0
-    for (let index = 0, slice; (slice = slices[index]) !== undefined; index++)
-      totalBytes += slice.length
+    for (const slice of slices) totalBytes += slice.length
     if (this.#isClosed || !canWrite || totalBytes === 0) {
       process.nextTick(onDone, this.#isClosed ? this.#closedFault('write') : this.#readOnlyFault())
       return

@@ -67,8 +67,7 @@ export function partitionError(hosted: HostedPartition, { code, message }: ItemE
 
 function hasOffsetsFor(hosted: HostedPartition, { headers }: ParsedBatches): boolean {
   let endOffset: number = hosted.log.endOffset()
-  for (let index = 0, header; (header = headers[index]) !== undefined; index++)
-    endOffset += header.recordCount
+  for (const header of headers) endOffset += header.recordCount
   return endOffset <= Number.MAX_SAFE_INTEGER
 }
 

@@ -65,7 +65,7 @@ class ProduceCall {
   start(): PendingResponse<ProduceResponse> {
     const { newLeaders, announcer } = this.#deps
     const { partitions } = this.#request
-    for (let index = 0, produced; (produced = partitions[index]) !== undefined; index++) {
+    for (const [index, produced] of partitions.entries()) {
       const { topicId, partition, records } = produced
       const entry = { topicId, partition, records, index }
       if (newLeaders.mustDelayWrite(entry)) this.#awaitLeadership(entry)

@@ -120,8 +120,7 @@ export class FollowerWriter {
     const { hosted, fetched, sent } = update
     const { log } = hosted
     let bytes = 0
-    for (let index = 0, slice; (slice = fetched.records[index]) !== undefined; index++)
-      bytes += slice.length
+    for (const slice of fetched.records) bytes += slice.length
     this.#deps.throttle.count('follower', hosted, { followerId: this.#deps.localId, bytes })
     const planned = planFollowerAppends(fetched.records, {
       startOffset: log.startOffset(),
@@ -168,8 +167,7 @@ export class FollowerWriter {
       pendingCount -= 1
       if (pendingCount === 0) this.#onDurable(update, isBehind, firstFailure)
     }
-    for (let index = 0, run; (run = runs[index]) !== undefined; index++)
-      hosted.appendAsFollower(run, onDurable)
+    for (const run of runs) hosted.appendAsFollower(run, onDurable)
     // This may commit records that this broker appended when it was the leader.
     if (state.updateFollowerHighWatermark(fetched.highWatermark))
       this.#deps.purgatory.checkAndComplete(hosted)

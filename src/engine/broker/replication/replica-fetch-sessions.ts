@@ -11,7 +11,6 @@
  *   the position after that response.
  */
 import { partitionKey, type NodeId } from '../../../base/id.ts'
-import { withItem } from '../../../base/short-list.ts'
 import { reject, type Outcome } from '../../../core/api/error-code.ts'
 import {
   type ReplicaFetched,
@@ -77,7 +76,7 @@ interface CollectedUpdates {
   readonly reading?: Promise<ReplicaFetched>
   /** False if there are no updates, or if they have only offsets and nothing waits for them. */
   readonly isDue: boolean
-  readonly pendingRounds: readonly (readonly [string, PendingRound])[] | undefined
+  readonly pendingRounds: readonly (readonly [string, PendingRound])[]
 }
 
 interface SessionState {
@@ -149,7 +148,7 @@ export class ReplicaFetchSessions {
     state.expiryTimer.set(Math.min(context.deadlineAtMs, nowMs + request.waitMsMax))
     // The first request of a session does not follow a response, so it may predate the pending rounds.
     if (request.sequence === 0) state.pendingRounds.clear()
-    for (let index = 0, position; (position = request.positions[index]) !== undefined; index++) {
+    for (const position of request.positions) {
       // Confirm first, because a follower with an overdue confirmation may not join the ISR.
       if (state.pendingRounds.size > 0) this.#confirm(state, position)
       const hosted = this.#acknowledge(state, position, nowMs)
@@ -167,7 +166,7 @@ export class ReplicaFetchSessions {
 
   /** Marks a partition as changed. `flush` completes the fetches that wait for it. */
   mark(hosted: HostedPartition): void {
-    for (let index = 0, state; (state = this.#sessions[index]) !== undefined; index++)
+    for (const state of this.#sessions)
       if (state.session.mark(hosted) && state.delayed !== undefined) this.#markReady(state)
   }
 
@@ -213,7 +212,7 @@ export class ReplicaFetchSessions {
 
   #completeReady(): void {
     this.#hasReady = false
-    for (let index = 0, state; (state = this.#sessions[index]) !== undefined; index++) {
+    for (const state of this.#sessions) {
       if (!state.isReady) continue
       state.isReady = false
       this.#tryComplete(state)
@@ -227,7 +226,7 @@ export class ReplicaFetchSessions {
 
   #sessionOf(request: ReplicaFetchRequest): SessionState | undefined {
     const { replicaId, sessionId } = request
-    for (let index = 0, known; (known = this.#sessions[index]) !== undefined; index++)
+    for (const known of this.#sessions)
       if (known.session.replicaId === replicaId && known.session.sessionId === sessionId)
         return known
     return request.sequence === 0 ? this.#openSession(request) : undefined
@@ -294,8 +293,7 @@ export class ReplicaFetchSessions {
     if (hasMoved) {
       this.#deps.purgatory.checkAndComplete(hosted)
       // For this session, `fetch` or `readUpdate` compares the offsets next.
-      for (let index = 0, each; (each = this.#sessions[index]) !== undefined; index++)
-        if (each !== state) this.#defer(each, hosted, nowMs)
+      for (const each of this.#sessions) if (each !== state) this.#defer(each, hosted, nowMs)
     }
     return verdict.type === 'serve' ? hosted : undefined
   }
@@ -339,8 +337,7 @@ export class ReplicaFetchSessions {
     // The updates are no longer marked in the session, so this fetch must not expire without them.
     state.delayed = undefined
     state.expiryTimer.set(Infinity)
-    if (pending !== undefined)
-      for (const [key, round] of pending) state.pendingRounds.set(key, round)
+    for (const [key, round] of pending) state.pendingRounds.set(key, round)
     if (!session.hasDeferred()) {
       state.watermarkTimer.set(Infinity)
       state.isWatermarkOverdue = false
@@ -362,8 +359,8 @@ export class ReplicaFetchSessions {
 
   /** Collects the updates for a response. Stops at the first disk read, because its size is not known yet. */
   #collect(state: SessionState, { bytesMax, acceptsAtMs }: DelayedFetch): CollectedUpdates {
-    let updates: ReplicaFetched[] = []
-    let pending: [string, PendingRound][] | undefined
+    const updates: ReplicaFetched[] = []
+    const pending: [string, PendingRound][] = []
     let isDue = false
     const mayThrottle = acceptsAtMs !== 0 || this.#deps.throttle.limitsLeader()
     while (state.sentBytes < bytesMax) {
@@ -383,16 +380,14 @@ export class ReplicaFetchSessions {
       if (update === undefined || hosted === undefined) continue
       const confirmations = hosted.state.leader()?.confirmations
       const round = confirmations?.pendingRound(state.session.replicaId)
-      if (confirmations && round !== undefined)
-        pending = withItem(pending, [hosted.key, { confirmations, round }])
+      if (confirmations && round !== undefined) pending.push([hosted.key, { confirmations, round }])
       if (update instanceof Promise)
         return { updates, reading: update, isDue: true, pendingRounds: pending }
-      updates = withItem(updates, update)
+      updates.push(update)
       if (round === undefined && hasOnlyOffsets(update)) continue
       isDue = true
       if (this.#isWatermarkNearlyDue(state)) state.session.markDeferred()
-      for (let index = 0, slice; (slice = update.records[index]) !== undefined; index++)
-        state.sentBytes += slice.length
+      for (const slice of update.records) state.sentBytes += slice.length
     }
     return { updates, isDue, pendingRounds: pending }
   }

@@ -268,7 +268,7 @@ export class ReplicaFetcher {
     this.#rejections.recordSuccess(this.#id.leaderId)
     this.#backoff.reset()
     this.#applyingCount = 1 // Holds back the next fetch until every update has started.
-    for (let index = 0, fetched; (fetched = partitions[index]) !== undefined; index++) {
+    for (const fetched of partitions) {
       const entry = this.#partitions.get(fetched)
       if (entry === undefined) continue
       const { hosted, sent } = entry

@@ -31,7 +31,7 @@ export function withRequestLimits(handler: RequestHandler): RequestHandler {
   return {
     handle: (api, request, context) => {
       const checks = checksOf(api)
-      for (let index = 0, check; (check = checks[index]) !== undefined; index++) {
+      for (const check of checks) {
         const rejection = check(request)
         if (rejection !== undefined) return Promise.resolve(rejection)
       }

@@ -155,8 +155,7 @@ export class GroupCommit {
     const { file } = head.generation.file
     file.submit({ position: head.position, slices, cacheMode }, this.#onPartWritten)
     // While the disk is busy, copy small appends out of the large network frames that they arrived in.
-    for (let index = 0, write; (write = journaled[index]) !== undefined; index++) {
-      const { entry } = write
+    for (const { entry } of journaled) {
       const detached = entry?.tail.detach(entry)
       if (detached !== undefined) this.#detached.push(detached)
     }
@@ -181,7 +180,7 @@ export class GroupCommit {
     const atMs = longTermOf(clock).nowMs()
     if (this.ring.mode === 'ack') mark.recordAcknowledged('ack', done.number)
     let heldBytes = 0
-    for (let index = 0, item; (item = journaled[index]) !== undefined; index++) {
+    for (const item of journaled) {
       const { log, entry, truncation } = item
       this.ring.hold(generation)
       if (truncation?.kind === 'start') {
@@ -193,8 +192,7 @@ export class GroupCommit {
       heldBytes += bytes
       advanceDurable(item)
     }
-    for (let index = 0, each; (each = direct[index]) !== undefined; index++)
-      heldBytes -= this.#completeDirect(each, done, atMs)
+    for (const each of direct) heldBytes -= this.#completeDirect(each, done, atMs)
     checkpointer.addHeldBytes(heldBytes)
     if (this.ring.mode === 'interval') interval.recordGroup(done)
     disk.recordWrite(group.bytes)
@@ -203,15 +201,13 @@ export class GroupCommit {
     checkpointer.checkpointEventually(journaled)
     const writes = writesOf(group)
     let appendedBytes = 0
-    for (let index = 0, write; (write = writes[index]) !== undefined; index++) {
-      const { log, entry } = write
+    for (const { log, entry } of writes) {
       log.endOperation()
       appendedBytes += entry?.run.length ?? 0
     }
     this.#batcher.recordStep(appendedBytes, !this.#planner.isEmpty)
     // The listeners come last, because they may read the logs and append to them.
-    for (let index = 0, write; (write = writes[index]) !== undefined; index++)
-      write.onDone(undefined, done)
+    for (const write of writes) write.onDone(undefined, done)
   }
 
   /**

@@ -14,7 +14,6 @@
  * - Each of them is in exactly one group. If one does not fit, it waits, and so does every later write of its log.
  */
 import { present } from '../../../base/assert.ts'
-import { withItem } from '../../../base/short-list.ts'
 import { type CacheMode } from '../../ports/file-store.ts'
 import { paddingOf } from '../files/page-alignment.ts'
 import { type Reservation, type SegmentHandle } from '../files/segment-files.ts'
@@ -83,7 +82,7 @@ interface LogQueue {
 
 /** The writes that a group has taken so far. */
 interface Selection {
-  journaled: WaitingWrite[]
+  readonly journaled: WaitingWrite[]
   readonly direct: DirectWrite[]
   entryCount: number
   bodiesBytes: number
@@ -119,7 +118,7 @@ export class GroupPlanner {
     if (queue.writes.length > 0) queue.writes.push(write)
     else {
       queue.writes = [write]
-      this.#waiting = withItem(this.#waiting, queue)
+      this.#waiting.push(queue)
     }
   }
 
@@ -138,32 +137,30 @@ export class GroupPlanner {
   next(): WriteGroup | undefined {
     const { journaled, direct } = this.#select(this.#isThrottled())
     if (journaled.length === 0 && direct.length === 0) return undefined
-    let entries = new Array<JournalEntry>(journaled.length)
-    // The head, one body for each write, and the padding.
-    const slices = new Array<Uint8Array>(journaled.length + 2)
+    const entries: JournalEntry[] = extentEntriesOf(direct)
+    const bodies: Uint8Array[] = []
     let bodiesBytes = 0
-    for (let index = 0, write; (write = journaled[index]) !== undefined; index++) {
+    for (const write of journaled) {
       const { log, entry, truncation } = write
       const body = entry?.bytes ?? noBytes
-      entries[index] =
+      entries.push(
         entry === undefined
           ? {
               ...present(truncation, 'the truncation of a write without batches'),
               logId: log.logId,
             }
-          : { kind: 'held', logId: log.logId, run: entry.run, position: bodiesBytes }
-      slices[index + 1] = body
+          : { kind: 'held', logId: log.logId, run: entry.run, position: bodiesBytes },
+      )
+      bodies.push(body)
       bodiesBytes += body.length
     }
-    if (direct.length > 0) entries = extentEntriesOf(direct).concat(entries)
     const head = this.#ring.encode(entries, bodiesBytes)
     const isNewGeneration = head.position === 0
     // Checkpoint every log that keeps a journal file other than the newest two in use.
     if (isNewGeneration) this.#deps.checkpointer.checkpointAllSoon(this.#ring.staleGenerations())
     const bytes = head.bytes.length + bodiesBytes
     const padding = paddingOf(bytes)
-    slices[0] = head.bytes
-    slices[journaled.length + 1] = padding
+    const slices = [head.bytes, ...bodies, padding]
     return { journaled, direct, head, slices, bytes: bytes + padding.length }
   }
 
@@ -202,7 +199,7 @@ export class GroupPlanner {
     const directBytesMin = this.#directBytesMin(queues, bodiesBytesMax)
     const isDirect = this.#ring.mode === 'ack' && directBytesMin !== Infinity
     const ordered = isDirect ? uncachedFirst(queues) : queues
-    for (let index = 0, queue; (queue = ordered[index]) !== undefined; index++) {
+    for (const queue of ordered) {
       const { log, appendCount } = queue
       log.setWritesDirectly(queue.appendBytes >= directBytesMin)
       const count = countWithinSegment(queue)
@@ -220,7 +217,7 @@ export class GroupPlanner {
     const { directBytesMin, directSyncBytesMin } = this.#deps.settings
     if (this.#ring.mode !== 'ack') return directBytesMin
     let directBytes = 0
-    for (let index = 0, queue; (queue = queues[index]) !== undefined; index++)
+    for (const queue of queues)
       if (queue.appendBytes >= directBytesMin) directBytes += queue.appendBytes
     // With `ack`, direct writes cost an extra fsync. For a small amount that is slower than writing it twice, to the
     // journal now and to a segment file later. Data that is too large for the journal must still be written directly.
@@ -257,7 +254,7 @@ export class GroupPlanner {
     if (!this.#ring.hasSpace(groupHeadBytes(group.entryCount + 1) + bodiesBytes)) return false
     group.entryCount += 1
     group.bodiesBytes = bodiesBytes
-    group.journaled = withItem(group.journaled, write)
+    group.journaled.push(write)
     return true
   }
 

@@ -122,7 +122,7 @@ export function encodeGroup(
   view.setUint32(48, entries.length)
   view.setUint32(52, options.bodiesBytes)
   view.setUint32(56, header.previousCrc)
-  for (let index = 0, entry; (entry = entries[index]) !== undefined; index++)
+  for (const [index, entry] of entries.entries())
     encodeEntry(view, headerBytes + index * entryBytes, entry)
   const crc = groupCrc(bytes, options.seed)
   view.setUint32(60, crc)

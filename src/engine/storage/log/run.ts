@@ -76,8 +76,7 @@ function summarize(
   let maxTimestampMs = -1
   let headersCrc = 0
   let length = 0
-  for (let index = 0, slice; (slice = slices[index]) !== undefined; index++) {
-    const { bytes, headers, end } = slice
+  for (const { bytes, headers, end } of slices) {
     if (end < bytes.length) return undefined
     length += end
     batchCount += headers.length

@@ -175,7 +175,7 @@ export class LogTail {
       next = part.next
       if (next < entry.run.next) break
     }
-    for (let at = 0, slice; (slice = slices[at]) !== undefined; at++) retainSlice(slice)
+    for (const slice of slices) retainSlice(slice)
     return { slices, nextOffset: next, bytes }
   }
 

@@ -108,8 +108,7 @@ export class Checkpointer {
     const { checkpointBytes, checkpointRoundFactor } = this.#deps.settings
     const mayFillRound = this.#uncheckpointedBytes >= checkpointRoundFactor * checkpointBytes
     let mustWake = false
-    for (let index = 0, write; (write = written[index]) !== undefined; index++) {
-      const { log } = write
+    for (const { log } of written) {
       if (!log.isCheckpointDue(checkpointBytes)) continue
       const isQueued = this.#queue.has(log)
       mustWake ||= !isQueued || mayFillRound || holdsQuarterSegment(log)
