@@ -1,6 +1,6 @@
 /**
  * Preloaded into each broker by `work-counter.ts`. On every SIGWINCH it writes what the main thread has done since the
- * previous one. Counting calls turns off V8's optimizer, so the heap figure is an upper bound.
+ * previous one. Counting calls turns off V8's optimizer, so a process counts either calls and promises, or its heap.
  */
 import { renameSync, writeFileSync } from 'node:fs'
 import { type HeapProfiler, type Profiler, Session } from 'node:inspector'
@@ -36,24 +36,27 @@ function count(reportDirectory: string): void {
   let promiseCount = 0
   let isSampling = false
   session.connect()
-  post('Profiler.enable')
-  post('Profiler.startPreciseCoverage', { callCount: true })
-  promiseHooks.onInit(() => (promiseCount += 1))
+  const countsHeap = process.env['WORK_KIND'] === 'heap'
+  if (!countsHeap) {
+    post('Profiler.enable')
+    post('Profiler.startPreciseCoverage', { callCount: true })
+    promiseHooks.onInit(() => (promiseCount += 1))
+  }
   process.on('SIGWINCH', () => {
     const heap = isSampling
       ? (post('HeapProfiler.stopSampling') as HeapProfiler.StopSamplingReturnType)
       : undefined
-    const { result } = post(
-      'Profiler.takePreciseCoverage',
-    ) as Profiler.TakePreciseCoverageReturnType
+    const { result } = countsHeap
+      ? { result: [] }
+      : (post('Profiler.takePreciseCoverage') as Profiler.TakePreciseCoverageReturnType)
     const bytes = new Map<string, number>()
     if (heap !== undefined) addBytes(bytes, heap.profile.head, '')
     const report: WorkReport = { calls: callsOf(result), promiseCount, heap: [...bytes] }
     const path = `${reportDirectory}/${process.pid}`
     writeFileSync(`${path}.new`, JSON.stringify(report))
-    post('Profiler.takePreciseCoverage') // Discards the calls of this report, before its result could count as heap.
-    startSampling()
-    isSampling = true
+    if (countsHeap) startSampling()
+    else post('Profiler.takePreciseCoverage') // Discards the calls of this report.
+    isSampling = countsHeap
     promiseCount = 0
     renameSync(`${path}.new`, path)
   })

@@ -1,5 +1,5 @@
 /**
- * Counts the work that three brokers do for one operation: function calls, distinct functions, promises and heap
+ * Counts the work that three brokers do for one operation: function calls and promises, or heap
  * allocation. Unlike CPU time, these counts hardly depend on the host or its load.
  */
 import { existsSync, readFileSync, rmSync } from 'node:fs'
@@ -19,11 +19,9 @@ import type { WorkReport } from './count-hook.ts'
 /** The work of one operation, summed over the brokers. */
 export interface Work {
   readonly callCount: number
-  /** The functions that run for at least every second operation. */
-  readonly functionCount: number
   readonly promiseCount: number
   readonly heapKiB: number
-  /** The calls per operation of each of those functions. */
+  /** The calls per operation of each function that runs for at least every second one. */
   readonly functions: ReadonlyMap<string, number>
   /** The bytes that each function allocates per operation. */
   readonly allocations: ReadonlyMap<string, number>
@@ -34,7 +32,12 @@ interface Window {
   readonly reports: readonly WorkReport[]
 }
 
-const warmUpCount = 60
+/** The counts that each kind of counter takes. Only the heap counter leaves V8's optimizer on. */
+export const workKinds = { calls: ['callCount', 'promiseCount'], heap: ['heapKiB'] } as const
+export type WorkKind = keyof typeof workKinds
+
+/** A broker optimizes a function after about 1,000 calls. */
+const warmUpCounts = { calls: 60, heap: 2000 }
 const windowCount = 3
 const operationsPerWindow = 100
 const idleMs = 1000
@@ -46,20 +49,22 @@ const reportLimitMs = 60_000
 export class WorkCounter implements AsyncDisposable {
   readonly running: TemporaryCluster
   readonly #directory: string
+  readonly #kind: WorkKind
   readonly #sources = new Map<string, string>()
   #startMs = 0
 
-  private constructor(running: TemporaryCluster, directory: string) {
+  private constructor(running: TemporaryCluster, directory: string, kind: WorkKind) {
+    this.#kind = kind
     this.running = running
     this.#directory = directory
   }
 
-  static async start(): Promise<WorkCounter> {
+  static async start(kind: WorkKind): Promise<WorkCounter> {
     const directory = await mkdtemp(join(tmpdir(), 'sluice-work-'))
     const hook = new URL('count-hook.ts', import.meta.url).href
-    const env = { WORK_REPORT_DIR: directory, NODE_OPTIONS: `--import ${hook}` }
+    const env = { WORK_REPORT_DIR: directory, WORK_KIND: kind, NODE_OPTIONS: `--import ${hook}` }
     const set = [longFetchTimeout, 'offsets.topic.num.partitions=1']
-    return new WorkCounter(await startTemporaryCluster({ env, set }), directory)
+    return new WorkCounter(await startTemporaryCluster({ env, set }), directory, kind)
   }
 
   /**
@@ -68,7 +73,7 @@ export class WorkCounter implements AsyncDisposable {
    * `deferredMs` after its last operation.
    */
   async measure(operation: () => Promise<void>, deferredMs = 0): Promise<Work> {
-    for (let index = 0; index < warmUpCount; index++) await operation()
+    for (let index = 0; index < warmUpCounts[this.#kind]; index++) await operation()
     await pause(deferredMs)
     await this.#endWindow()
     const busy: Window[] = []
@@ -100,9 +105,9 @@ export class WorkCounter implements AsyncDisposable {
         throw new Error(`The idle cluster keeps making over ${idleCallCountMax} calls per second.`)
       await pause(idleMs)
       const window = await this.#endWindow()
-      if (callCountOf(window) <= idleCallCountMax) idle.push(window)
+      if (totalOf(window, 'calls') <= idleCallCountMax) idle.push(window)
     }
-    return idle.sort((left, right) => callCountOf(left) - callCountOf(right))[0]
+    return idle.sort((left, right) => totalOf(left, this.#kind) - totalOf(right, this.#kind))[0]
   }
 
   async #endWindow(): Promise<Window> {
@@ -145,7 +150,6 @@ export class WorkCounter implements AsyncDisposable {
     const frequent = [...calls].filter(([, count]) => count >= 0.5)
     return {
       callCount: sumOf(calls),
-      functionCount: frequent.length,
       promiseCount: sumOf(totalsOf(({ promiseCount }) => [['', promiseCount]])),
       heapKiB: sumOf(allocations) / 1024,
       functions: new Map(frequent.map(([key, count]) => [this.#describe(key), count])),
@@ -164,8 +168,9 @@ export class WorkCounter implements AsyncDisposable {
   }
 }
 
-function callCountOf({ reports }: Window): number {
-  return reports.flatMap(({ calls }) => calls).reduce((sum, [, , , count]) => sum + count, 0)
+function totalOf({ reports }: Window, kind: WorkKind): number {
+  const counts = reports.flatMap((report) => report[kind].map((row) => Number(row.at(-1))))
+  return counts.reduce((sum, count) => sum + count, 0)
 }
 
 function sumOf(counts: ReadonlyMap<string, number>): number {

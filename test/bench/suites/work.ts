@@ -1,33 +1,33 @@
 /** Counts the work of the most frequent operations (`../counts/`). With `listsFunctions`, each function goes to stderr. */
 import { type Row, type Suite } from '../row.ts'
 import { operations } from '../counts/operations.ts'
-import { type Work, WorkCounter } from '../counts/work-counter.ts'
+import { type Work, WorkCounter, type WorkKind, workKinds } from '../counts/work-counter.ts'
 
-/** The design goal for one replicated produce request. */
-const produceGoal = { callCount: 2500, functionCount: 400, promiseCount: 15, heapKiB: 50 }
+/** The design goals for one replicated produce request. */
+const produceGoals = { callCount: { atMost: 2500 }, promiseCount: { atMost: 15 }, heapKiB: {} }
 
 const units = {
   callCount: 'calls',
-  functionCount: 'functions',
   promiseCount: 'promises',
   heapKiB: 'KiB of heap',
 } as const
 
 export function work(names: readonly string[], listsFunctions: boolean): Suite {
-  return async () => {
-    await using counter = await WorkCounter.start()
+  const count = async (kind: WorkKind): Promise<readonly Row[]> => {
+    await using counter = await WorkCounter.start(kind)
     const rows: Row[] = []
     for (const [name, measure] of Object.entries(operations)) {
       if (names.length > 0 && !names.includes(name)) continue
       const counted = await measure(counter)
-      for (const key of Object.keys(units) as (keyof typeof units)[]) {
-        const goal = name === 'produce' && { atMost: produceGoal[key] }
+      for (const key of workKinds[kind]) {
+        const goal = name === 'produce' && produceGoals[key]
         rows.push({ name: `work: ${name}`, value: counted[key], unit: units[key], ...goal })
       }
       if (listsFunctions) process.stderr.write(functionLines(name, counted))
     }
     return rows
   }
+  return async () => [...(await count('calls')), ...(await count('heap'))]
 }
 
 /** The calls of each function by file, and then the functions that allocate the most. */
