@@ -246,6 +246,30 @@ groups:
           summary: Scheduled records are more than a minute overdue.
           action: Check that their partitions accept writes; sluice doctor names the topics.
           runbook_url: docs/operations/alerts-cluster.md#schedules-do-not-deliver
+      - alert: SluiceQueuePastRetention
+        expr: max(sluice_health_problems{duty="queues",condition="past-retention"}) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: Unfinished jobs keep a log beyond retention.ms.
+          action: Start or resume the workers, purge the queue, or delete its group; sluice doctor names the topics.
+          runbook_url: docs/operations/alerts-cluster.md#retention-and-unfinished-jobs
+      - alert: SluiceQueueNearSizeLimit
+        expr: max(sluice_health_problems{duty="queues",condition="near-size-limit"}) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: retention.bytes may soon delete unfinished jobs.
+          action: Raise retention.bytes, or add workers; sluice doctor names the topics.
+          runbook_url: docs/operations/alerts-cluster.md#retention-and-unfinished-jobs
+      - alert: SluiceQueueJobsDeleted
+        expr: max(sluice_health_problems{duty="queues",condition="jobs-deleted"}) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: retention.bytes has deleted unfinished jobs.
+          action: Raise retention.bytes, and send the jobs again; sluice doctor names the topics.
+          runbook_url: docs/operations/alerts-cluster.md#retention-and-unfinished-jobs
       - alert: SluiceQueueLookaheadFull
         expr: max(sluice_health_problems{duty="queues",condition=~"lookahead-full|lookahead-paused"}) > 0
         for: 15m

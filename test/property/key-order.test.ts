@@ -123,13 +123,13 @@ function take(
   for (;;) {
     const acquirer = { holder: action.holder, countMax: action.countMax - taken.length }
     taken.push(...share.acquire(log, acquirer, rules).flatMap(offsetsOf))
-    const first = share.firstUnindexed(rules) ?? logEndOffset
+    const first = share.order?.firstUnindexed() ?? logEndOffset
     if (taken.length === action.countMax || first >= logEndOffset) return taken
     const last = Math.min(first + 2, log.last)
     const offsets = offsetsOf({ first, last }).filter((at) => keys[at] !== 0)
     // The hashes differ only in their high bits, so they compete for one slot of the index.
     const hashes = offsets.map((at) => (keys[at] ?? 0) * 2 ** 32)
-    share.index({ first, last, offsets, hashes }, rules)
+    share.order?.index({ first, last, offsets, hashes }, rules.nowMs)
   }
 }
 
@@ -152,12 +152,12 @@ test('the same records are acquired as in the model, for any keys, acknowledgeme
         deliveryCountMax: 100,
         releaseWaitMs: () => 0,
         hasDeadLetters: false,
-        order: { concurrency, lookaheadCount: 100 },
         isExclusive: true,
       })
       let share = new SharePartition(initialShare(0), context())
       const saved = () => decodeShare(encodeShare(share.saved(model.nowMs, model.nowMs)))
       for (const one of all) {
+        share.setOrder({ concurrency, lookaheadCount: 100 })
         if (one.act === 'take')
           expect(take(share, one, keys, rules())).toEqual(model.take(one, keys, concurrency))
         else if (one.act === 'say') {
@@ -187,34 +187,37 @@ const ordered = (nowMs: number): ShareRules => ({
   deliveryCountMax: 100,
   releaseWaitMs: () => 0,
   hasDeadLetters: false,
-  order: { concurrency: 1, lookaheadCount: 20_000 },
 })
 const worker: Holder = { memberId: 'ann', isWorker: true, lockMs: 60_000, connectionId: 0 }
 
 /** A share-partition that has indexed 2,000 records with keys in rotation, and has delivered the first of each key. */
 function delivering(keyCount: number, holder = worker): SharePartition {
   const share = new SharePartition(initialShare(0), { nowMs: 0, wallMs: 0, logEndOffset: 9999 })
+  share.setOrder({ concurrency: 1, lookaheadCount: 20_000 })
   const read = { first: offset(0), last: offset(1999) }
   const offsets = [...offsetsOf(read)]
-  share.index({ ...read, offsets, hashes: offsets.map((at) => at % keyCount) }, ordered(0))
+  share.order?.index({ ...read, offsets, hashes: offsets.map((at) => at % keyCount) }, 0)
   share.acquire(read, { holder, countMax: Infinity }, ordered(0))
   return share
 }
 
 test('reading keys pauses behind a backlog of many keys, until it shrinks or a time in proportion to the read has passed', () => {
   const share = delivering(800)
-  expect([share.wantsKeys(ordered(499)), share.nextDeadlineMs(0)]).toEqual([false, 500])
-  expect(share.wantsKeys(ordered(500))).toBe(true)
+  expect([share.order?.wantsKeys(ordered(499)), share.nextDeadlineMs(0)]).toEqual([false, 500])
+  expect(share.order?.wantsKeys(ordered(500))).toBe(true)
   // 400 keys still have a blocked record after the first round, and 100 after the second.
   const accept = (first: number, last: number): boolean => {
     const range = { first: offset(first), last: offset(last) }
     share.acknowledge({ ...range, type: 'accept' }, worker, ordered(1))
     share.acquire({ ...range, last: offset(1999) }, { holder: worker, countMax: 800 }, ordered(1))
-    return share.wantsKeys(ordered(1))
+    return share.order?.wantsKeys(ordered(1))
   }
   expect([accept(0, 799), accept(800, 1099)]).toEqual([false, true])
   // Neither a few keys with a backlog nor many keys without one cause a pause.
-  expect([5, 1900].map((count) => delivering(count).wantsKeys(ordered(0)))).toEqual([true, true])
+  expect([5, 1900].map((count) => delivering(count).order?.wantsKeys(ordered(0)))).toEqual([
+    true,
+    true,
+  ])
 })
 
 test.each([
@@ -229,22 +232,24 @@ test.each([
     const share = delivering(200)
     const reports = new Map<number, boolean | undefined>()
     for (let [nowMs, first] = [1000, 2000]; nowMs < 2500; nowMs += everyMs, first += recordCount) {
-      expect(share.wantsKeys(ordered(nowMs))).toBe(true)
+      expect(share.order?.wantsKeys(ordered(nowMs))).toBe(true)
       const read = { first, last: first + recordCount - 1 }
       const offsets = [...offsetsOf(read)]
-      share.index({ ...read, offsets, hashes: offsets.map((at) => at % 200) }, ordered(nowMs))
-      reports.set(nowMs, share.order(ordered(nowMs))?.isHeldUp(nowMs))
+      share.order?.index({ ...read, offsets, hashes: offsets.map((at) => at % 200) }, nowMs)
+      reports.set(nowMs, share.order?.keys.isHeldUp(nowMs))
     }
     for (const [atMs, isHeldUp] of reports) expect(isHeldUp).toBe(isReported && atMs >= 2000)
-    expect(share.order(ordered(3000))?.isHeldUp(3000)).toBe(false)
+    expect(share.order?.keys.isHeldUp(3000)).toBe(false)
   },
 )
 
-test('keys are read until a fetch can have all the records that it wants and that the locks allow', () => {
+test('keys are read until as many records are ready as the locks allow', () => {
   const share = delivering(1900)
   share.acknowledge({ first: offset(0), last: offset(49), type: 'accept' }, worker, ordered(0))
-  expect([50, 51].map((count) => share.wantsKeys(ordered(0), count))).toEqual([false, true])
-  expect(share.wantsKeys({ ...ordered(0), openCountMax: 1900 }, 51)).toBe(false)
+  const wanted = [1900, 1901].map((openCountMax) =>
+    share.order?.wantsKeys({ ...ordered(0), openCountMax }),
+  )
+  expect(wanted).toEqual([false, true])
 })
 
 test('a return from an earlier epoch of a worker unlocks nothing, also on the next leader', () => {

@@ -151,6 +151,18 @@ export const groupsEvents: LogEvents = {
     'The internal topics of a Streams application could not be created.',
     'Fix what `message` names, such as a missing ACL or too few brokers.',
   ),
+  'unfinished-jobs-deleted': warn(
+    '`retention.bytes` deletes `count` jobs that a queue has not finished.',
+    'Raise `retention.bytes`, and send those jobs again.',
+  ),
+  'job-statuses-evicted': warn(
+    'Job statuses and results were deleted before their retention had ended. Logged at most once a minute.',
+    'Return smaller results, or raise `share.coordinator.job.status.max.bytes`.',
+  ),
+  'ordered-topic-expanded': warn(
+    'Partitions were added to the topic of a queue that is ordered by key, so some keys have moved.',
+    'Check whether jobs ran out of order. `sluice.share.key.strict` rejects this while jobs are unfinished.',
+  ),
   'share-records-gone': warn(
     'Records were deleted, usually by retention, before a share group had processed them.',
     "Raise the topic's retention, or add workers. `reason` has the lost offsets.",

@@ -115,6 +115,18 @@ const wordings: { readonly [D in Duty]: Readonly<Record<DutyCondition<D>, Wordin
         `A queue on ${topics} has so many jobs waiting for their keys that the jobs of other keys wait too`,
         'Let the blocking jobs finish, cancel them, or raise the group config sluice.share.key.lookahead. The metric sluice_share_group_lookahead_full names the group.',
       ],
+      'past-retention': ({ topics }) => [
+        `A queue on ${topics} has unfinished jobs that are older than retention.ms, so the log keeps growing`,
+        'Start or resume its workers, purge the queue, or delete its group if it is no longer used. To find the group: sluice group list',
+      ],
+      'near-size-limit': ({ topics }) => [
+        `The backlog of a queue on ${topics} takes more than half of retention.bytes, which also deletes unfinished jobs`,
+        'Raise retention.bytes, add workers, or retry or cancel the oldest jobs.',
+      ],
+      'jobs-deleted': ({ topics }) => [
+        `retention.bytes has deleted unfinished jobs of ${topics}`,
+        'Raise retention.bytes, and send those jobs again. The log event unfinished-jobs-deleted names the group.',
+      ],
       'lookahead-paused': ({ topics }) => [
         `A queue on ${topics} has jobs waiting for so many keys that its leader looks for other keys only slowly`,
         'This ends when those jobs finish or the lookahead is full. Check whether they are slow or being retried. The metric sluice_share_group_lookahead_paused names the group.',

@@ -139,10 +139,12 @@ const changesByApi: { readonly [A in MutatingApi]: ChangesOf<A> } = {
     succeeded(request.groupIds, response.groups).map((name) => onGroup('delete', name)),
 
   'share-group-heartbeat': notAudited,
-  // Of all acknowledgements, only `discard` is administrative. With a report, it cancels one job.
+  // Of all acknowledgements, only `discard` and `retry` are administrative. With a report, a discard cancels one job.
   'share-fetch': ({ request, response, nameOf }) => {
     const discards = request.partitions.flatMap((at) =>
-      at.acknowledgements.filter(({ type }) => type === 'discard').map((ack) => ({ at, ...ack })),
+      at.acknowledgements
+        .filter(({ type }) => type === 'discard' || type === 'retry')
+        .map((ack) => ({ at, ...ack })),
     )
     if (discards.length === 0) return []
     const failed = new Set(
@@ -150,8 +152,10 @@ const changesByApi: { readonly [A in MutatingApi]: ChangesOf<A> } = {
     )
     return discards
       .filter(({ at }) => !failed.has(partitionKeyOf(at)))
-      .map(({ at: { topicId, partition }, first, last, report }) => {
+      .map(({ at: { topicId, partition }, type, first, last, report }) => {
         const name = `${nameOf(topicId) ?? topicId}-${partition}`
+        if (type === 'retry')
+          return onGroup('read', request.groupId, `retry the job at ${name} offset ${first}`)
         const detail =
           report === undefined
             ? `purge ${name} offsets ${first} to ${last}`
@@ -197,6 +201,8 @@ const changesByApi: { readonly [A in MutatingApi]: ChangesOf<A> } = {
 
   'change-scheduled': ({ request, response }) => {
     const { partition, action, ids, deduplicationId, topic = scheduledTopic } = request
+    if (request.releases !== undefined && response.changes.some(({ isDone }) => isDone))
+      return [onTopic('delete', topic, 'release the deduplication IDs of discarded jobs')]
     const selected =
       deduplicationId === undefined
         ? ids.map((id) => scheduleIdOf(partition, id))

@@ -75,6 +75,7 @@ import {
   saveShareState,
   shareFetch,
   shareGroupHeartbeat,
+  readShareBacklogs,
 } from './share-groups.ts'
 import { describeJobs } from './jobs.ts'
 import { streamsGroupHeartbeat } from './streams-groups.ts'
@@ -121,6 +122,7 @@ export const apis = {
   'reset-share-state': resetShareState,
   'describe-jobs': describeJobs,
   'read-jobs': describeJobs,
+  'read-share-backlogs': readShareBacklogs,
   'add-partitions-to-transaction': addPartitionsToTransaction,
   'add-offsets-to-transaction': addOffsetsToTransaction,
   'end-transaction': endTransaction,

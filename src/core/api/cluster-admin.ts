@@ -84,10 +84,16 @@ export const createPartitions = {
       shape({ name: text, partitionCount: count, assignments: nonEmptyList(list(nodeId)) }),
     ),
     validateOnly: flag,
+    /** Overrides `sluice.share.key.strict`. */
+    force: optional(trueOrAbsent),
     pausesAfterwards,
   }),
   /** In request order. */
-  response: shape({ topics: list(shape({ name: text, error: optional(error) })) }),
+  response: shape({
+    topics: list(shape({ name: text, error: optional(error) })),
+    /** Guarantees that the change suspends, such as the order of a queue. */
+    warnings: nonEmptyList(text),
+  }),
 }
 export type CreatePartitionsRequest = Value<typeof createPartitions.request>
 export type CreatePartitionsResponse = Value<typeof createPartitions.response>

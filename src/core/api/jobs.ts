@@ -23,6 +23,8 @@ export const resultBytesMax = 65_536
 export const progressBytesMax = 1024
 const jobErrorLengthMax = 1024
 export const jobRetentionMsMax = 366 * 86_400_000
+/** How many retries of a dead job its ID follows. */
+export const successorsMax = 100
 /** Maximum jobs in one response. */
 export const jobCountMax = 2000
 
@@ -51,6 +53,8 @@ export const jobReport = shape({
   resultError: optional(text),
   /** How long the job's status is kept. */
   retentionMs: optional(count),
+  /** With `retry`: the record of the same topic in which the dead job continues. */
+  successor: optional(shape({ partition, offset })),
 })
 export type JobReport = Value<typeof jobReport>
 
@@ -58,7 +62,7 @@ const jobChange = shape({
   /** The record's offset in the partition that is saved. */
   offset,
   /** `moved` is a move to the retry topic, and `updated` any other change of an unfinished job. */
-  event: enumOf(['updated', 'moved', 'completed', 'dead', 'cancelled']),
+  event: enumOf(['updated', 'moved', 'completed', 'dead', 'cancelled', 'retried']),
   /** For `cancelled`: the state that the record had. Absent if it had left the partition. */
   cancelledIn: optional(jobState),
   report: jobReport,
@@ -98,6 +102,8 @@ const jobDescription = shape({
   cancelledIn: optional(jobState),
   /** The unfinished record of a retry topic that a worker has acquired for this job. */
   retry: optional(shape({ topicId, partition, offset })),
+  /** The job was dead and continues in this record of its topic. Its own state is then `unknown`. */
+  successor: optional(shape({ partition, offset })),
 })
 export type JobDescription = Value<typeof jobDescription>
 
@@ -112,12 +118,18 @@ const offsetCounts = shape({
 })
 export type OffsetCounts = Value<typeof offsetCounts>
 
+/** The jobs from `first` to `last` of one partition, inclusive. */
+export const jobRange = shape({ partition, first: offset, last: offset })
+export type JobRange = Value<typeof jobRange>
+
 /** Both the request of a client, which any broker takes, and its forwarded form, `read-jobs`. */
 export const describeJobs = {
   request: shape({
     groupId: text,
     topicId,
     jobs: list(shape({ partition, offset })),
+    /** Also requests `unfinished`, for the jobs of these partitions below these offsets. */
+    unfinishedBefore: nonEmptyList(shape({ partition, offset })),
     /** Lists the jobs in one state instead, between these offsets of each partition. */
     listing: optional(
       shape({
@@ -130,7 +142,13 @@ export const describeJobs = {
     ),
   }),
   /** For `jobs`, the results of a non-empty prefix. The caller sends another request for the rest. */
-  response: shape({ jobs: list(jobDescription), counts: optional(offsetCounts) }),
+  response: shape({
+    jobs: list(jobDescription),
+    counts: optional(offsetCounts),
+    unfinished: nonEmptyList(jobRange),
+    /** The topic's partition count when the group started to read it, if that is known. */
+    firstPartitionCount: optional(count),
+  }),
 }
 export type DescribeJobsRequest = Value<typeof describeJobs.request>
 export type DescribeJobsResponse = Value<typeof describeJobs.response>

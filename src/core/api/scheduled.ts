@@ -5,6 +5,7 @@
  */
 import { ByteReader, ByteWriter } from '../../base/bytes.ts'
 import { type RecordHeader } from '../record/batch-writer.ts'
+import { jobRange } from './jobs.ts'
 import { truncateUtf8 } from './request-limits.ts'
 import {
   count,
@@ -19,6 +20,7 @@ import {
   text,
   enumOf,
   type Value,
+  nonEmptyList,
 } from './shape.ts'
 
 /** When a record is due: `ms` since the Unix epoch (`at`), or `ms` after the broker received it (`delay`). */
@@ -205,6 +207,8 @@ const scheduledOutcome = shape({
   state: enumOf(['pending', 'due', 'dead', 'delivered', 'cancelled', 'unknown']),
   /** Set if the record was discarded as a duplicate. The other fields then describe the record with this ID. */
   originalId: optional(offset),
+  /** For a `cancelled` record that debouncing has replaced: a later one of the records that replaced each other. */
+  replacedBy: optional(offset),
   /** The destination partition. */
   partition: optional(partition),
   /** Where the record was delivered. */
@@ -222,6 +226,8 @@ export const describeScheduled = {
     /** Records for other topics are `unknown`. */
     topic: text,
     ids: list(offset),
+    /** Describes the record that has this deduplication ID instead, and returns its ID as `originalId`. */
+    deduplicationId: optional(text),
     /** How long the leader may wait while the first record is `due`. */
     waitMsMax: count,
     /** Does not truncate the key and the value of `record`. */
@@ -253,6 +259,11 @@ export const changeScheduled = {
     skipsInDoubt: optional(flag),
     /** Selects the pending record of `topic` with this deduplication ID, instead of `ids`. The response has one result. */
     deduplicationId: optional(text),
+    /**
+     * Instead, ends the deduplication windows of the records that were delivered to these offsets of `topic`. The
+     * response has a result for some of those windows, and the caller repeats the request until it has none.
+     */
+    releases: nonEmptyList(jobRange),
   }),
   /** Results for a non-empty prefix of `ids`. The caller sends another request for the rest. */
   response: shape({ changes: list(scheduledChange) }),

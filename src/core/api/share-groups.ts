@@ -70,8 +70,10 @@ const acknowledgement = shape({
    * - `start`: processing has started. A worker sends this only after a response with `reportsStarts`.
    * - `discard`: never deliver them. The caller need not hold them, or be a member. A record that a member holds is
    *   complete once its lock ends. It needs `metadata.version` 6.
+   * - `retry`: end their redelivery delay or, with a report that has a `successor`, link a dead job to its new record.
+   *   The caller need not be a member. It needs `metadata.version` 9.
    */
-  type: enumOf(['accept', 'release', 'reject', 'renew', 'return', 'start', 'discard']),
+  type: enumOf(['accept', 'release', 'reject', 'renew', 'return', 'start', 'discard', 'retry']),
   /** The delivery being acknowledged, so that a duplicate request does not affect the next delivery. */
   deliveryCount: optional(count),
   /** Delay before released records are redelivered, at most `releaseWaitMsMax` or `orderedWaitMsMax`. */
@@ -87,6 +89,11 @@ export type Acknowledgement = Value<typeof acknowledgement>
  */
 export function isMove({ type, report }: Acknowledgement): boolean {
   return type === 'accept' && report?.delayMs !== undefined
+}
+
+/** Whether the sender need not hold the records. */
+export function isAdministrative({ type }: Acknowledgement): boolean {
+  return type === 'discard' || type === 'retry'
 }
 
 /**
@@ -110,6 +117,8 @@ const sharePartitionFetch = shape({
   wantsNothing: optional(trueOrAbsent),
   /** Where the group starts if it has never consumed the partition. Defaults to `share.auto.offset.reset`. */
   from: optional(enumOf(['earliest', 'latest'])),
+  /** The group does not start on the partition if it has no state there. */
+  needsState: optional(trueOrAbsent),
 })
 export type SharePartitionFetch = Value<typeof sharePartitionFetch>
 
@@ -147,6 +156,17 @@ const sharePartitionFetched = shape({
 })
 export type SharePartitionFetched = Value<typeof sharePartitionFetched>
 
+/** Maximum number of priority levels of a queue. */
+export const priorityLevelsMax = 8
+
+/** One priority level of a worker: its index in the worker's levels, and its weight. */
+const sharePriority = shape({ level: count, weight: count })
+export type SharePriority = Value<typeof sharePriority>
+
+/** A record that occupies its key in all priority levels of its queue. */
+const keyLock = shape({ offset, hash: count })
+export type KeyLock = Value<typeof keyLock>
+
 export const shareFetch = {
   /**
    * Applies the acknowledgements, then waits for records. The broker responds once both the acknowledgements and the
@@ -178,6 +198,8 @@ export const shareFetch = {
         epoch: optional(count),
         /** The worker understands `firstDeliveries`. See `packed-shares.ts`. */
         unpacks: optional(trueOrAbsent),
+        /** Set if the worker has several levels. The group's limits are then shared by weight. */
+        priority: optional(sharePriority),
       }),
     ),
     /** Releases all records that the member still holds on this broker. */
@@ -185,7 +207,12 @@ export const shareFetch = {
     partitions: list(sharePartitionFetch),
   }),
   /** Partitions with acknowledgements, records or an error. */
-  response: shape({ lockMs: count, partitions: list(sharePartitionFetched) }),
+  response: shape({
+    lockMs: count,
+    partitions: list(sharePartitionFetched),
+    /** For a request with a `priority`: records are available, and only the group's limits hold them back. */
+    isLimited: optional(trueOrAbsent),
+  }),
 }
 export type ShareFetchRequest = Value<typeof shareFetch.request>
 export type ShareFetchResponse = Value<typeof shareFetch.response>
@@ -273,6 +300,8 @@ export const claimShareState = {
         logStartOffset: offset,
         /** The topic's current partition count. */
         partitionCount: count,
+        /** The claim fails if the group has no state for this partition. */
+        needsState: optional(trueOrAbsent),
       }),
     ),
   }),
@@ -307,6 +336,12 @@ export const saveShareState = {
         /** With `limits`: the additional permits that it requests. */
         wantedPermitCount: optional(count),
         jobs: optional(jobChanges),
+        /** The level for which workers last fetched from the partition. */
+        priority: optional(sharePriority),
+        /** The state is that of the last successful save, so it is stored only together with a grant. */
+        isUnchanged: optional(trueOrAbsent),
+        /** Records that are in the state's key locks but not yet delivered, or that wait for their key. */
+        keyRequests: optional(shape({ concurrency: count, locks: list(keyLock) })),
       }),
     ),
     /** Present if the leader needs a permit for each record that it acquires. */
@@ -315,7 +350,12 @@ export const saveShareState = {
     waitMsMax: optional(count),
   }),
   /** In request order. FENCED_LEADER_EPOCH means that the writer has lost ownership. */
-  response: shape({ partitions: list(partitionOutcome), grantedCounts: nonEmptyList(count) }),
+  response: shape({
+    partitions: list(partitionOutcome),
+    grantedCounts: nonEmptyList(count),
+    /** The `keyRequests` whose keys other partitions are using. */
+    busyKeys: nonEmptyList(shape({ offsets: list(offset) })),
+  }),
 }
 export type SaveShareStateRequest = Value<typeof saveShareState.request>
 export type SaveShareStateResponse = Value<typeof saveShareState.response>
@@ -345,3 +385,26 @@ export const resetShareState = {
 }
 export type ResetShareStateRequest = Value<typeof resetShareState.request>
 export type ResetShareStateResponse = Value<typeof resetShareState.response>
+
+/** Where the unfinished records of one share-partition begin. */
+const shareBacklog = shape({
+  groupId: text,
+  topicId,
+  partition,
+  /** The share-partition start offset. */
+  startOffset: offset,
+  /** The same, or lower if an earlier job continues in another record, as in the retry topic. */
+  firstJobOffset: offset,
+  /** See `SavedShare`. */
+  isQueue: optional(trueOrAbsent),
+  state: optional(copiedBytes),
+})
+export type ShareBacklog = Value<typeof shareBacklog>
+
+export const readShareBacklogs = {
+  /** Reads all groups of one partition of `__share_group_state`. Only the listed topics get a `state`. */
+  request: shape({ partition, detailedTopics: list(shape({ topicId })) }),
+  response: shape({ backlogs: list(shareBacklog) }),
+}
+export type ReadShareBacklogsRequest = Value<typeof readShareBacklogs.request>
+export type ReadShareBacklogsResponse = Value<typeof readShareBacklogs.response>

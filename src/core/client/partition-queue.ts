@@ -144,6 +144,12 @@ export class PartitionQueue<T> {
     return (this.#retries[0]?.batches[0] ?? this.#sealed[0] ?? this.#open)?.createdAtMs
   }
 
+  /** Whether a batch that was created at or before `atMs` is still waiting or in flight. */
+  hasIncompleteUntil(atMs: number): boolean {
+    const times = this.#inFlight.map(({ batches }) => batches[0]?.createdAtMs ?? Infinity)
+    return Math.min(this.oldestAtMs ?? Infinity, ...times) <= atMs
+  }
+
   /** Hints that about `bytes` will be appended in a row, so that the next chunk is large enough for them. */
   expect(bytes: number): void {
     this.#nextChunkBytes = Math.max(this.#nextChunkBytes, bytes)

@@ -1,6 +1,9 @@
-/** Decides whether the share groups that are ordered by key can reach the records of all their keys. */
+/**
+ * Decides whether the share groups that are ordered by key can reach the records of all their keys, and reports
+ * how retention affects unfinished jobs.
+ */
 import { type DutyHealth } from '../api/health.ts'
-import { dutyReport } from './duty-report.ts'
+import { dutyReport, type Symptom } from './duty-report.ts'
 
 /** A share-partition that this broker leads, in a group that is ordered by key. */
 export interface OrderedShare {
@@ -15,15 +18,18 @@ export interface OrderedShare {
   readonly isPaused: boolean
 }
 
-/** Returns undefined if no group is ordered by key. The metrics name the groups, which the caller may not be allowed to see. */
-export function queueHealth(shares: readonly OrderedShare[]): DutyHealth | undefined {
-  if (shares.length === 0) return undefined
+/** Returns undefined if there is nothing to watch. The metrics name the groups, which the caller may not be allowed to see. */
+export function queueHealth(
+  shares: readonly OrderedShare[],
+  retention: readonly Symptom<'queues'>[],
+): DutyHealth | undefined {
+  if (shares.length + retention.length === 0) return undefined
   const held = shares.filter(({ isStalled, isPaused }) => isStalled || isPaused)
-  return dutyReport(
-    'queues',
-    held.map(({ topic, isStalled }) => ({
+  return dutyReport('queues', [
+    ...held.map(({ topic, isStalled }): Symptom<'queues'> => ({
       condition: isStalled ? 'lookahead-full' : 'lookahead-paused',
       topic,
     })),
-  )
+    ...retention,
+  ])
 }

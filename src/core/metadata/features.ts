@@ -53,6 +53,17 @@ export const queueLimitsLevel = 6
 /** Enables job statuses. Older partition leaders write none, so their failed jobs would read as completed. */
 export const jobStatusLevel = 6
 
+/**
+ * Enables the guarantees that span a job's life: retention that spares unfinished jobs, key locks across priority
+ * levels, and IDs that follow a retried or replaced job. Older builds cannot read those statuses and receipts.
+ */
+export const jobLifecycleLevel = 9
+
+/** Whether the cluster may use the features of {@link jobLifecycleLevel}. */
+export function supportsJobLifecycle(image: MetadataImage): boolean {
+  return (image.features.get(metadataVersionFeature) ?? firstLevel.min) >= jobLifecycleLevel
+}
+
 /** Enables `sluice.deletion.protection`, which older controllers and partition leaders would ignore. */
 export const protectionLevel = 8
 

@@ -22,6 +22,8 @@ export interface Retention {
   readonly retentionBytes: number
   /** Records at or above this offset are never deleted. */
   readonly highWatermark: Offset
+  /** Records at or above this offset are unfinished jobs, which only the size limit deletes. */
+  readonly spareFrom?: number
   /** Returns a segment's age. Segments are keyed by end offset, so one that grew is as old as its newest record. */
   readonly ageOf: AgeOf
 }
@@ -29,13 +31,13 @@ export interface Retention {
 /** Returns the new log start offset, or undefined if nothing is deleted. `segments` is ordered oldest first. */
 export function planRetention(
   segments: readonly RetainedSegment[],
-  { retentionMs, retentionBytes, highWatermark, ageOf }: Retention,
+  { retentionMs, retentionBytes, highWatermark, ageOf, spareFrom = Infinity }: Retention,
 ): Offset | undefined {
   const candidates = segments.filter(({ next }) => next <= highWatermark)
   const isExpired = ({ next, maxTimestampMs }: RetainedSegment): boolean =>
     retentionMs >= 0 && ageOf(String(next), storedTimeOf(maxTimestampMs)) > retentionMs
   // Query every segment, because the first query starts tracking its age.
-  const expired = candidates.map(isExpired)
+  const expired = candidates.map((segment) => isExpired(segment) && segment.next <= spareFrom)
   const firstUnexpired = candidates.findIndex(
     ({ maxTimestampMs }, at) => maxTimestampMs >= 0 && expired[at] === false,
   )

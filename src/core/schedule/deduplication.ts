@@ -8,6 +8,7 @@
  */
 import { present } from '../../base/assert.ts'
 import { type Offset } from '../../base/id.ts'
+import { supportsJobLifecycle } from '../metadata/features.ts'
 import { type Entry } from './entry.ts'
 import { windowEndOf } from './receipts.ts'
 import { deduplicationKey, type ClockStamp } from './records.ts'
@@ -41,7 +42,11 @@ export function resolveIncoming(round: Round, stored: StoredEntry): void {
       round.deadLetter(stored, `it may not replace another sender's record: ${denial.message}`)
       return
     }
-    round.remove(holder, { outcome: 'cancelled' })
+    const isLinked = supportsJobLifecycle(round.validator.image)
+    round.remove(
+      holder,
+      isLinked ? { outcome: 'replaced', replacedBy: id } : { outcome: 'cancelled' },
+    )
   }
   const pending = { ...entry, kind, incoming: undefined }
   round.write(id, withMaximumWait(pending, replaces ? holder.entry : undefined, round.now))

@@ -19,7 +19,7 @@ import { type RecordHeader } from '../record/batch-writer.ts'
 import { readRepeat, writeRepeat, type Repeat } from './repeat.ts'
 
 const kinds = ['at', 'delay', 'dead', 'incoming', 'repeat', 'receipt'] as const
-const receiptOutcomes = ['delivered', 'duplicate', 'cancelled'] as const
+const receiptOutcomes = ['delivered', 'duplicate', 'cancelled', 'replaced'] as const
 
 /**
  * `at` is due at a wall-clock time, `delay` is due at an elapsed time (see `schedule-clock.ts`), and `dead` is a dead
@@ -81,6 +81,7 @@ export type Receipt =
   | { readonly outcome: 'delivered'; readonly offset: Offset | undefined }
   | { readonly outcome: 'duplicate'; readonly originalId: Offset }
   | { readonly outcome: 'cancelled' }
+  | { readonly outcome: 'replaced'; readonly replacedBy: Offset }
 
 /** What becomes of an incoming entry. */
 interface Incoming {
@@ -204,6 +205,7 @@ function writeReceipt(writer: ByteWriter, receipt: Receipt): void {
   writer.uint8(receiptOutcomes.indexOf(receipt.outcome))
   if (receipt.outcome === 'delivered') writer.varint(receipt.offset ?? -1)
   if (receipt.outcome === 'duplicate') writer.varint(receipt.originalId)
+  if (receipt.outcome === 'replaced') writer.varint(receipt.replacedBy)
 }
 
 function readReceipt(reader: ByteReader): Receipt {
@@ -212,6 +214,7 @@ function readReceipt(reader: ByteReader): Receipt {
   if (outcome === 'cancelled') return { outcome }
   const at = reader.varint()
   if (outcome === 'duplicate') return { outcome, originalId: offset(at) }
+  if (outcome === 'replaced') return { outcome, replacedBy: offset(at) }
   return { outcome, offset: at < 0 ? undefined : offset(at) }
 }
 

@@ -11,8 +11,9 @@ import { type ScheduledOutcome } from '../api/scheduled.ts'
 import { topicResource } from '../config/effective-config.ts'
 import { originsKey, parseOrigins, partitionOrigins } from '../config/record-origins.ts'
 import { receiptKey } from '../config/settings/schedule-settings.ts'
-import { jobOptionsLevel, requireLevel } from '../metadata/features.ts'
+import { jobOptionsLevel, requireLevel, supportsJobLifecycle } from '../metadata/features.ts'
 import { type MetadataImage } from '../metadata/image/image.ts'
+import { hasJobIdPlaceholder } from '../record/job-id-header.ts'
 import { retryHeaderName } from '../record/retry-headers.ts'
 import { type Entry, type Receipt, type Sender } from './entry.ts'
 import { type EntryValidator } from './entry-validator.ts'
@@ -28,6 +29,7 @@ const expiryStepMs = 10_000
 const defaultRetentionMs = 86_400_000
 /** The part of `scheduled.pending.max.records` above which only requested receipts are written. */
 const defaultShare = 0.1
+const replacementStepsMax = 16
 
 /**
  * Returns how long an entry's topic keeps its receipt, in a partition that has `receiptCount`. By default only the possible
@@ -40,6 +42,9 @@ export function topicRetentionMsOf(
 ): number {
   const { image } = validator
   const ms = validator.config(entry.topic)[receiptKey]
+  // Such a job has no other ID.
+  if (ms <= 0 && hasJobIdPlaceholder(entry.headers) && supportsJobLifecycle(image))
+    return defaultRetentionMs
   if (ms === 0 || (ms < 0 && !image.topicIds.has(shareStateTopic))) return 0
   // A node's default may be set before all nodes can read receipts.
   if (requireLevel(image, jobOptionsLevel, receiptKey) !== undefined) return 0
@@ -110,7 +115,10 @@ export function outcomeOfEntry(id: Offset, query: OutcomeQuery): ScheduledOutcom
   return { ...stateOf(read(originalId), query), originalId }
 }
 
-function stateOf(entry: Entry | undefined, { validator, now }: OutcomeQuery): ScheduledOutcome {
+function stateOf(
+  entry: Entry | undefined,
+  { validator, now, read }: OutcomeQuery,
+): ScheduledOutcome {
   if (entry === undefined || entry.kind === 'repeat') return { state: 'unknown' }
   const { kind, dueMs, partition, receipt, reason } = entry
   if (kind === 'dead') return { state: 'dead', partition, reason }
@@ -119,11 +127,24 @@ function stateOf(entry: Entry | undefined, { validator, now }: OutcomeQuery): Sc
     const isThere = offset !== undefined && isInCurrentTopic(validator.image, entry, offset)
     return { state: 'delivered', partition, ...(isThere && { offset }) }
   }
+  if (receipt?.outcome === 'replaced')
+    return { state: 'cancelled', partition, replacedBy: laterReplacement(receipt.replacedBy, read) }
   if (receipt !== undefined) return { state: 'cancelled', partition }
   // A new leader's elapsed time can be slightly behind that of the leader that admitted the record.
   const wasDueAtOnce = kind === 'delay' && dueMs <= (entry.deduplication?.sentAtMs ?? -1)
   const isDue = kind !== 'incoming' && (wasDueAtOnce || dueMs <= dueUpTo(kind, now))
   return { state: isDue ? 'due' : 'pending', partition }
+}
+
+/** Follows the records that replaced each other, for a limited number of steps. */
+export function laterReplacement(first: Offset, read: OutcomeQuery['read']): Offset {
+  let id = first
+  for (let count = 0; count < replacementStepsMax; count++) {
+    const receipt = read(id)?.receipt
+    if (receipt?.outcome !== 'replaced') break
+    id = receipt.replacedBy
+  }
+  return id
 }
 
 /** A recreated topic uses the offset for another record, unless it was restored with the delivered one. */

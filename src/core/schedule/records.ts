@@ -56,6 +56,19 @@ export function deduplicationKey(topicId: TopicId, name: string): Uint8Array {
     .finish()
 }
 
+/**
+ * Names the receipt of the record at an offset of its topic, while that has a deduplication window. It is stored like a
+ * deduplication ID, none of which starts with a zero byte.
+ */
+export function deliveredKey({ topicId, partition }: Target, at: number): Uint8Array {
+  return new ByteWriter(32)
+    .bytes(deduplicationKey(topicId, ''))
+    .uint8(0)
+    .int32(partition)
+    .int64(at)
+    .finish()
+}
+
 /** A schedule belongs to a topic name, so it outlives its topic. With an empty name, this is a prefix of the topic's keys. */
 export function scheduleKey(topic: string, name: string): Uint8Array {
   return new ByteWriter(64).uint8(keyTypes.schedule).text(topic).bytes(utf8(name)).finish()

@@ -15,6 +15,7 @@ import { assert } from '../../base/assert.ts'
 import { offset, type Offset, partitionKey } from '../../base/id.ts'
 import { type ItemError, type Rejection } from '../api/error-code.ts'
 import { type ChangeScheduledRequest, type ScheduledChange } from '../api/scheduled.ts'
+import { supportsJobLifecycle } from '../metadata/features.ts'
 import {
   decodeEntry,
   encodeEntry,
@@ -34,6 +35,7 @@ import {
   scheduleKey,
   type ScheduleRecord,
   type DeliveryBatch,
+  deliveredKey,
 } from './records.ts'
 import { type ClockReading, dueUpTo } from './schedule-clock.ts'
 import { nameOf, type Lane, type LaneRow, type Schedule } from './schedule.ts'
@@ -203,13 +205,36 @@ export class Round {
     const receiptCount = this.#schedule.sharedLane('receipt')?.count ?? 0
     const retentionMs = topicRetentionMsOf(entry, this.#validator, receiptCount)
     this.write(id, receiptOf(entry, receipt, this.#now, retentionMs))
-    if (receipt.outcome !== 'duplicate') this.#markSchedule(entry, receipt)
+    const key = deliveredKeyOf(entry, receipt)
+    if (key !== undefined && supportsJobLifecycle(this.#validator.image)) this.assign(key, id)
+    if (receipt.outcome === 'delivered' || receipt.outcome === 'cancelled')
+      this.#markSchedule(entry, receipt)
   }
 
   /** Deletes a receipt, and releases its deduplication ID. */
   expire(receipt: StoredEntry): void {
-    this.#release(receipt)
+    this.#endWindow(receipt)
     this.write(receipt.id, undefined)
+  }
+
+  /** Frees the deduplication ID of a delivered record whose job was discarded. It needs the permission to cancel it. */
+  releaseWindow(caller: Sender, receipt: StoredEntry): ScheduledChange {
+    const rejection = this.#validator.authorizeChange(caller, receipt.entry)
+    if (rejection !== undefined) return { isDone: false, error: itemErrorOf(rejection) }
+    this.#endWindow(receipt)
+    return { isDone: true }
+  }
+
+  #endWindow(receipt: StoredEntry): void {
+    this.#release(receipt)
+    const key = deliveredKeyOf(receipt.entry, receipt.entry.receipt)
+    if (key !== undefined && this.#idOf(key) === receipt.id) this.assign(key, undefined)
+  }
+
+  /** Returns an entry as it was before this round. */
+  read(id: Offset): Entry | undefined {
+    const bytes = this.#index.read(id)
+    return bytes && decodeEntry(bytes)
   }
 
   /** Whether an entry is in a delivery batch, and may therefore be in its topic. */
@@ -371,6 +396,11 @@ export class Round {
     const name = nameOf(key)
     return this.#names.has(name) ? this.#names.get(name) : this.#index.idOf(key)
   }
+}
+
+function deliveredKeyOf(entry: Entry, receipt: Receipt | undefined): Uint8Array | undefined {
+  const at = receipt?.outcome === 'delivered' && hasWindow(entry) ? receipt.offset : undefined
+  return at === undefined ? undefined : deliveredKey(entry, at)
 }
 
 function inDoubtError({ topic }: Entry): ItemError {

@@ -57,6 +57,7 @@ import { ReplicaFetchSessions } from './replication/replica-fetch-sessions.ts'
 import { ReplicaManager } from './replica-manager.ts'
 import { RegistrationState } from './registration-state.ts'
 import { type SchemaRegistry } from '../schemas/schema-registry.ts'
+import { JobRetention } from './share/job-retention.ts'
 import { alterCluster, createSchedules, createSchemaRegistry, createTiers } from './wiring.ts'
 import { featureWritePolicies } from './write-policy-wiring.ts'
 import { type ReplicaCheckpoints } from './replica-checkpoints.ts'
@@ -140,6 +141,7 @@ interface BaseDeps {
 
 /** The components that serve the partitions that this broker leads. */
 interface LeaderDeps {
+  readonly jobRetention: JobRetention
   readonly isr: AlterPartitionManager
   readonly storage: StorageFailureHandler
   readonly producerMaintenance: ProducerMaintenance
@@ -349,13 +351,14 @@ function createLeaderDeps({ settings, metadata }: BrokerOptions, base: BaseDeps)
     hasFollowerReads: hasFollowerReads(base.nodeConfig.settings),
   })
   announcer.setFollowers(sessions)
-  return { isr, storage, producerMaintenance, appender, sessions }
+  const jobRetention = new JobRetention(base)
+  return { isr, storage, producerMaintenance, appender, sessions, jobRetention }
 }
 
 function createReplicationDeps(
   { settings, storeCheck, checkpoints }: BrokerOptions,
   base: BaseDeps,
-  { isr, storage, producerMaintenance, sessions }: LeaderDeps,
+  { isr, storage, producerMaintenance, sessions, jobRetention }: LeaderDeps,
 ): ReplicationDeps {
   const {
     ports,
@@ -386,7 +389,7 @@ function createReplicationDeps(
     bytesMax: settings['replica.fetch.response.max.bytes'],
   })
   announcer.setLeaders(fetchers)
-  const tiers = storeCheck && createTiers({ ...base, storage }, storeCheck)
+  const tiers = storeCheck && createTiers({ ...base, storage, jobRetention }, storeCheck)
   const remote = tiers ?? new MissingStore(() => base.metadata.current(), nodeConfig)
   const replicas = new ReplicaManager({
     ...base,

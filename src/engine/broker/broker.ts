@@ -34,6 +34,7 @@ import { forward } from './handlers/forward.ts'
 import { MissingTopicLog } from './handlers/missing-topic-log.ts'
 import { type BrokerState } from './registration-state.ts'
 import { ReplicaCheckpoints } from './replica-checkpoints.ts'
+import { runLeaseExpiry } from './share/lease-expiry.ts'
 import { ShareCoordinator, shareStatePlan } from './share/share-coordinator.ts'
 import { SharePartitionManager } from './share/share-partition-manager.ts'
 import { shareStorage } from './share/share-storage.ts'
@@ -149,6 +150,10 @@ export class Broker {
     background.spawn('groups', async (signal) => groups.run(signal))
     background.spawn('transactions', async (signal) => transactions.run(signal))
     background.spawn('share-states', async (signal) => this.#deps.shares.coordinator.run(signal))
+    background.spawn('share-leases', async (signal) =>
+      runLeaseExpiry(this.#deps, this.#deps.shares.coordinator, signal),
+    )
+    background.spawn('job-retention', async (signal) => this.#deps.jobRetention.run(signal))
     background.spawn('mirrors', async (signal) => this.#deps.mirrors.run(signal))
     background.spawn('schemas', async (signal) => this.#deps.schemas.run(signal))
     background.spawn('backups', async (signal) => this.#deps.backups.run(signal))
@@ -219,9 +224,10 @@ export class Broker {
     return this.#deps.schedules.metrics()
   }
 
-  /** Metrics for the share-partitions that this broker leads. */
+  /** Metrics for the share-partitions that this broker leads or coordinates. */
   shareMetrics(): readonly Metric[] {
-    return this.#deps.shares.leader.metrics()
+    const { shares, jobRetention } = this.#deps
+    return [...shares.leader.metrics(), ...shares.coordinator.metrics(), ...jobRetention.metrics()]
   }
 
   /** See `RemoteLogManager.uploadLagMs`. 0 without an object store. */
@@ -370,6 +376,8 @@ export class Broker {
         ports: this.#options.ports,
         time,
         intervalMs: this.#options.settings['log.retention.check.interval.ms'],
+        prepare: async () => this.#deps.jobRetention.backlogs.refresh(),
+        plan: this.#deps.jobRetention.plan,
         hosted: () => partitions.all(),
         limitRemoval: (hosted, limit) => this.#deps.tableHolds.limit(hosted, limit),
         onChanged: (hosted) => {

@@ -115,7 +115,7 @@ async function sharePositions(
 }
 
 /** Returns undefined unless every partition of `__scheduled` responds, because a partial sum would look like progress. */
-async function fetchScheduledCounts({
+export async function fetchScheduledCounts({
   metadata,
   peerConnections,
 }: Pick<BrokerDeps, 'metadata' | 'peerConnections'>): Promise<

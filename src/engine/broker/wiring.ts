@@ -32,6 +32,7 @@ import { type PeerConnections } from './peer-connections.ts'
 import { type ProducerIdManager } from './producer-id-manager.ts'
 import { type ReplicaManager } from './replica-manager.ts'
 import { type RegistrationState } from './registration-state.ts'
+import { type JobRetention } from './share/job-retention.ts'
 
 const timeoutMs = 10_000
 
@@ -45,6 +46,7 @@ interface TieredStorageDeps extends Pick<
   readonly registrationState: RegistrationState
   readonly announcer: Announcer
   readonly tableHolds: TableHolds
+  readonly jobRetention: JobRetention
 }
 
 export function createTiers(deps: TieredStorageDeps, check: StoreCheck): RemoteLogManager {
@@ -60,6 +62,7 @@ export function createTiers(deps: TieredStorageDeps, check: StoreCheck): RemoteL
     image: () => deps.metadata.current(),
     hosted: () => deps.partitions.all(),
     limitRemoval: (hosted, limit) => deps.tableHolds.limit(hosted, limit),
+    planRetention: deps.jobRetention.plan,
     isServing: () => deps.registrationState.isServing(),
     onPartitionChanged: (hosted) => {
       announcer.partitionChanged(hosted)
@@ -119,6 +122,7 @@ interface SchedulingDeps
   readonly partitions: Partitions
   readonly leaderCalls: LeaderCalls
   readonly producerIds: ProducerIdManager
+  readonly jobRetention: JobRetention
   readonly schemas: SchemaRegistry
 }
 
@@ -138,6 +142,7 @@ export function createSchedules(
       deps.producerIds.take({ deadlineAtMs: ports.clock.nowMs() + timeoutMs, signal }),
     leaderCalls: deps.leaderCalls,
     isJobFinished,
+    mayBeUnfinished: deps.jobRetention.mayBeUnfinished,
     listVersions: async (subject, deadlineAtMs) =>
       deps.schemas.handle('list-schemas', { subject }, { deadlineAtMs }),
   })

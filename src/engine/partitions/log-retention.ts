@@ -5,7 +5,7 @@
  */
 import { type AgeOf, Ages } from '../../base/ages.ts'
 import { type Offset } from '../../base/id.ts'
-import { planRetention } from '../../core/replica/retention-plan.ts'
+import { type RetainedSegment, type Retention } from '../../core/replica/retention-plan.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { type Ports } from '../ports/ports.ts'
 import { longTermOf } from '../runtime/skipped-time.ts'
@@ -16,6 +16,13 @@ import { type HostedPartition } from './hosted-partition.ts'
 /** Lowers the offset before which records may be removed, while an Iceberg table has yet to read them. */
 export type LimitRemoval = (hosted: HostedPartition, limit: Offset) => Offset
 
+/** `planRetention` for one partition, which also regards the unfinished jobs of queues. */
+export type PlanRetention = (
+  hosted: HostedPartition,
+  segments: readonly RetainedSegment[],
+  retention: Retention,
+) => Offset | undefined
+
 export interface LogRetentionDeps {
   readonly ports: Pick<Ports, 'clock' | 'telemetry'>
   /** The clock that determines record ages. */
@@ -23,6 +30,9 @@ export interface LogRetentionDeps {
   readonly intervalMs: number
   readonly hosted: () => Iterable<HostedPartition>
   readonly limitRemoval?: LimitRemoval
+  /** Updates what `plan` knows, before each check. */
+  readonly prepare: () => Promise<void>
+  readonly plan: PlanRetention
   readonly onChanged: (hosted: HostedPartition) => void
 }
 
@@ -31,6 +41,7 @@ export async function runRetention(deps: LogRetentionDeps, signal: AbortSignal):
   const ages = new Ages()
   for (;;) {
     await sleep(longTermOf(deps.ports.clock), deps.intervalMs, signal)
+    if (!signal.aborted) await deps.prepare()
     if (signal.aborted) return
     const ageOf = ages.at(deps.time.now())
     for (const hosted of [...deps.hosted()]) await enforceRetention(deps, hosted, ageOf)
@@ -72,7 +83,7 @@ function planLogStart(
   // For a tiered log, `engine/tiered` advances the start offset, because it knows what has been uploaded.
   if (hosted.remote() !== undefined) return undefined
   const committed = leader.highWatermark()
-  return planRetention(hosted.log.segments(), {
+  return deps.plan(hosted, hosted.log.segments(), {
     retentionMs: config['retention.ms'],
     retentionBytes: config['retention.bytes'],
     highWatermark: deps.limitRemoval?.(hosted, committed) ?? committed,

@@ -189,6 +189,13 @@ export const metricCatalog = {
     'topic',
     'partition',
   ),
+  sluice_share_group_jobs_deleted_total: counter(
+    'Unfinished jobs that retention.bytes has deleted, once for each share group. As in the lag, transaction markers count. Exported by the partition leader.',
+    'topic',
+  ),
+  sluice_share_group_job_statuses_evicted_total: counter(
+    'Job statuses, with their results, that were deleted early because of share.coordinator.job.status.max.bytes. Exported by the share coordinator.',
+  ),
   sluice_share_group_lookahead_full: gauge(
     '1 if sluice.share.key.lookahead is reached, so that later records wait whatever their key. Exported by the partition leader.',
     'consumergroup',

@@ -61,6 +61,26 @@ export function entryChange(
   }
 }
 
+/** Ends the deduplication windows of these receipts. */
+export function windowRelease(
+  ids: readonly Offset[],
+  caller: Sender,
+): Change<ChangeScheduledResponse> {
+  return {
+    principal: caller.principal,
+    isBlocked: () => false,
+    decide: async (round, index) => {
+      const changes: ScheduledChange[] = []
+      for (const id of ids) {
+        await index.yieldIfBusy()
+        const entry = round.read(id)
+        if (entry !== undefined) changes.push(round.releaseWindow(caller, { id, entry }))
+      }
+      return { ok: true, value: { changes } }
+    },
+  }
+}
+
 /** Creates, updates, pauses, resumes, runs or removes a schedule. */
 export function scheduleChange(
   request: ChangeScheduleRequest,

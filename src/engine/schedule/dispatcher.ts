@@ -14,6 +14,7 @@ import { offset, type Epoch } from '../../base/id.ts'
 import { reject, type Outcome, type Rejection } from '../../core/api/error-code.ts'
 import { resolveIncoming, ResolvedTime } from '../../core/schedule/deduplication.ts'
 import { hasShare } from '../../base/fair-share.ts'
+import { expireReceipt } from '../../core/schedule/receipt-expiry.ts'
 import { scheduleCodec, type DeliveryBatch, type ClockStamp } from '../../core/schedule/records.ts'
 import {
   occurrenceCountMax,
@@ -264,7 +265,7 @@ export class Dispatcher {
     const nowMs = this.#resolvedTime.elapsedMs
     if (lane === undefined || nowMs === undefined || lane.first.dueMs > nowMs) return
     for (const { id } of await this.index.dueRows(lane, nowMs, incomingMax.count))
-      round.expire(await this.index.laneEntry(id))
+      expireReceipt(round, await this.index.laneEntry(id), this.#options.deps.mayBeUnfinished)
   }
 
   async #produceOccurrences(round: Round): Promise<void> {

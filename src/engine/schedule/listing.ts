@@ -1,5 +1,6 @@
 /** Lists the entries in the index of one `__scheduled` partition for operators. It runs concurrently with replay. */
-import { offset, type Offset } from '../../base/id.ts'
+import { offset, type Offset, type TopicId, partitionKey } from '../../base/id.ts'
+import { type JobRange } from '../../core/api/jobs.ts'
 import {
   scheduledCountMax,
   type DescribeScheduledRequest,
@@ -13,7 +14,7 @@ import { retryQueueOf } from '../../core/record/retry-headers.ts'
 import { decodeEntry, hasSharedLane, type Entry } from '../../core/schedule/entry.ts'
 import { type EntryValidator } from '../../core/schedule/entry-validator.ts'
 import { outcomeOfEntry, type OutcomeQuery } from '../../core/schedule/receipts.ts'
-import { type ClockStamp } from '../../core/schedule/records.ts'
+import { type ClockStamp, deliveredKey, deduplicationKey } from '../../core/schedule/records.ts'
 import {
   definitionOf,
   describeSchedule,
@@ -124,6 +125,51 @@ export async function describeEntries(
   const atMs = entry.dueMs + now.timeOfDayMs - timeFor(entry.incoming?.kind ?? entry.kind, now)
   const whole = request.isWhole === true && previewOf(entry, Infinity)
   return [{ ...only, record: { ...listedEntry(id, entry, Math.max(0, atMs)), ...whole } }]
+}
+
+/**
+ * Returns some of the receipts with a deduplication window whose records are in these ranges. Returns undefined while a
+ * delivery that may have written such a record has no receipts yet.
+ */
+export async function windowsIn(
+  replica: ScheduleReplica,
+  index: ScheduleIndex,
+  topicId: TopicId,
+  ranges: readonly JobRange[],
+): Promise<readonly Offset[] | undefined> {
+  const { deliveries } = index.schedule
+  const inFlight = ranges.flatMap(
+    ({ partition }) => deliveries.get(partitionKey({ topicId, partition })) ?? [],
+  )
+  const haveEnded = (): boolean =>
+    inFlight.every((one) => deliveries.get(partitionKey(one)) !== one)
+  await replica.until(haveEnded, deliveryWaitMsMax)
+  if (!haveEnded()) return undefined
+  const ids: Offset[] = []
+  for (const { partition, first, last } of ranges) {
+    if (ids.length >= scheduledCountMax) break
+    const from = deliveredKey({ topicId, partition }, first)
+    const to = Uint8Array.of(...deliveredKey({ topicId, partition }, last), 0)
+    if (first <= last)
+      ids.push(...(await index.idsIn({ from, to }, scheduledCountMax - ids.length)))
+  }
+  return ids
+}
+
+/** Like `describeEntries`, for the entry that has a deduplication ID. */
+export async function describeNamed(
+  replica: ScheduleReplica,
+  index: ScheduleIndex,
+  request: Parameters<typeof describeEntries>[2],
+  name: string,
+): Promise<ScheduledOutcome> {
+  const topicId = request.validator.image.topicIds.get(request.topic)
+  const id = topicId === undefined ? undefined : index.idOf(deduplicationKey(topicId, name))
+  if (id === undefined) return { state: 'unknown' }
+  const [outcome] = await describeEntries(replica, index, { ...request, ids: [id] })
+  return outcome === undefined || outcome.state === 'unknown'
+    ? { state: 'unknown' }
+    : { ...outcome, originalId: id }
 }
 
 /** Returns all schedules, those of one topic with the start of their keys and values, or one with its definition. */

@@ -5,6 +5,7 @@ import { type SubjectVersion } from '../../core/api/schemas.ts'
 import { type NodeConfigContext } from '../../core/config/effective-config.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { EntryValidator, type ValidationContext } from '../../core/schedule/entry-validator.ts'
+import { type MayBeUnfinished } from '../../core/schedule/receipt-expiry.ts'
 import { type JobLocation } from '../../core/schedule/repeating.ts'
 import { type Ports } from '../ports/ports.ts'
 import { type Notifier } from '../runtime/notifier.ts'
@@ -23,6 +24,7 @@ export interface ScheduleDeps {
   readonly leaderCalls: LeaderCalls
   /** Queries a share group's coordinator. It fails if the group does not exist. */
   readonly isJobFinished: (job: JobLocation, deadlineAtMs: number) => Promise<Outcome<boolean>>
+  readonly mayBeUnfinished: MayBeUnfinished
   /** Queries the schema registry for the versions of a subject that are not deleted. */
   readonly listVersions: (
     subject: string,

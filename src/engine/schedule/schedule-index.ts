@@ -170,6 +170,14 @@ export class ScheduleIndex {
     return value && namedEntryId(value)
   }
 
+  /** Returns the entries to which up to `countMax` names in a range of keys are assigned. */
+  async idsIn(
+    range: { readonly from: Uint8Array; readonly to: Uint8Array },
+    countMax: number,
+  ): Promise<readonly Offset[]> {
+    return (await this.#store.scan(range, countMax)).map(({ value }) => namedEntryId(value))
+  }
+
   /** Yields to the event loop if many rows have been read since the last time. */
   async yieldIfBusy(): Promise<void> {
     if (this.#shouldYield()) await sleep(this.#options.ports.clock, 0)

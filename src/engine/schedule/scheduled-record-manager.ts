@@ -34,10 +34,17 @@ import { problemOf } from '../../core/schedule/schedule-state.ts'
 import { type Lane } from '../../core/schedule/schedule.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { type Metric, metric } from '../ports/telemetry.ts'
-import { entryChange, noChange, scheduleChange } from './changes.ts'
+import { entryChange, noChange, scheduleChange, windowRelease } from './changes.ts'
 import { notLeader, type Dispatcher, type OccurrenceHooks } from './dispatcher.ts'
 import { decideDryRun } from './dry-run.ts'
-import { countsOf, describeEntries, listEntries, listSchedules } from './listing.ts'
+import {
+  countsOf,
+  describeEntries,
+  listEntries,
+  listSchedules,
+  windowsIn,
+  describeNamed,
+} from './listing.ts'
 import { newEntryValidator, type ScheduleLog, type ScheduleDeps } from './schedule-deps.ts'
 import { ignoreFault, indexDirectoryName, ScheduleReplica } from './schedule-replica.ts'
 import { SchemaIds } from './schema-ids.ts'
@@ -155,7 +162,10 @@ export class ScheduledRecordManager {
     const validator = newEntryValidator(this.#deps)
     const query = { ...request, ids, caller: context, validator }
     return readIndex(async () => ({
-      outcomes: await describeEntries(replica, dispatcher.index, query),
+      outcomes:
+        request.deduplicationId === undefined
+          ? await describeEntries(replica, dispatcher.index, query)
+          : [await describeNamed(replica, dispatcher.index, query, request.deduplicationId)],
     }))
   }
 
@@ -177,6 +187,7 @@ export class ScheduledRecordManager {
     request: ChangeScheduledRequest,
     context: RequestContext,
   ): Promise<Outcome<ChangeScheduledResponse>> {
+    if (request.releases !== undefined) return this.#release(request, context)
     const { deduplicationId, topic, ids } = request
     if (deduplicationId !== undefined) {
       const problem =
@@ -194,6 +205,30 @@ export class ScheduledRecordManager {
       if (rejection !== undefined) return rejection
     }
     return dispatcher.change(entryChange(request, context), context.deadlineAtMs)
+  }
+
+  async #release(
+    { partition, topic = '', releases = [] }: ChangeScheduledRequest,
+    context: RequestContext,
+  ): Promise<Outcome<ChangeScheduledResponse>> {
+    if (releases.length > scheduledCountMax)
+      return reject(
+        'INVALID_REQUEST',
+        `a request may release at most ${scheduledCountMax} ranges: send several`,
+      )
+    const validator = newEntryValidator(this.#deps)
+    const denial = validator.authorize(context, 'describe', topic)
+    if (denial !== undefined) return denial
+    const topicId = validator.image.topicIds.get(topic)
+    if (topicId === undefined) return { ok: true, value: { changes: [] } }
+    const found = await this.#upToDate(partition, context)
+    if (!found.ok) return found
+    const { replica, dispatcher } = found.value
+    const ids = await readIndex(async () => windowsIn(replica, dispatcher.index, topicId, releases))
+    if (!ids.ok) return ids
+    if (ids.value === undefined) return reject('NOT_READY', `a delivery to ${topic} is in flight`)
+    if (ids.value.length === 0) return { ok: true, value: { changes: [] } }
+    return dispatcher.change(windowRelease(ids.value, context), context.deadlineAtMs)
   }
 
   async changeSchedule(

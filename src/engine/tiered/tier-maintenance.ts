@@ -156,7 +156,8 @@ export class TierMaintenance {
     const ageOf = this.#totalAges.at(time.now())
     const parts = [...manifest.objects, ...notUploaded(manifest, hosted.log.segments())]
     const highWatermark = this.#deps.limitRemoval(hosted, leader.highWatermark())
-    const start = planRetention(parts, { ...total, highWatermark, ageOf }) ?? manifest.start
+    const start =
+      this.#deps.planRetention(hosted, parts, { ...total, highWatermark, ageOf }) ?? manifest.start
     const keepMs = dynamicSetting(image(), nodeConfig, 'remote.log.keep.after.delete.ms')
     const setAside = manifest.setAside.filter(({ name, atMs }) => ageOf(name, atMs) < keepMs)
     this.#totalAges.sweep()

@@ -21,8 +21,8 @@ export const queueLimitMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'limits: a new leader delivers records before it has read their keys',
-    file: partition,
-    find: 'inFlight.last < indexedTo &&',
+    file: `${share}/ordered-availability.ts`,
+    find: 'range.last < indexedTo &&',
     replacement: '',
   },
   {

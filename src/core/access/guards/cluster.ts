@@ -107,7 +107,7 @@ export const createPartitions: Guard<'create-partitions'> = (access, request) =>
   const { allowed, merge } = split
   return {
     ...(allowed.length > 0 && { request: { ...request, topics: allowed } }),
-    complete: (response) => ({ topics: merge(response?.topics ?? []) }),
+    complete: (response) => ({ ...response, topics: merge(response?.topics ?? []) }),
   }
 }
 

@@ -13,7 +13,7 @@ import {
   topicResource,
 } from '../effective-config.ts'
 import { coordinatorSettings } from './coordinator-settings.ts'
-import { queueLimitSettings } from './queue-limits.ts'
+import { queueLimitSettings, queueProtectionSettings } from './queue-limits.ts'
 import { shareSettings } from './share-settings.ts'
 import { ignoredDoc, isSettingKey } from './topic-settings.ts'
 import { parseStoredValue, printSettingValue, type SettingValue } from '../value.ts'
@@ -116,7 +116,12 @@ const laterKafkaSettings = {
   ),
 } as const
 
-const declared = { ...kafka43Settings, ...laterKafkaSettings, ...queueLimitSettings }
+const declared = {
+  ...kafka43Settings,
+  ...laterKafkaSettings,
+  ...queueLimitSettings,
+  ...queueProtectionSettings,
+}
 
 export const groupSettings: Readonly<Record<string, Setting>> = declared
 

@@ -39,6 +39,20 @@ export const queueLimitSettings = {
   ),
 } as const
 
+/** The group configs that protect unfinished jobs. They need `metadata.version` 9. */
+export const queueProtectionSettings = {
+  'sluice.share.retain.unfinished': boolean(
+    'dynamic',
+    true,
+    'Whether retention.ms spares the records that this share group has not finished. Applies once an SDK worker has fetched for the group, or any member has fetched under a pause or a limit.',
+  ),
+  'sluice.share.key.strict': boolean(
+    'dynamic',
+    false,
+    'With sluice.share.key.concurrency: whether adding partitions to a topic is rejected while this share group has unfinished records in it. Otherwise it causes a warning.',
+  ),
+} as const
+
 /** The limits that the brokers enforce for a queue's share group. An absent limit is off. */
 export interface QueueLimits {
   /** Whether the brokers deliver no jobs. */

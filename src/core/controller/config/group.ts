@@ -6,8 +6,13 @@ import {
   heartbeatIntervalMsOf,
   validateDeadLetterTopic,
 } from '../../config/settings/group-settings.ts'
-import { queueLimitSettings } from '../../config/settings/queue-limits.ts'
-import { queueLimitsLevel, requireExtensions, requireLevel } from '../../metadata/features.ts'
+import { queueLimitSettings, queueProtectionSettings } from '../../config/settings/queue-limits.ts'
+import {
+  queueLimitsLevel,
+  requireExtensions,
+  requireLevel,
+  jobLifecycleLevel,
+} from '../../metadata/features.ts'
 import { type MetadataImage } from '../../metadata/image/image.ts'
 import { type ConfigRecord } from '../../metadata/records/config.ts'
 import { type ClusterView, Draft } from '../decision.ts'
@@ -27,7 +32,10 @@ export function rejectGroupChanges(
   for (const { key, value } of changes) {
     if (value === undefined) continue
     const unsupported =
-      key in queueLimitSettings ? requireLevel(view.image, queueLimitsLevel, key) : undefined
+      (key in queueLimitSettings ? requireLevel(view.image, queueLimitsLevel, key) : undefined) ??
+      (key in queueProtectionSettings
+        ? requireLevel(view.image, jobLifecycleLevel, key)
+        : undefined)
     if (unsupported !== undefined) return unsupported
     if (key !== 'errors.deadletterqueue.topic.name' || value === '') continue
     const why = validateDeadLetterTopic(view.image, value)

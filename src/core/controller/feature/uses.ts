@@ -16,6 +16,7 @@ import {
   schedulesLevel,
   securityLevel,
   tablesLevel,
+  jobLifecycleLevel,
 } from '../../metadata/features.ts'
 import { type MetadataImage } from '../../metadata/image/image.ts'
 import { isReassigning } from '../../metadata/image/reassignment.ts'
@@ -169,6 +170,12 @@ const uses: readonly FeatureUse[] = [
     isUsedIn: ({ topicIds }) => topicIds.has(scheduledTopic),
     isPermanent: true,
     message: `The level cannot be lowered: ${scheduledTopic} may hold deduplication windows or schedules with limits, which older nodes cannot read.`,
+  },
+  {
+    level: jobLifecycleLevel,
+    isUsedIn: ({ topicIds }) => topicIds.has(shareStateTopic) || topicIds.has(scheduledTopic),
+    isPermanent: true,
+    message: `The level cannot be lowered: ${shareStateTopic} or ${scheduledTopic} may hold retried or replaced jobs, which older nodes cannot read.`,
   },
 ]
 

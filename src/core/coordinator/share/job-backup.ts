@@ -40,7 +40,8 @@ export function backUpJobs(table: JobTable, groupId: string): ReadonlyMap<string
     const backup = backups.get(partitionKey(record))
     if (backup === undefined || !table.isCurrent(record)) continue
     // The retry topic gets another ID, and its next worker reports the record again.
-    const status = { ...record.status, generation: '', retry: undefined }
+    const retry = record.status.outcome === 'retried' ? record.status.retry : undefined
+    const status = { ...record.status, generation: '', retry }
     const { window, statuses } = backup
     if (!isOmitted) statuses.push({ offset: record.offset, status })
     else if (isPinned(status))

@@ -3,7 +3,8 @@
  * batch as the states, so a job's status never disagrees with its delivery state.
  *
  * Invariants:
- * - A job's outcome is set once. Changes may be repeated, and those of different partitions arrive in any order.
+ * - A job's outcome is set once, except that a dead job can be retried. Changes may be repeated, and those
+ *   of different partitions arrive in any order.
  * - A status is deleted only together with its window, or with a window that starts above it.
  */
 import { partitionKey } from '../../../base/id.ts'
@@ -27,6 +28,8 @@ export interface JobContext {
   /** The memory for the statuses of one `__share_group_state` partition. */
   readonly bytesMax: () => number
   readonly newGeneration: () => string
+  /** Called for each status that is deleted before its retention has ended. */
+  readonly onEvicted: (groupId: string) => void
 }
 
 /** The retention of a status whose worker sets none. It matches the default `retention.ms`. */
@@ -78,14 +81,15 @@ class JobDraft {
     this.#records.set(`s${jobKey(record)} ${groupId}`, { ...record, ...(status && { status }) })
   }
 
-  /** Deletes a stored status, unless this decision has changed it. */
-  forget(record: Required<StatusRecord>): void {
+  /** Deletes a stored status, unless this decision has changed it. Returns whether it did. */
+  forget(record: Required<StatusRecord>): boolean {
     const { groupId } = record
-    if (this.#records.has(`s${jobKey(record)} ${groupId}`)) return
+    if (this.#records.has(`s${jobKey(record)} ${groupId}`)) return false
     this.setStatus(groupId, record)
     const window = this.#table.isCurrent(record) ? this.windowOf(groupId, record) : undefined
     if (window !== undefined && window.knownFrom <= record.offset)
       this.setWindow(groupId, record, { ...window, knownFrom: record.offset + 1 })
+    return true
   }
 }
 
@@ -131,18 +135,18 @@ export function planJobSave(
       const after = changed(before, change, { at, wallMs: context.wallMs, retryState, isPurged })
       if (after !== undefined) draft.setStatus(groupId, job, after)
     }
-  if (table.bytes > context.bytesMax())
-    evict(table, draft, evictionTargetRatio * context.bytesMax())
+  if (table.bytes > context.bytesMax()) evict(source, draft, context)
   return draft.records()
 }
 
 /** The records for a reset or deletion of these partitions, which voids their statuses or restores those of a backup. */
 export function planJobReset(
-  table: JobTable,
+  source: JobSource,
   groupId: string,
   starts: readonly Pick<ShareStart, 'topicId' | 'partition' | 'jobs'>[],
   context: JobContext | undefined,
 ): readonly JobRecord[] {
+  const table = source.jobs
   const draft = new JobDraft(table)
   for (const start of starts) {
     const backup = context && start.jobs && decodeJobBackup(start.jobs)
@@ -155,8 +159,7 @@ export function planJobReset(
     for (const { offset, status } of backup.statuses)
       draft.setStatus(groupId, { ...start, offset }, { ...status, generation })
   }
-  if (context !== undefined && table.bytes > context.bytesMax())
-    evict(table, draft, evictionTargetRatio * context.bytesMax())
+  if (context !== undefined && table.bytes > context.bytesMax()) evict(source, draft, context)
   return draft.records()
 }
 
@@ -166,8 +169,9 @@ export function planJobSweep(source: JobSource, wallMs: number): readonly JobRec
   const draft = new JobDraft(table)
   let count = 0
   for (const [groupId, { statuses, windows }] of table.groups) {
+    const reader = new JobReader(source, groupId, wallMs)
     for (const record of statuses.values()) {
-      const isLive = record.status.expiresAtMs > wallMs && table.isCurrent(record)
+      const isLive = table.isCurrent(record) && reader.isKept(record, record.status)
       if (!isLive && count++ < deletionsPerRoundMax) draft.forget(record)
     }
     for (const [key, record] of windows)
@@ -217,6 +221,12 @@ function changed(
   const { event, report } = change
   const { wallMs } = context
   const { attempts = 0, retentionMs = defaultRetentionMs } = report
+  if (event === 'retried') {
+    if (before.outcome !== 'dead' || report.successor === undefined) return undefined
+    const retry = { ...report.successor, topicId: context.at.topicId }
+    const times = { changedAtMs: wallMs, expiresAtMs: wallMs + retentionMs }
+    return { ...emptyStatus, ...times, generation: before.generation, outcome: event, retry }
+  }
   const isOfRetry = report.job !== undefined
   const dueAtMs = wallMs + Math.min(report.delayMs ?? 0, delayMsMax)
   const retry =
@@ -255,31 +265,41 @@ function changed(
 }
 
 /** Deletes the oldest statuses of the groups that use the most memory, so that a busy group spares the others. */
-function evict(table: JobTable, draft: JobDraft, targetBytes: number): void {
-  const groups = Array.from(table.groups.values(), (group) => ({
+function evict(source: JobSource, draft: JobDraft, context: JobContext): void {
+  const table = source.jobs
+  const targetBytes = evictionTargetRatio * context.bytesMax()
+  const groups = Array.from(table.groups, ([groupId, group]) => ({
+    reader: new JobReader(source, groupId, context.wallMs),
     group,
     bytes: group.bytes - group.pinnedBytes,
   }))
   groups.sort((left, right) => left.bytes - right.bytes)
   let [leftBytes, count] = [Math.max(0, targetBytes - table.pinnedBytes), 0]
-  for (const [index, { group, bytes }] of groups.entries()) {
+  for (const [index, { reader, group, bytes }] of groups.entries()) {
     const shareBytes = leftBytes / (groups.length - index)
-    for (const record of oldestOf(table, group, bytes - shareBytes))
-      if (count++ < deletionsPerRoundMax) draft.forget(record)
+    let excessBytes = bytes - shareBytes
+    for (const record of evictionOrder(table, group, reader)) {
+      if (excessBytes <= 0 || count++ >= deletionsPerRoundMax) break
+      excessBytes -= statusBytes(record.status)
+      if (draft.forget(record) && table.isCurrent(record)) context.onEvicted(record.groupId)
+    }
     leftBytes -= Math.min(bytes, shareBytes)
   }
 }
 
-function* oldestOf(
+/** Finished jobs go first. Last are those that continue in another record, to which their statuses lead. */
+function* evictionOrder(
   table: JobTable,
   group: Readonly<GroupJobs>,
-  bytes: number,
+  reader: JobReader,
 ): Generator<Required<StatusRecord>> {
-  let leftBytes = bytes
+  const unfinished: Required<StatusRecord>[] = []
   for (const record of group.statuses.values()) {
-    if (leftBytes <= 0) return
-    if (isPinned(record.status) && table.isCurrent(record)) continue
-    leftBytes -= statusBytes(record.status)
-    yield record
+    if (!table.isCurrent(record)) yield record
+    else if (reader.isUnfinished(record)) unfinished.push(record)
+    else if (!isPinned(record.status)) yield record
   }
+  const rankOf = ({ status }: Required<StatusRecord>): number =>
+    status.outcome === 'retried' ? 2 : Math.sign(status.retryAtMs)
+  yield* unfinished.sort((left, right) => rankOf(left) - rankOf(right))
 }

@@ -2,6 +2,7 @@
  * Derives the state of a group's jobs from its delivery states and its job statuses. A job that has left its partition
  * is reported as completed only if a status says so, or if it would have a status had it ended in any other way.
  */
+import { groupBy } from '../../../base/group-by.ts'
 import { offset, type Offset, type TopicId, partitionKey } from '../../../base/id.ts'
 import {
   type DescribeJobsRequest,
@@ -10,11 +11,14 @@ import {
   type StoredJobState,
   type DescribeJobsResponse,
   type OffsetCounts,
+  type JobRange,
+  jobRetentionMsMax,
+  successorsMax,
 } from '../../api/jobs.ts'
 import { type PartitionId } from '../../replica/fetch-session.ts'
 import { decodeShare, type SavedRange, type SavedShare } from '../../replica/share/saved-share.ts'
 import { type JobPosition, type JobStatus } from './job-records.ts'
-import { type JobTable } from './job-table.ts'
+import { type JobTable, isPinned } from './job-table.ts'
 import { type StoredRecord } from './share-state-machine.ts'
 
 /** The part of the share coordinator's state machine that jobs depend on. */
@@ -77,6 +81,64 @@ export class JobReader {
     return range && (range.phase === 'held' ? 'running' : 'retrying')
   }
 
+  /** Whether a job will still run: in its partition, in the retry topic, or as its successor. */
+  isUnfinished(position: JobPosition): boolean {
+    let at = position
+    for (let count = 0; count < successorsMax; count++) {
+      const status = this.#source.jobs.statusOf(this.#groupId, at)
+      if (status?.outcome === 'retried' && status.retry !== undefined) {
+        at = { ...status.retry, topicId: at.topicId }
+        continue
+      }
+      if (status !== undefined && status.outcome !== 'unfinished') return false
+      if (at.offset >= (this.shareOf(at)?.endOffset ?? 0) || this.#rangeAt(at) !== undefined)
+        return true
+      return status !== undefined && this.retryStateOf(at, status) !== undefined
+    }
+    return false
+  }
+
+  /** A status outlasts its retention while a record of its job awaits a worker. That record may be lost, so not indefinitely. */
+  isKept(position: JobPosition, status: JobStatus): boolean {
+    if (status.expiresAtMs > this.#wallMs) return true
+    if (status.expiresAtMs + jobRetentionMsMax <= this.#wallMs) return false
+    if (!isPinned(status)) return this.isUnfinished(position)
+    return this.retryStateOf(position, { ...status, outcome: 'unfinished' }) !== undefined
+  }
+
+  /** The unfinished jobs that continue in another record. */
+  movedJobs(): readonly JobPosition[] {
+    const statuses = [...(this.#source.jobs.groups.get(this.#groupId)?.statuses.values() ?? [])]
+    return statuses.filter(
+      (one) =>
+        (one.status.retryAtMs > 0 || one.status.outcome === 'retried') && this.isUnfinished(one),
+    )
+  }
+
+  /** The unfinished jobs below the offsets that a request names. */
+  unfinished({ topicId, unfinishedBefore = [] }: DescribeJobsRequest): readonly JobRange[] {
+    if (unfinishedBefore.length === 0) return []
+    const moved = groupBy(
+      this.movedJobs().filter((one) => one.topicId === topicId),
+      ({ partition }) => partition,
+    )
+    const ends = new Map(unfinishedBefore.map((one) => [one.partition, one.offset]))
+    return [...ends].flatMap(([partition, end]) => {
+      const { open = [], endOffset = 0 } = this.shareOf({ topicId, partition }) ?? {}
+      const elsewhere = (moved.get(partition) ?? []).map((one) => ({
+        first: one.offset,
+        last: one.offset,
+      }))
+      return [...elsewhere, ...open, { first: endOffset, last: Infinity }]
+        .filter(({ first }) => first < end)
+        .map(({ first, last }) => ({
+          partition,
+          first: offset(first),
+          last: offset(Math.min(last, end - 1)),
+        }))
+    })
+  }
+
   shareOf(id: PartitionId): SavedShare | undefined {
     const key = partitionKey(id)
     if (!this.#shares.has(key)) {
@@ -89,7 +151,14 @@ export class JobReader {
   #describe(position: JobPosition): Progress {
     const { jobs } = this.#source
     const stored = jobs.statusOf(this.#groupId, position)
-    const status = stored !== undefined && stored.expiresAtMs > this.#wallMs ? stored : undefined
+    const status = stored !== undefined && this.isKept(position, stored) ? stored : undefined
+    if (status?.outcome === 'retried') {
+      const { retry } = status
+      return {
+        ...unknown,
+        ...(retry && { successor: { partition: retry.partition, offset: retry.offset } }),
+      }
+    }
     if (status !== undefined && status.outcome !== 'unfinished') {
       const { outcome: state, attempts, changedAtMs: finishedAtMs, cancelledIn } = status
       const cancellation = state === 'cancelled' && { cancelledIn, ...this.#openRetry(status) }

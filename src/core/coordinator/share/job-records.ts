@@ -7,7 +7,7 @@ import { offset, type Offset, partitionIndex, topicId } from '../../../base/id.t
 import { type PartitionId } from '../../replica/fetch-session.ts'
 import { type KeyedRecord } from '../../state-machine/state-machine.ts'
 
-const outcomes = ['unfinished', 'completed', 'dead', 'cancelled'] as const
+const outcomes = ['unfinished', 'completed', 'dead', 'cancelled', 'retried'] as const
 const unfinishedStates = ['waiting', 'running', 'retrying'] as const
 type UnfinishedState = (typeof unfinishedStates)[number]
 
@@ -28,7 +28,7 @@ export interface JobStatus {
   readonly expiresAtMs: number
   /** When the job is due in its retry topic, or 0 if no record there awaits a worker. */
   readonly retryAtMs: number
-  /** The record of the retry topic, once a worker has acquired it. */
+  /** The record of the retry topic, once a worker has acquired it. For a `retried` job, its successor in its own topic. */
   readonly retry: JobPosition | undefined
   readonly lastError: string
   readonly resultError: string

@@ -6,11 +6,9 @@
  * - Permits are granted only while stored locks and reserved permits stay within the concurrency limit.
  * - Permits are granted only while the starts within the interval, the locks that may yet start, and reserved permits
  *   stay within the rate limit.
- *
- * The order of waiting partitions is kept only in memory, since it affects only fairness.
  */
 import { type Moment, timestampOf } from '../../../base/ages.ts'
-import { type NodeId, type TopicId, partitionKey } from '../../../base/id.ts'
+import { type TopicId, partitionKey } from '../../../base/id.ts'
 import {
   type SaveShareStateRequest,
   type SaveShareStateResponse,
@@ -20,6 +18,7 @@ import { sizeOf } from '../../replica/share/open-ranges.ts'
 import { decodeShare } from '../../replica/share/saved-share.ts'
 import { type Decision } from '../../state-machine/state-machine.ts'
 import { advanceStarts, type PermitLedger, type Reservation, type Starts } from './permit-ledger.ts'
+import { PermitLine } from './permit-line.ts'
 import {
   type ShareCoordinatorRecord,
   type ShareStateMachine,
@@ -39,12 +38,6 @@ interface Usage {
   readonly seenAtMs: number
 }
 
-interface Waiter {
-  readonly brokerId: NodeId
-  readonly wantedCount: number
-  readonly askedAtMs: number
-}
-
 /** A group at one moment. */
 interface Account {
   readonly limits: ShareLimits
@@ -54,8 +47,6 @@ interface Account {
   readonly starts: readonly Starts[]
 }
 
-/** A leader repeats an unmet request every second. One that has stopped loses its turn after this long. */
-const waiterTtlMs = 2500
 /** The locks in an unknown topic stop counting after this long. The topic may just be newer than the metadata. */
 const unknownTopicMs = 10_000
 /** A new coordinator trusts wall clocks to agree within this time. */
@@ -65,8 +56,8 @@ export class PermitDispenser {
   readonly #usages = new WeakMap<Uint8Array, Usage>()
   /** When each ledger was written, on the monotonic clock. */
   readonly #writtenAtMs = new WeakMap<PermitLedger, number>()
-  /** By group, then by `partitionKey` in the order of their turns. The group with the latest request is last. */
-  readonly #waiters = new Map<string, Map<string, Waiter>>()
+  /** By group. The group with the latest request is last. */
+  readonly #lines = new Map<string, PermitLine>()
 
   /** Decides a save of a group with limits: stores the states, and grants permits. */
   decideSave(
@@ -94,8 +85,18 @@ export class PermitDispenser {
     const account = this.#accountOf({ ledger, states, limits, startedCount }, context)
     const saves = saved.map(({ save }) => save)
     this.#grant(account, { groupId, saves }, context)
-    const records = [...decision.records]
-    if (saves.length > 0) records.push(...this.#write(account, { groupId, ledger }, context))
+    // A leader that waits at a limit repeats its request, which must not fill the log.
+    const isWaiting = saves.every((save) => {
+      const key = partitionKey(save)
+      return (
+        save.isUnchanged === true &&
+        !account.reservations.has(key) &&
+        ledger?.reservations.has(key) !== true
+      )
+    })
+    const records = isWaiting
+      ? []
+      : [...decision.records, ...this.#write(account, { groupId, ledger }, context)]
     // A repeated request receives the permits that its first attempt was granted.
     const grantedCounts = request.partitions.map((save) => {
       const key = partitionKey(save)
@@ -115,11 +116,31 @@ export class PermitDispenser {
   ): number {
     const [ledger, states] = [machine.ledgerOf(groupId), machine.statesOf(groupId)]
     const account = this.#accountOf({ ledger, states, limits, startedCount: 0 }, context)
-    const waiters = this.#waitersOf(groupId, context)
-    for (const key of portionsOf(waiters, this.#freeCount(account, context)).keys())
-      if (waiters.get(key)?.brokerId === limits.brokerId) return 0
+    const line = this.#lineOf(groupId, context)
+    for (const key of line.portions(this.#freeCount(account, context)).keys())
+      if (line.waiters.get(key)?.brokerId === limits.brokerId) return 0
     const [oldest] = account.starts
     return oldest === undefined ? Infinity : limits.rateIntervalMs - oldest.ageMs + 1
+  }
+
+  /** The states of a group whose locks count: all but those of deleted topics. */
+  liveStates(
+    machine: ShareStateMachine,
+    groupId: string,
+    context: PermitContext,
+  ): ReadonlyMap<string, StoredRecord> {
+    return new Map(
+      [...machine.statesOf(groupId)].filter(([, stored]) => !this.#isDeleted(stored, context)),
+    )
+  }
+
+  /** Whether a state has locks or permits, which only its partition's leader can end. */
+  hasLeases(machine: ShareStateMachine, stored: StoredRecord, now: Moment): boolean {
+    const reserved = machine.ledgerOf(stored.groupId)?.reservations.get(partitionKey(stored))
+    return (
+      reserved?.claimId === stored.value.claimId ||
+      this.#usageOf(stored.value.state, now).heldCount > 0
+    )
   }
 
   #grant(
@@ -128,30 +149,31 @@ export class PermitDispenser {
     context: PermitContext,
   ): void {
     const { reservations, limits } = account
-    const waiters = this.#waitersOf(request.groupId, context)
+    const line = this.#lineOf(request.groupId, context)
     const { brokerId } = limits
     for (const save of request.saves) {
       const { claimId, keptPermitCount: count = 0, wantedPermitCount: wantedCount = 0 } = save
       const key = partitionKey(save)
       reservations.set(key, { claimId, count })
-      if (wantedCount === 0) waiters.delete(key)
-      else waiters.set(key, { brokerId, wantedCount, askedAtMs: context.nowMs })
+      if (wantedCount === 0) line.waiters.delete(key)
+      else
+        line.join(key, { brokerId, priority: save.priority, wantedCount, askedAtMs: context.nowMs })
     }
-    const portions = portionsOf(waiters, this.#freeCount(account, context))
+    const portions = line.portions(this.#freeCount(account, context))
     for (const save of request.saves) {
       const key = partitionKey(save)
       const count = (save.keptPermitCount ?? 0) + (portions.get(key) ?? 0)
       if (count === 0) reservations.delete(key)
       else reservations.set(key, { claimId: save.claimId, count })
-      if (portions.has(key)) waiters.delete(key)
+      if (portions.has(key)) line.serve(key, portions.get(key) ?? 0)
     }
   }
 
   #freeCount({ limits, states, reservations, starts }: Account, context: PermitContext): number {
     let [runningCount, startingCount] = [0, 0]
-    for (const { topicId, value } of states.values()) {
-      const usage = this.#usageOf(value.state, context)
-      if (!context.topicExists(topicId) && context.nowMs - usage.seenAtMs > unknownTopicMs) continue
+    for (const stored of states.values()) {
+      if (this.#isDeleted(stored, context)) continue
+      const usage = this.#usageOf(stored.value.state, context)
       runningCount += usage.heldCount
       startingCount += usage.unstartedCount
     }
@@ -174,12 +196,8 @@ export class PermitDispenser {
     const reservations = new Map(ledger?.reservations)
     for (const [key, { claimId }] of reservations) {
       const stored = states.get(key)
-      const isClaimed = stored?.value.claimId === claimId
-      const isDeleted =
-        stored !== undefined &&
-        !context.topicExists(stored.topicId) &&
-        context.nowMs - this.#usageOf(stored.value.state, context).seenAtMs > unknownTopicMs
-      if (!isClaimed || isDeleted) reservations.delete(key)
+      if (stored?.value.claimId !== claimId || this.#isDeleted(stored, context))
+        reservations.delete(key)
     }
     const intervalMs = limits.rateIntervalMs
     const elapsedMs = ledger === undefined ? 0 : this.#elapsedMs(ledger, intervalMs, context)
@@ -210,17 +228,22 @@ export class PermitDispenser {
     return [{ ...record, ledger }]
   }
 
-  /** Also forgets the expired waiters of the group, and of the group whose last request is the oldest. */
-  #waitersOf(groupId: string, { nowMs }: Moment): Map<string, Waiter> {
-    const waiters = this.#waiters.get(groupId) ?? new Map<string, Waiter>()
-    this.#waiters.delete(groupId)
-    const [oldest] = this.#waiters
-    for (const each of [waiters, oldest?.[1]])
-      for (const [key, { askedAtMs }] of each ?? [])
-        if (nowMs - askedAtMs > waiterTtlMs) each?.delete(key)
-    if (oldest?.[1].size === 0) this.#waiters.delete(oldest[0])
-    this.#waiters.set(groupId, waiters)
-    return waiters
+  /** Also forgets the expired waiters of the group, and the line whose last request is the oldest if it is abandoned. */
+  #lineOf(groupId: string, { nowMs }: Moment): PermitLine {
+    const line = this.#lines.get(groupId) ?? new PermitLine()
+    this.#lines.delete(groupId)
+    const [oldest] = this.#lines
+    if (oldest?.[1].isAbandoned(nowMs) === true) this.#lines.delete(oldest[0])
+    line.expire(nowMs)
+    this.#lines.set(groupId, line)
+    return line
+  }
+
+  #isDeleted({ topicId, value }: StoredRecord, context: PermitContext): boolean {
+    return (
+      !context.topicExists(topicId) &&
+      context.nowMs - this.#usageOf(value.state, context).seenAtMs > unknownTopicMs
+    )
   }
 
   #usageOf(state: Uint8Array, { nowMs }: Moment): Usage {
@@ -235,20 +258,4 @@ export class PermitDispenser {
     this.#usages.set(state, usage)
     return usage
   }
-}
-
-/** Divides the free permits evenly. If there are too few, those who have waited longest get one each. */
-function portionsOf(
-  waiters: ReadonlyMap<string, Waiter>,
-  freeCount: number,
-): ReadonlyMap<string, number> {
-  const portions = new Map<string, number>()
-  let remainingCount = freeCount
-  for (const [key, { wantedCount }] of waiters) {
-    if (remainingCount <= 0) break
-    const count = Math.min(wantedCount, Math.ceil(remainingCount / (waiters.size - portions.size)))
-    portions.set(key, count)
-    remainingCount -= count
-  }
-  return portions
 }

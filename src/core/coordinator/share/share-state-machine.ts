@@ -132,12 +132,12 @@ export class ShareStateMachine implements StateMachine<ShareCoordinatorRecord> {
     const records: ShareStateRecord[] = []
     let counts: ReadonlyMap<TopicId, number> | undefined
     const firstCountOf = (id: TopicId): number | undefined =>
-      (counts ??= this.#firstPartitionCounts(groupId)).get(id)
+      (counts ??= this.firstPartitionCounts(groupId)).get(id)
     const partitions = request.partitions.map((requested) => {
       const { leaderEpoch } = requested
       const topicPartition = { topicId: requested.topicId, partition: requested.partition }
       const stored = this.#find(groupId, topicPartition)
-      if (stored !== undefined && stored.leaderEpoch > leaderEpoch)
+      if (stored === undefined ? requested.needsState === true : stored.leaderEpoch > leaderEpoch)
         return { ...topicPartition, error: fenced, state: new Uint8Array(0) }
       const { partitionCount, state } =
         stored ?? initialState(requested, firstCountOf(requested.topicId))
@@ -174,9 +174,13 @@ export class ShareStateMachine implements StateMachine<ShareCoordinatorRecord> {
       ({ startOffset, state: restored, ...start }): ShareStateRecord => {
         const topicPartition = { topicId: start.topicId, partition: start.partition }
         if (startOffset === undefined) return { groupId, ...topicPartition }
-        const { leaderEpoch = epoch(0), partitionCount = 0 } =
-          this.#find(groupId, topicPartition) ?? {}
-        const state = restored ?? encodeShare(initialShare(startOffset))
+        const {
+          leaderEpoch = epoch(0),
+          partitionCount = 0,
+          state: old,
+        } = this.#find(groupId, topicPartition) ?? {}
+        const queue = old && decodeShare(old).queue && { queue: { keyLocks: [] } }
+        const state = restored ?? encodeShare({ ...initialShare(startOffset), ...queue })
         const value = { leaderEpoch, claimId: '', sequence: 0, partitionCount, state }
         return { groupId, ...topicPartition, value }
       },
@@ -210,7 +214,7 @@ export class ShareStateMachine implements StateMachine<ShareCoordinatorRecord> {
   }
 
   /** Returns, for each topic, the smallest partition count recorded when the group started on one of its partitions. */
-  #firstPartitionCounts(groupId: string): ReadonlyMap<TopicId, number> {
+  firstPartitionCounts(groupId: string): ReadonlyMap<TopicId, number> {
     const counts = new Map<TopicId, number>()
     for (const { topicId: id, value } of this.#groups.get(groupId)?.values() ?? [])
       if (value.partitionCount > 0)

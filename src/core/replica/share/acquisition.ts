@@ -20,6 +20,7 @@ import {
 } from '../../record/batch-header.ts'
 import { verifyBatch } from '../../record/verify-batch.ts'
 import { afterVarint, varintAt } from '../../record/batch-reader.ts'
+import { type KeyClaim } from './key-locks.ts'
 import { type Holder, sizeOf } from './open-ranges.ts'
 import { type SharePartition, type ShareRules } from './share-partition.ts'
 
@@ -51,6 +52,9 @@ export class Acquisition {
   count = 0
   /** How many more offsets the group's limits allow. */
   permitCount = Infinity
+  /** Set if the records need key locks. */
+  claimKey: ((at: number) => KeyClaim | undefined) | undefined
+  readonly keyClaims: KeyClaim[] = []
   readonly #share: SharePartition
   readonly #budget: FetchBudget
 
@@ -67,6 +71,19 @@ export class Acquisition {
         if (hasBudget(this.#budget) && this.permitCount > 0)
           this.#addBatch(slice.subarray(at, at + length), isSuspect, rules)
       })
+    }
+  }
+
+  /** Removes ascending offsets from `acquired`. Members skip their records in the batches. */
+  remove(offsets: readonly number[]): void {
+    let index = 0
+    for (const range of this.acquired.splice(0)) {
+      let { first } = range
+      for (let at = offsets[index]; at !== undefined && at <= range.last; at = offsets[++index]) {
+        if (first < at) this.acquired.push({ ...range, first, last: offset(at - 1) })
+        first = offset(at + 1)
+      }
+      if (first <= range.last) this.acquired.push({ ...range, first })
     }
   }
 
@@ -105,6 +122,10 @@ export class Acquisition {
   }
 
   #addRange(range: AcquiredRange): void {
+    for (let at: number = range.first; this.claimKey !== undefined && at <= range.last; at++) {
+      const claim = this.claimKey(at)
+      if (claim !== undefined) this.keyClaims.push(claim)
+    }
     this.#budget.remainingCount -= sizeOf(range)
     this.permitCount -= sizeOf(range)
     this.count += sizeOf(range)

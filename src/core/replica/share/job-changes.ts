@@ -53,6 +53,11 @@ export class PendingJobChanges {
 
   #acknowledge(ack: Acknowledgement, holder: Holder, rules: ShareRules): readonly OffsetRange[] {
     const { type, report } = ack
+    if (type === 'retry') {
+      if (report?.successor !== undefined)
+        this.#add({ offset: ack.first, event: 'retried', report })
+      return this.#state.acknowledge(ack, holder, rules)
+    }
     const isNotable =
       report !== undefined || type === 'reject' || (type === 'accept' && ack.deliveryCount !== 1)
     if (!isNotable && type !== 'discard') return this.#state.acknowledge(ack, holder, rules)

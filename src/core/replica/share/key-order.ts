@@ -92,6 +92,12 @@ export class KeyOrder {
     return this.#isInSeries(nowMs) && nowMs - this.#pausedSinceMs >= holdUp.msMin
   }
 
+  /** The hash of an indexed record's key, unless earlier records of that key block it. */
+  unblockedHashOf(at: number): number | undefined {
+    const queue = this.#byOffset.get(at)
+    return at < (queue?.offsets[this.concurrency] ?? Infinity) ? queue?.hash : undefined
+  }
+
   /** Forgets finished records. The span may be far larger than the index. */
   remove(span: Span): void {
     const { first, last } = span

@@ -34,6 +34,8 @@ export interface InFlightRange {
   untilMs: number
   /** Earlier records of the same key are unfinished. */
   isBlocked: boolean
+  /** With order per key: the range's place in line. It increases with the time at which ranges became ready. */
+  turn: number
   /** See `SavedRange`. */
   isDiscarded: boolean
   isUnstarted: boolean
@@ -49,6 +51,7 @@ export function undeliveredRange(first: number, last: number): InFlightRange {
     holder: undefined,
     untilMs: -Infinity,
     isBlocked: false,
+    turn: 0,
     isDiscarded: false,
     isUnstarted: false,
   }
@@ -56,8 +59,19 @@ export function undeliveredRange(first: number, last: number): InFlightRange {
 
 /** Copies a part of a range. A literal is several times as fast as a spread. */
 function partOf(range: InFlightRange, first: number, last: number): InFlightRange {
-  const { deliveryCount, phase, holder, untilMs, isBlocked, isDiscarded, isUnstarted } = range
-  return { first, last, deliveryCount, phase, holder, untilMs, isBlocked, isDiscarded, isUnstarted }
+  const { deliveryCount, phase, holder, untilMs, isBlocked, turn, isDiscarded, isUnstarted } = range
+  return {
+    first,
+    last,
+    deliveryCount,
+    phase,
+    holder,
+    untilMs,
+    isBlocked,
+    turn,
+    isDiscarded,
+    isUnstarted,
+  }
 }
 
 export class OpenRanges {
@@ -120,10 +134,10 @@ export class OpenRanges {
   }
 
   /**
-   * Sets `isBlocked` of those of the ascending `offsets` that are open. It is one pass, because a queue that is ordered
-   * by key has thousands of ranges, and a split for each offset would move them all.
+   * Sets `isBlocked` and any `turn` of those of the ascending `offsets` that are open. It is one pass, because a queue
+   * that is ordered by key has thousands of ranges, and a split for each offset would move them all.
    */
-  setBlocked(offsets: ArrayLike<number>, isBlocked: boolean): void {
+  setBlocked(offsets: ArrayLike<number>, isBlocked: boolean, turn?: number): void {
     const from = this.indexOf(offsets[0] ?? Infinity)
     let at = 0
     for (const rest of this.#ranges.splice(from)) {
@@ -139,12 +153,19 @@ export class OpenRanges {
         const part = last === rest.last ? rest : partOf(rest, first, last)
         part.first = first
         part.isBlocked = isBlocked
+        part.turn = turn ?? part.turn
         if (part === rest) break
         this.#ranges.push(part)
         rest.first = last + 1
       }
       this.#ranges.push(rest)
     }
+  }
+
+  /** Whether a member holds the record. */
+  isHeld(at: number): boolean {
+    const range = this.all[this.indexOf(at)]
+    return range?.phase === 'held' && range.first <= at
   }
 
   /** Makes sure that no range crosses `at`. */

@@ -26,13 +26,15 @@ export class PermitAllowance {
   /** Whether the coordinator has the demand, so that another request is pointless until it has permits. */
   #isAsked = false
   #mayBeKnown = false
+  /** Whether the last save has left the partition in the coordinator's line. */
+  #isInLine = false
 
   get count(): number {
     return this.#count
   }
 
   get isWanting(): boolean {
-    return this.#demands.size > 0
+    return this.#demands.size > 0 || this.#isInLine
   }
 
   /** Whether the coordinator may have a reservation or a demand of this partition. */
@@ -51,6 +53,11 @@ export class PermitAllowance {
 
   want(memberId: string, count: number): void {
     if (this.#demands.size < demandCountMax) this.#demands.set(memberId, count)
+  }
+
+  /** A worker with priorities may not fetch this level again for long, so its demand ends with its fetch. */
+  withdraw(memberId: string): void {
+    this.#demands.delete(memberId)
   }
 
   use(count: number, nowMs: number): void {
@@ -74,7 +81,7 @@ export class PermitAllowance {
     for (const count of this.#demands.values()) demand += count
     const wantedPermitCount = Math.max(0, Math.min(demand, availableCount) - this.#count)
     if (wantedPermitCount === 0) this.#demands.clear()
-    this.#isAsked = this.isWanting
+    this.#isAsked = this.#isInLine = wantedPermitCount > 0
     this.#mayBeKnown ||= this.#count + wantedPermitCount > 0
     return this.#mayBeKnown ? { keptPermitCount: this.#count, wantedPermitCount } : undefined
   }
@@ -86,6 +93,6 @@ export class PermitAllowance {
     this.#count += grantedCount
     this.#usedAtMs = nowMs
     this.#demands.clear()
-    this.#isAsked = false
+    this.#isAsked = this.#isInLine = false
   }
 }

@@ -4,6 +4,8 @@
  */
 import { assert } from '../../../base/assert.ts'
 import { ByteReader, ByteWriter, MalformedBytesError } from '../../../base/bytes.ts'
+import { offset } from '../../../base/id.ts'
+import { type KeyLock } from '../../api/share-groups.ts'
 
 /**
  * The record states. `free` is KIP-932's Available and `held` is Acquired. `rejected` and `exhausted` records are never
@@ -43,6 +45,11 @@ export interface SavedShare {
    * `metadata.version` 6.
    */
   readonly startedCount?: number
+  /**
+   * Set for a job queue, whose unfinished records time-based retention spares. Such a state has a trailer, which needs
+   * `metadata.version` 9.
+   */
+  readonly queue?: { readonly keyLocks: readonly KeyLock[] }
 }
 
 const rangeBytesMin = 3
@@ -87,6 +94,8 @@ export function encodeShare(saved: SavedShare): Uint8Array {
     writer.varint(waitMs).varint(workers.get(workerId) ?? 0)
     if (range.epoch !== undefined) writer.varint(range.epoch)
   }
+  if (saved.queue !== undefined) writer.varint(saved.queue.keyLocks.length)
+  for (const lock of saved.queue?.keyLocks ?? []) writer.varint(lock.offset).varint(lock.hash)
   return writer.finish()
 }
 
@@ -126,7 +135,13 @@ export function decodeShare(bytes: Uint8Array): SavedShare {
     const epoch = (flags & bits.epoch) !== 0 && { epoch: readNumber() }
     open.push(flags > bits.phase ? { ...range, ...marksOf(flags), ...epoch } : range)
   }
-  return { endOffset, deadCount, savedAtMs, open, ...extension }
+  const saved = { endOffset, deadCount, savedAtMs, open, ...extension }
+  if (reader.remaining === 0) return saved
+  const keyLocks = Array.from({ length: reader.count(2) }, () => ({
+    offset: offset(readNumber()),
+    hash: readNumber(),
+  }))
+  return { ...saved, queue: { keyLocks } }
 }
 
 function marksOf(flags: number): Pick<SavedRange, 'isDiscarded' | 'isUnstarted'> {

@@ -8,7 +8,7 @@
  * - Ranges are ascending, disjoint and below the cursor. An offset below the cursor that is in no range is complete and
  *   is never delivered again.
  * - An offset has at most one holder. Each acquisition increments its delivery count, and only a `return` undoes that.
- * - With order per key, a record is acquired only if `KeyOrder` has indexed it and does not block it.
+ * - A record is acquired only if the `Availability` allows it.
  * - `version` increases with every change that must be persisted. Renewing a lock is not such a change.
  */
 import { offset } from '../../../base/id.ts'
@@ -17,10 +17,9 @@ import {
   type AcquiredRange,
   isMove,
   type OffsetRange,
-  orderedWaitMsMax,
-  releaseWaitMsMax,
+  isAdministrative,
 } from '../../api/share-groups.ts'
-import { KeyOrder, type ReadKeys } from './key-order.ts'
+import { type Availability, type AvailabilityRules, unorderedAvailability } from './availability.ts'
 import {
   type Holder,
   type InFlightRange,
@@ -30,20 +29,17 @@ import {
   type Span,
   undeliveredRange,
 } from './open-ranges.ts'
+import { OrderedAvailability, type OrderSettings } from './ordered-availability.ts'
 import { restoredRange, type RestoreContext, savedRanges } from './saved-ranges.ts'
 import { type Phase, type SavedShare } from './saved-share.ts'
 
 /** The group's settings and the current monotonic time. */
-export interface ShareRules {
-  readonly nowMs: number
-  readonly openCountMax: number
+export interface ShareRules extends AvailabilityRules {
   /** This setting and the next two do not apply to SDK workers. */
   readonly deliveryCountMax: number
   readonly releaseWaitMs: (deliveryCount: number) => number
   /** If true, archived records stay in flight until they are written to the dead-letter topic. */
   readonly hasDeadLetters: boolean
-  /** Set if the group is ordered by key. Keys are read while fewer than `lookaheadCount` read records are unfinished. */
-  readonly order?: { readonly concurrency: number; readonly lookaheadCount: number } | undefined
   /** Whether the group limits how many records run at once, per key or in total. Only its holder then ends a lock. */
   readonly isExclusive?: boolean
   /** Whether the group has a rate limit, toward which a delivery counts once it has started. */
@@ -55,15 +51,13 @@ export interface ArchivedRange extends AcquiredRange {
   readonly phase: 'rejected' | 'exhausted'
 }
 
-/** Offsets between two available records beyond which a second read is cheaper than reading on. */
-const readGapMax = 512
-
 export class SharePartition {
   readonly #open = new OpenRanges((range) => {
     this.#version += 1
-    this.#order?.remove(range)
+    this.#order?.keys.remove(range)
   })
-  #order: KeyOrder | undefined
+  #availability: Availability = unorderedAvailability(this.#open)
+  #order: OrderedAvailability | undefined
   #cursor: number
   #deadCount: number
   #startedCount: number
@@ -103,87 +97,48 @@ export class SharePartition {
     this.#version += 1
   }
 
+  /** Undefined unless the group is ordered by key. */
+  get order(): OrderedAvailability | undefined {
+    return this.#order
+  }
+
+  /** Turns order per key on or off. After a change, all keys are read again. */
+  setOrder(settings: OrderSettings | undefined): void {
+    const { concurrency, lookaheadCount } = this.#order?.settings ?? {}
+    if (settings?.concurrency === concurrency && settings?.lookaheadCount === lookaheadCount) return
+    const cursor = { at: () => this.#cursor, advanceTo: this.#advanceTo.bind(this) }
+    this.#order = settings && new OrderedAvailability(this.#open, cursor, settings)
+    this.#availability = this.#order ?? unorderedAvailability(this.#open)
+  }
+
   /** The first offset at or after `from` that could be acquired. It may be beyond the end of the log. */
   next(from: number, rules: ShareRules): number | undefined {
-    const isAvailable = this.#availability(rules)
+    const countOf = this.#availability.counter(rules)
     const { all } = this.#open
     for (let index = this.#open.indexOf(from); index < all.length; index++) {
-      const inFlight = all[index]
-      if (inFlight !== undefined && isAvailable(inFlight)) return Math.max(inFlight.first, from)
+      const range = all[index]
+      if (range === undefined) break
+      const first = Math.max(range.first, from)
+      if (first < range.first + countOf(range)) return first
     }
-    const hasFresh = rules.order === undefined && this.#lockRoom(rules) > 0
-    return hasFresh && this.#cursor >= from ? this.#cursor : undefined
+    return this.#freshRoom(rules) > 0 && this.#cursor >= from ? this.#cursor : undefined
   }
 
   /** How many offsets below `end` could be acquired now. */
   availableCount(end: number, rules: ShareRules): number {
-    const isAvailable = this.#availability(rules)
-    const room = Math.max(0, this.#lockRoom(rules))
-    let count = rules.order === undefined ? Math.min(room, Math.max(0, end - this.#cursor)) : 0
-    for (const inFlight of this.#open.all)
-      if (inFlight.first < end && isAvailable(inFlight)) count += sizeOf(inFlight)
+    const countOf = this.#availability.counter(rules)
+    let count = Math.max(0, Math.min(this.#freshRoom(rules), end - this.#cursor))
+    for (const range of this.#open.all) if (range.first < end) count += countOf(range)
     return count
   }
 
-  /** How many offsets one read from `from` should cover, to find up to `count` available records between blocked ones. */
+  /** See `Availability`. */
   readSpan(from: number, count: number, rules: ShareRules): number {
-    if (rules.order === undefined) return count
-    const isAvailable = this.#availability(rules)
-    const { all } = this.#open
-    let [end, remainingCount] = [from, Math.min(count, this.#lockRoom(rules))]
-    for (let index = this.#open.indexOf(from); remainingCount > 0; index++) {
-      const inFlight = all[index]
-      if (inFlight === undefined || inFlight.first > end + readGapMax) break
-      if (!isAvailable(inFlight)) continue
-      end = inFlight.first + Math.min(remainingCount, sizeOf(inFlight))
-      remainingCount -= sizeOf(inFlight)
-    }
-    return Math.max(1, end - from)
+    return this.#availability.readSpan(from, count, rules)
   }
 
-  /** The first unfinished offset whose key is unknown, if the group is ordered by key. It may be beyond the log. */
-  firstUnindexed(rules: ShareRules): number | undefined {
-    const indexedTo = this.#orderFor(rules)?.indexedTo
-    if (indexedTo === undefined) return undefined
-    const inFlight = this.#open.all[this.#open.indexOf(indexedTo)]
-    return Math.max(indexedTo, inFlight?.first ?? this.#cursor)
-  }
-
-  /** Whether so many indexed records are unfinished that no more keys are read. */
-  isLookaheadFull(rules: ShareRules): boolean {
-    const indexedTo = this.#orderFor(rules)?.indexedTo ?? 0
-    return this.#open.countBelow(indexedTo) >= (rules.order?.lookaheadCount ?? Infinity)
-  }
-
-  /** The index of keys, for reports. Undefined unless the group is ordered by key. */
-  order(rules: ShareRules): Readonly<Pick<KeyOrder, 'blockedCount' | 'isHeldUp'>> | undefined {
-    return this.#orderFor(rules)
-  }
-
-  /** Whether the keys of more records should be read, because a fetch of `count` records would get fewer. */
-  wantsKeys(rules: ShareRules, count = 1): boolean {
-    const isPaused = this.#orderFor(rules)?.isPaused(rules.nowMs) ?? true
-    if (isPaused || this.isLookaheadFull(rules)) return false
-    return this.availableCount(Infinity, rules) < Math.min(count, this.#lockRoom(rules))
-  }
-
-  /** Indexes keys that were read from `firstUnindexed`. Ignores them if the settings have changed since. */
-  index({ first, last, offsets, hashes }: ReadKeys, rules: ShareRules): void {
-    const order = this.#orderFor(rules)
-    const from = this.firstUnindexed(rules)
-    if (order === undefined || from === undefined || first > from || last < from) return
-    this.#advanceTo(last + 1)
-    const { all } = this.#open
-    const blocked: number[] = []
-    let index = this.#open.indexOf(from)
-    for (const [position, at] of offsets.entries()) {
-      while ((all[index]?.last ?? Infinity) < at) index += 1
-      const isOpen = at >= from && (all[index]?.first ?? Infinity) <= at
-      if (isOpen && order.add(at, hashes[position] ?? 0)) blocked.push(at)
-    }
-    order.completeRead(last + 1, rules.nowMs)
-    this.#open.setBlocked(blocked, true)
-    this.#open.splitAt(order.indexedTo)
+  isHeld(at: number): boolean {
+    return this.#open.isHeld(at)
   }
 
   /** Acquires up to `countMax` offsets of one batch: redeliveries first, then new records. */
@@ -194,7 +149,7 @@ export class SharePartition {
   ): readonly AcquiredRange[] {
     const { holder } = acquirer
     const untilMs = rules.nowMs + acquirer.holder.lockMs
-    const isAvailable = this.#availability(rules)
+    const countOf = this.#availability.counter(rules)
     const acquired: AcquiredRange[] = []
     const lock = (inFlight: InFlightRange): boolean => {
       inFlight.phase = 'held'
@@ -205,23 +160,24 @@ export class SharePartition {
       acquired.push(acquiredOf(inFlight))
       return true
     }
-    let [remainingCount, room] = [acquirer.countMax, this.#lockRoom(rules)]
+    let [remainingCount, room] = [acquirer.countMax, this.#availability.lockRoom(rules)]
     const { all } = this.#open
     for (let index = this.#open.indexOf(batch.first); remainingCount > 0; index++) {
       const range = all[index]
       if (range === undefined || range.first > batch.last) break
-      const takesRoom = needsRoom(range, rules)
-      if (!isAvailable(range) || (takesRoom && room <= 0)) continue
+      const takesRoom = this.#availability.needsRoom(range)
       const first = Math.max(range.first, batch.first)
       const countMax = Math.min(remainingCount, takesRoom ? room : Infinity)
-      const span = { first, last: Math.min(range.last, batch.last, first + countMax - 1) }
+      const end = Math.min(range.first + countOf(range), batch.last + 1, first + countMax)
+      if (end <= first) continue
+      const span = { first, last: end - 1 }
       this.#open.update(span, lock)
       remainingCount -= sizeOf(span)
       if (takesRoom) room -= sizeOf(span)
     }
     const first = this.#cursor
-    const count = Math.min(remainingCount, room, batch.last + 1 - first)
-    if (count > 0 && batch.first <= first && rules.order === undefined) {
+    const count = Math.min(remainingCount, this.#freshRoom(rules), batch.last + 1 - first)
+    if (count > 0 && batch.first <= first) {
       const fresh = undeliveredRange(first, first + count - 1)
       lock(fresh)
       this.#open.append(fresh)
@@ -261,7 +217,7 @@ export class SharePartition {
       // A lost lock makes the holder of a discarded record abort its handler.
       if (isHeld && ack.type === 'renew' && inFlight.isDiscarded)
         lose(inFlight.first, inFlight.last)
-      if (isHeld || ack.type === 'discard') return this.#applyAck(inFlight, { ack, holder, rules })
+      if (isHeld || isAdministrative(ack)) return this.#applyAck(inFlight, { ack, holder, rules })
       if (isWorkDone && (isSameDelivery || !isMove(ack)))
         return this.#applyLateAck(inFlight, { ack, holder, rules })
       lose(inFlight.first, inFlight.last)
@@ -305,7 +261,7 @@ export class SharePartition {
 
   /** When the next lock expires, or a redelivery delay or a pause in reading keys ends. Infinity if none will. */
   nextDeadlineMs(nowMs: number): number {
-    const pauseEndMs = this.#order?.pausedUntilMs ?? -Infinity
+    const pauseEndMs = this.#order?.keys.pausedUntilMs ?? -Infinity
     return Math.min(this.#open.nextDeadlineMs(nowMs), pauseEndMs > nowMs ? pauseEndMs : Infinity)
   }
 
@@ -346,36 +302,9 @@ export class SharePartition {
     }
   }
 
-  /** Returns the index for the current settings, after applying its pending changes to the ranges. */
-  #orderFor({ order }: ShareRules): KeyOrder | undefined {
-    if (order?.concurrency !== this.#order?.concurrency) {
-      this.#order = order && new KeyOrder(order.concurrency)
-      this.#open.updateAll((inFlight) => {
-        inFlight.isBlocked = false
-        return true
-      })
-    }
-    const unblocked = this.#order?.takeUnblocked()
-    if (unblocked !== undefined) this.#open.setBlocked(unblocked, false)
-    return this.#order
-  }
-
-  /** Returns the test of whether a range can be acquired. It is valid until the state changes. */
-  #availability(rules: ShareRules): (inFlight: Readonly<InFlightRange>) => boolean {
-    const indexedTo = this.#orderFor(rules)?.indexedTo ?? Infinity
-    const hasRoom = this.#lockRoom(rules) > 0
-    return (inFlight) =>
-      !inFlight.isBlocked &&
-      inFlight.phase === 'free' &&
-      inFlight.untilMs <= rules.nowMs &&
-      inFlight.last < indexedTo &&
-      (hasRoom || !needsRoom(inFlight, rules))
-  }
-
-  /** The unused record locks. With order per key, a record in a backoff counts toward the lookahead instead. */
-  #lockRoom({ openCountMax, order }: ShareRules): number {
-    const { count, heldCount, undeliveredCount } = this.#open
-    return openCountMax - (order === undefined ? count - undeliveredCount : heldCount)
+  /** How many records could be acquired from the cursor on. */
+  #freshRoom(rules: ShareRules): number {
+    return this.#availability.takesFresh ? this.#availability.lockRoom(rules) : 0
   }
 
   /** Moves the cursor forward over records that stay undelivered. */
@@ -383,7 +312,7 @@ export class SharePartition {
     if (end <= this.#cursor) return
     this.#open.append(undeliveredRange(this.#cursor, end - 1))
     // The new offsets may have merged with indexed ones.
-    this.#open.splitAt(this.#order?.indexedTo ?? 0)
+    this.#open.splitAt(this.#order?.keys.indexedTo ?? 0)
     this.#cursor = end
     this.#version += 1
   }
@@ -391,7 +320,7 @@ export class SharePartition {
   /** Applies an acknowledgement to a range. Like the next five methods, returns whether the range stays in flight. */
   #applyAck(inFlight: InFlightRange, { ack, holder, rules }: AckInput): boolean {
     if (ack.type === 'return') inFlight.isUnstarted = false
-    else if (ack.type !== 'renew' && ack.type !== 'discard') this.#start(inFlight)
+    else if (ack.type !== 'renew' && !isAdministrative(ack)) this.#start(inFlight)
     switch (ack.type) {
       case 'accept':
         return false
@@ -411,6 +340,8 @@ export class SharePartition {
         return true
       case 'start':
         return true
+      case 'retry':
+        return inFlight.phase !== 'free' || this.#unlock(inFlight, 'free', -Infinity)
       case 'discard':
         return this.#discard(inFlight)
     }
@@ -441,7 +372,8 @@ export class SharePartition {
         this.#exhausted.push({ ...acquiredOf(inFlight), phase: 'exhausted' })
       return this.#archive(inFlight, 'exhausted', rules.hasDeadLetters)
     }
-    const waitMsMax = rules.order === undefined ? releaseWaitMsMax : orderedWaitMsMax
+    const { waitMsMax } = this.#availability
+    inFlight.turn = this.#availability.nextTurn()
     return this.#unlock(inFlight, 'free', rules.nowMs + Math.min(waitMs, waitMsMax))
   }
 
@@ -486,11 +418,6 @@ interface AckInput {
   readonly ack: Acknowledgement
   readonly holder: Holder
   readonly rules: ShareRules
-}
-
-/** Whether acquiring a free range takes record locks. Without order per key, a released record still has its lock. */
-function needsRoom({ deliveryCount }: Readonly<InFlightRange>, { order }: ShareRules): boolean {
-  return deliveryCount === 0 || order !== undefined
 }
 
 function acquiredOf(range: Span & { readonly deliveryCount: number }): AcquiredRange {

@@ -13,6 +13,7 @@ import { PendingResponse } from '../../ports/pending-response.ts'
 import { describeJobs } from '../share/describe-jobs.ts'
 import { awaitNewLeaders } from './addressed-partitions.ts'
 import { alterConfigs } from './admin/alter-configs.ts'
+import { createPartitions } from './admin/create-partitions.ts'
 import { deleteRecords } from './admin/delete-records.ts'
 import { describeConfigs } from './admin/describe-configs.ts'
 import { describeFeatures } from './admin/describe-features.ts'
@@ -90,6 +91,8 @@ const handlers: { readonly [A in BrokerApi]: Handler<A> } = {
   'describe-jobs': describeJobs,
   'read-jobs': async ({ shares }, request, context) =>
     shares.coordinator.readJobs(request, context),
+  'read-share-backlogs': async ({ shares }, request, context) =>
+    shares.coordinator.readBacklogs(request, context),
   'add-partitions-to-transaction': transactionHandler('add-partitions-to-transaction'),
   'add-offsets-to-transaction': transactionHandler('add-offsets-to-transaction'),
   'end-transaction': transactionHandler('end-transaction'),
@@ -161,6 +164,7 @@ function tableHandler<A extends TableApi>(api: A): Handler<A> {
 const handlerOf: { readonly [A in ApiName]?: Handler<A> } = {
   ...handlers,
   'alter-configs': alterConfigs,
+  'create-partitions': createPartitions,
 }
 
 /** Handlers run in call order up to their first `await`, unless a request is held for a new leader. */

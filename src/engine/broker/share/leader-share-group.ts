@@ -159,7 +159,7 @@ export class LeaderShareGroup {
 
   /** Resolves the start offset to use if the group has no state for the partition. */
   async #prepare(
-    { topicId, partition, from }: SharePartitionFetch,
+    { topicId, partition, from, needsState }: SharePartitionFetch,
     isolation: Isolation,
     context: RequestContext,
   ): Promise<Unclaimed | ItemError> {
@@ -187,7 +187,15 @@ export class LeaderShareGroup {
       return error ?? notLeader
     const { leaderEpoch } = leader.registration()
     const partitionCount = deps.metadata.current().topics.get(topicId)?.partitions.length ?? 0
-    const claim = { topicId, partition, leaderEpoch, startOffset, logStartOffset, partitionCount }
+    const claim = {
+      topicId,
+      partition,
+      leaderEpoch,
+      startOffset,
+      logStartOffset,
+      partitionCount,
+      ...(needsState && { needsState }),
+    }
     return { hosted, leader, claim }
   }
 
@@ -274,11 +282,11 @@ export class LeaderShareGroup {
     this.#saving = saving
     const outcome = await saving
     for (const [index, { share, save }] of saves.entries()) {
-      const { partitions: results, grantedCounts } = outcome.ok ? outcome.value : {}
+      const { partitions: results, grantedCounts, busyKeys } = outcome.ok ? outcome.value : {}
       const error = outcome.ok
         ? results?.[index]?.error
         : { code: outcome.code, message: outcome.message }
-      share.completeSave(save, error, grantedCounts?.[index])
+      share.completeSave(save, error, grantedCounts?.[index], busyKeys?.[index]?.offsets)
     }
     if (
       usesPermits &&

@@ -1,21 +1,28 @@
 /**
- * Runs one `SharePartition` on the partition leader, from the claim of its state until that claim ends. It reads the
- * log for share fetches, expires locks, and tracks which changes are saved.
+ * Runs one `SharePartition` on the partition leader, from the claim of its state until that claim ends. It serves
+ * share fetches, expires locks, and tracks which changes are saved.
  */
-import { type Offset, offset } from '../../../base/id.ts'
 import { type ItemError } from '../../../core/api/error-code.ts'
-import { type Isolation, type PartitionFetched } from '../../../core/api/fetch.ts'
+import { type Isolation } from '../../../core/api/fetch.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
-import { type Acknowledgement, type SaveShareStateRequest } from '../../../core/api/share-groups.ts'
+import {
+  type Acknowledgement,
+  type SaveShareStateRequest,
+  type ShareFetchRequest,
+  type SharePriority,
+} from '../../../core/api/share-groups.ts'
 import { type GroupConfig, releaseBackoffMs } from '../../../core/config/settings/group-settings.ts'
 import { type OrderedShare } from '../../../core/health/queue-health.ts'
-import { queueLimitsLevel, requireLevel } from '../../../core/metadata/features.ts'
-import { type Leader } from '../../../core/replica/leader.ts'
 import {
-  Acquisition,
-  type FetchBudget,
-  hasBudget,
-} from '../../../core/replica/share/acquisition.ts'
+  queueLimitsLevel,
+  requireLevel,
+  jobLifecycleLevel,
+  supportsJobLifecycle,
+} from '../../../core/metadata/features.ts'
+import { type Leader } from '../../../core/replica/leader.ts'
+import { type Acquisition, type FetchBudget } from '../../../core/replica/share/acquisition.ts'
+import { KeyLocks } from '../../../core/replica/share/key-locks.ts'
+import { type OrderSettings } from '../../../core/replica/share/ordered-availability.ts'
 import {
   PermitAllowance,
   type PermitRequest,
@@ -30,12 +37,11 @@ import {
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
 import { type Clock, type Timer } from '../../ports/clock.ts'
 import { Notifier } from '../../runtime/notifier.ts'
-import { Semaphore } from '../../runtime/semaphore.ts'
 import { momentOf, longTermOf } from '../../runtime/skipped-time.ts'
 import { type WheelEntry } from '../../runtime/timer-wheel.ts'
 import { type BrokerDeps } from '../broker-deps.ts'
-import { indexKeys } from './read-keys.ts'
-import { readRecords } from './read-records.ts'
+import { queueHashOf } from './queue-hash.ts'
+import { ShareReader } from './share-reader.ts'
 
 /** A claimed state and its context. */
 export interface ClaimedShare {
@@ -53,8 +59,6 @@ export interface ClaimedShare {
 
 type Save = SaveShareStateRequest['partitions'][number]
 
-/** The most reads of records, and of keys, per partition and request. Records to redeliver may lie far apart. */
-const readCountMax = 16
 /**
  * How often the claim is confirmed while members fetch without changing anything, and how often a failed save is
  * retried.
@@ -74,6 +78,7 @@ export class LeaderSharePartition {
   readonly changed = new Notifier()
   readonly state: SharePartition
   readonly jobs: PendingJobChanges
+  readonly keyLocks: KeyLocks
   readonly permits = new PermitAllowance()
   readonly hosted: HostedPartition
   readonly groupId: string
@@ -85,8 +90,11 @@ export class LeaderSharePartition {
   /** The clock of locks and redelivery delays, which counts the time that the testkit skips. */
   readonly #stateClock: Clock
   readonly #claimed: Omit<ClaimedShare, 'state'>
-  /** Serializes reads, because concurrent members would read the same records. */
-  readonly #readLock = new Semaphore({ concurrencyMax: 1, queueCountMax: Infinity })
+  readonly #reader: ShareReader
+  #isQueue: boolean
+  #priority: SharePriority | undefined
+  /** The settings that `state` has. */
+  #config: GroupConfig
   readonly #unwatch: () => void
   /** Members that have fetched under this claim. */
   readonly #members = new Set<string>()
@@ -99,11 +107,8 @@ export class LeaderSharePartition {
   /** Keeps the testkit from skipping time while there are locks, or beyond the end of a redelivery delay. */
   #noSkips: Timer | undefined
   #isEnded = false
-  #isAcquiring = false
   /** The isolation level of the last fetch that requested permits. */
   #isolation: Isolation = 'uncommitted'
-  /** A moving average of the record size, which keeps reads no larger than necessary. */
-  #recordBytes = 1024
 
   constructor(deps: BrokerDeps, { state, ...claimed }: ClaimedShare) {
     const { clock } = deps.ports
@@ -114,15 +119,21 @@ export class LeaderSharePartition {
     this.groupId = claimed.groupId
     this.#confirmedAtMs = this.#usedAtMs = clock.nowMs()
     this.#stateClock = longTermOf(clock)
+    this.#config = claimed.config()
+    const saved = decodeShare(state)
     const { nowMs, isExclusive } = this.rules()
     const lockMs = claimed.config()['share.record.lock.duration.ms']
-    this.state = new SharePartition(decodeShare(state), {
+    this.state = new SharePartition(saved, {
       nowMs,
       wallMs: momentOf(clock).wallMs,
       consumerLockMs: isExclusive === true ? lockMs : undefined,
       logEndOffset: hosted.log.endOffset(),
     })
     this.jobs = new PendingJobChanges(this.state, claimed.jobs)
+    this.state.setOrder(orderOf(this.#config))
+    this.#isQueue = saved.queue !== undefined
+    this.keyLocks = new KeyLocks(this.state, saved.queue?.keyLocks ?? [])
+    this.#reader = new ShareReader(deps, this)
     let seenEnds = -1
     this.#unwatch = deps.purgatory.watch(hosted, () => {
       const ends = hosted.state.highWatermark() + hosted.lastStableOffset()
@@ -149,14 +160,14 @@ export class LeaderSharePartition {
     this.#notify()
   }
 
-  /** The group's current settings. */
+  /** The group's current settings. It first applies a changed order to `state`. */
   rules(): ShareRules {
     const config = this.#claimed.config()
     const concurrency = config['sluice.share.key.concurrency']
-    const lookaheadCount = config['sluice.share.key.lookahead']
+    if (config !== this.#config) this.state.setOrder(orderOf(config))
+    this.#config = config
     return {
       nowMs: this.#stateClock.nowMs(),
-      order: concurrency === 0 ? undefined : { concurrency, lookaheadCount },
       isExclusive: concurrency > 0 || config['sluice.share.concurrency'] > 0,
       countsStarts: config['sluice.share.rate.max'] > 0,
       openCountMax: config['share.partition.max.record.locks'],
@@ -170,7 +181,9 @@ export class LeaderSharePartition {
    * Records a member's request. The leader learns of an offset reset only when a save fails. A reset requires an empty
    * group, so the next member is a new one, and its first request triggers a save that confirms the claim.
    */
-  noteRequest(memberId: string): void {
+  noteRequest({ memberId, worker }: ShareFetchRequest): void {
+    if (worker !== undefined) this.#priority = worker.priority
+    if (!this.#isQueue) this.#markQueue(worker !== undefined)
     const nowMs = this.#deps.ports.clock.nowMs()
     this.#usedAtMs = nowMs
     if (nowMs - this.#confirmedAtMs >= confirmMs) this.#isConfirmDue = true
@@ -178,6 +191,22 @@ export class LeaderSharePartition {
     if (this.#members.size >= memberCountMax) this.#members.clear()
     this.#members.add(memberId)
     this.#isConfirmDue = true
+  }
+
+  /** A group that uses nothing beyond Kafka's share groups also keeps Kafka's retention. */
+  #markQueue(isWorker: boolean): void {
+    const config = this.#claimed.config()
+    const hasLimits =
+      config['sluice.share.paused'] || this.needsPermits() || orderOf(config) !== undefined
+    this.#isQueue = (isWorker || hasLimits) && supportsJobLifecycle(this.#deps.metadata.current())
+    if (this.#isQueue) this.state.touch()
+  }
+
+  /** Identifies the queue in key locks. Undefined if records need none. */
+  queueHash(): number | undefined {
+    return this.#isQueue
+      ? queueHashOf(this.#deps.metadata.current(), this.hosted.topicName)
+      : undefined
   }
 
   /** Must be called after every outside change to `state`. */
@@ -192,7 +221,7 @@ export class LeaderSharePartition {
 
   /** Whether the log has records that can be acquired now, or whose keys should be read. */
   hasRecords(isolation: Isolation): boolean {
-    return this.#hasWork(isolation, this.#permitCount() > 0)
+    return this.#hasWork(isolation, this.permitCount() > 0)
   }
 
   /** Whether the group has a concurrency or rate limit. */
@@ -201,21 +230,25 @@ export class LeaderSharePartition {
     return config['sluice.share.concurrency'] > 0 || config['sluice.share.rate.max'] > 0
   }
 
-  /** Requests permits from the share coordinator, if a fetch lacks only those. `changed` is notified when they arrive. */
-  askForPermits(budget: FetchBudget, isolation: Isolation): void {
-    if (this.#permitCount() > 0 || this.#next(0, isolation) === undefined) return
+  /** Requests permits from the share coordinator, and returns true, if a fetch lacks only those. `changed` announces them. */
+  askForPermits(budget: FetchBudget, isolation: Isolation): boolean {
+    if (this.permitCount() > 0 || !this.#reader.hasRecords(isolation)) return false
     this.#isolation = isolation
     this.permits.want(budget.holder.memberId, budget.remainingCount)
     this.#armTimer()
     this.#claimed.onPendingWork(this)
+    return true
   }
 
-  /** Returns why these offsets cannot be discarded now, if they cannot. */
-  validateDiscard({ first, last }: Acknowledgement): ItemError | undefined {
+  /** Returns why these offsets cannot be discarded or retried now, if they cannot. */
+  validateChange({ type, first, last }: Acknowledgement): ItemError | undefined {
     const { hosted, state } = this
     const name = `${hosted.topicName}-${hosted.partition}`
     const image = this.#deps.metadata.current()
-    const unsupported = requireLevel(image, queueLimitsLevel, 'Discarding jobs while workers run')
+    const unsupported =
+      type === 'retry'
+        ? requireLevel(image, jobLifecycleLevel, 'Retrying a job')
+        : requireLevel(image, queueLimitsLevel, 'Discarding jobs while workers run')
     if (unsupported !== undefined) return { code: unsupported.code, message: unsupported.message }
     if (last >= hosted.log.endOffset())
       return { code: 'OFFSET_OUT_OF_RANGE', message: `${name} has no offset ${last}.` }
@@ -230,16 +263,16 @@ export class LeaderSharePartition {
   orderedShare(): OrderedShare | undefined {
     const { groupId, hosted, state } = this
     const rules = this.rules()
-    const order = this.isOwned() ? state.order(rules) : undefined
+    const order = this.isOwned() ? state.order : undefined
     if (order === undefined) return undefined
     const isStarved =
-      (state.firstUnindexed(rules) ?? Infinity) < hosted.state.highWatermark() &&
+      order.firstUnindexed() < hosted.state.highWatermark() &&
       state.next(0, { ...rules, openCountMax: Infinity }) === undefined
-    const isFull = state.isLookaheadFull(rules)
+    const isFull = order.isLookaheadFull()
     const isStalled = isStarved && isFull
-    const isPaused = isStarved && !isFull && order.isHeldUp(rules.nowMs)
+    const isPaused = isStarved && !isFull && order.keys.isHeldUp(rules.nowMs)
     const { topicName: topic, partition } = hosted
-    return { groupId, topic, partition, blockedCount: order.blockedCount, isStalled, isPaused }
+    return { groupId, topic, partition, blockedCount: order.keys.blockedCount, isStalled, isPaused }
   }
 
   /** Acquires the available records. The caller must wait until the change is saved before it responds. */
@@ -248,79 +281,21 @@ export class LeaderSharePartition {
     isolation: Isolation,
     context: RequestContext,
   ): Promise<{ readonly acquisition: Acquisition; readonly error?: ItemError }> {
-    return this.#readLock.run(async () => {
-      const acquisition = new Acquisition(this.state, budget)
-      const versionBefore = this.state.version
-      this.#isAcquiring = true
-      const indexed = this.#isOrdered() ? await this.#index(budget, isolation, context) : undefined
-      let error = indexed?.error
-      for (let count = 0; count < readCountMax && hasBudget(budget); count++) {
-        const from = this.#next(acquisition.position, isolation)
-        if (from === undefined || context.signal?.aborted === true) break
-        const read = await this.#acquireFrom(from, { acquisition, budget, isolation }, context)
-        error = read?.error ?? error
-        if (read === undefined || read.error !== undefined) break
-      }
-      this.#isAcquiring = false
-      if (acquisition.acquired.length > 0) this.servedAtMs = this.#deps.ports.clock.nowMs()
-      if (this.state.version !== versionBefore || indexed !== undefined) this.stateChanged()
-      else if (this.permits.count > 0 && this.isOwned()) this.#armTimer()
-      return { acquisition, ...(error && { error }) }
-    })
-  }
-
-  /** Reads once and acquires. Returns undefined if it has read nothing. */
-  async #acquireFrom(
-    from: Offset,
-    {
-      acquisition,
-      budget,
-      isolation,
-    }: {
-      readonly acquisition: Acquisition
-      readonly budget: FetchBudget
-      readonly isolation: Isolation
-    },
-    context: RequestContext,
-  ): Promise<Pick<PartitionFetched, 'error'> | undefined> {
-    const count = Math.min(budget.remainingCount, this.#permitCount())
-    if (count === 0) return undefined
-    const estimatedBytes = this.#bytesOf(this.state.readSpan(from, count, this.rules()))
-    const bytesMax = Math.min(budget.remainingBytes, estimatedBytes)
-    const fetched = await readRecords(this.#deps, this, { from, bytesMax, isolation }, context)
-    if (fetched === undefined || !this.isOwned()) return undefined
-    const countBefore = acquisition.count
-    acquisition.permitCount = this.#permitCount()
-    acquisition.add(fetched, from, this.rules())
-    if (this.needsPermits())
-      this.permits.use(acquisition.count - countBefore, this.#deps.ports.clock.nowMs())
-    this.#noteSize(fetched.records, acquisition.position - from)
-    return fetched
-  }
-
-  /** Reads keys until enough records are available, so that one pass acquires them. Returns the last read, if any. */
-  async #index(
-    budget: FetchBudget,
-    isolation: Isolation,
-    context: RequestContext,
-  ): Promise<Pick<PartitionFetched, 'error'> | undefined> {
-    let last: Pick<PartitionFetched, 'error'> | undefined
-    for (let count = 0; count < readCountMax && last?.error === undefined; count++) {
-      const wantedCount = Math.max(1, Math.min(budget.remainingCount, this.#permitCount()))
-      const from = this.#nextToIndex(isolation, wantedCount)
-      if (from === undefined || context.signal?.aborted === true) break
-      const query = { from, isolation, recordBytes: this.#bytesOf(1) }
-      const read = await indexKeys(this.#deps, this, query, context)
-      if (read === undefined) break
-      last = read
-    }
-    return last
+    const versionBefore = this.state.version
+    const read = await this.#reader.acquire({ budget, isolation, context })
+    if (read.acquisition.acquired.length > 0) this.servedAtMs = this.#deps.ports.clock.nowMs()
+    if (this.state.version !== versionBefore || read.hasReadKeys) this.stateChanged()
+    else if (this.permits.count > 0 && this.isOwned()) this.#armTimer()
+    return read
   }
 
   isSaveDue(): boolean {
     if (this.#isEnded) return false
     if (this.#isConfirmDue || this.state.version > this.#savedVersion) return true
-    return !this.#isAcquiring && this.permits.isSaveDue(this.#deps.ports.clock.nowMs())
+    const nowMs = this.#deps.ports.clock.nowMs()
+    return (
+      nowMs >= this.keyLocks.pollAtMs || (!this.#reader.isReading && this.permits.isSaveDue(nowMs))
+    )
   }
 
   /** Returns the current state to send to the share coordinator. Call `completeSave` with the result. */
@@ -329,8 +304,12 @@ export class LeaderSharePartition {
     const { topicId, partition } = this.hosted
     this.#isConfirmDue = false
     this.#confirmedAtMs = clock.nowMs()
+    const isUnchanged = this.state.version === this.#savedVersion
     const permits = this.#requestPermits()
-    const state = encodeShare(this.state.saved(this.#stateClock.nowMs(), clock.wallMs()))
+    const { stored: keyLocks, requested: locks } = this.keyLocks.beginSave(clock.nowMs())
+    const saved = this.state.saved(this.#stateClock.nowMs(), clock.wallMs())
+    const state = encodeShare(this.#isQueue ? { ...saved, queue: { keyLocks } } : saved)
+    const { concurrency = 1 } = this.state.order?.settings ?? {}
     const { claimId } = this.#claimed
     return {
       topicId,
@@ -339,11 +318,19 @@ export class LeaderSharePartition {
       sequence: this.state.version,
       state,
       ...permits,
+      ...(isUnchanged && { isUnchanged }),
+      ...(this.#priority && { priority: this.#priority }),
+      ...(locks.length > 0 && { keyRequests: { concurrency, locks } }),
       ...this.jobs.beginSave(),
     }
   }
 
-  completeSave(save: Save, error: ItemError | undefined, grantedCount = 0): void {
+  completeSave(
+    save: Save,
+    error: ItemError | undefined,
+    grantedCount = 0,
+    busyOffsets: readonly number[] = [],
+  ): void {
     const { sequence, keptPermitCount, wantedPermitCount = 0 } = save
     this.#failure = error
     if (error === undefined && keptPermitCount !== undefined) {
@@ -351,11 +338,13 @@ export class LeaderSharePartition {
       this.permits.completeSave({ keptPermitCount, wantedPermitCount }, grantedCount, nowMs)
       if (grantedCount > 0) this.#notify()
     }
+    if (error === undefined && this.keyLocks.completeSave(busyOffsets)) this.#notify()
     if (error === undefined) this.jobs.completeSave(save.jobs, sequence)
     if (error === undefined) this.#savedVersion = Math.max(this.#savedVersion, sequence)
     else if (error.code === 'FENCED_LEADER_EPOCH') this.end()
     else this.#isConfirmDue = true
-    if (this.isOwned() && (this.isSaveDue() || keptPermitCount !== undefined)) this.#armTimer()
+    if (this.isOwned() && (this.isSaveDue() || (keptPermitCount ?? save.keyRequests) !== undefined))
+      this.#armTimer()
   }
 
   /** Returns why the changes up to `version` are not saved, or undefined if they are. */
@@ -366,40 +355,19 @@ export class LeaderSharePartition {
   }
 
   #hasWork(isolation: Isolation, hasPermits: boolean): boolean {
-    if (this.#next(0, isolation) !== undefined) return hasPermits
-    return this.#nextToIndex(isolation) !== undefined
+    return this.#reader.hasRecords(isolation) ? hasPermits : this.#reader.hasKeys(isolation)
   }
 
-  #next(from: number, isolation: Isolation): Offset | undefined {
-    if (!this.#isDelivering()) return undefined
-    return this.#ifReadable(this.state.next(from, this.rules()), isolation)
-  }
-
-  #nextToIndex(isolation: Isolation, wantedCount = 1): Offset | undefined {
-    if (!this.#isOrdered() || !this.#isDelivering()) return undefined
-    const rules = this.rules()
-    const from = this.#ifReadable(this.state.firstUnindexed(rules), isolation)
-    return from !== undefined && this.state.wantsKeys(rules, wantedCount) ? from : undefined
-  }
-
-  #isOrdered(): boolean {
-    return this.#claimed.config()['sluice.share.key.concurrency'] > 0
-  }
-
-  #isDelivering(): boolean {
+  isDelivering(): boolean {
     return this.isOwned() && !this.#claimed.config()['sluice.share.paused']
   }
 
-  #ifReadable(at: number | undefined, isolation: Isolation): Offset | undefined {
-    return at === undefined || at >= this.#endOf(isolation) ? undefined : offset(at)
-  }
-
-  #endOf(isolation: Isolation): number {
+  endOf(isolation: Isolation): number {
     const { hosted } = this
     return isolation === 'committed' ? hosted.lastStableOffset() : hosted.state.highWatermark()
   }
 
-  #permitCount(): number {
+  permitCount(): number {
     return this.needsPermits() ? this.permits.count : Infinity
   }
 
@@ -407,25 +375,15 @@ export class LeaderSharePartition {
     const { permits } = this
     if (!permits.isWanting && !permits.mayBeKnown) return undefined
     const nowMs = this.#deps.ports.clock.nowMs()
-    if (this.#isAcquiring) permits.extend(nowMs)
+    if (this.#reader.isReading) permits.extend(nowMs)
     const availableCount =
-      this.needsPermits() && this.#isDelivering()
-        ? this.state.availableCount(this.#endOf(this.#isolation), this.rules())
+      this.needsPermits() && this.isDelivering()
+        ? this.state.availableCount(this.endOf(this.#isolation), this.rules())
         : 0
     const request = permits.beginSave(availableCount, nowMs)
     // The coordinator changes a reservation only for a save with a higher sequence.
     if (request !== undefined) this.state.touch()
     return request
-  }
-
-  #bytesOf(recordCount: number): number {
-    return Math.ceil(recordCount * this.#recordBytes * 1.25)
-  }
-
-  #noteSize(slices: readonly Uint8Array[], offsetCount: number): void {
-    if (offsetCount <= 0) return
-    const bytes = slices.reduce((sum, slice) => sum + slice.length, 0)
-    this.#recordBytes = (this.#recordBytes + bytes / offsetCount) / 2
   }
 
   #notify(): void {
@@ -440,7 +398,11 @@ export class LeaderSharePartition {
     const stateNowMs = this.#stateClock.nowMs()
     const deadlineAtMs = this.state.nextDeadlineMs(stateNowMs)
     const isIdle = this.#isIdle(deadlineAtMs)
-    const isBusy = this.state.hasLocks || this.permits.isWanting || this.permits.mayBeKnown
+    const isBusy =
+      this.state.hasLocks ||
+      this.keyLocks.pollAtMs < Infinity ||
+      this.permits.isWanting ||
+      this.permits.mayBeKnown
     this.#noSkips?.cancel()
     this.#noSkips =
       isBusy || deadlineAtMs < Infinity
@@ -448,8 +410,8 @@ export class LeaderSharePartition {
             isBusy ? 0 : Math.max(0, deadlineAtMs - confirmMs - this.#stateClock.nowMs()),
           )
         : undefined
-    // Once the permits have expired, a save is due or a read is using them.
-    const { expiresAtMs } = this.permits
+    // Once this has passed, a save is due or a read is using the permits.
+    const expiresAtMs = Math.min(this.permits.expiresAtMs, this.keyLocks.pollAtMs)
     const atMs = isIdle
       ? this.#usedAtMs + idleMs
       : Math.min(
@@ -478,6 +440,7 @@ export class LeaderSharePartition {
   #isIdle(deadlineAtMs: number): boolean {
     return (
       deadlineAtMs === Infinity &&
+      this.keyLocks.pollAtMs === Infinity &&
       !this.isSaveDue() &&
       !this.permits.mayBeKnown &&
       this.state.nextToDeadLetter() === undefined
@@ -491,4 +454,11 @@ export class LeaderSharePartition {
     const reason = `Share group ${groupId} discarded ${hosted.topicName}-${hosted.partition} at ${offsets} after ${deliveryCount} deliveries. To keep such records, set errors.deadletterqueue.topic.name on the group.`
     this.#deps.ports.telemetry.log('warn', 'share-records-given-up', { groupId, reason })
   }
+}
+
+function orderOf(config: GroupConfig): OrderSettings | undefined {
+  const concurrency = config['sluice.share.key.concurrency']
+  return concurrency === 0
+    ? undefined
+    : { concurrency, lookaheadCount: config['sluice.share.key.lookahead'] }
 }

@@ -35,14 +35,15 @@ export async function indexKeys(
   context: RequestContext,
 ): Promise<{ readonly error?: ItemError } | undefined> {
   const { from, isolation, recordBytes } = query
-  const countMax = Math.min(keyReadCountMax, share.rules().order?.lookaheadCount ?? 1)
+  const countMax = Math.min(keyReadCountMax, share.state.order?.settings.lookaheadCount ?? 1)
   const bytesMax = Math.min(keyReadBytesMax, countMax * recordBytes)
   const fetched = await readRecords(deps, share, { from, bytesMax, isolation }, context)
   if (fetched === undefined) return undefined
   const { keys, error } = await readKeys(deps.ports.compressor, fetched.records, { from, countMax })
   if (!share.isOwned()) return undefined
   keys.last = Math.max(keys.last, (fetched.goneBefore ?? 0) - 1)
-  share.state.index(keys, share.rules())
+  const { nowMs } = share.rules()
+  share.state.order?.index(keys, nowMs)
   return error === undefined || keys.last >= from ? fetched : { error }
 }
 

@@ -15,6 +15,8 @@ import {
   type SaveShareStateRequest,
   type SaveShareStateResponse,
   type ShareLimits,
+  type ReadShareBacklogsRequest,
+  type ReadShareBacklogsResponse,
 } from '../../../core/api/share-groups.ts'
 import { type GroupsDocument } from '../../../core/backup/restore-point.ts'
 import { dynamicSetting } from '../../../core/config/effective-config.ts'
@@ -27,17 +29,21 @@ import {
   planJobSweep,
 } from '../../../core/coordinator/share/job-decisions.ts'
 import { JobReader } from '../../../core/coordinator/share/job-reader.ts'
+import { KeyArbiter } from '../../../core/coordinator/share/key-arbiter.ts'
 import {
   type PermitContext,
   PermitDispenser,
 } from '../../../core/coordinator/share/permit-dispenser.ts'
+import { backlogsOf } from '../../../core/coordinator/share/share-backlogs.ts'
 import {
   shareStateCodec,
   type ShareCoordinatorRecord,
   ShareStateMachine,
+  type StoredRecord,
 } from '../../../core/coordinator/share/share-state-machine.ts'
 import { supportsJobStatus } from '../../../core/metadata/features.ts'
 import { decided, type Decision } from '../../../core/state-machine/state-machine.ts'
+import { type Metric, metric } from '../../ports/telemetry.ts'
 import { Notifier } from '../../runtime/notifier.ts'
 import { longTermOf, momentOf } from '../../runtime/skipped-time.ts'
 import { sleep } from '../../runtime/sleep.ts'
@@ -60,6 +66,7 @@ const tokenTtlMs = 5000
 /** 48 random bits, which every job status repeats. */
 const generationLength = 8
 const permitWaitMsMax = 1000
+const evictionLogPauseMs = 60_000
 
 export class ShareCoordinator {
   readonly #deps: BrokerDeps
@@ -69,6 +76,8 @@ export class ShareCoordinator {
   /** Revisions of different state machine instances are not comparable, so a token identifies its instance. */
   readonly #machineIds = new WeakMap<ShareStateMachine, string>()
   readonly #permits = new PermitDispenser()
+  readonly #keys = new KeyArbiter()
+  readonly #evictions = { count: 0, loggedAtMs: -Infinity }
   /** For each group whose leaders wait for permits. Notified after its saves. */
   readonly #permitWaits = new Map<string, Notifier>()
 
@@ -116,15 +125,24 @@ export class ShareCoordinator {
     return outcome
   }
 
-  /** Adds the job statuses to a save, so that both are committed together. */
+  /** Adds the job statuses to a save, so that both are committed together, and decides its key requests. */
   #withJobs(
     states: ShareStateMachine,
     request: SaveShareStateRequest,
     decision: Decision<ShareCoordinatorRecord, SaveShareStateResponse>,
   ): Decision<ShareCoordinatorRecord, SaveShareStateResponse> {
     const context = this.#jobContext()
-    if (!decision.ok || context === undefined) return decision
-    return { ...decision, records: [...decision.records, ...planJobSave(states, request, context)] }
+    if (!decision.ok) return decision
+    const records = [...decision.records, ...(context ? planJobSave(states, request, context) : [])]
+    if (request.partitions.every(({ keyRequests }) => keyRequests === undefined))
+      return { ...decision, records }
+    const now = this.#permitContext()
+    const busyKeys = this.#keys.decide(
+      this.#permits.liveStates(states, request.groupId, now),
+      request,
+      now.nowMs,
+    )
+    return { ...decision, records, reply: (at) => ({ ...decision.reply(at), busyKeys }) }
   }
 
   /** Undefined while the cluster keeps no job statuses. */
@@ -136,7 +154,51 @@ export class ShareCoordinator {
       wallMs: Math.floor(ports.clock.wallMs()),
       bytesMax: () => dynamicSetting(image, nodeConfig, 'share.coordinator.job.status.max.bytes'),
       newGeneration: () => ports.entropy.uuid().slice(0, generationLength),
+      onEvicted: this.#noteEviction.bind(this),
     }
+  }
+
+  #noteEviction(groupId: string): void {
+    const { clock, telemetry } = this.#deps.ports
+    this.#evictions.count += 1
+    if (clock.nowMs() - this.#evictions.loggedAtMs < evictionLogPauseMs) return
+    this.#evictions.loggedAtMs = clock.nowMs()
+    telemetry.log('warn', 'job-statuses-evicted', { groupId })
+  }
+
+  metrics(): readonly Metric[] {
+    return [metric('sluice_share_group_job_statuses_evicted_total', this.#evictions.count)]
+  }
+
+  async readBacklogs(
+    request: ReadShareBacklogsRequest,
+    context: RequestContext,
+  ): Promise<Outcome<ReadShareBacklogsResponse>> {
+    const shard = this.#coordinator.shardFor(request.partition)
+    if (!shard.ok) return shard
+    const { wallMs } = this.#deps.time.now()
+    return shard.value.execute(
+      (states) => decided([], { backlogs: backlogsOf(states, request, wallMs) }),
+      context,
+    )
+  }
+
+  /** The states that have locks or permits. */
+  async leasedStates(): Promise<readonly StoredRecord[]> {
+    const { clock } = this.#deps.ports
+    const limits = { deadlineAtMs: clock.nowMs() + sweepTimeoutMs, allowsStale: true }
+    const now = momentOf(clock)
+    const reads = Array.from(this.#coordinator.loadedShards(), async (shard) =>
+      shard.execute(
+        (states) =>
+          decided(
+            [],
+            states.all().filter((one) => this.#permits.hasLeases(states, one, now)),
+          ),
+        limits,
+      ),
+    )
+    return (await Promise.all(reads)).flatMap((read) => (read.ok ? read.value : []))
   }
 
   async readJobs(
@@ -145,7 +207,13 @@ export class ShareCoordinator {
   ): Promise<Outcome<DescribeJobsResponse>> {
     return this.execute(request, context, (states) => {
       const reader = new JobReader(states, request.groupId, this.#deps.time.now().wallMs)
-      return decided([], reader.respond(request))
+      const unfinished = reader.unfinished(request)
+      const firstPartitionCount = states.firstPartitionCounts(request.groupId).get(request.topicId)
+      return decided([], {
+        ...reader.respond(request),
+        ...(unfinished.length > 0 && { unfinished }),
+        ...(firstPartitionCount !== undefined && { firstPartitionCount }),
+      })
     })
   }
 
@@ -224,7 +292,7 @@ export class ShareCoordinator {
       if (!isWrite) return decision
       const { groupId, forgetsAll, partitions } = request
       const starts = forgetsAll === true ? [...states.statesOf(groupId).values()] : partitions
-      const jobs = planJobReset(states.jobs, groupId, starts, this.#jobContext())
+      const jobs = planJobReset(states, groupId, starts, this.#jobContext())
       return { ...decision, records: [...decision.records, ...jobs] }
     })
     if (!outcome.ok) return outcome

@@ -19,6 +19,7 @@ import {
   type SharePartitionFetched,
   type ShareFetchRequest,
   type ShareFetchResponse,
+  isAdministrative,
 } from '../../../core/api/share-groups.ts'
 import { type GroupConfig } from '../../../core/config/settings/group-settings.ts'
 import { type OrderedShare } from '../../../core/health/queue-health.ts'
@@ -44,6 +45,8 @@ const reconnectGraceMs = 3000
 const lockLimitsMs = { min: 1000, max: 3_600_000 }
 /** The part of a request's timeout that is reserved for the save. */
 const saveMarginMs = 250
+/** How long a fetch of one priority level waits for permits. Its worker reserves the level's turn for only 400 ms. */
+const levelWaitMs = 250
 
 const reportsThrottled: ItemError = {
   code: 'THROTTLED',
@@ -110,8 +113,7 @@ export class SharePartitionManager {
     group.userCount += 1
     try {
       const call = this.#callOf(request, context, group.config())
-      const responses = await this.#serve(group, call)
-      return { ok: true, value: { lockMs: call.holder.lockMs, partitions: responses } }
+      return { ok: true, value: await this.#serve(group, call) }
     } finally {
       group.userCount -= 1
       forgetIfUnused()
@@ -152,28 +154,27 @@ export class SharePartitionManager {
     ]
   }
 
-  async #serve(
-    group: LeaderShareGroup,
-    call: ShareCall,
-  ): Promise<readonly SharePartitionFetched[]> {
+  async #serve(group: LeaderShareGroup, call: ShareCall): Promise<ShareFetchResponse> {
     const { request, context, holder, isolation } = call
     const opened = await group.open(request.partitions, isolation, context)
     const partitionCalls = request.partitions.map((entry, at) =>
       partitionCallOf(unpackAccepts(entry), opened[at]),
     )
-    for (const item of partitionCalls) acknowledge(item, holder, group.config())
+    for (const item of partitionCalls) acknowledge(item, call, group.config())
     const leaving = request.isLeaving === true ? group.shares() : []
     for (const share of leaving) {
       share.state.leave(holder.memberId, share.rules())
       share.stateChanged()
     }
-    if (request.recordCountMax > 0 && request.isLeaving !== true)
-      await this.#acquire(group, partitionCalls, call)
+    const isFetch = request.recordCountMax > 0 && request.isLeaving !== true
+    const isLimited = isFetch && (await this.#acquire(group, partitionCalls, call))
+    if (isFetch && request.worker?.priority !== undefined)
+      for (const { share } of partitionCalls) share?.permits.withdraw(holder.memberId)
     const isUnsaved = ({ share, version }: PartitionCall): boolean =>
       share?.saveError(version) !== undefined
     if (leaving.length > 0 || partitionCalls.some(isUnsaved)) await group.save()
     const image = this.#deps.metadata.current()
-    return partitionCalls.flatMap((item) => {
+    const partitions = partitionCalls.flatMap((item) => {
       const hosted = holder.isWorker && item.acquisition ? item.share?.hosted : undefined
       const origins = hosted && originsOf(image, hosted)
       const tracksJobs = hosted !== undefined && supportsJobStatus(image)
@@ -182,17 +183,19 @@ export class SharePartitionManager {
         ...(tracksJobs && { tracksJobs }),
       })
     })
+    return { lockMs: holder.lockMs, partitions, ...(isLimited && { isLimited }) }
   }
 
-  /** Acquires records, waiting if none is available. */
+  /** Acquires records, waiting if none is available. Returns the response's `isLimited`. */
   async #acquire(
     group: LeaderShareGroup,
     partitionCalls: readonly PartitionCall[],
     { request, context, holder, isolation }: ShareCall,
-  ): Promise<void> {
+  ): Promise<boolean> {
     const { ports, fetchBytesMax } = this.#deps
     const { clock } = ports
-    const untilMs = Math.min(context.deadlineAtMs - saveMarginMs, clock.nowMs() + request.waitMsMax)
+    const untilMs = clock.nowMs() + request.waitMsMax
+    let limitedUntilMs: number | undefined
     const budget: FetchBudget = {
       holder,
       takesWholeBatches: request.takesWholeBatches === true,
@@ -222,10 +225,13 @@ export class SharePartitionManager {
         budget.remainingCount < request.recordCountMax ||
         fetching.some(({ error }) => error !== undefined) ||
         shares.some((share) => !share.isOwned())
-      if (!canRespond) for (const share of shares) share.askForPermits(budget, isolation)
-      const remainingMs = untilMs - clock.nowMs()
-      if (canRespond || remainingMs <= 0 || context.signal?.aborted === true) return
-      if (this.#deps.background.isClosing) return
+      if (canRespond || this.#deps.background.isClosing) return false
+      const asking = shares.filter((share) => share.askForPermits(budget, isolation))
+      const isLimited = asking.length > 0 && request.worker?.priority !== undefined
+      limitedUntilMs = isLimited ? (limitedUntilMs ?? clock.nowMs() + levelWaitMs) : undefined
+      const remainingMs =
+        Math.min(context.deadlineAtMs - saveMarginMs, limitedUntilMs ?? untilMs) - clock.nowMs()
+      if (remainingMs <= 0 || context.signal?.aborted === true) return isLimited
       const isStuck = hasRecords()
       const ms = !isStuck
         ? remainingMs
@@ -303,17 +309,21 @@ function partitionCallOf(
   }
 }
 
-function acknowledge(item: PartitionCall, holder: Holder, config: GroupConfig): void {
+function acknowledge(
+  item: PartitionCall,
+  { request, holder }: ShareCall,
+  config: GroupConfig,
+): void {
   const { share } = item
   const acks = item.entry.acknowledgements
   if (share === undefined) return
-  share.noteRequest(holder.memberId)
+  share.noteRequest(request)
   item.acknowledgeError = validateAcks(
     acks,
     holder.isWorker || config['share.renew.acknowledge.enable'],
   )
   for (const ack of acks)
-    if (ack.type === 'discard') item.acknowledgeError ??= share.validateDiscard(ack)
+    if (isAdministrative(ack)) item.acknowledgeError ??= share.validateChange(ack)
   if (share.jobs.isFull && acks.some(({ report }) => report !== undefined))
     item.acknowledgeError ??= reportsThrottled
   const versionBefore = share.state.version
@@ -385,7 +395,13 @@ function responseOf(
     share.stateChanged()
     acquisition = undefined
   }
+  if (share && acquisition?.keyClaims.some(({ status }) => status !== 'granted') === true) {
+    acquisition.remove(share.keyLocks.withhold(acquisition.keyClaims, holder, share.rules()))
+    share.stateChanged()
+    if (acquisition.acquired.length === 0) acquisition = undefined
+  }
   const rules = acquisition && share?.rules()
+  const order = acquisition && share?.state.order
   if (share && acquisition && rules?.countsStarts === true && !holder.isWorker) {
     // Kafka's share consumers cannot report a start, so their deliveries count from now.
     for (const range of acquisition.acquired)
@@ -402,11 +418,11 @@ function responseOf(
   const forWorker = holder.isWorker && {
     ...ofTopic,
     ...(discarded.length > 0 && { discarded }),
-    ...(rules?.order && { isOrdered: true as const }),
+    ...(order && { isOrdered: true as const }),
     ...(rules?.countsStarts === true && { reportsStarts: true as const }),
   }
   const fetched = { topicId, partition, ...errors, lost, acquired, records, ...forWorker }
-  return [rules?.order && request.worker?.unpacks === true ? packAcquired(fetched) : fetched]
+  return [order && request.worker?.unpacks === true ? packAcquired(fetched) : fetched]
 }
 
 function hasDiscard({ acknowledgements }: SharePartitionFetch): boolean {

@@ -10,6 +10,8 @@ import { withJobId } from './send-result.ts'
 export interface Delivery {
   readonly resolve: (result: SendResult) => void
   readonly reject: (error: SluiceError) => void
+  /** Called once `__scheduled` has a record whose outcome is still to come. */
+  readonly stored?: () => void
 }
 
 /**

@@ -2,8 +2,8 @@
  * The producer. It accepts records in call order, makes calls wait while the buffer is full, and passes records to the
  * sender. `send` allocates one promise per record, while `sendMany` keeps no per-record state.
  *
- * Invariants: the records of one topic enter the accumulator in call order, even if calls had to wait. A waiting call
- * holds one entry in its topic's wait queue.
+ * Invariants: the records of one topic enter the accumulator in call order, even if calls had to wait, unless
+ * `KeySequencer` holds them. A waiting call holds one entry in its topic's wait queue.
  */
 import { type TopicQueues } from '../../../core/client/accumulator.ts'
 import { type RecordInput } from '../../../core/client/partition-queue.ts'
@@ -17,6 +17,7 @@ import {
   SluiceError,
   sluiceErrorOf,
 } from '../errors.ts'
+import { KeySequencer } from './key-sequencer.ts'
 import { ScheduledRouter } from './scheduled-router.ts'
 import { RetentionWarner } from './retention-warner.ts'
 import { RecordFieldChecker } from './record-field-checker.ts'
@@ -82,7 +83,7 @@ export class Producer {
   readonly #waitReason = (): unknown => this.#cluster.waits.reason()
   readonly #retentionWarner: RetentionWarner
   readonly #fields: RecordFieldChecker
-  readonly #scheduledRouter: ScheduledRouter
+  readonly #sequencer: KeySequencer
   readonly #outcomes: SendOutcomes
   readonly #sendManyHost: SendManyHost = {
     wallMs: () => this.#cluster.ports.clock.wallMs(),
@@ -129,7 +130,16 @@ export class Producer {
       onKnown: this.#admit.bind(this),
     })
     this.#outcomes = new SendOutcomes(cluster, lifecycle, this.#sender.progressed)
-    this.#scheduledRouter = new ScheduledRouter(cluster, this.#topics, options, this.#outcomes)
+    const router = new ScheduledRouter(cluster, this.#topics, options, this.#outcomes)
+    this.#sequencer = new KeySequencer({
+      cluster,
+      options,
+      wake: this.#admitSoon.bind(this),
+      append: (record) => {
+        const to = record.input.due === undefined ? record : router.route(record, record.input.due)
+        return to !== undefined && this.#buffer(to.topic, to.input, to.partition, to.delivery)
+      },
+    })
     this.#lifecycle.spawn('admit', async (signal) => this.#admitLoop(signal))
   }
 
@@ -317,12 +327,13 @@ export class Producer {
       waiting: [...producerTopic.waiting],
     }))
     let acceptedAtMs: number | undefined
+    let isSequenced: (() => boolean) | undefined
     let hasOutcomes: (() => boolean) | undefined
     const isFlushed = (): boolean => {
       const isWaiting = producerTopics.some(({ line: producerTopic, waiting }) =>
         waiting.some((call) => producerTopic.waiting.has(call)),
       )
-      if (isWaiting) return false
+      if (isWaiting || !(isSequenced ??= this.#sequencer.snapshot())()) return false
       acceptedAtMs ??= clock.nowMs()
       if (this.#sender.accumulator.hasIncompleteUntil(acceptedAtMs)) return false
       hasOutcomes ??= this.#outcomes.snapshot()
@@ -330,7 +341,7 @@ export class Producer {
     }
     const ending = { clock, what: 'the flush', outcome: 'unknown', why: this.#waitReason } as const
     const countLeft = (): number =>
-      this.#waiting.count + this.#sender.accumulator.unsettledCount + this.#outcomes.count
+      this.#waitingCount() + this.#sender.accumulator.unsettledCount + this.#outcomes.count
     let left = { count: countLeft(), atMs: clock.nowMs() }
     // With no time left, nothing more is sent, since no response could arrive.
     const hasTime = deadline.atMs > clock.nowMs()
@@ -347,8 +358,12 @@ export class Producer {
     }
   }
 
+  #waitingCount(): number {
+    return this.#waiting.count + this.#sequencer.heldCount
+  }
+
   #throwUnawaitedFailure(): void {
-    const failure = this.#sender.takeUnawaitedFailure()
+    const failure = this.#sender.takeUnawaitedFailure() ?? this.#sequencer.takeUnawaitedFailure()
     if (failure !== undefined) throw failure
   }
 
@@ -381,6 +396,7 @@ export class Producer {
     }
     const error = new SluiceError('CLOSED', 'the producer was closed before it accepted the record')
     this.#topics.end(error)
+    this.#sequencer.end(error)
     this.#sender.stop()
     await this.#retentionWarner.idle()
     await this.#lifecycle.close()
@@ -476,19 +492,23 @@ export class Producer {
     let partition: number | undefined
     try {
       partition = partitionFor(input.key, explicit, queues.name, queues.partitionCount)
-      if (input.due !== undefined) {
-        const to = this.#scheduledRouter.route(
-          { topic: queues, partition, input, delivery },
-          input.due,
-        )
-        return to !== undefined && this.#append(to.topic, to.input, to.partition, to.delivery)
-      }
+      if (input.due !== undefined || this.#sequencer.isActive)
+        return this.#sequencer.accept({ topic: queues, partition, input, delivery })
     } catch (cause) {
       this.#cluster.refreshSoon() // the partition may have just been added
       if (delivery === undefined) throw cause
       delivery.reject(sluiceErrorOf(cause, 'the send'))
       return true
     }
+    return this.#buffer(queues, input, partition, delivery)
+  }
+
+  #buffer(
+    queues: TopicQueues<Delivery>,
+    input: RecordInput,
+    partition: number | undefined,
+    delivery: Delivery | undefined,
+  ): boolean {
     const { accumulator } = this.#sender
     const { nowMs } = this.#cluster.ports.clock
     const options = accumulator.append({ topic: queues, partition }, input, nowMs, delivery)
@@ -514,6 +534,7 @@ export class Producer {
 
   /** Lets the calls at the head of each topic's wait queue append as much as they can. */
   #admit(): void {
+    if (this.#sequencer.advance()) this.#sender.progressed.notify()
     const nowMs = this.#cluster.ports.clock.nowMs()
     // Rotates the first topic, so that one topic does not take all the freed buffer space.
     const producerTopics = [...this.#topics.all()]
@@ -539,8 +560,10 @@ export class Producer {
   async #admitLoop(signal: AbortSignal): Promise<void> {
     const timeout = { clock: this.#cluster.ports.clock, ms: waitingSweepMs }
     while (!signal.aborted) {
-      await this.#sender.progressed.wait(this.#waiting.count > 0 ? { signal, timeout } : { signal })
-      if (this.#waiting.count === 0) continue
+      await this.#sender.progressed.wait(
+        this.#waitingCount() > 0 ? { signal, timeout } : { signal },
+      )
+      if (this.#waitingCount() === 0) continue
       this.#topics.failExpired()
       this.#admit()
     }

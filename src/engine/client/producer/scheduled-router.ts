@@ -173,6 +173,7 @@ export class ScheduledRouter {
           resolve(withJobId({ partition, offset: -1, scheduleId }, ''))
           return
         }
+        delivery.stored?.()
         const stored = { scheduledPartition, id: offsetOf(offset), deadlineAtMs, delivery }
         this.#outcomes.add({ topic: target.topic, partition, ...stored })
       },

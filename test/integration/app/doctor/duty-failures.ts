@@ -7,6 +7,7 @@ import { RetryAfterError } from '../../../../src/engine/client/handler/retry-aft
 import { type MirrorFixture } from '../../engine/mirror/mirror-fixture.ts'
 import { clockFailures } from './clock-failures.ts'
 import { type Failure, healStore, killLeaderOf, orders, send, setStore } from './failure.ts'
+import { retentionFailures } from './retention-failures.ts'
 import { tableFailures } from './table-failures.ts'
 import { divergeThird } from '../../engine/node/rollback-fixture.ts'
 
@@ -417,6 +418,7 @@ export const failures: {
     ],
   },
   queues: {
+    ...retentionFailures,
     'lookahead-full': [
       {
         name: 'the first job of a key with a large backlog is in a long backoff',

@@ -22,7 +22,7 @@ export function describeHealth(deps: HandlerDeps): Outcome<BrokerHealth> {
     restoreHealth(image),
     mirrorHealth(image, mirrors.healthState()),
     scheduleHealth(image, scheduled),
-    queueHealth(deps.shares.leader.orderedShares()),
+    queueHealth(deps.shares.leader.orderedShares(), deps.jobRetention.symptoms()),
     deps.tables.manager.health(),
     replicaHealth(deps.identity.nodeId, deps.diverged.list()),
     clockHealth(deps.clocks.status()),

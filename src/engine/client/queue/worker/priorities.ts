@@ -1,9 +1,10 @@
 /** The priority levels of a queue. Each level is a topic, so every way to send a record can choose one. */
+import { priorityLevelsMax } from '../../../../core/api/share-groups.ts'
 import { isPriorityName, normalPriority, priorityTopic } from '../../../../core/ownership/names.ts'
 import { checkCount, rejectOption } from '../../handler/options.ts'
 import { handleOf, type TopicHandle } from '../../topic-handle.ts'
 
-const levelCountMax = 8
+const levelCountMax = priorityLevelsMax
 const weightMax = 1000
 const example = 'priorities: { high: 4, normal: 2, low: 1 }'
 

@@ -118,7 +118,7 @@ export class QueueRun<K, V> {
     const pollAll = (): void => {
       this.#pollSoon()
     }
-    const fetcherOf = ({ topics }: QueueLevel<K, V>, level: number): ShareFetcher<K, V> =>
+    const fetcherOf = ({ topics, weight }: QueueLevel<K, V>, level: number): ShareFetcher<K, V> =>
       new ShareFetcher({
         cluster,
         topics,
@@ -127,7 +127,12 @@ export class QueueRun<K, V> {
         member: {
           groupId,
           memberId: member.memberId,
-          worker: { lockMs, isolation, unpacks: true },
+          worker: {
+            lockMs,
+            isolation,
+            unpacks: true,
+            ...(levels.length > 1 && { priority: { level, weight } }),
+          },
         },
         fail,
         capacity: () => this.#waiting.share(level, this.#capacity()),

@@ -331,7 +331,10 @@ export class ShareFetcher<K, V> {
         if (response !== undefined && response.acquired.length > 0)
           unopened.set(partition, response)
       }
-      this.#probe?.onResponse(leader, unopened.size > 0)
+      this.#probe?.onResponse(
+        leader,
+        unopened.size > 0 || (outcome.ok && outcome.value.isLimited === true),
+      )
       await this.#open(unopened, mayStart, signal)
     } finally {
       this.#fetching.delete(leader)

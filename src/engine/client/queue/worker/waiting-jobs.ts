@@ -1,5 +1,5 @@
 /** The jobs that a worker holds and has not started, in arrival order within each priority level. */
-import { type LevelDemand, WeightedTurns } from '../../../../core/client/weighted-turns.ts'
+import { type LevelDemand, WeightedTurns } from '../../../../base/weighted-turns.ts'
 import { type Job } from './job.ts'
 
 /** The jobs from index `head` on are waiting. */

@@ -1,5 +1,5 @@
 /**
- * Stride scheduling over the priority levels of a queue worker. While several levels have jobs, each gets starts in
+ * Stride scheduling over the priority levels of a queue. While several levels have jobs, each gets starts in
  * proportion to its weight, so none starves. A level without jobs saves up no turns.
  */
 
@@ -28,16 +28,22 @@ export class WeightedTurns {
 
   /** Chooses the level whose waiting job starts now, and charges it. Undefined if no job is waiting. */
   take(demands: readonly LevelDemand[]): number | undefined {
-    const active = demands.flatMap(({ waitingCount, hasBacklog }, level) =>
-      waitingCount > 0 || hasBacklog ? this.#endAfter(level, 0) : [],
-    )
     const level = earliest(
       demands.map(({ waitingCount }, at) => (waitingCount > 0 ? this.#endAfter(at, 1) : Infinity)),
     )
     if (level === undefined) return undefined
-    this.#time = Math.min(...active)
-    this.#ends[level] = this.#endAfter(level, 1)
+    this.charge(
+      level,
+      1,
+      demands.map(({ waitingCount, hasBacklog }) => waitingCount > 0 || hasBacklog),
+    )
     return level
+  }
+
+  /** Counts turns that a level has had. `isActive` says, by level, which ones have jobs. */
+  charge(level: number, count: number, isActive: readonly boolean[]): void {
+    this.#time = Math.min(...isActive.map((is, at) => (is ? this.#endAfter(at, 0) : Infinity)))
+    this.#ends[level] = this.#endAfter(level, count)
   }
 
   /**
@@ -46,16 +52,40 @@ export class WeightedTurns {
    */
   share(level: number, count: number, demands: readonly LevelDemand[]): number {
     if (demands[level]?.hasBacklog !== true) return count
-    const shares = demands.map(() => 0)
+    const wanted = demands.map(({ hasBacklog }) => (hasBacklog ? count : 0))
+    return (
+      this.divide(
+        count,
+        wanted,
+        demands.map(({ waitingCount }) => waitingCount),
+      )[level] ?? 0
+    )
+  }
+
+  /** Divides the next `count` turns. Each level gets at most what it wants, after the turns that it has `reserved`. */
+  divide(
+    count: number,
+    wanted: readonly number[],
+    reserved: readonly number[] = [],
+  ): readonly number[] {
+    if (wanted.filter((one) => one > 0).length <= 1)
+      return wanted.map((one) => Math.min(one, count))
+    const shares = wanted.map(() => 0)
     const step = Math.ceil(count / stepCount)
-    for (let left = count; left > 0; left -= step) {
-      const ends = demands.map(({ waitingCount, hasBacklog }, at) =>
-        hasBacklog ? this.#endAfter(at, waitingCount + (shares[at] ?? 0) + 1) : Infinity,
+    for (let left = count; left > 0;) {
+      const next = earliest(
+        shares.map((share, at) =>
+          share < (wanted[at] ?? 0)
+            ? this.#endAfter(at, (reserved[at] ?? 0) + share + 1)
+            : Infinity,
+        ),
       )
-      const next = earliest(ends) ?? level
-      shares[next] = (shares[next] ?? 0) + Math.min(step, left)
+      if (next === undefined) break
+      const added = Math.min(step, left, (wanted[next] ?? 0) - (shares[next] ?? 0))
+      shares[next] = (shares[next] ?? 0) + added
+      left -= added
     }
-    return shares[level] ?? 0
+    return shares
   }
 
   #endAfter(level: number, turnCount: number): number {

@@ -1,0 +1,159 @@
+/**
+ * Applies retention to the partitions that this broker leads, with regard to the unfinished jobs of queues.
+ * `retention.ms` spares them. `retention.bytes` protects the disk and does not, so it is reported before and after.
+ */
+import { shareStateTopic } from '../../../core/api/internal-topics.ts'
+import { type ShareBacklog } from '../../../core/api/share-groups.ts'
+import { type Symptom } from '../../../core/health/duty-report.ts'
+import { planRetention, type RetainedSegment } from '../../../core/replica/retention-plan.ts'
+import {
+  isNearSizeLimit,
+  unfinishedBetween,
+} from '../../../core/replica/share/backlog-retention.ts'
+import { type MayBeUnfinished } from '../../../core/schedule/receipt-expiry.ts'
+import { type HostedPartition } from '../../partitions/hosted-partition.ts'
+import { type PlanRetention } from '../../partitions/log-retention.ts'
+import { type Metric, metric } from '../../ports/telemetry.ts'
+import { longTermOf } from '../../runtime/skipped-time.ts'
+import { sleep } from '../../runtime/sleep.ts'
+import { type BacklogDeps, ShareBacklogs } from './share-backlogs.ts'
+
+/** What the last retention check of a partition found. */
+interface Checked {
+  /** Unfinished jobs keep records beyond `retention.ms`. */
+  readonly isOverdue: boolean
+  /** Jobs below this offset are already counted as deleted. */
+  readonly countedTo: number
+  /** The parts of a tiered log, some of which only the object store has. */
+  readonly remote: readonly RetainedSegment[]
+}
+
+/** Retention checks are minutes apart, which is too late for a warning. */
+const watchMs = 10_000
+/** How long a deletion stays in the health report. */
+const reportMs = 3_600_000
+
+export class JobRetention {
+  readonly backlogs: ShareBacklogs
+  readonly #deps: BacklogDeps
+  readonly #checked = new WeakMap<HostedPartition, Checked>()
+  /** By topic name. */
+  readonly #deleted = new Map<string, { readonly count: number; readonly atMs: number }>()
+  #nearLimit: readonly HostedPartition[] = []
+
+  constructor(deps: BacklogDeps) {
+    this.#deps = deps
+    this.backlogs = new ShareBacklogs(deps)
+  }
+
+  /** Like `planRetention`. The caller deletes the records below the result. */
+  readonly plan: PlanRetention = (hosted, segments, retention) => {
+    const backlogs = this.backlogs.retained(hosted)
+    const spareFrom = this.backlogs.isComplete ? startOf(backlogs) : 0
+    const planned = planRetention(segments, { ...retention, spareFrom })
+    const start =
+      hosted.remote() === undefined ? hosted.log.startOffset() : (segments[0]?.base ?? 0)
+    const from = Math.max(start, this.#checked.get(hosted)?.countedTo ?? 0)
+    const countedTo = Math.max(from, planned ?? 0)
+    for (const backlog of backlogs)
+      this.#noteDeleted(hosted, backlog.groupId, unfinishedBetween(backlog, from, countedTo))
+    const isOverdue =
+      backlogs.length > 0 &&
+      (planRetention(segments, retention) ?? 0) > Math.max(countedTo, startOf(backlogs))
+    const remote =
+      backlogs.length > 0 && hosted.remote() !== undefined
+        ? segments.filter(({ next }) => next > countedTo)
+        : []
+    this.#checked.set(hosted, { isOverdue, countedTo, remote })
+    return planned
+  }
+
+  /** Whether a queue may still run the job, as of the last retention check. */
+  readonly mayBeUnfinished: MayBeUnfinished = (job) =>
+    !this.backlogs.isComplete ||
+    this.backlogs.retained(job).some(({ firstJobOffset }) => firstJobOffset <= job.offset)
+
+  /** Watches the backlogs of large partitions until `signal` aborts. */
+  async run(signal: AbortSignal): Promise<void> {
+    const { ports, partitions, metadata } = this.#deps
+    for (;;) {
+      await sleep(longTermOf(ports.clock), watchMs, signal)
+      if (signal.aborted) return
+      const { topicIds } = metadata.current()
+      if (!topicIds.has(shareStateTopic)) continue
+      for (const topic of this.#deleted.keys())
+        if (!topicIds.has(topic)) this.#deleted.delete(topic)
+      const large = [...partitions.all()].filter((hosted) => this.#isNearLimit(hosted, 0))
+      if (large.length > 0) await this.backlogs.refresh()
+      this.#nearLimit = large.filter((hosted) =>
+        this.#isNearLimit(hosted, startOf(this.backlogs.retained(hosted))),
+      )
+    }
+  }
+
+  symptoms(): readonly Symptom<'queues'>[] {
+    const nowMs = longTermOf(this.#deps.ports.clock).nowMs()
+    const overdue = [...this.#deps.partitions.all()].filter(
+      (hosted) => this.#checked.get(hosted)?.isOverdue === true && isDeleting(hosted),
+    )
+    return [
+      ...overdue.map(({ topicName: topic }) => ({ condition: 'past-retention' as const, topic })),
+      ...this.#nearLimit.map(({ topicName: topic }) => ({
+        condition: 'near-size-limit' as const,
+        topic,
+      })),
+      ...[...this.#deleted]
+        .filter(([, { atMs }]) => nowMs - atMs < reportMs)
+        .map(([topic, { count }]) => ({
+          condition: 'jobs-deleted' as const,
+          topic,
+          detail: `${count} since this broker started`,
+        })),
+    ]
+  }
+
+  metrics(): readonly Metric[] {
+    const samples = Array.from(this.#deleted, ([topic, { count }]) => ({
+      labels: { topic },
+      value: count,
+    }))
+    return samples.length === 0 ? [] : [metric('sluice_share_group_jobs_deleted_total', samples)]
+  }
+
+  #isNearLimit(hosted: HostedPartition, start: number): boolean {
+    const limitBytes = hosted.config()['retention.bytes']
+    if (limitBytes < 0 || !isDeleting(hosted)) return false
+    const local = hosted.log.segments()
+    const remote = this.#checked
+      .get(hosted)
+      ?.remote.filter(({ next }) => next <= (local[0]?.base ?? Infinity))
+    return isNearSizeLimit([...(remote ?? []), ...local], start, limitBytes)
+  }
+
+  #noteDeleted(
+    { topicName: topic, partition }: HostedPartition,
+    groupId: string,
+    count: number,
+  ): void {
+    if (count === 0) return
+    const { clock, telemetry } = this.#deps.ports
+    this.#deleted.set(topic, {
+      count: count + (this.#deleted.get(topic)?.count ?? 0),
+      atMs: longTermOf(clock).nowMs(),
+    })
+    telemetry.log('warn', 'unfinished-jobs-deleted', { groupId, topic, partition, count })
+  }
+}
+
+/** Infinity if there is no backlog. */
+function startOf(backlogs: readonly ShareBacklog[]): number {
+  return backlogs.reduce((least, { startOffset }) => Math.min(least, startOffset), Infinity)
+}
+
+function isDeleting(hosted: HostedPartition): boolean {
+  return (
+    !hosted.isDropped() &&
+    hosted.state.leader() !== undefined &&
+    hosted.config()['cleanup.policy'].includes('delete')
+  )
+}

@@ -1,0 +1,124 @@
+/**
+ * This broker's copy of where the unfinished jobs of all share groups begin. Groups only advance, unless an operator
+ * resets them, so an outdated copy keeps too much and never too little.
+ */
+import { groupBy } from '../../../base/group-by.ts'
+import { type NodeId, offset, partitionIndex, type TopicId } from '../../../base/id.ts'
+import { shareStateTopic } from '../../../core/api/internal-topics.ts'
+import { type ShareBacklog } from '../../../core/api/share-groups.ts'
+import { type NodeConfigContext } from '../../../core/config/effective-config.ts'
+import { groupConfig } from '../../../core/config/settings/group-settings.ts'
+import { supportsJobLifecycle } from '../../../core/metadata/features.ts'
+import { type PartitionId } from '../../../core/replica/fetch-session.ts'
+import { type Partitions } from '../../partitions/partitions.ts'
+import { type Ports } from '../../ports/ports.ts'
+import { type MetadataPublisher } from '../../quorum/metadata-publisher.ts'
+import { Coalescer } from '../../runtime/coalescer.ts'
+import { type LeaderCalls } from '../../state-machine/leader-calls.ts'
+
+export interface BacklogDeps {
+  readonly ports: Pick<Ports, 'clock' | 'telemetry'>
+  readonly metadata: Pick<MetadataPublisher, 'current'>
+  readonly nodeConfig: NodeConfigContext
+  readonly leaderCalls: LeaderCalls
+  readonly partitions: Partitions
+}
+
+const timeoutMs = 2000
+
+export class ShareBacklogs {
+  readonly #deps: BacklogDeps
+  /** The last response of each partition of `__share_group_state`. */
+  readonly #byShard = new Map<number, readonly ShareBacklog[]>()
+  /** By topic, then by group, then by partition. */
+  #byTopic = new Map<TopicId, Map<string, Map<number, ShareBacklog>>>()
+  readonly #reads = new Coalescer(async () => this.#readAll())
+
+  constructor(deps: BacklogDeps) {
+    this.#deps = deps
+  }
+
+  /** False until every share coordinator has responded once. */
+  get isComplete(): boolean {
+    return this.#byShard.size >= this.#shards().length
+  }
+
+  /** A share coordinator that does not respond keeps its last response. */
+  async refresh(): Promise<void> {
+    await this.#reads.run()
+  }
+
+  /** Whether a group has read any topic. */
+  hasGroup(groupId: string): boolean {
+    return [...this.#byTopic.values()].some((groups) => groups.has(groupId))
+  }
+
+  /** The backlog of each group that reads the topic. In a partition that was added since, all records are unfinished. */
+  of({ topicId, partition }: PartitionId): readonly ShareBacklog[] {
+    return Array.from(this.#byTopic.get(topicId) ?? [], ([groupId, partitions]) => {
+      const [first] = partitions.values()
+      const starts = { startOffset: offset(0), firstJobOffset: offset(0) }
+      return (
+        partitions.get(partition) ?? {
+          groupId,
+          topicId,
+          partition,
+          ...starts,
+          ...(first?.isQueue && { isQueue: true }),
+        }
+      )
+    })
+  }
+
+  /** The backlogs whose jobs must be kept. */
+  retained(id: PartitionId): readonly ShareBacklog[] {
+    const { metadata, nodeConfig } = this.#deps
+    return this.of(id).filter(
+      ({ groupId, isQueue }) =>
+        isQueue === true &&
+        groupConfig(metadata.current(), nodeConfig, groupId)['sluice.share.retain.unfinished'],
+    )
+  }
+
+  #shards(): readonly { readonly leader?: NodeId | undefined }[] {
+    const image = this.#deps.metadata.current()
+    const id = supportsJobLifecycle(image) ? image.topicIds.get(shareStateTopic) : undefined
+    return id === undefined ? [] : (image.topics.get(id)?.partitions ?? [])
+  }
+
+  async #readAll(): Promise<void> {
+    const { ports, leaderCalls, partitions } = this.#deps
+    const limited = [...partitions.all()].filter(
+      (hosted) => hosted.config()['retention.bytes'] >= 0,
+    )
+    const detailedTopics = Array.from(new Set(limited.map((one) => one.topicId)), (topicId) => ({
+      topicId,
+    }))
+    const limits = { deadlineAtMs: ports.clock.nowMs() + timeoutMs }
+    await Promise.all(
+      this.#shards().map(async (_, index) => {
+        const call = {
+          api: 'read-share-backlogs',
+          request: { partition: partitionIndex(index), detailedTopics },
+        } as const
+        const read = await leaderCalls.call(
+          () => this.#shards()[index]?.leader,
+          () => call,
+          limits,
+        )
+        if (read?.ok === true) this.#byShard.set(index, read.value.backlogs)
+      }),
+    )
+    this.#byTopic = new Map()
+    for (const [topicId, ofTopic] of groupBy(
+      [...this.#byShard.values()].flat(),
+      (one) => one.topicId,
+    )) {
+      const groups = Array.from(
+        groupBy(ofTopic, (one) => one.groupId),
+        ([groupId, own]) => [groupId, new Map(own.map((one) => [one.partition, one]))] as const,
+      )
+      this.#byTopic.set(topicId, new Map(groups))
+    }
+  }
+}

@@ -1,0 +1,266 @@
+/**
+ * Keeps the send order of each key when records have a deduplication window. Such a record travels through the
+ * partition of `__scheduled` that owns its ID, so records of one key take different routes. The producer therefore holds
+ * a record until the earlier ones of its key are in the topic. Different keys do not wait for each other's outcomes.
+ */
+import { crc32c } from '../../../base/crc32c.ts'
+import { RecentMap } from '../../../base/recent-map.ts'
+import { type ClusterView } from '../cluster/cluster-view.ts'
+import { SluiceError, sluiceErrorOf } from '../errors.ts'
+import { type FullProducerOptions } from '../records.ts'
+import { type Delivery } from './deliveries.ts'
+import { copyOf } from './encode-record.ts'
+import { type RoutedRecord } from './scheduled-router.ts'
+
+export interface SequencerDeps {
+  readonly cluster: ClusterView
+  readonly options: FullProducerOptions
+  /** Returns false if the record must be offered again. Throws `SluiceError`. */
+  readonly append: (record: RoutedRecord) => boolean
+  /** Requests a call of `advance`. */
+  readonly wake: () => void
+}
+
+interface HeldRecord extends RoutedRecord {
+  readonly number: number
+  readonly heldAtMs: number
+}
+
+/** Records that may be in flight together: one without a window, or those with one deduplication ID. */
+interface Step {
+  readonly id: string | undefined
+  readonly held: HeldRecord[]
+  inFlightCount: number
+  /** When it became the first step. The batches that its partition had by then must be acknowledged first. */
+  firstAtMs?: number
+}
+
+interface Sequence {
+  readonly name: string
+  readonly steps: Step[]
+  /** A duplicate joins its original, because the window might end while it waits. */
+  readonly byId: Map<string, Step>
+  succeededAtMs: number
+}
+
+/** `sendMany` waits while a key has this many steps, so that a flush ends in time. */
+const stepsMax = 500
+/** The memory of a tracked record, apart from its contents. */
+const overheadBytes = 400
+const recentKeysMax = 1000
+/** Records of one key that are due within this time of each other can swap places. */
+const ambiguousMs = 1000
+
+export class KeySequencer {
+  readonly #deps: SequencerDeps
+  readonly #sequences = new Map<string, Sequence>()
+  /** The sequences that do not wait for an outcome. */
+  readonly #ready = new Set<Sequence>()
+  /** In call order. */
+  readonly #held = new Set<HeldRecord>()
+  /** The last record of each key whose order cannot be kept. */
+  readonly #unordered = new RecentMap<string, { readonly id: string; readonly dueAtMs: number }>(
+    recentKeysMax,
+  )
+  #unorderedUntilMs = 0
+  #acceptedCount = 0
+  #bytes = 0
+  #unawaitedFailure: SluiceError | undefined
+
+  constructor(deps: SequencerDeps) {
+    this.#deps = deps
+  }
+
+  /** While false, only scheduled records need to go through `accept`. */
+  get isActive(): boolean {
+    return this.#sequences.size > 0 || this.#unorderedUntilMs > 0
+  }
+
+  get heldCount(): number {
+    return this.#held.size
+  }
+
+  /** Like `deps.append`, but it may keep a copy of the record and append that later. */
+  accept(record: RoutedRecord): boolean {
+    const { append, options } = this.#deps
+    const { key, due } = record.input
+    if (key === undefined) return append(record)
+    // Two keys with one checksum merely wait for each other.
+    const name = `${crc32c(key)} ${record.topic.name}`
+    const id = due?.deduplication?.id
+    const isImmediate =
+      due === undefined ||
+      (due.kind === 'delay' && due.ms === 0 && due.deduplication?.windowMs !== undefined)
+    // A transaction's records are deduplicated only after the commit, so there is no outcome to wait for.
+    const isSequenced = isImmediate && options.transactionalId === undefined
+    this.#warnIfUnordered(name, record, isSequenced)
+    const known = this.#sequences.get(name)
+    if (!isSequenced || (known === undefined && id === undefined)) return append(record)
+    if (this.#bytes >= options.bufferBytesMax) return false
+    if (record.delivery === undefined && (known?.steps.length ?? 0) >= stepsMax) return false
+    const sequence = known ?? {
+      name,
+      steps: [],
+      byId: new Map<string, Step>(),
+      succeededAtMs: -Infinity,
+    }
+    const original = id === undefined ? undefined : sequence.byId.get(id)
+    const step = original ?? { id, held: [], inFlightCount: 0 }
+    if (known !== undefined || this.#followsBatches(step, record))
+      this.#hold(sequence, step, record)
+    else if (!this.#send(sequence, step, record)) return false
+    if (original === undefined) sequence.steps.push(step)
+    if (id !== undefined) sequence.byId.set(id, step)
+    this.#sequences.set(name, sequence)
+    return true
+  }
+
+  /** Appends the held records whose turn has come. Returns whether there were any. */
+  advance(): boolean {
+    const countBefore = this.#held.size
+    for (const sequence of this.#ready) if (this.#advance(sequence)) this.#ready.delete(sequence)
+    return this.#held.size < countBefore
+  }
+
+  /** Returns a function that reports whether the records that are held now have been appended, or have failed. */
+  snapshot(): () => boolean {
+    const last = this.#acceptedCount
+    return () => (this.#held.values().next().value?.number ?? Infinity) > last
+  }
+
+  /** Returns and clears the first failure of a record that has no promise. */
+  takeUnawaitedFailure(): SluiceError | undefined {
+    const failure = this.#unawaitedFailure
+    this.#unawaitedFailure = undefined
+    return failure
+  }
+
+  /** Fails all held records. */
+  end(error: SluiceError): void {
+    for (const record of this.#held) this.#fail(record, error)
+    for (const { steps } of this.#sequences.values()) steps.length = 0
+    this.#held.clear()
+  }
+
+  #hold(sequence: Sequence, step: Step, record: RoutedRecord): void {
+    const held = {
+      ...record,
+      input: copyOf(record.input),
+      number: ++this.#acceptedCount,
+      heldAtMs: this.#nowMs(),
+    }
+    step.held.push(held)
+    this.#held.add(held)
+    this.#bytes += overheadBytes + held.input.bytesMax
+    this.#ready.add(sequence)
+    this.#deps.wake()
+  }
+
+  /** Returns false if the sequence waits for the producer's buffer. */
+  #advance(sequence: Sequence): boolean {
+    const { steps } = sequence
+    for (let [step] = steps; step !== undefined; [step] = steps) {
+      for (let [record] = step.held; record !== undefined; [record] = step.held) {
+        if (!this.#release(sequence, step, record)) return false
+        step.held.shift()
+        this.#held.delete(record)
+        this.#bytes -= overheadBytes + record.input.bytesMax
+      }
+      if (step.inFlightCount > 0) return true
+      steps.shift()
+      if (step.id !== undefined) sequence.byId.delete(step.id)
+    }
+    this.#sequences.delete(sequence.name)
+    return true
+  }
+
+  /** Appends a held record, or fails it. Returns false if it must wait. */
+  #release(sequence: Sequence, step: Step, record: HeldRecord): boolean {
+    const { deliveryTimeoutMs } = this.#deps.options
+    try {
+      if (this.#nowMs() - Math.max(record.heldAtMs, sequence.succeededAtMs) < deliveryTimeoutMs)
+        return !this.#followsBatches(step, record) && this.#send(sequence, step, record)
+      const message = `a record for ${record.topic.name} waited ${deliveryTimeoutMs} ms for earlier records of its key, and was not sent`
+      this.#fail(record, new SluiceError('TIMED_OUT', message, { outcome: 'refused' }))
+    } catch (cause) {
+      this.#fail(record, sluiceErrorOf(cause, 'the send'))
+    }
+    return true
+  }
+
+  #followsBatches(step: Step, { topic, partition = 0 }: RoutedRecord): boolean {
+    step.firstAtMs ??= this.#nowMs()
+    return (
+      step.id !== undefined && topic.queues[partition]?.hasIncompleteUntil(step.firstAtMs) === true
+    )
+  }
+
+  #send(sequence: Sequence, step: Step, record: RoutedRecord): boolean {
+    const { append, wake } = this.#deps
+    if (step.id === undefined) return append(record)
+    const awaited = record.delivery
+    let isStored = false
+    const finish = (): void => {
+      step.inFlightCount -= 1
+      this.#bytes -= overheadBytes
+      this.#ready.add(sequence)
+      wake()
+    }
+    const delivery: Delivery = {
+      stored: () => {
+        isStored = true
+      },
+      resolve: (result) => {
+        sequence.succeededAtMs = this.#nowMs()
+        finish()
+        awaited?.resolve(result)
+      },
+      reject: (error) => {
+        finish()
+        // `sendMany` promises only that the cluster has the record.
+        if (awaited !== undefined || !isStored) this.#fail({ delivery: awaited }, error)
+      },
+    }
+    if (!append({ ...record, delivery })) return false
+    step.inFlightCount += 1
+    this.#bytes += overheadBytes
+    return true
+  }
+
+  #fail({ delivery }: Pick<RoutedRecord, 'delivery'>, error: SluiceError): void {
+    if (delivery === undefined) this.#unawaitedFailure ??= error
+    else delivery.reject(error)
+  }
+
+  #warnIfUnordered(
+    name: string,
+    { topic, input: { due } }: RoutedRecord,
+    isSequenced: boolean,
+  ): void {
+    const { cluster, options } = this.#deps
+    const wallMs = cluster.ports.clock.wallMs()
+    const [id, dueAtMs] = [
+      due?.deduplication?.id,
+      due?.kind === 'at' ? due.ms : wallMs + (due?.ms ?? 0),
+    ]
+    const last = this.#unordered.get(name)
+    const isInTransaction = options.transactionalId !== undefined
+    const spanMs = isInTransaction ? options.transactionTimeoutMs : ambiguousMs
+    if (wallMs > this.#unorderedUntilMs) this.#unorderedUntilMs = 0
+    if (id !== undefined && !isSequenced) {
+      this.#unordered.set(name, { id, dueAtMs })
+      this.#unorderedUntilMs = wallMs + spanMs
+    }
+    if (last === undefined || last.id === id || Math.abs(dueAtMs - last.dueAtMs) > spanMs) return
+    const [what, advice] = isInTransaction
+      ? ['in a transaction', 'send them outside a transaction']
+      : ['with delayMs or deliverAtMs', 'make them due further apart']
+    cluster.ignored.warnAmbiguous(
+      `deduplicationId ${what} does not keep the order of a key's records in ${topic.name}. If the order matters, as with keyConcurrency, ${advice}, or omit the ID.`,
+    )
+  }
+
+  #nowMs(): number {
+    return this.#deps.cluster.ports.clock.nowMs()
+  }
+}
