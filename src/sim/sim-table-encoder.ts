@@ -10,6 +10,7 @@ import { type EncodingParts } from '../core/iceberg/rows/encoding.ts'
 import { jsonRows } from '../core/iceberg/rows/json-rows.ts'
 import { cellsOf } from '../core/iceberg/rows/record-reader.ts'
 import { type Cell, type EncodedFile, type Row } from '../core/iceberg/rows/requests.ts'
+import { matchesFilter } from '../core/iceberg/rows/row-filter.ts'
 import { childrenOf, type IcebergType } from '../core/iceberg/schema.ts'
 import { SchemaError } from '../core/schema/limits.ts'
 import { type Compressor } from '../engine/ports/compressor.ts'
@@ -34,8 +35,12 @@ const parts: EncodingParts = {
 export function simTableEncoder(compressor: Compressor): TableEncoder {
   return {
     encode: async (request) => encodeBatches(request, compressor, parts),
-    merge: async ({ files, partitionValue }) =>
-      Promise.resolve({ ...fileOf(files.flatMap(rowsIn)), partitionValue }),
+    merge: async ({ schema: { fields }, files, partitionValue, without }) => {
+      const isKept = (row: Cell): boolean =>
+        without === undefined ||
+        !matchesFilter(without, cellsOf(restored({ kind: 'struct', fields }, row)))
+      return Promise.resolve({ ...fileOf(files.flatMap(rowsIn).filter(isKept)), partitionValue })
+    },
     read: async (file, { fields }) =>
       Promise.resolve(
         rowsIn(file).map((row) => cellsOf(restored({ kind: 'struct', fields }, row))),

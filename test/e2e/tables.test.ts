@@ -165,6 +165,44 @@ test('an invalid record that pauses a table is reported by flush, list and docto
   expect((await cli('doctor')).stdout).toMatch(/orders .*lag 0.*1 invalid.*file:/)
 })
 
+test('the catalog opens a table by a name that was split at its dots, and by sluice.iceberg.name', async () => {
+  await cli(
+    'topic create Shop.public.users --config sluice.iceberg.mode=bytes --config sluice.iceberg.name=users',
+  )
+  await cli('table flush Shop.public.users')
+  for (const path of [
+    'topics.Shop.public/tables/users',
+    'topics%1FShop%1Fpublic/tables/users',
+    'topics/tables/users',
+  ]) {
+    expect((await catalog(`namespaces/${path}`, as('admin'))).json).toMatchObject({
+      metadata: { properties: { 'sluice.topic': 'Shop.public.users' } },
+    })
+    expect((await catalog(`namespaces/${path}`, as('viewer'))).status).toBeGreaterThanOrEqual(403)
+  }
+  expect(JSON.stringify((await catalog(tablesPath, as('admin'))).json)).toContain('"users"')
+})
+
+test('erase finds a key in each version of its schema, and delete-records points to it', async () => {
+  const name = 'Shop.public.users'
+  await client.admin.schemas.takeOver()
+  for (const text of ['"int"', '"long"']) {
+    const { id } = await client.admin.schemas.register(`${name}-key`, { text })
+    for (const zigzag of [14, 16])
+      await client.producer().send(name, { key: Uint8Array.of(0, 0, 0, 0, id, zigzag), value: 'v' })
+  }
+  expect((await cli(`table erase ${name} --key 7`)).status).toBe(2)
+  expect((await cli(`table erase ${name} --key 7 --yes`)).stdout).toContain('Erased 2 rows')
+  expect((await cli(`table erase ${name} --key-hex 000000000110 --yes`)).stdout).toContain(
+    'Erased 1 row',
+  )
+  expect((await cli(`topic delete-records ${name} --before end --yes`)).stderr).toContain(
+    'sluice table erase',
+  )
+  await cli(`config set topic ${name} sluice.iceberg.mode=disabled`)
+  expect((await cli(`table delete ${name} --yes`)).status).toBe(0)
+})
+
 test('rebuild and delete need a confirmation, and a table outlives its topic', async () => {
   expect(await cli('table rebuild hidden')).toMatchObject({
     status: 2,

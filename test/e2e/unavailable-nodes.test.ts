@@ -129,7 +129,7 @@ const withoutRow = Object.values({
     ...['schedule set', 'schedule pause', 'schedule resume', 'schedule remove'],
     ...['schedule edit', 'schedule describe', 'schedule run'],
     ...['schema add', 'schema delete', 'user remove', 'acl add', 'acl remove', 'quota unset'],
-    ...['table flush', 'table resume', 'table rebuild', 'table delete'],
+    ...['table flush', 'table resume', 'table rebuild', 'table erase', 'table delete'],
     ...['mirror start', 'mirror promote', 'mirror restart', 'mirror stop'],
   ],
   'the tests of core/controller/feature and core/raft/voter-change.ts cover them': [

@@ -3,7 +3,7 @@ import { counted } from '../../base/counted.ts'
 import { type TableDescription } from '../../core/api/tables.ts'
 import { type Admin } from '../../engine/client/admin/admin.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
-import { type Finding, note, ok } from './finding.ts'
+import { bad, type Finding, note, ok } from './finding.ts'
 
 const shownTablesMax = 20
 
@@ -15,16 +15,43 @@ export async function checkTables(admin: Admin, timeoutMs: number): Promise<read
     const more = `${counted(moreCount, 'more table')} can be seen with: sluice table list`
     return [
       ...tables.slice(0, shownTablesMax).map(findingOf),
+      ...tables
+        .flatMap(({ name, warnings = [] }) =>
+          warnings.map((text) => note('table', `Table ${name}: ${text}`)),
+        )
+        .slice(0, shownTablesMax),
       ...(moreCount > 0 ? [note('table', more)] : []),
     ]
   } catch (cause) {
     if (!(cause instanceof SluiceError)) throw cause
     if (cause.code === 'UNSUPPORTED_VERSION') return []
-    return [note('table', `The Iceberg tables cannot be listed: ${cause.message}`)]
+    return [
+      {
+        ...note('table', `The Iceberg tables cannot be listed: ${cause.message}`),
+        condition: 'failing',
+      },
+    ]
   }
 }
 
-function findingOf({ name, state, lag, contents }: TableDescription): Finding {
+/** A writer reports a hung warehouse only once its request times out, but a read of the table shows it at once. */
+export function withTableFindings(
+  cluster: readonly Finding[],
+  tables: readonly Finding[],
+): readonly Finding[] {
+  const isInDoubt = tables.some(({ condition }) => condition !== undefined)
+  return [
+    ...cluster.filter(({ check, isOk }) => !(isInDoubt && isOk && check === 'tables')),
+    ...tables,
+  ]
+}
+
+function findingOf({ name, state, reason, lag, contents }: TableDescription): Finding {
+  if (state === 'failing')
+    return {
+      ...bad('table', `The table ${name} is failing: ${reason ?? 'see sluice table list'}`),
+      condition: state,
+    }
   const facts = [
     ...(state === 'running' || lag !== undefined ? [`lag ${lag ?? 'unknown'}`] : []),
     ...(contents === undefined

@@ -11,6 +11,9 @@ export function tableNotes(table: TableDescription): readonly string[] {
   const deletion = commandLine('table delete', [name])
   const notes = [
     reason,
+    table.isRebuilding &&
+      'A rebuild is in progress. Queries see the earlier rows until it has caught up.',
+    ...(table.warnings ?? []),
     state === 'disabled' &&
       `The table receives no records, because sluice.iceberg.mode of ${topic} is disabled. To delete its files: ${deletion}`,
     state === 'topic-deleted' &&
@@ -32,7 +35,7 @@ export function describeTableAction(table: TableDescription, action: TableAction
     const message = `The table ${name} is still being written. Disable it first: ${disabling}`
     throw new SluiceError('INVALID_REQUEST', message)
   }
-  if (!hasWriter && action !== 'delete') {
+  if (!hasWriter && action !== 'delete' && action !== 'erase') {
     const why = state === 'disabled' ? 'it is disabled' : 'its topic is deleted'
     throw new SluiceError('INVALID_REQUEST', `Cannot ${action} the table ${name}, because ${why}.`)
   }
@@ -40,7 +43,8 @@ export function describeTableAction(table: TableDescription, action: TableAction
   return {
     flush: `Commits the acknowledged records of ${topic} to its table now.`,
     resume: `Resumes the paused partitions of the table ${name}. The invalid records of the next batch become rows with their errors. A diverged partition skips the records below the table's offset.`,
-    rebuild: `Empties the table ${name} of its ${rows}, and fills it again from the topic. Rows whose records the topic no longer has are lost.`,
+    rebuild: `Fills the table ${name} again from the topic, and then replaces its ${rows}. Rows whose records the topic no longer has are lost.`,
+    erase: `Permanently erases the selected rows of the table ${name}, and its earlier snapshots.`,
     delete: `Permanently deletes the table ${name} and its ${rows}.`,
   }[action]
 }

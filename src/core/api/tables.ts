@@ -5,17 +5,20 @@
  * A table has its topic's name. Once that topic is deleted, the name is `TOPIC@TOPIC-ID`.
  */
 import {
+  copiedBytes,
   count,
   enumOf,
   flag,
   list,
   nodeId,
+  nonEmptyList,
   offset,
   optional,
   partition,
   shape,
   text,
   topicId,
+  trueOrAbsent,
   type Value,
 } from './shape.ts'
 
@@ -121,6 +124,14 @@ const tableDescription = shape({
   lagMs: optional(count),
   /** The progress in each partition of the topic. */
   partitions: list(tablePartition),
+  /** The table's name in the catalog, if `sluice.iceberg.name` sets one. */
+  catalogName: optional(text),
+  /** A rebuild is in progress. `contents` is what queries see, and the lag and offsets are those of the rebuild. */
+  isRebuilding: optional(trueOrAbsent),
+  /** An open transaction holds back records, which the lag does not count. */
+  hasOpenTransaction: optional(trueOrAbsent),
+  /** Why a query may give an unexpected result, such as a field that is split between two columns. */
+  warnings: nonEmptyList(text),
 })
 /**
  * The state, contents and lag of an Iceberg table.
@@ -131,6 +142,16 @@ export type TableDescription = Value<typeof tableDescription>
 
 const writerStatus = shape({ state: tableState, reason: optional(text), lagMs: optional(count) })
 export type WriterStatus = Value<typeof writerStatus>
+
+/** The rows that have one of the keys, or one of the offsets. */
+const erasedRows = shape({
+  keys: list(copiedBytes),
+  offsets: optional(shape({ partition, first: offset, last: offset })),
+})
+
+/** The arguments of `erase` and `rebuild`. */
+const commandArguments = { rows: optional(erasedRows), resetsColumns: optional(trueOrAbsent) }
+const commandResult = { isChanged: flag, erasedRowCount: optional(count) }
 
 export const tableApis = {
   /** The tables that can be loaded, by name. It reads only the warehouse. */
@@ -150,18 +171,27 @@ export const tableApis = {
    * - `flush` waits until the table has every record that was acknowledged before the request.
    * - `resume` continues the paused partitions. An invalid record becomes a row. A diverged partition continues at the
    *   table's offset, and skips the log's records before it.
-   * - `rebuild` empties the table, and fills it again from the records that the topic still has.
+   * - `rebuild` fills the table again from the records that the topic still has, and then replaces its rows.
+   * - `erase` removes `rows` from the table, its snapshots and its files.
    * - `delete` removes the files of a table that is disabled or whose topic is deleted.
    */
   'alter-table': {
-    request: shape({ name: text, action: enumOf(['flush', 'resume', 'rebuild', 'delete']) }),
+    request: shape({
+      name: text,
+      action: enumOf(['flush', 'resume', 'rebuild', 'delete', 'erase']),
+      ...commandArguments,
+    }),
     /** `isChanged` is false after `flush`, and after `resume` if nothing was paused. */
-    response: shape({ isChanged: flag }),
+    response: shape(commandResult),
   },
   /** From a broker to the table's writer. */
   'call-table-writer': {
-    request: shape({ topicId, action: enumOf(['report', 'flush', 'resume', 'rebuild']) }),
-    response: shape({ status: writerStatus, isChanged: flag }),
+    request: shape({
+      topicId,
+      action: enumOf(['report', 'flush', 'resume', 'rebuild', 'erase']),
+      ...commandArguments,
+    }),
+    response: shape({ status: writerStatus, ...commandResult }),
   },
 } as const
 

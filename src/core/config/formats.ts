@@ -25,6 +25,14 @@ export const formats = {
     pattern: /^(?:[\w.:-]+|\[[\w.:]+\])\s*:\s*\d{1,10}$/,
   },
   topicName: { expected: 'a topic name', pattern: topicNamePattern },
+  tableName: {
+    expected: 'at most 249 lowercase letters, digits and underscores',
+    pattern: /^[a-z\d_]{1,249}$/,
+  },
+  jsonSchema: {
+    expected: 'the text of a JSON Schema, such as {"properties":{"id":{"type":"integer"}}}',
+    pattern: /^\s*\{/,
+  },
   uuid: { expected: 'an ID of 22 characters', pattern: uuidPattern },
   regex: {
     expected: 'a regular expression',

@@ -1,17 +1,20 @@
 /**
  * Extends a table's schema so that it can hold the records of one more schema version. The table is the union of all
  * versions: columns are appended or widened, and never removed, renamed or reordered. So every change is legal in
- * Iceberg, versions can arrive in any order, and existing queries keep working.
+ * Iceberg, and versions can arrive in any order.
  */
 import { SchemaError, type StepBudget } from '../schema/limits.ts'
+import { columnNameOf, keysOf, keysToStore, matchColumns, reservedName } from './column-matching.ts'
 import { aliasCountMax, columnCountMax, fieldNameLengthMax } from './rows/limits.ts'
-import { cellsOf, jsonText, type SourceField, type SourceType } from './rows/record-reader.ts'
-import { type Cell, type Row } from './rows/requests.ts'
+import { cellsOf, type SourceField, type SourceType, type TextType } from './rows/record-reader.ts'
+import { type Cell, InexactCell, type Row } from './rows/requests.ts'
 import {
   builtInColumns,
   type Field,
   type IcebergType,
+  keyFieldsColumn,
   lastColumnId,
+  type PrimitiveType,
   type TableSchema,
 } from './schema.ts'
 
@@ -25,18 +28,24 @@ export interface Evolution {
 /** Undefined stands for the identity. */
 type Projection = ((cell: Cell, budget: StepBudget) => Cell) | undefined
 
-/** The prefix of the built-in columns and the partition field, and Iceberg's metadata columns, which Spark reserves. */
-const reservedName =
-  /^_(kafka_(?!.*_\d+$).*|file|pos|deleted|spec_id|partition|row_id|last_updated_sequence_number|change_type|change_ordinal|commit_snapshot_id)$/
+export interface EvolutionOptions {
+  /** The fields are those of a key, and go into one struct. `project` then returns the cells of that struct. */
+  readonly isKey?: boolean
+  /** Whether a new column may have the type that a string stands for, which needs format 2. */
+  readonly parsesText?: boolean
+}
 
 /** Throws `SchemaError` if the table would have too many columns. */
-export function evolveSchema(schema: TableSchema, sources: readonly SourceField[]): Evolution {
-  const merger = new SchemaMerger(lastColumnId(schema))
-  const { fields, project } = merger.struct(
-    schema.fields.slice(builtInColumns.length),
-    sources,
-    true,
-  )
+export function evolveSchema(
+  schema: TableSchema,
+  sources: readonly SourceField[],
+  { isKey = false, parsesText = false }: EvolutionOptions = {},
+): Evolution {
+  const merger = new SchemaMerger(lastColumnId(schema), parsesText)
+  const existing = schema.fields.slice(builtInColumns.length)
+  const { fields, project } = isKey
+    ? merger.keyFields(existing, sources)
+    : merger.struct(existing, sources, true)
   const evolved = {
     id: schema.id + 1,
     fields: [...schema.fields.slice(0, builtInColumns.length), ...fields],
@@ -49,10 +58,24 @@ export function evolveSchema(schema: TableSchema, sources: readonly SourceField[
 
 class SchemaMerger {
   hasChanged = false
+  readonly #parsesText: boolean
   #lastId: number
 
-  constructor(lastId: number) {
+  constructor(lastId: number, parsesText: boolean) {
     this.#lastId = lastId
+    this.#parsesText = parsesText
+  }
+
+  keyFields(
+    existing: readonly Field[],
+    fields: readonly SourceField[],
+  ): { fields: readonly Field[]; project: Projection } {
+    const at = existing.findIndex(({ name }) => name === keyFieldsColumn)
+    const { field, project } = this.#field(existing[at], keyFieldsColumn, {
+      kind: 'struct',
+      fields,
+    })
+    return { fields: at < 0 ? [...existing, field] : existing.with(at, field), project }
   }
 
   struct(
@@ -61,7 +84,7 @@ class SchemaMerger {
     isTopLevel = false,
   ): { fields: readonly Field[]; project: Projection } {
     const fields = [...existing]
-    const matches = matchColumns(existing, sources)
+    const matches = matchColumns(existing, sources, isTopLevel)
     const names = new Set(existing.map(({ name }) => name.toLowerCase()))
     const moves = sources.map((source) => {
       const at = matches.get(source) ?? fields.length
@@ -69,7 +92,7 @@ class SchemaMerger {
       const name = column?.name ?? claimName(source.name, names, isTopLevel)
       const { field, project } = this.#field(column, name, source.type)
       const known = column === undefined ? [] : keysOf(column)
-      const offered = keysOfSource(source).filter((key, index) => index === 0 || isShort(key))
+      const offered = keysToStore(source, name).filter((key, index) => index === 0 || isShort(key))
       const keys = [...new Set([...known, ...offered])].slice(0, aliasCountMax)
       this.hasChanged ||= keys.length > known.length
       fields[at] = keys.length === 1 && keys[0] === name ? field : { ...field, sources: keys }
@@ -133,6 +156,20 @@ class SchemaMerger {
           ((cell, budget) => cellsOf(cell).map((entry) => entryOf(cellsOf(entry), budget))),
       }
     }
+    return this.#primitive(old, source)
+  }
+
+  /** A string column stays one, also if its field has a format: queries depend on its type. */
+  #primitive(
+    old: IcebergType | undefined,
+    source: PrimitiveType | TextType,
+  ): { type: IcebergType; project: Projection } {
+    if ('parse' in source) {
+      const isParsed = old === undefined ? this.#parsesText : old.kind !== 'string'
+      const { type } = this.#primitive(old, isParsed ? source.parsed : { kind: 'string' })
+      const project: Projection = (cell) => (typeof cell === 'string' ? source.parse(cell) : cell)
+      return { type, project: isParsed ? project : undefined }
+    }
     if (old !== undefined && widthOf(old) >= widthOf(source))
       return { type: old, project: undefined }
     this.hasChanged = true
@@ -148,60 +185,10 @@ class SchemaMerger {
 
 function apply(project: Projection, cell: Cell | undefined, budget: StepBudget): Cell {
   if (cell === undefined || cell === null) return null
-  return project === undefined ? cell : project(cell, budget)
+  return project === undefined || cell instanceof InexactCell ? cell : project(cell, budget)
 }
 
 const isShort = (key: string): boolean => key.length <= fieldNameLengthMax
-const keysOf = ({ name, sources }: Field): readonly string[] => sources ?? [name]
-
-function keysOfSource({ keys, type }: SourceField): readonly string[] {
-  return holdsJson(type) ? keys.map((key) => `${key} as JSON`) : keys
-}
-
-function holdsJson(type: SourceType): boolean {
-  if (type.kind === 'list') return holdsJson(type.element)
-  return type.kind === 'map' ? holdsJson(type.value) : type === jsonText
-}
-
-/** Finds the position of each field's column. A column's own field comes first, so that an alias cannot displace it. */
-function matchColumns(
-  columns: readonly Field[],
-  sources: readonly SourceField[],
-): ReadonlyMap<SourceField, number> {
-  const matches = new Map<SourceField, number>()
-  const taken = new Set<number>()
-  for (const keyCount of [1, aliasCountMax]) {
-    const byKey = new Map<string, { at: number; type: IcebergType }[]>()
-    for (const [at, column] of columns.entries())
-      for (const key of keysOf(column).slice(0, keyCount))
-        byKey.set(key, [...(byKey.get(key) ?? []), { at, type: column.type }])
-    for (const source of sources.filter((one) => !matches.has(one))) {
-      const match = keysOfSource(source)
-        .slice(0, keyCount)
-        .flatMap((key) => byKey.get(key) ?? [])
-        .find(({ at, type }) => !taken.has(at) && canHold(type, source.type))
-      if (match === undefined) continue
-      matches.set(source, match.at)
-      taken.add(match.at)
-    }
-  }
-  return matches
-}
-
-/** Whether a column can hold a type's values, if necessary after a change that Iceberg allows. */
-function canHold(column: IcebergType, source: SourceType): boolean {
-  if (column.kind === 'list' && source.kind === 'list')
-    return canHold(column.element.type, source.element)
-  // Iceberg does not allow a key to be widened.
-  if (column.kind === 'map' && source.kind === 'map')
-    return column.key.type.kind === source.key.kind && canHold(column.value.type, source.value)
-  return familyOf(column) === familyOf(source)
-}
-
-function familyOf(type: IcebergType | SourceType): string {
-  if (type.kind === 'decimal') return `decimal ${type.scale}`
-  return type.kind === 'int' ? 'long' : type.kind === 'float' ? 'double' : type.kind
-}
 
 /** Orders the types of one family. */
 function widthOf(type: IcebergType | SourceType): number {
@@ -209,9 +196,9 @@ function widthOf(type: IcebergType | SourceType): number {
   return type.kind === 'long' || type.kind === 'double' ? 1 : 0
 }
 
-/** SQL engines ignore case, and Iceberg joins nested names with dots. */
+/** SQL engines ignore case. */
 function claimName(wanted: string, taken: Set<string>, isTopLevel: boolean): string {
-  const base = wanted.replaceAll(/[^\p{L}\p{N}_]|^$/gu, '_')
+  const base = columnNameOf(wanted)
   for (let count = 1; ; count++) {
     const name = count === 1 ? base : `${base}_${count}`
     const folded = name.toLowerCase()

@@ -1,6 +1,6 @@
 /**
  * Iceberg's type model, limited to the types that Sluice writes, and the columns that every table has. A schema is plain
- * data. Only `schema-evolution.ts` changes one, and it never removes a field or reuses an ID.
+ * data. No change reuses a field ID, and only a rebuild with another key type replaces a field.
  */
 
 /** Timestamps count microseconds. `time` and `uuid` are left out, because Spark cannot read them. */
@@ -60,7 +60,11 @@ export const builtInColumns = [
   '_kafka_raw_value',
 ] as const
 
-/** The schema of a new table. The type of `_kafka_key` never changes afterwards. */
+/** Built-in columns that an existing table can gain. They are appended, so their positions vary. */
+export const tombstoneColumn = '_kafka_tombstone'
+export const keyFieldsColumn = '_kafka_key_fields'
+
+/** The schema of a new table in format 1. */
 export function initialSchema(modes: {
   readonly mode: ValueMode
   readonly key: KeyMode
@@ -89,6 +93,25 @@ export function initialSchema(modes: {
   }))
   if (modes.mode !== 'schema') fields.push({ id: 12, name: 'value', type: typeOfMode(modes.mode) })
   return { id: 0, fields }
+}
+
+/** The schema in format 2. */
+export function withTombstones(schema: TableSchema): TableSchema {
+  if (schema.fields.some(({ name }) => name === tombstoneColumn)) return schema
+  const field: Field = {
+    id: lastColumnId(schema) + 1,
+    name: tombstoneColumn,
+    type: { kind: 'boolean' },
+  }
+  return { id: schema.id + 1, fields: [...schema.fields, field] }
+}
+
+/** Iceberg cannot change a column between bytes and strings, so the key gets a new ID. For a table without files. */
+export function withKeyType(schema: TableSchema, key: KeyMode): TableSchema {
+  const [at, type] = [builtInColumns.indexOf('_kafka_key'), typeOfMode(key)]
+  if (schema.fields[at]?.type.kind === type.kind) return schema
+  const field = { id: lastColumnId(schema) + 1, name: '_kafka_key', type }
+  return { id: schema.id + 1, fields: schema.fields.with(at, field) }
 }
 
 export function typeOfMode(mode: KeyMode): PrimitiveType {

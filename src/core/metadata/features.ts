@@ -70,6 +70,9 @@ export const protectionLevel = 8
 /** Enables Iceberg tables. Older builds would delete and compact records that a table has not read. */
 export const tablesLevel = 6
 
+/** Enables format 2 of Iceberg tables. Older writers would ignore its settings, its columns and a rebuild in progress. */
+export const tableFormat2Level = 9
+
 /** Enables keeping a topic's `flush.messages`. Older controllers would leave it behind when `flush` changes. */
 export const flushCountLevel = 6
 

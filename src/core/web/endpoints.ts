@@ -198,7 +198,7 @@ export const endpoints = {
   ),
   'POST /tables/{table}/flush': changeEndpoint('Commits the acknowledged records', emptyObject),
   'POST /tables/{table}/resume': changeEndpoint('Resumes the paused partitions', emptyObject),
-  'POST /tables/{table}/rebuild': changeEndpoint('Empties and refills a table', emptyObject),
+  'POST /tables/{table}/rebuild': changeEndpoint('Fills a table again', emptyObject),
   'DELETE /tables/{table}': changeEndpoint('Deletes a table that has no writer', emptyObject),
   'GET /tiered-storage': plainEndpoint(
     'The state of the object store on each broker',

@@ -21,6 +21,7 @@ const zstdBytesMin = 16 * 1024
 /** Node.js has zstd from version 22.15. */
 const hasZstd = 'zstdCompressSync' in zlib
 const noBytes = Buffer.alloc(0)
+const noLevels = new Uint8Array(0)
 const noView = new DataView(new ArrayBuffer(0))
 /** Shared, because a page is written in one synchronous step. */
 const levels = new ByteWriter()
@@ -30,8 +31,9 @@ export class ColumnWriter {
   readonly #type: Chunk['type']
   readonly #definition: number
   readonly #isRepeated: boolean
-  #definitions: number[] = []
-  #repetitions: number[] = []
+  #definitions: Uint8Array = noLevels
+  #repetitions: Uint8Array = noLevels
+  #levelCount = 0
   #bytes = noBytes
   #view: DataView = noView
   #length = 0
@@ -50,8 +52,13 @@ export class ColumnWriter {
   }
 
   addNull(definition: number, repetition: number): void {
-    this.#definitions.push(definition)
-    if (this.#isRepeated) this.#repetitions.push(repetition)
+    const at = this.#levelCount++
+    if (at === this.#definitions.length) {
+      this.#definitions = doubled(this.#definitions)
+      if (this.#isRepeated) this.#repetitions = doubled(this.#repetitions)
+    }
+    this.#definitions[at] = definition
+    if (this.#isRepeated) this.#repetitions[at] = repetition
   }
 
   add(cell: Cell, repetition: number): void {
@@ -71,10 +78,15 @@ export class ColumnWriter {
   /** Appends the column chunk to `output` as one page, and starts the next chunk. */
   flush(output: ByteWriter, rowCount: number): Chunk {
     const { column, path } = this.#leaf
-    const valueCount = this.#definitions.length
+    const valueCount = this.#levelCount
     levels.index = 0
-    const repetitionBytes = this.#isRepeated ? writeLevels(this.#repetitions, column.repetition) : 0
-    const definitionBytes = writeLevels(this.#definitions, column.definition)
+    const repetitionBytes = this.#isRepeated
+      ? writeLevels(this.#repetitions.subarray(0, valueCount), column.repetition)
+      : 0
+    const definitionBytes = writeLevels(
+      this.#definitions.subarray(0, valueCount),
+      column.definition,
+    )
     const plain = this.#bytes.subarray(0, this.#length)
     const codec = codecFor(plain.length)
     const stored =
@@ -189,7 +201,7 @@ export class ColumnWriter {
   #statistics(): ChunkStatistics {
     const type = this.#type
     const counts = {
-      null_count: BigInt(this.#definitions.length - this.#count),
+      null_count: BigInt(this.#levelCount - this.#count),
       ...((type === 'FLOAT' || type === 'DOUBLE') && { nan_count: BigInt(this.#nanCount) }),
     }
     // NaN is the greatest value in some engines and unordered in others.
@@ -216,8 +228,9 @@ export class ColumnWriter {
   #reset(): void {
     // Otherwise every column could keep the buffer of its largest chunk.
     if (this.#length < this.#bytes.length / 4) this.close()
-    this.#definitions = []
-    this.#repetitions = []
+    this.#definitions = noLevels
+    this.#repetitions = noLevels
+    this.#levelCount = 0
     this.#length = 0
     this.#count = 0
     this.#nanCount = 0
@@ -231,7 +244,13 @@ function codecFor(pageBytes: number): Chunk['codec'] {
   return hasZstd && pageBytes >= zstdBytesMin ? 'ZSTD' : 'SNAPPY'
 }
 
-function writeLevels(values: number[], max: number): number {
+function doubled(values: Uint8Array): Uint8Array {
+  const larger = new Uint8Array(Math.max(64, 2 * values.length))
+  larger.set(values)
+  return larger
+}
+
+function writeLevels(values: Uint8Array, max: number): number {
   return writeRleBitPackedHybrid(levels, values, 32 - Math.clz32(max))
 }
 

@@ -28,8 +28,8 @@ interface StoredFooter {
 /** One column of a row group, and the position of its next entry. `values` has no nulls. */
 interface Cursor {
   readonly values: Cell[]
-  readonly definitions: number[]
-  readonly repetitions: number[]
+  readonly definitions: Uint8Array
+  readonly repetitions: Uint8Array
   at: number
   valueAt: number
 }
@@ -75,11 +75,19 @@ export class ParquetFileReader {
     }))
   }
 
-  *rowsOf({ rowCount, chunks }: StoredGroup): Generator<Row> {
+  /** Reads only the first `columnCount` top-level columns. */
+  *rowsOf({ rowCount, chunks }: StoredGroup, columnCount = Infinity): Generator<Row> {
+    const { root } = this.#schema
+    const wanted = { ...root, children: root.children.slice(0, columnCount) }
+    const leafCount = root.children[columnCount]?.firstLeaf ?? Infinity
     const cursors: (Cursor | undefined)[] = this.#schema.leaves.map(() => undefined)
     for (const [at, leaf] of this.#leaves.entries())
-      cursors[leaf.column.firstLeaf] = this.#readChunk(leaf, required(chunks[at], 'a column chunk'))
-    for (let count = 0; count < rowCount; count++) yield partsOf(this.#schema.root, cursors)
+      if (leaf.column.firstLeaf < leafCount)
+        cursors[leaf.column.firstLeaf] = this.#readChunk(
+          leaf,
+          required(chunks[at], 'a column chunk'),
+        )
+    for (let count = 0; count < rowCount; count++) yield partsOf(wanted, cursors)
     if (cursors.some((cursor) => cursor !== undefined && cursor.at !== cursor.definitions.length))
       throw new MalformedBytesError('a column does not have as many rows as its row group')
   }
@@ -104,8 +112,8 @@ export class ParquetFileReader {
     const values = page.dataPage as ArrayLike<Cell> // decoder: physical values
     return {
       values: Array.from(values, (value) => cellOf(column, value)),
-      definitions: page.definitionLevels ?? [],
-      repetitions: page.repetitionLevels,
+      definitions: new Uint8Array(page.definitionLevels ?? []),
+      repetitions: new Uint8Array(page.repetitionLevels),
       at: 0,
       valueAt: 0,
     }

@@ -16,8 +16,13 @@ import { ColumnWriter } from './column-writer.ts'
 import { type Leaf, type ParquetSchema, parquetSchemaOf } from './parquet-schema.ts'
 import { type Chunk, metricsOf } from './statistics.ts'
 
-/** A row group ends at the first of these. */
-export const rowGroupLimits = { rowCount: 10_000, bytes: 8 * 1024 * 1024, valueCount: 400_000 }
+/** A row group ends at the first of these. A null only has a level, which takes far less memory than a value. */
+export const rowGroupLimits = {
+  rowCount: 10_000,
+  bytes: 8 * 1024 * 1024,
+  valueCount: 400_000,
+  levelCount: 6_000_000,
+}
 /** As in Iceberg's Java library. Metrics for every column would make the manifests of a wide table large. */
 const metricCountMax = 100
 const magic = 0x31_52_41_50
@@ -32,7 +37,7 @@ export class ParquetFileWriter implements FileWriter {
   readonly #output: ByteWriter
   readonly #groups: StoredGroup[] = []
   readonly #columns: readonly ColumnWriter[]
-  #size = { rowCount: 0, bytes: 0, valueCount: 0 }
+  #size = { rowCount: 0, bytes: 0, valueCount: 0, levelCount: 0 }
 
   constructor(schema: TableSchema, expectedBytes = 4096) {
     this.#schema = parquetSchemaOf(schema)
@@ -46,11 +51,12 @@ export class ParquetFileWriter implements FileWriter {
     const size = this.#size
     size.rowCount++
     size.bytes += bytes
-    size.valueCount += valueCount
+    size.levelCount += valueCount
     if (
       size.rowCount >= rowGroupLimits.rowCount ||
       size.bytes >= rowGroupLimits.bytes ||
-      size.valueCount >= rowGroupLimits.valueCount
+      size.valueCount >= rowGroupLimits.valueCount ||
+      size.levelCount >= rowGroupLimits.levelCount
     )
       this.#flush()
   }
@@ -94,8 +100,10 @@ export class ParquetFileWriter implements FileWriter {
   #addCell(column: Column, cell: Cell, definition: number, repetition: number): void {
     const first = column.children[0]
     if (cell === null) this.#addNulls(column, definition, repetition)
-    else if (first === undefined) this.#columns[column.firstLeaf]?.add(cell, repetition)
-    else if (column.kind === 'struct')
+    else if (first === undefined) {
+      this.#columns[column.firstLeaf]?.add(cell, repetition)
+      this.#size.valueCount++
+    } else if (column.kind === 'struct')
       this.#addParts(column, cellsOf(cell), column.definition, repetition)
     else {
       const items = cellsOf(cell)
@@ -124,7 +132,7 @@ export class ParquetFileWriter implements FileWriter {
     if (rowCount === 0) return
     const chunks = this.#columns.map((column) => column.flush(this.#output, rowCount))
     this.#groups.push({ rowCount, chunks })
-    this.#size = { rowCount: 0, bytes: 0, valueCount: 0 }
+    this.#size = { rowCount: 0, bytes: 0, valueCount: 0, levelCount: 0 }
   }
 }
 

@@ -3,7 +3,9 @@ import { avroRows } from '../../core/iceberg/rows/avro-rows.ts'
 import { measure } from '../../core/iceberg/rows/columns.ts'
 import { type EncodingParts } from '../../core/iceberg/rows/encoding.ts'
 import { jsonRows } from '../../core/iceberg/rows/json-rows.ts'
-import { type EncodedFile, type MergeRequest } from '../../core/iceberg/rows/requests.ts'
+import { type EncodedFile, type MergeRequest, type Row } from '../../core/iceberg/rows/requests.ts'
+import { matchesFilter } from '../../core/iceberg/rows/row-filter.ts'
+import { builtInColumns } from '../../core/iceberg/schema.ts'
 import { type Compressor } from '../../engine/ports/compressor.ts'
 import { StorageFault } from '../../engine/ports/fault.ts'
 import { type TableEncoder } from '../../engine/ports/table-encoder.ts'
@@ -31,24 +33,31 @@ export function inlineTableEncoder(compressor: Compressor): TableEncoder {
 }
 
 /** Small row groups are decoded and combined. Large ones are copied, so a row is not encoded again by every merge. */
-function merge({ schema, files, partitionValue }: MergeRequest): EncodedFile {
+function merge({ schema, files, partitionValue, without }: MergeRequest): EncodedFile {
+  const isRemoved = (row: Row): boolean => without !== undefined && matchesFilter(without, row)
   const { root } = parquetSchemaOf(schema)
   const writer = new ParquetFileWriter(
     schema,
     files.reduce((total, { length }) => total + length, 4096),
   )
+  const add = (row: Row): void => {
+    if (isRemoved(row)) return
+    const size = { valueCount: 0, bytes: 0 }
+    measure(root, row, size)
+    writer.add(row, size)
+  }
   for (const file of files) {
     const reader = new ParquetFileReader(file, schema)
     for (const group of reader.groups) {
-      if (reader.isCurrent && isLarge(group)) {
+      const isKept =
+        without === undefined
+          ? isLarge(group)
+          : ![...reader.rowsOf(group, builtInColumns.length)].some(isRemoved)
+      if (reader.isCurrent && isKept) {
         writer.copyGroup(file, group)
         continue
       }
-      for (const row of reader.rowsOf(group)) {
-        const size = { valueCount: 0, bytes: 0 }
-        measure(root, row, size)
-        writer.add(row, size)
-      }
+      for (const row of reader.rowsOf(group)) add(row)
     }
   }
   return { ...writer.finish(), partitionValue }
@@ -56,11 +65,13 @@ function merge({ schema, files, partitionValue }: MergeRequest): EncodedFile {
 
 function isLarge({ rowCount, chunks }: StoredGroup): boolean {
   const bytes = chunks.reduce((total, chunk) => total + Number(chunk.total_uncompressed_size), 0)
-  const valueCount = chunks.reduce((total, chunk) => total + Number(chunk.num_values), 0)
+  const levelCount = chunks.reduce((total, chunk) => total + Number(chunk.num_values), 0)
+  const nullCount = chunks.reduce((total, chunk) => total + Number(chunk.statistics.null_count), 0)
   return (
     rowCount >= rowGroupLimits.rowCount / 4 ||
     bytes >= rowGroupLimits.bytes / 4 ||
-    valueCount >= rowGroupLimits.valueCount / 4
+    levelCount - nullCount >= rowGroupLimits.valueCount / 4 ||
+    levelCount >= rowGroupLimits.levelCount / 4
   )
 }
 

@@ -12,6 +12,7 @@ import {
   inside,
   jsonText,
   mapCell,
+  problemOf,
   readerOf,
   type RecordReader,
   type RowFormat,
@@ -19,7 +20,7 @@ import {
   type SourceType,
   TypeWalk,
 } from '../../core/iceberg/rows/record-reader.ts'
-import { type Cell, type Row } from '../../core/iceberg/rows/requests.ts'
+import { type Cell, InexactCell, type Row } from '../../core/iceberg/rows/requests.ts'
 import { type StepBudget, stepsOfName } from '../../core/schema/limits.ts'
 import { scalarNames } from '../../core/schema/protobuf/file.ts'
 import { protoText } from '../../core/schema/protobuf/read-descriptor.ts'
@@ -105,7 +106,12 @@ class MessageMapper {
 
   #slot(field: DescField, key: string): Slot {
     const own = { name: field.name, oneof: field.oneof?.name }
-    const column = (type: SourceType): SourceField => ({ name: field.name, keys: [key], type })
+    const column = (type: SourceType): SourceField => ({
+      name: field.name,
+      keys: [key],
+      type,
+      isNumbered: true,
+    })
     const value = this.#value(field)
     if (field.fieldKind === 'map') {
       const keyScalar = scalarOf(scalarNames.get(field.mapKey))
@@ -122,6 +128,7 @@ class MessageMapper {
       name: `${field.name}_nanos`,
       keys: [`${key}.nanos`],
       type: { kind: 'int' },
+      isNumbered: true,
     } as const
     return {
       ...own,
@@ -153,14 +160,18 @@ class MessageMapper {
       type: jsonText,
       read: (body, budget) => {
         if (body.length > jsonMessageBytesMax)
-          throw new InexactError(
+          return new InexactCell(
             `becomes JSON text, and has more than ${jsonMessageBytesMax} bytes`,
           )
         chargeProtobufCost(message, body, { registry, budget })
         const mismatch = wireMismatch({ reader: message, writer: message }, body, true)
         if (mismatch !== undefined)
-          throw new InexactError(`cannot be converted to JSON: ${formatMismatch(mismatch)}`)
-        return protobufToJson(message, body, { registry, showsLogicalTypes: false })
+          return new InexactCell(`cannot be converted to JSON: ${formatMismatch(mismatch)}`)
+        try {
+          return protobufToJson(message, body, { registry, showsLogicalTypes: false })
+        } catch (cause) {
+          return new InexactCell(`cannot be converted to JSON: ${problemOf(cause)}`)
+        }
       },
     }
   }
@@ -279,7 +290,7 @@ function unwrapped({ file, typeName }: DescMessage, struct: Message): Message {
     read: (body, budget) => {
       const [value, precision, scale] = cellsOf(struct.read(body, budget))
       const decimal = logicalTypes.get(typeName)?.format({ value, precision, scale })
-      if (decimal === undefined) throw new InexactError('is not a valid decimal')
+      if (decimal === undefined) return new InexactCell('is not a valid decimal')
       budget.spend(stepsOfName(decimal))
       return decimal
     },
@@ -291,6 +302,6 @@ function timestampCells([seconds, nanos]: Row): Row {
   if (typeof seconds !== 'bigint' || typeof nanos !== 'number') return [null, null]
   const micros = seconds * 1_000_000n + BigInt(Math.floor(nanos / 1000))
   if (nanos < 0 || nanos > 999_999_999 || BigInt.asIntN(64, micros) !== micros)
-    throw new InexactError(`is not a valid timestamp: ${seconds} s and ${nanos} ns`)
+    return [new InexactCell(`is not a valid timestamp: ${seconds} s and ${nanos} ns`), null]
   return [micros, nanos % 1000]
 }

@@ -2,9 +2,9 @@
  * Deletes a table that has no writer. A commit first marks it as deleted, which fences any writer that remains and
  * makes all files garbage. A deletion that was interrupted can be repeated.
  */
-import { timestampOf } from '../../base/ages.ts'
 import { type Outcome, reject } from '../../core/api/error-code.ts'
 import { type TableName } from '../../core/api/tables.ts'
+import { firstTimes } from '../../core/iceberg/table/commit-times.ts'
 import { pointerPath } from '../../core/iceberg/table/layout.ts'
 import { findGarbage } from '../../core/iceberg/table/maintenance.ts'
 import { emptyTable } from '../../core/iceberg/table/table-metadata.ts'
@@ -42,11 +42,17 @@ export async function deleteTable(
     topic,
     epoch: metadata.current().topics.get(topicId)?.partitions[0]?.leaderEpoch ?? 0,
     isDeleted: true,
-    updatedAtMs: timestampOf(time.now()),
+    ...firstTimes(version + 1, time.now()),
   }
   const mark = await store.commit(
     head,
-    emptyTable(identity, { mode: 'bytes', key: 'bytes', partitioning: 'none' }),
+    emptyTable(identity, {
+      mode: 'bytes',
+      key: 'bytes',
+      partitioning: 'none',
+      format: 1,
+      retentionMs: -1,
+    }),
   )
   if (mark === undefined)
     return reject('THROTTLED', `Table ${name} was still being written. Try again.`)

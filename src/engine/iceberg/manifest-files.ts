@@ -32,10 +32,13 @@ import {
 import { type Entropy } from '../ports/entropy.ts'
 import { type StoredTable, type TableStore } from './table-store.ts'
 
+/** With `version`, the file keeps the age of those that it replaces. */
+export type AddedFile = DataFile & { readonly version?: number }
+
 export interface FileChange {
   readonly operation: Snapshot['operation']
   readonly schema: TableSchema
-  readonly added: readonly DataFile[]
+  readonly added: readonly AddedFile[]
   readonly removed: readonly LiveFile[]
 }
 
@@ -58,6 +61,8 @@ export class ManifestFiles {
   #list: { readonly path: string; readonly manifests: readonly ManifestSummary[] } | undefined
   /** The live files of the current snapshot's manifests. */
   #liveFiles = new Map<string, readonly LiveFile[]>()
+  /** Those of the call before, because a rebuild and the table that it replaces are read in turn. */
+  #earlierFiles = this.#liveFiles
 
   constructor(store: TableStore, entropy: Entropy) {
     this.#store = store
@@ -72,6 +77,7 @@ export class ManifestFiles {
       this.#liveFiles.set(manifest.path, files)
       current.set(manifest.path, files)
     }
+    this.#earlierFiles = this.#liveFiles
     this.#liveFiles = current
     return [...current.values()].flat()
   }
@@ -79,7 +85,8 @@ export class ManifestFiles {
   /** The paths that the metadata or one of its snapshots references. */
   async referenced({ path, metadata }: StoredTable): Promise<ReadonlySet<string>> {
     const paths = new Set([path, ...metadata.history.map((earlier) => earlier.path)])
-    for (const snapshot of metadata.snapshots) {
+    const snapshots = [...metadata.snapshots, ...(metadata.rebuild?.snapshots ?? [])]
+    for (const snapshot of snapshots) {
       paths.add(snapshot.manifestList)
       for (const manifest of await this.#manifestsOf(snapshot)) {
         if (paths.has(manifest.path)) continue
@@ -120,17 +127,26 @@ export class ManifestFiles {
       (one) => liveFileCount(one) > 0,
     )
     const merged = new Set(planManifestMerge(before))
+    const removesRows = operation === 'overwrite' || operation === 'delete'
     const toRemove = new Set(removed.map(({ path }) => path))
     for (const manifest of before) {
       const isAffected =
         toRemove.size > 0 &&
         (await this.#liveFilesOf(manifest)).some(({ path }) => toRemove.has(path))
-      if (isAffected || merged.has(manifest)) await this.#rewrite(draft, manifest, toRemove)
+      // Earlier releases kept the bounds of deleted files, which can be values of the rows that are removed.
+      const hasOldBounds = removesRows && manifest.fileCounts.deleted > 0
+      if (isAffected || hasOldBounds || merged.has(manifest))
+        await this.#rewrite(draft, manifest, toRemove)
       else draft.manifests.push(manifest)
     }
     assert(toRemove.size === 0, 'a snapshot removes a file that the table does not have')
     for (const file of added)
-      await this.#add(draft, { status: 'added', snapshotId: id, version, file })
+      await this.#add(draft, {
+        status: 'added',
+        snapshotId: id,
+        version: file.version ?? version,
+        file,
+      })
     for (const partitioning of [...draft.open.keys()]) await this.#close(draft, partitioning)
     const path = await this.#store.write(
       'manifest-list',
@@ -146,7 +162,12 @@ export class ManifestFiles {
       await this.#add(
         draft,
         toRemove.delete(entry.file.path)
-          ? { ...entry, status: 'deleted', snapshotId: draft.id }
+          ? {
+              ...entry,
+              status: 'deleted',
+              snapshotId: draft.id,
+              file: { ...entry.file, columns: [] },
+            }
           : { ...entry, status: 'existing' },
       )
   }
@@ -181,7 +202,9 @@ export class ManifestFiles {
 
   async #liveFilesOf(manifest: ManifestSummary): Promise<readonly LiveFile[]> {
     return (
-      this.#liveFiles.get(manifest.path) ?? (await this.#liveEntriesOf(manifest)).map(liveFileOf)
+      this.#liveFiles.get(manifest.path) ??
+      this.#earlierFiles.get(manifest.path) ??
+      (await this.#liveEntriesOf(manifest)).map(liveFileOf)
     )
   }
 

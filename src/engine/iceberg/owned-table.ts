@@ -3,18 +3,25 @@
  * commit that an earlier writer has in flight. After a write with an unknown outcome it fences again, and continues from
  * whatever the table then holds. Calls must not overlap.
  */
-import { timestampOf } from '../../base/ages.ts'
 import { present } from '../../base/assert.ts'
 import { type Epoch, type TopicId } from '../../base/id.ts'
 import { markLevel, storeMarkKey } from '../../core/config/store-marks.ts'
+import { firstTimes } from '../../core/iceberg/table/commit-times.ts'
 import { isBehindMark, isMarkOf, tableMark } from '../../core/iceberg/table/table-mark.ts'
 import {
+  type Branch,
+  branchOf,
   type CommitBase,
   committed,
+  currentSchema,
   emptyTable,
+  isOutdated,
+  rebuildPublished,
+  rebuildStarted,
   type TableChange,
   type TableMetadata,
   takenOver,
+  withColumnsOf,
 } from '../../core/iceberg/table/table-metadata.ts'
 import { type TablePolicy } from '../../core/iceberg/table/table-policy.ts'
 import { ObjectStoreFault } from '../ports/object-store.ts'
@@ -67,6 +74,28 @@ export class OwnedTable {
     return present(this.#owned, 'an owned table')
   }
 
+  branch(branch: Branch = 'written'): TableMetadata {
+    return branchOf(this.current().metadata, branch)
+  }
+
+  /**
+   * Like `own`, for a table without a writer. It needs no fence, because its commits read no records. Returns false if
+   * there is no table.
+   */
+  async adopt(): Promise<boolean> {
+    const mark = this.#deps.marks.get(this.#markKey)
+    const found = await this.store.current(this.#owned)
+    if (found !== this.#owned) this.#fenceCount += 1
+    this.#owned = undefined
+    if (found === undefined || found.metadata.isDeleted) return false
+    if (isBehindMark(found.metadata, mark) || found.metadata.location !== this.store.location)
+      throw new TableFault(
+        `${this.store.location} has an older or a moved copy of the table. Restore the current warehouse`,
+      )
+    this.#owned = found
+    return true
+  }
+
   /** Confirms that the last write is this writer's, or fences. Creates a table that has never existed. */
   async own(policy: TablePolicy): Promise<void> {
     const mark = this.#deps.marks.get(this.#markKey)
@@ -100,6 +129,10 @@ export class OwnedTable {
     await this.#write(current, committed(this.#baseOf(current, policy), change))
   }
 
+  async updateIfOutdated(policy: TablePolicy): Promise<void> {
+    if (isOutdated(this.#baseOf(this.current(), policy))) await this.commit(policy, {})
+  }
+
   /** Like `own`, but accepts a table that is behind its mark. Returns whether it was. */
   async ownEvenIfOlder(policy: TablePolicy): Promise<boolean> {
     const mark = this.#deps.marks.get(this.#markKey)
@@ -111,13 +144,30 @@ export class OwnedTable {
     return isOlder
   }
 
-  /** Replaces the table with an empty one, even if it is unreadable. Its files become garbage. */
-  async reset(policy: TablePolicy): Promise<void> {
+  /** Starts a rebuild. A table that cannot be served meanwhile is emptied at once, and its files become garbage. */
+  async rebuild(policy: TablePolicy, resetsColumns = false): Promise<void> {
     const found = await this.store.currentOrHead()
     if ('metadata' in found) this.#checkEpoch(found)
     const version = Math.max(found.version, markLevel(this.#deps.marks.get(this.#markKey)))
     const head = { version, pointerTag: found.pointerTag }
-    await this.#write(head, this.#empty(head, policy))
+    const empty = this.#empty(head, policy)
+    if (!('metadata' in found) || found.metadata.isDeleted || policy.format === 1)
+      return this.#write(head, empty)
+    const next = resetsColumns ? empty : withColumnsOf(found.metadata, empty)
+    const isServed = found.metadata.location === this.store.location
+    await this.#write(head, isServed ? rebuildStarted(this.#baseOf(found, policy), next) : next)
+  }
+
+  async publishRebuild(policy: TablePolicy): Promise<void> {
+    const [current, rebuild] = [this.current(), this.branch()]
+    const change = {
+      operation: 'overwrite',
+      schema: currentSchema(rebuild),
+      added: [],
+      removed: [],
+    } as const
+    const snapshot = await this.files.writeSnapshot(rebuild, change)
+    await this.#write(current, rebuildPublished(this.#baseOf(current, policy), snapshot))
   }
 
   async #create(policy: TablePolicy, mark: string | undefined): Promise<void> {
@@ -162,7 +212,7 @@ export class OwnedTable {
       uuid: newTableUuid(this.#deps.ports.entropy),
       location: this.store.location,
       isDeleted: false,
-      updatedAtMs: timestampOf(this.#deps.time.now()),
+      ...firstTimes(head.version + 1, this.#deps.time.now()),
     }
     return emptyTable(identity, policy)
   }

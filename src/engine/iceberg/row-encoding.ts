@@ -1,12 +1,20 @@
 /** Encodes what a writer has read into data files, and looks up the schemas that the encoder needs for it. */
 import { type Rejection } from '../../core/api/error-code.ts'
-import { type EncodeRequest, type EncodeResult } from '../../core/iceberg/rows/requests.ts'
+import {
+  declaredIds,
+  type EncodeRequest,
+  type EncodeResult,
+  type Side,
+} from '../../core/iceberg/rows/requests.ts'
+import { type TablePolicy } from '../../core/iceberg/table/table-policy.ts'
 import { type TypedSource } from '../../core/schema/check-request.ts'
+import { subjectOf } from '../../core/schema/wire-format.ts'
 import { type TableEncoder } from '../ports/table-encoder.ts'
 import { type TableDeps, TableFault } from './table-deps.ts'
 
 export type Encoded = Extract<EncodeResult, { readonly type: 'encoded' }>
 
+const sides = ['key', 'value'] as const
 const registryTimeoutMs = 10_000
 /** Every request to the encoder carries the cached schemas. */
 const cachedSchemaCount = 100
@@ -16,43 +24,68 @@ export function encoderOf({ ports }: Pick<TableDeps, 'ports'>): TableEncoder {
   throw new TableFault('This kind of node cannot write Iceberg tables', { isPermanent: true })
 }
 
+/** Any ID is decoded, whatever its subject: a caller that may describe one topic may also read every schema by its ID. */
 export class RowEncoding {
   readonly #deps: TableDeps
-  readonly #subject: string
+  readonly #topic: string
   readonly #signal: AbortSignal
-  /** An ID that is not in the subject is not cached, because it may be registered later. */
+  /** An unknown ID is not cached, because it may be registered later. */
   readonly #known = new Map<number, TypedSource>()
 
   constructor(deps: TableDeps, topic: string, signal: AbortSignal) {
     this.#deps = deps
-    this.#subject = `${topic}-value`
+    this.#topic = topic
     this.#signal = signal
   }
 
   /** Rejects with `TableFault` while the registry is unavailable, which never makes a record invalid. */
-  async encode(request: Omit<EncodeRequest, 'sources'>): Promise<Encoded> {
+  async encode(
+    policy: TablePolicy,
+    input: Pick<EncodeRequest, 'schema' | 'runs'>,
+  ): Promise<Encoded> {
+    const { mode, hasKeyFields, partitioning, invalidRecords, format, declared } = policy
+    const request = {
+      ...input,
+      mode,
+      hasKeyFields,
+      partitioning,
+      invalidRecords,
+      parsesText: format === 2,
+    }
     if (this.#known.size > cachedSchemaCount) this.#known.clear()
     const sources = new Map<number, TypedSource | null>(this.#known)
+    for (const side of sides)
+      if (format === 1) sources.set(declaredIds[side], null)
+      else if (declared[side] !== '')
+        sources.set(declaredIds[side], { type: 'JSON', text: declared[side], imports: [] })
     for (;;) {
       const result = await encoderOf(this.#deps).encode({ ...request, sources })
       if (result.type === 'encoded') return result
-      const registered = await this.#registeredIds()
-      for (const id of result.schemaIds)
-        sources.set(id, registered.has(id) ? await this.#sourceOf(id) : null)
+      for (const id of result.schemaIds) {
+        const side = sides.find((one) => declaredIds[one] === id)
+        sources.set(
+          id,
+          await (side === undefined ? this.#sourceOf(id, 'value') : this.#latestJsonSchema(side)),
+        )
+      }
     }
   }
 
-  async #registeredIds(): Promise<ReadonlySet<number>> {
-    const request = { subject: this.#subject, withDeleted: true } as const
+  async #latestJsonSchema(side: Side): Promise<TypedSource | null> {
+    const request = { subject: subjectOf(this.#topic, side), isLatestOnly: true } as const
     const listed = await this.#deps.callRegistry('list-schemas', request, this.#limits())
-    if (listed.ok) return new Set(listed.value.versions.map(({ id }) => id))
-    if (listed.code === 'SUBJECT_NOT_FOUND') return new Set()
+    if (listed.ok) {
+      const [latest] = listed.value.versions
+      return latest?.schema.type === 'JSON' ? this.#sourceOf(latest.id, side) : null
+    }
+    if (listed.code === 'SUBJECT_NOT_FOUND' || listed.code === 'SCHEMA_REGISTRY_OFF') return null
     throw this.#faultOf(listed)
   }
 
-  async #sourceOf(id: number): Promise<TypedSource> {
-    const request = { id, subject: this.#subject, asDescriptors: false }
+  async #sourceOf(id: number, side: Side): Promise<TypedSource | null> {
+    const request = { id, subject: subjectOf(this.#topic, side), asDescriptors: false }
     const found = await this.#deps.callRegistry('get-schema', request, this.#limits())
+    if (!found.ok && found.code === 'SCHEMA_NOT_FOUND') return null
     if (!found.ok) throw this.#faultOf(found)
     const { schema, imports } = found.value
     const source = { type: schema.type, text: schema.text, imports }
@@ -68,6 +101,6 @@ export class RowEncoding {
   }
 
   #faultOf({ message }: Rejection): TableFault {
-    return new TableFault(`The schemas of ${this.#subject} cannot be read. ${message}`)
+    return new TableFault(`The schemas of ${this.#topic} cannot be read. ${message}`)
   }
 }

@@ -10,7 +10,11 @@ import {
   type Position,
   type TableMetadata,
 } from '../../core/iceberg/table/table-metadata.ts'
-import { type TablePolicy } from '../../core/iceberg/table/table-policy.ts'
+import {
+  convertsAlike,
+  type TablePolicy,
+  tablePolicy,
+} from '../../core/iceberg/table/table-policy.ts'
 import { type TopicImage } from '../../core/metadata/image/image.ts'
 import { mapBounded } from '../runtime/semaphore.ts'
 import { type OwnedTable } from './owned-table.ts'
@@ -50,7 +54,7 @@ export class TableAppender {
   /** Commits at most once, and not at all if the topic is idle. */
   async append(topic: TopicImage, policy: TablePolicy): Promise<AppendResult> {
     const { metadata, nodeConfig } = this.#deps
-    const { positions } = this.#table.current().metadata
+    const { positions } = this.#table.branch()
     const active = partitionsOf(topic).filter(
       (at) => pauseOf(positions.get(at), policy) === undefined,
     )
@@ -65,7 +69,7 @@ export class TableAppender {
 
   /** Ends every pause of a partition. Returns false if there was none. */
   async resume(topic: TopicImage, policy: TablePolicy): Promise<boolean> {
-    const { positions } = this.#table.current().metadata
+    const { positions } = this.#table.branch()
     const pausedBy = (kind: string): readonly PartitionIndex[] =>
       partitionsOf(topic).filter((at) => positions.get(at)?.pause?.kind === kind)
     const [diverged, invalid] = [pausedBy('diverged'), pausedBy('invalid')]
@@ -93,11 +97,15 @@ export class TableAppender {
     policy: TablePolicy,
     scope: { readonly partitions: readonly PartitionIndex[]; readonly bytesMax: number },
   ): Promise<AppendResult> {
-    const { metadata } = this.#table.current()
+    const metadata = this.#table.branch()
     const { files } = this.#table
     const calls = { ...this.#deps, topic, signal: this.#signal }
     const request = { ...scope, positions: metadata.positions, suspects: this.#suspects }
     const { partitions, problem, hasMore } = await readTopic(calls, request)
+    // The read may include records that were produced for newer settings.
+    const latest = tablePolicy(this.#deps.metadata.current(), topic.name)
+    if (latest !== undefined && !convertsAlike(policy, latest))
+      throw new TableFault('The settings of the table have just changed')
     const runs = partitions.map(({ partition, start, skippedCount, chunks }): Run => ({
       partition,
       start,
@@ -130,12 +138,8 @@ export class TableAppender {
   ): Promise<Encoded> {
     const schema = currentSchema(metadata)
     if (runs.length === 0) return { type: 'encoded', schema, files: [], invalidCount: 0 }
-    const { mode, partitioning, invalidRecords } = policy
-    return this.#encoding.encode({
+    return this.#encoding.encode(policy, {
       schema,
-      mode,
-      partitioning,
-      invalidRecords,
       runs: runs.map(({ partition, batches, start }) => ({
         partition,
         batches,

@@ -5,6 +5,7 @@
 import { offset, type Offset, type TopicId } from '../../base/id.ts'
 import { storeMarkKey } from '../../core/config/store-marks.ts'
 import { isBehindMark, tableMark } from '../../core/iceberg/table/table-mark.ts'
+import { branchOf } from '../../core/iceberg/table/table-metadata.ts'
 import { hasTable } from '../../core/iceberg/table/table-policy.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
 import { Semaphore } from '../runtime/semaphore.ts'
@@ -39,7 +40,8 @@ export class TableHolds {
     if (!hosted.hasUpToDateImage && this.#warehouse.isConfigured()) return offset(0)
     if (!hasTable(this.#deps.metadata.current(), hosted.topicName)) return limit
     const { table } = this.#holdOf(hosted.topicId)
-    return offset(Math.min(limit, table?.metadata.positions.get(hosted.partition)?.next ?? 0))
+    const written = table && branchOf(table.metadata, 'written')
+    return offset(Math.min(limit, written?.positions.get(hosted.partition)?.next ?? 0))
   }
 
   /** Forgets all other tables, which may be deleted and begin again at lower offsets. */

@@ -2,21 +2,17 @@
  * Carries out the plans of `core/iceberg/table/maintenance.ts`. It runs between the writer's commits, so it never
  * conflicts with one.
  */
-import { present } from '../../base/assert.ts'
 import { dynamicSetting } from '../../core/config/effective-config.ts'
+import { findGarbage, planExpiry, planMerges } from '../../core/iceberg/table/maintenance.ts'
 import {
-  findGarbage,
-  type LiveFile,
-  planExpiry,
-  planMerges,
-} from '../../core/iceberg/table/maintenance.ts'
-import { type DataFile } from '../../core/iceberg/table/manifest.ts'
-import { currentSchema, retainedSnapshots } from '../../core/iceberg/table/table-metadata.ts'
+  type Branch,
+  branchesOf,
+  retainedSnapshots,
+} from '../../core/iceberg/table/table-metadata.ts'
 import { type TablePolicy } from '../../core/iceberg/table/table-policy.ts'
 import { mapBounded } from '../runtime/semaphore.ts'
-import { type FileChange } from './manifest-files.ts'
+import { FileRewriter } from './file-rewriter.ts'
 import { type OwnedTable } from './owned-table.ts'
-import { encoderOf } from './row-encoding.ts'
 import { type TableDeps } from './table-deps.ts'
 
 const requestConcurrency = 8
@@ -37,55 +33,25 @@ export class TableMaintenance {
   }
 
   /** Needs an owned table. Returns true if another step may have work to do at once. */
-  async step(policy: TablePolicy): Promise<boolean> {
-    const hasCommitted = await this.#rewrite(policy)
+  async step(policy: TablePolicy, { merges } = { merges: true }): Promise<boolean> {
+    let hasCommitted = false
+    for (const branch of branchesOf(this.#table.current().metadata))
+      if (await this.#rewrite(policy, branch, merges && branch === 'written')) hasCommitted = true
     await this.#markGarbage(policy)
     return (await this.#removeGarbage()) || hasCommitted
   }
 
-  async #rewrite(policy: TablePolicy): Promise<boolean> {
+  async #rewrite(policy: TablePolicy, branch: Branch, merges: boolean): Promise<boolean> {
     const { metadata } = this.#table.current()
-    const files = await this.#table.files.liveFiles(metadata)
-    const expired = planExpiry(files, { ...policy, wallMs: this.#deps.time.now().wallMs })
-    if (expired.length > 0) {
-      await this.#commit(policy, { operation: 'delete', added: [], removed: expired })
-      return true
-    }
-    const fileBytes = this.#setting('iceberg.file.bytes')
-    const groups = planMerges(files, { version: metadata.version, fileBytes })
-    if (groups.length === 0) return false
-    const added: DataFile[] = []
-    for (const group of groups) added.push(await this.#merge(group))
-    await this.#commit(policy, { operation: 'replace', added, removed: groups.flat() })
-    return true
-  }
-
-  async #merge(group: readonly LiveFile[]): Promise<DataFile> {
-    const { metadata } = this.#table.current()
-    const { partitioning, partitionValue } = present(group[0], 'a file to merge')
-    const files = await mapBounded(requestConcurrency, group, async ({ path }) =>
-      this.#table.store.read(path, (bytes) => bytes),
-    )
-    const merged = await encoderOf(this.#deps).merge({
-      schema: currentSchema(metadata),
-      files,
-      partitionValue,
-    })
-    return this.#table.files.writeData(metadata, partitioning, merged)
-  }
-
-  async #commit(policy: TablePolicy, change: Omit<FileChange, 'schema'>): Promise<void> {
-    const { metadata } = this.#table.current()
-    const snapshot = await this.#table.files.writeSnapshot(metadata, {
-      ...change,
-      schema: currentSchema(metadata),
-    })
-    await this.#table.commit(policy, { snapshot })
-    this.#deps.ports.telemetry.log('debug', 'table-maintained', {
-      topic: metadata.topic,
-      operation: change.operation,
-      fileCount: change.removed.length,
-    })
+    const rewriter = new FileRewriter(this.#deps, this.#table, policy, branch)
+    const files = await this.#table.files.liveFiles(this.#table.branch(branch))
+    const expired = planExpiry(files, metadata, { ...policy, wallMs: this.#deps.time.now().wallMs })
+    if (expired.length > 0) return (await rewriter.remove(expired)).rowCount > 0
+    const groups = merges
+      ? planMerges(files, { ...metadata, fileBytes: this.#setting('iceberg.file.bytes') })
+      : []
+    if (groups.length > 0) await rewriter.merge(groups)
+    return groups.length > 0
   }
 
   async #markGarbage(policy: TablePolicy): Promise<void> {
@@ -94,7 +60,7 @@ export class TableMaintenance {
       return
     const { snapshots } = this.#table.current().metadata
     const retained = retainedSnapshots(snapshots, { policy, wallMs: time.now().wallMs })
-    if (retained.length < snapshots.length) await this.#table.commit(policy, {})
+    if (retained.length < snapshots.length) await this.#table.commit(policy, { branch: 'served' })
     const current = this.#table.current()
     const referenced = await this.#table.files.referenced(current)
     const garbage = findGarbage(await this.#table.store.list(), {

@@ -1,15 +1,19 @@
-/** Runs a writer for each table whose topic's partition 0 this broker leads. It only watches the metadata otherwise. */
+/** Runs a writer for each table whose topic's partition 0 this broker leads. It also maintains its share of the tables without a writer. */
 import { type TopicId } from '../../base/id.ts'
 import { type Apis } from '../../core/api/apis.ts'
 import { type Outcome } from '../../core/api/error-code.ts'
 import { type DutyHealth } from '../../core/api/health.ts'
 import { topicResource } from '../../core/config/effective-config.ts'
 import { tableHealth } from '../../core/health/table-health.ts'
+import { type RowFilter } from '../../core/iceberg/rows/requests.ts'
+import { idleTableIds, maintainerOf } from '../../core/iceberg/table/idle-tables.ts'
 import { type TableMetadata, totalsOf } from '../../core/iceberg/table/table-metadata.ts'
 import { topicsWithTables } from '../../core/iceberg/table/table-policy.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { type Metric, metric } from '../ports/telemetry.ts'
 import { Semaphore } from '../runtime/semaphore.ts'
+import { type CommandOutcome } from './erase-rows.ts'
+import { IdleTable } from './idle-table.ts'
 import { type TableDeps } from './table-deps.ts'
 import { type TableHolds } from './table-holds.ts'
 import { notWriter, TableWriter, type WriterDeps } from './table-writer.ts'
@@ -24,6 +28,8 @@ export class TableManager {
   readonly #deps: WriterDeps
   readonly #holds: TableHolds
   readonly #writers = new Map<TopicId, TableWriter>()
+  readonly #idle = new Map<TopicId, IdleTable>()
+  #idleIds: ReadonlySet<TopicId> = new Set()
   #enabled: ReadonlySet<TopicId> = new Set()
   #applied: MetadataImage | undefined
 
@@ -42,16 +48,23 @@ export class TableManager {
   }
 
   async call(
-    { topicId, action }: WriterCall['request'],
+    { topicId, action, rows = { keys: [] }, resetsColumns }: WriterCall['request'],
     deadlineAtMs: number,
   ): Promise<Outcome<WriterCall['response']>> {
     const writer = this.#writers.get(topicId)
     if (writer === undefined) return notWriter
-    let outcome: Outcome<boolean> | undefined
+    let outcome: CommandOutcome | undefined
     if (action === 'flush') outcome = await writer.flush(deadlineAtMs)
-    else if (action !== 'report') outcome = await writer.command(action, deadlineAtMs)
+    else if (action === 'erase') outcome = await writer.erase(rows, deadlineAtMs)
+    else if (action !== 'report')
+      outcome = await writer.command(action, deadlineAtMs, resetsColumns)
     if (outcome?.ok === false) return outcome
-    return { ok: true, value: { status: writer.status(), isChanged: outcome?.value ?? false } }
+    return { ok: true, value: { status: writer.status(), isChanged: false, ...outcome?.value } }
+  }
+
+  /** Any broker can erase rows of a table without a writer. */
+  async eraseIdle(id: TopicId, rows: RowFilter, deadlineAtMs: number): Promise<CommandOutcome> {
+    return new IdleTable(this.#deps, id).erase(rows, deadlineAtMs)
   }
 
   health(): DutyHealth | undefined {
@@ -95,14 +108,39 @@ export class TableManager {
     ]
   }
 
+  #applyToIdle(image: MetadataImage, before: MetadataImage | undefined): void {
+    const { identity, background, hasUpToDateImage } = this.#deps
+    const isOwn = (id: TopicId): boolean =>
+      this.#idleIds.has(id) && maintainerOf(image, id) === identity.nodeId
+    for (const [id, table] of this.#idle) {
+      const resource = topicResource(image.topics.get(id)?.name ?? '')
+      if (!isOwn(id)) {
+        table.stop()
+        this.#idle.delete(id)
+      } else if (image.configs.get(resource) !== before?.configs.get(resource)) table.wake()
+    }
+    for (const id of this.#idleIds) {
+      if (this.#idle.has(id) || !isOwn(id) || !hasUpToDateImage()) continue
+      const table = new IdleTable(this.#deps, id)
+      this.#idle.set(id, table)
+      background.spawn('idle-table', async (signal) => table.run(signal))
+    }
+  }
+
   #apply(image: MetadataImage): void {
     const { identity, background, hasUpToDateImage } = this.#deps
     const before = this.#applied
     this.#applied = image
-    if (image.configs !== before?.configs || image.topicIds !== before.topicIds) {
+    if (
+      image.configs !== before?.configs ||
+      image.topicIds !== before.topicIds ||
+      image.features !== before.features
+    ) {
+      if (this.#deps.warehouse.isConfigured()) this.#idleIds = idleTableIds(image)
       this.#enabled = new Set(topicsWithTables(image).map(({ id }) => id))
       this.#holds.keepOnly(this.#enabled)
     }
+    this.#applyToIdle(image, before)
     for (const [id, writer] of this.#writers) {
       const resource = topicResource(writer.term.topic)
       if (

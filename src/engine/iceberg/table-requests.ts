@@ -15,8 +15,10 @@ import {
   type WriterStatus,
 } from '../../core/api/tables.ts'
 import { storeMarkKey, unsetMarkCommand } from '../../core/config/store-marks.ts'
+import { rejectFilter } from '../../core/iceberg/rows/row-filter.ts'
 import { describeTable, tableNameOf } from '../../core/iceberg/table/description.ts'
 import { hasTable, topicsWithTables } from '../../core/iceberg/table/table-policy.ts'
+import { requireLevel, tableFormat2Level } from '../../core/metadata/features.ts'
 import { type Timer } from '../ports/clock.ts'
 import { ObjectStoreFault } from '../ports/object-store.ts'
 import { mapBounded } from '../runtime/semaphore.ts'
@@ -52,11 +54,13 @@ const responseMarginMs = 200
 export class TableRequests {
   readonly #deps: TableDeps
   readonly #warehouse: Warehouse
+  readonly #manager: TableManager
   readonly #handlers: Handlers
 
   constructor(deps: TableDeps, warehouse: Warehouse, manager: TableManager) {
     this.#deps = deps
     this.#warehouse = warehouse
+    this.#manager = manager
     this.#handlers = {
       'list-tables': async (_, deadlineAtMs) => ({
         ok: true,
@@ -67,10 +71,7 @@ export class TableRequests {
           ? this.#describeAll(deadlineAtMs)
           : this.#describeOne(name, deadlineAtMs),
       'load-table': async ({ name }, deadlineAtMs) => this.#load(name, deadlineAtMs),
-      'alter-table': async ({ name, action }, deadlineAtMs) =>
-        action === 'delete'
-          ? this.#delete(name, deadlineAtMs)
-          : this.#command(name, action, deadlineAtMs),
+      'alter-table': async (request, deadlineAtMs) => this.#alter(request, deadlineAtMs),
       'call-table-writer': async (request, deadlineAtMs) => manager.call(request, deadlineAtMs),
     }
   }
@@ -171,7 +172,16 @@ export class TableRequests {
     const endOffsets = [...(ends ?? [])].flatMap(([at, end]) =>
       'code' in end ? [] : [[at, end.lastStableOffset] as const],
     )
-    return describeTable(image, id, { stored, problem, status, endOffsets: new Map(endOffsets) })
+    const hasOpenTransaction = [...(ends?.values() ?? [])].some(
+      (end) => !('code' in end) && end.lastStableOffset < end.highWatermark,
+    )
+    return describeTable(image, id, {
+      stored,
+      problem,
+      status,
+      endOffsets: new Map(endOffsets),
+      hasOpenTransaction,
+    })
   }
 
   async #statusOf(id: TopicId): Promise<WriterStatus | undefined> {
@@ -187,9 +197,33 @@ export class TableRequests {
     return outcome?.ok === true ? outcome.value.status : undefined
   }
 
+  async #alter(
+    { name, action, ...rest }: Apis['alter-table']['request'],
+    deadlineAtMs: number,
+  ): Promise<Outcome<Apis['alter-table']['response']>> {
+    const image = this.#deps.metadata.current()
+    const { rows, resetsColumns = false } = rest
+    if ((rows !== undefined) !== (action === 'erase') || (resetsColumns && action !== 'rebuild'))
+      return reject(
+        'INVALID_REQUEST',
+        'Only an erasure takes rows, and it needs them. Only a rebuild resets columns.',
+      )
+    if (action === 'delete') return this.#delete(name, deadlineAtMs)
+    const rejection =
+      rows && (requireLevel(image, tableFormat2Level, 'Erasing rows') ?? rejectFilter(rows))
+    if (rejection !== undefined) return rejection
+    if (rows === undefined || hasTable(image, name))
+      return this.#command(name, { action, ...rest }, deadlineAtMs)
+    const id = this.#idOf(name)
+    const stored = id === undefined ? undefined : await this.#read(id, deadlineAtMs)
+    if (id === undefined || stored === undefined || !this.#isNamed(name, id, stored))
+      return notFound(name)
+    return this.#manager.eraseIdle(id, rows, deadlineAtMs)
+  }
+
   async #command(
     name: string,
-    action: WriterCall['request']['action'],
+    command: Omit<WriterCall['request'], 'topicId'>,
     deadlineAtMs: number,
   ): Promise<Outcome<Apis['alter-table']['response']>> {
     const { leaderCalls, metadata, ports } = this.#deps
@@ -198,7 +232,7 @@ export class TableRequests {
     if (id === undefined) return notFound(name)
     const writer = (): NodeId | undefined => this.#writerOf(id)
     const retries = leaderCalls.retries(writer, { deadlineAtMs })
-    const call = { api: 'call-table-writer', request: { topicId: id, action } } as const
+    const call = { api: 'call-table-writer', request: { topicId: id, ...command } } as const
     let last = reject(
       'LEADER_NOT_AVAILABLE',
       `Table ${name} has no writer, because ${name}-0 has no available leader.`,
@@ -208,7 +242,13 @@ export class TableRequests {
       if (writer() === undefined) continue
       const timeoutMs = Math.max(1, Math.ceil(deadlineAtMs - ports.clock.nowMs()))
       const outcome = await leaderCalls.attempt(writer, call, { timeoutMs })
-      if (outcome?.ok === true) return { ok: true, value: { isChanged: outcome.value.isChanged } }
+      if (outcome?.ok === true) {
+        const { isChanged, erasedRowCount } = outcome.value
+        return {
+          ok: true,
+          value: { isChanged, ...(erasedRowCount !== undefined && { erasedRowCount }) },
+        }
+      }
       last =
         outcome ??
         reject(
@@ -217,7 +257,7 @@ export class TableRequests {
         )
       // A second resume could accept another invalid record.
       const mayRepeat =
-        outcomeOf(last.code) === 'refused' || (action === 'flush' && outcome === undefined)
+        outcomeOf(last.code) === 'refused' || (command.action === 'flush' && outcome === undefined)
       if (!isRetriable(last.code) || !mayRepeat) break
     } while (await retries.backOff())
     return last

@@ -3,20 +3,22 @@
  * ownership, append, maintain. It buffers no records between rounds, so a failed round is simply repeated.
  */
 import { type Offset } from '../../base/id.ts'
-import { type Outcome, reject, type Rejection } from '../../core/api/error-code.ts'
+import { reject, type Rejection } from '../../core/api/error-code.ts'
 import { type WriterStatus } from '../../core/api/tables.ts'
 import { topicResource } from '../../core/config/effective-config.ts'
 import { restoreKey } from '../../core/config/settings/remote-settings.ts'
+import { type RowFilter } from '../../core/iceberg/rows/requests.ts'
 import { explainPause } from '../../core/iceberg/table/positions.ts'
-import { type TableMetadata } from '../../core/iceberg/table/table-metadata.ts'
+import { hasRebuildCaughtUp, type TableMetadata } from '../../core/iceberg/table/table-metadata.ts'
 import { type TablePolicy, tablePolicy } from '../../core/iceberg/table/table-policy.ts'
 import { type TopicImage } from '../../core/metadata/image/image.ts'
 import { Backoff } from '../runtime/backoff.ts'
 import { Notifier } from '../runtime/notifier.ts'
 import { offAbort, onAbort } from '../runtime/on-abort.ts'
 import { Semaphore, SemaphoreFullError } from '../runtime/semaphore.ts'
+import { type CommandOutcome, eraseRows } from './erase-rows.ts'
 import { OwnedTable, type WriterTerm } from './owned-table.ts'
-import { TableAppender } from './table-appender.ts'
+import { type AppendResult, TableAppender } from './table-appender.ts'
 import { isPermanent, reasonOf, type TableDeps, TableFault } from './table-deps.ts'
 import { TableMaintenance } from './table-maintenance.ts'
 import { partitionsOf, readEnds } from './topic-offsets.ts'
@@ -63,6 +65,8 @@ export class TableWriter {
   readonly #maintenanceBackoff: Backoff
   #parts: Parts | undefined
   #isRoundDue = true
+  /** False once a round has read all committed records, so that only a transaction can delay a flush. */
+  #hasBacklog = true
   #flushCount = 0
   #roundCount = 0
   /** The last metadata that this writer confirmed or wrote, and the round in which it did. */
@@ -113,6 +117,7 @@ export class TableWriter {
 
   /** Starts a round without waiting for the commit interval. */
   wake(): void {
+    this.#hasBacklog = true
     this.#isRoundDue = true
     this.#woken.notify()
   }
@@ -153,14 +158,16 @@ export class TableWriter {
           return reject('POLICY_VIOLATION', this.#blocked.reason)
         if (topic === undefined || this.#known === undefined || this.#known.round < firstRound)
           continue
-        const { positions } = this.#known.metadata
+        const { positions, rebuild } = this.#known.metadata
         const pause = this.#pause({ mayRead: true })
         if (pause !== undefined) return reject('POLICY_VIOLATION', pause)
         const behind = partitionsOf(topic).find(
           (at) => (positions.get(at)?.next ?? 0) < (targets.get(at) ?? Infinity),
         )
-        if (behind === undefined) return undefined
-        missing = `partition ${behind} has a backlog or an open transaction`
+        if (rebuild !== undefined) missing = 'its rebuild is in progress'
+        else if (behind === undefined) return undefined
+        else
+          missing = `partition ${behind} has ${this.#hasBacklog ? 'a backlog' : 'an open transaction'}`
       }
       return notWriter
     } finally {
@@ -168,23 +175,48 @@ export class TableWriter {
     }
   }
 
-  /** Returns whether the table changed. */
-  async command(action: 'resume' | 'rebuild', deadlineAtMs: number): Promise<Outcome<boolean>> {
+  async command(
+    action: 'resume' | 'rebuild',
+    deadlineAtMs: number,
+    resetsColumns?: boolean,
+  ): Promise<CommandOutcome> {
     const { clock, telemetry } = this.#deps.ports
-    const run = async ({ table, appender, topic, policy }: Turn): Promise<Outcome<boolean>> => {
+    const run = async ({ table, appender, topic, policy }: Turn): Promise<CommandOutcome> => {
       if (clock.nowMs() >= deadlineAtMs)
         return reject('THROTTLED', 'The table is busy with a commit. Try again.')
-      if (action === 'rebuild') await table.reset(policy)
+      if (action === 'rebuild') await table.rebuild(policy, resetsColumns)
       const wasOlder = action === 'resume' && (await table.ownEvenIfOlder(policy))
-      const { metadata } = table.current()
+      const metadata = table.branch()
       if (metadata.key !== policy.key)
         return reject('POLICY_VIOLATION', explainPause(metadata, policy) ?? '')
       const isChanged = action === 'rebuild' || (await appender.resume(topic, policy)) || wasOlder
       if (isChanged) telemetry.log('info', 'table-altered', { topic: topic.name, action })
-      return { ok: true, value: isChanged }
+      return { ok: true, value: { isChanged } }
     }
+    return this.#runCommand(async () => this.#inTurn(run))
+  }
+
+  /** Flushes first, or the records that the table lacks would become rows afterwards. A paused or failing table cannot be flushed. */
+  async erase(rows: RowFilter, deadlineAtMs: number): Promise<CommandOutcome> {
+    const unflushed =
+      this.#lastingFailure() === undefined ? await this.flush(deadlineAtMs) : undefined
+    if (unflushed !== undefined && unflushed.code !== 'POLICY_VIOLATION') return unflushed
+    return this.#runCommand(async () =>
+      eraseRows(this.#deps, {
+        rows,
+        deadlineAtMs,
+        inTurn: async (step) =>
+          this.#inTurn(async ({ table, policy }) => {
+            await table.own(policy)
+            return step(table, policy)
+          }),
+      }),
+    )
+  }
+
+  async #runCommand(run: () => Promise<CommandOutcome>): Promise<CommandOutcome> {
     try {
-      return await this.#inTurn(run)
+      return await run()
     } catch (cause) {
       if (cause instanceof SemaphoreFullError)
         return reject('THROTTLED', 'The table has too many pending commands.')
@@ -216,24 +248,39 @@ export class TableWriter {
     turn: Turn,
     round: number,
   ): Promise<{ readonly problem: string | undefined; readonly hasMore: boolean }> {
-    const { table, appender, topic, policy } = turn
-    const { ports, metadata: images } = this.#deps
-    const startMs = ports.clock.nowMs()
+    const { table, policy } = turn
+    const startMs = this.#deps.ports.clock.nowMs()
     await table.own(policy)
-    const { key, snapshots } = table.current().metadata
-    if (key !== policy.key && snapshots.length === 0) await table.reset(policy)
+    await table.updateIfOutdated(policy)
+    const { key, snapshots } = table.branch()
+    if (key !== policy.key && snapshots.length === 0) await table.rebuild(policy)
     this.#known = { metadata: table.current().metadata, round }
+    const { problem, hasMore } = await this.#append(turn, startMs).catch(async (cause: unknown) => {
+      // Rows also expire while the registry is unavailable.
+      if (cause instanceof TableFault && table.owned() !== undefined) await this.#maintain(turn)
+      throw cause
+    })
+    this.#known = { metadata: table.current().metadata, round }
+    this.#roundEnded.notify()
+    return { problem, hasMore: (await this.#maintain(turn)) || hasMore }
+  }
+
+  async #append({ table, appender, topic, policy }: Turn, startMs: number): Promise<AppendResult> {
+    const { metadata: images } = this.#deps
     // A restore sets the log start offset last.
     const isRestoring =
       images.current().configs.get(topicResource(topic.name))?.[restoreKey] !== undefined
-    if (isRestoring || this.#known.metadata.key !== policy.key)
+    if (isRestoring || table.branch().key !== policy.key)
       return { problem: undefined, hasMore: false }
     const { problem, hasMore } = await appender.append(topic, policy)
-    this.#known = { metadata: table.current().metadata, round }
-    if (!hasMore && problem === undefined && this.#pause() === undefined)
-      this.#caughtUpAtMs = startMs
-    this.#roundEnded.notify()
-    return { problem, hasMore: (await this.#maintain(turn)) || hasMore }
+    const { metadata } = table.current()
+    const isAtEnd =
+      !hasMore && problem === undefined && explainPause(metadata, policy) === undefined
+    if (metadata.rebuild !== undefined && (isAtEnd || hasRebuildCaughtUp(metadata)))
+      await table.publishRebuild(policy)
+    this.#hasBacklog = hasMore
+    if (isAtEnd) this.#caughtUpAtMs = startMs
+    return { problem, hasMore }
   }
 
   /** A file that cannot be merged or deleted must not delay new rows, so maintenance has its own backoff. */

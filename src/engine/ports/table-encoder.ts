@@ -19,7 +19,7 @@ import { type TableSchema } from '../../core/iceberg/schema.ts'
  */
 export interface TableEncoder {
   readonly encode: (request: EncodeRequest) => Promise<EncodeResult>
-  /** Returns one file with exactly the rows of all files, in order. */
+  /** Returns one file with exactly the rows of all files that are not left out, in order. */
   readonly merge: (request: MergeRequest) => Promise<EncodedFile>
   /** Returns all rows of a file, projected to `schema` by field ID. For checkers: it holds every row in memory. */
   readonly read: (file: Uint8Array, schema: TableSchema) => Promise<readonly Row[]>

@@ -25,6 +25,7 @@ import {
   originsOfCopy,
 } from '../../core/config/record-origins.ts'
 import { restoreKey } from '../../core/config/settings/remote-settings.ts'
+import { tableNameKey } from '../../core/config/settings/table-settings.ts'
 import { countHosts } from '../../core/metadata/hosts.ts'
 import { encodeGap } from '../../core/record/producer-reset.ts'
 import { type StoredOffset } from '../../core/tiered/documents.ts'
@@ -269,10 +270,16 @@ class Restore {
     throw new ObjectStoreFault(skipped.map(describeBackupLoss).join('\n'), 'damaged')
   }
 
+  /** A copy under another name must not take the catalog name of the original's table. */
+  #isSourceOnly(key: string): boolean {
+    const { backup, name } = this.#deps
+    return sourceOnlyPattern.test(key) || (key === tableNameKey && name !== backup.spec.name)
+  }
+
   #settingsLeftOut(): readonly string[] {
     const { backup, options } = this.#deps
     return Object.entries(backup.spec.configs)
-      .filter(([key, value]) => sourceOnlyPattern.test(key) && value !== '')
+      .filter(([key, value]) => this.#isSourceOnly(key) && value !== '')
       .flatMap(([key]) => (options.config?.[key] === undefined ? key : []))
       .toSorted()
   }
@@ -291,7 +298,7 @@ class Restore {
     const { spec } = backup
     const { brokers } = await admin.describeCluster()
     const kept = Object.entries(spec.configs).filter(
-      ([key]) => !sourceOnlyPattern.test(key) && key !== originsKey,
+      ([key]) => !this.#isSourceOnly(key) && key !== originsKey,
     )
     const config = { ...Object.fromEntries(kept), ...options.config, [restoreKey]: this.#source }
     const replicationFactor =

@@ -64,7 +64,8 @@ export class StoredTableView {
 
   /** The paths that a reader of any retained snapshot may need. */
   referenced(): ReadonlySet<string> {
-    const { history, snapshots } = this.metadata
+    const { history, rebuild } = this.metadata
+    const snapshots = [...this.metadata.snapshots, ...(rebuild?.snapshots ?? [])]
     const manifests = new Map(
       snapshots.flatMap((one) => this.manifests(one)).map((one) => [one.path, one]),
     )

@@ -29,7 +29,7 @@ describe.runIf(canRunPythonReaders())('the guide to Iceberg tables', () => {
       expect(rows.map((row) => `-- ${row.join(' ')}`)).toEqual(block.match(/^-- .*/gm))
       queryCount += 1
     }
-    expect(queryCount).toBe(3)
+    expect(queryCount).toBe(4)
 
     // This name is an option for a shell, and a namespace or an expression in SQL.
     const name = '-select.a-1'

@@ -18,6 +18,7 @@ import { type EncodedTable, someTimeMs } from '../../property/tables/encoded-tab
 
 const partitioning = 'day'
 const policy = {
+  format: 1,
   mode: 'schema',
   key: 'bytes',
   partitioning,

@@ -31,7 +31,7 @@ export const tableMutants: readonly Mutant[] = [
     ...defaults,
     name: "a table's sweep ignores all snapshots but the current one",
     file: 'src/engine/iceberg/manifest-files.ts',
-    find: 'for (const snapshot of metadata.snapshots) {',
-    replacement: 'for (const snapshot of metadata.snapshots.slice(-1)) {',
+    find: 'for (const snapshot of snapshots) {',
+    replacement: 'for (const snapshot of snapshots.slice(-1)) {',
   },
 ]

@@ -21,7 +21,7 @@ export const tableHandlers = {
     const table = await access.client().admin.tables.describe(name)
     const { principal } = request.caller
     const connection = {
-      name,
+      name: table.catalogName ?? name,
       catalogUrl,
       user:
         rules.requiresCredentials && principal !== anonymous
@@ -71,7 +71,7 @@ function rowOf(table: TableDescription): TableRow {
 async function plan(
   access: ClusterAccess,
   name: string,
-  action: TableAction,
+  action: Exclude<TableAction, 'erase'>,
 ): Promise<PlannedChange> {
   await requirePermission(access, tableActionOperations[action], 'topic', [topicOfTable(name)])
   const { tables } = access.client().admin

@@ -4,6 +4,8 @@
  */
 import { type Apis } from '../../../core/api/apis.ts'
 import { catalogNamespace, catalogPath } from '../../../core/iceberg/catalog.ts'
+import { catalogNameOf, tableOfCatalogName } from '../../../core/iceberg/table/table-policy.ts'
+import { type MetadataImage } from '../../../core/metadata/image/image.ts'
 import { type WebRejection } from '../../../core/web/admission.ts'
 import {
   HttpError,
@@ -45,7 +47,11 @@ const resourceRoutes: readonly CatalogRoute[] = [
       requireNamespace(params['namespace'])
       access.requireBroker()
       const { tables } = unwrap(await access.request('list-tables', {}))
-      const identifiers = tables.map(({ name }) => ({ namespace: [catalogNamespace], name }))
+      const image = imageOf(access)
+      const identifiers = tables.map(({ name }) => ({
+        namespace: [catalogNamespace],
+        name: catalogNameOf(image, name),
+      }))
       return { json: { identifiers } }
     },
   },
@@ -103,13 +109,23 @@ async function loadTable(
   { params: { namespace, table: name = '' } }: WebRequest,
   access: ClusterAccess,
 ): Promise<Apis['load-table']['response']> {
-  // Spark resolves `topics.orders.files` only if the table `files` in `topics.orders` is reported as a missing table.
-  requireNamespace(namespace, 'NoSuchTableException')
+  // ClickHouse splits a name at its last dot. U+001F separates the levels of a namespace.
+  const [first, ...rest] = (namespace ?? '').replaceAll('\u001F', '.').split('.')
+  requireNamespace(first, 'NoSuchTableException')
   access.requireBroker()
-  const outcome = await access.request('load-table', { name })
+  const outcome = await access.request('load-table', {
+    name: tableOfCatalogName(imageOf(access), [...rest, name].join('.')),
+  })
+  // Spark resolves `topics.orders.files` only if the table `files` in `topics.orders` is reported as a missing table.
+  if (!outcome.ok && outcome.code === 'TOPIC_AUTHORIZATION_FAILED')
+    requireNamespace(namespace, 'NoSuchTableException')
   if (!outcome.ok && outcome.code === 'RESOURCE_NOT_FOUND')
     throw new HttpError(404, 'NoSuchTableException', outcome.message)
   return unwrap(outcome)
+}
+
+function imageOf({ shared }: ClusterAccess): MetadataImage {
+  return shared.started.node.internals().metadata.current()
 }
 
 /** The exception names of the specification, by status. */

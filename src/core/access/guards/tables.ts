@@ -10,6 +10,7 @@ export const tableActionOperations = {
   resume: 'alter',
   rebuild: 'delete',
   delete: 'delete',
+  erase: 'delete',
 } as const satisfies Record<TableAction, RequestOperation>
 
 export const list: Guard<'list-tables'> = (access, request) => ({

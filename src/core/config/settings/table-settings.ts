@@ -6,6 +6,8 @@ const mib = 1024 * 1024
 
 export const warehouseKey = 'iceberg.warehouse.url'
 export const tableModeKey = 'sluice.iceberg.mode'
+export const tableNameKey = 'sluice.iceberg.name'
+export const tableRetentionKey = 'sluice.iceberg.retention.ms'
 
 export const tableNodeSettings = {
   [warehouseKey]: text(
@@ -17,7 +19,7 @@ export const tableNodeSettings = {
   'iceberg.file.bytes': int(
     'dynamic',
     64 * mib,
-    'Target size of a data file of an Iceberg table, in bytes. Files below an eighth of it are merged.',
+    'Scales the data files of an Iceberg table, in bytes. Files below an eighth of it are merged, into files of at most a quarter of it. A commit reads at most this much, or 32 MiB.',
     { min: 1024, max: 256 * mib },
   ),
   'iceberg.file.delete.delay.ms': int(
@@ -34,13 +36,31 @@ export const tableTopicSettings = {
     'topic',
     'disabled',
     ['disabled', 'bytes', 'string', 'schema'],
-    'Whether the topic keeps an Iceberg table, and how values are stored: as bytes, as a UTF-8 string, or as the columns of their registered schema.',
+    'Whether the topic keeps an Iceberg table, and how values are stored: as bytes, as a UTF-8 string, or as the columns of their schema.',
   ),
   'sluice.iceberg.key': choice(
     'topic',
     'bytes',
-    ['bytes', 'string'],
-    'Whether the Iceberg table stores keys as bytes or as UTF-8 strings.',
+    ['bytes', 'string', 'schema'],
+    'Whether the Iceberg table stores keys as bytes, as UTF-8 strings, or as bytes and as the fields of their schema.',
+  ),
+  'sluice.iceberg.value.schema': text(
+    'topic',
+    '',
+    'JSON Schema that gives plain JSON values their columns in the Iceberg table. Defaults to the latest version of the subject TOPIC-value.',
+    formats.jsonSchema,
+  ),
+  'sluice.iceberg.key.schema': text(
+    'topic',
+    '',
+    'JSON Schema that gives plain JSON keys their fields in the Iceberg table. Defaults to the latest version of the subject TOPIC-key.',
+    formats.jsonSchema,
+  ),
+  [tableNameKey]: text(
+    'topic',
+    '',
+    'Name under which the catalog lists the Iceberg table. Defaults to the name of the topic.',
+    formats.tableName,
   ),
   'sluice.iceberg.partitioning': choice(
     'topic',
@@ -60,10 +80,10 @@ export const tableTopicSettings = {
     ['keep', 'pause'],
     'Whether a record that cannot be converted becomes a row with its error and raw bytes, or pauses its partition of the Iceberg table.',
   ),
-  'sluice.iceberg.retention.ms': int(
+  [tableRetentionKey]: int(
     'topic',
     -1,
-    'Age of its newest record at which a data file leaves the Iceberg table, in ms. -1 keeps all rows.',
+    'Age at which a row leaves the Iceberg table, in ms. -1 keeps all rows.',
     { min: 1, also: -1 },
   ),
   'sluice.iceberg.snapshots': int(

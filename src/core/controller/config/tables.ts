@@ -1,14 +1,29 @@
-/** Validates the topic config that enables an Iceberg table, and finds the topics that have it. */
+/** Validates the topic configs of an Iceberg table, and finds the topics that have one. */
 import { reject, type Rejection } from '../../api/error-code.ts'
 import { isInternalTopic } from '../../api/internal-topics.ts'
-import { isStoreRequired } from '../../config/effective-config.ts'
+import { isStoreRequired, topicResource } from '../../config/effective-config.ts'
 import { restoreKey } from '../../config/settings/remote-settings.ts'
-import { tableModeKey, warehouseKey, warehouseUrlOf } from '../../config/settings/table-settings.ts'
-import { requireLevel, tablesLevel } from '../../metadata/features.ts'
+import {
+  tableModeKey,
+  tableNameKey,
+  tableRetentionKey,
+  warehouseKey,
+  warehouseUrlOf,
+} from '../../config/settings/table-settings.ts'
+import { requireLevel, tableFormat2Level, tablesLevel } from '../../metadata/features.ts'
 import { type MetadataImage } from '../../metadata/image/image.ts'
+import { parseJsonSchema } from '../../schema/json/parse.ts'
+import { SchemaError } from '../../schema/limits.ts'
 import { type ClusterView } from '../decision.ts'
 
 type Configs = Readonly<Record<string, string | undefined>>
+
+/** Each declared schema, and the setting that must be `schema` for it to apply. */
+const declarations = [
+  ['sluice.iceberg.value.schema', tableModeKey],
+  ['sluice.iceberg.key.schema', 'sluice.iceberg.key'],
+] as const
+const declarationLengthMax = 30_000
 
 /** Validates a change of a topic's config overrides. A new topic has no `before`. */
 export function rejectTable(
@@ -16,7 +31,13 @@ export function rejectTable(
   change: { readonly name: string; readonly before?: Configs; readonly after: Configs },
 ): Rejection | undefined {
   const { name, before = {}, after } = change
-  if (!isEnabled(after) || isEnabled(before)) return undefined
+  const isNamed =
+    (isEnabled(after) && !isEnabled(before)) || after[tableNameKey] !== before[tableNameKey]
+  const rejection =
+    rejectBelowFormat2(image, before, after) ??
+    rejectDeclarations(before, after) ??
+    (isNamed ? rejectTakenName(image, name, after[tableNameKey] ?? '') : undefined)
+  if (rejection !== undefined || !isEnabled(after) || isEnabled(before)) return rejection
   if (isInternalTopic(name))
     return reject(
       'INVALID_CONFIG',
@@ -35,6 +56,75 @@ export function rejectTable(
     'INVALID_CONFIG',
     `${tableModeKey} needs an object store for the table. Set ${warehouseKey} on all nodes and restart them.`,
   )
+}
+
+function rejectBelowFormat2(
+  image: MetadataImage,
+  before: Configs,
+  after: Configs,
+): Rejection | undefined {
+  const keys = [
+    tableNameKey,
+    ...declarations.map(([key]) => key),
+    ...(after['sluice.iceberg.key'] === 'schema' ? ['sluice.iceberg.key'] : []),
+  ]
+  const used = keys.find(
+    (key) => (after[key] ?? '') !== '' && (isEnabled(after) || after[key] !== before[key]),
+  )
+  return used === undefined
+    ? undefined
+    : requireLevel(image, tableFormat2Level, `This value of ${used}`)
+}
+
+function rejectDeclarations(before: Configs, after: Configs): Rejection | undefined {
+  for (const [key, modeKey] of declarations) {
+    const text = after[key] ?? ''
+    if (text === '') continue
+    if (isEnabled(after) && after[modeKey] !== 'schema')
+      return reject(
+        'INVALID_CONFIG',
+        `${key} applies only with ${modeKey}=schema. Set that too, or unset ${key}.`,
+      )
+    if (text === before[key]) continue
+    if (text.length > declarationLengthMax)
+      return reject(
+        'INVALID_CONFIG',
+        `${key} has more than ${declarationLengthMax} characters. Register the schema in the topic's subject instead.`,
+      )
+    try {
+      parseJsonSchema({ text, imports: [] }, { isNew: true })
+    } catch (cause) {
+      if (!(cause instanceof SchemaError)) throw cause
+      return reject('INVALID_CONFIG', `${key} is not a valid JSON Schema: ${cause.message}`)
+    }
+  }
+  return undefined
+}
+
+/** Engines ignore case. The error does not name the other topic, which the caller may not be allowed to see. */
+function rejectTakenName(
+  image: MetadataImage,
+  topic: string,
+  alias: string,
+): Rejection | undefined {
+  const wanted = alias === '' ? topic.toLowerCase() : alias
+  for (const other of image.topicIds.keys()) {
+    const isTaken =
+      other.toLowerCase() === alias ||
+      image.configs.get(topicResource(other))?.[tableNameKey] === wanted
+    if (other !== topic && isTaken)
+      return reject(
+        'INVALID_CONFIG',
+        `Another topic or table has the name ${wanted}. Choose a different ${tableNameKey}.`,
+      )
+  }
+  return undefined
+}
+
+/** Such a table keeps its store mark when its topic is deleted, so that a broker finds it and continues to expire its rows. */
+export function hasExpiringTable(image: MetadataImage, topic: string): boolean {
+  const retention = image.configs.get(topicResource(topic))?.[tableRetentionKey] ?? '-1'
+  return retention !== '-1' && requireLevel(image, tableFormat2Level, 'Its retention') === undefined
 }
 
 export function usesTables({ configs }: MetadataImage): boolean {

@@ -23,6 +23,7 @@ import { type ClusterView } from '../decision.ts'
 import { rejectBackupConfigs } from './backup.ts'
 import { rejectOrigins } from './origins.ts'
 import { removeMarks } from './store-marks.ts'
+import { hasExpiringTable } from './tables.ts'
 
 type Configs = Readonly<Record<string, string | undefined>>
 
@@ -137,7 +138,14 @@ export function deletedTopicRecords(
   const records: ConfigRecord[] = hasGeneration ? [{ ...record, key: generationKey }] : []
   if (mayHaveObjects && supportsExtensions(image))
     records.push({ ...record, key: deletedTopicPrefix + topic.id, value: topic.name })
-  return [...records, ...removeMarks(image, ['table', 'tiered'], topic.id)]
+  return [
+    ...records,
+    ...removeMarks(
+      image,
+      hasExpiringTable(image, topic.name) ? ['tiered'] : ['table', 'tiered'],
+      topic.id,
+    ),
+  ]
 }
 
 /**

@@ -15,6 +15,7 @@ import {
   reassignmentLevel,
   schedulesLevel,
   securityLevel,
+  tableFormat2Level,
   tablesLevel,
   jobLifecycleLevel,
 } from '../../metadata/features.ts'
@@ -136,6 +137,12 @@ const uses: readonly FeatureUse[] = [
     isUsedIn: usesTables,
     message:
       'Older nodes would delete records that an Iceberg table has not read. Unset sluice.iceberg.mode on all topics first.',
+  },
+  {
+    level: tableFormat2Level,
+    isUsedIn: usesTables,
+    message:
+      'Older nodes cannot read the Iceberg tables of this level. Unset sluice.iceberg.mode on all topics first, and rebuild the tables afterwards.',
   },
   {
     level: protectionLevel,

@@ -28,7 +28,8 @@ import {
   type SourceType,
   TypeWalk,
 } from './record-reader.ts'
-import { type Cell } from './requests.ts'
+import { type Cell, InexactCell } from './requests.ts'
+import { decimalPrecisionMax, zonedTimestampText } from './text-types.ts'
 
 interface Mapped {
   readonly type: SourceType
@@ -37,7 +38,6 @@ interface Mapped {
 
 type Walk = TypeWalk<AvroType>
 
-const decimalPrecisionMax = 38
 const text = { kind: 'string' } as const
 
 export const avroRows: RowFormat = (source) => {
@@ -107,7 +107,7 @@ function mapUnion(union: AvroUnion, walk: Walk): Mapped | undefined {
       const key = branchName(branch)
       walk.count(key)
       const keys = [key, ...('aliases' in branch ? branch.aliases : [])]
-      return { name: shortName(key), keys, ...mapType(branch, walk) }
+      return { name: shortName(key), keys, isBranch: true as const, ...mapType(branch, walk) }
     })
     const choices = union.branches.map((branch) => fields[others.indexOf(branch)])
     const slots = choices.map((field) => ({ field }))
@@ -158,6 +158,7 @@ function mapScalar(type: AvroType): Mapped {
   const logical = type.logical && mapLogical(type, type.logical)
   if (logical !== undefined) return logical
   const read = datumDecoder(type, type) as Mapped['read'] // decoder: only a logical type has another datum
+  if (type.isZonedTimestamp === true) return { type: zonedTimestampText, read }
   if (type.type === 'bytes' || type.type === 'fixed') return { type: { kind: 'binary' }, read }
   const kinds = ['boolean', 'int', 'long', 'float', 'double'] as const
   return { type: { kind: kinds.find((kind) => kind === type.type) ?? 'string' }, read }
@@ -181,7 +182,7 @@ function mapLogical(type: AvroType, logical: LogicalType): Mapped | undefined {
       read: (input) => {
         const unscaled = unscaledOf(type.type === 'fixed' ? input.fixed(type.size) : input.bytes())
         if (unscaled < limit && unscaled > -limit) return unscaled
-        throw new InexactError(`has more than the ${precision} digits of its decimal type`)
+        return new InexactCell(`has more than the ${precision} digits of its decimal type`)
       },
     }
   }

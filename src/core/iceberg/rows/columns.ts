@@ -1,7 +1,7 @@
 /** The tree of a schema's columns, with what is needed to measure a row and to store it column by column. */
 import { childrenOf, type Field, type IcebergType } from '../schema.ts'
 import { cellsOf } from './record-reader.ts'
-import { type Cell } from './requests.ts'
+import { type Cell, InexactCell } from './requests.ts'
 
 export interface Column {
   readonly field: Field
@@ -37,11 +37,14 @@ export interface RowSize {
   valueCount: number
   /** The length of all strings and bytes. */
   bytes: number
+  /** Whether the row has an `InexactCell`. */
+  isInexact?: boolean
 }
 
 /** Adds the size that a cell has in a file to `size`. */
 export function measure(column: Column, cell: Cell | undefined, size: RowSize): void {
   if (typeof cell === 'string' || cell instanceof Uint8Array) size.bytes += cell.length
+  else if (cell instanceof InexactCell) size.isInexact = true
   const cells = cellsOf(cell)
   const [first] = column.children
   if (cells.length === 0 || first === undefined) size.valueCount += column.leafCount
@@ -59,6 +62,36 @@ function measureParts(column: Column, cells: readonly Cell[], size: RowSize): vo
     }
     measure(child, cells[at++], size)
   }
+}
+
+/** Replaces each `InexactCell` in a cell, and reports it with its path. */
+export function withoutInexact(
+  column: Column,
+  cell: Cell,
+  path: string,
+  report: (path: string, inexact: InexactCell) => void,
+): Cell {
+  if (cell instanceof InexactCell) {
+    report(path, cell)
+    return cell.cell
+  }
+  if (!Array.isArray(cell)) return cell
+  return cellsOf(cell).map((part, at) => {
+    const child = column.children[column.kind === 'struct' ? at : column.children.length - 1]
+    if (child === undefined) return part
+    if (column.kind !== 'map')
+      return withoutInexact(
+        child,
+        part,
+        `${path}.${column.kind === 'list' ? at : child.field.name}`,
+        report,
+      )
+    const [key = null, value = null] = cellsOf(part)
+    return [
+      key,
+      withoutInexact(child, value, `${path}.${typeof key === 'string' ? key : at}`, report),
+    ]
+  })
 }
 
 /** Whether the cells of a column are bigints. */

@@ -7,7 +7,6 @@ import { assert } from '../../../base/assert.ts'
 import { MalformedBytesError } from '../../../base/bytes.ts'
 import { baseOffset, nextOffset, recordCount } from '../../record/batch-header.ts'
 import { RecordCursor } from '../../record/batch-reader.ts'
-import { schemaIdAt } from '../../schema/wire-format.ts'
 import { type TableSchema, timestampFieldId } from '../schema.ts'
 import { type RowSize } from './columns.ts'
 import { DeferredRecords } from './deferred-records.ts'
@@ -22,7 +21,9 @@ import {
   type Row,
 } from './requests.ts'
 import {
+  type Binding,
   type BuiltRow,
+  keyOf,
   type RecordPosition,
   RowBuilder,
   type RowFormats,
@@ -159,24 +160,39 @@ export class Encoding {
     const { partition } = batch.run
     const partitionValue = partitionValueOf(this.#request.partitioning, timestampOf(record))
     const value = valueOf(record)
-    const id = this.#request.mode === 'schema' && value ? schemaIdAt(value) : undefined
-    if (this.#stopsAt(batch, record.offset, this.#isFull(partitionValue, id))) return
-    if (id !== undefined) this.#schemaIds.add(id)
-    if (id !== undefined && !this.#request.sources.has(id)) this.#missingIds.add(id)
+    const key = this.#request.hasKeyFields === true ? keyOf(record) : undefined
+    const id = this.#builder.schemaIdOf('value', value)
+    const keyId = this.#builder.schemaIdOf('key', key)
+    const isFull =
+      this.#isFull(partitionValue, id) ||
+      (keyId !== undefined && this.#isFull(partitionValue, keyId))
+    if (this.#stopsAt(batch, record.offset, isFull)) return
+    if (id !== undefined) this.#useSchema(id)
+    if (keyId !== undefined) this.#useSchema(keyId)
     if (this.#missingIds.size > 0) {
       // The result will be discarded, so only look for further IDs.
       this.#rowCount++
       return
     }
-    const binding = value && this.#builder.bindingOf(value)
-    // A row is measured against the schema of its file, so only the first record may change it.
-    if (typeof binding === 'object' && binding.schema !== this.#builder.schema) {
-      if (this.#stopsAt(batch, record.offset, this.#rowCount > 0)) return
-      this.#builder.adopt(binding.schema)
-    }
+    if (!this.#adopts(batch, record.offset, key && this.#builder.bindingOf('key', key))) return
+    const binding = value && this.#builder.bindingOf('value', value)
+    if (!this.#adopts(batch, record.offset, binding)) return
     const built = this.#builder.build(partition, record, binding)
     if (this.#accepts(batch, record.offset, built))
       this.#place(partitionValue, built, () => this.#records.add(record, partition, binding))
+  }
+
+  #useSchema(id: number): void {
+    this.#schemaIds.add(id)
+    if (!this.#request.sources.has(id)) this.#missingIds.add(id)
+  }
+
+  /** A row is measured against the schema of its file, so only the first record may change it. Returns false for a later one. */
+  #adopts(batch: BatchPosition, offset: number, binding: Binding | undefined): boolean {
+    if (typeof binding !== 'object' || binding.schema.id <= this.#builder.schema.id) return true
+    if (this.#stopsAt(batch, offset, this.#rowCount > 0)) return false
+    this.#builder.adopt(binding.schema)
+    return true
   }
 
   #isFull(partitionValue: number | null, schemaId?: number): boolean {

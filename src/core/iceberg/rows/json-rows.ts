@@ -4,7 +4,8 @@
  */
 import { textOf } from '../../../base/bytes.ts'
 import { isWellFormed, loneSurrogateMessage } from '../../../base/well-formed.ts'
-import { type Decimal, parseDecimal, unscaledAt } from '../../schema/avro/decimal.ts'
+import { parseDecimal, unscaledAt } from '../../schema/avro/decimal.ts'
+import { zonedTimestampName } from '../../schema/avro/logical-types.ts'
 import { type JsonDocument, parseJsonSchema } from '../../schema/json/parse.ts'
 import {
   formatJson,
@@ -22,7 +23,6 @@ import { quoted, StepBudget } from '../../schema/limits.ts'
 import { schemaHeaderBytes } from '../../schema/wire-format.ts'
 import {
   InexactError,
-  inside,
   jsonText,
   mapCell,
   readerOf,
@@ -31,7 +31,8 @@ import {
   type SourceType,
   TypeWalk,
 } from './record-reader.ts'
-import { type Cell } from './requests.ts'
+import { type Cell, InexactCell } from './requests.ts'
+import { decimalOf, decimalText, int64Of, textFormats, zonedTimestampText } from './text-types.ts'
 
 interface Mapped {
   readonly type: SourceType
@@ -43,8 +44,6 @@ const text = { kind: 'string' } as const
 const asJson: Mapped = { type: jsonText, read: (json) => printJson(json) }
 /** Holds the properties that an open object does not declare. */
 const extraField: SourceField = { name: '_extra', keys: ['#additionalProperties'], type: text }
-/** No long or double needs more, and the cost of a `bigint` grows faster than its length. */
-const digitCountMax = 400
 
 const scalars = new Map<string, Mapped>([
   ['string', { type: text, read: stringOf }],
@@ -59,11 +58,11 @@ const scalars = new Map<string, Mapped>([
   ],
 ])
 
-export const jsonRows: RowFormat = (source) => {
+export const jsonRows: RowFormat = (source, headerBytes = schemaHeaderBytes) => {
   const document = parseJsonSchema(source, { isNew: false })
   const mapped = new JsonMapper(document).map(document.root)
   const reader = readerOf(mapped.type, (value, budget) =>
-    cellOf(mapped, parseJson(textOf(value.subarray(schemaHeaderBytes)), budget), budget),
+    cellOf(mapped, parseJson(textOf(value.subarray(headerBytes)), budget), budget),
   )
   return () => reader
 }
@@ -86,7 +85,8 @@ class JsonMapper {
     const typed = parts.find((part) => typeOf(part) !== undefined)
     const type = typed && typeOf(typed)
     if (typed === undefined || type === undefined) return asJson
-    if (type !== 'array' && type !== 'object') return scalars.get(type) ?? asJson
+    if (type !== 'array' && type !== 'object')
+      return formatted(type, parts) ?? scalars.get(type) ?? asJson
     // A recursive schema reaches the same declaration again, but possibly through another `$ref`.
     const declaration = parts.find((part) => part.has('properties') || part.has('items')) ?? typed
     const mapInside = (): Mapped => (type === 'array' ? this.#array(parts) : this.#object(parts))
@@ -115,9 +115,7 @@ class JsonMapper {
     return {
       type: { kind: 'list', element: item.type },
       read: (json, budget) =>
-        isList(json)
-          ? json.map((one, index) => partOf(index, item, one, budget))
-          : mismatch(json, 'an array'),
+        isList(json) ? json.map((one) => partOf(item, one, budget)) : mismatch(json, 'an array'),
     }
   }
 
@@ -141,7 +139,7 @@ class JsonMapper {
       read: (json, budget) => {
         if (!isObject(json)) return mismatch(json, 'an object')
         const entries = new Map<Cell, Cell>()
-        for (const [key, one] of json) entries.set(stringOf(key), partOf(key, value, one, budget))
+        for (const [key, one] of json) entries.set(stringOf(key), partOf(value, one, budget))
         return mapCell(entries)
       },
     }
@@ -157,7 +155,7 @@ class JsonMapper {
       read: (json, budget) => {
         if (!isObject(json)) return mismatch(json, 'an object')
         budget.spend(Math.max(0, fields.length - json.size))
-        const cells = fields.map((field) => partOf(field.name, field, json.get(field.name), budget))
+        const cells = fields.map((field) => partOf(field, json.get(field.name), budget))
         let extra: Map<string, Json> | undefined
         for (const name of json.keys()) {
           if (declared.has(name)) continue
@@ -171,17 +169,35 @@ class JsonMapper {
   }
 }
 
-function partOf(
-  step: string | number,
-  mapped: Mapped,
-  json: Json | undefined,
-  budget: StepBudget,
-): Cell {
+function partOf(mapped: Mapped, json: Json | undefined, budget: StepBudget): Cell {
   try {
     return cellOf(mapped, json, budget)
   } catch (cause) {
-    throw inside(step, cause)
+    if (cause instanceof InexactError) return new InexactCell(cause.message)
+    throw cause
   }
+}
+
+/** Kafka Connect's converter writes the name of a logical type as the `title`. */
+function formatted(type: string, parts: readonly JsonObject[]): Mapped | undefined {
+  const format = keywordIn(parts, 'format')
+  if (format === 'decimal' && (type === 'string' || type === 'number')) {
+    const integerOf = (json: Json | undefined): number =>
+      json instanceof JsonNumber && json.isInteger() ? Number(json.text) : NaN
+    const decimal = decimalText(
+      integerOf(keywordIn(parts, 'precision')),
+      integerOf(keywordIn(parts, 'scale')),
+    )
+    return decimal && { type: decimal, read: digitsOf }
+  }
+  const isZoned = keywordIn(parts, 'title') === zonedTimestampName
+  const textType = isZoned ? zonedTimestampText : textFormats.get(format)
+  if (type !== 'string' || textType === undefined) return undefined
+  return { type: textType, read: format === 'int64' ? digitsOf : stringOf }
+}
+
+function digitsOf(json: Json): string {
+  return json instanceof JsonNumber ? json.text : stringOf(json)
 }
 
 function keywordIn(parts: readonly JsonObject[], keyword: string): Json | undefined {
@@ -215,18 +231,10 @@ function stringOf(json: Json): string {
   return json
 }
 
-function decimalOf(digits: string): Decimal | undefined {
-  const decimal = digits.length > digitCountMax ? undefined : parseDecimal(digits)
-  return decimal !== undefined && Math.abs(decimal.scale) <= digitCountMax ? decimal : undefined
-}
-
 function longOf(json: Json): number | bigint {
   if (!(json instanceof JsonNumber)) return mismatch(json, 'an integer')
   if (json.text.length < 16 && json.isInteger()) return Number(json.text)
-  const decimal = decimalOf(json.text)
-  const integer = decimal && unscaledAt(decimal, 0)
-  if (integer !== undefined && BigInt.asIntN(64, integer) === integer) return integer
-  return mismatch(json, 'an integer of 64 bits')
+  return int64Of(json.text) ?? mismatch(json, 'an integer of 64 bits')
 }
 
 /** A number is exact if its double prints as that number again: in the shortest form, or with as many digits. */

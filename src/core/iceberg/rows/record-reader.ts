@@ -8,14 +8,22 @@ import { type SchemaSource } from '../../schema/format.ts'
 import { quoted, SchemaError, type StepBudget } from '../../schema/limits.ts'
 import { type PrimitiveType } from '../schema.ts'
 import { columnCountMax, fieldNameLengthMax, nestingDepthMax, valueCountMax } from './limits.ts'
-import { type Cell, type Row } from './requests.ts'
+import { type Cell, InexactCell, type Row } from './requests.ts'
 
 /** An Iceberg type without field IDs. A struct has at least one field, because Parquet cannot store an empty one. */
 export type SourceType =
   | PrimitiveType
+  | TextType
   | { readonly kind: 'struct'; readonly fields: readonly SourceField[] }
   | { readonly kind: 'list'; readonly element: SourceType }
   | { readonly kind: 'map'; readonly key: PrimitiveType; readonly value: SourceType }
+
+/** A string that stands for a value of another type, such as a timestamp. Its column can have either type. */
+export interface TextType {
+  readonly kind: 'string'
+  readonly parsed: PrimitiveType
+  readonly parse: (text: string) => Cell
+}
 
 /** A string with JSON text, recognized by identity. It never shares a column with plain strings, which have no quotes. */
 export const jsonText: PrimitiveType = { kind: 'string' }
@@ -25,19 +33,26 @@ export interface SourceField {
   /** What identifies the field across versions: its name or number, then its aliases. */
   readonly keys: readonly string[]
   readonly type: SourceType
+  /** The key is a Protobuf field number. */
+  readonly isNumbered?: true
+  /** The field is a branch of a union. */
+  readonly isBranch?: true
 }
 
 export interface RecordReader {
   readonly fields: readonly SourceField[]
-  /** Takes the whole value, and returns its cells in the order of `fields`. Throws unless they are exact. */
+  /** Takes the whole value, and returns its cells in the order of `fields`. Throws if it cannot be decoded. */
   readonly read: (value: Uint8Array, budget: StepBudget) => Row
 }
 
 /**
  * Parses a schema. The result selects the reader for a value, because a Protobuf schema has several messages. It returns
- * the same object for the same message. Both functions throw if there is no reader.
+ * the same object for the same message. Both functions throw if there is no reader. `headerBytes` is 0 for plain JSON.
  */
-export type RowFormat = (source: SchemaSource) => (value: Uint8Array) => RecordReader
+export type RowFormat = (
+  source: SchemaSource,
+  headerBytes?: number,
+) => (value: Uint8Array) => RecordReader
 
 /** The cells of a top-level struct are columns. Any other type is the column `value`. */
 export function readerOf(
@@ -109,11 +124,11 @@ function inexactErrorOf(cause: unknown): unknown {
   return error
 }
 
-export function microsOf(millis: number | bigint): number | bigint {
+export function microsOf(millis: number | bigint): Cell {
   if (typeof millis === 'number' && Number.isSafeInteger(millis * 1000)) return millis * 1000
   const micros = BigInt(millis) * 1000n
   if (BigInt.asIntN(64, micros) === micros) return micros
-  throw new InexactError(`is ${millis} ms, which is outside the range of a timestamp column`)
+  return new InexactCell(`is ${millis} ms, which is outside the range of a timestamp column`)
 }
 
 export const tooManyValues = `the record has more than ${valueCountMax} values`

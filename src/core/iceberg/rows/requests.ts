@@ -15,15 +15,23 @@ export interface BatchRun {
   readonly fromOffset: number
 }
 
+/** These stand for the schemas of keys and values without an ID, which are plain JSON. */
+export const declaredIds = { value: -1, key: -2 } as const
+export type Side = keyof typeof declaredIds
+
 export interface EncodeRequest {
   /** The table's current schema, which also decides the type of the key. */
   readonly schema: TableSchema
   readonly mode: ValueMode
+  /** Whether keys are also decoded with their schema. */
+  readonly hasKeyFields?: boolean
+  /** See `EvolutionOptions`. */
+  readonly parsesText?: boolean
   readonly partitioning: Partitioning
   readonly invalidRecords: 'keep' | 'pause'
   /** Encoded in this order. A partition may have several runs. */
   readonly runs: readonly BatchRun[]
-  /** The schemas by registry ID, for the mode `schema`. Null means that the ID is not in the subject `TOPIC-value`. */
+  /** The schemas by registry ID or `declaredIds`. Null means that there is no such schema. */
   readonly sources: ReadonlyMap<number, TypedSource | null>
 }
 
@@ -46,7 +54,7 @@ export type EncodeResult =
   | { readonly type: 'needs-schemas'; readonly schemaIds: readonly number[] }
   | {
       readonly type: 'encoded'
-      /** The schema to commit with the files. If it changed, its `id` is one higher than the request's. */
+      /** The schema to commit with the files. If it changed, its `id` is higher than the request's. */
       readonly schema: TableSchema
       /** One file per table partition. */
       readonly files: readonly EncodedFile[]
@@ -86,6 +94,34 @@ export interface MergeRequest {
   /** Files of one table partition, with at most 64 MiB in total. */
   readonly files: readonly Uint8Array[]
   readonly partitionValue: number | null
+  /** The rows to leave out. */
+  readonly without?: RowFilter
+}
+
+/** Selects the rows that match any of its parts. */
+export interface RowFilter {
+  readonly keys?: readonly Uint8Array[]
+  /** Includes both ends. */
+  readonly offsets?: { readonly partition: number; readonly first: number; readonly last: number }
+  /** Rows with an earlier timestamp. */
+  readonly beforeMs?: number
+  /** Rows without a timestamp. */
+  readonly isUntimed?: boolean
+}
+
+/**
+ * Stands in a reader's result for a value that its column cannot hold exactly. The row keeps its other cells and the
+ * record's bytes. It never reaches a file.
+ */
+export class InexactCell {
+  readonly cell: Cell
+  /** Continues a sentence that starts with the column's path. Without it the record is still valid. */
+  readonly problem: string | undefined
+
+  constructor(problem: string | undefined, cell: Cell = null) {
+    this.problem = problem
+    this.cell = cell
+  }
 }
 
 /**
@@ -93,7 +129,15 @@ export interface MergeRequest {
  * of a decimal are bigints. A struct is an array in the order of its fields, a list is an array, and a map is an array
  * of `[key, value]`. On its way into a file, a struct may lack its last fields, and a bigint may be a safe integer.
  */
-export type Cell = null | boolean | number | bigint | string | Uint8Array | readonly Cell[]
+export type Cell =
+  | null
+  | boolean
+  | number
+  | bigint
+  | string
+  | Uint8Array
+  | InexactCell
+  | readonly Cell[]
 
 /** The cells of a row, in the order of the schema's fields. */
 export type Row = readonly Cell[]

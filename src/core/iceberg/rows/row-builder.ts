@@ -1,19 +1,25 @@
 /**
- * Turns one record into one row. The row holds the record exactly, or it holds an error and the record's bytes. Nothing
- * that a record or a schema contains makes this fail.
+ * Turns one record into one row. The row holds the record exactly, or it holds the record's bytes and every column
+ * that could be filled. Nothing that a record or a schema contains makes this fail.
  */
 /// <reference lib="es2024.string" />
 import { lenientTextOf, MalformedBytesError, textOf } from '../../../base/bytes.ts'
 import { type SchemaType } from '../../api/schemas.ts'
 import { headerCountMax, varintAt, walkHeaders } from '../../record/batch-reader.ts'
-import { type TypedSource } from '../../schema/check-request.ts'
 import { StepBudget } from '../../schema/limits.ts'
 import { schemaIdAt } from '../../schema/wire-format.ts'
 import { type Evolution, evolveSchema } from '../schema-evolution.ts'
-import { builtInColumns, type TableSchema, typeOfMode } from '../schema.ts'
-import { type Column, measure, rootColumn, type RowSize } from './columns.ts'
+import {
+  builtInColumns,
+  keyFieldsColumn,
+  type TableSchema,
+  tombstoneColumn,
+  typeOfMode,
+} from '../schema.ts'
+import { type Column, measure, rootColumn, type RowSize, withoutInexact } from './columns.ts'
 import { decodedBytesMax, recordBytesMax, valueCountMax } from './limits.ts'
 import {
+  cellsOf,
   microsOf,
   problemOf,
   readerOf,
@@ -21,7 +27,7 @@ import {
   type RowFormat,
   tooManyValues,
 } from './record-reader.ts'
-import { type Cell, type EncodeRequest, type Row } from './requests.ts'
+import { type Cell, declaredIds, type EncodeRequest, type Row, type Side } from './requests.ts'
 
 export type RowFormats = Readonly<Record<SchemaType, RowFormat>>
 
@@ -38,7 +44,7 @@ export interface RecordPosition {
   readonly recordEnd: number
 }
 
-/** How a value is converted, or why it cannot be. */
+/** How a key or value is converted, or why it cannot be. */
 export type Binding = (Evolution & Pick<RecordReader, 'read'>) | string
 
 export interface BuiltRow extends Readonly<RowSize> {
@@ -72,7 +78,13 @@ export class RowBuilder {
   readonly #request: EncodeRequest
   readonly #formats: RowFormats
   readonly #selectors = new Map<number, ReturnType<RowFormat> | string>()
-  readonly #bindings = new Map<RecordReader, Binding>()
+  readonly #bindings = {
+    key: new Map<RecordReader, Binding>(),
+    value: new Map<RecordReader, Binding>(),
+  }
+  /** The positions of the appended built-in columns, or -1. */
+  readonly #tombstoneAt: number
+  #keyFieldsAt: number
   #schema: TableSchema
   #root: Column
 
@@ -81,6 +93,8 @@ export class RowBuilder {
     this.#formats = formats
     this.#schema = request.schema
     this.#root = rootColumn(request.schema.fields)
+    this.#tombstoneAt = this.#positionOf(tombstoneColumn)
+    this.#keyFieldsAt = this.#positionOf(keyFieldsColumn)
   }
 
   get schema(): TableSchema {
@@ -95,24 +109,33 @@ export class RowBuilder {
   adopt(schema: TableSchema): void {
     this.#schema = schema
     this.#root = rootColumn(schema.fields)
+    this.#keyFieldsAt = this.#positionOf(keyFieldsColumn)
   }
 
-  bindingOf(value: Uint8Array): Binding {
-    const reader = this.#readerOf(value)
+  /** The schema that decodes a key or value, if the table uses one. */
+  schemaIdOf(side: Side, bytes: Uint8Array | undefined): number | undefined {
+    const { mode, hasKeyFields = false } = this.#request
+    const isDecoded = side === 'key' ? hasKeyFields : mode === 'schema'
+    return isDecoded && bytes !== undefined ? (schemaIdAt(bytes) ?? declaredIds[side]) : undefined
+  }
+
+  bindingOf(side: Side, bytes: Uint8Array): Binding {
+    const reader = this.#readerOf(side, bytes)
     if (typeof reader === 'string') return reader
-    let binding = this.#bindings.get(reader)
+    let binding = this.#bindings[side].get(reader)
     if (binding !== undefined) return binding
     this.stepCount += 20 * (this.leafCount + reader.fields.length)
+    const options = { isKey: side === 'key', parsesText: this.#request.parsesText === true }
     try {
-      binding = { ...evolveSchema(this.#schema, reader.fields), read: reader.read }
+      binding = { ...evolveSchema(this.#schema, reader.fields, options), read: reader.read }
     } catch (cause) {
-      binding = `the value’s schema does not fit: ${problemOf(cause)}`
+      binding = `the ${side}’s schema does not fit: ${problemOf(cause)}`
     }
-    this.#bindings.set(reader, binding)
+    this.#bindings[side].set(reader, binding)
     return binding
   }
 
-  /** `binding` is undefined for a tombstone. Its schema must be the current one. */
+  /** `binding` is undefined for a tombstone. The schemas that the key and the value need must have been adopted. */
   build(partition: number, record: RecordPosition, binding: Binding | undefined): BuiltRow {
     const timestampMs = timestampOf(record)
     const micros = timestampMs === null ? null : microsOf(timestampMs)
@@ -120,31 +143,43 @@ export class RowBuilder {
     const recordBytes = record.recordEnd - record.keyAt
     if (recordBytes > recordBytesMax) {
       const limit = `a table stores at most ${recordBytesMax}`
+      setCell(row, this.#tombstoneAt, record.valueBytes < 0)
       return this.#invalid(row, `the record has ${recordBytes} bytes, but ${limit}`)
     }
     const value = valueOf(record)
+    const cells = value === undefined || binding === undefined ? [] : this.#decode(value, binding)
+    if (typeof cells !== 'string') for (const cell of cells) row.push(cell)
+    setCell(row, this.#tombstoneAt, value === undefined)
     const keyProblem = this.#addKey(row, record)
     const headerProblem = addHeaders(row, record)
-    let problem = keyProblem ?? headerProblem
+    let problem = (typeof cells === 'string' ? cells : undefined) ?? keyProblem ?? headerProblem
     if (timestampMs === null && record.timestampMs !== -1)
       problem ??= `the timestamp ${record.timestampMs} is outside the years 1 to 9999`
-    if (value !== undefined && binding !== undefined)
-      problem ??= typeof binding === 'string' ? binding : this.#addValue(row, value, binding)
-    if (problem === undefined) {
-      const built = this.#measured(row)
-      if (built.valueCount > valueCountMax) problem = tooManyValues
-      else if (built.bytes > recordBytesMax)
-        problem = `the row has more than ${recordBytesMax} bytes`
-      else return built
-    }
+    let built = this.#measured(row)
+    if (problem !== undefined || built.isInexact === true)
+      built = this.#withRawValue(row, value, problem)
+    if (built.valueCount <= valueCountMax && built.bytes <= recordBytesMax) return built
     row.length = builtInColumns.length
-    row[rawValueAt] = value ?? null
-    return this.#invalid(row, problem)
+    setCell(row, this.#tombstoneAt, value === undefined)
+    const excess =
+      built.valueCount > valueCountMax
+        ? tooManyValues
+        : `the row has more than ${recordBytesMax} bytes`
+    return this.#withRawValue(row, value, problem ?? excess)
   }
 
   /** The row that stands for the records of a batch that cannot be read. */
   unreadable(partition: number, offset: number, problem: string): BuiltRow {
     return this.#invalid([partition, offset, null, null, null, null], problem)
+  }
+
+  #withRawValue(row: Row, value: Uint8Array | undefined, known: string | undefined): BuiltRow {
+    let problem = known
+    const exact = withoutInexact(this.#root, row, '', (path, inexact) => {
+      if (inexact.problem !== undefined) problem ??= `${path.slice(1)} ${inexact.problem}`
+    })
+    const cells = cellsOf(exact).with(rawValueAt, value ?? null)
+    return problem === undefined ? this.#measured(cells) : this.#invalid(cells, problem)
   }
 
   #invalid(row: Cell[], problem: string): BuiltRow {
@@ -154,25 +189,31 @@ export class RowBuilder {
   }
 
   #measured(row: Row): BuiltRow {
-    const built = { row, valueCount: 0, bytes: 0 }
+    const built = { row, valueCount: 0, bytes: 0, isInexact: false }
     measure(this.#root, row, built)
     this.stepCount += Math.min(built.valueCount, valueCountMax)
     return built
   }
 
   #addKey(row: Cell[], record: RecordPosition): string | undefined {
-    if (record.keyBytes < 0) return undefined
-    const key = record.bytes.subarray(record.keyAt, record.keyAt + record.keyBytes)
+    const key = keyOf(record)
+    if (key === undefined) return undefined
     const cell = this.#root.children[keyAt]?.kind === 'string' ? exactTextOf(key) : key
     row[cell === undefined ? rawKeyAt : keyAt] = cell ?? key
-    return cell === undefined ? 'the key is not UTF-8' : undefined
+    if (cell === undefined) return 'the key is not UTF-8'
+    if (this.#request.hasKeyFields !== true) return undefined
+    const cells = this.#decode(key, this.bindingOf('key', key))
+    if (typeof cells === 'string') return `the key cannot be decoded: ${cells}`
+    setCell(row, this.#keyFieldsAt, cells)
+    return undefined
   }
 
-  #addValue(row: Cell[], value: Uint8Array, binding: Exclude<Binding, string>): string | undefined {
+  /** Returns the cells, or why there are none. */
+  #decode(bytes: Uint8Array, binding: Binding): Row | string {
+    if (typeof binding === 'string') return binding
     const budget = new StepBudget(valueCountMax)
     try {
-      for (const cell of binding.project(binding.read(value, budget), budget)) row.push(cell)
-      return undefined
+      return binding.project(binding.read(bytes, budget), budget)
     } catch (cause) {
       // This includes the errors of libraries, so that no record can stop its table.
       return budget.spentCount > valueCountMax ? tooManyValues : problemOf(cause)
@@ -181,31 +222,48 @@ export class RowBuilder {
     }
   }
 
-  #readerOf(value: Uint8Array): RecordReader | string {
-    const { mode, sources } = this.#request
-    if (mode !== 'schema') return plainReaders[mode]
-    const id = schemaIdAt(value)
-    if (id === undefined) return 'the value does not start with a schema ID'
-    if (value.length > decodedBytesMax)
-      return `the value has ${value.length} bytes, but a table decodes at most ${decodedBytesMax}`
-    const select = this.#selectors.get(id) ?? this.#parse(id, sources.get(id) ?? null)
+  #readerOf(side: Side, bytes: Uint8Array): RecordReader | string {
+    const id = this.schemaIdOf(side, bytes)
+    if (id === undefined) return plainReaders[this.#request.mode === 'string' ? 'string' : 'bytes']
+    if (bytes.length > decodedBytesMax)
+      return `the ${side} has ${bytes.length} bytes, but a table decodes at most ${decodedBytesMax}`
+    const select = this.#selectors.get(id) ?? this.#parse(side, id)
     this.#selectors.set(id, select)
     try {
-      return typeof select === 'string' ? select : select(value)
+      return typeof select === 'string' ? select : select(bytes)
     } catch (cause) {
-      return `schema ${id} cannot read the value: ${problemOf(cause)}`
+      return `schema ${id} cannot read the ${side}: ${problemOf(cause)}`
     }
   }
 
-  #parse(id: number, source: TypedSource | null): ReturnType<RowFormat> | string {
-    if (source === null) return `schema ${id} is not a version of the topic’s value subject`
+  #parse(side: Side, id: number): ReturnType<RowFormat> | string {
+    const source = this.#request.sources.get(id) ?? null
+    const isDeclared = id === declaredIds[side]
+    if (source === null)
+      return isDeclared
+        ? `the ${side} does not start with a schema ID. For plain JSON, set sluice.iceberg.${side}.schema`
+        : `the registry has no schema ${id}`
     for (const { text } of [source, ...source.imports]) this.stepCount += text.length
     try {
-      return this.#formats[source.type](source)
+      return this.#formats[source.type](source, isDeclared ? 0 : undefined)
     } catch (cause) {
-      return `schema ${id} cannot be mapped to columns: ${problemOf(cause)}`
+      return `${isDeclared ? 'the declared schema' : `schema ${id}`} cannot be mapped to columns: ${problemOf(cause)}`
     }
   }
+
+  #positionOf(column: string): number {
+    return this.#schema.fields.findIndex(({ name }) => name === column)
+  }
+}
+
+/** Does nothing if the table lacks the column. */
+function setCell(row: Cell[], at: number, cell: Cell): void {
+  while (row.length < at) row.push(null)
+  if (at >= 0) row[at] = cell
+}
+
+export function keyOf({ bytes, keyAt: at, keyBytes }: RecordPosition): Uint8Array | undefined {
+  return keyBytes < 0 ? undefined : bytes.subarray(at, at + keyBytes)
 }
 
 export function valueOf({ bytes, valueAt, valueBytes }: RecordPosition): Uint8Array | undefined {

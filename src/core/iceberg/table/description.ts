@@ -8,9 +8,10 @@ import {
   type WriterStatus,
 } from '../../api/tables.ts'
 import { type MetadataImage } from '../../metadata/image/image.ts'
+import { columnWarnings } from '../column-warnings.ts'
 import { pauseOf } from './positions.ts'
-import { type TableMetadata, totalsOf } from './table-metadata.ts'
-import { tablePolicy } from './table-policy.ts'
+import { branchOf, currentSchema, type TableMetadata, totalsOf } from './table-metadata.ts'
+import { catalogNameOf, tablePolicy, topicsWithTables } from './table-policy.ts'
 
 interface Findings {
   readonly stored: { readonly metadata: TableMetadata; readonly path: string } | undefined
@@ -19,6 +20,7 @@ interface Findings {
   /** Undefined if no writer responded. */
   readonly status: WriterStatus | undefined
   readonly endOffsets: ReadonlyMap<number, Offset>
+  readonly hasOpenTransaction: boolean
 }
 
 /** A topic name cannot contain `@`, so the table of a deleted topic never hides that of its successor. */
@@ -40,7 +42,7 @@ export function describeTable(
   const { stored, problem, status, endOffsets } = findings
   const topic = image.topics.get(topicId)
   const policy = topic && tablePolicy(image, topic.name)
-  const positions = stored?.metadata.positions
+  const positions = stored && branchOf(stored.metadata, 'written').positions
   const indexes = [...(topic?.partitions.keys() ?? positions?.keys() ?? [])]
   const partitions = indexes.map((index): TablePartition => {
     const [position, endOffset] = [positions?.get(index), endOffsets.get(index)]
@@ -60,6 +62,11 @@ export function describeTable(
     reason: 'Partition 0 has no available leader. To see why, run: sluice doctor',
   } as const
   const { lagMs, ...state }: WriterStatus = policy === undefined ? idle : (status ?? offline)
+  const catalogName = topic && catalogNameOf(image, topic.name)
+  const warnings = [
+    ...(stored === undefined ? [] : columnWarnings(currentSchema(stored.metadata))),
+    ...(catalogName !== undefined && hasNamesake(image, catalogName) ? [namesakeWarning] : []),
+  ]
   return {
     ...tableNameOf(image, topicId, stored?.metadata),
     ...(problem === undefined || state.state === 'failing'
@@ -70,7 +77,25 @@ export function describeTable(
     ...(lag !== undefined && { lag }),
     ...(lagMs !== undefined && { lagMs: lag === 0 && state.state === 'running' ? 0 : lagMs }),
     partitions,
+    ...(catalogName !== undefined && catalogName !== topic?.name && { catalogName }),
+    ...(stored?.metadata.rebuild && { isRebuilding: true }),
+    ...(findings.hasOpenTransaction && { hasOpenTransaction: true }),
+    ...(warnings.length > 0 && { warnings }),
   }
+}
+
+const namesakeWarning =
+  'The name of another table differs only in case, so DuckDB confuses the two. Set sluice.iceberg.name on this topic.'
+
+/** Only a name with a capital letter is reported, which spares all others the search. */
+function hasNamesake(image: MetadataImage, name: string): boolean {
+  const folded = name.toLowerCase()
+  return (
+    folded !== name &&
+    topicsWithTables(image).some(
+      (other) => other.name !== name && catalogNameOf(image, other.name).toLowerCase() === folded,
+    )
+  )
 }
 
 /** A partition that was never read may start at any offset, unless it is empty. */

@@ -1,14 +1,20 @@
 /** Plans a table's maintenance: which data files to merge or expire, which manifests to merge, and what is garbage. */
+import { type RowFilter } from '../rows/requests.ts'
 import { timestampFieldId } from '../schema.ts'
+import { type CommitTimes, committedByMs } from './commit-times.ts'
 import { versionOfPath } from './layout.ts'
 import { liveFileCount, type ManifestSummary } from './manifest-list.ts'
 import { type DataFile, type ManifestEntry, sumFiles } from './manifest.ts'
+import { type TableMetadata } from './table-metadata.ts'
 
 /** What a writer keeps in memory for each data file. */
 export interface LiveFile extends Omit<DataFile, 'columns'> {
   readonly version: number
   /** Undefined if no row has a timestamp. */
   readonly newestTimestampMs: number | undefined
+  readonly oldestTimestampMs: number | undefined
+  /** Some row has no timestamp, and so expires by the time of `version`. */
+  readonly hasUntimed: boolean
 }
 
 /** This many small files of one table partition, or small manifests, are merged. */
@@ -17,6 +23,10 @@ const mergeThreshold = 16
 const smallFileRowCount = 250_000
 /** The most files that one maintenance commit removes. */
 const stepFileCount = 2000
+/** A step that rewrites files to remove rows ends at the first of these, so that the next commit is not late. */
+const rewriteLimits = { sizeBytes: 64 * 1024 * 1024, fileCount: 200 }
+/** By then the file of a daily partition has expired whole, and needs no rewrite. */
+const expirySlackMsMax = 86_400_000
 /** A manifest ends at this many column metrics or entries, because the event loop encodes it in one piece. */
 const manifestMetricCount = 20_000
 const manifestEntryCount = 1000
@@ -24,24 +34,60 @@ const manifestEntryCount = 1000
 const smallManifestEntryCount = 100
 
 export function liveFileOf({ file: { columns, ...file }, version }: ManifestEntry): LiveFile {
-  const bound = columns.find(({ fieldId }) => fieldId === timestampFieldId)?.upperBound
-  const micros = bound && new DataView(bound.buffer, bound.byteOffset, 8).getBigInt64(0, true)
+  const {
+    lowerBound,
+    upperBound,
+    nullCount = 0,
+  } = columns.find(({ fieldId }) => fieldId === timestampFieldId) ?? {}
+  const msOf = (bound: Uint8Array | undefined): number | undefined =>
+    bound && Number(new DataView(bound.buffer, bound.byteOffset, 8).getBigInt64(0, true) / 1000n)
   return {
     ...file,
     version,
-    newestTimestampMs: micros === undefined ? undefined : Number(micros / 1000n),
+    newestTimestampMs: msOf(upperBound),
+    oldestTimestampMs: msOf(lowerBound),
+    hasUntimed: nullCount > 0,
   }
 }
 
-/** The files whose newest record is past the retention. A file without timestamps stays. */
+/** A file, and the rows to remove from it. Without a filter, all of them. */
+export interface Removal {
+  readonly file: LiveFile
+  readonly without?: RowFilter
+}
+
+/** Whole files leave when their newest row is past the retention. Others are rewritten once their oldest row is well past it. */
 export function planExpiry(
   files: readonly LiveFile[],
+  table: Pick<TableMetadata, 'format'> & CommitTimes,
   { retentionMs, wallMs }: { readonly retentionMs: number; readonly wallMs: number },
-): readonly LiveFile[] {
+): readonly Removal[] {
   if (retentionMs < 0) return []
-  return files
-    .filter(({ newestTimestampMs = Infinity }) => wallMs - newestTimestampMs > retentionMs)
-    .slice(0, stepFileCount)
+  const beforeMs = wallMs - retentionMs
+  const isUntimed = (file: LiveFile): boolean =>
+    file.hasUntimed && committedByMs(table, file.version) < beforeMs
+  const whole = files.filter((file) =>
+    file.hasUntimed && table.format === 2
+      ? isUntimed(file) && (file.newestTimestampMs ?? -Infinity) < beforeMs
+      : (file.newestTimestampMs ?? Infinity) < beforeMs,
+  )
+  if (whole.length > 0 || table.format === 1)
+    return whole.slice(0, stepFileCount).map((file) => ({ file }))
+  const overdueMs = beforeMs - Math.min(retentionMs, expirySlackMsMax)
+  const mixed = files.filter(
+    (file) => isUntimed(file) || (file.oldestTimestampMs ?? Infinity) < overdueMs,
+  )
+  return firstRewrites(mixed).map((file) => ({
+    file,
+    without: { beforeMs, isUntimed: isUntimed(file) },
+  }))
+}
+
+/** The files that one step rewrites. */
+export function firstRewrites(files: readonly LiveFile[]): readonly LiveFile[] {
+  let sizeBytes = 0
+  const lastAt = files.findIndex((file) => (sizeBytes += file.sizeBytes) >= rewriteLimits.sizeBytes)
+  return files.slice(0, Math.min(rewriteLimits.fileCount, lastAt < 0 ? Infinity : lastAt + 1))
 }
 
 /**
@@ -50,13 +96,15 @@ export function planExpiry(
  */
 export function planMerges(
   files: readonly LiveFile[],
-  table: { readonly version: number; readonly fileBytes: number },
+  table: CommitTimes & { readonly version: number; readonly fileBytes: number },
 ): readonly (readonly LiveFile[])[] {
   const smallBytes = table.fileBytes / 8
   const byPartition = new Map<string, LiveFile[]>()
   for (const file of files) {
     if (file.sizeBytes >= smallBytes || file.rowCount >= smallFileRowCount) continue
-    const key = `${file.partitioning}/${file.partitionValue}`
+    // A merge must not make rows without a timestamp younger.
+    const age = file.hasUntimed ? committedByMs(table, file.version) : ''
+    const key = `${file.partitioning}/${file.partitionValue}/${age}`
     const same = byPartition.get(key) ?? []
     byPartition.set(key, same)
     same.push(file)

@@ -13,9 +13,6 @@ import {
   type Totals,
 } from './table-metadata.ts'
 
-/** The version of the `sluice.*` properties. A broker does not touch a table with a higher one. */
-const propertiesFormat = '1'
-
 /** The keys of a snapshot's summary for the number of files, rows and bytes. */
 const summaryKeys = {
   added: ['added-data-files', 'added-records', 'added-files-size'],
@@ -59,7 +56,7 @@ function propertiesOf(metadata: TableMetadata): Readonly<Record<string, string>>
   return {
     // Prevents an engine's maintenance procedures from deleting files.
     'gc.enabled': 'false',
-    'sluice.format': propertiesFormat,
+    'sluice.format': String(metadata.format),
     'sluice.version': String(metadata.version),
     'sluice.topic': metadata.topic,
     'sluice.topic.id': metadata.topicId,
@@ -69,6 +66,13 @@ function propertiesOf(metadata: TableMetadata): Readonly<Record<string, string>>
     'sluice.offsets': JSON.stringify(Object.fromEntries(metadata.positions)),
     'sluice.invalid.rows': String(metadata.invalidRowCount),
     'sluice.skipped.offsets': String(metadata.skippedOffsetCount),
+    'sluice.generation': metadata.generation,
+    'sluice.version.times': JSON.stringify({ times: metadata.versionTimes }),
+    ...(metadata.retentionMs >= 0 && { 'sluice.retention.ms': String(metadata.retentionMs) }),
+    ...(metadata.undatedFrom !== undefined && {
+      'sluice.undated.from': String(metadata.undatedFrom),
+    }),
+    ...(metadata.rebuild && { 'sluice.rebuild': formatMetadata(metadata.rebuild) }),
     ...(metadata.isDeleted && { 'sluice.deleted': 'true' }),
   }
 }
@@ -105,12 +109,29 @@ function snapshotToJson(snapshot: Snapshot, location: string): unknown {
 export function parseMetadata(text: string): TableMetadata {
   const root = JsonFields.parse(text)
   const properties = root.object('properties')
-  if (properties.text('sluice.format') !== propertiesFormat)
+  const format = properties.integer('sluice.format')
+  if (format !== 1 && format !== 2)
     throw new MalformedBytesError('a newer release of Sluice wrote it')
   const specOf = (id: number): TableMetadata['partitioning'] =>
     partitionings[id] ?? malformed('spec-id')
   const positions = JsonFields.parse(properties.text('sluice.offsets'))
+  const times = properties.has('sluice.version.times')
+    ? JsonFields.parse(properties.text('sluice.version.times')).list('times')
+    : []
   return {
+    format,
+    generation: properties.has('sluice.generation')
+      ? properties.text('sluice.generation')
+      : root.text('table-uuid'),
+    versionTimes: times.map((one) => ({
+      version: one.integer('version'),
+      atMs: one.integer('atMs'),
+    })),
+    retentionMs: properties.optionalInteger('sluice.retention.ms') ?? -1,
+    undatedFrom: properties.optionalInteger('sluice.undated.from'),
+    rebuild: properties.has('sluice.rebuild')
+      ? parseMetadata(properties.text('sluice.rebuild'))
+      : undefined,
     version: properties.integer('sluice.version'),
     uuid: root.text('table-uuid'),
     location: root.text('location'),
@@ -152,7 +173,7 @@ function snapshotFromJson(fields: JsonFields): Snapshot {
     parentId: fields.optionalInteger('parent-snapshot-id'),
     version: fields.integer('sequence-number'),
     atMs: fields.integer('timestamp-ms'),
-    operation: summary.word('operation', ['append', 'replace', 'delete']),
+    operation: summary.word('operation', ['append', 'replace', 'delete', 'overwrite']),
     manifestList: pathOfUrl(fields.text('manifest-list')),
     schemaId: fields.integer('schema-id'),
     added: totals(summaryKeys.added),

@@ -1,7 +1,7 @@
 /** Decides how a table's position in a partition moves: over batches, at a divergence, and when an operator resumes it. */
 import { type Epoch, offset, type Offset } from '../../../base/id.ts'
 import { baseOffset, forEachBatch, leaderEpoch, nextOffset } from '../../record/batch-header.ts'
-import { type Position, type TableMetadata } from './table-metadata.ts'
+import { branchOf, type Position, type TableMetadata } from './table-metadata.ts'
 import { type TablePolicy } from './table-policy.ts'
 
 /** The position after the records of `batches` that precede `stopOffset`. */
@@ -50,7 +50,7 @@ export function explainPause(
   policy: TablePolicy,
   { mayRead } = { mayRead: false },
 ): string | undefined {
-  const { topic, key, positions } = metadata
+  const { topic, key, positions } = branchOf(metadata, 'written')
   if (key !== policy.key)
     return `The table stores keys as ${key}. Set sluice.iceberg.key=${key} again, or run: sluice table rebuild ${topic}`
   for (const [partition, position] of positions) {

@@ -1,17 +1,17 @@
 /**
- * A table's store mark (`core/config/store-marks.ts`) is `VERSION:UUID:OFFSET-SUM`. Records leave the topic only on the
+ * A table's store mark (`core/config/store-marks.ts`) is `VERSION:GENERATION:OFFSET-SUM`. Records leave the topic only on the
  * strength of a marked version, so the topic can still fill any table that is not behind its mark.
  */
 import { markLevel } from '../../config/store-marks.ts'
-import { type TableMetadata } from './table-metadata.ts'
+import { branchOf, type TableMetadata } from './table-metadata.ts'
 
 export function tableMark(metadata: TableMetadata): string {
-  return `${metadata.version}:${metadata.uuid}:${offsetSumOf(metadata)}`
+  return `${metadata.version}:${branchOf(metadata, 'written').generation}:${offsetSumOf(metadata)}`
 }
 
 /** False after a table was created or rebuilt. */
-export function isMarkOf(mark: string | undefined, { uuid }: TableMetadata): boolean {
-  return mark?.split(':')[1] === uuid
+export function isMarkOf(mark: string | undefined, metadata: TableMetadata): boolean {
+  return mark?.split(':')[1] === branchOf(metadata, 'written').generation
 }
 
 /** The offsets matter if two copies of a warehouse were written in turn, so that both have the same versions. */
@@ -20,6 +20,7 @@ export function isBehindMark(metadata: TableMetadata, mark: string | undefined):
   return isMarkOf(mark, metadata) && offsetSumOf(metadata) < Number(mark?.split(':')[2])
 }
 
-function offsetSumOf({ positions }: TableMetadata): number {
+function offsetSumOf(metadata: TableMetadata): number {
+  const { positions } = branchOf(metadata, 'written')
   return [...positions.values()].reduce((sum, { next }) => sum + next, 0)
 }

@@ -2,7 +2,6 @@
  * The contents of a table's metadata file, and the only functions that derive the next one. Each returns the next
  * version, and asserts the invariants that README.md lists.
  */
-import { timestampOf } from '../../../base/ages.ts'
 import { assert, present } from '../../../base/assert.ts'
 import { type Epoch, type Offset, type TopicId } from '../../../base/id.ts'
 import { type Partitioning } from '../rows/partitioning.ts'
@@ -14,7 +13,10 @@ import {
   lastColumnId,
   type TableSchema,
   type ValueMode,
+  withKeyType,
+  withTombstones,
 } from '../schema.ts'
+import { type CommitTimes, nextTimes } from './commit-times.ts'
 import { type TablePolicy } from './table-policy.ts'
 
 /** How far a table has read one partition of its topic. */
@@ -45,7 +47,7 @@ export interface Snapshot {
   /** The version that added the snapshot, which is also its Iceberg sequence number. */
   readonly version: number
   readonly atMs: number
-  readonly operation: 'append' | 'replace' | 'delete'
+  readonly operation: 'append' | 'replace' | 'delete' | 'overwrite'
   readonly manifestList: string
   readonly schemaId: number
   readonly added: Totals
@@ -53,10 +55,13 @@ export interface Snapshot {
   readonly total: Totals
 }
 
-export interface TableMetadata {
+export interface TableMetadata extends CommitTimes {
+  readonly format: TablePolicy['format']
   /** Increases with every write of the pointer, also across a rebuild. */
   readonly version: number
   readonly uuid: string
+  /** Changes when the offsets begin again. Until the first rebuild, it is the UUID. */
+  readonly generation: string
   readonly location: string
   readonly topicId: TopicId
   readonly topic: string
@@ -64,7 +69,8 @@ export interface TableMetadata {
   readonly epoch: number
   /** The table is deleted. This file only keeps its version from being reused. */
   readonly isDeleted: boolean
-  readonly updatedAtMs: number
+  /** The setting, which must outlive the topic. */
+  readonly retentionMs: number
   readonly mode: ValueMode
   readonly key: KeyMode
   readonly partitioning: Partitioning
@@ -80,7 +86,12 @@ export interface TableMetadata {
   readonly positions: ReadonlyMap<number, Position>
   readonly invalidRowCount: number
   readonly skippedOffsetCount: number
+  /** The table that will replace this one once it has caught up. Readers do not see it. */
+  readonly rebuild?: TableMetadata | undefined
 }
+
+/** The table that readers see, or the one that receives new rows. They differ only during a rebuild. */
+export type Branch = 'served' | 'written'
 
 /** The metadata that a commit starts from, and its circumstances. */
 export interface CommitBase {
@@ -110,6 +121,10 @@ export type SnapshotChange = Pick<
 >
 
 export interface TableChange {
+  /** Defaults to `written`. */
+  readonly branch?: Branch
+  /** Expires every snapshot that has rows which the current one lacks. */
+  readonly forgetsRemovedRows?: boolean
   readonly advances?: readonly Advance[]
   readonly schema?: TableSchema
   readonly snapshot?: SnapshotChange | undefined
@@ -130,21 +145,51 @@ export function totalsOf({ snapshots }: TableMetadata): Totals {
   return snapshots.at(-1)?.total ?? noFiles
 }
 
+export function branchesOf({ rebuild }: TableMetadata): readonly Branch[] {
+  return rebuild === undefined ? ['written'] : ['written', 'served']
+}
+
+export function branchOf(metadata: TableMetadata, branch: Branch): TableMetadata {
+  const { rebuild, version, updatedAtMs } = metadata
+  return branch === 'served' || rebuild === undefined
+    ? metadata
+    : { ...rebuild, version, updatedAtMs }
+}
+
 /** A new, rebuilt or deleted table. */
 export function emptyTable(
   identity: Pick<
     TableMetadata,
-    'version' | 'uuid' | 'location' | 'topicId' | 'topic' | 'epoch' | 'isDeleted' | 'updatedAtMs'
+    | 'version'
+    | 'uuid'
+    | 'location'
+    | 'topicId'
+    | 'topic'
+    | 'epoch'
+    | 'isDeleted'
+    | 'updatedAtMs'
+    | 'undatedFrom'
   >,
-  { mode, key, partitioning }: Pick<TablePolicy, 'mode' | 'key' | 'partitioning'>,
+  {
+    mode,
+    key,
+    partitioning,
+    format,
+    retentionMs,
+  }: Pick<TablePolicy, 'mode' | 'key' | 'partitioning' | 'format' | 'retentionMs'>,
 ): TableMetadata {
+  const schema = initialSchema({ mode, key })
   return {
     ...identity,
+    format,
+    generation: identity.uuid,
+    retentionMs,
+    versionTimes: [],
     mode,
     key,
     partitioning,
     partitionings: [partitioning],
-    schemas: [initialSchema({ mode, key })],
+    schemas: [format === 2 ? withTombstones(schema) : schema],
     snapshots: [],
     history: [],
     positions: new Map(),
@@ -159,22 +204,73 @@ export function takenOver(base: CommitBase, epoch: number): TableMetadata {
   return { ...nextVersion(base), epoch }
 }
 
+/** Gives an empty table the UUID and the columns of the one that it replaces, so that queries keep their meaning. */
+export function withColumnsOf(old: TableMetadata, empty: TableMetadata): TableMetadata {
+  return {
+    ...empty,
+    uuid: old.uuid,
+    schemas: [withTombstones(withKeyType(currentSchema(old), empty.key))],
+  }
+}
+
+/** Starts to fill `rebuild`, and discards an earlier one. It also fences. */
+export function rebuildStarted(base: CommitBase, rebuild: TableMetadata): TableMetadata {
+  return { ...takenOver(base, rebuild.epoch), format: 2, version: rebuild.version, rebuild }
+}
+
+/** Whether a rebuild has read at least as far as the table that it replaces. */
+export function hasRebuildCaughtUp({ positions, rebuild }: TableMetadata): boolean {
+  return [...positions].every(([at, { next }]) => (rebuild?.positions.get(at)?.next ?? 0) >= next)
+}
+
+/** Replaces the table and all its snapshots by its rebuild, whose files `snapshot` lists. */
+export function rebuildPublished(base: CommitBase, snapshot: SnapshotChange): TableMetadata {
+  const next = nextVersion(base)
+  const rebuild = present(next.rebuild, 'a rebuild to publish')
+  const { version, epoch, updatedAtMs, undatedFrom, versionTimes } = next
+  const change = { ...snapshot, added: totalsOf(rebuild), removed: totalsOf(next) }
+  const snapshots = withSnapshot(next, change, currentSchema(rebuild).id).slice(-1)
+  return { ...rebuild, version, epoch, updatedAtMs, undatedFrom, versionTimes, snapshots }
+}
+
+/** Whether an empty commit would update the format, the stored retention or the commit times. */
+export function isOutdated({ metadata, policy, unconfirmedMs }: CommitBase): boolean {
+  if (metadata.undatedFrom !== undefined && unconfirmedMs === undefined) return true
+  return (
+    policy.format === 2 && (metadata.format === 1 || metadata.retentionMs !== policy.retentionMs)
+  )
+}
+
 /** Commits rows together with the offsets that they came from, or a maintenance snapshot, and expires old snapshots. */
 export function committed(base: CommitBase, change: TableChange): TableMetadata {
-  const { metadata, policy } = base
-  const { advances = [], schema = currentSchema(metadata), snapshot } = change
-  assert(!metadata.isDeleted, 'a commit to a deleted table')
-  assertEvolves(currentSchema(metadata), schema)
-  assertRowsMatchOffsets(advances, snapshot)
+  assert(!base.metadata.isDeleted, 'a commit to a deleted table')
   const next = nextVersion(base)
+  if (next.rebuild === undefined || change.branch === 'served') return changed(next, base, change)
+  const policy = { ...base.policy, snapshotCount: 1 }
+  return { ...next, rebuild: changed(branchOf(next, 'written'), { ...base, policy }, change) }
+}
+
+function changed(next: TableMetadata, base: CommitBase, change: TableChange): TableMetadata {
+  const { policy } = base
+  const { advances = [], schema: given = currentSchema(next), snapshot } = change
+  const format = next.format === 2 ? 2 : policy.format
+  // The rebuild owns the unused field IDs.
+  const schema = format === 2 && next.rebuild === undefined ? withTombstones(given) : given
+  assertEvolves(currentSchema(next), schema)
+  assertRowsMatchOffsets(advances, snapshot)
+  const all = snapshot === undefined ? next.snapshots : withSnapshot(next, snapshot, schema.id)
+  const removalAt = all.findLastIndex(
+    ({ operation }) => operation === 'delete' || operation === 'overwrite',
+  )
   const snapshots = retainedSnapshots(
-    snapshot === undefined ? next.snapshots : withSnapshot(next, snapshot, schema.id),
+    change.forgetsRemovedRows === true ? all.slice(Math.max(0, removalAt)) : all,
     base,
   )
   const isUsed = ({ id }: TableSchema): boolean =>
     id !== schema.id && snapshots.some(({ schemaId }) => schemaId === id)
   return {
     ...next,
+    format,
     mode: policy.mode,
     partitioning: policy.partitioning,
     partitionings: [...new Set([...next.partitionings, policy.partitioning])],
@@ -203,12 +299,19 @@ export function retainedSnapshots(
     .slice(-policy.snapshotCount)
 }
 
-function nextVersion({ metadata, path, ...now }: CommitBase): TableMetadata {
+function nextVersion({ metadata, path, policy, ...now }: CommitBase): TableMetadata {
+  const times = nextTimes(metadata, now, policy.retentionMs)
+  const datedFrom = times.undatedFrom === undefined ? (metadata.undatedFrom ?? Infinity) : Infinity
   return {
     ...metadata,
+    ...times,
     version: metadata.version + 1,
-    // Readers reject a history whose times go back.
-    updatedAtMs: Math.max(Math.floor(timestampOf(now)), metadata.updatedAtMs + 1),
+    retentionMs: policy.retentionMs,
+    snapshots: metadata.snapshots.map((one, at, { length }) =>
+      one.version < datedFrom
+        ? one
+        : { ...one, atMs: Math.max(one.atMs, times.updatedAtMs - (length - at)) },
+    ),
     history: [...metadata.history, { path, atMs: metadata.updatedAtMs }].slice(-historyLength),
   }
 }
@@ -259,6 +362,8 @@ function assertRowsMatchOffsets(
     assert(added.rowCount <= readCount && removed.fileCount === 0, 'rows without their offsets')
   else if (operation === 'replace')
     assert(added.rowCount === removed.rowCount, 'a merge changed the number of rows')
+  else if (operation === 'overwrite')
+    assert(added.rowCount < removed.rowCount, 'a rewrite removed no rows')
   else assert(added.fileCount === 0, 'a deletion added files')
 }
 

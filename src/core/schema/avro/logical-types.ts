@@ -54,11 +54,16 @@ const byName = new Map<Json | undefined, readonly [AvroType['type'], LogicalType
   ['io.debezium.time.NanoTimestamp', ['long', { kind: 'local-timestamp', scale: 9 }]],
 ])
 
+/** Debezium's ISO 8601 string. It is not a `LogicalType`, because a serde leaves it a string. */
+export const zonedTimestampName = 'io.debezium.time.ZonedTimestamp'
+
 const uuidPattern = /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/i
 
 /** Adds the logical type that `json` declares for a primitive or fixed type. One that does not fit the type is ignored. */
 export function withLogicalType<T extends AvroType>(type: T, json: JsonObject): T {
   const names = [json.get('logicalType'), json.get('connect.name')]
+  if (type.type === 'string' && names.includes(zonedTimestampName))
+    return { ...type, isZonedTimestamp: true }
   const known = names.map((name) => byName.get(name)).find((one) => one?.[0] === type.type)?.[1]
   const logical = known ?? parameterizedOf(type, json)
   return logical === undefined ? type : { ...type, logical }

@@ -42,6 +42,7 @@ export interface VariableDecimal {
 export type Datum = null | boolean | number | bigint | string | Uint8Array | VariableDecimal
 
 interface Annotated {
+  readonly isZonedTimestamp?: true
   readonly logical?: LogicalType
 }
 

@@ -1,11 +1,16 @@
 /** Implements `admin.tables`: describes, flushes, resumes, rebuilds and deletes the Iceberg tables of topics. */
+import { isBytes } from '../../../base/builtin-types.ts'
+import { utf8 } from '../../../base/bytes.ts'
+import { offset, type Offset, partitionIndex, type PartitionIndex } from '../../../base/id.ts'
+import { isWellFormed } from '../../../base/well-formed.ts'
+import { type Apis } from '../../../core/api/apis.ts'
 import { type TableAction, type TableDescription } from '../../../core/api/tables.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
 import { type Deadline, deadlineOf } from '../cluster/deadline.ts'
 import { requestAnyBroker } from '../cluster/request-any-broker.ts'
 import { retryUnknownTopic } from '../cluster/topic-lookup.ts'
 import { SluiceError } from '../errors.ts'
-import { checkSelector } from '../option-checks.ts'
+import { checkFields, checkSelector } from '../option-checks.ts'
 import { type CallOptions } from '../records.ts'
 import { type NamedTopic, nameOf } from '../topic-handle.ts'
 
@@ -62,15 +67,55 @@ export class TableAdmin {
    * A partition whose log diverged continues at the table's offset, so the table lacks the log's records before it.
    */
   async resume(table: NamedTopic, options: CallOptions = {}): Promise<boolean> {
-    return this.#alter('resume', table, options)
+    return (await this.#alter('resume', table, options)).isChanged
   }
 
   /**
-   * Empties the table, and starts to fill it again from the topic. Rows whose records the topic no longer has are
-   * lost. `flush` waits until the table is complete.
+   * Starts to fill the table again from the topic. Queries see the old rows until the new ones are complete, which
+   * `flush` waits for. Rows whose records the topic no longer has are then lost. The table keeps its columns and its
+   * UUID, unless `resetColumns` derives the columns again.
    */
-  async rebuild(table: NamedTopic, options: CallOptions = {}): Promise<void> {
-    await this.#alter('rebuild', table, options)
+  async rebuild(
+    table: NamedTopic,
+    options: CallOptions & { readonly resetColumns?: boolean } = {},
+  ): Promise<void> {
+    checkSelector('tables.rebuild', options, ['resetColumns'])
+    const { resetColumns, ...call } = options
+    await this.#alter('rebuild', table, call, resetColumns === true ? { resetsColumns: true } : {})
+  }
+
+  /**
+   * Permanently removes the rows with one of at most 1,000 `keys`, or with one of the `offsets`, and returns their number.
+   * A string is a key in UTF-8. It also expires the earlier snapshots and deletes their files. It reads every file, so a
+   * large table needs a longer `timeoutMs`. The topic keeps its records.
+   */
+  async erase(
+    table: NamedTopic,
+    options: CallOptions & {
+      readonly keys?: readonly (string | Uint8Array)[]
+      readonly offsets?: {
+        readonly partition: number
+        readonly first: number
+        readonly last: number
+      }
+    },
+  ): Promise<number> {
+    checkSelector('tables.erase', options, ['keys', 'offsets'])
+    const { keys = [], offsets, ...call } = options
+    const given: unknown = keys
+    if (
+      !Array.isArray(given) ||
+      !keys.every((key) => (typeof key === 'string' ? isWellFormed(key) : isBytes(key)))
+    )
+      throw new SluiceError(
+        'INVALID_ARGUMENT',
+        'tables.erase takes keys as an array of strings or bytes',
+      )
+    const rows = {
+      keys: keys.map((key) => (typeof key === 'string' ? utf8(key) : key)),
+      ...(offsets !== undefined && { offsets: checkedRange(offsets) }),
+    }
+    return (await this.#alter('erase', table, call, { rows })).erasedRowCount ?? 0
   }
 
   /** Deletes the files of a table that is disabled, or whose topic is deleted. */
@@ -78,15 +123,24 @@ export class TableAdmin {
     await this.#alter('delete', table, options)
   }
 
-  async #alter(action: TableAction, table: NamedTopic, options: CallOptions): Promise<boolean> {
+  async #alter(
+    action: TableAction,
+    table: NamedTopic,
+    options: CallOptions,
+    rest: Omit<Apis['alter-table']['request'], 'name' | 'action'> = {},
+  ): Promise<Apis['alter-table']['response']> {
     checkSelector(`tables.${action}`, options)
     const [name, deadline] = [nameOf(table), this.#deadline(options)]
     // A repeated resume could pass a second invalid record that the caller has not seen.
     const isIdempotent = action === 'flush'
-    const { isChanged } = await this.#retryMissing(deadline, async () =>
-      requestAnyBroker(this.#cluster, 'alter-table', { name, action }, { deadline, isIdempotent }),
+    return this.#retryMissing(deadline, async () =>
+      requestAnyBroker(
+        this.#cluster,
+        'alter-table',
+        { name, action, ...rest },
+        { deadline, isIdempotent },
+      ),
     )
-    return isChanged
   }
 
   async #retryMissing<T>(deadline: Deadline, attempt: () => Promise<T>): Promise<T> {
@@ -96,4 +150,22 @@ export class TableAdmin {
   #deadline(options: CallOptions): Deadline {
     return deadlineOf(this.#cluster.ports.clock, options, this.#timeoutMs)
   }
+}
+
+function checkedRange(range: Readonly<Record<'partition' | 'first' | 'last', number>>): {
+  partition: PartitionIndex
+  first: Offset
+  last: Offset
+} {
+  checkFields('tables.erase: offsets', range, ['partition', 'first', 'last'])
+  const { partition, first, last } = range
+  if (
+    ![partition, first, last].every((one) => Number.isSafeInteger(one) && one >= 0) ||
+    partition >= 2 ** 31
+  )
+    throw new SluiceError(
+      'INVALID_ARGUMENT',
+      'tables.erase takes offsets as a partition, first and last, which are non-negative integers',
+    )
+  return { partition: partitionIndex(partition), first: offset(first), last: offset(last) }
 }

@@ -239,7 +239,7 @@ test('a partition without a leader does not stop the others', async () => {
   })
 })
 
-test('a schema table waits for the registry, and takes alternating versions of its own subject in one commit', async () => {
+test('a schema table waits for the registry, and takes alternating versions of any subject in one commit', async () => {
   await withTables(1, async (fixture) => {
     const { schemas } = fixture.admin
     const framed = (id: number, ...body: number[]): Uint8Array =>
@@ -255,16 +255,14 @@ test('a schema table waits for the registry, and takes alternating versions of i
     await schemas.takeOver()
     await schemas.register('t-value', record('a'))
     await schemas.register('t-value', record('a', 'b'))
-    await schemas.register('secret-value', record('secret'))
+    await schemas.register('shop.Other', record('other'))
     await schemas.delete('t-value', { version: 1 })
     await schemas.undoTakeOver()
     await using producer = fixture.client.producer()
     const topic = fixture.client.topic('t', { value: serde.bytes })
-    for (const value of [framed(1, 2), framed(2, 4, 6), framed(1, 8), framed(3, 2)])
+    for (const value of [framed(1, 2), framed(2, 4, 6), framed(1, 8), framed(3, 2), framed(9, 2)])
       await producer.send(topic, { value })
-    await expect(fixture.act('flush', 't', 3000)).rejects.toThrow(
-      'The schemas of t-value cannot be read',
-    )
+    await expect(fixture.act('flush', 't', 3000)).rejects.toThrow('The schemas of t cannot be read')
     await schemas.takeOver()
     await fixture.act('flush')
     const rows = await fixture.rows()
@@ -272,9 +270,10 @@ test('a schema table waits for the registry, and takes alternating versions of i
       [1, null, false],
       [2, 3, false],
       [4, null, false],
+      [null, null, false],
       [null, null, true],
     ])
-    expect(rows[0]).not.toHaveProperty('secret')
+    expect(rows[3]).toHaveProperty('other', 1)
   })
 })
 

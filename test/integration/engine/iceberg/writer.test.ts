@@ -216,7 +216,7 @@ test('a rebuild makes a diverged table match the log, and its old files are dele
     const { uuid } = fixture.table().metadata
     await fixture.act('rebuild')
     expect(await fixture.flushed()).toEqual(await fixture.values())
-    expect(fixture.table().metadata.uuid).not.toBe(uuid)
+    expect(fixture.table().metadata.uuid).toBe(uuid)
     await fixture.alter(everySecond)
     await fixture.on.until(() => fixture.table().unreferenced().length === 0)
   })

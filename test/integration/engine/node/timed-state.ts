@@ -224,9 +224,9 @@ export const timedStates: Readonly<Record<string, TimedState>> = {
         await on.send(at, at + 1, name)
         await on.act('flush', name)
       }
-      const oldestAtMs = (): number | undefined => on.table(name).metadata.snapshots[0]?.atMs
-      const firstAtMs = oldestAtMs()
-      return () => oldestAtMs() === firstAtMs
+      const oldestId = (): number | undefined => on.table(name).metadata.snapshots[0]?.id
+      const firstId = oldestId()
+      return () => oldestId() === firstId
     },
   },
 }

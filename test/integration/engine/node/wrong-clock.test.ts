@@ -137,6 +137,30 @@ test.each([monthMs, -monthMs])(
   },
 )
 
+test('a table that is written while two clocks disagree gets no date in the future, and is dated once a third decides', async () => {
+  await withOneBroker(async (on) => {
+    await on.createTable([[1]], {}, 'old')
+    await on.act('flush', 'old')
+    on.on.cluster.stop(on.node(3), 'kill')
+    on.node(1).machine.wallSkewMs = monthMs
+    on.restart([1, 2])
+    await on.on.until(() => on.node(1).node?.status().broker?.state === 'running')
+    await on.createTable([[1]], {}, 'new')
+    const agesMs = async (): Promise<number[]> =>
+      Promise.all(
+        ['old', 'new'].map(async (name) => {
+          await on.send(0, 1, name)
+          await on.act('flush', name)
+          return on.on.cluster.clock.wallMs() - (on.table(name).metadata.snapshots[0]?.atMs ?? NaN)
+        }),
+      )
+    expect(Math.min(...(await agesMs()))).toBeGreaterThanOrEqual(0)
+    on.restart([3])
+    await on.on.sleep(10_000)
+    expect(Math.max(...(await agesMs()).map(Math.abs))).toBeLessThan(15_000)
+  })
+})
+
 test('the only controller deletes nothing when it starts a month ahead, before the other brokers', async () => {
   const options = { moreNodes: [['broker'], ['broker']] as const, settings: timedSettings }
   await onCluster(

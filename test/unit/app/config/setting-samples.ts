@@ -46,6 +46,9 @@ const ofStrings: Readonly<Record<string, Samples>> = {
     valid: ['http://[::1]:9000', 'https://s3.example/'],
     invalid: ['s3.example:9000', 'https://key@s3.example'],
   },
+  'sluice.iceberg.name': { valid: ['shop_orders'], invalid: ['shop.orders', 'Orders'] },
+  'sluice.iceberg.key.schema': { valid: ['{"type":"integer"}'], invalid: ['key.json'] },
+  'sluice.iceberg.value.schema': { valid: ['{"type":"integer"}'], invalid: ['value.json'] },
   'iceberg.warehouse.url': { valid: ['s3://bucket/tables'], invalid: ['bucket', 'gs://bucket'] },
   'remote.log.storage.url': {
     valid: ['s3://bucket/a/b/', 'file:///backups'],

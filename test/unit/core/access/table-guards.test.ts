@@ -27,6 +27,7 @@ test.each([
   ['load', guards.load, ['read']],
   ['flush', guards.alter, ['read']],
   ['resume', guards.alter, ['alter']],
+  ['erase', guards.alter, ['delete']],
   ['rebuild', guards.alter, ['delete']],
   ['delete', guards.alter, ['delete']],
 ])('%s needs a permission on the topic, also once it is deleted', (action, guard, expected) => {

@@ -91,7 +91,7 @@ describe('built-in columns', () => {
     expect(result).toMatchObject({ invalidCount: 1, lastInvalid: { partition: 0, offset: 0 } })
     const [row] = result.type === 'encoded' ? await rowsOf(result) : []
     expect(row).toMatchObject({ _kafka_error: expect.stringContaining(error) as string, ...raw })
-    expect(row).not.toHaveProperty('value')
+    expect(row?.['value']).toBe(row?.['_kafka_raw_value'] === '76' ? 'v' : undefined)
   })
 })
 
@@ -190,8 +190,8 @@ describe('a request', () => {
     expect(await parquetEncoder.encode(request)).toHaveProperty('schemaIds.length', 1000)
     const errors = (await rowsOf(await encodeAll(request))).map((row) => row['_kafka_error'])
     expect(errors.slice(1000)).toEqual([
-      'schema 1000 is not a version of the topic’s value subject',
-      'the value does not start with a schema ID',
+      'the registry has no schema 1000',
+      'the value does not start with a schema ID. For plain JSON, set sluice.iceberg.value.schema',
     ])
   })
 

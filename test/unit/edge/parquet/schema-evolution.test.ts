@@ -81,6 +81,7 @@ describe('schema evolution', () => {
       await tableOf('PROTOBUF', [version(''), [10, 0]], [version('int32 n = 1;'), [10, 2, 8, 7]]),
     ).toEqual({
       columns: 'e string; e_2 struct<n: int>',
+      warnings: [expect.stringContaining('e (string) and e_2 (struct)')],
       rows: [{ e: '{}' }, { e_2: { n: '7' } }],
     })
   })

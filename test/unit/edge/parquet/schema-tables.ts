@@ -2,6 +2,7 @@
 import { expect } from 'vitest'
 import { utf8 } from '../../../../src/base/bytes.ts'
 import { type SchemaType } from '../../../../src/core/api/schemas.ts'
+import { columnWarnings } from '../../../../src/core/iceberg/column-warnings.ts'
 import { builtInColumns, formatType } from '../../../../src/core/iceberg/schema.ts'
 import {
   batchOf,
@@ -19,7 +20,7 @@ export type Body = Uint8Array | readonly number[] | string
 export async function tableOf(
   type: SchemaType,
   ...versions: readonly (readonly [unknown, Body])[]
-): Promise<{ columns: string; rows: ShownRow[] }> {
+): Promise<{ columns: string; rows: ShownRow[]; warnings?: readonly string[] }> {
   const records = versions.map(([, body], at) => ({
     value: framed(
       at + 1,
@@ -31,14 +32,15 @@ export async function tableOf(
     type,
     text: type === 'PROTOBUF' ? `syntax = "proto3"; ${String(schema)}` : JSON.stringify(schema),
   }))
-  const table = await encodeAll(requestOf(batchOf(records), schemas))
+  const table = await encodeAll(requestOf(batchOf(records), schemas, { parsesText: true }))
   const rows = await rowsOf(table)
   for (const [at, row] of rows.entries())
     if ('_kafka_error' in row)
       expect(row['_kafka_raw_value']).toBe(Buffer.from(records[at]?.value ?? []).toString('hex'))
   const fields = table.schema.fields.slice(builtInColumns.length)
   const columns = fields.map(({ name, type: one }) => `${name} ${formatType(one)}`).join('; ')
-  return { columns, rows: rows.map(valueColumns) }
+  const warnings = columnWarnings(table.schema)
+  return { columns, rows: rows.map(valueColumns), ...(warnings.length > 0 && { warnings }) }
 }
 
 export const record = (fields: Record<string, unknown>, name = 'R'): object => ({

@@ -327,7 +327,9 @@ test.each(invalid.map((row) => [row[0], row[3], row] as const))(
   'a record in %s is kept as an invalid row: %s',
   async (_, error, [type, schema, body]) => {
     const { rows } = await tableOf(type, [schema, body])
-    expect(rows).toEqual([{ _kafka_error: expect.stringContaining(error) as string }])
+    // These two errors concern one field, so the others keep their defaults.
+    const others = /becomes JSON text|unknown field 9/.test(error) && { n: '0', s: '' }
+    expect(rows).toEqual([{ _kafka_error: expect.stringContaining(error) as string, ...others }])
   },
 )
 

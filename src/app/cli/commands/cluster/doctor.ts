@@ -59,7 +59,7 @@ async function diagnose(
   }
   if (group !== undefined) throw new CommandError('USAGE', '--group needs --no-loss TOPIC.')
   const { checkCluster } = await import('../../../doctor/check-cluster.ts')
-  const { checkTables } = await import('../../../doctor/check-tables.ts')
+  const { checkTables, withTableFindings } = await import('../../../doctor/check-tables.ts')
   const { checkStreams } = await import('../../../doctor/check-streams.ts')
   const [cluster, tables, streams] = await withClient(shell, async (client) =>
     Promise.all([
@@ -68,7 +68,7 @@ async function diagnose(
       checkStreams(client, probeTimeoutMs),
     ]),
   )
-  printFindings(shell, [...checkCluster(cluster), ...tables, ...streams])
+  printFindings(shell, [...withTableFindings(checkCluster(cluster), tables), ...streams])
 }
 
 async function noLoss(shell: Shell, topic: string, group: string | undefined): Promise<void> {

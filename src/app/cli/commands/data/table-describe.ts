@@ -50,7 +50,10 @@ async function describe(name: string, options: DescribeOptions, command: Command
       [await admin.tables.describe(name), await findCatalog(shell, admin, given)] as const,
   )
   const { location } = table.contents ?? {}
-  const snippets = location === undefined ? null : tableSnippets({ ...found, name, location })
+  const snippets =
+    location === undefined
+      ? null
+      : tableSnippets({ ...found, name: table.catalogName ?? name, location })
   const json = { ...table, catalogUrl: found.catalogUrl, snippets }
   if (engine !== undefined) {
     if (snippets === null) {
@@ -69,10 +72,11 @@ async function describe(name: string, options: DescribeOptions, command: Command
       [partition, nextOffset, endOffset, pause].map((cell) => String(cell ?? '-')),
     ),
   })
+  for (const warning of table.warnings ?? []) shell.printResult(undefined, `Warning: ${warning}`)
   if (snippets !== null)
     for (const each of queryEngines)
       shell.printResult(undefined, `\n${titles[each]}:\n${snippets[each]}`)
-  for (const note of tableNotes(table)) shell.note(note)
+  for (const note of tableNotes({ ...table, warnings: [] })) shell.note(note)
 }
 
 function factsOf(
@@ -97,6 +101,7 @@ function factsOf(
     ['Files', `${fileCount}, ${formatBytes(sizeBytes)}, in ${counted(snapshotCount, 'snapshot')}`],
     ['Last commit', committedAtMs === undefined ? '-' : new Date(committedAtMs).toISOString()],
     ['Location', contents.location],
+    ['Metadata', contents.metadataLocation],
     ['Catalog', catalogUrl],
   ]
 }

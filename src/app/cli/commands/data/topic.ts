@@ -315,9 +315,16 @@ async function removeRecords(
         ? []
         : [`This deletes up to ${counted(recordCount, 'record')} of topic ${name}.`]
     }
-    return new DeletionGuard(shell, options).run(describeLoss, async () =>
+    const result = await new DeletionGuard(shell, options).run(describeLoss, async () =>
       client.admin.deleteRecords(name, deletions),
     )
+    // The note must not fail or delay a deletion that has succeeded.
+    const tables = await client.admin.tables.list({ timeoutMs: 2000 }).catch(() => [])
+    if (tables.some((table) => table.name === name))
+      shell.note(
+        `The Iceberg table ${name} keeps the rows of these records. To remove them, see: sluice table erase --help`,
+      )
+    return result
   })
   await shell.printTable(
     { name, partitions: deleted },
