@@ -160,13 +160,15 @@ export class Reconciler {
         ...(partitionCount !== undefined && { partitionCount }),
         ...(replicationFactor !== undefined && { replicationFactor }),
       }
-      const response =
+      const response: Apis['create-partitions']['response'] =
         change.type === 'create-topic'
           ? await this.#request('create-topics', { topics: [topic], validateOnly })
           : await this.#request('create-partitions', {
               topics: [{ name, partitionCount: present(partitionCount, 'the new count') }],
               validateOnly,
             })
+      for (const warning of response.warnings ?? [])
+        this.#client.connection().ignored.warnAmbiguous(warning)
       return response.topics[0]?.error
     }
     if (validateOnly) {

@@ -17,6 +17,7 @@ export { type RelatedTopic, type TopicDependents } from '../../core/ownership/to
 export { type Admin } from '../../engine/client/admin/admin.ts'
 export {
   type CreatedTopic,
+  type CreatePartitionsOptions,
   type DeletedPartition,
   type DeleteTopicOptions,
   type ElectedPartition,
@@ -189,6 +190,8 @@ export {
   type JobInfo,
   type JobListOptions,
   type JobOptions,
+  type RetriedJob,
+  type RetryJobOptions,
   type JobState,
 } from '../../engine/client/queue/admin/job-types.ts'
 export { type ScheduledBacklog } from '../../engine/client/queue/schedules/scheduled-backlog.ts'

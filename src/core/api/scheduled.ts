@@ -264,6 +264,8 @@ export const changeScheduled = {
      * response has a result for some of those windows, and the caller repeats the request until it has none.
      */
     releases: nonEmptyList(jobRange),
+    /** With `releases`: nothing is released if a share group other than this one reads the topic. */
+    soleGroupId: optional(text),
   }),
   /** Results for a non-empty prefix of `ids`. The caller sends another request for the rest. */
   response: shape({ changes: list(scheduledChange) }),

@@ -3,6 +3,7 @@
  * names its queue. Workers write them (`engine/client/queue/worker/retry-topic.ts`), and a purge checks them.
  */
 import { utf8 } from '../../base/bytes.ts'
+import { crc32c } from '../../base/crc32c.ts'
 import { type RecordHeader } from './batch-writer.ts'
 
 /** The queue that wrote a retry record. */
@@ -25,6 +26,11 @@ const ownerHeaderName = 'sluice-retry-queue'
 const ownerPattern = /^([^\s/]+)(?:\/(\S+))? (\S+) (.+)$/s
 /** Keeps a listing of scheduled records small, whatever headers a producer has written. */
 const queueLengthMax = 1024
+
+/** The deduplication ID of a job's scheduled retry record, by which that is found. A group ID can be too long for one. */
+export function retryNameOf(recordId: string, group: string): string {
+  return `${recordId} ${crc32c(utf8(group))}`
+}
 
 export function ownerHeaderOf({ retryTopicId, topicId, topic, group }: RetryOwner): RecordHeader {
   const ids = topicId === undefined ? retryTopicId : `${retryTopicId}/${topicId}`

@@ -143,6 +143,7 @@ export function createSchedules(
     leaderCalls: deps.leaderCalls,
     isJobFinished,
     mayBeUnfinished: deps.jobRetention.mayBeUnfinished,
+    shareGroupsOf: async (topicId) => deps.jobRetention.backlogs.groupsOf(topicId),
     listVersions: async (subject, deadlineAtMs) =>
       deps.schemas.handle('list-schemas', { subject }, { deadlineAtMs }),
   })

@@ -1,4 +1,5 @@
 /** The broker components on which scheduled delivery depends. `engine/broker` provides them. */
+import { type TopicId } from '../../base/id.ts'
 import { type Authorizer } from '../../core/access/authorizer.ts'
 import { type Outcome } from '../../core/api/error-code.ts'
 import { type SubjectVersion } from '../../core/api/schemas.ts'
@@ -25,6 +26,8 @@ export interface ScheduleDeps {
   /** Queries a share group's coordinator. It fails if the group does not exist. */
   readonly isJobFinished: (job: JobLocation, deadlineAtMs: number) => Promise<Outcome<boolean>>
   readonly mayBeUnfinished: MayBeUnfinished
+  /** Queries the share coordinators for the groups that read a topic. */
+  readonly shareGroupsOf: (topicId: TopicId) => Promise<readonly string[]>
   /** Queries the schema registry for the versions of a subject that are not deleted. */
   readonly listVersions: (
     subject: string,

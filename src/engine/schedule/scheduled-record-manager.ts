@@ -208,7 +208,7 @@ export class ScheduledRecordManager {
   }
 
   async #release(
-    { partition, topic = '', releases = [] }: ChangeScheduledRequest,
+    { partition, topic = '', releases = [], soleGroupId }: ChangeScheduledRequest,
     context: RequestContext,
   ): Promise<Outcome<ChangeScheduledResponse>> {
     if (releases.length > scheduledCountMax)
@@ -228,6 +228,8 @@ export class ScheduledRecordManager {
     if (!ids.ok) return ids
     if (ids.value === undefined) return reject('NOT_READY', `a delivery to ${topic} is in flight`)
     if (ids.value.length === 0) return { ok: true, value: { changes: [] } }
+    const groupIds = soleGroupId === undefined ? [] : await this.#deps.shareGroupsOf(topicId)
+    if (groupIds.some((id) => id !== soleGroupId)) return { ok: true, value: { changes: [] } }
     return dispatcher.change(windowRelease(ids.value, context), context.deadlineAtMs)
   }
 

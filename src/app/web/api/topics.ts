@@ -79,9 +79,13 @@ export const topicHandlers = {
   'POST /topics/{topic}/partitions': async ({ access, name, input: { partitions } }) => {
     const before = (await topicOf(access, name)).partitions.length
     const request = { topics: [{ name, partitionCount: partitions }], validateOnly: true }
-    throwFirstError(unwrap(await access.request('create-partitions', request)).topics)
+    const { topics, warnings = [] } = unwrap(await access.request('create-partitions', request))
+    throwFirstError(topics)
     return {
-      summary: `Increases ${name} from ${before} to ${partitions} partitions. This cannot be undone, and existing keys may map to different partitions.`,
+      summary: [
+        `Increases ${name} from ${before} to ${partitions} partitions. This cannot be undone, and existing keys may map to different partitions.`,
+        ...warnings,
+      ].join(' '),
       command: commandLine('topic alter', [name], { partitions }),
       run: withoutResult(async () => access.client().admin.createPartitions(name, partitions)),
     }

@@ -21,7 +21,14 @@ import {
   noBytes,
   type StatusRecord,
 } from './job-records.ts'
-import { type GroupJobs, isPinned, jobKey, type JobTable, statusBytes } from './job-table.ts'
+import {
+  type GroupJobs,
+  isPinned,
+  jobKey,
+  type JobTable,
+  statusBytes,
+  hasMoved,
+} from './job-table.ts'
 
 export interface JobContext {
   readonly wallMs: number
@@ -287,19 +294,26 @@ function evict(source: JobSource, draft: JobDraft, context: JobContext): void {
   }
 }
 
-/** Finished jobs go first. Last are those that continue in another record, to which their statuses lead. */
+/**
+ * The oldest statuses go first, but those of unfinished jobs last. A job that is still in its partition stays known
+ * without its status, so such statuses may not crowd out the newest results.
+ */
 function* evictionOrder(
   table: JobTable,
   group: Readonly<GroupJobs>,
   reader: JobReader,
 ): Generator<Required<StatusRecord>> {
-  const unfinished: Required<StatusRecord>[] = []
+  const spared: Required<StatusRecord>[] = []
+  let spareBytes = group.bytes / 4
   for (const record of group.statuses.values()) {
-    if (!table.isCurrent(record)) yield record
-    else if (reader.isUnfinished(record)) unfinished.push(record)
-    else if (!isPinned(record.status)) yield record
+    const { status } = record
+    if (isPinned(status) && table.isCurrent(record)) continue
+    const isUnfinished = table.isCurrent(record) && reader.isUnfinished(record)
+    if (isUnfinished && !hasMoved(status)) spareBytes -= statusBytes(status)
+    if (isUnfinished && (hasMoved(status) || spareBytes > 0)) spared.push(record)
+    else yield record
   }
-  const rankOf = ({ status }: Required<StatusRecord>): number =>
-    status.outcome === 'retried' ? 2 : Math.sign(status.retryAtMs)
-  yield* unfinished.sort((left, right) => rankOf(left) - rankOf(right))
+  yield* spared.sort(
+    (left, right) => Number(hasMoved(left.status)) - Number(hasMoved(right.status)),
+  )
 }

@@ -18,7 +18,7 @@ import {
 import { type PartitionId } from '../../replica/fetch-session.ts'
 import { decodeShare, type SavedRange, type SavedShare } from '../../replica/share/saved-share.ts'
 import { type JobPosition, type JobStatus } from './job-records.ts'
-import { type JobTable, isPinned } from './job-table.ts'
+import { type JobTable, isPinned, hasMoved } from './job-table.ts'
 import { type StoredRecord } from './share-state-machine.ts'
 
 /** The part of the share coordinator's state machine that jobs depend on. */
@@ -109,10 +109,7 @@ export class JobReader {
   /** The unfinished jobs that continue in another record. */
   movedJobs(): readonly JobPosition[] {
     const statuses = [...(this.#source.jobs.groups.get(this.#groupId)?.statuses.values() ?? [])]
-    return statuses.filter(
-      (one) =>
-        (one.status.retryAtMs > 0 || one.status.outcome === 'retried') && this.isUnfinished(one),
-    )
+    return statuses.filter((one) => hasMoved(one.status) && this.isUnfinished(one))
   }
 
   /** The unfinished jobs below the offsets that a request names. */

@@ -100,3 +100,8 @@ export function statusBytes({ lastError, resultError, progress, result }: JobSta
 export function isPinned({ outcome, retryAtMs }: JobStatus): boolean {
   return outcome === 'cancelled' && retryAtMs > 0
 }
+
+/** Whether the job has left its record for another: one of the retry topic, or its successor. */
+export function hasMoved({ outcome, retryAtMs }: JobStatus): boolean {
+  return outcome === 'retried' || retryAtMs > 0
+}

@@ -48,6 +48,12 @@ export class ShareBacklogs {
     await this.#reads.run()
   }
 
+  /** The groups that read a topic now. */
+  async groupsOf(topicId: TopicId): Promise<readonly string[]> {
+    await this.refresh()
+    return [...(this.#byTopic.get(topicId)?.keys() ?? [])]
+  }
+
   /** Whether a group has read any topic. */
   hasGroup(groupId: string): boolean {
     return [...this.#byTopic.values()].some((groups) => groups.has(groupId))

@@ -51,7 +51,7 @@ const writes: Readonly<Record<string, Signature>> = {
     'ifNotExists',
     'validateOnly',
   ],
-  createPartitions: [2],
+  createPartitions: [2, 'force'],
   updateFeatures: [1, 'mayLower'],
   alterConfig: [2],
   moveReplica: [1],

@@ -223,3 +223,9 @@ export function configStrings(
     }),
   )
 }
+
+/** Options of `createPartitions`. */
+export interface CreatePartitionsOptions extends CallOptions {
+  /** Adds the partitions although a queue with `sluice.share.key.strict` has unfinished jobs. Default `false`. */
+  readonly force?: boolean | undefined
+}

@@ -33,6 +33,7 @@ import {
   type TopicSummary,
   type VoterOptions,
   voterRequest,
+  type CreatePartitionsOptions,
 } from './admin-types.ts'
 import { requestAnyBroker } from '../cluster/request-any-broker.ts'
 import { retryUntilDone } from '../cluster/request-leaders.ts'
@@ -201,15 +202,18 @@ export class Admin {
     throwItemError(value.topics[0]?.error)
   }
 
-  /** Increases a topic's partition count. Keys may then map to other partitions. `INVALID_PARTITIONS`. */
+  /** Increases a topic's partition count. Keys may then map to other partitions. `INVALID_PARTITIONS`, `POLICY_VIOLATION`. */
   async createPartitions(
     topic: NamedTopic,
     partitionCount: number,
-    options: CallOptions = {},
+    options: CreatePartitionsOptions = {},
   ): Promise<void> {
     const request = { topics: [{ name: nameOf(topic), partitionCount }], validateOnly: false }
-    const value = await this.#request('create-partitions', request, options)
+    const force = options.force === true && { force: options.force }
+    const value = await this.#request('create-partitions', { ...request, ...force }, options)
     throwItemError(value.topics[0]?.error)
+    for (const warning of value.warnings ?? []) this.#cluster.ignored.warnAmbiguous(warning)
+    this.#cluster.refreshSoon()
   }
 
   /** Returns the effective configuration of a topic, a broker or the cluster, with the source of each value. */

@@ -18,6 +18,7 @@ import { type TopicPartition } from '../consumer/consumer.ts'
 import { SluiceError } from '../errors.ts'
 import { throwItemError } from '../cluster/lost-response.ts'
 import { checkSelector } from '../option-checks.ts'
+import { warnOfKeptLimits } from '../queue/admin/queue-limit-configs.ts'
 import { type CallOptions } from '../records.ts'
 import { type NamedTopic, nameOf } from '../topic-handle.ts'
 import { retryUnknownTopic } from '../cluster/topic-lookup.ts'
@@ -266,6 +267,7 @@ export class GroupAdmin {
     // After a lost response, `GROUP_ID_NOT_FOUND` means that the earlier attempt deleted the group.
     if (error?.code !== 'GROUP_ID_NOT_FOUND' || !coordinator.mayHaveHappened())
       throwItemError(error)
+    await warnOfKeptLimits(this.#deps.cluster, group, this.#deadline(options))
   }
 
   /** Deletes a group's offsets for a topic. `GROUP_SUBSCRIBED_TO_TOPIC` while a member subscribes to it. */

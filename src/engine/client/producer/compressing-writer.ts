@@ -5,13 +5,13 @@
 import { producerDefaults } from '../../../core/config/client-defaults.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
 import { SluiceError } from '../errors.ts'
-import { type ProducerRecord } from '../records.ts'
+import { type ProducerRecord, type SendResult } from '../records.ts'
 import { Producer } from './producer.ts'
 
 type Send = (
   topic: string,
   record: ProducerRecord<Uint8Array, Uint8Array | undefined>,
-) => Promise<unknown>
+) => Promise<SendResult>
 
 /** Sends with `producer`, and again with gzip, which every host has, if the record is rejected as too large. */
 export function compressingWriter(

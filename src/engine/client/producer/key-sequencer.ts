@@ -5,6 +5,7 @@
  */
 import { crc32c } from '../../../base/crc32c.ts'
 import { RecentMap } from '../../../base/recent-map.ts'
+import { retryHeaderName } from '../../../core/record/retry-headers.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
 import { SluiceError, sluiceErrorOf } from '../errors.ts'
 import { type FullProducerOptions } from '../records.ts'
@@ -83,8 +84,10 @@ export class KeySequencer {
   /** Like `deps.append`, but it may keep a copy of the record and append that later. */
   accept(record: RoutedRecord): boolean {
     const { append, options } = this.#deps
-    const { key, due } = record.input
-    if (key === undefined) return append(record)
+    const { key, due, headers } = record.input
+    // A queue that uses its retry topic has no order.
+    if (key === undefined || headers.some((header) => header.name === retryHeaderName))
+      return append(record)
     // Two keys with one checksum merely wait for each other.
     const name = `${crc32c(key)} ${record.topic.name}`
     const id = due?.deduplication?.id

@@ -83,6 +83,7 @@ export function addCommand(program: Command): void {
     .command('alter <name>')
     .description('Add partitions or change settings')
     .option('--partitions <n>', 'new total number of partitions')
+    .option('--force', 'add partitions although an ordered queue has unfinished jobs')
     .option('--config <key=value>', 'topic setting (repeatable)', collect)
     .option(...yesOption)
     .action(alter)
@@ -240,11 +241,11 @@ function topicJson(topic: TopicDetail, options: DescribeOptions): PrintedTopic {
 
 async function alter(
   name: string,
-  options: GuardOptions & { partitions?: string; config?: readonly string[] },
+  options: GuardOptions & { partitions?: string; config?: readonly string[]; force?: boolean },
   command: Command,
 ): Promise<void> {
   const shell = Shell.of(command)
-  const { partitions, config = [] } = options
+  const { partitions, config = [], force } = options
   if (partitions === undefined && config.length === 0)
     throw new CommandError('USAGE', 'Specify what to change: --partitions N or --config key=value.')
   const settings = Object.fromEntries(config.map(parseKeyValue))
@@ -256,7 +257,7 @@ async function alter(
       await new DeletionGuard(shell, options).alterConfig(client, { type: 'topic', name }, settings)
     printConfigWarnings(shell, 'topic', settings)
     if (partitionCount === undefined) return
-    await admin.createPartitions(name, partitionCount)
+    await admin.createPartitions(name, partitionCount, { force })
     for (const effect of await explainAddedPartitions(client, name)) shell.note(effect)
     await noteOfflineReplicas(shell, client, name)
   })

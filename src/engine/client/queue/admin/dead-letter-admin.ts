@@ -3,13 +3,12 @@
  * topic can have. These are scheduled records that could not be delivered to it, which the cluster keeps, and its own
  * records if it is the dead-letter topic of a group or Streams application (`dead-letter-topic.ts`).
  */
+import { groupBy } from '../../../../base/group-by.ts'
 import { type ScheduledEntry, scheduleIdOf } from '../../../../core/api/scheduled.ts'
 import { producerDefaults } from '../../../../core/config/client-defaults.ts'
-import { existingTopic } from '../../cluster/request-any-broker.ts'
 import { type ClusterView } from '../../cluster/cluster-view.ts'
 import { type DeadLetterSelector, ListSnapshot, selectorOf } from './dead-letter-selection.ts'
 import { readOriginal } from './dead-letter-original.ts'
-import { SluiceError } from '../../errors.ts'
 import {
   type DeadLetterAction,
   DeadLetterTopic,
@@ -22,6 +21,7 @@ import { type CallOptions } from '../../records.ts'
 import { type ScheduledClient } from '../schedules/scheduled-admin.ts'
 import { nameOf, type NamedTopic } from '../../topic-handle.ts'
 import { deadlineOf, type Deadline } from '../../cluster/deadline.ts'
+import { requeue, type DeadRecord } from './requeue.ts'
 
 export { type DeadLetterSelector } from './dead-letter-selection.ts'
 
@@ -203,7 +203,7 @@ export class DeadLetterAdmin {
         incompleteCount += incomplete.length - recoveredCount
         const topic = selected[0]?.topic
         if (topic === undefined) continue
-        const records = selected.map(({ stored }) => stored)
+        const records = selected.map(({ stored }) => ({ ...stored, ...stored.record.raw() }))
         await topic.prepare()
         if (action === 'retry') await this.#republish(producer, { topic, records }, options)
         else await topic.markHandled(producer, 'delete', records)
@@ -249,16 +249,11 @@ export class DeadLetterAdmin {
       const original = await readOriginal(deps, stored)
       if (original === undefined) continue
       await topic.prepare()
-      const record = { ...original.raw(), headers: original.headers, partition: stored.partition }
-      await this.#writer(producer, options).send(stored.topic, record)
-      await topic.markHandled(producer, 'retry', [stored])
+      const records = [{ ...stored, ...original.raw(), headers: original.headers }]
+      await this.#republish(producer, { topic, records }, options)
       count += 1
     }
     return count
-  }
-
-  #writer(producer: Producer, options: CallOptions): ReturnType<typeof compressingWriter> {
-    return compressingWriter(this.#cluster, producer, options.timeoutMs ?? this.#timeoutMs)
   }
 
   /** Writes records back to their source topics, and marks the written ones as handled even if others failed. */
@@ -267,26 +262,24 @@ export class DeadLetterAdmin {
     {
       topic,
       records,
-    }: { readonly topic: DeadLetterTopic; readonly records: readonly StoredDeadLetter[] },
+    }: {
+      readonly topic: DeadLetterTopic
+      readonly records: readonly (StoredDeadLetter & DeadRecord)[]
+    },
     options: CallOptions,
   ): Promise<void> {
-    const partitionCounts = new Map<string, number>()
-    for (const name of new Set(records.map((deadLetter) => deadLetter.topic))) {
-      const origin = await existingTopic(this.#cluster, name, this.#deadline(options))
-      const message = `the source topic ${name} no longer exists: create it, or delete its dead-letter records`
-      if (origin === undefined) throw new SluiceError('UNKNOWN_TOPIC_OR_PARTITION', message)
-      partitionCounts.set(name, origin.partitions.length)
-    }
-    const writer = this.#writer(producer, options)
-    const sent = records.map(async ({ record, topic: to, partition, headers }) => {
-      const partitionExists = partition < (partitionCounts.get(to) ?? 0)
-      const { key, value } = record.raw()
-      return writer.send(to, { key, value, headers, ...(partitionExists && { partition }) })
-    })
-    const outcomes = await Promise.allSettled(sent)
-    const written = records.filter((_, index) => outcomes[index]?.status === 'fulfilled')
-    await topic.markHandled(producer, 'retry', written)
-    await Promise.all(sent)
+    const cluster = this.#cluster
+    const writer = compressingWriter(cluster, producer, options.timeoutMs ?? this.#timeoutMs)
+    const deadline = (): Deadline => this.#deadline(options)
+    let failure: PromiseRejectedResult | undefined
+    for (const [source, ofSource] of groupBy(records, (one) => one.topic))
+      for (const [group, own] of groupBy(ofSource, (one) => one.group)) {
+        const outcomes = await requeue({ cluster, writer, deadline, topic: source, group }, own)
+        const written = own.filter((_, index) => outcomes[index]?.status === 'fulfilled')
+        await topic.markHandled(producer, 'retry', written)
+        failure ??= outcomes.find((outcome) => outcome.status === 'rejected')
+      }
+    if (failure !== undefined) throw failure.reason
   }
 
   async *#pages(

@@ -14,10 +14,19 @@ import { type TopicReadDeps } from '../../admin/read-topic.ts'
  * may have its offset, so a dead-letter record without a checksum has no known original.
  */
 export async function readOriginal(
-  { cluster, deadline }: TopicReadDeps,
-  { topic, partition, offset, checksum }: StoredDeadLetter,
+  deps: TopicReadDeps,
+  stored: StoredDeadLetter,
 ): Promise<StoredDeadLetter['record'] | undefined> {
-  if (checksum === undefined || !Number.isSafeInteger(offset) || offset < 0) return undefined
+  const record = stored.checksum === undefined ? undefined : await readRecordAt(deps, stored)
+  return record && contentChecksum(record.raw()) === stored.checksum ? record : undefined
+}
+
+/** Returns undefined if the record is gone or the caller may not read it. */
+export async function readRecordAt(
+  { cluster, deadline }: TopicReadDeps,
+  { topic, partition, offset }: Pick<StoredDeadLetter, 'topic' | 'partition' | 'offset'>,
+): Promise<StoredDeadLetter['record'] | undefined> {
+  if (!Number.isSafeInteger(offset) || offset < 0) return undefined
   const options = { ...consumerDefaults, isolation: 'uncommitted', outOfRange: 'fail' } as const
   const consumer = new Consumer(cluster, options, 'inspect')
   try {
@@ -32,7 +41,7 @@ export async function readOriginal(
     const ending = { clock, what: `reading ${topic}`, outcome: 'refused' } as const
     const next = await withDeadline(records.next(), deadline(), ending)
     if (next.done === true || next.value.offset !== offset) return undefined
-    return contentChecksum(next.value.raw()) === checksum ? next.value : undefined
+    return next.value
   } catch (cause) {
     const isGone = cause instanceof SluiceError && cause.code === 'OFFSET_OUT_OF_RANGE'
     if (isGone || isAuthorizationError(cause)) return undefined

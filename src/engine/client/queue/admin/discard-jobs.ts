@@ -1,8 +1,9 @@
-/** Makes partition leaders discard records for one share group, whether or not its workers are running. */
+/** Makes partition leaders discard or retry records for one share group, whether or not its workers are running. */
+import { groupBy } from '../../../../base/group-by.ts'
 import { offset } from '../../../../base/id.ts'
 import { type Outcome, reject } from '../../../../core/api/error-code.ts'
 import { type JobReport } from '../../../../core/api/jobs.ts'
-import { type OffsetRange } from '../../../../core/api/share-groups.ts'
+import { type OffsetRange, type Acknowledgement } from '../../../../core/api/share-groups.ts'
 import { keepAlive } from '../../../runtime/background.ts'
 import { type ClusterView } from '../../cluster/cluster-view.ts'
 import { type Deadline, remainingMs } from '../../cluster/deadline.ts'
@@ -14,11 +15,15 @@ import {
 } from '../../cluster/request-leaders.ts'
 
 /** The offsets from `first` to `last` of one partition, which must be below its high watermark. */
-interface Discard extends PartitionQuery {
+interface JobSpan extends PartitionQuery {
   readonly first: number
   readonly last: number
-  /** Makes it the cancellation of one job instead of a purge. */
+  /** Makes a discard the cancellation of one job instead of a purge. */
   readonly report?: JobReport
+}
+
+interface PartitionAcks extends PartitionQuery {
+  readonly acks: readonly Acknowledgement[]
 }
 
 /** Time for a leader to claim the share state and to save it. */
@@ -32,21 +37,47 @@ const attemptMsMax = 9000
 export async function discardJobs(
   cluster: ClusterView,
   groupId: string,
-  discards: readonly Discard[],
+  discards: readonly JobSpan[],
   deadline: Deadline,
 ): Promise<readonly (readonly OffsetRange[])[]> {
-  const send: SendToLeader<Discard, readonly OffsetRange[]> = async (leader, queries) => {
-    const partitions = queries.map(({ topicIdPartition, first, last, report }) => ({
+  const entries = discards.map((one) => ({ ...one, acks: [ackOf('discard', one)] }))
+  return acknowledge(cluster, groupId, entries, deadline)
+}
+
+/**
+ * Ends the backoffs of records, or links dead jobs to the successors in their reports. Returns whether all records were
+ * unfinished. Rejects like `discardJobs`, below `metadata.version` 9.
+ */
+export async function retryJobs(
+  cluster: ClusterView,
+  groupId: string,
+  retries: readonly JobSpan[],
+  deadline: Deadline,
+): Promise<boolean> {
+  const entries = [...groupBy(retries, ({ topic }) => topic)].flatMap(([topic, own]) =>
+    Array.from(
+      groupBy(own, (one) => one.partition),
+      ([partition, same]) => ({ topic, partition, acks: same.map((one) => ackOf('retry', one)) }),
+    ),
+  )
+  return (await acknowledge(cluster, groupId, entries, deadline)).flat().length === 0
+}
+
+function ackOf(type: Acknowledgement['type'], { first, last, report }: JobSpan): Acknowledgement {
+  return { first: offset(first), last: offset(last), type, ...(report && { report }) }
+}
+
+async function acknowledge(
+  cluster: ClusterView,
+  groupId: string,
+  entries: readonly PartitionAcks[],
+  deadline: Deadline,
+): Promise<readonly (readonly OffsetRange[])[]> {
+  const send: SendToLeader<PartitionAcks, readonly OffsetRange[]> = async (leader, queries) => {
+    const partitions = queries.map(({ topicIdPartition, acks }) => ({
       ...topicIdPartition,
       from: 'earliest' as const,
-      acknowledgements: [
-        {
-          first: offset(first),
-          last: offset(last),
-          type: 'discard' as const,
-          ...(report && { report }),
-        },
-      ],
+      acknowledgements: acks,
     }))
     const request = {
       groupId,
@@ -69,16 +100,16 @@ export async function discardJobs(
     })
     return { ok: true, value }
   }
-  const topics = new Set(discards.map(({ topic }) => topic))
+  const topics = new Set(entries.map(({ topic }) => topic))
   for (const topic of topics) cluster.use(topic, 'inspect')
   // A share fetch is a background request, which alone would let the process exit.
   const keepAliveTimer = keepAlive(cluster.ports.clock)
   try {
     await cluster.refreshUntilReached(deadline)
-    const results = await retryUntilDone(cluster, discards, deadline, async (pending) =>
+    const results = await retryUntilDone(cluster, entries, deadline, async (pending) =>
       requestLeaders(cluster, pending, { send, onFault: 'BROKER_NOT_AVAILABLE' }),
     )
-    return discards.map((discard) => results.get(discard) ?? [])
+    return entries.map((entry) => results.get(entry) ?? [])
   } finally {
     keepAliveTimer?.cancel()
     for (const topic of topics) cluster.release(topic, 'inspect')

@@ -1,4 +1,4 @@
-/** Implements the calls of `admin.queues` that find, list, cancel and await individual jobs. */
+/** Implements the calls of `admin.queues` that find, list, cancel, retry and await individual jobs. */
 import { receiptKey } from '../../../../core/config/settings/schedule-settings.ts'
 import { sleep } from '../../../runtime/sleep.ts'
 import { checkDeadline, type Deadline, deadlineOf, remainingMs } from '../../cluster/deadline.ts'
@@ -25,15 +25,19 @@ import {
   type JobState,
   type GetJobOptions,
   type JobCounts,
+  type RetriedJob,
+  type RetryJobOptions,
 } from './job-types.ts'
 import { allowsNewGroup, requireShareGroup } from './require-share-group.ts'
 import { ScheduledAdmin } from '../schedules/scheduled-admin.ts'
 import { type JobAdminDeps, JobLister, loggedInfo } from './job-lister.ts'
+import { retryJob } from './retry-job.ts'
 
 /** The options of the calls about one job, besides `group`. */
 const optionNames: Readonly<Record<string, readonly string[]>> = {
   getJob: ['wholeRecord'],
-  cancelJob: ['allowNewGroup'],
+  cancelJob: ['allowNewGroup', 'releaseDeduplicationId'],
+  retryJob: ['deadLetter', 'retryTopic'],
 }
 /** A caller polls at a fifth of the time that it has waited, within these limits. */
 const pollMs = { min: 2, max: 500 }
@@ -87,7 +91,35 @@ export class JobAdmin {
       return { isCancelled: false, state }
     const use = { option: 'group', group: query.group, allowsNew: () => allowsNew }
     await requireShareGroup(this.#deps.cluster, use, query.deadline)
-    return this.#cancelLogged(job, query)
+    const cancelled = await this.#cancelLogged(job, query)
+    const { partition, offset: at } = job.position
+    if (cancelled.isCancelled && options.releaseDeduplicationId !== false)
+      await this.#deps.scheduledClient.releaseWindows(
+        {
+          topic: job.topic,
+          ...(options.releaseDeduplicationId !== true && { soleGroupId: query.group }),
+        },
+        [{ partition, first: at, last: at }],
+        this.#finder.callOf(query.deadline),
+      )
+    return cancelled
+  }
+
+  async retry(topic: NamedTopic, id: string, options: RetryJobOptions): Promise<RetriedJob> {
+    const query = this.#queryOf('retryJob', topic, id, options)
+    const job = await this.#finder.find(query)
+    const state = job && (await this.#infoOf(job, query))?.state
+    if (job === undefined || (state !== 'scheduled' && state !== 'retrying' && state !== 'dead'))
+      return { isRetried: false, state }
+    const { cluster, scheduledClient } = this.#deps
+    const [scheduled, call] = [
+      new ScheduledAdmin(scheduledClient),
+      this.#finder.callOf(query.deadline),
+    ]
+    return {
+      isRetried: await retryJob(job, { ...query, cluster, scheduled, call, options }),
+      state,
+    }
   }
 
   async waitForResult(topic: NamedTopic, id: string, options: JobOptions): Promise<unknown> {
@@ -121,6 +153,12 @@ export class JobAdmin {
   async #cancelLogged(job: LoggedJob, query: JobQuery): Promise<CancelledJob> {
     const { cluster } = this.#deps
     const { id, group, deadline } = query
+    const scheduled = new ScheduledAdmin(this.#deps.scheduledClient)
+    if (
+      job.scheduledRetry &&
+      (await scheduled.cancel(job.scheduledRetry, this.#finder.callOf(deadline)))
+    )
+      return { isCancelled: true, state: 'retrying' }
     const { partition, offset: at } = job.position
     const discard = { topic: job.topic, partition, first: at, last: at, report: {} }
     await discardJobs(cluster, group, [discard], deadline)

@@ -1,22 +1,24 @@
 /**
  * Resolves a job ID to where the job is. An ID is either a position in a log, or the `scheduleId` of a delayed job,
- * which leads to a position once the job is delivered. The job may be in any priority level of its queue.
+ * which leads to a position once the job is delivered. The job may be in any priority level of its queue. An ID
+ * follows its job to the record that has replaced it, or in which it is retried after it was dead.
  */
 import { offset, partitionIndex, type TopicId } from '../../../../base/id.ts'
 import { RecentMap } from '../../../../base/recent-map.ts'
-import { type JobDescription } from '../../../../core/api/jobs.ts'
+import { type JobDescription, successorsMax } from '../../../../core/api/jobs.ts'
 import { type ScheduledOutcome, scheduleIdOf } from '../../../../core/api/scheduled.ts'
 import { type JobPosition } from '../../../../core/coordinator/share/job-records.ts'
-import { priorityParentOf } from '../../../../core/ownership/names.ts'
-import { parseRecordId } from '../../../../core/record/record-id.ts'
+import { priorityParentOf, defaultRetryTopic } from '../../../../core/ownership/names.ts'
+import { parseRecordId, recordIdOf } from '../../../../core/record/record-id.ts'
+import { retryNameOf } from '../../../../core/record/retry-headers.ts'
 import { type ClusterView } from '../../cluster/cluster-view.ts'
 import { type Deadline, remainingMs } from '../../cluster/deadline.ts'
 import { existingTopic } from '../../cluster/request-any-broker.ts'
 import { SluiceError } from '../../errors.ts'
 import { topicsById } from '../../group/topics-by-id.ts'
 import { type CallOptions } from '../../records.ts'
-import { JobLookups } from './job-lookups.ts'
-import { type ScheduledClient } from '../schedules/scheduled-admin.ts'
+import { JobLookups, isLookupUnavailable } from './job-lookups.ts'
+import { type ScheduledClient, type DeduplicatedRecord } from '../schedules/scheduled-admin.ts'
 import { isJobId } from '../../../../core/record/job-id-header.ts'
 
 export interface JobQuery {
@@ -34,6 +36,8 @@ export interface LoggedJob {
   readonly topic: string
   readonly position: JobPosition
   readonly description: JobDescription
+  /** Set if the job's status was evicted, so that only its scheduled retry record remains. */
+  readonly scheduledRetry?: DeduplicatedRecord
 }
 
 /** A delayed job that has not reached its topic. `scheduleId` is the original's if the job was a duplicate. */
@@ -93,7 +97,37 @@ export class JobFinder {
   async refresh(job: FoundJob, query: JobQuery): Promise<FoundJob | undefined> {
     if (job.type === 'delayed') return this.find({ ...query, topic: job.topic, id: job.scheduleId })
     const description = await this.#lookups.describe(query.group, job.position, query.deadline)
-    return { ...job, description }
+    return this.#follow(
+      { type: 'logged', topic: job.topic, position: job.position, description },
+      query,
+    )
+  }
+
+  async #follow(job: LoggedJob, { group, deadline }: JobQuery): Promise<LoggedJob> {
+    let { position, description } = job
+    for (let count = 0; description.successor !== undefined && count < successorsMax; count++) {
+      position = { ...position, ...description.successor }
+      description = await this.#lookups.describe(group, position, deadline)
+    }
+    if (description.state !== 'unknown') return { ...job, position, description }
+    const topic = defaultRetryTopic(job.topic, group)
+    const deduplicationId = retryNameOf(
+      recordIdOf(description.originId, position.partition, position.offset),
+      group,
+    )
+    const retry = await this.#scheduled
+      .describeNamed(topic, deduplicationId, this.callOf(deadline))
+      .catch((cause: unknown) => {
+        if (!isLookupUnavailable(cause)) throw cause
+      })
+    if (retry?.record === undefined) return { ...job, position, description }
+    description = {
+      ...description,
+      state: 'retrying',
+      attempts: 1,
+      nextAttemptAtMs: retry.record.atMs,
+    }
+    return { ...job, position, description, scheduledRetry: { topic, deduplicationId } }
   }
 
   /** The ID of an existing topic. */
@@ -121,8 +155,9 @@ export class JobFinder {
 
   async #findIn(
     { name: topic, id: topicId }: { readonly name: string; readonly id: TopicId },
-    { id, group, deadline, isWhole }: JobQuery,
+    query: JobQuery,
   ): Promise<FoundJob | undefined> {
+    const { id, group, deadline, isWhole } = query
     const describe = async (at: { partition: number; offset: number }): Promise<LoggedJob> => {
       const position = {
         topicId,
@@ -138,12 +173,17 @@ export class JobFinder {
       // The send of a duplicate names a restored original by the topic's current ID. A missing partition has no origin.
       const { originId } = job.description
       const isSame = parsed.originId === originId || parsed.originId === topicId
-      return isSame && originId !== '' ? job : undefined
+      return isSame && originId !== '' ? this.#follow(job, query) : undefined
     }
     const outcome = await this.#scheduled.describe(topic, id, this.callOf(deadline), isWhole)
-    const { state, partition, offset: at, originalId } = outcome
+    const { state, partition, offset: at, originalId, replacedBy } = outcome
+    if (replacedBy !== undefined)
+      return this.#findIn(
+        { name: topic, id: topicId },
+        { ...query, id: scheduleIdOf(Number.parseInt(id), replacedBy) },
+      )
     if (state === 'delivered' && partition !== undefined && at !== undefined)
-      return describe({ partition, offset: at })
+      return this.#follow(await describe({ partition, offset: at }), query)
     if (state === 'delivered' || state === 'unknown') return undefined
     const scheduleId = originalId === undefined ? id : scheduleIdOf(Number.parseInt(id), originalId)
     return { type: 'delayed', topic, scheduleId, outcome }

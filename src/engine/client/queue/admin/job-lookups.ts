@@ -9,6 +9,7 @@ import { present } from '../../../../base/assert.ts'
 import { Coalescer } from '../../../runtime/coalescer.ts'
 import { type ClusterView } from '../../cluster/cluster-view.ts'
 import { checkDeadline, type Deadline, withDeadline } from '../../cluster/deadline.ts'
+import { isAuthorizationError } from '../../cluster/permissions.ts'
 import { requestAnyBroker } from '../../cluster/request-any-broker.ts'
 import { SluiceError, sluiceErrorOf } from '../../errors.ts'
 
@@ -101,4 +102,11 @@ export class JobLookups {
       from += response.jobs.length
     }
   }
+}
+
+/** Whether a lookup has failed because the caller lacks a permission, or the cluster is too old for it. */
+export function isLookupUnavailable(cause: unknown): boolean {
+  const isOlder =
+    cause instanceof SluiceError && ['UNSUPPORTED_VERSION', 'INVALID_REQUEST'].includes(cause.code)
+  return isOlder || isAuthorizationError(cause)
 }

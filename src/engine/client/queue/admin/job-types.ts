@@ -1,5 +1,6 @@
 /** The public types of the calls that find, list, cancel and await a queue's jobs. */
 import { type CallOptions } from '../../records.ts'
+import { type NamedTopic } from '../../topic-handle.ts'
 
 /** The states of a job, in the order of its life cycle. */
 export const jobStates = [
@@ -75,6 +76,8 @@ export interface GetJobOptions extends JobOptions {
 export interface CancelJobOptions extends JobOptions {
   /** Accepts a group whose first worker has not started yet. Default `false`, so that a mistyped name is rejected. */
   readonly allowNewGroup?: boolean | undefined
+  /** Whether the deduplication window of a delivered job ends. Default: only if no other share group reads the topic. */
+  readonly releaseDeduplicationId?: boolean | undefined
 }
 
 /** Options of `queues.listJobs`. */
@@ -92,5 +95,21 @@ export interface CancelledJob {
   /** True if this or an earlier call has cancelled the job. False if it had already ended, or was not found. */
   readonly isCancelled: boolean
   /** The state in which the job was cancelled, or else its final state. Undefined if it was not found. */
+  readonly state: JobState | undefined
+}
+
+/** Options of `queues.retryJob`. */
+export interface RetryJobOptions extends JobOptions {
+  /** The `deadLetter` topic of the group's workers. The job's record there is marked as retried. Default: `TOPIC.dead`. */
+  readonly deadLetter?: NamedTopic | undefined
+  /** The `retry.topic` of the group's workers. Default: `TOPIC.GROUP.retry`. */
+  readonly retryTopic?: NamedTopic | undefined
+}
+
+/** The result of `queues.retryJob`. */
+export interface RetriedJob {
+  /** True if the job was scheduled, retrying or dead, and is now due. */
+  readonly isRetried: boolean
+  /** The job's state before the call. Undefined if it was not found. */
   readonly state: JobState | undefined
 }

@@ -3,14 +3,15 @@
  * and its retry topic, and cancels the retries that are still scheduled. Every step can be repeated, so a purge that
  * fails midway is completed by the next.
  */
-import { offset } from '../../../../base/id.ts'
+import { offset, partitionIndex, topicId as topicIdOf } from '../../../../base/id.ts'
 import { scheduledTopic } from '../../../../core/api/internal-topics.ts'
+import { type JobRange } from '../../../../core/api/jobs.ts'
 import { scheduleIdOf } from '../../../../core/api/scheduled.ts'
 import { type QueueLimits } from '../../../../core/config/settings/queue-limits.ts'
 import { defaultRetryTopic } from '../../../../core/ownership/names.ts'
 import { sleep } from '../../../runtime/sleep.ts'
 import { checkDeadline, type Deadline, deadlineOf } from '../../cluster/deadline.ts'
-import { existingTopic } from '../../cluster/request-any-broker.ts'
+import { existingTopic, requestAnyBroker } from '../../cluster/request-any-broker.ts'
 import { SluiceError } from '../../errors.ts'
 import { rejectOption } from '../../handler/options.ts'
 import { checkSelector } from '../../option-checks.ts'
@@ -19,6 +20,7 @@ import { type NamedTopic, nameOf } from '../../topic-handle.ts'
 import { discardJobs } from './discard-jobs.ts'
 import { type GroupAdmin, type GroupAdminDeps, type GroupDetail } from '../../admin/group-admin.ts'
 import { JobAdmin } from './job-admin.ts'
+import { isLookupUnavailable } from './job-lookups.ts'
 import {
   type CancelJobOptions,
   type CancelledJob,
@@ -27,6 +29,8 @@ import {
   type JobOptions,
   type GetJobOptions,
   type JobCounts,
+  type RetriedJob,
+  type RetryJobOptions,
 } from './job-types.ts'
 import { formatSnapshot, parseSnapshot, type PurgeSnapshot } from './purge-snapshot.ts'
 import {
@@ -35,6 +39,7 @@ import {
   type QueueLimitChanges,
   readLimits,
 } from './queue-limit-configs.ts'
+import { warnIfTopicName } from './require-share-group.ts'
 import { requireOwnRetries, topicsOf } from './retry-ownership.ts'
 import { type ScheduledClient } from '../schedules/scheduled-admin.ts'
 
@@ -130,12 +135,23 @@ export class QueueAdmin {
 
   /**
    * Cancels a job for one group, so that it is not delivered again. If it is running, its handler's `signal` aborts. A
-   * job that is still scheduled is cancelled for every group. After an error, the call can safely be repeated.
+   * job that is still scheduled is cancelled for every group. Its deduplication ID is free again, unless another share
+   * group reads the topic. After an error, the call can safely be repeated.
    *
    * @throws SluiceError `GROUP_ID_NOT_FOUND` if there is no such share group.
    */
   async cancelJob(topic: NamedTopic, id: string, options: CancelJobOptions): Promise<CancelledJob> {
     return this.#jobs.cancel(topic, id, options)
+  }
+
+  /**
+   * Makes a scheduled, retrying or dead job due now. A dead job is written to the end of its topic again, where every
+   * group receives it. It keeps its ID, and its attempts start over. Needs `metadata.version` 9.
+   *
+   * @throws SluiceError `JOB_NOT_FOUND` if neither its topic nor the dead-letter topic has a dead job's record.
+   */
+  async retryJob(topic: NamedTopic, id: string, options: RetryJobOptions): Promise<RetriedJob> {
+    return this.#jobs.retry(topic, id, options)
   }
 
   /**
@@ -168,8 +184,15 @@ export class QueueAdmin {
       pending.find((each) => each.topic === name)?.waitingCount ?? 0
     const cancel = async (name: string): Promise<number> =>
       dryRun ? pendingOf(name) : this.#cancelScheduled(name, plan)
+    const unfinished = dryRun ? [] : await this.#unfinished(plan)
     // This comes first, so that workers add no more retries, and because an older cluster may reject it.
     const jobCount = await this.#skip(topic, snapshot.ends, { ...plan, dryRun })
+    if (unfinished.length > 0)
+      await this.#deps.scheduledClient.releaseWindows(
+        { topic, soleGroupId: group.group },
+        unfinished,
+        call,
+      )
     let retryCount = 0
     if (retryTopic !== undefined) {
       retryCount = await cancel(retryTopic)
@@ -189,14 +212,14 @@ export class QueueAdmin {
   async pause(group: string, options: CallOptions = {}): Promise<void> {
     checkSelector('queues.pause', options)
     const configs = { 'sluice.share.paused': 'true' }
-    await changeLimits(this.#deps.cluster, { group, configs }, this.#deadline(options))
+    await this.#change({ group, configs }, options)
   }
 
   /** Undoes `pause`. Deliveries resume within a second. */
   async resume(group: string, options: CallOptions = {}): Promise<void> {
     checkSelector('queues.resume', options)
     const configs = { 'sluice.share.paused': undefined }
-    await changeLimits(this.#deps.cluster, { group, configs }, this.#deadline(options))
+    await this.#change({ group, configs }, options)
   }
 
   /**
@@ -212,12 +235,43 @@ export class QueueAdmin {
   ): Promise<void> {
     checkSelector('queues.setLimits', options)
     const configs = configsOf(changes)
-    await changeLimits(this.#deps.cluster, { group, configs }, this.#deadline(options))
+    await this.#change({ group, configs }, options)
   }
 
   /** Returns whether a share group is paused, and its limits. */
   async limits(group: string, options: CallOptions = {}): Promise<QueueLimits> {
     return readLimits(this.#deps.cluster, group, this.#deadline(options))
+  }
+
+  async #change(change: Parameters<typeof changeLimits>[1], options: CallOptions): Promise<void> {
+    const deadline = this.#deadline(options)
+    await changeLimits(this.#deps.cluster, change, deadline)
+    await warnIfTopicName(this.#deps, change.group, deadline)
+  }
+
+  /** The jobs that a purge will discard, if any can have a deduplication ID. */
+  async #unfinished({ group, snapshot, call }: PurgePlan): Promise<readonly JobRange[]> {
+    if (snapshot.scheduledEnds.length === 0) return []
+    const unfinishedBefore = snapshot.ends.map((end, at) => ({
+      partition: partitionIndex(at),
+      offset: offset(end),
+    }))
+    const request = {
+      groupId: group.group,
+      topicId: topicIdOf(snapshot.topicId),
+      jobs: [],
+      unfinishedBefore,
+    }
+    try {
+      const deadline = this.#deadline(call)
+      return (
+        (await requestAnyBroker(this.#deps.cluster, 'describe-jobs', request, { deadline }))
+          .unfinished ?? []
+      )
+    } catch (cause) {
+      if (isLookupUnavailable(cause)) return []
+      throw cause
+    }
   }
 
   async #plan(topic: string, options: PurgeOptions): Promise<PurgePlan> {

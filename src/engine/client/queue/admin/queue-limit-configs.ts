@@ -1,4 +1,5 @@
 /** Reads and changes the limits of a queue, which are configs of its share group. */
+import { commandLine } from '../../../../base/command-line.ts'
 import { type ConfigResource } from '../../../../core/api/cluster-admin.ts'
 import {
   type QueueLimits,
@@ -71,6 +72,26 @@ export async function readLimits(
   deadline: Deadline,
 ): Promise<QueueLimits> {
   return queueLimitsOf(await readConfigs(cluster, resourceOf(group), { deadline }))
+}
+
+/** As in Kafka, a group's configs outlive it. A pause would stop the next group of that name, so this warns. */
+export async function warnOfKeptLimits(
+  cluster: ClusterView,
+  group: string,
+  deadline: Deadline,
+): Promise<void> {
+  try {
+    const keys = Object.keys(await readConfigs(cluster, resourceOf(group), { deadline })).filter(
+      (key) => key.startsWith('sluice.share.'),
+    )
+    if (keys.length === 0) return
+    cluster.ignored.warnAmbiguous(
+      `The pause and limits of group ${group} are kept, and apply to the next group of that name. To remove them: ${commandLine('config unset group', [group, ...keys])}`,
+    )
+  } catch (cause) {
+    // The group is deleted, whether or not the caller may read its configs.
+    if (!(cause instanceof SluiceError)) throw cause
+  }
 }
 
 /** Resolves once the running brokers have the change, so that it applies to a job that is sent afterwards. */

@@ -1,9 +1,12 @@
 /** Checks the group name of a call that a broker would accept for any name, so that a mistyped one is rejected. */
 import { sleep } from '../../../runtime/sleep.ts'
+import { type GroupAdmin } from '../../admin/group-admin.ts'
 import { type ClusterView } from '../../cluster/cluster-view.ts'
 import { CoordinatorClient } from '../../cluster/coordinator-client.ts'
 import { type Deadline, remainingMs } from '../../cluster/deadline.ts'
+import { existingTopic } from '../../cluster/request-any-broker.ts'
 import { errorOfRejection, SluiceError } from '../../errors.ts'
+import { topicsOf } from './retry-ownership.ts'
 
 interface GroupUse {
   /** The option that names the group. */
@@ -47,6 +50,41 @@ export async function requireShareGroup(
       ? `${option} is ${group}, but there is no such share group: correct the name, or start its first worker. The SDK's option allowNewGroup accepts a group that has none yet`
       : `${option} is ${group}, which is not a share group: pass the group of a queue`
   throw new SluiceError('GROUP_ID_NOT_FOUND', message)
+}
+
+/**
+ * Warns if a change of limits names a queue's topic instead of its group. A group of that name may still be about to
+ * start, so the change is not rejected.
+ */
+export async function warnIfTopicName(
+  { cluster, groups }: { readonly cluster: ClusterView; readonly groups: GroupAdmin },
+  name: string,
+  given: Deadline,
+): Promise<void> {
+  const { clock } = cluster.ports
+  const deadline = { ...given, atMs: Math.min(given.atMs, clock.nowMs() + joinMs) }
+  const call = (): { readonly timeoutMs: number } => ({
+    timeoutMs: remainingMs(clock, deadline, 1),
+  })
+  try {
+    if ((await lookUp(cluster, name, deadline)) === 'accepted') return
+    if ((await existingTopic(cluster, name, deadline)) === undefined) return
+    for (const { groupId, type } of await groups.list(call())) {
+      if (
+        type !== 'share' ||
+        groupId === name ||
+        !topicsOf(await groups.describe(groupId, call())).includes(name)
+      )
+        continue
+      cluster.ignored.warnAmbiguous(
+        `There is no share group ${name}, so this change has no effect yet. The topic ${name} is read by the group ${groupId}: pass that name to pause, resume or limit its queue.`,
+      )
+      return
+    }
+  } catch (cause) {
+    // The change is stored, whether or not the groups can be listed.
+    if (!(cause instanceof SluiceError)) throw cause
+  }
 }
 
 async function lookUp(

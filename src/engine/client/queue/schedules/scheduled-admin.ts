@@ -7,6 +7,7 @@ import { offset, type Offset } from '../../../../base/id.ts'
 import { type Apis } from '../../../../core/api/apis.ts'
 import { outcomeOf, type Outcome } from '../../../../core/api/error-code.ts'
 import { scheduledTopic } from '../../../../core/api/internal-topics.ts'
+import { type JobRange } from '../../../../core/api/jobs.ts'
 import { operationOf } from '../../../../core/api/operations.ts'
 import {
   nameProblem,
@@ -19,10 +20,11 @@ import {
   type ScheduledTopicCounts,
 } from '../../../../core/api/scheduled.ts'
 import { partitionOfName } from '../../../../core/client/scheduled-partition.ts'
+import { throwItemError } from '../../cluster/lost-response.ts'
 import { existingTopic } from '../../cluster/request-any-broker.ts'
 import { requestLeaders, retryUntilDone } from '../../cluster/request-leaders.ts'
 import { type ClusterView } from '../../cluster/cluster-view.ts'
-import { errorOfRejection, SluiceError, sluiceErrorOf } from '../../errors.ts'
+import { errorOfRejection, SluiceError, sluiceErrorOf, isCancelledOrClosed } from '../../errors.ts'
 import { checkFields, checkSelector } from '../../option-checks.ts'
 import { type CallOptions } from '../../records.ts'
 import { nameOf, type NamedTopic } from '../../topic-handle.ts'
@@ -238,6 +240,51 @@ export class ScheduledClient {
     const call = { scheduledPartition, request, deadline: this.deadline(options) }
     const { response } = await this.request('describe-scheduled', call)
     return present(response.outcomes[0], 'the outcome of a scheduled record')
+  }
+
+  /** Like `describe`, for the record that has a deduplication ID. */
+  async describeNamed(
+    topic: string,
+    deduplicationId: string,
+    options: CallOptions,
+  ): Promise<ScheduledOutcome | undefined> {
+    const count = await this.partitionCount(options)
+    if (count === 0) return undefined
+    const scheduledPartition = partitionOfName(topic, deduplicationId, count)
+    const request = { topic, ids: [], deduplicationId, waitMsMax: 0 }
+    const call = { scheduledPartition, request, deadline: this.deadline(options) }
+    return (await this.request('describe-scheduled', call)).response.outcomes[0]
+  }
+
+  /**
+   * Frees the deduplication IDs of discarded jobs. Any partition may have some. A failure is a warning, because it must
+   * not keep a caller from discarding jobs, most of which have no such ID.
+   */
+  async releaseWindows(
+    target: { readonly topic: string; readonly soleGroupId?: string },
+    ranges: readonly JobRange[],
+    options: CallOptions,
+  ): Promise<void> {
+    const releaseIn = async (_: unknown, scheduledPartition: number): Promise<void> => {
+      for (let from = 0; from < ranges.length;) {
+        const releases = ranges.slice(from, from + scheduledCountMax)
+        const request = { action: 'cancel', ids: [], ...target, releases } as const
+        const call = { scheduledPartition, request, deadline: this.deadline(options) }
+        const { changes } = (await this.request('change-scheduled', call)).response
+        throwItemError(changes.find(({ error }) => error !== undefined)?.error)
+        if (changes.length < scheduledCountMax) from += releases.length
+      }
+    }
+    try {
+      const length = await this.partitionCount(options)
+      for (const outcome of await Promise.allSettled(Array.from({ length }, releaseIn)))
+        if (outcome.status === 'rejected') throw outcome.reason
+    } catch (cause) {
+      if (!(cause instanceof SluiceError) || isCancelledOrClosed(cause)) throw cause
+      this.#cluster.ignored.warnAmbiguous(
+        `If the discarded jobs of ${target.topic} have deduplication IDs, those stay taken until their windows end: ${cause.message}`,
+      )
+    }
   }
 
   /** The partition count of `__scheduled`. The lookup does not create the topic. */

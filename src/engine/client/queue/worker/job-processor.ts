@@ -4,7 +4,7 @@
  */
 import { type JobReport } from '../../../../core/api/jobs.ts'
 import { recordIdOf, topicIdOf } from '../../../../core/record/record-id.ts'
-import { type RetryOwner } from '../../../../core/record/retry-headers.ts'
+import { type RetryOwner, retryNameOf } from '../../../../core/record/retry-headers.ts'
 import { ttlMsOf } from '../../../../core/record/ttl-header.ts'
 import {
   type Acknowledgement,
@@ -66,6 +66,8 @@ export interface JobProcessorDeps<K, V> {
  * unrelated reasons.
  */
 const crashCountMin = 3
+/** The next worker must find a job expired, although its clock may be behind. */
+const expiryMarginMs = 1000
 
 const accept: AckDecision = { type: 'accept' }
 /** Returns a record to the broker without counting the delivery. */
@@ -155,7 +157,7 @@ export class JobProcessor<K, V> {
         headers,
         id: jobIdOf(original),
       }
-      const context = new JobContext(job, attempt)
+      const context = new JobContext(job, attempt, this.#reporter.ignoreProgress)
       const span = startSpan(queued, attempt, rules)
       const handler = this.#reporter.recording(this.#deps.handler, job, report)
       const outcome = runAttempt(handler, { record: queued, context, span }, rules)
@@ -180,11 +182,23 @@ export class JobProcessor<K, V> {
     }
   }
 
-  #expiryOf({ headers, timestampMs }: HandledRecord<K, V>, attempt: number): Failure | undefined {
+  #ttlMsOf({ headers, timestampMs }: Pick<HandledRecord<K, V>, 'headers' | 'timestampMs'>): number {
     const ttlMs = (headers.length > 0 ? ttlMsOf(headers) : undefined) ?? this.#deps.options.ttlMs
     // A Kafka producer may omit the timestamp, which is then -1.
-    if (ttlMs === undefined || timestampMs < 0) return undefined
-    if (this.#deps.cluster.ports.clock.wallMs() - timestampMs <= ttlMs) return undefined
+    return ttlMs === undefined || timestampMs < 0 ? Infinity : ttlMs
+  }
+
+  #untilExpiryMs(job: Job<K, V>): number {
+    const { record } = this.#originalOf(job, job.restore())
+    const leftMs =
+      record.timestampMs + this.#ttlMsOf(record) - this.#deps.cluster.ports.clock.wallMs()
+    return Math.max(0, Math.ceil(leftMs) + expiryMarginMs)
+  }
+
+  #expiryOf(record: HandledRecord<K, V>, attempt: number): Failure | undefined {
+    const ttlMs = this.#ttlMsOf(record)
+    if (ttlMs === Infinity) return undefined
+    if (this.#deps.cluster.ports.clock.wallMs() - record.timestampMs <= ttlMs) return undefined
     const error = new SluiceError('JOB_EXPIRED', `the job outlived its ttlMs (${ttlMs})`)
     return { error, attemptCount: attempt - 1, errorClass: 'record' }
   }
@@ -254,7 +268,8 @@ export class JobProcessor<K, V> {
     })
     const { cluster, group, producer, retryTopic, requireRetryTopic } = this.#deps
     const delayMs = Math.ceil(delayMsOf(step, priorAttempts - 1, cluster.ports.entropy))
-    if (job.isOrdered) return release(Math.min(delayMs, orderedWaitMsMax))
+    // A job that expires during its backoff must not block its key for the rest of it.
+    if (job.isOrdered) return release(Math.min(delayMs, orderedWaitMsMax, this.#untilExpiryMs(job)))
     if (delayMs <= releaseWaitMsMax) return release(delayMs)
     const original = this.#originalOf(job, job.restore())
     try {
@@ -265,7 +280,10 @@ export class JobProcessor<K, V> {
         this.#isRetry(job) || retryTopicId === undefined
           ? original.owner
           : { retryTopicId, topicId, topic: this.#deps.topic.name, group }
-      await producer().send(retryTopic, retryOf({ ...original, owner }, { priorAttempts, delayMs }))
+      await producer().send(retryTopic, {
+        ...retryOf({ ...original, owner }, { priorAttempts, delayMs }),
+        ...(job.isTracked && { deduplicationId: retryNameOf(original.id, group) }),
+      })
       return { ...accept, ...(report && { report: { ...report, delayMs } }) }
     } catch (cause) {
       const reason = `${positionOf(original.record)} will be retried in a minute, not in ${delayMs} ms, because the write to ${retryTopic} failed: ${reasonOf(cause)}`

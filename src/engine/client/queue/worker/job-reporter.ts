@@ -44,6 +44,10 @@ export class JobReporter<K, V> {
     this.#lookups = new JobLookups(deps.cluster)
   }
 
+  readonly ignoreProgress = (): void => {
+    this.#deps.cluster.ignored.warn('reportProgress is ignored: it needs the option results: true')
+  }
+
   /** Starts the report of an attempt. Returns undefined if the cluster keeps no job statuses. */
   begin(job: Job<K, V>, original: OriginalRecord<K, V>): AttemptReport | undefined {
     const { cluster, topic } = this.#deps
@@ -109,7 +113,12 @@ export class JobReporter<K, V> {
       job.report = { ...(retried && { job: retried }), attempts, progress }
     }
     return async (record, context) => {
-      const result = await handler(record, Object.assign(context, { reportProgress }))
+      Object.defineProperty(context, 'reportProgress', {
+        value: reportProgress,
+        enumerable: true,
+        writable: true,
+      })
+      const result = await handler(record, context)
       this.#noteResult(result, report)
     }
   }

@@ -116,11 +116,18 @@ export class JobContext<K, V> {
   declare readonly signal: AbortSignal
   readonly attempt: number
   readonly #job: Job<K, V>
+  readonly #ignoreProgress: () => void
 
-  constructor(job: Job<K, V>, attempt: number) {
+  constructor(job: Job<K, V>, attempt: number, ignoreProgress: () => void) {
+    this.#ignoreProgress = ignoreProgress
     this.attempt = attempt
     this.#job = job
     Object.defineProperty(this, 'signal', JobContext.#signal)
+  }
+
+  /** Has no effect but a warning. A run with `results` replaces it. */
+  get reportProgress(): (progress: unknown) => void {
+    return this.#ignoreProgress
   }
 }
 

@@ -124,6 +124,7 @@ const runNames = ['signal', 'concurrency', 'rateLimit', 'ttlMs', 'results', ...f
 /** Hints for the option names of BullMQ and SQS. */
 const hints: Readonly<Record<string, string>> = {
   ...failureHints,
+  keyConcurrency: 'use client.admin.queues.setLimits(group, { keyConcurrency })',
   limiter: 'use rateLimit: { max, intervalMs }',
   duration: 'use rateLimit: { max, intervalMs }',
   attempts: 'use retry: { attempts }',

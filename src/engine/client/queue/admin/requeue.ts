@@ -1,0 +1,134 @@
+/**
+ * Writes dead-lettered records back to their topic. If one was a dead job of a queue, its status then leads to the new
+ * record, so the job's ID still finds it and it is no longer listed as dead.
+ */
+import { offset, partitionIndex, type TopicId } from '../../../../base/id.ts'
+import { type JobDescription } from '../../../../core/api/jobs.ts'
+import { partitionOfKey } from '../../../../core/client/murmur2.ts'
+import { type RecordHeader } from '../../../../core/record/batch-writer.ts'
+import { parseRecordId, recordIdOf } from '../../../../core/record/record-id.ts'
+import { sleep } from '../../../runtime/sleep.ts'
+import { type ClusterView } from '../../cluster/cluster-view.ts'
+import { type Deadline } from '../../cluster/deadline.ts'
+import { existingTopic, requestAnyBroker } from '../../cluster/request-any-broker.ts'
+import { SluiceError } from '../../errors.ts'
+import { type compressingWriter } from '../../producer/compressing-writer.ts'
+import { retryJobs } from './discard-jobs.ts'
+import { JobLookups, isLookupUnavailable } from './job-lookups.ts'
+
+/** A record, and where a group dead-lettered it. */
+export interface DeadRecord {
+  readonly partition: number
+  readonly offset: number
+  readonly jobId: string | undefined
+  readonly key: Uint8Array | undefined
+  readonly value: Uint8Array | undefined
+  readonly headers: readonly RecordHeader[]
+}
+
+export interface RequeueCall {
+  readonly cluster: ClusterView
+  readonly writer: ReturnType<typeof compressingWriter>
+  readonly topic: string
+  readonly group: string | undefined
+  readonly deadline: () => Deadline
+}
+
+/** What the group knows about the records. */
+interface DeadJobs {
+  readonly jobs: ReadonlyMap<DeadRecord, JobDescription>
+  readonly firstPartitionCount?: number | undefined
+}
+
+/** A worker reports a dead job just after it has written the dead-letter record. */
+const reportWait = { pauseMs: 50, count: 40 }
+
+/** Returns the outcome of each record. A job that was already retried is not written again. */
+export async function requeue(
+  call: RequeueCall,
+  records: readonly DeadRecord[],
+): Promise<readonly PromiseSettledResult<unknown>[]> {
+  const { cluster, writer, topic, group = '', deadline } = call
+  const described = await existingTopic(cluster, topic, deadline())
+  const message = `the source topic ${topic} no longer exists: create it, or delete its dead-letter records`
+  if (described?.id === undefined) throw new SluiceError('UNKNOWN_TOPIC_OR_PARTITION', message)
+  const count = described.partitions.length
+  const { jobs, firstPartitionCount = count } = await describeDead(call, described.id, records)
+  const links: Parameters<typeof retryJobs>[2][number][] = []
+  const sent = records.map(async (record) => {
+    const { key, value, headers, jobId } = record
+    const job = jobs.get(record)
+    if (job?.successor !== undefined && jobId !== undefined) return
+    const isDead = job?.state === 'dead'
+    const partition = partitionOf(record, firstPartitionCount, count)
+    const written = await writer.send(topic, {
+      key,
+      value,
+      headers,
+      ...(partition < count && { partition }),
+    })
+    if (!isDead || written.offset < 0) return
+    const successor = { partition: written.partition, offset: offset(written.offset) }
+    links.push({
+      topic,
+      partition: job.partition,
+      first: job.offset,
+      last: job.offset,
+      report: { successor },
+    })
+  })
+  const outcomes = await Promise.allSettled(sent)
+  try {
+    if (links.length > 0) await retryJobs(cluster, group, links, deadline())
+  } catch (cause) {
+    // The records are written, so the caller must go on to mark them as handled.
+    if (!(cause instanceof SluiceError)) throw cause
+    cluster.ignored.warnAmbiguous(
+      `The retried jobs of ${topic} run again, but group ${group} still lists them as dead: ${cause.message}`,
+    )
+  }
+  return outcomes
+}
+
+/** A record returns to its partition, unless its key chose that and has moved since because partitions were added. */
+function partitionOf({ key, partition }: DeadRecord, firstCount: number, count: number): number {
+  for (let earlier = firstCount; key !== undefined && earlier < count; earlier++)
+    if (partitionOfKey(key, earlier) === partition) return partitionOfKey(key, count)
+  return partition
+}
+
+/** Knows nothing about a consumer group, a group that the caller may not describe, or on an older cluster. */
+async function describeDead(
+  { cluster, group: groupId = '', deadline }: RequeueCall,
+  topicId: TopicId,
+  records: readonly DeadRecord[],
+): Promise<DeadJobs> {
+  const jobs = new Map<DeadRecord, JobDescription>()
+  if (groupId === '') return { jobs }
+  const lookups = new JobLookups(cluster)
+  const describe = async (record: DeadRecord): Promise<void> => {
+    // Any producer can write the headers of a dead-letter record.
+    const at = parseRecordId(recordIdOf(topicId, record.partition, record.offset))
+    if (at === undefined) return
+    const position = { topicId, partition: partitionIndex(at.partition), offset: offset(at.offset) }
+    let job = await lookups.describe(groupId, position, deadline())
+    for (let count = 0; job.state === 'running' && count < reportWait.count; count++) {
+      await sleep(cluster.ports.clock, reportWait.pauseMs)
+      job = await lookups.describe(groupId, position, deadline())
+    }
+    // A recreated topic has another job at that offset.
+    if ((parseRecordId(record.jobId ?? '')?.originId ?? job.originId) === job.originId)
+      jobs.set(record, job)
+  }
+  try {
+    const request = { groupId, topicId, jobs: [] }
+    const { firstPartitionCount } = await requestAnyBroker(cluster, 'describe-jobs', request, {
+      deadline: deadline(),
+    })
+    await Promise.all(records.map(describe))
+    return { jobs, firstPartitionCount }
+  } catch (cause) {
+    if (isLookupUnavailable(cause)) return { jobs: new Map() }
+    throw cause
+  }
+}

@@ -1,0 +1,206 @@
+/** Tests that a job is kept, and that its ID works, until the job is completed, dead or cancelled. */
+import { expect, test } from 'vitest'
+import { RetryAfterError } from '../../../../../src/engine/client/handler/retry-after.ts'
+import { storeSettings } from '../../tiered/tiered-fixture.ts'
+import { group, jobs, numbers } from './jobs.ts'
+import { once, startQueue } from './queue-fixture.ts'
+
+const [hourMs, dayMs] = [3_600_000, 86_400_000]
+const topic = { type: 'topic', name: 'jobs' } as const
+
+function failsOnceFor(ms: number) {
+  return ({ value }: { value: string }, { attempt }: { attempt: number }): string => {
+    if (attempt === 1 && value.startsWith('fails')) throw new RetryAfterError(ms)
+    return 'x'.repeat(2000)
+  }
+}
+
+test.each([{}, { keyConcurrency: 1 }])(
+  'jobs and their IDs outlast retention.ms and a restart, and then expire: %j',
+  async (limits) => {
+    await using on = await startQueue({ partitions: 2 })
+    await on.queues.setLimits('g', limits)
+    const send = async (value: string, more = {}) =>
+      on.producer.send(jobs, { key: value, value, ...more })
+    const stop = on.work(failsOnceFor(hourMs))
+    const [retrying, cancelled] = [await send('fails'), await send('fails too')]
+    await on.cluster.advance(5000)
+    await on.queues.cancelJob(jobs, cancelled.id, group)
+    await stop()
+    const debounced = { delayMs: 1000, deduplicationId: 'doc', ifPending: 'replace' }
+    const all = [
+      retrying,
+      await send('plain'),
+      await send('delayed', { delayMs: 1 }),
+      await send('old', debounced),
+      await send('new', debounced),
+    ]
+    await on.cluster.advance(dayMs / 2)
+    await on.cluster.kill(1)
+    await on.cluster.start(1)
+    await on.cluster.advance(9 * dayMs)
+    expect(await Promise.all(all.map(on.stateOf))).toEqual([
+      'retrying',
+      'waiting',
+      'waiting',
+      'waiting',
+      'waiting',
+    ])
+    on.work()
+    await on.cluster.advance(5000)
+    expect(on.seen.slice(2).toSorted()).toEqual(['delayed', 'fails', 'new', 'plain'])
+    await on.cluster.advance(3 * dayMs)
+    expect(await Promise.all(all.slice(1).map(on.stateOf))).toEqual([
+      undefined,
+      undefined,
+      undefined,
+      undefined,
+    ])
+  },
+)
+
+test.each([{}, { 'remote.storage.enable': 'true', 'local.retention.ms': '100' }])(
+  'a group can let its jobs expire: %j',
+  async (config) => {
+    await using on = await startQueue({
+      settings: { ...storeSettings, 'log.retention.check.interval.ms': 1000 },
+    })
+    await on.admin.alterConfig(topic, { 'retention.ms': '2000', ...config })
+    await on.queues.pause('g')
+    on.work()
+    await on.cluster.advance(3000)
+    const job = await on.producer.send(jobs, { value: 'x' })
+    await on.cluster.advance(15_000)
+    expect(await on.stateOf(job)).toBe('waiting')
+    await on.admin.alterConfig(
+      { type: 'group', name: 'g' },
+      { 'sluice.share.retain.unfinished': 'false' },
+    )
+    await on.cluster.advance(15_000)
+    expect(await on.stateOf(job)).toBeUndefined()
+  },
+)
+
+test.each(['cancel', 'purge', 'purge without workers'])(
+  '%s frees the deduplication IDs of the discarded jobs only',
+  async (how) => {
+    await using on = await startQueue({ partitions: 2 })
+    const send = async (value: string) =>
+      on.producer.send(jobs, { key: 'a', value, ...once(value) })
+    const stop = on.work(failsOnceFor(hourMs))
+    const sent = [await send('fails'), await send('done')]
+    await on.cluster.advance(5000)
+    await on.queues.pause('g')
+    sent.push(await send('waits'))
+    if (how === 'purge without workers') await stop()
+    if (how === 'cancel') for (const { id } of sent) await on.queues.cancelJob(jobs, id, group)
+    else await on.queues.purge(jobs, group)
+    const again = await Promise.all(['fails', 'done', 'waits'].map(send))
+    expect(again.map(({ isDuplicate }) => isDuplicate)).toEqual([false, true, false])
+    // The first group would otherwise run the job twice.
+    for (const releaseDeduplicationId of [undefined, true]) {
+      await on.queues.cancelJob(jobs, again[2]?.id ?? '', {
+        group: 'other',
+        allowNewGroup: true,
+        releaseDeduplicationId,
+      })
+      expect((await send('waits')).isDuplicate).toBe(releaseDeduplicationId !== true)
+    }
+  },
+)
+
+test('the ID of a debounced job follows its replacements', async () => {
+  await using on = await startQueue()
+  on.work(({ value }) => value, { results: true })
+  await on.cluster.advance(2000)
+  const firstOf = async (deduplicationId: string) => {
+    const sent = numbers(40).map(async (value) =>
+      on.producer.send(jobs, { value, deduplicationId, ifPending: 'replace', delayMs: 3000 }),
+    )
+    return (await Promise.all(sent))[0]?.id ?? ''
+  }
+  await on.queues.cancelJob(jobs, await firstOf('cancelled'), group)
+  expect(await on.queues.waitForResult(jobs, await firstOf('kept'), group)).toBe('39')
+  expect(on.seen).toEqual(['39'])
+})
+
+test('results are evicted before unfinished jobs, which stay known even if they fill the memory themselves', async () => {
+  await using on = await startQueue({
+    settings: { 'share.coordinator.job.status.max.bytes': 65_536 },
+  })
+  on.work(failsOnceFor(hourMs), { results: true, concurrency: 20 })
+  const job = await on.producer.send(jobs, { value: 'fails' })
+  const flood = async (value: string) => {
+    await on.cluster.advance(2000)
+    await on.producer.sendMany(
+      jobs,
+      numbers(250).map(() => ({ value })),
+    )
+    await on.cluster.advance(5000)
+    return on.queues.getJob(jobs, job.id, group)
+  }
+  expect(await flood('result')).toMatchObject({
+    state: 'retrying',
+    lastError: expect.any(String) as unknown,
+  })
+  const metrics = await on.cluster.parts().cluster.nodes[0]?.node?.metrics()
+  expect(
+    metrics?.find(({ name }) => name.endsWith('statuses_evicted_total'))?.samples[0]?.value,
+  ).toBeGreaterThan(100)
+  const evicted = await flood('fails too')
+  expect([evicted?.state, evicted?.lastError]).toEqual(['retrying', undefined])
+  expect((await on.queues.cancelJob(jobs, job.id, group)).isCancelled).toBe(true)
+  await on.cluster.advance(2 * hourMs)
+  expect(on.seen.filter((value) => value === 'fails')).toHaveLength(1)
+})
+
+test.each([
+  { state: 'scheduled', record: { value: 'x', delayMs: hourMs } },
+  { state: 'retrying', backoffMs: 50_000 },
+  { state: 'retrying' },
+  { state: 'retrying', limits: { keyConcurrency: 1 } },
+  { state: 'dead', run: { retry: { attempts: 1 } } },
+  { state: 'dead', run: { retry: { attempts: 1 }, deadLetter: 'jobs.dead' } },
+  { state: 'dead', run: { retry: { attempts: 1 }, deadLetter: 'jobs.dead' }, isDeleted: true },
+])(
+  'a job is retried once by its ID: %j',
+  async ({ state, record, backoffMs = hourMs, limits = {}, run, isDeleted = false }) => {
+    await using on = await startQueue()
+    await on.queues.setLimits('g', limits)
+    const ids = new Set<string>()
+    on.work(
+      ({ id, value }) => {
+        ids.add(id)
+        if (on.seen.length === 1 && value === 'fails') throw new RetryAfterError(backoffMs)
+        return 'result'
+      },
+      { results: true, ...run },
+    )
+    const { id } = await on.producer.send(jobs, { key: 'a', value: 'fails', ...record })
+    if (isDeleted) await on.admin.alterConfig(topic, { 'retention.ms': '60000' })
+    await on.cluster.advance(isDeleted ? hourMs : 5000)
+    const [retried] = await Promise.all([1, 2].map(async () => on.queues.retryJob(jobs, id, group)))
+    expect(retried).toEqual({ isRetried: true, state })
+    expect(await on.queues.waitForResult(jobs, id, { ...group, timeoutMs: 5000 })).toBe('result')
+    expect(await on.queues.retryJob(jobs, id, group)).toEqual({
+      isRetried: false,
+      state: 'completed',
+    })
+    expect([
+      on.seen.length,
+      ids.size,
+      (await on.admin.deadLetters.list('jobs.dead')).count,
+    ]).toEqual([record ? 1 : 2, 1, 0])
+    expect(await on.queues.listJobs(jobs, { ...group, state: 'dead' })).toEqual([])
+  },
+)
+
+test('an ordered job that expires during its backoff frees its key', async () => {
+  await using on = await startQueue()
+  await on.queues.setLimits('g', { keyConcurrency: 1 })
+  on.work(failsOnceFor(hourMs))
+  const job = await on.producer.send(jobs, { key: 'a', value: 'fails', ttlMs: 5000 })
+  await on.producer.send(jobs, { key: 'a', value: 'next' })
+  await on.cluster.advance(8000)
+  expect([on.seen, await on.stateOf(job)]).toEqual([['fails', 'next'], 'dead'])
+})
