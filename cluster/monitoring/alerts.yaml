@@ -36,6 +36,14 @@ groups:
           summary: Partitions are under-replicated. One more failure may stop writes.
           action: Look for a broker that is down, slow or out of disk space; sluice topic describe --under-replicated lists the partitions.
           runbook_url: docs/operations/troubleshooting.md#replicas-are-out-of-sync
+      - alert: SluiceBrokerDemoted
+        expr: max by (node_id, cause, detail) (sluice_broker_demoted{cause!="operator"}) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: Broker {{ $labels.node_id }} is demoted ({{ $labels.cause }}), because {{ $labels.detail }}.
+          action: Repair its disk, host or network; sluice doctor says what to check.
+          runbook_url: docs/operations/degraded-brokers.md#a-broker-is-demoted
       - alert: SluiceReplicaDiverged
         expr: max(sluice_health_problems{duty="replication",condition="diverged"}) > 0
         for: 1m

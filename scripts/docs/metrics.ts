@@ -4,7 +4,7 @@ import { code, escaped, type Page, referencePage, table, undescribed } from './p
 
 /** A metric is listed in the first section that matches its name. */
 const sections: readonly (readonly [string, RegExp])[] = [
-  ['Controller', /^kafka_controller_/],
+  ['Controller', /^kafka_controller_|^sluice_broker_demoted/],
   ['Metadata quorum', /raftmetrics|snapshotemitter|metadata_log|metadata_version/],
   ['Replication', /replicamanager/],
   ['Topics', /brokertopicmetrics|^kafka_topic_/],

@@ -283,6 +283,8 @@ function settingsOf(planned: PlannedNode, shape: NodesShape): Settings {
   const values = {
     // The check sends requests, so it would change the history of every pinned seed. The `addresses` scenario enables it.
     'broker.reachability.check.enable': 'false',
+    // Likewise. The `degraded` and `demotions` scenarios enable it.
+    'broker.demotion.enable': 'false',
     ...shape.settings,
     ...(planned.rack !== undefined && { 'broker.rack': planned.rack }),
     'node.id': String(planned.id),

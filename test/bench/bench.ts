@@ -49,6 +49,7 @@ import { tiered } from './suites/tiered.ts'
 import { transactions } from './suites/with-kafka/transactions.ts'
 import { schemas } from './suites/schemas.ts'
 import { work } from './suites/work.ts'
+import { degraded, degradedCases } from './degraded/suite.ts'
 
 const { values, positionals } = parseOrExit(() =>
   parseArgs({
@@ -63,6 +64,7 @@ const { values, positionals } = parseOrExit(() =>
       groups: { type: 'string' },
       stored: { type: 'string' },
       functions: { type: 'boolean', default: false },
+      'without-kafka': { type: 'boolean', default: false },
       quick: { type: 'boolean', default: false },
       json: { type: 'boolean', default: false },
       markdown: { type: 'boolean', default: false },
@@ -102,6 +104,14 @@ const kafkaSuites: Readonly<Record<string, Suite>> = {
   clients,
   streams,
   groups,
+  degraded: async (options) =>
+    degraded({
+      names: values.case.map((name) =>
+        degradedCases.includes(name) ? name : usage(`unknown case ${name}`),
+      ),
+      minutes: positiveNumber(values.minutes, values.quick ? 0.1 : 1),
+      withKafka: !values['without-kafka'],
+    })(options),
   bullmq: bullmqSuite,
   queues: async (options) => [
     ...(optionalRelease() === undefined ? await bullmqSuite(options) : []),
@@ -163,13 +173,14 @@ const help = `npm run bench -- [suite…] [options]
   commits            the time of an offset commit; takes --against ${lastRelease.name} and --pairs (default 4)
   queues             includes bullmq, unless it has --against ${lastRelease.name}; takes --pairs (default 4)
   bullmq             a queue against BullMQ on Redis, and order per key; needs redis-server, not Kafka; takes --pairs (default 2) and --case: ${bullmqCases.join(', ')}
+  degraded           stalls and p99 with one degraded node, and demotions of a healthy cluster under full load; needs Linux and gcc; takes --without-kafka, --minutes and --case: ${degradedCases.join(', ')}
   work               counts calls, functions, promises and heap per operation; takes --case and --functions, which lists each function
   --against kafka    the workloads of ${versusSuites.join(', ')} alternately on Sluice and Apache Kafka
   --against ${lastRelease.name} the same against the last release, with that release's SDK
   --case NAME        with --against: run only this case (repeatable): ${cases.map(({ name }) => name).join(', ')}
   --pairs N          with --against: pairs of runs per case (default 3; quick 1)
   --seconds S        with --against: length of a measured run (default 8; quick 2)
-  --minutes M        length of each part of endurance (default 10)
+  --minutes M        length of each part of endurance (default 10), and of the healthy case of degraded (default 1)
   --partitions N     partitions in the large suite (default 5000)
   --groups N         groups in the large suite (default 5000)
   --stored PERCENT   objects in the idle suite, as a share of a million transactional IDs, 1000 share groups and 10000 ACLs (default 100; quick 1)
@@ -241,9 +252,9 @@ async function runComparison(): Promise<readonly Row[]> {
 async function runSuites(): Promise<readonly Row[]> {
   if (
     values.case.length > 0 &&
-    !positionals.some((name) => ['kafka-tools', 'bullmq', 'work'].includes(name))
+    !positionals.some((name) => ['kafka-tools', 'bullmq', 'degraded', 'work'].includes(name))
   )
-    usage('--case needs --against, or the suite kafka-tools, bullmq or work')
+    usage('--case needs --against, or the suite kafka-tools, degraded, bullmq or work')
   const selected =
     positionals.length === 0
       ? Object.keys(suites).filter((name) => name !== 'endurance' && !(name in kafkaSuites))

@@ -11,7 +11,7 @@ import { clusterName, resourceTypes } from '../../src/core/security/acl.ts'
 import { lastRelease } from '../rolling/releases.ts'
 import { type Violation } from '../../src/sim/checker/history.ts'
 import { type Fault, type ActiveFault } from './faults/fault.ts'
-import { clockJump, fullDisk } from './faults/host-faults.ts'
+import { clockJump, fullDisk, hungDisk, slowDisk } from './faults/host-faults.ts'
 import { cut, cutIn, cutOut, delay, loss, reset, ring, slow } from './faults/network-faults.ts'
 import { renewal, upgrade, withdrawal } from './faults/operator-faults.ts'
 import {
@@ -33,10 +33,13 @@ import { type TextTopic } from './clients/read-committed.ts'
 import { startReassignment, awaitReassignment, type Reassignment } from './clients/reassignments.ts'
 import { Workload } from './workload.ts'
 import { quietClient } from './clients/quiet-client.ts'
+import { demotionLevel } from '../../src/core/metadata/features.ts'
 
 /** The time limit for a failover, and for full recovery after a fault is healed. */
 const recoveryMsMax = 30_000
 const startMsMax = 600_000
+/** The faults that only a demotion routes around. */
+const diskFaults: readonly FaultKind[] = ['full-disk', 'hung-disk', 'slow-disk']
 
 export interface ChaosResult {
   readonly violations: readonly Violation[]
@@ -102,6 +105,8 @@ class ChaosRun {
       'cut-in': cutIn,
       'cut-out': cutOut,
       'full-disk': fullDisk,
+      'hung-disk': hungDisk,
+      'slow-disk': slowDisk,
       'clock-jump': clockJump,
       'wiped-disk': wipedDisk,
       'rolling-restart': rollingRestart(isHealthy),
@@ -118,8 +123,7 @@ class ChaosRun {
       await this.#createTopic(topic, store?.topicConfig ?? {})
     await this.#untilHealthy(startMsMax)
     if (this.#cluster.security !== undefined) await this.#authorizeWorker()
-    if (this.#plan.steps.flat().some(({ kind }) => kind === 'upgrade'))
-      await this.#downgradeMetadataVersion()
+    if (this.#hasUpgrade()) await this.#downgradeMetadataVersion()
     const workload = new Workload(this.#plan, this.#clientOptions('worker'))
     let clientState: unknown
     try {
@@ -151,6 +155,10 @@ class ChaosRun {
       history: workload.history,
       clientState,
     }
+  }
+
+  #hasUpgrade(): boolean {
+    return this.#plan.steps.flat().some(({ kind }) => kind === 'upgrade')
   }
 
   #clientOptions(user: string): ClientOptions {
@@ -284,11 +292,20 @@ class ChaosRun {
     workload: Workload,
     sinceMs: number,
   ): Promise<readonly string[]> {
+    if (diskFaults.includes(fault.kind) && this.#hasUpgrade() && lastRelease.level < demotionLevel)
+      return ['no demotion at this metadata.version']
     const observations: string[] = []
     const elapsed = (): string => `after ${((performance.now() - sinceMs) / 1000).toFixed(1)} s`
     const forcesFailover = activeFaults.some((one) => one.forcesFailover)
     const [victim] = ids
     const index = fault.partition % this.#plan.partitionCount
+    if (diskFaults.includes(fault.kind)) {
+      const { cause } = await this.#until(`${victim} is demoted`, recoveryMsMax, async () => {
+        const { brokers } = await this.#admin.admin.describeCluster({ timeoutMs: 5000 })
+        return brokers.find(({ id }) => id === victim)?.demotion
+      })
+      observations.push(`demoted (${cause}) ${elapsed()}`)
+    }
     if (forcesFailover && fault.role === 'leader') {
       const epoch = before.partitions[index]?.leaderEpoch ?? 0
       const now = await this.#until(
@@ -309,11 +326,8 @@ class ChaosRun {
       })
       observations.push(`${now} is controller ${elapsed()}`)
     }
-    // A broker with a full disk rejects records but remains the leader, so its partitions are exempt.
-    const isExcused = (partition: number): boolean =>
-      fault.kind === 'full-disk' && before.partitions[partition]?.leader === victim
     await this.#until('the other nodes keep accepting records', recoveryMsMax, async () =>
-      Promise.resolve(workload.stalledSince(sinceMs).every(isExcused) || undefined),
+      Promise.resolve(workload.stalledSince(sinceMs).length === 0 || undefined),
     )
     return [...observations, `writes resumed ${elapsed()}`]
   }
@@ -324,7 +338,7 @@ class ChaosRun {
     const { nodes } = this.#cluster
     return step.map((fault) => {
       const { kind, role, partition, choice } = fault
-      const needsBroker = kind === 'full-disk' || kind === 'wiped-disk'
+      const needsBroker = diskFaults.includes(kind) || kind === 'wiped-disk'
       const candidates = nodes.filter(
         ({ id, isBroker }) => !taken.has(id) && (isBroker || !needsBroker),
       )
@@ -351,6 +365,9 @@ class ChaosRun {
         topics: 'all',
         timeoutMs: 5000,
       })
+      // The delay before a broker returns doubles with each demotion, and would soon exceed any limit here.
+      for (const { id, demotion } of brokers)
+        if (demotion !== undefined) await this.#admin.admin.reinstateBroker(id, { timeoutMs: 5000 })
       const serving = brokers.filter(({ isFenced }) => !isFenced).map(({ id }) => id)
       const work = topics.find(({ name }) => name === workTopic)
       const behind = work?.partitions.filter(

@@ -247,6 +247,7 @@ test('no label value is chosen by a client, and every label is in the catalog', 
     ...['topic', 'partition', 'consumergroup', 'directory', 'listener', 'process', 'request'],
     ...['protocol', 'reason', 'mechanism', 'resource_type', 'quota', 'store', 'version'],
     ...['nodejs_version', 'duty', 'condition', 'node_id'],
+    ...['cause', 'detail'], // One value for each demoted broker.
   ]
   const all = Object.values(metricCatalog).flatMap(({ labels }) => labels)
   expect(all.filter((label) => !bounded.includes(label))).toEqual([])

@@ -86,6 +86,10 @@ const cases: readonly Case[] = [
   ...gaugeCases('UnderReplicated', 'kafka_server_replicamanager_underreplicatedpartitions', {
     forMinutes: 5,
   }),
+  ...gaugeCases('BrokerDemoted', 'sluice_broker_demoted{node_id="2",cause="slow-disk"}', {}),
+  ...casesOf('BrokerDemoted', [
+    ['by an operator', { 'sluice_broker_demoted{cause="operator"}': '1x60' }],
+  ]),
   ...gaugeCases('DiskFull', 'sluice_log_directory_takes_records', { good: 1, bad: 0 }),
   ...casesOf('DiskFilling', [
     ['near the reserve', disk('149x60'), 10],

@@ -46,6 +46,20 @@ test.runIf(isEnabled)('lost nodes fire the availability alerts', async () => {
   await expectFiring(prometheus, 'NoController')
 })
 
+test.runIf(isEnabled)('a broker that keeps crashing fires the demotion alert', async () => {
+  await using running = await startTemporaryCluster({ set: ['broker.demotion.recovery.ms=60000'] })
+  await using prometheus = await scraping(running)
+  await using client = new Client({ bootstrap: running.bootstrap })
+  const isFenced = async () => (await client.admin.describeCluster()).brokers[2]?.isFenced
+  for (let count = 0; count < 3; count++) {
+    await running.cluster.kill(3)
+    await expect.poll(isFenced, polling).toBe(true)
+    await running.cluster.start(3)
+    await expect.poll(isFenced, polling).toBe(false)
+  }
+  await expectFiring(prometheus, 'BrokerDemoted')
+})
+
 test.runIf(isEnabled)(
   'a paused table, its invalid row and a broken warehouse fire the table alerts',
   async () => {

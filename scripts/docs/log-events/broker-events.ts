@@ -7,7 +7,7 @@ export const replicationEvents: LogEvents = {
     'Check the broker in `brokerId`. It rejoins once it has caught up.',
   ),
   'leader-hands-over': warn(
-    'A leader resigned because no follower could fetch from it.',
+    'A demoted leader is giving up a partition that has too few in-sync replicas.',
     "Check that the other brokers can reach this broker's advertised address.",
   ),
   'isr-asked': info(

@@ -195,6 +195,11 @@ export const quorumEvents: LogEvents = {
   'snapshot-installed': info('The node replaced its metadata with a snapshot from the leader.'),
   'controller-active': info('This node became the active controller.'),
   'controller-inactive': info('This node is no longer the active controller.'),
+  'broker-demoted': warn(
+    'The controller demoted a broker. `reason` is the cause, and `detail` the measurement.',
+    'Run `sluice doctor`, which says what to check for that cause.',
+  ),
+  'broker-reinstated': info("A broker's demotion has ended."),
   'broker-registered': info('This broker registered with the controller.'),
   'broker-changed': info('A broker was fenced or unfenced, or began a controlled shutdown.'),
   'leaders-changed': info('Partitions got new leaders.'),

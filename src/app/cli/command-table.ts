@@ -107,7 +107,7 @@ export const commands: Readonly<Record<string, CommandEntry>> = {
     load: async () => import('./commands/security/quota.ts'),
   },
   broker: {
-    summary: 'Inspect, drain or decommission brokers',
+    summary: 'Inspect, demote, drain or decommission brokers',
     load: async () => import('./commands/cluster/broker.ts'),
   },
   quorum: {

@@ -15,6 +15,7 @@ import { checkDuties, dutiesFailedByOutage, type HealthReports } from './check-d
 import { type StoreDirectory } from './check-object-store.ts'
 import { bad, type Finding, ok } from './finding.ts'
 import { adviseLeaderless, isFaulty } from './leaderless-advice.ts'
+import { checkDemotions } from './check-demotions.ts'
 
 /** A log directory of a broker that responded. */
 type BrokerDirectory = StoreDirectory & Pick<DescribedLogDir, 'state'>
@@ -47,6 +48,7 @@ export function checkCluster(info: ClusterInfo): readonly Finding[] {
     ...[disks, transactions],
   ]
     .map((check) => check(info))
+    .concat(checkDemotions(info.metadata.brokers))
     .concat(checkDuties(info.health, info.directories), checkSuperUsers(info), checkAudience(info))
 }
 

@@ -3,12 +3,13 @@ import { type ScrubProgress } from '../../core/api/log-directories.ts'
 import { type BrokerDescription } from '../../core/api/metadata.ts'
 import { type DescribeQuorumResponse, type QuorumReplica } from '../../core/api/quorum.ts'
 
-export type BrokerState = 'running' | 'draining' | 'fenced' | 'stopping'
+export type BrokerState = 'running' | 'draining' | 'demoted' | 'fenced' | 'stopping'
 
 export function brokerStateOf(broker: BrokerDescription): BrokerState {
   if (broker.isFenced) return 'fenced'
   if (broker.inControlledShutdown) return 'stopping'
-  return broker.isDraining === true ? 'draining' : 'running'
+  if (broker.isDraining === true) return 'draining'
+  return broker.demotion === undefined ? 'running' : 'demoted'
 }
 
 /** The number of known corrupt ranges in a log directory, or undefined if the scrubber has barely started. */

@@ -18,7 +18,7 @@ import { JwtValidator } from '../../edge/system/security/jwt-validator.ts'
 import { systemCipher } from '../../edge/system/security/system-cipher.ts'
 import { systemPasswords } from '../../edge/system/security/system-passwords.ts'
 import { systemSecrets } from '../../edge/system/security/system-secrets.ts'
-import { systemClock } from '../../edge/system/system-clock.ts'
+import { systemClock, threadCpuMs } from '../../edge/system/system-clock.ts'
 import { systemEntropy } from '../../edge/system/system-entropy.ts'
 import { systemFileStore } from '../../edge/system/files/system-file-store.ts'
 import { auditTopic } from '../../engine/node-client/audit-topic.ts'
@@ -82,6 +82,7 @@ export function systemPorts(
     clock,
     telemetry,
     entropy,
+    cpuMs: threadCpuMs,
     metrics: () => [...host.metrics(), tls.expiryMetric()],
     files: systemFileStore({
       usesDirectIo: nodeSettings['log.direct.io.enable'],

@@ -284,6 +284,9 @@ const changesByApi: { readonly [A in MutatingApi]: ChangesOf<A> } = {
   'unregister-broker': ({ request }) => [
     onCluster('alter', `broker ${request.brokerId} unregistered`),
   ],
+  'demote-broker': ({ request: { brokerId, isDemoted } }) => [
+    onCluster('alter', `broker ${brokerId} ${isDemoted ? 'demoted' : 'reinstated'}`),
+  ],
   'update-features': ({ request: { updates, validateOnly } }) =>
     (validateOnly ? [] : updates).map(({ name, level }) => onCluster('alter', `${name}=${level}`)),
   'create-acls': ({ request, response }) =>
@@ -322,6 +325,7 @@ const changesByApi: { readonly [A in MutatingApi]: ChangesOf<A> } = {
   'register-broker': interNode,
   'broker-heartbeat': interNode,
   'alter-partition': interNode,
+  'report-health': interNode,
   'allocate-producer-ids': interNode,
 }
 

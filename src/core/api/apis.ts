@@ -91,6 +91,7 @@ import {
 import { type Kind, type Value } from './shape.ts'
 import { schemaApis } from './schemas.ts'
 import { tableApis } from './tables.ts'
+import { demoteBroker, probeBroker, reportHealth } from './demotion.ts'
 
 export const apis = {
   produce,
@@ -144,6 +145,9 @@ export const apis = {
   'describe-configs': describeConfigs,
   'elect-leaders': electLeaders,
   'unregister-broker': unregisterBroker,
+  'demote-broker': demoteBroker,
+  'probe-broker': probeBroker,
+  'report-health': reportHealth,
   'alter-reassignments': alterReassignments,
   'list-reassignments': listReassignments,
   'describe-features': describeFeatures,

@@ -21,6 +21,7 @@ import {
   topicId,
   type Value,
 } from './shape.ts'
+import { demotion } from './demotion.ts'
 
 /** A registered broker. */
 export const brokerDescription = shape({
@@ -40,6 +41,8 @@ export const brokerDescription = shape({
   inControlledShutdown: flag,
   /** The broker is being drained and is assigned no new replicas. */
   isDraining: optional(trueOrAbsent),
+  /** Present while the broker is demoted: it leads, and is in an ISR, only where a partition needs it. */
+  demotion: optional(demotion),
 })
 export type BrokerDescription = Value<typeof brokerDescription>
 

@@ -118,6 +118,7 @@ const operations = {
   ...tableOperations,
 
   'replica-fetch': { service: 'Replication', handledBy: 'partition-leader' },
+  'probe-broker': { service: 'Replication', handledBy: 'any-broker', isRead: true },
 
   metadata: { service: 'Cluster', handledBy: 'any-broker', isRead: true },
   'describe-configs': { service: 'Cluster', handledBy: 'any-broker', isRead: true },
@@ -166,6 +167,12 @@ const operations = {
     isRead: true,
   },
   'unregister-broker': {
+    service: 'Cluster',
+    handledBy: 'active-controller',
+    viaBrokers: true,
+    isIdempotent: true,
+  },
+  'demote-broker': {
     service: 'Cluster',
     handledBy: 'active-controller',
     viaBrokers: true,
@@ -242,6 +249,7 @@ const operations = {
 
   'register-broker': { service: 'Controller', handledBy: 'active-controller' },
   'broker-heartbeat': { service: 'Controller', handledBy: 'active-controller' },
+  'report-health': { service: 'Controller', handledBy: 'active-controller' },
   'alter-partition': { service: 'Controller', handledBy: 'active-controller' },
   'allocate-producer-ids': { service: 'Controller', handledBy: 'active-controller' },
 } as const satisfies { readonly [A in ApiName]: Operation<A> }

@@ -33,6 +33,9 @@ import { decideCreatePartitions, decideDeleteTopics } from './topics/delete-and-
 import { decideAddReplicas } from './topics/add-replicas.ts'
 import { decideCreateTopics } from './topics/create.ts'
 import { decideTakeOverSchemas } from './topics/take-over-schemas.ts'
+import { decideDemoteBroker, decideDemotions } from './demotion/demote.ts'
+import { decided } from '../state-machine/state-machine.ts'
+import { type BrokerDemotionRecord } from '../metadata/records/broker.ts'
 
 /** The APIs that the active controller serves. */
 export type ControllerApi = HandledBy<'active-controller'>
@@ -60,6 +63,8 @@ const deciders: Deciders = {
   'alter-reassignments': decideAlterReassignments,
   'list-reassignments': decideListReassignments,
   'unregister-broker': decideUnregister,
+  'demote-broker': decideDemoteBroker,
+  'report-health': (_, report, context) => decided([], context.reportHealth(report)),
   'update-features': decideUpdateFeatures,
   'describe-acls': decideDescribeAcls,
   'create-acls': decideCreateAcls,
@@ -105,6 +110,14 @@ export class Controller {
   /** Decides to fence unresponsive brokers. */
   decideFence(...expired: readonly FenceTarget[]): ReturnType<typeof decideFence> {
     return decideFence(this.#view(), expired)
+  }
+
+  /** Decides to begin or end automatic demotions, and to move the partitions of demoted brokers. */
+  decideDemotions(
+    records: readonly BrokerDemotionRecord[],
+    reportOf: Parameters<typeof decideDemotions>[2],
+  ): ReturnType<typeof decideDemotions> {
+    return decideDemotions(this.#view(), records, reportOf)
   }
 
   /** Decides on one step of automatic preferred leader election. */

@@ -6,6 +6,7 @@ import { type IncarnationId, type NodeId, type Offset, type TopicId } from '../.
 import { type QuorumReplica } from '../api/quorum.ts'
 import { type BrokerRegistration } from '../metadata/image/image.ts'
 import { type LogReports } from './election/log-reports.ts'
+import { type HealthReport, type ReportHealthResponse } from '../api/demotion.ts'
 
 /** A controller node that replicates the metadata log, as a voter or an observer. */
 export interface ControllerReplica extends QuorumReplica {
@@ -27,6 +28,8 @@ export interface SoftState {
   readonly isStable: (id: NodeId) => boolean
   /** The brokers that the broker's last heartbeat reported as not reached. Undefined if it does not report them. */
   readonly unreachedOf?: (id: NodeId) => readonly NodeId[] | undefined
+  /** Stores a broker's measurements. */
+  readonly reportHealth: (report: HealthReport) => ReportHealthResponse
   readonly newTopicId: () => TopicId
   /** All controllers, including this one, as the quorum leader sees them. */
   readonly controllers: () => readonly ControllerReplica[]

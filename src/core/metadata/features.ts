@@ -87,6 +87,13 @@ export function supportsPipelining(image: MetadataImage): boolean {
   return (image.features.get(metadataVersionFeature) ?? firstLevel.min) >= pipeliningLevel
 }
 
+/** Enables demoting brokers. Older builds cannot read its record, and serve neither probes nor health reports. */
+export const demotionLevel = 9
+
+export function supportsDemotion(image: MetadataImage): boolean {
+  return (image.features.get(metadataVersionFeature) ?? firstLevel.min) >= demotionLevel
+}
+
 /** Whether the share coordinator keeps job statuses. */
 export function supportsJobStatus(image: MetadataImage): boolean {
   return (image.features.get(metadataVersionFeature) ?? firstLevel.min) >= jobStatusLevel

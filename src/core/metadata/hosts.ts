@@ -49,3 +49,20 @@ export function ranksOf(brokers: readonly HostedBroker[]): ReadonlyMap<number, s
   }
   return ranks
 }
+
+/**
+ * The failure domain of each broker: its rack, or else its host. Fewer than three racks are ignored, because the cluster
+ * could not do without one of them.
+ */
+export function failureDomainsOf(
+  all: Iterable<HostedBroker & { readonly rack?: string }>,
+): ReadonlyMap<number, string> {
+  const brokers = [...all]
+  const usesRacks = new Set(brokers.flatMap(({ rack }) => rack ?? [])).size >= 3
+  return new Map(
+    brokers.map((broker) => [
+      broker.id,
+      usesRacks && broker.rack !== undefined ? `rack ${broker.rack}` : `host ${hostIdOf(broker)}`,
+    ]),
+  )
+}

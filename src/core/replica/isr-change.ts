@@ -33,6 +33,7 @@ export interface BrokerInfo {
   readonly epoch: BrokerEpoch
   /** Neither fenced nor in controlled shutdown (KIP-841). */
   readonly isActive: boolean
+  readonly isDemoted?: boolean
   /** The broker's online log directories. */
   readonly directoryIds: readonly DirectoryId[]
 }
@@ -44,6 +45,9 @@ export interface IsrContext {
   /** The log directory of each replica, in the order of `replicas`. */
   readonly directories: readonly DirectoryId[]
   readonly isr: readonly NodeId[]
+  readonly minIsrCount: number
+  /** The replicas that a reassignment in progress leads to. */
+  readonly targetReplicas: readonly NodeId[] | undefined
   readonly followers: ReadonlyMap<NodeId, FollowerProgress>
   readonly brokers: (id: NodeId) => BrokerInfo | undefined
   readonly logStartOffset: Offset
@@ -59,11 +63,25 @@ export function planIsr(context: IsrContext): readonly NodeId[] | undefined {
   const kept = context.isr.filter(
     (id) => id === context.localId || !mustLeave(context.followers.get(id), context),
   )
-  const joining = context.replicas.filter(
+  const caughtUp = context.replicas.filter(
     (id) => !context.isr.includes(id) && id !== context.localId && mayJoin(id, context),
   )
+  const joining = withoutSpareDemoted(caughtUp, kept, context)
   if (kept.length === context.isr.length && joining.length === 0) return undefined
   return [...kept, ...joining]
+}
+
+/** A demoted broker joins only to reach min ISR, or to complete a reassignment. The controller removes it again. */
+function withoutSpareDemoted(
+  caughtUp: readonly NodeId[],
+  kept: readonly NodeId[],
+  { brokers, minIsrCount, targetReplicas }: IsrContext,
+): readonly NodeId[] {
+  const healthy = caughtUp.filter((id) => brokers(id)?.isDemoted !== true)
+  const isNeeded =
+    kept.length + healthy.length < minIsrCount ||
+    targetReplicas?.every((id) => kept.includes(id) || caughtUp.includes(id)) === true
+  return isNeeded ? caughtUp : healthy
 }
 
 /** Whether an ISR member is no longer in sync. */

@@ -31,6 +31,7 @@ import {
   type FollowerProgress,
 } from './isr-change.ts'
 import { type LogView } from './log-view.ts'
+import { isReassigning, targetReplicas } from '../metadata/image/reassignment.ts'
 
 export interface LeaderOptions {
   readonly localId: NodeId
@@ -89,8 +90,6 @@ export class Leader {
   #proposal: IsrProposal | undefined
   /** The end of the last records that were produced with `acks` 0 or 1. */
   #unreplicatedAckOffset: Offset
-  /** Since when the leader has been isolated (see `#isIsolated`) without receiving a fetch. */
-  #isolatedSinceMs: number | undefined
   #isTransferring = false
 
   constructor(start: LeaderOptions) {
@@ -205,7 +204,6 @@ export class Leader {
     const before = this.#followers.get(fetch.brokerId)
     assert(before !== undefined, 'a fetch from a non-replica was not rejected')
     assert(!this.isStale(fetch.brokerId, fetch.brokerEpoch), 'a stale fetch was not rejected')
-    this.#isolatedSinceMs = undefined
     const lowBefore = fetch.logStartOffset > before.logStartOffset ? this.lowWatermark() : undefined
     const follower = this.#progressOf(before, fetch)
     const end = this.#log.endOffset()
@@ -282,6 +280,10 @@ export class Leader {
       replicas: this.#registration.replicas,
       directories: this.#registration.directories,
       isr: this.#registration.isr,
+      minIsrCount: this.#minIsrCount,
+      targetReplicas: isReassigning(this.#registration)
+        ? targetReplicas(this.#registration)
+        : undefined,
       followers: this.#followers,
       logStartOffset: this.#log.startOffset(),
       highWatermark: this.#highWatermark,
@@ -303,21 +305,27 @@ export class Leader {
     return this.#proposal
   }
 
-  /**
-   * Returns true, once, when leadership should be transferred to an ELR member. If enough followers are online but none
-   * has fetched for half of `lagMsMax`, the faulty link is probably the leader's. The leader stays while it may have
-   * uncommitted records that were produced with `acks` 0 or 1, because the next leader would truncate them.
-   */
-  decideLeadershipTransfer({ brokers, nowMs, lagMsMax }: IsrInputs): boolean {
-    if (this.#isTransferring) return false
-    const isIsolated = this.#isIsolated(brokers)
-    this.#isolatedSinceMs = isIsolated ? (this.#isolatedSinceMs ?? nowMs) : undefined
-    const isOverdue = nowMs - (this.#isolatedSinceMs ?? nowMs) >= lagMsMax / 2
-    this.#isTransferring = isOverdue && this.#unreplicatedAckOffset <= this.#highWatermark
-    return this.#isTransferring
+  /** A demoted leader transfers its leadership if another replica can take over. Returns true if that begins now. */
+  prepareTransfer(isDemoted: boolean, brokers: IsrInputs['brokers']): boolean {
+    const wasTransferring = this.#isTransferring
+    this.#isTransferring = isDemoted && this.#successors(brokers).length > 0
+    return this.#isTransferring && !wasTransferring
   }
 
-  /** Whether a leadership transfer was decided. Another broker may already lead, so this one must reject produces. */
+  /** Whether the next leader may lack records that were produced with `acks` 0 or 1, and would truncate them. */
+  mayLoseRecordsInTransfer(brokers: IsrInputs['brokers']): boolean {
+    if (this.#followers.size === 0) return false
+    // More of them can arrive at any time.
+    if (!this.#isTransferring && this.#unreplicatedAckOffset > this.epochStartOffset) return true
+    const end = Math.min(this.#unreplicatedAckOffset, this.#log.durableOffset())
+    if (end <= this.#highWatermark) return false
+    return (
+      !this.#isTransferring ||
+      this.#successors(brokers).some((id) => (this.#followers.get(id)?.durableOffset ?? 0) < end)
+    )
+  }
+
+  /** Whether another broker may lead at any moment, so that this one must not acknowledge anything on its own. */
   isTransferringLeadership(): boolean {
     return this.#isTransferring
   }
@@ -365,16 +373,19 @@ export class Leader {
   }
 
   /**
-   * Whether the leader is the whole ISR, below the minimum and without a pending change, while the other online
-   * replicas would reach the minimum on their own and include an ELR member.
+   * The replicas that the controller may elect in place of a demoted leader: those in the ISR, or else those in the ELR
+   * if the other replicas can reach min ISR on their own.
    */
-  #isIsolated(brokers: IsrInputs['brokers']): boolean {
+  #successors(brokers: IsrInputs['brokers']): readonly NodeId[] {
     const { isr, elr, replicas, directories } = this.#registration
-    if (isr.length > 1 || this.hasEnoughInSync() || this.#proposal !== undefined) return false
-    const serving = replicas.filter(
-      (id, at) => id !== this.#localId && isReplicaOnline(brokers(id), directories[at]),
+    const healthy = replicas.filter(
+      (id, at) =>
+        id !== this.#localId &&
+        brokers(id)?.isDemoted !== true &&
+        isReplicaOnline(brokers(id), directories[at]),
     )
-    return serving.length >= this.#minIsrCount && serving.some((id) => elr.includes(id))
+    const usesElr = !healthy.some((id) => isr.includes(id)) && healthy.length >= this.#minIsrCount
+    return healthy.filter((id) => this.maximalIsr().includes(id) || (usesElr && elr.includes(id)))
   }
 
   #electableReplicas(): readonly NodeId[] {

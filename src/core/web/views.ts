@@ -71,7 +71,7 @@ export type DoctorView = Json<typeof doctorView>
 
 export const brokerView = object({
   id: integer,
-  state: enumOf(['running', 'draining', 'fenced', 'stopping']),
+  state: enumOf(['running', 'draining', 'demoted', 'fenced', 'stopping']),
   epoch: integer,
   rack: nullable(text),
   endpoints: list(object({ listener: text, host: text, port: integer })),

@@ -55,3 +55,8 @@ function clockOf({ keepsAlive }: { readonly keepsAlive: boolean }, lateness?: Hi
     },
   }
 }
+
+export function threadCpuMs(): number {
+  const { user, system } = process.threadCpuUsage()
+  return (user + system) / 1000
+}

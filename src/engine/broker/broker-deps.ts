@@ -10,7 +10,6 @@ import { dynamicSetting, type NodeConfigContext } from '../../core/config/effect
 import { type Authorizer } from '../../core/access/authorizer.ts'
 import { type Endpoint } from '../../core/api/endpoint.ts'
 import { type Settings } from '../../core/config/settings.ts'
-import { supportsExtensions } from '../../core/metadata/features.ts'
 import { hasFollowerReads } from '../../core/config/settings/replication-settings.ts'
 import { TableHolds } from '../iceberg/table-holds.ts'
 import { Warehouse } from '../iceberg/warehouse.ts'
@@ -62,6 +61,8 @@ import { alterCluster, createSchedules, createSchemaRegistry, createTiers } from
 import { featureWritePolicies } from './write-policy-wiring.ts'
 import { type ReplicaCheckpoints } from './replica-checkpoints.ts'
 import { DivergedReplicas } from './replication/diverged-replicas.ts'
+import { type DiskSample } from '../../core/api/demotion.ts'
+import { type ProbedDirectory } from './health/disk-prober.ts'
 
 export interface BrokerOptions {
   readonly ports: Ports
@@ -71,6 +72,9 @@ export interface BrokerOptions {
   readonly endpoints: readonly Endpoint[]
   readonly directories: LogDirectories
   readonly checkpoints: ReplicaCheckpoints
+  readonly metadataDirectory: ProbedDirectory
+  /** Times the calls on the node's directories. */
+  readonly io: { readonly takeSample: () => DiskSample | undefined }
   readonly metadata: MetadataPublisher
   readonly quorum: Pick<Quorum, 'checkpointer' | 'leadership' | 'leadershipChanged' | 'committed'>
   readonly clocks: Pick<ClusterClock, 'status'>
@@ -289,7 +293,7 @@ function createBaseDeps(options: BrokerOptions): BaseDeps {
   }
 }
 
-function createLeaderDeps({ settings, metadata }: BrokerOptions, base: BaseDeps): LeaderDeps {
+function createLeaderDeps({ settings }: BrokerOptions, base: BaseDeps): LeaderDeps {
   const {
     ports,
     identity,
@@ -311,7 +315,6 @@ function createLeaderDeps({ settings, metadata }: BrokerOptions, base: BaseDeps)
     localId: identity.nodeId,
     lagMsMax: settings['replica.lag.time.max.ms'],
     brokers: (id) => peers.info(id),
-    mayTransferLeadership: () => supportsExtensions(metadata.current()),
   })
   const storage = new StorageFailureHandler({
     telemetry,
@@ -426,7 +429,7 @@ function createReplicationDeps(
 }
 
 /** Every request to another node needs the Hello, so it is rebuilt only when the broker epoch changes. */
-function currentHello(
+export function currentHello(
   from: Pick<BaseDeps, 'identity' | 'registrationState' | 'directories'>,
 ): () => Hello {
   const { identity, registrationState, directories } = from

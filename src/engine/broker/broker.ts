@@ -42,6 +42,8 @@ import { groupConfig } from '../../core/config/settings/group-settings.ts'
 import { createTables } from './table-wiring.ts'
 import { createMirrors, createTierTasks } from './wiring.ts'
 import { isJobFinished } from './share/job-finished.ts'
+import { PeerMetadata } from './health/peer-metadata.ts'
+import { HealthReporter } from './health/health-reporter.ts'
 
 /** The broker's status, for operators. */
 export interface BrokerStatus {
@@ -60,7 +62,7 @@ export class Broker {
 
   constructor(options: BrokerOptions) {
     this.#options = options
-    const { ports, settings, identity, endpoints, directories } = options
+    const { ports, settings } = options
     const deps = createBrokerDeps(options, isJobFinished)
     const { wheel, background, metadata, time } = deps
     const groups = new GroupCoordinator({
@@ -108,23 +110,14 @@ export class Broker {
     const transactionTimeoutMsMax = settings['transaction.max.timeout.ms']
     const backups = createBackups(deps, { groups, transactions, shares: shares.coordinator })
     const services = { shares, mirrors, backups, groups, transactions, transactionTimeoutMsMax }
-    const tables = createTables(deps)
-    this.#deps = { ...deps, ...services, tables, missingTopics: new MissingTopicLog(ports) }
+    const lookups = {
+      missingTopics: new MissingTopicLog(ports),
+      peerMetadata: new PeerMetadata(deps),
+    }
+    this.#deps = { ...deps, ...services, ...lookups, tables: createTables(deps) }
     deps.peerConnections.setLocalHandler(this.handle.bind(this))
-    const { replicas, registrationState, heartbeatConnection, controllerChanged } = this.#deps
-    this.#lifecycle = new BrokerLifecycle({
-      ports,
-      settings,
-      identity,
-      endpoints,
-      directories,
-      metadata,
-      replicas,
-      registrationState,
-      checkpoints: options.checkpoints,
-      connection: heartbeatConnection,
-      controllerChanged,
-    })
+    const connection = deps.heartbeatConnection
+    this.#lifecycle = new BrokerLifecycle({ ...options, ...deps, connection })
   }
 
   /** Starts the background tasks, such as metadata replay, registration and replication. */
@@ -140,6 +133,8 @@ export class Broker {
     background.spawn('replay-images', async (signal) => replicas.run(signal))
     background.spawn('broker-lifecycle', async (signal) => this.#lifecycle.run(signal))
     background.spawn('isr-changes', async (signal) => isr.run(signal))
+    const health = new HealthReporter(this.#deps, this.#deps.peerMetadata, this.#options)
+    background.spawn('health-reports', async (signal) => health.run(signal))
     background.spawn('lag-check', async (signal) => this.#checkLag(signal))
     background.spawn('producers', async (signal) => maintenance.run(signal))
     background.spawn('compaction', async (signal) => this.#createLogCleaner().run(signal))

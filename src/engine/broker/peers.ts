@@ -46,7 +46,14 @@ export class Peers {
     if (broker === undefined) return undefined
     const { epoch, isFenced, inControlledShutdown, directoryIds, endpoints } = broker
     const endpoint = findListener(endpoints, this.#listener)
-    const peer = { epoch, isActive: !isFenced && !inControlledShutdown, directoryIds, endpoint }
+    const isDemoted = broker.demotion !== undefined
+    const peer = {
+      epoch,
+      isActive: !isFenced && !inControlledShutdown,
+      isDemoted,
+      directoryIds,
+      endpoint,
+    }
     this.#known.set(id, peer)
     return peer
   }

@@ -16,6 +16,8 @@ export class RegistrationState {
   #epoch: BrokerEpoch | undefined
   #sessionEndsAtMs = -Infinity
   #hasStarted = false
+  /** A peer's image at this offset has demoted or fenced this broker. Until its own gets there, it may have left any ISR. */
+  replacedAtOffset = 0
 
   state(): BrokerState {
     return this.#state

@@ -27,6 +27,9 @@ import { HeartbeatManager } from './heartbeat-manager.ts'
 import { SessionMonitor } from './session-monitor.ts'
 import { notController } from './not-controller.ts'
 import { ControllerTerm } from './controller-term.ts'
+import { DegradationDetector } from '../../core/controller/demotion/degradation-detector.ts'
+import { demotionPolicy } from '../../core/controller/demotion/policy.ts'
+import { monitorDemotions } from './demotion-monitor.ts'
 
 /** A delayed heartbeat is completed this long before its deadline. */
 const responseMarginMs = 200
@@ -199,9 +202,11 @@ export class ControllerRuntime {
     const { settings, nodeId, clusterId, quorum } = this.#options
     const heartbeats = new HeartbeatManager({ sessionMs: settings['broker.session.timeout.ms'] })
     heartbeats.observe(image, clock.nowMs())
-    const controller = new Controller({
+    const detector = new DegradationDetector()
+    const nodeConfig = { nodeId, settings }
+    const controller: Controller = new Controller({
       image,
-      nodeConfig: { nodeId, settings },
+      nodeConfig,
       context: {
         clusterId,
         isAlive: (id) => heartbeats.isAlive(id, clock.nowMs()),
@@ -212,6 +217,10 @@ export class ControllerRuntime {
         isStable: (id) =>
           heartbeats.isStable(id, clock.nowMs(), settings['leader.imbalance.delay.ms']),
         unreachedOf: (id) => heartbeats.unreachedOf(id),
+        reportHealth: (report) => {
+          const latest = controller.image()
+          return detector.report(latest, report, demotionPolicy(latest, nodeConfig), clock.nowMs())
+        },
         newTopicId: () => topicId(entropy.uuid()),
         controllers: () => controllersOf(quorum),
         logReports: {
@@ -232,12 +241,17 @@ export class ControllerRuntime {
       settings,
       term,
       heartbeats,
+      detector,
       lifecycle,
     })
     this.#lifecycle.spawn('controller-bootstrap', async () => {
       await term.perform(() => controller.decideBootstrap(this.#options.firstRecords))
     })
     this.#lifecycle.spawn('controller-sessions', async () => monitor.run())
+    const { published } = this.#options.metadata
+    this.#lifecycle.spawn('controller-demotions', async () =>
+      monitorDemotions({ clock, nodeConfig, term, detector, quorum, published }),
+    )
     this.#lifecycle.spawn('controller-rebalance', async () => this.#rebalance(term))
     this.#lifecycle.spawn('controller-replicas', async () => this.#addReplicas(term))
   }

@@ -103,6 +103,16 @@ export class ControllerTerm {
         const { brokerId, isFenced, inControlledShutdown } = record
         this.#telemetry.log('info', 'broker-changed', { brokerId, isFenced, inControlledShutdown })
       }
+      if (record.type === 'broker-demotion') {
+        const { brokerId, demotion } = record
+        if (demotion === undefined) this.#telemetry.log('info', 'broker-reinstated', { brokerId })
+        else
+          this.#telemetry.log('warn', 'broker-demoted', {
+            brokerId,
+            reason: demotion.cause,
+            detail: demotion.detail,
+          })
+      }
       if (record.type !== 'partition-change') continue
       if (record.leader !== undefined) leaderCount += 1
       if (record.replicas !== undefined && record.removingReplicas?.length === 0) movedCount += 1

@@ -15,6 +15,10 @@ import { type Lifecycle } from '../runtime/lifecycle.ts'
 import { probeAfterMs, findCrashEvidence } from './crash-evidence.ts'
 import { type HeartbeatManager } from './heartbeat-manager.ts'
 import { type ControllerTerm } from './controller-term.ts'
+import {
+  type DegradationDetector,
+  type FenceReason,
+} from '../../core/controller/demotion/degradation-detector.ts'
 
 const checkIntervalMsMax = 250
 const checkIntervalMsMin = 10
@@ -29,6 +33,7 @@ export interface SessionMonitorOptions {
   readonly settings: Settings
   readonly term: ControllerTerm
   readonly heartbeats: HeartbeatManager
+  readonly detector: DegradationDetector
   /** Runs the crash probes. */
   readonly lifecycle: Lifecycle
 }
@@ -103,12 +108,13 @@ export class SessionMonitor {
     })
   }
 
-  async #fence(brokers: readonly BrokerRegistration[], reason: string): Promise<void> {
-    const { term, telemetry, heartbeats } = this.#options
+  async #fence(brokers: readonly BrokerRegistration[], reason: FenceReason): Promise<void> {
+    const { term, telemetry, heartbeats, detector, clock } = this.#options
     const targets = brokers.map(({ id, epoch }) => ({ brokerId: id, brokerEpoch: epoch }))
     const outcome = await term.perform(() => term.controller.decideFence(...targets))
     for (const target of outcome.ok ? outcome.value.fenced : []) {
       heartbeats.end(target.brokerId)
+      detector.fenced(target.brokerId, reason, clock.nowMs())
       telemetry.log('warn', 'broker-fenced', { ...target, reason })
     }
   }

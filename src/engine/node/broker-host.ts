@@ -49,7 +49,7 @@ export interface BrokerHostStatus extends BrokerStatus {
 /** The node components that a broker depends on. */
 type NodeServices = Pick<
   BrokerOptions,
-  'endpoints' | 'metadata' | 'quorum' | 'clocks' | 'authorizer'
+  'endpoints' | 'metadata' | 'quorum' | 'clocks' | 'authorizer' | 'io' | 'metadataDirectory'
 >
 
 export class BrokerHost {

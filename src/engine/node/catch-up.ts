@@ -37,8 +37,17 @@ export class CatchUpTracker {
       (count === 0 && unreached === undefined) ||
       this.#clock.nowMs() - this.#sinceMs >= catchUpMsMax
     if (this.#isDone) return undefined
-    return unreached ?? `This broker is still catching up with the leaders of ${count} partitions.`
+    return (
+      explainDemotion(image, broker) ??
+      unreached ??
+      `This broker is still catching up with the leaders of ${count} partitions.`
+    )
   }
+}
+
+export function explainDemotion(image: MetadataImage, broker: NodeId): string | undefined {
+  const { demotion } = image.brokers.get(broker) ?? {}
+  return demotion && `This broker is demoted (${demotion.cause}): ${demotion.detail}.`
 }
 
 /** Counts the broker's out-of-sync replicas whose partitions have a leader to catch up from. */

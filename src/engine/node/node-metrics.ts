@@ -39,6 +39,12 @@ export function controllerMetrics(image: MetadataImage, isActive: boolean): read
     ),
     metric('kafka_controller_kafkacontroller_activebrokercount', brokers.length - fenced.length),
     metric('kafka_controller_kafkacontroller_fencedbrokercount', fenced.length),
+    metric(
+      'sluice_broker_demoted',
+      brokers.flatMap(({ id, demotion }) =>
+        demotion === undefined ? [] : { labels: { node_id: String(id), ...demotion }, value: 1 },
+      ),
+    ),
   ]
 }
 

@@ -10,7 +10,6 @@ import { type Endpoint } from '../../core/api/endpoint.ts'
 import { dynamicSetting } from '../../core/config/effective-config.ts'
 import { type Settings } from '../../core/config/settings.ts'
 import { metadataPartition, metadataTopicId } from '../../core/raft/metadata-topic.ts'
-import { type MetadataRecord } from '../../core/metadata/records/record.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
 import { type Broker } from '../broker/broker.ts'
 import { ControllerRuntime } from '../controller/controller-runtime.ts'
@@ -45,7 +44,7 @@ import {
   type NodeIdentity,
 } from './directories.ts'
 import { planListeners, type Role, rolesOf } from './listeners/listener-plan.ts'
-import { CatchUpTracker } from './catch-up.ts'
+import { CatchUpTracker, explainDemotion } from './catch-up.ts'
 import { brokerMetrics, controllerMetrics, metadataMetrics, quorumMetrics } from './node-metrics.ts'
 import { nodeClock } from './node-clock.ts'
 import { NodeCounters } from './node-counters.ts'
@@ -56,6 +55,8 @@ import { NodeAudit } from './security/node-audit.ts'
 import { NodeListeners } from './listeners/node-listeners.ts'
 import { nodeSecurity } from './security/node-security.ts'
 import { StartFailure } from './start-failure.ts'
+import { DirectoryIo } from './io/directory-io.ts'
+import { scheduledPorts } from './io/scheduled-ports.ts'
 
 export interface NodeOptions {
   readonly ports: Ports
@@ -108,6 +109,7 @@ export class Node {
   readonly #audit: NodeAudit
   readonly #authorizer: Authorizer | undefined
   readonly #clocks: ClusterClock
+  readonly #io: DirectoryIo
 
   private constructor(host: NodeOptions, identity: NodeIdentity) {
     this.#clocks = nodeClock(host, this.#images, () =>
@@ -128,7 +130,9 @@ export class Node {
       dynamicSetting(this.#images.current(), nodeConfig, 'auto.create.topics.enable'),
     )
     const telemetry = this.#counters.countingEvents(options.ports.telemetry)
-    this.#options = { ...options, ports: { ...options.ports, telemetry } }
+    const { data, metadata } = pathsOf(options.settings)
+    this.#io = new DirectoryIo(host.ports.clock, [...data, metadata], host.ports.files.threadCount)
+    this.#options = { ...options, ports: scheduledPorts({ ...options.ports, telemetry }, this.#io) }
     this.#identity = identity
     this.#roles = rolesOf(options.settings)
     this.#listeners = new NodeListeners({
@@ -226,7 +230,7 @@ export class Node {
     if (broker.state === 'running')
       return this.#catchUp.whyNotCaughtUp(this.#images.current(), this.#identity.nodeId, unreached)
     this.#catchUp.reset()
-    return this.whyNotReady()
+    return explainDemotion(this.#images.current(), this.#identity.nodeId) ?? this.whyNotReady()
   }
 
   /** The advertised addresses of the listeners, with their bound ports. */
@@ -418,22 +422,23 @@ export class Node {
     })
     this.#snapshots = snapshotStore
     this.#background.spawn('metadata-snapshots', async (signal) => snapshotStore.run(signal))
-    if (isController) {
-      const read = async (): Promise<readonly MetadataRecord[]> =>
-        readBootstrapRecords(ports.files, path)
-      this.#startController(quorum, await faultsAsFailures(path, read))
-    }
+    if (isController) await this.#startController(quorum, path)
     this.#broker?.start({
       quorum,
       metadata: this.#images,
       clocks: this.#clocks,
+      io: this.#io,
+      metadataDirectory: directory,
       authorizer: this.#authorizer,
       endpoints: this.#listeners.endpoints('broker'),
     })
   }
 
-  #startController(quorum: Quorum, firstRecords: readonly MetadataRecord[]): void {
+  async #startController(quorum: Quorum, path: string): Promise<void> {
     const { ports, settings } = this.#options
+    const firstRecords = await faultsAsFailures(path, async () =>
+      readBootstrapRecords(ports.files, path),
+    )
     this.#controller = new ControllerRuntime({
       ports,
       settings,

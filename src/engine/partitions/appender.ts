@@ -164,7 +164,9 @@ export class Appender {
       epoch: leader.registration().leaderEpoch,
       isLeader,
       hasValidSession: () =>
-        registrationState.isCertain(clock.nowMs()) && hosted.log.directory().state() !== 'offline',
+        registrationState.isCertain(clock.nowMs()) &&
+        hosted.log.directory().state() !== 'offline' &&
+        (leader.hasEnoughInSync() || !leader.isTransferringLeadership()),
       confirmLeadership: async (deadlineAtMs) => this.#confirm(hosted, leader, deadlineAtMs),
       rejection: () => (isLeader() ? this.#checkProposal(hosted, leader) : notCoordinator(hosted)),
       propose: ({ records }) => {

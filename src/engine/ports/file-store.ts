@@ -84,6 +84,8 @@ export interface FileSystemSpace {
 export interface FileStore {
   /** The process's limit on open files and sockets (`ulimit -n`), if it is known. */
   readonly descriptorCountMax?: number | undefined
+  /** The size of the thread pool that runs these calls, if they share one. */
+  readonly threadCount?: number
   readonly open: (path: string, options: OpenFileOptions) => Promise<File>
   /** Returns the sorted names in a directory. Rejects with `not-found` if it does not exist. */
   readonly list: (directory: string) => Promise<readonly string[]>

@@ -43,6 +43,12 @@ export const metricCatalog = {
   kafka_controller_kafkacontroller_fencedbrokercount: gauge(
     'Registered brokers that are fenced. Active controller only.',
   ),
+  sluice_broker_demoted: gauge(
+    '1 for each demoted broker, with the cause and the measurement. Active controller only.',
+    'node_id',
+    'cause',
+    'detail',
+  ),
   kafka_controller_controllerstats_leaderelections_total: counter(
     'Partition leader changes made by this controller.',
   ),

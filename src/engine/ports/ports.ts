@@ -29,6 +29,8 @@ export interface Ports {
   readonly telemetry: Telemetry
   /** Returns the metrics that the implementations of these ports record, such as sync latency. */
   readonly metrics?: () => readonly Metric[]
+  /** The CPU time that this thread has used. If absent, work takes no time. */
+  readonly cpuMs?: () => number
   /** If absent, mirrors cannot connect to their source. */
   readonly kafka?: KafkaConnector
   /** If absent, a mirror's credentials cannot reference secrets. */

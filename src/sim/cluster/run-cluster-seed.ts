@@ -34,6 +34,7 @@ const pollMs = 50
 const countedEvents: Readonly<Record<string, string>> = {
   'log-start-moved': 'retentions',
   'records-deleted': 'deletions',
+  'broker-demoted': 'demotions',
   'log-moved': 'log moves',
   'partitions-moved': 'reassignments',
   'damaged-log-cut': 'rebuilds',

@@ -34,6 +34,8 @@ export class SimDisk {
   capacityBytes = Infinity
   /** Multiplier for the latency of every operation. */
   latencyFactor = 1
+  /** Added to the latency. `path` is empty unless the operation writes or syncs a file. */
+  extraLatencyMs: ((operation: string, path: string) => number) | undefined
   readonly #locks = new Map<string, SimProcess>()
   #names: Namespace = new Map()
   readonly #durableNames: Namespace = new Map()
@@ -126,10 +128,11 @@ export class SimDisk {
   }
 
   /** Draws the latency of an operation, in virtual milliseconds. */
-  latencyMs(operation: 'read' | 'write' | 'sync' | 'name'): number {
+  latencyMs(operation: 'read' | 'write' | 'sync' | 'name', path = ''): number {
     const base = { read: 0.05, write: 0.02, sync: 0.2, name: 0.03 }[operation]
     const isSlow = this.random.chance(0.01)
-    return base * (0.5 + this.random.next()) * (isSlow ? 10 : 1) * this.latencyFactor
+    const extraMs = this.extraLatencyMs?.(operation, path) ?? 0
+    return extraMs + base * (0.5 + this.random.next()) * (isSlow ? 10 : 1) * this.latencyFactor
   }
 
   /**

@@ -18,12 +18,12 @@ type OperationKind = Parameters<SimDisk['latencyMs']>[0]
 
 /** Calls `work` after the operation's latency and resolves with its result. Never settles if the process dies first. */
 async function withLatency<T>(
-  target: { readonly disk: SimDisk; readonly process: SimProcess },
+  target: { readonly disk: SimDisk; readonly process: SimProcess; readonly path?: string },
   kind: OperationKind,
   work: () => T,
 ): Promise<T> {
   return new Promise<T>((resolve, reject) => {
-    target.process.after(target.disk.latencyMs(kind), () => {
+    target.process.after(target.disk.latencyMs(kind, target.path), () => {
       try {
         resolve(work())
       } catch (cause) {
@@ -205,7 +205,7 @@ class SimFile implements File {
     const started = this.#startWrite(position, slices)
     const isDurable = this.#options.durable === true
     const inUse = slices.filter(({ length }) => length > 0)
-    process.after(disk.latencyMs(isDurable ? 'sync' : 'write'), () => {
+    process.after(disk.latencyMs(isDurable ? 'sync' : 'write', this.#path), () => {
       // A real write reads its buffers until it completes.
       if (inUse.some(({ length }) => length === 0))
         assert(false, `a buffer was freed during a write to ${this.#path}`)
@@ -224,7 +224,7 @@ class SimFile implements File {
     this.#assertOpen()
     const code = this.#target.disk.faults.check('sync', this.#path)
     const { writes, size } = this.#inode.snapshot()
-    await withLatency(this.#target, 'sync', () => {
+    await withLatency({ ...this.#target, path: this.#path }, 'sync', () => {
       if (this.#syncFailure !== undefined) throw this.#syncFailure
       if (code === undefined) {
         this.#inode.markDurable(writes, size)

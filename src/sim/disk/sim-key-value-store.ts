@@ -166,7 +166,8 @@ class SimKeyValueStore implements KeyValueStore {
   async #inOrder<T>(kind: 'write' | 'sync', work: () => T): Promise<T> {
     this.#assertOpen()
     const nowMs = this.#access.process.scheduler.nowMs()
-    this.#busyUntilMs = Math.max(this.#busyUntilMs, nowMs) + this.#access.disk.latencyMs(kind)
+    this.#busyUntilMs =
+      Math.max(this.#busyUntilMs, nowMs) + this.#access.disk.latencyMs(kind, this.#path)
     return this.#after(this.#busyUntilMs - nowMs, work)
   }
 

@@ -254,14 +254,15 @@ export class SimConnection {
   }
 
   #deliver(message: Message): void {
-    this.#deps.links.transmit(this.stream(message.api, 'out'), () => {
+    const arrive = (): void => {
       const server = this.#server
       if (server === undefined || this.#isServerBroken) return
       this.#deps.trace(`${this.#clientHost}>${this.#target.host} ${message.api}`)
       server.process.enter(() => {
         this.#serve(server, message)
       })
-    })
+    }
+    this.#deps.links.transmit(this.stream(message.api, 'out'), arrive, message.request)
   }
 
   #serve(server: BoundListener, message: Message): void {
@@ -321,12 +322,13 @@ export class SimConnection {
       this.reset()
       return
     }
-    this.#deps.links.transmit(this.stream(message.api, 'back'), () => {
+    const arrive = (): void => {
       if (this.#state === 'broken') return
       this.#deps.trace(`${this.#target.host}>${this.#clientHost} ${message.api}`)
       this.#client.enter(() => {
         this.#pending.get(message.id)?.resolve(copy)
       })
-    })
+    }
+    this.#deps.links.transmit(this.stream(message.api, 'back'), arrive, copy)
   }
 }

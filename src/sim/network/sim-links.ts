@@ -5,6 +5,7 @@
 import { type Random } from '../../base/random.ts'
 import { tickMs } from '../runtime/sim-scheduler.ts'
 import { type Timeline } from '../runtime/timeline.ts'
+import { payloadBytesOf } from './sim-message.ts'
 
 /** An ordered stream of messages in one direction. `lastAtMs` is the arrival time of its latest message. */
 export interface OrderedStream {
@@ -23,8 +24,15 @@ export interface LinkDelays {
   readonly slowMsMax: number
 }
 
+/** The longest wait on a slow link. A message keeps its arrival time when the link recovers. */
+const queueMsMax = 15_000
+
 export class SimLinks {
   delays: LinkDelays = { usualMs: 0.2, slowChance: 0, slowMsMax: 0 }
+  /** Hosts whose links have additional latency and limited bandwidth, in each direction. */
+  readonly slowHosts = new Map<string, { readonly delayMs: number; readonly bytesPerMs: number }>()
+  /** When each direction of such a link has sent its queue. */
+  readonly #idleAtMs = new Map<string, number>()
   readonly #scheduler: Timeline
   readonly #random: Random
   readonly #held = new Map<
@@ -65,15 +73,28 @@ export class SimLinks {
   }
 
   /** Sends a message. `arrive` is called on delivery, after all earlier messages of the stream. */
-  transmit(stream: OrderedStream, arrive: () => void): void {
+  transmit(stream: OrderedStream, arrive: () => void, message?: unknown): void {
     const nowMs = this.#scheduler.nowMs()
-    const delayMs = Math.ceil(this.#delayMs(stream) / tickMs) * tickMs
+    const delayMs =
+      Math.ceil((this.#delayMs(stream) + this.#slowHostMs(stream, message)) / tickMs) * tickMs
     stream.lastAtMs = Math.max(stream.lastAtMs + tickMs, nowMs + delayMs)
     this.#scheduler.after(stream.lastAtMs - nowMs, () => {
       const held = this.#held.get(`${stream.from}>${stream.to}`)
       if (held === undefined) arrive()
       else held.push({ stream, arrive })
     })
+  }
+
+  #slowHostMs({ from, to }: OrderedStream, message: unknown): number {
+    const slow = this.slowHosts.get(from) ?? this.slowHosts.get(to)
+    if (slow === undefined || from === to) return 0
+    const nowMs = this.#scheduler.nowMs()
+    const key = `${from}>${to}`
+    const queuedToMs =
+      Math.max(nowMs, this.#idleAtMs.get(key) ?? 0) + payloadBytesOf(message) / slow.bytesPerMs
+    const sentAtMs = Math.min(queuedToMs, nowMs + queueMsMax)
+    this.#idleAtMs.set(key, sentAtMs)
+    return sentAtMs - nowMs + slow.delayMs
   }
 
   #delayMs(stream: OrderedStream): number {

@@ -11,6 +11,13 @@ export function messageCopy<T>(message: T): T {
   return copyOf(message) as T
 }
 
+/** The total length of a message's byte arrays. */
+export function payloadBytesOf(value: unknown): number {
+  if (typeof value !== 'object' || value === null) return 0
+  if (isBytes(value)) return value.length
+  return Object.values(value).reduce<number>((sum, field) => sum + payloadBytesOf(field), 0)
+}
+
 function copyOf(value: unknown): unknown {
   if (typeof value === 'function' || typeof value === 'symbol')
     throw new Defect(`a ${typeof value} cannot be sent`)

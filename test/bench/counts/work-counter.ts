@@ -63,7 +63,8 @@ export class WorkCounter implements AsyncDisposable {
     const directory = await mkdtemp(join(tmpdir(), 'sluice-work-'))
     const hook = new URL('count-hook.ts', import.meta.url).href
     const env = { WORK_REPORT_DIR: directory, WORK_KIND: kind, NODE_OPTIONS: `--import ${hook}` }
-    const set = [longFetchTimeout, 'offsets.topic.num.partitions=1']
+    // Health checks run more often on a busy host, so the idle baseline would not cancel them out.
+    const set = [longFetchTimeout, 'offsets.topic.num.partitions=1', 'broker.demotion.enable=false']
     return new WorkCounter(await startTemporaryCluster({ env, set }), directory, kind)
   }
 

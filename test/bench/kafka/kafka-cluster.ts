@@ -39,6 +39,15 @@ interface Node {
   readonly dir: string
   readonly client: number
   readonly controller: number
+  readonly hooks?: FaultHooks | undefined
+}
+
+/** Prepares the nodes for fault injection. */
+export interface FaultHooks {
+  /** Where proxies listen on the nodes' ports. */
+  readonly advertisedHost?: string
+  readonly variablesOf: (id: number) => Readonly<Record<string, string>>
+  readonly onLaunched: (id: number, pid: number, ports: readonly number[]) => Promise<void>
 }
 
 export class KafkaCluster {
@@ -64,7 +73,11 @@ export class KafkaCluster {
    * Downloads, formats and starts the cluster, and waits until every node is ready. `settings` are further lines of
    * `server.properties`.
    */
-  static async start(nodeCount: number, settings: readonly string[] = []): Promise<KafkaCluster> {
+  static async start(
+    nodeCount: number,
+    settings: readonly string[] = [],
+    hooks?: FaultHooks,
+  ): Promise<KafkaCluster> {
     const jars = await fetchKafka()
     const dir = await mkdtemp(join(tmpdir(), 'sluice-bench-kafka-'))
     const children: ChildProcess[] = []
@@ -73,9 +86,11 @@ export class KafkaCluster {
       await rm(dir, { recursive: true, force: true })
     })
     try {
-      const nodes = await planNodes(dir, nodeCount)
+      const nodes = (await planNodes(dir, nodeCount)).map((planned) => ({ ...planned, hooks }))
       await Promise.all(nodes.map(async (self) => format(jars, self, nodes, settings)))
       for (const node of nodes) children.push(launch(jars, node))
+      for (const { id, client, controller } of nodes)
+        await hooks?.onLaunched(id, children[id - 1]?.pid ?? NaN, [client, controller])
       await Promise.all(nodes.map(async (node, index) => untilReady(node, children[index])))
       return new KafkaCluster(nodes, { jars, children, close })
     } catch (cause) {
@@ -145,7 +160,8 @@ async function planNodes(dir: string, count: number): Promise<readonly Node[]> {
 }
 
 function properties(self: Node, nodes: readonly Node[], count: number): readonly string[] {
-  const voters = nodes.map(({ id, controller }) => `${id}@127.0.0.1:${controller}`)
+  const proxy = self.hooks?.advertisedHost
+  const voters = nodes.map(({ id, controller }) => `${id}@${proxy ?? '127.0.0.1'}:${controller}`)
   const majority = Math.floor((count + 1) / 2)
   return [
     'process.roles=broker,controller',
@@ -153,6 +169,11 @@ function properties(self: Node, nodes: readonly Node[], count: number): readonly
     `controller.quorum.voters=${voters.join(',')}`,
     'controller.listener.names=CONTROLLER',
     `listeners=PLAINTEXT://127.0.0.1:${self.client},CONTROLLER://127.0.0.1:${self.controller}`,
+    ...(proxy === undefined
+      ? []
+      : [
+          `advertised.listeners=PLAINTEXT://${proxy}:${self.client},CONTROLLER://${proxy}:${self.controller}`,
+        ]),
     `log.dirs=${logDir(self)}`,
     `offsets.topic.replication.factor=${count}`,
     `transaction.state.log.replication.factor=${count}`,
@@ -201,7 +222,10 @@ function launch(jars: Jars, self: Node): ChildProcess {
       [`-Dlog4j2.configurationFile=${jars.serverLogging}`, '-cp', jars.classPath],
       ['kafka.Kafka', configFile(self)],
     ),
-    { stdio: ['ignore', output, output] },
+    {
+      stdio: ['ignore', output, output],
+      env: { ...process.env, ...self.hooks?.variablesOf(self.id) },
+    },
   )
   closeSync(output)
   return child

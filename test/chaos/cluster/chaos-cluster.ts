@@ -7,6 +7,7 @@ import { type FaultKind } from '../plan.ts'
 import { type ClusterSecurity } from './security.ts'
 import { type Network } from './network.ts'
 import { type ChaosStore } from './object-store.ts'
+import { type DiskFault } from '../../processes/faulty-disk.ts'
 
 export interface ClusterNode {
   readonly id: number
@@ -43,6 +44,8 @@ export interface ChaosCluster {
   readonly wipe: (id: number) => Promise<void>
   /** Fills a node's disk. Resolves with a function that frees the space. */
   readonly fillDisk: (id: number) => Promise<() => Promise<void>>
+  /** Degrades a node's disk. Resolves with a function that repairs it, and counts the affected calls. */
+  readonly degradeDisk: (id: number, fault: DiskFault) => Promise<() => Promise<number>>
   /** Sets the offset of a node's wall clock. */
   readonly setClock: (id: number, aheadMs: number) => Promise<void>
   /** The `host:port` of a node's HTTP listener. */
@@ -84,6 +87,11 @@ export function nodesOf({
     isBroker: index < brokerCount,
     isController: isSplit ? index >= brokerCount : index < controllerCount,
   }))
+}
+
+/** Whether a fault needs the preloaded library of `faulty-disk.ts`. */
+export function degradesDisk(kind: FaultKind): boolean {
+  return kind === 'hung-disk' || kind === 'slow-disk'
 }
 
 /** Settings of every node, scaled down for a test. All others keep their defaults. */

@@ -28,7 +28,15 @@ import {
   type ClusterNode,
   type ClusterOptions,
   nodeSettings,
+  degradesDisk,
 } from './chaos-cluster.ts'
+import {
+  canFaultDisks,
+  type DiskFault,
+  injectDiskFault,
+  prepareFaultyDisk,
+  withFaultyDisk,
+} from '../../processes/faulty-disk.ts'
 
 const run = promisify(execFile)
 type Dockerode = Awaited<ReturnType<typeof getContainerRuntimeClient>>['container']['dockerode']
@@ -39,6 +47,7 @@ const stopSecondsMax = 40
 const pauseAttemptsMax = 5
 const data = '/data'
 const clockDirectory = '/clock'
+const faultyDiskDirectory = '/faulty-disk'
 const certificateDirectory = '/certificates'
 /** Contains the container's entry script, which selects the version to run. */
 const versionDirectory = '/version'
@@ -51,6 +60,7 @@ export function containerFaults(): readonly FaultKind[] {
     ...(['cut', 'cut-in', 'cut-out', 'ring', 'loss', 'reset', 'slow', 'full-disk'] as const),
   ]
   return faultKinds.filter((kind) => {
+    if (degradesDisk(kind)) return canFaultDisks()
     if (kind === 'clock-jump') return clockLibrary !== undefined
     return canMount || !needRoot.includes(kind)
   })
@@ -228,6 +238,10 @@ class ContainerCluster implements ChaosCluster {
     return fill(this.#diskOf(id))
   }
 
+  async degradeDisk(id: number, fault: DiskFault): Promise<() => Promise<number>> {
+    return injectDiskFault(this.#faultyDiskOf(id), fault)
+  }
+
   async setClock(id: number, aheadMs: number): Promise<void> {
     await setClockFile(join(this.#clockOf(id), 'now'), aheadMs)
   }
@@ -363,6 +377,11 @@ class ContainerCluster implements ChaosCluster {
       binds.push({ source: this.#clockOf(id), target: clockDirectory })
       variables = clockVariables('/faketime.so', `${clockDirectory}/now`)
     }
+    if ([...options.kinds].some(degradesDisk)) {
+      await prepareFaultyDisk(this.#faultyDiskOf(id))
+      binds.push({ source: this.#faultyDiskOf(id), target: faultyDiskDirectory })
+      variables = withFaultyDisk(faultyDiskDirectory, variables)
+    }
     if (this.security !== undefined)
       binds.push({ source: this.security.directory, target: certificateDirectory, mode: 'ro' })
     if (options.released !== undefined) {
@@ -408,6 +427,10 @@ class ContainerCluster implements ChaosCluster {
 
   #versionOf(id: number): string {
     return join(this.#deps.parent, `version-${id}`)
+  }
+
+  #faultyDiskOf(id: number): string {
+    return join(this.#deps.parent, `faulty-disk-${id}`)
   }
 
   #clockOf(id: number): string {

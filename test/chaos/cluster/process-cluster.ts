@@ -41,7 +41,15 @@ import {
   type ClusterNode,
   type ClusterOptions,
   nodeSettings,
+  degradesDisk,
 } from './chaos-cluster.ts'
+import {
+  canFaultDisks,
+  type DiskFault,
+  injectDiskFault,
+  prepareFaultyDisk,
+  withFaultyDisk,
+} from '../../processes/faulty-disk.ts'
 
 const run = promisify(execFile)
 const host = '127.0.0.1'
@@ -53,6 +61,7 @@ const exitMsMax = 40_000
 export function processFaults(): readonly FaultKind[] {
   return faultKinds.filter((kind) => {
     if (kind === 'full-disk') return canMount
+    if (degradesDisk(kind)) return canFaultDisks()
     if (kind === 'clock-jump') return clockLibrary !== undefined
     return true
   })
@@ -61,6 +70,8 @@ export function processFaults(): readonly FaultKind[] {
 export interface ProcessClusterOptions extends ClusterOptions {
   /** Settings of every node, which override `nodeSettings`. */
   readonly settings?: Readonly<Record<string, string>>
+  /** Replaces `nodeSettings`. */
+  readonly baseSettings?: Readonly<Record<string, string>>
   /** Enables TLS, SASL and ACLs although no fault needs them. */
   readonly isSecured?: boolean
   /** The entry point of the nodes. Default: the sources. */
@@ -83,7 +94,7 @@ export async function openProcessCluster(
   const isSecured = options.isSecured ?? needsSecurity(options.kinds)
   const security = isSecured ? await ClusterSecurity.open(parent, []) : undefined
   const set = Object.entries({
-    ...nodeSettings,
+    ...(options.baseSettings ?? nodeSettings),
     ...(await options.store?.openAt(host)),
     ...security?.settings(security.directory),
     ...options.settings,
@@ -170,6 +181,7 @@ export class ProcessCluster implements ChaosCluster {
       config['log.dirs'] = join(disk, 'data')
       this.#disks.set(id, disk)
     }
+    if ([...options.kinds].some(degradesDisk)) await prepareFaultyDisk(this.#faultyDiskOf(id))
     if (options.kinds.has('clock-jump')) {
       await setClockFile(this.#clockFile(id), 0)
       this.#hasClocks.add(id)
@@ -202,7 +214,9 @@ export class ProcessCluster implements ChaosCluster {
       NODE_OPTIONS: [...(hasProxies ? [`--import ${preload}`] : []), ...nodeOptions].join(' '),
       CHAOS_SOURCE_ADDRESS: sourceAddressOf(id),
     }
-    const { identity } = (this.#spawners.get(id) ?? spawnNode)(this.nodeDir(id), variables, program)
+    const hasFaultyDisk = [...this.#options.kinds].some(degradesDisk)
+    const all = hasFaultyDisk ? withFaultyDisk(this.#faultyDiskOf(id), variables) : variables
+    const { identity } = (this.#spawners.get(id) ?? spawnNode)(this.nodeDir(id), all, program)
     this.#processes.set(id, identity)
     await this.#saveState()
     await this.network.open(id)
@@ -275,6 +289,10 @@ export class ProcessCluster implements ChaosCluster {
     return fill(this.#disks.get(id) ?? '')
   }
 
+  async degradeDisk(id: number, fault: DiskFault): Promise<() => Promise<number>> {
+    return injectDiskFault(this.#faultyDiskOf(id), fault)
+  }
+
   async setClock(id: number, aheadMs: number): Promise<void> {
     await setClockFile(this.#clockFile(id), aheadMs)
   }
@@ -328,6 +346,10 @@ export class ProcessCluster implements ChaosCluster {
     const state = this.#state
     this.#written = this.#written.then(async () => writeState(this.#dir, state))
     await this.#written
+  }
+
+  #faultyDiskOf(id: number): string {
+    return join(this.#parent, `faulty-disk-${id}`)
   }
 
   #clockFile(id: number): string {

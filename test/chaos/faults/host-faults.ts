@@ -1,8 +1,9 @@
-/** Faults of a node's host: a full disk and a jump of the wall clock. */
+/** Faults of a node's host: a full, hung or slow disk, and a jump of the wall clock. */
 import { type ChaosCluster } from '../cluster/chaos-cluster.ts'
 import { clockOf } from '../cluster/disks-and-clocks.ts'
 import { until } from '../until.ts'
-import { type Fault } from './fault.ts'
+import { type Fault, assertEffect } from './fault.ts'
+import { type DiskFault } from '../../processes/faulty-disk.ts'
 
 /** A broker rejects records with timestamps more than an hour in the future. */
 const jumpMsMax = 50 * 60_000
@@ -14,11 +15,34 @@ const jumpSeenMsMax = 60_000
 export const fullDisk: Fault = async (cluster, { ids }) => {
   const releases = await Promise.all(ids.map(async (id) => cluster.fillDisk(id)))
   return {
-    forcesFailover: false,
+    forcesFailover: true,
     heal: async () => {
       await Promise.all(releases.map(async (release) => release()))
       return `the disk of ${ids.join(', ')} was full`
     },
+  }
+}
+
+/** Blocks every write and sync of a broker. */
+export const hungDisk = degradedDisk(() => ({ type: 'hung' }))
+
+/** Makes each sync of a broker take 0.8 to 3 s. */
+export const slowDisk = degradedDisk((choice) => ({
+  type: 'slow',
+  syncMs: Math.round(800 + 2200 * choice),
+}))
+
+function degradedDisk(faultOf: (choice: number) => DiskFault): Fault {
+  return async (cluster, { ids: [id = 0], choice }) => {
+    const repair = await cluster.degradeDisk(id, faultOf(choice))
+    return {
+      forcesFailover: true,
+      heal: async () => {
+        const hitCount = await repair()
+        assertEffect(hitCount > 0, `a write or sync of ${id} was delayed`)
+        return `${hitCount} calls of ${id} were delayed`
+      },
+    }
   }
 }
 

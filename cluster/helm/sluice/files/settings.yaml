@@ -23,6 +23,10 @@ rules:
   backup.retention.ms: {"expected":"an integer of at least 0","pattern":"^-?\\d{1,16}$","min":0,"max":9007199254740991,"allowsUnlimited":true}
   backup.series.id: {"expected":"an ID of 22 characters","pattern":"^[A-Za-z0-9_-]{22}$","isString":true}
   backup.topics: {"expected":"a regular expression for topic names, such as .* or orders|payments","pattern":"[|([{]|^(?:[\\w.+*?^$-]|\\\\.|[^\\w.+*?^$\\\\-][*?])*$","isRegex":true,"isString":true}
+  broker.demotion.enable: {"expected":"true or false","pattern":"(?i)^(true|false)$"}
+  broker.demotion.latency.ms: {"expected":"an integer from 5 to 3600000","pattern":"^-?\\d{1,16}$","min":5,"max":3600000}
+  broker.demotion.recovery.ms: {"expected":"an integer from 1000 to 3600000","pattern":"^-?\\d{1,16}$","min":1000,"max":3600000}
+  broker.demotion.round.trip.ms: {"expected":"an integer from 5 to 3600000","pattern":"^-?\\d{1,16}$","min":5,"max":3600000}
   broker.heartbeat.interval.ms: {"expected":"an integer of at least 10","pattern":"^-?\\d{1,16}$","min":10,"max":9007199254740991,"allowsUnlimited":true}
   broker.host.id: {"expected":"an integer from 0 to 2147483647, or -1","pattern":"^-?\\d{1,16}$","min":0,"max":2147483647,"also":-1,"allowsUnlimited":true}
   broker.id.generation.enable: {}

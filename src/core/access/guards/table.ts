@@ -74,6 +74,7 @@ export const guards: { readonly [A in ApiName]: Guard<A> } = {
   'call-table-writer': isNode,
 
   'replica-fetch': isNode,
+  'probe-broker': isNode,
 
   metadata: cluster.metadata,
   'describe-configs': cluster.describeConfigs,
@@ -92,6 +93,7 @@ export const guards: { readonly [A in ApiName]: Guard<A> } = {
   'alter-reassignments': altersCluster,
   'list-reassignments': describesCluster,
   'unregister-broker': altersCluster,
+  'demote-broker': altersCluster,
   'update-features': altersCluster,
   'describe-acls': describesCluster,
   'create-acls': altersCluster,
@@ -119,5 +121,6 @@ export const guards: { readonly [A in ApiName]: Guard<A> } = {
   'register-broker': isNode,
   'broker-heartbeat': isNode,
   'alter-partition': isNode,
+  'report-health': isNode,
   'allocate-producer-ids': isNode,
 }

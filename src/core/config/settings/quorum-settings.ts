@@ -93,6 +93,29 @@ export const quorumSettings = {
     true,
     'Whether a restarted broker gets its leaderships back, and reports ready, only after the other brokers have reached it at its advertised address.',
   ),
+  'broker.demotion.enable': boolean(
+    'dynamic',
+    true,
+    'Whether the controller demotes a broker whose disk, process or network is much slower than those of its peers, or whose disk is full. Turning it off also ends such demotions.',
+  ),
+  'broker.demotion.latency.ms': int(
+    'dynamic',
+    50,
+    'Disk latency or process stall below which a broker is never demoted, in ms.',
+    { min: 5, max: hour },
+  ),
+  'broker.demotion.round.trip.ms': int(
+    'dynamic',
+    180,
+    'Round-trip time to the other brokers below which a broker is never demoted, in ms.',
+    { min: 5, max: hour },
+  ),
+  'broker.demotion.recovery.ms': int(
+    'dynamic',
+    10_000,
+    'Time for which a demoted broker must be healthy before it returns, in ms. It triples for a flapping broker, and doubles with each demotion within an hour of the last, up to 64 times this value.',
+    { min: 1000, max: hour },
+  ),
   'controlled.shutdown.timeout.ms': int(
     'static',
     10_000,

@@ -180,6 +180,7 @@ function haveOthersApplied(
   const hasApplied = (id: NodeId): boolean =>
     (context.appliedOffsetOf(id) ?? 0) > broker.changeOffset
   for (const other of image.brokers.values()) {
+    if (other.demotion !== undefined) continue // Its disk may keep it from applying anything.
     if (other.id !== broker.id && isActive(other) && !hasApplied(other.id)) return false
   }
   return partitionsWhere(image, ({ leader }) => leader === broker.id).length === 0

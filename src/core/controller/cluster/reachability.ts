@@ -9,7 +9,7 @@ import { type SoftState } from '../soft-state.ts'
 
 export type ReachabilityReports = Pick<SoftState, 'appliedOffsetOf' | 'unreachedOf'>
 
-/** Returns the active brokers that have not reached a broker's current registration. Brokers that do not check are left out. */
+/** Returns the active brokers that have not reached a broker's current registration. Brokers that are demoted or do not check are left out. */
 export function peersNotReaching(
   image: MetadataImage,
   id: NodeId,
@@ -25,6 +25,9 @@ export function peersNotReaching(
     return unreached !== undefined && (appliedOffset <= broker.epoch || unreached.includes(id))
   }
   return [...image.brokers.values()]
-    .filter((peer) => peer.id !== id && isActive(peer) && isPending(peer.id))
+    .filter(
+      (peer) =>
+        peer.id !== id && isActive(peer) && peer.demotion === undefined && isPending(peer.id),
+    )
     .map((peer) => peer.id)
 }

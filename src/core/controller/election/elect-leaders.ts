@@ -10,7 +10,12 @@ import { type MetadataImage, type PartitionRegistration } from '../../metadata/i
 import { peersNotReaching, type ReachabilityReports } from '../cluster/reachability.ts'
 import { type ClusterView, type Decision, Draft } from '../decision.ts'
 import { decided } from '../../state-machine/state-machine.ts'
-import { isEligible, registrationAt, type ImagePartition } from '../replication/eligibility.ts'
+import {
+  isEligible,
+  registrationAt,
+  type ImagePartition,
+  isDemoted,
+} from '../replication/eligibility.ts'
 import { partitionsWhere } from '../replication/partitions.ts'
 import { type ChangeIntent, planChange } from '../replication/plan-change.ts'
 import { type SoftState } from '../soft-state.ts'
@@ -62,7 +67,8 @@ export function decideElectLeaders(
     const obstacle = isUnclean ? describeObstacle(view, target, request) : undefined
     if (obstacle !== undefined) return failed(one, 'LEADER_NOT_AVAILABLE', obstacle)
     if (!isUnclean && !canElectPreferred(view.image, known)) {
-      const message = `The preferred replica, broker ${known.replicas[0] ?? ''}, is not in the ISR.`
+      const state = isDemoted(view.image, preferredOf(target)) ? 'demoted' : 'not in the ISR'
+      const message = `The preferred replica, broker ${preferredOf(target)}, is ${state}.`
       return failed(one, 'PREFERRED_LEADER_NOT_AVAILABLE', message)
     }
     targets.push(target)
@@ -165,6 +171,7 @@ function canElectPreferred(image: MetadataImage, partition: PartitionRegistratio
   return (
     preferred !== undefined &&
     partition.isr.includes(preferred) &&
+    !isDemoted(image, preferred) &&
     isEligible(image, partition, preferred)
   )
 }

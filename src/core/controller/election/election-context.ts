@@ -5,7 +5,12 @@ import { topicSetting } from '../../config/effective-config.ts'
 import { type PartitionRegistration, type UncleanReplica } from '../../metadata/image/image.ts'
 import { isRecovering } from '../cluster/recovery.ts'
 import { type ClusterView } from '../decision.ts'
-import { isEligible, registrationAt, type ImagePartition } from '../replication/eligibility.ts'
+import {
+  isEligible,
+  registrationAt,
+  type ImagePartition,
+  isDemoted,
+} from '../replication/eligibility.ts'
 
 /** The new leader, and whether electing it may lose committed records. */
 export interface ElectionResult {
@@ -31,6 +36,7 @@ export interface ElectionContext {
   /** The partition has had no leader since `sluice quorum recover`. */
   readonly isRecovering: boolean
   readonly isEligible: (replica: NodeId) => boolean
+  readonly isDemoted: (replica: NodeId) => boolean
   /** The broker's report on this log, if it registered the log as unclean. */
   readonly uncleanLogOf: (replica: NodeId) => UncleanReplica | undefined
   /** The log end of a live replica, as reported in this leader epoch. See `LogReports`. */
@@ -61,6 +67,7 @@ export function electionContextOf(
   },
   intent: {
     readonly leaving?: NodeId
+    readonly replacesLeader?: boolean
     readonly wantsPreferred?: boolean
     readonly mayBeUnclean?: boolean
     readonly isForced?: boolean
@@ -80,7 +87,7 @@ export function electionContextOf(
     (!isRecovering(partition) || replicas.every(isLive))
   return {
     replicas,
-    leader,
+    leader: intent.replacesLeader === true ? undefined : leader,
     isr: planned.isr,
     elr: planned.elr,
     lastKnownElr: planned.lastKnownElr,
@@ -90,6 +97,7 @@ export function electionContextOf(
     isForced: intent.isForced === true,
     isRecovering: isRecovering(partition),
     isEligible: isLive,
+    isDemoted: (id) => isDemoted(image, id),
     uncleanLogOf: (id) => uncleanLogOf(view, target, id),
     reportOf: (id) => reportOf(view, target, id),
     isVerified: (id) => {

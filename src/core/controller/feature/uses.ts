@@ -18,6 +18,7 @@ import {
   tableFormat2Level,
   tablesLevel,
   jobLifecycleLevel,
+  demotionLevel,
 } from '../../metadata/features.ts'
 import { type MetadataImage } from '../../metadata/image/image.ts'
 import { isReassigning } from '../../metadata/image/reassignment.ts'
@@ -42,6 +43,14 @@ interface FeatureUse {
 }
 
 const uses: readonly FeatureUse[] = [
+  {
+    level: demotionLevel,
+    isUsedIn: ({ brokers }) =>
+      [...brokers.values()].some(({ demotionHistory }) => demotionHistory !== undefined),
+    isPermanent: true,
+    message:
+      'The level cannot be lowered: a broker has been demoted, and older nodes cannot read that record.',
+  },
   {
     level: extensionsLevel,
     isUsedIn: ({ topicIds }) => topicIds.has(scheduledTopic),

@@ -13,6 +13,10 @@ export function isActive(broker: BrokerRegistration | undefined): broker is Brok
   return broker !== undefined && !broker.isFenced && !broker.inControlledShutdown
 }
 
+export function isDemoted(image: MetadataImage, id: NodeId): boolean {
+  return image.brokers.get(id)?.demotion !== undefined
+}
+
 /** Whether a replica may be in the ISR: its broker is active and its log directory is online. */
 export function isEligible(
   image: MetadataImage,

@@ -37,6 +37,8 @@ export interface ChangeIntent {
   readonly leaderResigns?: 'unclean' | 'whole'
   /** A replica that leaves the ISR and must not be elected now. */
   readonly leaving?: NodeId
+  /** The leader has no precedence over the other ISR members. */
+  readonly replacesLeader?: boolean
   readonly wantsPreferred?: boolean
   /** An administrator requests the best live replica as leader, even if committed records may be lost. */
   readonly mayBeUnclean?: boolean

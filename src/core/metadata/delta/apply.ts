@@ -28,6 +28,7 @@ import {
   type BrokerRegistrationChangeRecord,
   type RegisterBrokerRecord,
   type UnregisterBrokerRecord,
+  type BrokerDemotionRecord,
 } from '../records/broker.ts'
 import { type ConfigRecord } from '../records/config.ts'
 import { type PartitionChangeRecord, type PartitionRecord } from '../records/partition.ts'
@@ -89,8 +90,10 @@ class ImageBuilder {
   apply(record: MetadataRecord, at: Offset): void {
     switch (record.type) {
       case 'register-broker':
-        this.#rejoinedIsr.delete(record.brokerId)
-        this.#setBroker(registrationOf(record, at))
+        this.#registerBroker(record, at)
+        return
+      case 'broker-demotion':
+        this.#setDemotion(record)
         return
       case 'broker-registration-change':
         this.#changeBroker(record, at)
@@ -137,14 +140,9 @@ class ImageBuilder {
         return
       case 'no-op':
         return
-      case 'broker-machine': {
-        const broker = present(
-          this.#image.brokers.get(record.brokerId),
-          'the broker of a broker-machine record',
-        )
-        this.#setBroker({ ...broker, machine: record.machine })
+      case 'broker-machine':
+        this.#setBroker({ ...this.#broker(record.brokerId), machine: record.machine })
         return
-      }
       case 'broker-state':
         this.#restoreBroker(record)
         return
@@ -179,8 +177,27 @@ class ImageBuilder {
     this.#image = { ...this.#image, brokers: this.#image.brokers.set(broker.id, broker) }
   }
 
+  #broker(id: NodeId): BrokerRegistration {
+    return present(this.#image.brokers.get(id), `broker ${id}`)
+  }
+
+  #registerBroker(record: RegisterBrokerRecord, at: Offset): void {
+    const { demotion, demotionHistory } = this.#image.brokers.get(record.brokerId) ?? {}
+    this.#rejoinedIsr.delete(record.brokerId)
+    this.#setBroker({
+      ...registrationOf(record, at),
+      ...(demotion && { demotion }),
+      ...(demotionHistory && { demotionHistory }),
+    })
+  }
+
+  #setDemotion({ brokerId, demotion, count, atMs }: BrokerDemotionRecord): void {
+    const { demotion: _, ...broker } = this.#broker(brokerId)
+    this.#setBroker({ ...broker, ...(demotion && { demotion }), demotionHistory: { count, atMs } })
+  }
+
   #changeBroker(record: BrokerRegistrationChangeRecord, at: Offset): void {
-    const broker = present(this.#image.brokers.get(record.brokerId), `broker ${record.brokerId}`)
+    const broker = this.#broker(record.brokerId)
     assert(
       broker.epoch === record.brokerEpoch,
       `a change of broker ${broker.id} epoch ${record.brokerEpoch}, which is at ${broker.epoch}`,
@@ -195,13 +212,13 @@ class ImageBuilder {
   }
 
   #restoreBroker({ brokerId, brokerEpoch: epoch, ...state }: BrokerStateRecord): void {
-    const broker = present(this.#image.brokers.get(brokerId), `broker ${brokerId}`)
+    const broker = this.#broker(brokerId)
     const { isFenced, inControlledShutdown, changeOffset } = state
     this.#setBroker({ ...broker, epoch, isFenced, inControlledShutdown, changeOffset })
   }
 
   #removeBroker({ brokerId, brokerEpoch: epoch }: UnregisterBrokerRecord): void {
-    const broker = present(this.#image.brokers.get(brokerId), `broker ${brokerId}`)
+    const broker = this.#broker(brokerId)
     assert(broker.epoch === epoch, `unregistering broker ${brokerId} with the wrong epoch ${epoch}`)
     this.#brokersChanged.add(brokerId)
     this.#image = { ...this.#image, brokers: this.#image.brokers.delete(brokerId) }

@@ -40,6 +40,10 @@ export class BrokerCauses {
       return 'started'
     }
     if (record.type === 'unregister-broker') return 'was unregistered'
+    if (record.type === 'broker-demotion')
+      return record.demotion === undefined
+        ? 'is no longer demoted'
+        : `was demoted (${record.demotion.cause}): ${record.demotion.detail}`
     if (record.type !== 'broker-registration-change') return undefined
     const { brokerId, isFenced, inControlledShutdown, directoryIds } = record
     if (inControlledShutdown === true) {

@@ -60,6 +60,10 @@ export interface BrokerRegistration {
   /** A fenced broker leads no partition and is in no ISR. */
   readonly isFenced: boolean
   readonly inControlledShutdown: boolean
+  /** A demoted broker leads, and is in an ISR, only where a partition needs it. It stays demoted when it registers again. */
+  readonly demotion?: { readonly cause: string; readonly detail: string }
+  /** The number of automatic demotions in close succession, and when the last one began or ended. */
+  readonly demotionHistory?: { readonly count: number; readonly atMs: number }
   /** Offset of the latest record about this broker. */
   readonly changeOffset: Offset
 }

@@ -14,8 +14,9 @@ import {
   text,
   topicId,
   type Value,
+  count,
 } from '../../api/shape.ts'
-import { changes, featureLevel, numbered, port, record } from './layout.ts'
+import { changes, featureLevel, numbered, port, record, times } from './layout.ts'
 
 /** Registers a broker process, initially fenced. Its broker epoch is the offset of this record. */
 export const registerBroker = record('register-broker', 0, {
@@ -39,6 +40,16 @@ export type RegisterBrokerRecord = Value<typeof registerBroker>
 
 /** Follows the registration of an additional broker on a host. Since `metadata.version` 4. */
 export const brokerMachine = record('broker-machine', 1002, { brokerId: nodeId, machine: nodeId })
+
+/** Begins a demotion or, without `demotion`, ends it. Since `metadata.version` 9. */
+export const brokerDemotion = record('broker-demotion', 1003, {
+  brokerId: nodeId,
+  demotion: optional(shape({ cause: text, detail: text })),
+  /** See `BrokerRegistration.demotionHistory`. */
+  count: times,
+  atMs: count,
+})
+export type BrokerDemotionRecord = Value<typeof brokerDemotion>
 
 /** Removes a permanently stopped broker. Since `metadata.version` 2. */
 export const unregisterBroker = record('unregister-broker', 1, {

@@ -1,6 +1,7 @@
 /** Lists every metadata record type. The quorum's control records are defined in `core/record`. */
 import { type Value } from '../../api/shape.ts'
 import {
+  brokerDemotion,
   brokerMachine,
   brokerRegistrationChange,
   registerBroker,
@@ -22,6 +23,7 @@ import { removeTopic, topic } from './topic.ts'
 export const recordTypes = [
   registerBroker,
   brokerMachine,
+  brokerDemotion,
   brokerRegistrationChange,
   unregisterBroker,
   topic,

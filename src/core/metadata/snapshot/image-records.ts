@@ -60,7 +60,15 @@ function* configRecords(configs: MetadataImage['configs']): Generator<MetadataRe
 
 function* brokerRecords(broker: BrokerRegistration): Generator<MetadataRecord> {
   const { id, epoch, isFenced, inControlledShutdown, changeOffset, machine, ...rest } = broker
-  yield { type: 'register-broker', brokerId: id, ...rest }
+  const { demotion, demotionHistory, ...registered } = rest
+  yield { type: 'register-broker', brokerId: id, ...registered }
+  if (demotionHistory !== undefined)
+    yield {
+      type: 'broker-demotion',
+      brokerId: id,
+      ...(demotion && { demotion }),
+      ...demotionHistory,
+    }
   if (machine !== undefined) yield { type: 'broker-machine', brokerId: id, machine }
   yield {
     type: 'broker-state',

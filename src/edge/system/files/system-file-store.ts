@@ -37,6 +37,7 @@ export function systemFileStore({
   const buffers = usesDirectIo && process.platform === 'linux' ? new AlignedBuffers() : undefined
   return {
     descriptorCountMax: openFileCountMax(),
+    threadCount: threadPoolSize(),
     open: async (file, options) =>
       withStorageFault(`open ${file}`, async () => {
         const isDurable = options.durable === true
@@ -80,6 +81,12 @@ export function systemFileStore({
     lock: lockDirectory,
     bootId,
   }
+}
+
+/** As libuv reads it. */
+function threadPoolSize(): number {
+  const size = Number.parseInt(process.env['UV_THREADPOOL_SIZE'] ?? '4', 10)
+  return size > 0 ? size : 1
 }
 
 /**

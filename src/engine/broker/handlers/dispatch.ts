@@ -36,6 +36,7 @@ import { restoreRecords } from './admin/restore-records.ts'
 import { writeTransactionMarkers } from './write-transaction-markers.ts'
 import { type RegistryApi } from '../../../core/api/schemas.ts'
 import { type TableApi } from '../../../core/api/tables.ts'
+import { probeBroker } from './probe-broker.ts'
 
 type HandlerOutcome<A extends ApiName> = Outcome<Apis[A]['response']>
 
@@ -64,7 +65,13 @@ const handlers: { readonly [A in BrokerApi]: Handler<A> } = {
           },
           context,
         ),
-  'find-coordinator': findCoordinator,
+  'find-coordinator': async (deps, request, context) => {
+    const { peerMetadata } = deps
+    const value = peerMetadata.isAhead()
+      ? await peerMetadata.request('find-coordinator', request)
+      : undefined
+    return value === undefined ? findCoordinator(deps, request, context) : { ok: true, value }
+  },
   'consumer-group-heartbeat': groupHandler('consumer-group-heartbeat'),
   'streams-group-heartbeat': groupHandler('streams-group-heartbeat'),
   'join-group': groupHandler('join-group'),
@@ -127,6 +134,7 @@ const handlers: { readonly [A in BrokerApi]: Handler<A> } = {
   'change-schedule': async ({ schedules }, request, context) =>
     schedules.changeSchedule(request, context),
   'replica-fetch': replicaFetch,
+  'probe-broker': probeBroker,
   metadata,
   'describe-configs': describeConfigs,
   'describe-features': describeFeatures,

@@ -11,10 +11,12 @@ import { type ShareCoordinator } from '../share/share-coordinator.ts'
 import { type SharePartitionManager } from '../share/share-partition-manager.ts'
 import { type Tables } from '../table-wiring.ts'
 import { type MissingTopicLog } from './missing-topic-log.ts'
+import { type PeerMetadata } from '../health/peer-metadata.ts'
 
 /** Adds the coordinators, which are built on top of the broker's other components. */
 export interface HandlerDeps extends BrokerDeps {
   readonly transactionTimeoutMsMax: number
+  readonly peerMetadata: PeerMetadata
   readonly missingTopics: MissingTopicLog
   readonly mirrors: MirrorManager
   readonly backups: BackupManager

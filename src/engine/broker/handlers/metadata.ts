@@ -11,11 +11,7 @@ import {
 } from '../../../core/api/metadata.ts'
 import { isCordoned } from '../../../core/config/effective-config.ts'
 import { requireExtensions } from '../../../core/metadata/features.ts'
-import {
-  type BrokerRegistration,
-  type MetadataImage,
-  type TopicImage,
-} from '../../../core/metadata/image/image.ts'
+import { type MetadataImage, type TopicImage } from '../../../core/metadata/image/image.ts'
 import { validateTopicName } from '../../../core/api/topic-name.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
 import { type BrokerDeps } from '../broker-deps.ts'
@@ -28,6 +24,10 @@ export async function metadata(
   request: MetadataRequest,
   context: RequestContext,
 ): Promise<Outcome<MetadataResponse>> {
+  const newer = deps.peerMetadata.isAhead()
+    ? await describeFromPeer(deps, request, context)
+    : undefined
+  if (newer !== undefined) return { ok: true, value: newer }
   const uncertain = rejectIfUncertain(deps, request)
   if (uncertain !== undefined) return uncertain
   const topics = topicsToCreate(deps, request, context)
@@ -40,6 +40,28 @@ export async function metadata(
     return error === undefined ? topic : { ...topic, error }
   })
   return { ok: true, value: { ...outcome.value, topics: described } }
+}
+
+/** Returns undefined if the peer does not respond, or if a topic has to be created, which needs the caller's permissions. */
+async function describeFromPeer(
+  deps: HandlerDeps,
+  request: MetadataRequest,
+  context: RequestContext,
+): Promise<MetadataResponse | undefined> {
+  const response = await deps.peerMetadata.request('metadata', {
+    topics: request.topics,
+    createsNothing: true,
+  })
+  if (response === undefined) return undefined
+  const topics = response.topics.filter(({ id }) => id === undefined).map(({ name }) => name)
+  if (topicsToCreate(deps, { ...request, topics }, context).length > 0) return undefined
+  return {
+    ...response,
+    brokers: response.brokers.map((broker) => ({
+      ...broker,
+      ...describeBroker(broker, context.listener),
+    })),
+  }
 }
 
 /**
@@ -106,8 +128,8 @@ function topicsOf(image: MetadataImage, request: MetadataRequest): readonly Topi
   })
 }
 
-function describeBroker(broker: BrokerRegistration, listener: string): BrokerDescription {
-  const { id, epoch, rack, machine, isFenced, inControlledShutdown } = broker
+function describeBroker(broker: BrokerDescription, listener: string): BrokerDescription {
+  const { id, epoch, rack, machine, isFenced, inControlledShutdown, demotion } = broker
   const preferred = findListener(broker.endpoints, listener)
   const endpoints = broker.endpoints.toSorted(
     (left, right) => Number(right === preferred) - Number(left === preferred),
@@ -120,6 +142,7 @@ function describeBroker(broker: BrokerRegistration, listener: string): BrokerDes
     inControlledShutdown,
     ...(rack !== undefined && { rack }),
     ...(machine !== undefined && { machine }),
+    ...(demotion && { demotion }),
   }
 }
 

@@ -77,7 +77,7 @@ function checkDurability(
   leader: Leader,
   acks: Acks,
 ): ItemError | undefined {
-  if (leader.isTransferringLeadership())
+  if (acks !== 'all' && leader.isTransferringLeadership())
     return { code: 'NOT_LEADER_OR_FOLLOWER', message: `${nameOf(hosted)} is changing its leader` }
   if (acks !== 'all' || leader.hasEnoughInSync()) return undefined
   const message = `${nameOf(hosted)} has ${leader.registration().isr.length} in-sync replicas`

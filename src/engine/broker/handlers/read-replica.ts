@@ -29,7 +29,7 @@ export function isFollowerRead({ rack }: FetchRequest, hosted: HostedPartition):
 
 /** Returns undefined if this follower serves the fetch. */
 export function checkFollower(
-  { identity, ports, registrationState }: BrokerDeps,
+  { identity, ports, registrationState, metadata }: BrokerDeps,
   hosted: HostedPartition,
   { fetchOffset, leaderEpoch }: PartitionFetch,
 ): NotServed | undefined {
@@ -39,7 +39,10 @@ export function checkFollower(
     fetchOffset,
     leaderEpoch,
     // A broker without a session may have left the ISR without learning of it.
-    isHealthy: registrationState.isCertain(nowMs) && isReadable(hosted),
+    isHealthy:
+      registrationState.isCertain(nowMs) &&
+      isReadable(hosted) &&
+      metadata.current().offset >= registrationState.replacedAtOffset,
     idleMs: nowMs - hosted.followerAppendAtMs,
   })
   if (verdict.type === 'serve') return undefined

@@ -33,8 +33,6 @@ export interface AlterPartitionManagerDeps {
   readonly localId: NodeId
   readonly lagMsMax: number
   readonly brokers: (id: NodeId) => BrokerInfo | undefined
-  /** Whether all controllers support `hasAll`. An older one would mark the log of a resigning leader as unclean. */
-  readonly mayTransferLeadership: () => boolean
   /** Notified when dropping a rejected proposal may have advanced a high watermark. */
   readonly announcer: Announcer
 }
@@ -72,7 +70,7 @@ export class AlterPartitionManager {
     this.#rejections = new RejectionMonitor(deps, 'alter-partition')
   }
 
-  /** Proposes an ISR change if a follower may join or must leave. Resigns if no follower can fetch from this leader. */
+  /** Proposes an ISR change if a follower may join or must leave. */
   maybeUpdateIsr(hosted: HostedPartition, nowMs = this.#deps.clock.nowMs()): void {
     const leader = hosted.state.leader()
     if (leader === undefined || leader.proposal() !== undefined) return
@@ -83,20 +81,7 @@ export class AlterPartitionManager {
       return
     }
     const { brokers, lagMsMax } = this.#deps
-    const inputs = { brokers, lagMsMax, nowMs }
-    const proposal = leader.decideIsr(inputs)
-    // The leader of a corrupt log resigns through `storage-failure-handler.ts` instead, and never with `hasAll`.
-    const mayResign = isUnderReplicated && hosted.log.corruptFrom() === undefined
-    if (
-      mayResign &&
-      this.#deps.mayTransferLeadership() &&
-      leader.decideLeadershipTransfer(inputs)
-    ) {
-      const { topicName: topic, partition } = hosted
-      this.#deps.telemetry.log('warn', 'leader-hands-over', { topic, partition })
-      this.resign(hosted, leader, true)
-    }
-    if (proposal === undefined) return
+    if (leader.decideIsr({ brokers, lagMsMax, nowMs }) === undefined) return
     this.#pending.set(hosted.key, hosted)
     this.#added.notify()
   }

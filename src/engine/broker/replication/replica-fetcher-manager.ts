@@ -8,6 +8,7 @@ import { type NodeId } from '../../../base/id.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
 import { offAbort, onAbort } from '../../runtime/on-abort.ts'
 import { ReplicaFetcher, type FetcherId, type ReplicaFetcherDeps } from './replica-fetcher.ts'
+import { type Channel } from '../../ports/transport.ts'
 
 /** The fetchers for one leader. */
 type LeaderFetchers = { readonly [K in FetcherId['kind']]: ReplicaFetcher }
@@ -48,6 +49,13 @@ export class ReplicaFetcherManager {
   /** Stops fetching a partition that is no longer hosted here. */
   remove(hosted: HostedPartition): void {
     for (const fetchers of this.#fetchers.values()) removeFromAll(fetchers, hosted)
+  }
+
+  /** The connections on which this broker replicates from a leader. */
+  channelsTo(id: NodeId): readonly Channel[] {
+    return Object.values(this.#fetchers.get(id) ?? {}).flatMap(
+      (fetcher) => fetcher.activeChannel() ?? [],
+    )
   }
 
   /** Reconnects to a broker whose registration or endpoint changed. */

@@ -133,6 +133,11 @@ export class ReplicaFetcher {
     return this.#partitions.get(hosted)?.hosted === hosted
   }
 
+  /** The connection to the leader, while there are partitions to fetch. */
+  activeChannel(): Channel | undefined {
+    return this.#partitions.size === 0 ? undefined : this.#open?.channel
+  }
+
   /** Starts fetching a partition in its current leader epoch. */
   add(hosted: HostedPartition): void {
     const isSent = this.#partitions.get(hosted)?.sent?.leaderEpoch === hosted.followedEpoch()

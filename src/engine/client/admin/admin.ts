@@ -289,6 +289,24 @@ export class Admin {
     await requested.catch(ignoreIfAlreadyApplied('BROKER_ID_NOT_REGISTERED'))
   }
 
+  /**
+   * Demotes a broker until `reinstateBroker` is called. Its leaderships move in the background, and it leaves each ISR
+   * that keeps `min.insync.replicas` without it. Returns the demoted brokers: the first broker of a host stands for all
+   * of them. `BROKER_ID_NOT_REGISTERED`, or `INVALID_REQUEST` while another failure domain is demoted.
+   */
+  async demoteBroker(broker: number, options: CallOptions = {}): Promise<readonly number[]> {
+    checkSelector('demoteBroker', options)
+    const request = { brokerId: checkedNodeId(broker), isDemoted: true }
+    return (await this.#request('demote-broker', request, options)).brokerIds
+  }
+
+  /** Ends a demotion, also an automatic one. Returns the selected brokers. `BROKER_ID_NOT_REGISTERED`. */
+  async reinstateBroker(broker: number, options: CallOptions = {}): Promise<readonly number[]> {
+    checkSelector('reinstateBroker', options)
+    const request = { brokerId: checkedNodeId(broker), isDemoted: false }
+    return (await this.#request('demote-broker', request, options)).brokerIds
+  }
+
   /** Describes a broker's log directories and their logs, of all topics or only of `topics`. */
   async describeLogDirs(
     broker: number,

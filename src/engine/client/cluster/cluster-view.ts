@@ -246,14 +246,18 @@ export class ClusterView {
     }
   }
 
-  /** The addresses to try: live brokers, starting at a random one and ending with one that just failed, then the bootstrap list. */
+  /** The addresses to try: live brokers, starting at a random one and ending with those that are demoted or just failed, then the bootstrap list. */
   candidates(): readonly Address[] {
     const live = this.cache.brokers.filter((broker) => !broker.isFenced)
     const addresses = live.map(addressOf).filter((address) => address !== undefined)
     const start = Math.floor(this.ports.entropy.random() * addresses.length)
     const { key, untilMs = 0 } = this.#suspect ?? {}
+    const demoted = live
+      .flatMap((broker) => (broker.demotion && addressOf(broker)) ?? [])
+      .map(addressText)
     const rank = (address: Address): number =>
-      Number(addressText(address) === key && this.ports.clock.nowMs() < untilMs)
+      Number(demoted.includes(addressText(address))) +
+      2 * Number(addressText(address) === key && this.ports.clock.nowMs() < untilMs)
     const brokers = [...addresses.slice(start), ...addresses.slice(0, start)]
     const all = [...brokers.toSorted((one, other) => rank(one) - rank(other)), ...this.#bootstrap]
     const byKey = new Map(all.map((address) => [addressText(address), address]))

@@ -1,4 +1,4 @@
-/** Tests a leader whose outgoing messages all arrive late, as on a congested link. All timeouts have their defaults. */
+/** Tests a leader whose outgoing messages all arrive late, as on a congested link. All timeouts have their defaults, and demotion is off. */
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { TransportFault } from '../../../../src/engine/ports/fault.ts'

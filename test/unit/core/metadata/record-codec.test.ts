@@ -124,6 +124,16 @@ const golden: readonly (readonly [string, MetadataRecord])[] = [
   ],
   ['01 000c 01 02 66 02', { type: 'feature-level', name: 'f', level: 1 }],
   ['01 0014 01', { type: 'no-op' }],
+  [
+    '01 03eb 01 04 01 0261 0262 06 0000000000000007',
+    {
+      type: 'broker-demotion',
+      brokerId: nodeId(2),
+      demotion: { cause: 'a', detail: 'b' },
+      count: 3,
+      atMs: 7,
+    },
+  ],
   ['01 03ea 01 d20f 02', { type: 'broker-machine', brokerId: nodeId(1001), machine: nodeId(1) }],
   [
     '01 03e8 01 02 0000000000000007 01 00 0000000000000009',

@@ -1,6 +1,6 @@
 /**
- * `sluice broker …`: lists and describes brokers, and checks whether one can be stopped safely. The drain commands are
- * in `broker-drain.ts`.
+ * `sluice broker …`: lists and describes brokers, and checks whether one can be stopped safely. The other commands are
+ * in `broker-demote.ts` and `broker-drain.ts`.
  */
 import { type Command } from 'commander'
 import { type BrokerDescription, type MetadataResponse } from '../../../../core/api/metadata.ts'
@@ -16,14 +16,17 @@ import { printFindings } from '../../findings.ts'
 import { Shell } from '../../shell.ts'
 import { type BrokerState, brokerStateOf } from '../../../operations/node-status.ts'
 import { parseInteger } from '../../../operations/integers.ts'
+import { addDemoteCommands } from './broker-demote.ts'
 
 const help = `
-If a node runs several brokers (broker.processes), safe-to-stop, drain, undrain and decommission with its ID apply to all of them.
+If a node runs several brokers (broker.processes), safe-to-stop, demote, reinstate, drain, undrain and decommission with its ID apply to all of them.
 
 Examples:
   sluice broker list
   sluice broker describe 2 --json
   sluice broker safe-to-stop 2 && systemctl restart sluice
+  sluice broker demote 2          # while its disk or host is suspect
+  sluice broker reinstate 2
   sluice broker drain 2           # before long maintenance
   sluice broker undrain 2
   sluice broker decommission 2    # before permanent removal`
@@ -31,7 +34,7 @@ Examples:
 export function addCommand(program: Command): void {
   const broker = program
     .command('broker')
-    .description('Inspect, drain or decommission brokers.')
+    .description('Inspect, demote, drain or decommission brokers.')
     .addHelpText('after', help)
   broker.command('list').description('List the registered brokers').action(list)
   broker
@@ -42,6 +45,7 @@ export function addCommand(program: Command): void {
     .command('safe-to-stop <id>')
     .description('Check whether a broker can stop without an outage; exit status 1 if not')
     .action(safeToStop)
+  addDemoteCommands(broker)
   addDrainCommands(broker)
 }
 
@@ -114,6 +118,7 @@ function brokerOf({ brokers }: MetadataResponse, id: number): BrokerDescription 
 interface PrintedBroker {
   readonly id: number
   readonly state: BrokerState
+  readonly demotion?: BrokerDescription['demotion']
   readonly epoch: number
   readonly rack: string | null
   /** The ID of the first broker on the same host. */
@@ -133,6 +138,7 @@ function brokerJson(broker: BrokerDescription, cluster: MetadataResponse): Print
   return {
     id: broker.id,
     state: brokerStateOf(broker),
+    ...(broker.demotion && { demotion: broker.demotion }),
     epoch: broker.epoch,
     rack: broker.rack ?? null,
     hostId: hostIdOf(broker),

@@ -40,6 +40,10 @@ export async function explain(
   const { type, name } = request
   if (type === 'group') return deps.groups.explain(name, context)
   if (type === 'transaction') return deps.transactions.explain(name, context)
+  const newer = deps.peerMetadata.isAhead()
+    ? await deps.peerMetadata.request('explain', request)
+    : undefined
+  if (newer !== undefined) return { ok: true, value: newer }
   const { events, partialSinceMs } = await readHistory(deps, historianOf(deps, request), context)
   // Clients interpret an empty list as a resource that does not exist.
   if (events.length > 0 || partialSinceMs === undefined || !exists(deps, request))

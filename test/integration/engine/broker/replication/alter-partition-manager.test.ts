@@ -7,29 +7,6 @@ import { type PartitionId } from '../../../../../src/core/replica/fetch-session.
 import { AlterPartitionManager } from '../../../../../src/engine/broker/replication/alter-partition-manager.ts'
 import { Notifier } from '../../../../../src/engine/runtime/notifier.ts'
 
-test.each([
-  { corruptAt: undefined, isSupported: true, resignCount: 1 },
-  { corruptAt: 7, isSupported: true, resignCount: 0 },
-  { corruptAt: undefined, isSupported: false, resignCount: 0 },
-])(
-  'a leader transfers only with an intact log and controller support: corrupt from $corruptAt, supported $isSupported',
-  ({ corruptAt, isSupported, resignCount }) => {
-    const manager = new AlterPartitionManager({
-      clock: { nowMs: () => 0 },
-      mayTransferLeadership: () => isSupported,
-      telemetry: { log: () => undefined },
-    } as never)
-    const resign = vi.spyOn(manager, 'resign').mockReturnValue()
-    const none = (): undefined => undefined
-    const registration = () => ({ isr: [1], replicas: [1, 2, 3] })
-    const decisions = { decideIsr: none, decideLeadershipTransfer: () => true }
-    const leader = { proposal: none, registration, ...decisions }
-    const hosted = { state: { leader: () => leader }, log: { corruptFrom: () => corruptAt } }
-    manager.maybeUpdateIsr(hosted as never)
-    expect(resign).toHaveBeenCalledTimes(resignCount)
-  },
-)
-
 // Simulator seed 179826479372010, scenario `queues`.
 test('a late response to one resignation does not complete the partition’s next resignation', async () => {
   const requestedEpochs: number[] = []
@@ -71,7 +48,6 @@ test('behind a full request, an ISR change is decided when it can be sent', asyn
   }
   const manager = new AlterPartitionManager({
     clock: { nowMs: () => 0 },
-    mayTransferLeadership: () => false,
     connection: { request },
     registrationState: { brokerEpoch: () => 1 },
     telemetry: { log: () => undefined },

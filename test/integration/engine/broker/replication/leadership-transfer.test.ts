@@ -5,6 +5,7 @@ import { offsetsOf, withBrokers, type BrokerFixture } from '../broker-fixture.ts
 
 const lagMsMax = 2000
 const settings = {
+  'broker.demotion.enable': 'true',
   'replica.lag.time.max.ms': String(lagMsMax),
   'auto.leader.rebalance.enable': 'false',
 }
@@ -21,6 +22,7 @@ async function isolateLeader(fixture: BrokerFixture) {
   const leader = present(replicas[0], 'a leader')
   const id = await fixture.topic('t', replicas, { 'min.insync.replicas': '2' })
   await fixture.produce(leader, id)
+  await fixture.sleep(2500) // Every link has been probed.
   const { links } = fixture.cluster.network
   for (const follower of replicas.slice(1)) {
     links.cut(fixture.node(leader).host, fixture.node(follower).host)
@@ -60,9 +62,9 @@ test.each([0, 1] as const)(
   },
 )
 
-test('an isolated leader stays below metadata.version 4, where a controller may not support transfers', async () => {
+test('an isolated leader stays below metadata.version 9, where a node may not support demotion', async () => {
   const work = async (fixture: BrokerFixture): Promise<void> => {
-    const updates = [{ name: 'metadata.version', level: 3, mayLower: true }]
+    const updates = [{ name: 'metadata.version', level: 8, mayLower: true }]
     const lowered = await fixture.request(1, 'update-features', { updates, validateOnly: false })
     expect(lowered.ok).toBe(true)
     const { id, leader } = await isolateLeader(fixture)

@@ -270,6 +270,8 @@ test('every destructive call rejects a selector that it would otherwise ignore, 
       'kafka:9092',
     ],
     electLeaders: [async (given) => admin.electLeaders(undefined, given), { topic }],
+    demoteBroker: [async (given) => admin.demoteBroker(9, given), dryRun],
+    reinstateBroker: [async (given) => admin.reinstateBroker(9, given), dryRun],
     unregisterBroker: [async (given) => admin.unregisterBroker(9, given), dryRun],
     'deleteRecords deletions': [
       async (given) => admin.deleteRecords(topic, given),

@@ -1,0 +1,119 @@
+/**
+ * The operations that find and demote a degraded broker: brokers probe each other, report their measurements to the
+ * controller, and an operator can order a demotion. `core/controller/demotion` decides.
+ */
+import { endpoint } from './endpoint.ts'
+import {
+  brokerEpoch,
+  bytes,
+  count,
+  epoch,
+  flag,
+  list,
+  nodeId,
+  offset,
+  optional,
+  partition,
+  shape,
+  text,
+  topicId,
+  type Value,
+} from './shape.ts'
+
+export type DemotionCause =
+  | 'operator'
+  | 'hung-disk'
+  | 'slow-disk'
+  | 'full-disk'
+  | 'starved'
+  | 'flapping'
+  | 'slow-link'
+
+/** Why a broker is demoted. */
+export const demotion = shape({
+  /** `operator`, `hung-disk`, `slow-disk`, `full-disk`, `starved`, `flapping` or `slow-link`. A newer release may report others. */
+  cause: text,
+  /** The measurement that led to the demotion, in words. */
+  detail: text,
+})
+export type Demotion = Value<typeof demotion>
+
+/** Brokers measure, and the controller compares them, at this interval. */
+export const healthIntervalMs = 500
+export const probePaddingBytesMax = 256 * 1024
+
+export const probeBroker = {
+  request: shape({
+    /** The sender. */
+    brokerId: nodeId,
+    /** The size of the response's padding, up to `probePaddingBytesMax`. */
+    paddingBytes: count,
+  }),
+  /** A broker whose metadata directory has hung or is full learns these facts only from its peers. */
+  response: shape({
+    metadataOffset: offset,
+    /** The sender is demoted or fenced. */
+    isReplaced: flag,
+    controllerEpoch: epoch,
+    controller: optional(endpoint),
+    padding: bytes,
+  }),
+}
+export type ProbeBrokerRequest = Value<typeof probeBroker.request>
+export type ProbeBrokerResponse = Value<typeof probeBroker.response>
+
+const linkSample = shape({
+  brokerId: nodeId,
+  /** The latest round trip, or the age of a probe in flight if that is longer. */
+  roundTripMs: count,
+  /** The shortest round trip since the sender started. */
+  usualMs: count,
+  /** The estimated time to receive 1 MiB. Measured only on request. */
+  transferMs: optional(count),
+})
+export type LinkSample = Value<typeof linkSample>
+
+/** The slowest call on any of the node's directories, including calls in flight. */
+const diskSample = shape({ directory: text, latencyMs: count })
+export type DiskSample = Value<typeof diskSample>
+
+export const reportHealth = {
+  /** A broker's measurements since its previous report. Unlike a heartbeat, it does not renew the session. */
+  request: shape({
+    brokerId: nodeId,
+    registrationEpoch: brokerEpoch,
+    /** Absent if the disks were idle. */
+    disk: optional(diskSample),
+    fullDirectory: optional(shape({ directory: text, freeBytes: count })),
+    /** The longest delay of a timer. */
+    delayMs: count,
+    /** The longest delay of a timer that the process's own work does not explain. */
+    stallMs: count,
+    links: list(linkSample),
+    /** The partitions that would lose records with `acks` 0 or 1 in a leader change. If absent, any partition may. */
+    unreplicated: optional(shape({ partitions: list(shape({ topicId, partition })) })),
+    /** The broker knows that it is demoted, and has prepared its partitions for a leader change. */
+    isTransferring: flag,
+  }),
+  response: shape({
+    isDemoted: flag,
+    /** Some broker looks degraded. All brokers must report at every interval, and probe their disks. */
+    isComparing: flag,
+    /** Some link looks slow. All brokers must measure `transferMs`. */
+    wantsTransfers: flag,
+  }),
+}
+export type HealthReport = Value<typeof reportHealth.request>
+export type ReportHealthResponse = Value<typeof reportHealth.response>
+
+export const demoteBroker = {
+  /** The first broker of a host stands for all of its brokers. */
+  request: shape({
+    brokerId: nodeId,
+    /** False ends the demotion. */
+    isDemoted: flag,
+  }),
+  response: shape({ brokerIds: list(nodeId) }),
+}
+export type DemoteBrokerRequest = Value<typeof demoteBroker.request>
+export type DemoteBrokerResponse = Value<typeof demoteBroker.response>

@@ -1,0 +1,113 @@
+/**
+ * Compares one broker's latest measurements with those of its peers, the unfenced brokers of the other failure domains.
+ * The peers' figure is their upper median, so of two peers the slower one counts.
+ */
+import { type NodeId } from '../../../base/id.ts'
+import { type HealthReport, type LinkSample } from '../../api/demotion.ts'
+
+/** Latencies below these are never a fault. */
+export interface DemotionThresholds {
+  readonly latencyMs: number
+  readonly roundTripMs: number
+}
+
+export interface Reading {
+  readonly ownMs: number
+  /** Infinity if too few peers have measured it. */
+  readonly peersMs: number
+  /** The delay of the broker's event loop, where that inflates `ownMs`. */
+  readonly noiseMs: number
+}
+
+/** One broker during one interval. A reading is undefined if there is no measurement of that broker. */
+export interface Comparison {
+  readonly report: HealthReport
+  readonly disk: Reading | undefined
+  readonly process: Reading
+  readonly link: Reading | undefined
+  /** The time to transfer 1 MiB. It can only clear a broker, because it is measured rarely. */
+  readonly transfer: Reading | undefined
+  readonly havePeersSpace: boolean
+}
+
+/** The latest report of each peer, or undefined if it has no recent one. */
+export type PeerReports = ReadonlyMap<NodeId, HealthReport | undefined>
+
+/** A link that has always been slower than this is faulty, not merely long. */
+const usualMsMax = 250
+
+export function isSlowLink(
+  { roundTripMs, usualMs }: LinkSample,
+  thresholds: DemotionThresholds,
+): boolean {
+  return roundTripMs >= Math.max(thresholds.roundTripMs, 2 * Math.min(usualMs, usualMsMax))
+}
+
+/** Whether a report is a reason to measure all brokers closely. */
+export function isSuspicious(report: HealthReport, thresholds: DemotionThresholds): boolean {
+  return (
+    report.fullDirectory !== undefined ||
+    Math.max(report.disk?.latencyMs ?? 0, report.delayMs) >= thresholds.latencyMs ||
+    report.links.some((link) => isSlowLink(link, thresholds))
+  )
+}
+
+export function compare(
+  report: HealthReport,
+  peers: PeerReports,
+  thresholds: DemotionThresholds,
+): Comparison {
+  const ofPeers = (read: (peer: HealthReport) => number | undefined): number =>
+    upperMedian(Array.from(peers.values(), (peer) => (peer && read(peer)) ?? Infinity))
+  const between = [...peers.values()].flatMap(
+    (peer) => peer?.links.filter(({ brokerId }) => peers.has(brokerId)) ?? [],
+  )
+  // The peers' links may be just as slow, but idle.
+  const linksMs = upperMedian(
+    between.map(({ roundTripMs, transferMs = Infinity }) => Math.max(roundTripMs, transferMs / 2)),
+  )
+  const noiseMs = report.delayMs
+  const reading = (ownMs: number | undefined, peersMs: number): Reading | undefined =>
+    ownMs === undefined ? undefined : { ownMs, peersMs, noiseMs }
+  return {
+    report,
+    disk: reading(
+      report.disk?.latencyMs,
+      ofPeers(({ disk }) => disk?.latencyMs),
+    ),
+    process: { ownMs: report.stallMs, peersMs: ofPeers(({ delayMs }) => delayMs), noiseMs: 0 },
+    link: reading(
+      ofOwnLinks(report, peers, (link) => (isSlowLink(link, thresholds) ? link.roundTripMs : 0)),
+      linksMs,
+    ),
+    transfer: reading(
+      ofOwnLinks(report, peers, ({ transferMs }) => transferMs),
+      2 * linksMs,
+    ),
+    havePeersSpace: ofPeers(({ fullDirectory }) => (fullDirectory === undefined ? 0 : 1)) === 0,
+  }
+}
+
+/**
+ * The value that most of a broker's links reach, in their slower direction. A single link does not show which of its
+ * ends is at fault.
+ */
+function ofOwnLinks(
+  report: HealthReport,
+  peers: PeerReports,
+  read: (link: LinkSample) => number | undefined,
+): number | undefined {
+  const values = [...peers].flatMap(([id, peer]) => {
+    const directions = [
+      report.links.find(({ brokerId }) => brokerId === id),
+      peer?.links.find(({ brokerId }) => brokerId === report.brokerId),
+    ].flatMap((link) => (link && read(link)) ?? [])
+    return directions.length === 0 ? [] : [Math.max(...directions)]
+  })
+  return values.toSorted((left, right) => right - left)[Math.max(1, values.length >> 1)]
+}
+
+/** Infinity for an empty list. */
+export function upperMedian(values: readonly number[]): number {
+  return values.toSorted((left, right) => left - right)[values.length >> 1] ?? Infinity
+}

@@ -1,0 +1,168 @@
+/**
+ * Decides the records that begin and end a demotion, and moves a demoted broker's partitions to other replicas.
+ *
+ * Invariants:
+ * - A broker is demoted only while no broker of another failure domain is.
+ * - A demotion never makes a partition leaderless, elects uncleanly or takes an ISR below min ISR.
+ */
+import { assert } from '../../../base/assert.ts'
+import { type NodeId, partitionKey } from '../../../base/id.ts'
+import {
+  type DemoteBrokerRequest,
+  type DemoteBrokerResponse,
+  type Demotion,
+  type HealthReport,
+} from '../../api/demotion.ts'
+import { reject } from '../../api/error-code.ts'
+import { minInsyncReplicas } from '../../config/effective-config.ts'
+import { demotionLevel, requireLevel } from '../../metadata/features.ts'
+import { brokersSelectedBy, failureDomainsOf } from '../../metadata/hosts.ts'
+import { type BrokerRegistration, type MetadataImage } from '../../metadata/image/image.ts'
+import { originalReplicas } from '../../metadata/image/reassignment.ts'
+import { type BrokerDemotionRecord } from '../../metadata/records/broker.ts'
+import { type PartitionChangeRecord } from '../../metadata/records/partition.ts'
+import { decided } from '../../state-machine/state-machine.ts'
+import { type ClusterView, type Decision, Draft } from '../decision.ts'
+import {
+  type ImagePartition,
+  isDemoted,
+  isEligible,
+  registrationAt,
+} from '../replication/eligibility.ts'
+import { partitionsWhere } from '../replication/partitions.ts'
+import { planChange } from '../replication/plan-change.ts'
+
+/** A demotion this long after the previous one has ended counts as the first again. */
+const forgetAfterMs = 3_600_000
+
+export function demotedBrokers(image: MetadataImage): readonly BrokerRegistration[] {
+  return [...image.brokers.values()].filter(({ demotion }) => demotion !== undefined)
+}
+
+/** The demoted brokers that keep this one from being demoted. */
+export function demotedElsewhere(image: MetadataImage, id: NodeId): readonly BrokerRegistration[] {
+  const domains = failureDomainsOf(image.brokers.values())
+  return demotedBrokers(image).filter((other) => domains.get(other.id) !== domains.get(id))
+}
+
+/** The record that begins an automatic demotion or, without `demotion`, ends one. */
+export function automaticRecord(
+  { id, demotionHistory }: BrokerRegistration,
+  demotion: Demotion | undefined,
+  wallMs: number,
+): BrokerDemotionRecord {
+  const { count = 0, atMs = 0 } = demotionHistory ?? {}
+  const record = { type: 'broker-demotion', brokerId: id, atMs: Math.max(0, wallMs) } as const
+  if (demotion === undefined) return { ...record, count }
+  return { ...record, demotion, count: wallMs - atMs > forgetAfterMs ? 1 : count + 1 }
+}
+
+/** Handles an operator's request. It also resets the delay that repeated demotions have built up. */
+export function decideDemoteBroker(
+  { image }: ClusterView,
+  request: DemoteBrokerRequest,
+): Decision<DemoteBrokerResponse> {
+  const { brokerId } = request
+  if (!image.brokers.has(brokerId))
+    return reject(
+      'BROKER_ID_NOT_REGISTERED',
+      `Broker ${brokerId} is not registered. To list the brokers, run: sluice broker list`,
+    )
+  const all = [...image.brokers.values()]
+  const ids = brokersSelectedBy(all, brokerId)
+  const selected = all.filter(({ id }) => ids.includes(id))
+  if (request.isDemoted) {
+    const unsupported = requireLevel(image, demotionLevel, 'Demoting a broker')
+    if (unsupported !== undefined) return unsupported
+    if (selected.length === all.length)
+      return reject(
+        'INVALID_REQUEST',
+        `No other host can take over from broker ${brokerId}. Add a node first.`,
+      )
+    const [other] = demotedElsewhere(image, brokerId)
+    if (other !== undefined)
+      return reject(
+        'INVALID_REQUEST',
+        `Broker ${other.id} is already demoted, and only one failure domain can be. First run: sluice broker reinstate ${other.id}`,
+      )
+  }
+  const demotion = request.isDemoted
+    ? { cause: 'operator', detail: 'an operator requested it' }
+    : undefined
+  const records = selected
+    .filter((broker) => broker.demotion?.cause !== demotion?.cause)
+    .map(({ id }): BrokerDemotionRecord => ({
+      type: 'broker-demotion',
+      brokerId: id,
+      ...(demotion && { demotion }),
+      count: 0,
+      atMs: 0,
+    }))
+  return decided(records, { brokerIds: selected.map(({ id }) => id) })
+}
+
+/**
+ * Writes `records`, then moves what each demoted broker can give up now. `isWaiting` is true if a later report may allow
+ * more, even without a change of the image.
+ */
+export function decideDemotions(
+  view: ClusterView,
+  records: readonly BrokerDemotionRecord[],
+  reportOf: (broker: BrokerRegistration) => HealthReport | undefined,
+): Decision<{ readonly isWaiting: boolean }> {
+  const draft = new Draft(view)
+  for (const record of records) {
+    const others =
+      record.demotion === undefined ? [] : demotedElsewhere(draft.view().image, record.brokerId)
+    assert(others.length === 0, 'a second failure domain is demoted')
+    draft.add([record])
+  }
+  let isWaiting = false
+  for (const broker of demotedBrokers(draft.view().image)) {
+    const current = draft.view()
+    const report = reportOf(broker)
+    const unreplicated =
+      report?.unreplicated && new Set(report.unreplicated.partitions.map(partitionKey))
+    for (const target of partitionsWhere(current.image, ({ isr }) => isr.includes(broker.id))) {
+      const { leader, isr } = registrationAt(target)
+      const change = planRelease(current, target, broker.id)
+      // Followers in the ISR confirm a coordinator's reads. Without any, it must first stop serving them itself.
+      const isReady =
+        change !== undefined &&
+        (leader !== broker.id ||
+          (unreplicated?.has(partitionKey(change)) === false &&
+            (isr.some((id) => id === change.leader) || report?.isTransferring === true)))
+      if (isReady) draft.add([change])
+      else isWaiting ||= leader === broker.id && registrationAt(target).replicas.length > 1
+    }
+  }
+  return decided(draft.records(), { isWaiting })
+}
+
+/** Takes one partition's leadership and ISR membership from a demoted broker, as far as the other replicas allow. */
+function planRelease(
+  view: ClusterView,
+  target: ImagePartition,
+  id: NodeId,
+): PartitionChangeRecord | undefined {
+  const { image } = view
+  const partition = registrationAt(target)
+  const { isr, leader, replicas } = partition
+  const minIsr = minInsyncReplicas(image, {
+    name: target.topic.name,
+    replicaCount: originalReplicas(partition).length,
+  })
+  const healthy = replicas.filter(
+    (each) => !isDemoted(image, each) && isEligible(image, partition, each),
+  )
+  if (isr.some((each) => healthy.includes(each))) {
+    if (isr.length > minIsr) return planChange(view, target, { leaving: id })
+    return leader === id ? planChange(view, target, { replacesLeader: true }) : undefined
+  }
+  // A leader behind a slow link may have removed all of its followers, which are then in the ELR.
+  if (isr.length >= minIsr || healthy.length < minIsr) return undefined
+  const change = planChange(view, target, { leaving: id })
+  return change?.isUnclean !== true && healthy.some((each) => each === change?.leader)
+    ? change
+    : undefined
+}

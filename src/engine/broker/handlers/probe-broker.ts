@@ -1,0 +1,25 @@
+/** Handles another broker's probe, from memory only. */
+import {
+  type ProbeBrokerRequest,
+  type ProbeBrokerResponse,
+  probePaddingBytesMax,
+} from '../../../core/api/demotion.ts'
+import { type Outcome } from '../../../core/api/error-code.ts'
+import { type BrokerDeps } from '../broker-deps.ts'
+
+export function probeBroker(
+  deps: BrokerDeps,
+  { brokerId, paddingBytes }: ProbeBrokerRequest,
+): Outcome<ProbeBrokerResponse> {
+  const image = deps.metadata.current()
+  const sender = image.brokers.get(brokerId)
+  const { epoch, leaderEndpoint } = deps.leadership()
+  const value = {
+    metadataOffset: image.offset,
+    isReplaced: sender?.demotion !== undefined || sender?.isFenced === true,
+    controllerEpoch: epoch,
+    ...(leaderEndpoint && { controller: leaderEndpoint }),
+    padding: new Uint8Array(Math.min(paddingBytes, probePaddingBytesMax)),
+  }
+  return { ok: true, value }
+}

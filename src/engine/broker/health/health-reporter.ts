@@ -1,0 +1,142 @@
+/**
+ * Reports this broker's measurements to the controller, and prepares its partitions for a leader change once it is
+ * demoted. Nothing here waits for a disk or a response, because either may be what has failed.
+ */
+import { type BrokerEpoch } from '../../../base/id.ts'
+import {
+  healthIntervalMs,
+  type HealthReport,
+  type ReportHealthResponse,
+} from '../../../core/api/demotion.ts'
+import { isSuspicious } from '../../../core/controller/demotion/comparison.ts'
+import { demotionPolicy, isHealthMonitored } from '../../../core/controller/demotion/policy.ts'
+import { isDemoted } from '../../../core/controller/replication/eligibility.ts'
+import { TransportFault } from '../../ports/fault.ts'
+import { type BrokerDeps, type BrokerOptions, currentHello } from '../broker-deps.ts'
+import { NodeConnection } from '../node-connection.ts'
+import { DiskProber } from './disk-prober.ts'
+import { LinkProber } from './link-prober.ts'
+import { type PeerMetadata } from './peer-metadata.ts'
+import { StallMeter } from './stall-meter.ts'
+
+/** While no broker looks degraded, only one interval in this many sends anything. */
+const calmIntervals = 4
+/** It also limits the reports in flight, to one per interval. */
+const reportTimeoutMs = 8000
+const unreplicatedLengthMax = 1000
+const calm: ReportHealthResponse = { isDemoted: false, isComparing: false, wantsTransfers: false }
+
+export class HealthReporter {
+  readonly #deps: BrokerDeps
+  readonly #io: BrokerOptions['io']
+  readonly #connection: NodeConnection
+  readonly #stalls: StallMeter
+  readonly #links: LinkProber
+  readonly #disks: DiskProber
+  #response = calm
+  #isTransferring = false
+
+  constructor(
+    deps: BrokerDeps,
+    peerMetadata: PeerMetadata,
+    { io, metadataDirectory }: BrokerOptions,
+  ) {
+    const { ports, directories } = deps
+    this.#deps = deps
+    this.#io = io
+    this.#connection = new NodeConnection({
+      transport: ports.transport,
+      hello: currentHello(deps),
+      target: () => peerMetadata.controller(),
+    })
+    this.#stalls = new StallMeter(ports)
+    this.#links = new LinkProber(deps, peerMetadata.observe.bind(peerMetadata))
+    this.#disks = new DiskProber(ports, [...directories.all(), metadataDirectory])
+  }
+
+  /** Runs until `signal` aborts. */
+  async run(signal: AbortSignal): Promise<void> {
+    const { registrationState, metadata, nodeConfig, ports } = this.#deps
+    const isMonitored = (): boolean =>
+      !signal.aborted && isHealthMonitored(metadata.current(), nodeConfig)
+    await registrationState.changed.until(() => registrationState.hasStarted(), { signal })
+    while (await metadata.published.until(isMonitored, { signal })) {
+      this.#io.takeSample()
+      for (let interval = 0; isMonitored(); interval++) {
+        this.#tick(interval % calmIntervals === 0)
+        // Without jitter, the timer could always fire at the start of a CPU quota's period.
+        const ms = healthIntervalMs * (0.8 + 0.2 * ports.entropy.random())
+        await this.#stalls.measure(ms, this.#response.isComparing, signal)
+      }
+      this.#response = calm
+      if (this.#isTransferring && !signal.aborted) this.#prepareLeaders(false)
+    }
+    await this.#connection.close()
+  }
+
+  #tick(isDue: boolean): void {
+    const { registrationState, metadata, nodeConfig, background, identity } = this.#deps
+    const epoch = registrationState.brokerEpoch()
+    if (epoch === undefined) return
+    const image = metadata.current()
+    const { isComparing, wantsTransfers } = this.#response
+    const measured = this.#measure(epoch)
+    const isTransferring = this.#response.isDemoted || isDemoted(image, identity.nodeId)
+    const isUrgent =
+      isComparing ||
+      isTransferring ||
+      this.#isTransferring ||
+      isSuspicious(measured, demotionPolicy(image, nodeConfig))
+    if (!isDue && !isUrgent) return
+    const report = { ...measured, ...(isUrgent && this.#prepareLeaders(isTransferring)) }
+    background.spawn('report-health', async (signal) => this.#send(report, signal))
+    this.#links.probe(wantsTransfers)
+    if (isComparing) this.#disks.probe(background)
+  }
+
+  #measure(registrationEpoch: BrokerEpoch): HealthReport {
+    const disk = this.#io.takeSample()
+    const fullDirectory = this.#disks.fullDirectory()
+    return {
+      brokerId: this.#deps.identity.nodeId,
+      registrationEpoch,
+      ...(disk && { disk }),
+      ...(fullDirectory && { fullDirectory }),
+      ...this.#stalls.take(),
+      links: this.#links.samples(),
+      isTransferring: false,
+    }
+  }
+
+  #prepareLeaders(isTransferring: boolean): Pick<HealthReport, 'unreplicated' | 'isTransferring'> {
+    const { peers, ports } = this.#deps
+    const brokers = peers.info.bind(peers)
+    this.#isTransferring = isTransferring
+    const partitions = []
+    for (const { state, topicId, topicName: topic, partition } of this.#deps.partitions.all()) {
+      const leader = state.leader()
+      if (leader === undefined) continue
+      if (leader.prepareTransfer(isTransferring, brokers) && !leader.hasEnoughInSync())
+        ports.telemetry.log('warn', 'leader-hands-over', { topic, partition })
+      if (leader.mayLoseRecordsInTransfer(brokers)) partitions.push({ topicId, partition })
+    }
+    return {
+      isTransferring,
+      ...(partitions.length <= unreplicatedLengthMax && { unreplicated: { partitions } }),
+    }
+  }
+
+  async #send(report: HealthReport, signal: AbortSignal): Promise<void> {
+    try {
+      const outcome = await this.#connection.request('report-health', report, {
+        timeoutMs: reportTimeoutMs,
+        signal,
+      })
+      if (outcome.ok) this.#response = outcome.value
+      // A stall of the active controller causes an election, and its successor must learn of that stall.
+      else this.#stalls.add(report)
+    } catch (cause) {
+      if (!(cause instanceof TransportFault)) throw cause
+    }
+  }
+}

@@ -1,0 +1,73 @@
+/**
+ * Runs `core/controller/demotion` during one controller term. It sets no timer while automatic demotion is off and no
+ * broker is demoted.
+ */
+import { healthIntervalMs } from '../../core/api/demotion.ts'
+import { type NodeConfigContext } from '../../core/config/effective-config.ts'
+import { type DegradationDetector } from '../../core/controller/demotion/degradation-detector.ts'
+import { demotionPolicy, isHealthMonitored } from '../../core/controller/demotion/policy.ts'
+import { isDemoted } from '../../core/controller/replication/eligibility.ts'
+import { type MetadataImage } from '../../core/metadata/image/image.ts'
+import { decided } from '../../core/state-machine/state-machine.ts'
+import { type Clock } from '../ports/clock.ts'
+import { type Notifier } from '../runtime/notifier.ts'
+import { sleep } from '../runtime/sleep.ts'
+import { type ControllerLog } from './controller-log.ts'
+import { type ControllerTerm } from './controller-term.ts'
+import { nodeId as toNodeId } from '../../base/id.ts'
+
+export interface DemotionMonitorOptions {
+  readonly clock: Clock
+  readonly nodeConfig: NodeConfigContext
+  readonly term: ControllerTerm
+  readonly detector: DegradationDetector
+  readonly quorum: Pick<ControllerLog, 'replicas' | 'resign'>
+  readonly published: Notifier
+}
+
+/** A demoted controller stays this long, so that the brokers learn of the new leaders before the election. */
+const resignAfterMs = 3000
+const successorLagMsMax = 2000
+
+/** Runs until the term ends. */
+export async function monitorDemotions(options: DemotionMonitorOptions): Promise<void> {
+  const { clock, nodeConfig, term, detector, quorum, published } = options
+  const { controller, signal } = term
+  /** An image in which the demoted brokers have nothing left to give up. */
+  let settled: MetadataImage | undefined
+  let resignAtMs = Infinity
+  while (
+    !signal.aborted &&
+    (await published.until(() => isHealthMonitored(controller.image(), nodeConfig), { signal }))
+  ) {
+    await sleep(clock, healthIntervalMs, signal)
+    const image = controller.image()
+    const nowMs = clock.nowMs()
+    const records = detector.tick(image, demotionPolicy(image, nodeConfig), {
+      nowMs,
+      wallMs: clock.wallMs(),
+    })
+    if (records.length > 0 || image !== settled) {
+      const outcome = await term.perform(() =>
+        controller.image().brokers === image.brokers
+          ? controller.decideDemotions(records, (broker) => detector.reportOf(broker, nowMs))
+          : decided([], { isWaiting: true }),
+      )
+      settled = outcome.ok && !outcome.value.isWaiting ? image : undefined
+    }
+    resignAtMs = isDemoted(image, toNodeId(nodeConfig.nodeId))
+      ? Math.min(resignAtMs, nowMs + resignAfterMs)
+      : Infinity
+    if (nowMs >= resignAtMs && term.isActive() && hasSuccessor(quorum, image)) await quorum.resign()
+  }
+}
+
+/** Whether the voters that are not demoted can elect a leader on their own. */
+function hasSuccessor(quorum: DemotionMonitorOptions['quorum'], image: MetadataImage): boolean {
+  const voters = quorum.replicas()?.voters ?? []
+  const healthy = voters.filter(
+    ({ nodeId, lagMs, lastFetchMs }) =>
+      !isDemoted(image, nodeId) && Math.max(lagMs, lastFetchMs) < successorLagMsMax,
+  )
+  return 2 * healthy.length > voters.length
+}

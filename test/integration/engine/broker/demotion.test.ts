@@ -1,0 +1,227 @@
+/** Tests when brokers are demoted and when they return, on simulated clusters. */
+import { expect, test } from 'vitest'
+import { present } from '../../../../src/base/assert.ts'
+import { nodeId } from '../../../../src/base/id.ts'
+import { type Degradation, degradations } from '../../../../src/sim/degraded/degradations.ts'
+import { type BrokerFixture, withBrokers } from './broker-fixture.ts'
+import { seededRandom } from '../../../../src/base/random.ts'
+
+const enabled = {
+  'broker.demotion.enable': 'true',
+  'broker.session.timeout.ms': '9000',
+  'log.level': 'info',
+}
+
+function brokersOf({ cluster }: BrokerFixture) {
+  const images = cluster.nodes.flatMap((node) => cluster.partsOf(node)?.metadata.current() ?? [])
+  return [
+    ...present(
+      images.sort((left, right) => right.offset - left.offset)[0],
+      'an image',
+    ).brokers.values(),
+  ]
+}
+
+const demoted = (fixture: BrokerFixture): string =>
+  brokersOf(fixture)
+    .flatMap(({ id, demotion }) => (demotion === undefined ? [] : `${id} ${demotion.cause}`))
+    .join()
+const everDemoted = (fixture: BrokerFixture) =>
+  brokersOf(fixture).filter(({ demotionHistory }) => demotionHistory !== undefined)
+const order = async (fixture: BrokerFixture, id: number, isDemoted = true) =>
+  fixture.request(1, 'demote-broker', { brokerId: nodeId(id), isDemoted })
+
+function setSyncMs(fixture: BrokerFixture, id: number, ms: number): void {
+  fixture.node(id).machine.disk.extraLatencyMs = (operation) => (operation === 'sync' ? ms : 0)
+}
+
+/** Only broker 1 leads, so the links and disks are unevenly loaded. */
+async function produceFor(
+  fixture: BrokerFixture,
+  ms: number,
+  replicas: readonly number[],
+  fault: () => Promise<unknown>,
+): Promise<void> {
+  const id = await fixture.topic('t', replicas)
+  await fixture.sleep(5000)
+  const faulty = fault()
+  for (const endAtMs = fixture.nowMs() + ms; fixture.nowMs() < endAtMs;) {
+    await fixture.produce(1, id, { values: ['x'.repeat(16_000)], timeoutMs: 5000 })
+    await fixture.sleep(200)
+  }
+  await faulty
+}
+
+test.each(Object.keys(degradations) as Degradation[])(
+  'no broker is demoted if all have %s',
+  async (name) => {
+    const work = async (fixture: BrokerFixture): Promise<void> => {
+      const { cluster } = fixture
+      const durationMs = 25_000
+      await produceFor(fixture, durationMs, [1, 2, 3], async () =>
+        Promise.all(
+          cluster.nodes.map(async (node) =>
+            degradations[name]({ cluster, node, durationMs, random: seededRandom(name) }),
+          ),
+        ),
+      )
+      await fixture.sleep(3000)
+      expect(everDemoted(fixture)).toEqual([])
+    }
+    await withBrokers(3, work, enabled)
+  },
+)
+
+const harmless: Readonly<Record<string, (fixture: BrokerFixture) => Promise<void> | void>> = {
+  'the only busy one of three slow disks': (fixture) => {
+    for (const id of [1, 2, 3]) setSyncMs(fixture, id, 300)
+  },
+  'two slow disks of three': (fixture) => {
+    for (const id of [1, 2]) setSyncMs(fixture, id, 300)
+  },
+  'a round trip of 150 ms to one node': ({ cluster }) => {
+    cluster.network.links.slowHosts.set('node-1', { delayMs: 75, bytesPerMs: Infinity })
+  },
+  'one pause of 6 s': async (fixture) => {
+    fixture.node(2).machine.process()?.pause()
+    await fixture.sleep(6000)
+    fixture.node(2).machine.process()?.resume()
+  },
+  'one cut link': ({ cluster }) => {
+    cluster.network.links.cut('node-2', 'node-3')
+  },
+}
+
+test.each(Object.keys(harmless))('no broker is demoted for %s', async (name) => {
+  const work = async (fixture: BrokerFixture): Promise<void> => {
+    await produceFor(fixture, 15_000, [1], async () => {
+      await harmless[name](fixture)
+    })
+    expect(everDemoted(fixture)).toEqual([])
+  }
+  await withBrokers(3, work, enabled)
+})
+
+test('a broker whose own work delays its event loop is not starved', async () => {
+  const work = async (fixture: BrokerFixture): Promise<void> => {
+    const { cluster } = fixture
+    await produceFor(fixture, 15_000, [1, 2, 3], async () =>
+      degradations.starved({
+        cluster,
+        node: fixture.node(1),
+        durationMs: 15_000,
+        random: seededRandom('busy'),
+      }),
+    )
+    expect(everDemoted(fixture)).toEqual([])
+  }
+  await withBrokers(3, work, enabled, (_, __, ports) => ({
+    ...ports,
+    cpuMs: () => ports.clock.nowMs() / 2,
+  }))
+})
+
+test('the delay before a return doubles, and a restart does not shorten it', async () => {
+  const work = async (fixture: BrokerFixture): Promise<void> => {
+    const id = await fixture.topic('t', [1, 2, 3])
+    for (const delayMs of [10_000, 20_000]) {
+      setSyncMs(fixture, 3, 400)
+      await fixture.produce(1, id)
+      await fixture.until(() => demoted(fixture) === '3 slow-disk')
+      setSyncMs(fixture, 3, 0)
+      fixture.cluster.stop(fixture.node(3), 'kill')
+      fixture.cluster.start(fixture.node(3))
+      const repairedAtMs = fixture.nowMs()
+      await fixture.until(() => demoted(fixture) === '')
+      expect(fixture.nowMs() - repairedAtMs).toBeGreaterThan(delayMs)
+      expect(fixture.nowMs() - repairedAtMs).toBeLessThan(delayMs + 9000)
+    }
+  }
+  await withBrokers(3, work, enabled)
+})
+
+test('of two slow brokers in five, the second is demoted only when the first has recovered, and the setting ends that', async () => {
+  const work = async (fixture: BrokerFixture): Promise<void> => {
+    const id = await fixture.topic('t', [1, 4, 5])
+    setSyncMs(fixture, 4, 400)
+    await fixture.produce(1, id)
+    await fixture.until(() => demoted(fixture) !== '')
+    setSyncMs(fixture, 5, 400)
+    await fixture.sleep(10_000)
+    expect(demoted(fixture)).toBe('4 slow-disk')
+    setSyncMs(fixture, 4, 0)
+    await fixture.sleep(12_000)
+    expect(demoted(fixture)).toBe('5 slow-disk')
+    const changes = [{ key: 'broker.demotion.enable', value: 'false' }]
+    await fixture.request(1, 'alter-configs', {
+      resources: [{ resource: { type: 'cluster', name: '' }, changes }],
+      validateOnly: false,
+    })
+    await fixture.sleep(5000)
+    expect(demoted(fixture)).toBe('')
+  }
+  await withBrokers(5, work, enabled)
+})
+
+test('a demoted broker keeps only what no other replica can take, and rejoins when another broker fails', async () => {
+  await withBrokers(3, async (fixture) => {
+    const id = await fixture.topic('t', [3, 1, 2])
+    await fixture.topic('strict', [3, 1, 2], { 'min.insync.replicas': '3' })
+    await fixture.topic('alone', [3])
+    expect(await order(fixture, 3)).toMatchObject({ value: { brokerIds: [3] } })
+    expect(await order(fixture, 2)).toMatchObject({ code: 'INVALID_REQUEST' })
+    expect(await order(fixture, 9)).toMatchObject({ code: 'BROKER_ID_NOT_REGISTERED' })
+    await fixture.topic('new', [3, 1, 2])
+    await fixture.sleep(6000)
+    for (const name of ['t', 'new'])
+      expect(await fixture.describe(name)).toMatchObject({
+        leader: 1,
+        leaderEpoch: 1,
+        partitionEpoch: 1,
+        isr: [1, 2],
+      })
+    expect(await fixture.describe('strict')).toMatchObject({
+      leader: 1,
+      leaderEpoch: 1,
+      isr: [3, 1, 2],
+    })
+    expect(await fixture.describe('alone')).toMatchObject({ leader: 3, leaderEpoch: 0 })
+    fixture.cluster.stop(fixture.node(2), 'kill')
+    await fixture.sleep(2500)
+    expect(await fixture.produce(1, id)).toMatchObject({ baseOffset: 0 })
+    fixture.cluster.start(fixture.node(2))
+    await fixture.sleep(4000)
+    expect(await fixture.describe('t')).toMatchObject({ leader: 1, isr: [1, 2] })
+    await order(fixture, 3, false)
+    await fixture.sleep(4000)
+    expect(await fixture.describe('t')).toMatchObject({ leader: 3, isr: [3, 1, 2] })
+  })
+})
+
+test('a broker that cannot apply its own demotion still sends its clients to the new leader', async () => {
+  const work = async (fixture: BrokerFixture): Promise<void> => {
+    const next = present(
+      [1, 2, 3].find((id) => fixture.node(id).node?.status().isActiveController === true),
+      'a controller',
+    )
+    const [hung = 0, last = 0] = [1, 2, 3].filter((id) => id !== next)
+    const id = await fixture.topic('t', [hung, next, last])
+    setSyncMs(fixture, hung, 600_000)
+    const hungAtMs = fixture.nowMs()
+    expect((await fixture.produce(hung, id)).error).toBeDefined()
+    expect(fixture.nowMs() - hungAtMs).toBeLessThan(10_000)
+    expect(fixture.replica(hung, 't')?.state.registration()?.leader).toBe(hung)
+    expect(await fixture.fetch(hung, id)).toMatchObject({
+      error: { code: 'NOT_LEADER_OR_FOLLOWER' },
+    })
+    expect(await fixture.request(hung, 'metadata', { topics: ['t'] })).toMatchObject({
+      value: { topics: [{ partitions: [{ leader: next }] }] },
+    })
+    expect(
+      JSON.stringify(
+        await fixture.request(hung, 'explain', { type: 'broker', name: String(hung) }),
+      ),
+    ).toMatch(/was demoted \(hung-disk\): I\/O on \/\w+ did not return for \d+ ms/)
+  }
+  await withBrokers(3, work, enabled)
+})

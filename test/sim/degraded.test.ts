@@ -1,0 +1,43 @@
+/** Runs every degradation of the `degraded` scenario once, and fixed seeds of the `demotions` scenario. */
+import { expect, test } from 'vitest'
+import { openSimHost } from '../../src/edge/system/sim-host.ts'
+import { type Degradation, degradations } from '../../src/sim/degraded/degradations.ts'
+import { degradedScenario } from '../../src/sim/degraded/run-degraded-seed.ts'
+import { runDemotionsSeed } from '../../src/sim/degraded/run-demotions-seed.ts'
+import { expectSeeds } from './expect-seeds.ts'
+
+const nodes = [1, 2, 3].map((id) => ({ id, roles: ['broker', 'controller'] as const }))
+const plans = (Object.keys(degradations) as Degradation[]).map((degradation, index) => ({
+  degradation,
+  isController: index % 2 === 0,
+}))
+
+test.each(plans)(
+  'writes and commits keep their bounds with $degradation (controller: $isController)',
+  async (plan) => {
+    await expectSeeds(
+      degradedScenario({ ...plan, nodes }),
+      { firstSeed: 1, seedCount: 1 },
+      { 'timed operations': 400 },
+    )
+  },
+)
+
+test('without demotion, a hung disk violates the first bound, and a slow disk the second', async () => {
+  const settings = { 'broker.demotion.enable': 'false', 'offsets.topic.num.partitions': '3' }
+  const rules = async (degradation: Degradation): Promise<readonly string[]> => {
+    const { violations } = await degradedScenario({
+      degradation,
+      isController: false,
+      nodes,
+      settings,
+    })({ seed: 1, host: openSimHost() })
+    return violations.map(({ rule }) => rule)
+  }
+  expect(await rules('hung-log-directory')).toContain('L1')
+  expect(await rules('slow-disk')).toContain('L2')
+})
+
+test('demotions during other faults lose no record', async () => {
+  await expectSeeds(runDemotionsSeed, { firstSeed: 1, seedCount: 2 }, { demotions: 1 })
+})
