@@ -403,8 +403,9 @@ export type ShareBacklog = Value<typeof shareBacklog>
 
 export const readShareBacklogs = {
   /** Reads all groups of one partition of `__share_group_state`. Only the listed topics get a `state`. */
-  request: shape({ partition, detailedTopics: list(shape({ topicId })) }),
-  response: shape({ backlogs: list(shareBacklog) }),
+  request: shape({ partition, detailedTopics: list(shape({ topicId })), knownRevision: text }),
+  /** If `revision` is the known one, nothing has changed and `backlogs` is empty. */
+  response: shape({ backlogs: list(shareBacklog), revision: text }),
 }
 export type ReadShareBacklogsRequest = Value<typeof readShareBacklogs.request>
 export type ReadShareBacklogsResponse = Value<typeof readShareBacklogs.response>

@@ -6,6 +6,7 @@ const partition = `${share}/share-partition.ts`
 const dispenser = 'src/core/coordinator/share/permit-dispenser.ts'
 const defaults = { scenario: 'limits', seedCountMax: 30 } as const
 const scripted = 'test/integration/engine/client/queue/limits.test.ts'
+const options = 'test/integration/engine/client/queue/option-model.test.ts'
 const model = 'test/property/key-order.test.ts'
 
 /** Edits of the share partition leader, the share coordinator and the SDK's queue worker. */
@@ -108,5 +109,29 @@ export const queueLimitMutants: readonly Mutant[] = [
     find: `if (ack.type === 'discard') this.#advanceTo(ack.last + 1)`,
     replacement: '',
     stagedIn: model,
+  },
+  {
+    ...defaults,
+    name: 'options: deduplicated records overtake each other',
+    file: 'src/engine/client/producer/key-sequencer.ts',
+    find: 'if (step.inFlightCount > 0) return true',
+    replacement: '',
+    stagedIn: options,
+  },
+  {
+    ...defaults,
+    name: 'options: a key runs in two priority levels at once',
+    file: 'src/core/coordinator/share/key-arbiter.ts',
+    find: 'usedCount < concurrency',
+    replacement: 'true',
+    stagedIn: options,
+  },
+  {
+    ...defaults,
+    name: 'options: retention deletes unfinished jobs',
+    file: 'src/core/replica/retention-plan.ts',
+    find: ' && segment.next <= spareFrom',
+    replacement: '',
+    stagedIn: options,
   },
 ]

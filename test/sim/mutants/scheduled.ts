@@ -31,9 +31,9 @@ export const scheduledMutants: readonly Mutant[] = [
     ...defaults,
     name: "a new leader resends its predecessor's delivery batches without their producer ID",
     file: 'src/engine/schedule/dispatcher.ts',
-    find: 'const job = { ...inFlight,',
+    find: '        ...inFlight,',
     replacement:
-      'const job = { ...inFlight, ...(isInherited && { delivery: { ...delivery, producerId: -1 } }),',
+      '        ...inFlight, ...(isInherited && { delivery: { ...delivery, producerId: -1 } }),',
   },
   {
     ...defaults,

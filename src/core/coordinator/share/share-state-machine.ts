@@ -84,8 +84,22 @@ export class ShareStateMachine implements StateMachine<ShareCoordinatorRecord> {
   /** The number of stored states of each topic, so that a sweep need not visit them. */
   readonly #countsByTopic = new Map<TopicId, number>()
   #replayedCount = 0
+  /** The states that may have locks or permits, so that a periodic check need not visit the others. */
+  readonly #leaseCandidates = new Set<StoredRecord>()
   /** The revision shared by all groups that have no state. */
   #emptyRevision = 0
+
+  /** Changes with every record. */
+  get revision(): number {
+    return this.#replayedCount
+  }
+
+  /** Returns the states for which `hasLeases` holds. The others are not tested again until they are written. */
+  leasedStates(hasLeases: (stored: StoredRecord) => boolean): readonly StoredRecord[] {
+    for (const stored of this.#leaseCandidates)
+      if (!hasLeases(stored)) this.#leaseCandidates.delete(stored)
+    return [...this.#leaseCandidates]
+  }
 
   /** Returns a number that changes whenever one of the group's states is written. */
   revisionOf(groupId: string): number {
@@ -102,6 +116,7 @@ export class ShareStateMachine implements StateMachine<ShareCoordinatorRecord> {
   }
 
   replay(record: ShareCoordinatorRecord): void {
+    this.#replayedCount += 1
     if (!('type' in record)) this.#replayState(record)
     else if (record.type !== 'permits') this.jobs.replay(record)
     else if (record.ledger === undefined) this.#ledgers.delete(record.groupId)
@@ -111,14 +126,19 @@ export class ShareStateMachine implements StateMachine<ShareCoordinatorRecord> {
   #replayState({ value, ...key }: ShareStateRecord): void {
     const states = this.#groups.get(key.groupId) ?? new Map<string, StoredRecord>()
     const sizeBefore = states.size
+    const before = states.get(partitionKey(key))
+    if (before !== undefined) this.#leaseCandidates.delete(before)
     if (value === undefined) states.delete(partitionKey(key))
-    else states.set(partitionKey(key), { ...key, value })
+    else {
+      const stored = { ...key, value }
+      states.set(partitionKey(key), stored)
+      this.#leaseCandidates.add(stored)
+    }
     const count = (this.#countsByTopic.get(key.topicId) ?? 0) + states.size - sizeBefore
     if (count === 0) this.#countsByTopic.delete(key.topicId)
     else this.#countsByTopic.set(key.topicId, count)
     if (states.size === 0) this.#groups.delete(key.groupId)
     else this.#groups.set(key.groupId, states)
-    this.#replayedCount += 1
     if (states.size > 0) this.#revisions.set(key.groupId, this.#replayedCount)
     else {
       this.#revisions.delete(key.groupId)

@@ -48,7 +48,8 @@ export class JobRetention {
 
   /** Like `planRetention`. The caller deletes the records below the result. */
   readonly plan: PlanRetention = (hosted, segments, retention) => {
-    const backlogs = this.backlogs.retained(hosted)
+    const due = planRetention(segments, retention)
+    const backlogs = due === undefined ? [] : this.backlogs.retained(hosted)
     const spareFrom = this.backlogs.isComplete ? startOf(backlogs) : 0
     const planned = planRetention(segments, { ...retention, spareFrom })
     const start =
@@ -57,13 +58,9 @@ export class JobRetention {
     const countedTo = Math.max(from, planned ?? 0)
     for (const backlog of backlogs)
       this.#noteDeleted(hosted, backlog.groupId, unfinishedBetween(backlog, from, countedTo))
-    const isOverdue =
-      backlogs.length > 0 &&
-      (planRetention(segments, retention) ?? 0) > Math.max(countedTo, startOf(backlogs))
-    const remote =
-      backlogs.length > 0 && hosted.remote() !== undefined
-        ? segments.filter(({ next }) => next > countedTo)
-        : []
+    const isOverdue = (due ?? 0) > Math.max(countedTo, startOf(backlogs))
+    const isRemoteLimited = retention.retentionBytes >= 0 && hosted.remote() !== undefined
+    const remote = isRemoteLimited ? segments.filter(({ next }) => next > countedTo) : []
     this.#checked.set(hosted, { isOverdue, countedTo, remote })
     return planned
   }

@@ -5,7 +5,10 @@
 import { groupBy } from '../../../base/group-by.ts'
 import { type NodeId, offset, partitionIndex, type TopicId } from '../../../base/id.ts'
 import { shareStateTopic } from '../../../core/api/internal-topics.ts'
-import { type ShareBacklog } from '../../../core/api/share-groups.ts'
+import {
+  type ShareBacklog,
+  type ReadShareBacklogsResponse,
+} from '../../../core/api/share-groups.ts'
 import { type NodeConfigContext } from '../../../core/config/effective-config.ts'
 import { groupConfig } from '../../../core/config/settings/group-settings.ts'
 import { supportsJobLifecycle } from '../../../core/metadata/features.ts'
@@ -28,8 +31,8 @@ const timeoutMs = 2000
 
 export class ShareBacklogs {
   readonly #deps: BacklogDeps
-  /** The last response of each partition of `__share_group_state`. */
-  readonly #byShard = new Map<number, readonly ShareBacklog[]>()
+  /** The last response of each partition of `__share_group_state`, with the topics that it details. */
+  readonly #byShard = new Map<number, ReadShareBacklogsResponse & { readonly topics: string }>()
   /** By topic, then by group, then by partition. */
   #byTopic = new Map<TopicId, Map<string, Map<number, ShareBacklog>>>()
   readonly #reads = new Coalescer(async () => this.#readAll())
@@ -101,25 +104,28 @@ export class ShareBacklogs {
       topicId,
     }))
     const limits = { deadlineAtMs: ports.clock.nowMs() + timeoutMs }
-    await Promise.all(
-      this.#shards().map(async (_, index) => {
-        const call = {
-          api: 'read-share-backlogs',
-          request: { partition: partitionIndex(index), detailedTopics },
-        } as const
-        const read = await leaderCalls.call(
-          () => this.#shards()[index]?.leader,
-          () => call,
-          limits,
-        )
-        if (read?.ok === true) this.#byShard.set(index, read.value.backlogs)
-      }),
-    )
+    const topics = JSON.stringify(detailedTopics)
+    const reads = this.#shards().map(async (_, index) => {
+      const known = this.#byShard.get(index)
+      const knownRevision = known?.topics === topics ? known.revision : ''
+      const request = { partition: partitionIndex(index), detailedTopics, knownRevision }
+      const call = { api: 'read-share-backlogs', request } as const
+      const read = await leaderCalls.call(
+        () => this.#shards()[index]?.leader,
+        () => call,
+        limits,
+      )
+      return read?.ok === true && read.value.revision !== knownRevision
+        ? [{ index, ...read.value }]
+        : []
+    })
+    // Both maps change together, so that `isComplete` never precedes the backlogs.
+    const changed = (await Promise.all(reads)).flat()
+    if (changed.length === 0) return
+    for (const { index, ...response } of changed) this.#byShard.set(index, { ...response, topics })
+    const all = [...this.#byShard.values()].flatMap(({ backlogs }) => backlogs)
     this.#byTopic = new Map()
-    for (const [topicId, ofTopic] of groupBy(
-      [...this.#byShard.values()].flat(),
-      (one) => one.topicId,
-    )) {
+    for (const [topicId, ofTopic] of groupBy(all, (one) => one.topicId)) {
       const groups = Array.from(
         groupBy(ofTopic, (one) => one.groupId),
         ([groupId, own]) => [groupId, new Map(own.map((one) => [one.partition, one]))] as const,

@@ -177,10 +177,13 @@ export class ShareCoordinator {
     const shard = this.#coordinator.shardFor(request.partition)
     if (!shard.ok) return shard
     const { wallMs } = this.#deps.time.now()
-    return shard.value.execute(
-      (states) => decided([], { backlogs: backlogsOf(states, request, wallMs) }),
-      context,
-    )
+    return shard.value.execute((states) => {
+      const revision = `${this.#idOf(states)}/${states.revision}`
+      return decided([], {
+        revision,
+        backlogs: revision === request.knownRevision ? [] : backlogsOf(states, request, wallMs),
+      })
+    }, context)
   }
 
   /** The states that have locks or permits. */
@@ -193,7 +196,7 @@ export class ShareCoordinator {
         (states) =>
           decided(
             [],
-            states.all().filter((one) => this.#permits.hasLeases(states, one, now)),
+            states.leasedStates((one) => this.#permits.hasLeases(states, one, now)),
           ),
         limits,
       ),
@@ -247,6 +250,12 @@ export class ShareCoordinator {
     if (this.#permitWaits.get(groupId)?.waiterCount === 0) this.#permitWaits.delete(groupId)
   }
 
+  #idOf(states: ShareStateMachine): string {
+    const id = this.#machineIds.get(states) ?? this.#deps.ports.entropy.uuid()
+    this.#machineIds.set(states, id)
+    return id
+  }
+
   #permitContext(): PermitContext {
     const { topics } = this.#deps.metadata.current()
     return { ...momentOf(this.#deps.ports.clock), topicExists: (id) => topics.has(id) }
@@ -273,10 +282,8 @@ export class ShareCoordinator {
     let added: Pick<ResetShareStateResponse, 'token' | 'isStale'> = {}
     const outcome = await this.execute(request, context, (states) => {
       const isDuplicate = changeId !== undefined && this.#recentResetIds.get(changeId) === true
-      const { clock, entropy } = this.#deps.ports
-      const machineId = this.#machineIds.get(states) ?? entropy.uuid()
-      this.#machineIds.set(states, machineId)
-      const version = `${machineId}/${states.revisionOf(request.groupId)}`
+      const { clock } = this.#deps.ports
+      const version = `${this.#idOf(states)}/${states.revisionOf(request.groupId)}`
       const [readVersion, expiresAtMs] = token?.split('@') ?? [version, Infinity]
       const isStale =
         !isDuplicate && !(readVersion === version && clock.nowMs() < Number(expiresAtMs))

@@ -15,6 +15,7 @@ import { type PartitionDescription } from '../../../core/api/metadata.ts'
 import { type AnyBrokerApi } from '../../../core/api/operations.ts'
 import { type DescribeQuorumResponse, type ReplicaKey } from '../../../core/api/quorum.ts'
 import { type TopicDependents } from '../../../core/ownership/topic-state.ts'
+import { sleep } from '../../runtime/sleep.ts'
 import {
   configChanges,
   configStrings,
@@ -37,7 +38,7 @@ import {
 } from './admin-types.ts'
 import { requestAnyBroker } from '../cluster/request-any-broker.ts'
 import { retryUntilDone } from '../cluster/request-leaders.ts'
-import { type ClusterView } from '../cluster/cluster-view.ts'
+import { type ClusterView, metadataAgeMsMax } from '../cluster/cluster-view.ts'
 import { CoordinatorClient } from '../cluster/coordinator-client.ts'
 import { errorOfRejection, SluiceError } from '../errors.ts'
 import * as details from './cluster-details.ts'
@@ -214,6 +215,10 @@ export class Admin {
     throwItemError(value.topics[0]?.error)
     for (const warning of value.warnings ?? []) this.#cluster.ignored.warnAmbiguous(warning)
     this.#cluster.refreshSoon()
+    if (value.warnings === undefined) return
+    // The topic has an ordered queue, so every SDK producer must have the new count before the caller resumes sending.
+    const waitMs = Math.min(1.2 * metadataAgeMsMax, (options.timeoutMs ?? Infinity) / 2)
+    await sleep(this.#cluster.ports.clock, waitMs, options.signal)
   }
 
   /** Returns the effective configuration of a topic, a broker or the cluster, with the source of each value. */

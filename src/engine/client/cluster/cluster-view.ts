@@ -57,7 +57,7 @@ const metadataTimeoutMs = 2000
  * Interval of the periodic metadata refresh, which discovers new leaders and partitions (Kafka's
  * `metadata.max.age.ms`).
  */
-const metadataAgeMsMax = 5000
+export const metadataAgeMsMax = 5000
 
 /** If only a different cluster responds at the known addresses for this long, the client considers its cluster lost. */
 const foreignMsMax = 3000

@@ -103,7 +103,7 @@ async function riskOf(
   const message =
     busy.length > 0
       ? `A queue with keyConcurrency has unfinished jobs in ${name}. ${effect}`
-      : `A queue with keyConcurrency reads ${name}. Running producers use the old partition count until they refresh their metadata, so the jobs that they send until then can run out of order.`
+      : `A queue with keyConcurrency reads ${name}. Running producers use the old partition count until they refresh their metadata (the SDK: 5 s), so the jobs that they send until then can run out of order.`
   return {
     message,
     isRejected: busy.some(

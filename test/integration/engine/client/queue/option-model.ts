@@ -1,0 +1,174 @@
+/**
+ * The promise of each queue option and operation, as a check of one run's history. The history has only what an
+ * application sees: its own calls and their results, and the attempts of its handler.
+ */
+import { expect } from 'vitest'
+import { groupBy } from '../../../../../src/base/group-by.ts'
+import { type JobInfo } from '../../../../../src/engine/client/queue/admin/job-types.ts'
+
+export const optionNames = [
+  'order',
+  'priorities',
+  'concurrency',
+  'rateLimit',
+  'deduplication',
+  'delay',
+  'ttl',
+  'results',
+  'transactions',
+] as const
+export type OptionName = (typeof optionNames)[number]
+
+export const limits = { concurrency: 3, rateLimit: { max: 10, intervalMs: 500 }, ttlMs: 2500 }
+export const priorities = { high: 9, normal: 1 }
+/** The jobs of each level that are queued before the first start. The last one has a separate key. */
+export const backlogCount = 24
+/** How long a job that a worker has prefetched may still start. */
+export const prefetchMs = 1500
+
+export interface ModelJob {
+  /** Its position in the send order, and its value. */
+  readonly number: number
+  readonly key: string
+  readonly level: keyof typeof priorities
+  readonly plan: 'succeeds' | 'fails-briefly' | 'fails-for-long' | 'dies'
+  readonly deduplicationId?: string
+  readonly delayMs?: number
+  readonly ttlMs?: number
+  id?: string
+  notBeforeMs?: number
+  /** Why the job must never run. */
+  exclusion?: 'duplicate' | 'aborted'
+  /** The producer has warned that it cannot keep this job's order. */
+  isUnordered?: boolean
+  /** Set when a retry of the dead job begins. It then succeeds, at the end of its key. */
+  isRevived?: boolean
+  cancelledAtMs?: number
+  purgedAtMs?: number
+  /** The lookup at the end. */
+  info?: JobInfo | undefined
+}
+
+export interface Attempt {
+  readonly job: ModelJob
+  readonly startMs: number
+  readonly timestampMs: number
+  readonly isRevived: boolean
+  readonly succeeds: boolean
+  endMs: number
+}
+
+export interface History {
+  readonly jobs: ModelJob[]
+  readonly attempts: Attempt[]
+  readonly pauses: { readonly fromMs: number; toMs: number }[]
+  deadLetters: readonly number[]
+}
+
+function peakOf(attempts: readonly Attempt[], endOf = (one: Attempt) => one.endMs): number {
+  return Math.max(
+    ...attempts.map(
+      ({ startMs }) =>
+        attempts.filter((one) => one.startMs <= startMs && startMs < endOf(one)).length,
+    ),
+  )
+}
+
+function expectNone(
+  { attempts }: History,
+  promise: string,
+  breaksIt: (attempt: Attempt) => boolean,
+): void {
+  expect(attempts.filter(breaksIt), promise).toEqual([])
+}
+
+export const promises: Readonly<Record<OptionName, (history: History) => void>> = {
+  order: ({ attempts }) => {
+    for (const [key, own] of groupBy(attempts, ({ job }) => job.key)) {
+      expect(peakOf(own), `jobs of ${key} at once`).toBe(1)
+      const inLine = own.filter(
+        ({ job, isRevived }) => !isRevived && job.delayMs === undefined && job.isUnordered !== true,
+      )
+      for (const ofLevel of groupBy(inLine, ({ job }) => job.level).values()) {
+        const numbers = ofLevel.map(({ job }) => job.number)
+        expect(numbers, `the order of ${key}`).toEqual(
+          numbers.toSorted((left, right) => left - right),
+        )
+      }
+    }
+    const normal = attempts.filter(({ job }) => job.level === 'normal')
+    expect(
+      normal.findIndex(({ job }) => job.number === backlogCount - 1),
+      'keys take turns',
+    ).toBeLessThan(0.7 * backlogCount)
+  },
+  priorities: ({ attempts }) => {
+    const urgent = attempts.slice(0, backlogCount).filter(({ job }) => job.level === 'high')
+    expect(urgent.length, 'urgent jobs among the first').toBeGreaterThan(0.7 * backlogCount)
+  },
+  concurrency: ({ attempts }) => {
+    expect(peakOf(attempts), 'jobs at once').toBeLessThanOrEqual(limits.concurrency)
+  },
+  rateLimit: ({ attempts }) => {
+    const { max, intervalMs } = limits.rateLimit
+    expect(
+      peakOf(attempts, ({ startMs }) => startMs + intervalMs),
+      'starts per interval',
+    ).toBeLessThanOrEqual(max)
+  },
+  deduplication: (history) => {
+    expectNone(history, 'no duplicate runs', ({ job }) => job.exclusion === 'duplicate')
+  },
+  delay: (history) => {
+    expectNone(history, 'no job runs early', ({ job, startMs }) => startMs < (job.notBeforeMs ?? 0))
+  },
+  ttl: (history) => {
+    expectNone(
+      history,
+      'no expired job runs',
+      ({ job, startMs, timestampMs }) =>
+        Math.floor(startMs) > timestampMs + (job.ttlMs ?? Infinity),
+    )
+  },
+  results: ({ attempts }) => {
+    for (const { job, succeeds } of attempts)
+      if (succeeds && (job.cancelledAtMs ?? job.purgedAtMs) === undefined)
+        expect(job.info?.result, 'the result').toBe(job.number)
+  },
+  transactions: (history) => {
+    expectNone(history, 'no aborted job runs', ({ job }) => job.exclusion === 'aborted')
+  },
+}
+
+/** What holds with any options. No worker crashes, so no job succeeds twice. */
+export function expectCommonPromises(history: History): void {
+  const { jobs, attempts, pauses, deadLetters } = history
+  expectNone(history, 'no job starts in a pause', ({ startMs }) =>
+    pauses.some(({ fromMs, toMs }) => fromMs + prefetchMs < startMs && startMs < toMs),
+  )
+  expectNone(
+    history,
+    'no cancelled job starts',
+    ({ job, startMs }) => startMs > (job.cancelledAtMs ?? Infinity),
+  )
+  expectNone(
+    history,
+    'no purged job starts',
+    ({ job, startMs }) => startMs > (job.purgedAtMs ?? Infinity) + prefetchMs,
+  )
+  for (const job of jobs) {
+    if (job.exclusion !== undefined || job.purgedAtMs !== undefined) continue
+    const about = `job ${JSON.stringify(job)}`
+    if (job.cancelledAtMs !== undefined) {
+      expect(job.info?.state, about).toBe('cancelled')
+      continue
+    }
+    const successCount = attempts.filter((one) => one.job === job && one.succeeds).length
+    const mayDie = job.ttlMs !== undefined || (job.plan === 'dies' && job.isRevived !== true)
+    // A job that succeeded without a status is unknown once retention has deleted it.
+    expect(
+      [job.info?.state ?? 'completed', successCount, deadLetters.includes(job.number)],
+      about,
+    ).toEqual(mayDie && successCount === 0 ? ['dead', 0, true] : ['completed', 1, false])
+  }
+}
