@@ -68,6 +68,8 @@ export type RaftEvent =
   | { readonly type: 'request'; readonly requestId: number; readonly request: RaftRequest }
   /** The response to the request that was sent with this ID. */
   | { readonly type: 'response'; readonly requestId: number; readonly response: RaftResponse }
+  /** Bytes of the response, or of one before it, are arriving over a slow link. */
+  | { readonly type: 'progress'; readonly requestId: number }
   /** The request failed without a response. `isRejected`: the connection was refused, so no process is listening. */
   | { readonly type: 'no-answer'; readonly requestId: number; readonly isRejected: boolean }
   /** Append records, but only if this node leads `epoch`. */

@@ -165,6 +165,9 @@ export class Raft {
         this.#observeLeader(event.response.leader, nowMs)
         this.#transition(this.#role.onResponse(event.requestId, event.response, nowMs), nowMs)
         return
+      case 'progress':
+        if (this.#role instanceof Follower) this.#role.onProgress(event.requestId, nowMs)
+        return
       case 'no-answer':
         this.#transition(this.#role.onNoResponse(event.requestId, event.isRejected, nowMs), nowMs)
         return

@@ -15,6 +15,7 @@ import type {
   ChannelOptions,
   Server,
   ServerDuplexStream,
+  ServerUnaryCall,
   ServerWritableStream,
 } from '@grpc/grpc-js'
 import type { Readable } from 'node:stream'
@@ -22,7 +23,10 @@ import { present } from '../../base/assert.ts'
 import { windowBytesMax } from './server/flow-control.ts'
 import { connectionStreamCountMax } from './limits.ts'
 
-type StreamingCall = ServerDuplexStream<unknown, unknown> | ServerWritableStream<unknown, unknown>
+type ServerCall =
+  | ServerDuplexStream<unknown, unknown>
+  | ServerWritableStream<unknown, unknown>
+  | ServerUnaryCall<unknown, unknown>
 
 /** The client option that announces the stream window and raises the connection window. */
 export const clientWindowOptions: ChannelOptions = {
@@ -69,6 +73,13 @@ export function raiseWindow(session: ServerHttp2Session): void {
   session.setLocalWindowSize(windowBytesMax)
 }
 
+/** Sends a WINDOW_UPDATE of one byte: the only frame that needs no acknowledgement and that every client accepts. */
+export function sendSignOfLife(session: ServerHttp2Session): void {
+  if (session.destroyed) return
+  const { effectiveLocalWindowSize = windowBytesMax } = session.state
+  session.setLocalWindowSize(Math.min(effectiveLocalWindowSize + 1, 2 ** 31 - 1))
+}
+
 /**
  * Returns a function that announces the stream window to a session's peer. Only one SETTINGS frame is in flight at a
  * time, followed by the latest value, because Node closes a session that has ten unacknowledged ones.
@@ -110,27 +121,24 @@ export function limitReadAhead(stream: Readable): void {
  * Resets a stream immediately, which the client sees as RESOURCE_EXHAUSTED. A gRPC status would be queued behind the
  * responses that the peer is not reading.
  */
-export function resetStream(call: StreamingCall): void {
+export function resetStream(call: ServerCall): void {
   http2StreamOf(call).close(constants.NGHTTP2_ENHANCE_YOUR_CALM)
 }
 
 /** The HTTP/2 stream that carries a call. */
-export function http2StreamOf(call: StreamingCall): ServerHttp2Stream {
+export function http2StreamOf(call: ServerCall): ServerHttp2Stream {
   return present(innerCallOf(call).stream, 'grpc-js: the stream of a call')
 }
 
 /** Sends the data of a call's stream to `receive` instead of grpc-js. Returns a function that passes data to grpc-js. */
-export function interceptData(
-  call: StreamingCall,
-  receive: (chunk: Uint8Array) => void,
-): DataHandler {
+export function interceptData(call: ServerCall, receive: (chunk: Uint8Array) => void): DataHandler {
   const inner = innerCallOf(call)
   const original = present(inner.handleDataFrame, 'grpc-js: handleDataFrame').bind(inner)
   inner.handleDataFrame = receive
   return original
 }
 
-function innerCallOf(call: StreamingCall): CallInternals {
+function innerCallOf(call: ServerCall): CallInternals {
   const { call: inner } = call as unknown as { readonly call?: CallInternals }
   return present(inner, 'grpc-js: the inner call')
 }

@@ -44,7 +44,12 @@ export const streamUnsentBytesMax = 8 * mib
 export const responseStallMsMax = 60_000
 
 /** The slowest read rate that does not count as a stall. It extends the stall timeout for large responses. */
-export const responseBytesPerMsMin = 64
+const responseBytesPerMsMin = 40
+
+/** How long a peer may take to read the next of its unsent responses. */
+export function stallTimeoutMs(unsentBytes: number): number {
+  return responseStallMsMax + unsentBytes / responseBytesPerMsMin
+}
 
 /** Limit on the record bytes in a client's fetch response. A single larger batch is still returned complete. */
 export const fetchBytesMax = mib
@@ -67,8 +72,12 @@ export const connectionStreamCountMax = 128
 /** A connection without streams is closed after this long. */
 export const connectionIdleMsMax = 600_000
 
-/** A silent connection is pinged after this long, and closed if the ping gets no response within the same time. */
-export const connectionPingMs = 30_000
+/** How often each side pings its peer, and after how long without any bytes it closes the connection. */
+export const livenessLimits = {
+  server: { pingMs: 30_000, silenceMsMax: 60_000 },
+  broker: { pingMs: 2750, silenceMsMax: 5000 },
+  client: { pingMs: 7750, silenceMsMax: 13_000 },
+} as const
 
 /** Timeout of a request that does not specify one. */
 export const defaultTimeoutMs = 30_000

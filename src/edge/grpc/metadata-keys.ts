@@ -14,3 +14,6 @@ export const sessionKey = 'sluice-session'
 
 /** Lets a client find the HTTP/2 stream of its own call. Servers ignore it. */
 export const callIdKey = 'sluice-call-id'
+
+/** The timeout of a unary call in ms, if it limits only the handling and not the transfer of the response. */
+export const handlingTimeoutKey = 'sluice-handling-timeout-ms'

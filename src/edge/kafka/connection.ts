@@ -43,6 +43,7 @@ import { KafkaAuthenticator, type SaslReply } from './kafka-authenticator.ts'
 import type { RejectionLog } from '../listener/rejection-log.ts'
 import { type ServedApi, type ServedApis } from './served-apis.ts'
 import { readInto } from './socket-reads.ts'
+import { type Movement, watchProgress } from '../system/sockets/socket-progress.ts'
 
 export interface KafkaConnectionOptions {
   readonly service: ListenerService
@@ -80,6 +81,8 @@ export class KafkaConnection {
   readonly #authenticator: KafkaAuthenticator | undefined
   /** When bytes were last received or sent. */
   #activeAtMs: number
+  /** Created when a write first blocks. */
+  #movement: (() => Movement) | undefined
   /** When the throttle time ends, or 0 once it has. */
   #mutedUntilMs = 0
   /** The throttle time to report in the next response. */
@@ -151,6 +154,8 @@ export class KafkaConnection {
   /** Closes the connection if no bytes have been received or sent for too long. */
   closeIfIdle(nowMs: number): void {
     const isSending = this.#socket.writableLength > 0
+    if (isSending && (this.#movement ??= watchProgress(this.#socket))().drainedBytes > 0)
+      this.#activeAtMs = nowMs
     // The client is not at fault while the node is handling a request or has paused the socket.
     if (!isSending && (this.#stopWatching !== undefined || this.#responses.count > 0)) return
     const isMidMessage = isSending || this.#frames.isInFrame

@@ -193,6 +193,11 @@ export class ConnectionMemory {
     return this.#closed.signal
   }
 
+  /** The bytes of unsent responses and partially received requests. */
+  get transferBytes(): number {
+    return this.#bytes - this.#handlerBytes
+  }
+
   /** Removes the limits for unauthenticated connections. */
   markAuthenticated(): void {
     if (!this.#isClosed) this.#pool.markAuthenticated(this.#bytes)

@@ -37,6 +37,7 @@ import {
 import { type MirrorDeps } from './mirror-deps.ts'
 import { byTopic, partitionName } from './source-cluster.ts'
 import { orFault, type SourceLink } from './source-link.ts'
+import { responseBytesAt } from '../../core/client/link-state.ts'
 
 /** The dependencies shared by all fetchers of one mirror on one broker. */
 export interface FetcherDeps extends MirrorDeps {
@@ -88,6 +89,8 @@ export class MirrorFetcher {
   #partitions: readonly MirrorPartition[] = []
   #uncommittedBytes = 0
   #roundCount = 0
+  /** Follows the speed of the link, because nothing is appended until a whole response has arrived. */
+  #linkBytesMax = 256 * 1024
 
   constructor(deps: FetcherDeps, link: SourceLink) {
     this.#deps = deps
@@ -237,7 +240,8 @@ export class MirrorFetcher {
 
   async #fetch(requested: readonly RequestedPartition[], maxWaitMs: number): Promise<FetchResult> {
     const { budget, bytesPerSecond, ports } = this.#deps
-    const maxBytes = Math.ceil(Math.min(responseBytesMax, bytesPerSecond() / 4))
+    const maxBytes = Math.ceil(Math.min(responseBytesMax, this.#linkBytesMax, bytesPerSecond() / 4))
+    const sentAtMs = ports.clock.nowMs()
     const topics = byTopic(requested).map(([topic, mirrored]) => ({
       topic,
       topicId: mirrored[0]?.topicId ?? noTopicId,
@@ -266,6 +270,10 @@ export class MirrorFetcher {
         partitions.set(partitionName({ topic, partition: fetched.partitionIndex }), fetched)
       }
     }
+    const elapsedMs = Math.max(1, ports.clock.nowMs() - sentAtMs)
+    const suitedBytes = responseBytesAt(bytes / elapsedMs)
+    // A small, prompt response says nothing about the link.
+    if (suitedBytes > this.#linkBytesMax || suitedBytes < bytes) this.#linkBytesMax = suitedBytes
     budget.spend(bytes, ports.clock.nowMs())
     return { requested, partitions, bytes, throttleMs: result.throttleTimeMs }
   }

@@ -69,9 +69,16 @@ export type TransportFaultCode =
 export class TransportFault extends Error {
   override readonly name = 'TransportFault'
   readonly code: TransportFaultCode
+  /** The peer was reached, and the message says what to do. Advice to check the address would mislead. */
+  readonly isDiagnosed: boolean
 
-  constructor(code: TransportFaultCode, message: string, options?: { readonly cause?: unknown }) {
+  constructor(
+    code: TransportFaultCode,
+    message: string,
+    options?: { readonly cause?: unknown; readonly isDiagnosed?: boolean },
+  ) {
     super(message, options)
+    this.isDiagnosed = options?.isDiagnosed ?? false
     this.code = code
   }
 }

@@ -33,6 +33,11 @@ export const resolveAgainMs = 500
 export interface RequestOptions {
   /** After this time the request rejects with `TransportFault('timeout')`. It may still have taken effect. */
   readonly timeoutMs: number
+  /**
+   * The timeout does not run while a slow link is transferring bytes. That always holds for the APIs that use a stream,
+   * such as produce and fetch.
+   */
+  readonly excludesTransfer?: boolean
   /** Aborting sends Cancel and rejects with `TransportFault('cancelled')`. */
   readonly signal?: AbortSource
   /** The client on whose behalf a node sends a request to itself. It is never sent to other nodes. */
@@ -51,6 +56,8 @@ export interface ConnectOptions {
   readonly hello: Hello
   /** Determines how quickly an unresponsive peer is detected: within 5 s for brokers, and within 13 s for clients. */
   readonly role: 'broker' | 'client'
+  /** Called several times per second while a slow link is transferring a request or a response. */
+  readonly onSlowTransfer?: () => void
 }
 
 /** Receives the result of one request: exactly one of the two functions is called, once. Neither may throw. */
@@ -70,13 +77,15 @@ export interface ChannelPort {
   ) => void
   /** Returns the peer's response to the latest Hello, or undefined before the first. */
   readonly peer: () => HelloAnswer | undefined
+  /** Whether requests are waiting for a slow link, on which bytes still move. */
+  readonly isSlow?: () => boolean
   readonly close: () => Promise<void>
 }
 
 /**
  * A dedicated connection to one endpoint. Each stream opens with a Hello when its first request is sent. If the
  * connection breaks, every request in flight fails with `TransportFault`. Later requests reconnect immediately, so
- * backoff is up to the caller. Requests of the same API keep their order on the wire.
+ * backoff is up to the caller. Produce requests, and fetches, keep their order on the wire.
  *
  * It is a class so that no implementation or wrapper can make `request` and `submit` differ.
  */
@@ -94,12 +103,17 @@ export class Channel implements ChannelPort {
   }
 
   /** Creates a channel whose requests all go to an async function, such as one that wraps another channel. */
-  static from({ peer, close }: Omit<ChannelPort, 'submit'>, send: Channel['request']): Channel {
+  static from(
+    { peer, close, isSlow }: Omit<ChannelPort, 'submit'>,
+    send: Channel['request'],
+  ): Channel {
     const submit: ChannelPort['submit'] = (api, request, options, { onOutcome, onFault }) => {
       send(api, request, options).then(onOutcome, onFault)
     }
-    return new Channel({ submit, peer, close })
+    return new Channel({ submit, peer, close, ...(isSlow && { isSlow }) })
   }
+
+  readonly isSlow = (): boolean => this.#port.isSlow?.() === true
 
   /** `submit` as a promise. */
   // eslint-disable-next-line @typescript-eslint/promise-function-async -- `async` would add promises to every request

@@ -112,6 +112,8 @@ export class QuorumChannels {
   /** The addresses whose last request got no response, with the cause. */
   readonly #unreachable = new Map<string, TransportFault>()
   readonly #rejections = new Map<RaftRequest['api'], RejectionMonitor>()
+  /** The progress callbacks of the requests in flight. */
+  readonly #waiting = new Map<() => void, QuorumAddress>()
   #nextBootstrap = 0
   #duplicateIdSinceMs: number | undefined
 
@@ -120,9 +122,15 @@ export class QuorumChannels {
     this.#bootstrap = options.bootstrapServers.flatMap((text) => parseHostPort(text) ?? [])
   }
 
-  async request(send: OutboundRequest, signal: AbortSignal): Promise<RequestResult> {
+  /** `onProgress` is called repeatedly while the request waits for a slow link. */
+  async request(
+    send: OutboundRequest,
+    signal: AbortSignal,
+    onProgress?: () => void,
+  ): Promise<RequestResult> {
     const address = this.#addressOf(send.to)
     if (address === undefined) return noResponse
+    if (onProgress !== undefined) this.#waiting.set(onProgress, address)
     try {
       const result = await this.#exchange(this.#channelTo(address), send.request, signal)
       this.#unreachable.delete(nameOf(address))
@@ -137,6 +145,8 @@ export class QuorumChannels {
       if (cause.code === 'rejected')
         this.#options.onRejected({ code: 'WRONG_CLUSTER_ID', message: cause.message })
       return { type: 'none', isRejected: cause.code === 'refused' }
+    } finally {
+      if (onProgress !== undefined) this.#waiting.delete(onProgress)
     }
   }
 
@@ -154,6 +164,11 @@ export class QuorumChannels {
     const channels = [...this.#channels.values()]
     this.#channels.clear()
     await Promise.all(channels.map(async (channel) => channel.close()))
+  }
+
+  #onSlowTransfer(name: string): void {
+    for (const [onProgress, address] of [...this.#waiting])
+      if (nameOf(address) === name) onProgress()
   }
 
   async #exchange(
@@ -189,7 +204,11 @@ export class QuorumChannels {
       }
       case 'fetch-snapshot': {
         const { api, ...body } = request
-        const outcome = await channel.request(api, body, { timeoutMs, signal })
+        const outcome = await channel.request(api, body, {
+          timeoutMs,
+          signal,
+          excludesTransfer: true,
+        })
         if (!outcome.ok) return rejectedResult(outcome)
         return responseResult({ api, ...(await this.#options.receiveChunk(body, outcome.value)) })
       }
@@ -268,6 +287,7 @@ export class QuorumChannels {
       port,
       ...(listener !== undefined && { listener }),
       role: 'broker',
+      onSlowTransfer: this.#onSlowTransfer.bind(this, nameOf(address)),
       hello: {
         clusterId,
         protocolMin: protocolVersions.min,

@@ -369,7 +369,9 @@ export class Quorum {
       onChangeResponse: this.#incoming.respondToChange.bind(this.#incoming),
       onSend: (send) => {
         this.#lifecycle.spawn('quorum-request', async (signal) => {
-          const result = await this.#channels.request(send, signal)
+          const result = await this.#channels.request(send, signal, () => {
+            if (!isStale()) this.#step({ type: 'progress', requestId: send.requestId })
+          })
           if (!isStale()) this.#receive(send.requestId, result)
         })
       },

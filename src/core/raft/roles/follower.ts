@@ -75,6 +75,11 @@ export class Follower implements Role {
     return undefined
   }
 
+  /** A response that takes longer than the fetch timeout would otherwise be discarded and requested indefinitely. */
+  onProgress(requestId: number, nowMs: number): void {
+    if (requestId === this.#requestId) this.#contactAtMs = nowMs
+  }
+
   onNoResponse(requestId: number, isRejected: boolean, nowMs: number): Transition {
     if (requestId !== this.#requestId) return undefined
     this.#requestId = undefined

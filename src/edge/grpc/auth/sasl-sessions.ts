@@ -23,6 +23,7 @@ import { systemPasswords } from '../../system/security/system-passwords.ts'
 import { sessionLifetimeMs } from '../../listener/session-lifetime.ts'
 import type { SaslResult, SaslMessage } from './sasl-messages.ts'
 import { sessionKey } from '../metadata-keys.ts'
+import { unknownSessionDetails } from '../status.ts'
 
 /** The identity of an accepted client. */
 export interface Identity {
@@ -97,7 +98,7 @@ export class SaslSessions {
     }
     // This also covers a client whose idle connection was closed: grpc-js reconnects silently, and the client sends its
     // old session ID.
-    return sessionExpired()
+    return session === undefined ? sessionExpired(unknownSessionDetails) : sessionExpired()
   }
 
   /**
@@ -153,7 +154,7 @@ export class SaslSessions {
     const isFirst = message.session === ''
     const sessionId = isFirst ? newSessionId() : message.session
     const session = isFirst ? newSession() : sessions.get(sessionId)
-    if (session === undefined) return sessionExpired()
+    if (session === undefined) return sessionExpired(unknownSessionDetails)
     if (isFirst && !admitExchange(sessions))
       return reject('THROTTLED', 'There are too many authentication attempts on this connection.')
     if (session.exchange === undefined) {
@@ -268,8 +269,8 @@ function notAuthenticated(): Rejection {
   return reject('SASL_AUTHENTICATION_FAILED', message)
 }
 
-function sessionExpired(): AuthenticationFailure {
-  const message =
-    'The SASL session of this connection has expired: reconnect and authenticate again'
+function sessionExpired(
+  message = 'The SASL session of this connection has expired: reconnect and authenticate again',
+): AuthenticationFailure {
   return { ...reject('SASL_AUTHENTICATION_FAILED', message), isExpired: true }
 }

@@ -6,7 +6,7 @@
  * in-flight requests keep the process alive instead (`connection.ts`).
  *
  * grpc-js 1.14 has no option for this, but it passes each new socket to the channel's credentials. If another version
- * does not, programs must close their clients, and TLS failures have less helpful messages.
+ * does not, programs must close their clients, only timeouts detect a dead peer, and TLS failures have less helpful messages.
  */
 import { type Socket } from 'node:net'
 import { type ChannelCredentials, credentials } from '@grpc/grpc-js'
@@ -27,7 +27,7 @@ export interface ChannelCredentialsOptions {
   /** Absent for a plaintext connection. */
   readonly tls?: HandshakeOptions | undefined
   /** Called when the TCP connection is established. */
-  readonly onConnected: () => void
+  readonly onConnected: (socket: Socket) => void
 }
 
 export function createChannelCredentials({
@@ -46,7 +46,7 @@ export function createChannelCredentials({
     const connector = create(...args)
     const connect = connector.connect.bind(connector)
     connector.connect = async (socket) => {
-      onConnected()
+      onConnected(socket)
       if (unrefsSockets) unrefSocket(socket)
       if (tls === undefined) return connect(socket)
       const encrypted = await encrypt(socket, tls)

@@ -4,6 +4,7 @@
  *
  * Invariants:
  * - Every request settles exactly once: by a response, a timeout, an abort or the end of the stream.
+ * - A timeout starts again whenever a slow transfer makes progress. The server enforces it for the handling.
  * - The bytes not yet written to the socket are limited. Beyond the limit, requests fail with `overloaded`.
  */
 import { status, type StatusObject } from '@grpc/grpc-js'
@@ -21,6 +22,7 @@ import type { OpenCall } from '../fast-path/client-call.ts'
 import { clientRequestCountMax, clientUnsentBytesMax, frameBytesMax } from '../limits.ts'
 import type { Mapping } from '../mapping/mapping.ts'
 import { type CallTarget, faultOf, oversizedFrameBytes } from '../status.ts'
+import { type LinkState } from '../../../core/client/link-state.ts'
 
 /** Callbacks from a stream to the connection that owns it. */
 export interface StreamOwner {
@@ -34,6 +36,7 @@ export interface StreamOwner {
 
 interface SentRequest<R> {
   readonly deadlineAtMs: number
+  readonly timeoutMs: number
   readonly frameBytes: number
   readonly listener: ResponseListener<R>
 }
@@ -44,6 +47,7 @@ export interface ClientStreamOptions<A extends ApiName> extends OpenCall<Respons
   readonly clock: Clock
   readonly target: CallTarget
   readonly owner: StreamOwner
+  readonly link: LinkState
 }
 
 export class ClientStream<A extends ApiName> {
@@ -91,12 +95,18 @@ export class ClientStream<A extends ApiName> {
       this.#lastId = correlationId
       this.#inFlight.add(correlationId, {
         deadlineAtMs: clock.nowMs() + timeoutMs,
+        timeoutMs,
         frameBytes: frame.length,
         listener:
           signal === undefined ? listener : this.#abortable(correlationId, signal, listener),
       })
       this.#write(frame)
     }
+  }
+
+  /** Shows the server that this side still reads. No request has the ID 0, so every release ignores the frame. */
+  sendSignOfLife(): void {
+    if (this.#fault === undefined && this.#unsentBytes === 0) this.#write(cancelFrame(0))
   }
 
   /** Cancels the request when `signal` aborts, until the returned listener is called. */
@@ -166,6 +176,12 @@ export class ClientStream<A extends ApiName> {
   }
 
   #expire(id: number, pending: SentRequest<Apis[A]['response']>): void {
+    const { clock, link } = this.#options
+    const leftMs = pending.timeoutMs - link.sinceSlowMs
+    if (leftMs > 0) {
+      this.#inFlight.add(id, { ...pending, deadlineAtMs: clock.nowMs() + leftMs })
+      return
+    }
     const { host, port } = this.#options.target
     pending.listener.onFault(
       new TransportFault('timeout', `${host}:${port} did not respond in time.`),

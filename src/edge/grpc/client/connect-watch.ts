@@ -44,6 +44,10 @@ export class ConnectWatch {
     this.#options = options
   }
 
+  get isOpen(): boolean {
+    return this.#phase === 'open'
+  }
+
   /** True if the connection was open and has ended. grpc-js would reopen it at the same address. */
   get isLost(): boolean {
     return this.#phase === 'lost'

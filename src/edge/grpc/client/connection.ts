@@ -5,9 +5,8 @@
  *
  * Invariant: after the first connection fault nothing more is sent, and all in-flight requests reject with that fault.
  */
+import type { Socket } from 'node:net'
 import {
-  type CallOptions,
-  type ChannelOptions,
   Client,
   type ClientUnaryCall,
   connectivityState,
@@ -37,7 +36,7 @@ import {
 } from '../codec/frame.ts'
 import { encodeMessage } from '../codec/protobuf-writer.ts'
 import { asBuffer, type WireMessage } from '../codec/wire-message.ts'
-import { clientRequestCountMax, frameBytesMax, unaryTimeoutMsMax } from '../limits.ts'
+import { clientRequestCountMax, livenessLimits } from '../limits.ts'
 import { type Mapping } from '../mapping/mapping.ts'
 import { mappings } from '../mapping/table.ts'
 import type { ClientAuthenticator, Exchange } from '../auth/client-authenticator.ts'
@@ -49,11 +48,16 @@ import {
   writeSaslMessage,
 } from '../auth/sasl-messages.ts'
 import { helloResponseKey, helloKey, helloRejectionKey, sessionKey } from '../metadata-keys.ts'
-import { fastPathOptions, openCall } from '../fast-path/client-call.ts'
+import { openCall } from '../fast-path/client-call.ts'
 import { ConnectWatch } from './connect-watch.ts'
 import { createChannelCredentials } from './channel-credentials.ts'
 import { breaksConnection, type CallTarget, faultOf, oversizedFrameBytes } from '../status.ts'
-import { clientWindowOptions } from '../http2-internals.ts'
+import { LinkState, linkSampleMs } from '../../../core/client/link-state.ts'
+import { SocketSampler } from '../liveness.ts'
+import { clientOptions } from './channel-options.ts'
+import { deadlineAfter, timeoutExcludingTransfer, type UnaryTimeout } from './unary-timeout.ts'
+
+const sampler = new SocketSampler(linkSampleMs)
 
 export interface GrpcConnectionOptions {
   readonly connect: ConnectOptions
@@ -73,17 +77,19 @@ export interface GrpcConnectionOptions {
 
 /** The TCP connection is established by the first request. */
 export class Connection {
+  readonly link: LinkState
   readonly #options: GrpcConnectionOptions
   readonly #client: Client
   readonly #target: CallTarget
   readonly #watch: ConnectWatch
-  readonly #streams = new Map<ApiName, Pick<ClientStream<ApiName>, 'close'>>()
+  readonly #streams = new Map<ApiName, Pick<ClientStream<ApiName>, 'close' | 'sendSignOfLife'>>()
   /** APIs for which the peer has no streaming method. */
   readonly #unsupportedStreams = new Set<ApiName>()
   readonly #calls = new Set<ClientUnaryCall>()
   #hello: { readonly metadata: Metadata; readonly frame: WireMessage } | undefined
   #peer: HelloAnswer | undefined
   #hasResponded = false
+  #socket: Socket | undefined
   /** The error message of a failed TLS handshake. */
   #tlsFailure: string | undefined
   #fault: TransportFault | undefined
@@ -99,7 +105,7 @@ export class Connection {
       this.#hasResponded
         ? undefined
         : (this.#tlsFailure ?? (code === 'refused' ? suspectedTlsFailure : undefined))
-    this.#target = { host, port, tlsFailure }
+    this.#target = { host, port, tlsFailure, wasAccepted: () => this.#socket !== undefined }
     const onFailure = (message: string): void => {
       this.#tlsFailure ??= message
     }
@@ -107,16 +113,14 @@ export class Connection {
       suspectedTlsFailure = message
     }
     const tls = options.tls && { ...options.tls, host, port, onFailure, onPossibleFailure }
-    const onConnected = (): void => {
-      this.#watch.onTcpConnected()
-    }
+    this.link = new LinkState(livenessLimits[role].silenceMsMax)
     const credentials = createChannelCredentials({
       unrefsSockets: role === 'client',
       tls,
-      onConnected,
+      onConnected: this.#onConnected.bind(this),
     })
     this.#client = new Client(options.addresses ?? `dns:${address}`, credentials, {
-      ...clientOptions(role),
+      ...clientOptions(options.connect),
       // The certificate is still checked against the host name.
       ...(options.addresses !== undefined && {
         'grpc.default_authority': address,
@@ -146,6 +150,24 @@ export class Connection {
           session,
         ),
       )
+  }
+
+  #onConnected(socket: Socket): void {
+    const { host, port, role } = this.#options.connect
+    this.#socket = socket
+    this.#watch.onTcpConnected()
+    sampler.add(socket, ({ receivedBytes, drainedBytes }) => {
+      if (this.#socket !== socket || this.#fault !== undefined) return
+      const isIdle = this.isUnused || !this.#watch.isOpen
+      const state = this.link.sample(receivedBytes, drainedBytes, isIdle)
+      // The server's ping waits behind its responses, and this side's next ping waits for the previous one.
+      if (state === 'slow') [...this.#streams.values()][0]?.sendSignOfLife()
+      if (state === 'slow') this.#options.connect.onSlowTransfer?.()
+      if (state !== 'dead') return
+      const message = `The connection to ${host}:${port} was lost: no bytes arrived for ${livenessLimits[role].silenceMsMax} ms.`
+      this.close(new TransportFault('disconnected', message))
+      socket.destroy()
+    })
   }
 
   /** Returns the peer's response to the latest Hello. */
@@ -183,7 +205,7 @@ export class Connection {
   }
 
   async #authenticate(message: Parameters<Exchange>[0], timeoutMs: number): ReturnType<Exchange> {
-    const options: CallOptions = { deadline: Date.now() + Math.min(timeoutMs, unaryTimeoutMsMax) }
+    const options = deadlineAfter(timeoutMs)
     return new Promise((resolve, reject) => {
       const keepAliveTimer = keepAlive(this.#options.clock)
       const call = this.#client.makeUnaryRequest(
@@ -276,6 +298,7 @@ export class Connection {
     const path = `/${mapping.service}/${mapping.streamMethod ?? mapping.method}`
     const read = (bytes: Buffer): ReturnType<typeof readResponseFrame<A>> => {
       this.#options.onResponse?.(bytes.length)
+      this.link.onResponse()
       return readResponseFrame(mapping, bytes)
     }
     const metadata = this.#withSession(new Metadata())
@@ -300,7 +323,8 @@ export class Connection {
     const clock =
       options.role === 'client' ? backgroundOf(this.#options.clock) : this.#options.clock
     const hello = this.#encodedHello(mapping).frame
-    const stream = new ClientStream({ mapping, call, send, hello, clock, target, owner })
+    const { link } = this
+    const stream = new ClientStream({ mapping, call, send, hello, clock, target, owner, link })
     this.#streams.set(api, stream)
     return stream
   }
@@ -308,7 +332,7 @@ export class Connection {
   async #unary<A extends ApiName>(
     mapping: Mapping<A>,
     request: Apis[A]['request'],
-    { timeoutMs, signal }: RequestOptions,
+    { timeoutMs, signal, excludesTransfer = false }: RequestOptions,
   ): Promise<Outcome<Apis[A]['response']>> {
     if (this.#calls.size >= clientRequestCountMax) {
       throw new TransportFault(
@@ -319,18 +343,26 @@ export class Connection {
     const message = encodeMessage(mapping.writeRequest, request)
     const path = `/${mapping.service}/${mapping.method}`
     const { metadata } = this.#encodedHello(mapping)
-    const options: CallOptions = { deadline: Date.now() + Math.min(timeoutMs, unaryTimeoutMsMax) }
     return new Promise((resolve, reject) => {
       let pendingFault: TransportFault | undefined
+      const timeout: UnaryTimeout = excludesTransfer
+        ? timeoutExcludingTransfer(metadata, timeoutMs, this.link, () => {
+            pendingFault = faultOf({ code: status.DEADLINE_EXCEEDED, details: '' }, this.#target)
+            call.cancel()
+            this.#onTimeout()
+          })
+        : { metadata, options: deadlineAfter(timeoutMs) }
       const keepAliveTimer = keepAlive(this.#options.clock)
       const call = this.#client.makeUnaryRequest(
         path,
         asBuffer,
         (bytes: Buffer) => readOutcome(mapping, bytes),
         message,
-        metadata,
-        options,
+        timeout.metadata,
+        timeout.options,
         (error, outcome) => {
+          timeout.cancel?.()
+          if (error === null) this.link.onResponse()
           keepAliveTimer?.cancel()
           signal?.removeEventListener('abort', abort)
           this.#calls.delete(call)
@@ -414,6 +446,7 @@ export class Connection {
 
   #onReceived(response: HelloAnswer | undefined): void {
     this.#hasResponded = true
+    this.link.onResponse()
     this.#peer = response ?? this.#peer
   }
 
@@ -425,27 +458,5 @@ export class Connection {
     if (this.#hasResponded) return
     const { host, port } = this.#options.connect
     this.close(new TransportFault('timeout', `${host}:${port} does not respond.`))
-  }
-}
-
-const second = 1000
-
-/**
- * The grpc-js options: a dedicated connection, no retries, and no DNS lookups other
- * than the host name. Keepalive pings detect a dead peer within 5 s between brokers, and within 13 s for clients.
- */
-function clientOptions(role: ConnectOptions['role']): ChannelOptions {
-  return {
-    ...clientWindowOptions,
-    ...fastPathOptions,
-    'grpc.use_local_subchannel_pool': 1,
-    'grpc.enable_channelz': 0,
-    'grpc.enable_http_proxy': 0,
-    'grpc.service_config_disable_resolution': 1,
-    'grpc.max_receive_message_length': frameBytesMax,
-    'grpc.max_send_message_length': -1,
-    'grpc.keepalive_time_ms': role === 'broker' ? 3 * second : 8 * second,
-    'grpc.keepalive_timeout_ms': role === 'broker' ? 2 * second : 5 * second,
-    'grpc.primary_user_agent': 'sluice',
   }
 }

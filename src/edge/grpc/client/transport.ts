@@ -43,6 +43,14 @@ export interface GrpcTransportOptions {
 
 const tlsWarningIntervalMs = 600_000
 
+/** The APIs that can occupy a slow link for a long time. */
+const recordApis: ReadonlySet<ApiName> = new Set([
+  'produce',
+  'fetch',
+  'share-fetch',
+  'replica-fetch',
+])
+
 /** Opens channels over gRPC. */
 export class GrpcTransport implements Transport {
   readonly #options: GrpcTransportOptions
@@ -107,6 +115,12 @@ class GrpcChannel implements ChannelPort {
   /** Absent between nodes, whose addresses each stand for one node. */
   readonly #rotation: AddressRotation | undefined
   #connection: Connection | undefined
+  /**
+   * Carries a client's other requests from the moment that records first congest the link. Heartbeats and commits would
+   * otherwise wait behind the records until their session expires.
+   */
+  #control: GrpcChannel | undefined
+  #hasCarriedRecords = false
   #peer: HelloAnswer | undefined
   /** Connections in a row on which the peer never responded. */
   #failureCount = 0
@@ -125,6 +139,13 @@ class GrpcChannel implements ChannelPort {
     options: RequestOptions,
     listener: ResponseListener<Apis[A]['response']>,
   ): void {
+    const hasRecords = recordApis.has(api)
+    this.#hasCarriedRecords ||= hasRecords
+    const control = hasRecords ? undefined : this.#controlChannel()
+    if (control !== undefined) {
+      control.submit(api, request, options, listener)
+      return
+    }
     let connection: Connection
     try {
       connection = this.#usableConnection()
@@ -133,7 +154,20 @@ class GrpcChannel implements ChannelPort {
       return
     }
     const watching = api === 'metadata' ? this.#movingOnIfNotReady(connection, listener) : listener
-    connection.submit(api, request, options, watching)
+    const bytesMax = hasRecords ? connection.link.responseBytesMax : Infinity
+    const isTooLarge =
+      bytesMax < Infinity && 'bytesMax' in request && request.bytesMax > bytesMax
+    connection.submit(api, isTooLarge ? { ...request, bytesMax } : request, options, watching)
+  }
+
+  isSlow(): boolean {
+    return this.#connection?.link.isSlow === true
+  }
+
+  #controlChannel(): GrpcChannel | undefined {
+    if (this.#hasCarriedRecords && this.#options.role === 'client' && this.isSlow())
+      this.#control ??= new GrpcChannel(this.#options, this.#deps)
+    return this.#control
   }
 
   #usableConnection(): Connection {
@@ -166,7 +200,7 @@ class GrpcChannel implements ChannelPort {
   async close(): Promise<void> {
     this.#isClosed = true
     this.#connection?.close(closedFault())
-    return Promise.resolve()
+    await this.#control?.close()
   }
 
   #connect(): Connection {

@@ -33,6 +33,7 @@ import { timeoutOf } from '../server/unary-handler.ts'
 import { resetStream } from '../http2-internals.ts'
 import { publish, type PublishRejection } from './publish.ts'
 import { subscribe } from './subscribe.ts'
+import { holdResponse } from '../server/unary-response.ts'
 
 /** The dependencies of the API, in addition to those of its listener. */
 export interface PubSubOptions {
@@ -40,9 +41,9 @@ export interface PubSubOptions {
   readonly compressor: Compressor
 }
 
-type PublishCall = ServerUnaryCall<Buffer, Written<wire.PublishAnswer>>
+type PublishCall = ServerUnaryCall<Buffer, Buffer>
 type SubscribeCall = ServerWritableStream<Buffer, Written<wire.SubscribeAnswer>>
-type PublishCallback = sendUnaryData<Written<wire.PublishAnswer>>
+type PublishCallback = sendUnaryData<Buffer>
 
 const publishDecoder = decoderOf<wire.PublishRequest>('PublishRequest')
 const subscribeDecoder = decoderOf<wire.SubscribeRequest>('SubscribeRequest')
@@ -97,7 +98,7 @@ export function registerPubSub(
     })
   }
   const log = '/sluice.v1.Log'
-  server.register(`${log}/Publish`, publishHandler, serializePublishResult, undecoded, 'unary')
+  server.register(`${log}/Publish`, publishHandler, undecoded, undecoded, 'unary')
   server.register(
     `${log}/Subscribe`,
     subscribeHandler,
@@ -128,7 +129,9 @@ function servePublish(
   const releaseFrame = memory.holdForHandler(call.request.length)
   const respond = (result: Written<wire.PublishAnswer>): void => {
     releaseFrame()
-    callback(null, result)
+    const bytes = serializePublishResult(result)
+    holdResponse(call, bytes.length, memory, service.clock)
+    callback(null, bytes)
   }
   service.saslSessions.identifyCall(peer, call.metadata, (identity) => {
     if (!identity.ok) {

@@ -24,6 +24,9 @@ export const defaultWindowBytes = 65_535
  */
 export const windowBytesMax = 4 * mib
 
+/** The largest window of a slow link. With any realistic round trip, it still lets a link prove to be fast. */
+const slowWindowBytesMax = 256 * 1024
+
 /** Limits on unread bytes, for the node and for one connection. */
 export interface FlowControlOptions {
   readonly bytesMax: number
@@ -39,10 +42,11 @@ export interface ConnectionFlow {
   /** Number of streams that need a large window. */
   busyCount: number
   unreadBytes: number
+  isSlow: boolean
 }
 
 export function newConnectionFlow(announce: ConnectionFlow['announce']): ConnectionFlow {
-  return { announce, windowBytes: defaultWindowBytes, busyCount: 0, unreadBytes: 0 }
+  return { announce, windowBytes: defaultWindowBytes, busyCount: 0, unreadBytes: 0, isSlow: false }
 }
 
 /** Data arrives in chunks, and the last chunk may exceed the window. */
@@ -84,6 +88,12 @@ export class FlowControl {
     return this.#unreadBytes <= bytesMax && flowState.unreadBytes <= connectionBytesMax
   }
 
+  setSlow(flowState: ConnectionFlow, isSlow: boolean): void {
+    if (flowState.isSlow === isSlow) return
+    flowState.isSlow = isSlow
+    if (flowState.busyCount > 0) announceWindow(flowState, this.#windowBytes)
+  }
+
   #addBusy(flowState: ConnectionFlow, change: 1 | -1): void {
     const wasWide = flowState.busyCount > 0
     flowState.busyCount += change
@@ -113,7 +123,8 @@ export class FlowControl {
   }
 }
 
-function announceWindow(flowState: ConnectionFlow, windowBytes: number): void {
+function announceWindow(flowState: ConnectionFlow, fairBytes: number): void {
+  const windowBytes = flowState.isSlow ? Math.min(fairBytes, slowWindowBytesMax) : fairBytes
   flowState.windowBytes = Math.max(flowState.windowBytes, windowBytes)
   flowState.announce(windowBytes, () => {
     flowState.windowBytes = windowBytes

@@ -13,6 +13,7 @@ import type { ConnectionMemory } from '../../listener/memory-pool.ts'
 import { skipReadQueue } from '../../system/sockets/skip-read-queue.ts'
 import { limitReadAhead } from '../http2-internals.ts'
 import { prefixBytes } from '../fast-path/message-reader.ts'
+import { type UploadMeter } from './upload-meter.ts'
 
 export interface FrameGuardOptions {
   readonly memory: ConnectionMemory
@@ -22,6 +23,7 @@ export interface FrameGuardOptions {
   /** A frame longer than this resets the stream. It is lower than `frameBytesMax` for an unauthenticated client. */
   readonly callerBytesMax: number
   readonly clock: Clock
+  readonly meter?: UploadMeter
 }
 
 /** Guards one stream until it closes. Call this before grpc-js sees the stream. */
@@ -42,6 +44,7 @@ class FrameGuard {
   readonly #frameBytesMax: number
   readonly #callerBytesMax: number
   readonly #clock: Clock
+  readonly #meter: UploadMeter | undefined
   readonly #pause: () => unknown
   readonly #resume: () => unknown
   #prefixCount = 0
@@ -61,6 +64,7 @@ class FrameGuard {
     this.#frameBytesMax = options.frameBytesMax
     this.#callerBytesMax = options.callerBytesMax
     this.#clock = options.clock
+    this.#meter = options.meter
     this.#pause = stream.pause.bind(stream)
     this.#resume = stream.resume.bind(stream)
     limitReadAhead(stream) // Otherwise Node accepts 64 KiB more than the window.
@@ -71,6 +75,7 @@ class FrameGuard {
       return stream
     }
     stream.resume = () => {
+      if (!this.#isReadRequested) this.#meter?.restart()
       this.#isReadRequested = true
       this.#progressAtMs = this.#clock.nowMs()
       if (this.#stopWaiting === undefined) this.#resume()
@@ -81,6 +86,8 @@ class FrameGuard {
   /** Tracks the frame boundaries in a chunk, which is also delivered to its call. The bytes are valid only now. */
   receive(chunk: Uint8Array): void {
     this.#updateUnread()
+    if (this.#remainingBytes > 0 && this.#remainingBytes <= chunk.length)
+      this.#meter?.onChunk(0, this.#clock.nowMs())
     for (let at = 0; at < chunk.length;) {
       if (this.#remainingBytes > 0) {
         const count = Math.min(this.#remainingBytes, chunk.length - at)
@@ -91,6 +98,7 @@ class FrameGuard {
     }
     if (this.#remainingBytes === 0) return
     this.#progressAtMs = this.#clock.nowMs()
+    this.#meter?.onChunk(this.#remainingBytes, this.#progressAtMs)
     if (this.#reservedBytes === 0 && !this.#stream.closed && !this.#tryReserve())
       this.#waitForMemory()
   }
@@ -148,6 +156,7 @@ class FrameGuard {
       if (!this.#stream.closed && !this.#tryReserve()) return false
       this.#stopWaiting = undefined
       this.#progressAtMs = this.#clock.nowMs() // Time spent waiting for memory does not count as a stall.
+      this.#meter?.restart()
       if (this.#isReadRequested) this.#resume()
       return true
     })

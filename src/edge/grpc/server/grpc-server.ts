@@ -22,7 +22,7 @@ import { limitDecompression } from './compressed-calls.ts'
 import { type Drainable, healthService, registerHealth } from './health.ts'
 import {
   connectionIdleMsMax,
-  connectionPingMs,
+  livenessLimits,
   receiveBytesMax,
   registrationBytesMax,
 } from '../limits.ts'
@@ -38,6 +38,7 @@ import type { GrpcListenerService } from './listener-service.ts'
 import { Http2Sessions, type Http2SessionsOptions } from './http2-sessions.ts'
 import { unaryHandler } from './unary-handler.ts'
 import { setSessionLimits, http2ServersOf } from '../http2-internals.ts'
+import { pingOptions, SocketSampler } from '../liveness.ts'
 
 export interface GrpcServerOptions extends Pick<
   Http2SessionsOptions,
@@ -61,6 +62,8 @@ interface GrpcServerDeps {
   readonly streams: Set<Drainable>
   readonly frameBytesMax: number
 }
+
+const sampler = new SocketSampler(5000)
 
 export class GrpcServer {
   readonly #server: Server
@@ -92,8 +95,7 @@ export class GrpcServer {
       'grpc.max_send_message_length': -1,
       'grpc.enable_channelz': 0,
       'grpc.max_connection_idle_ms': connectionIdleMsMax,
-      'grpc.keepalive_time_ms': connectionPingMs,
-      'grpc.keepalive_timeout_ms': connectionPingMs,
+      ...pingOptions(livenessLimits.server.pingMs),
     })
     setSessionLimits(server)
     const service = serviceOf(options.service, sessions)
@@ -117,6 +119,7 @@ export class GrpcServer {
   /** Serves a connection whose first bytes are still unread. */
   accept(socket: Socket): void {
     this.#injector.injectConnection(socket)
+    sampler.watchForSilence(socket, livenessLimits.server.silenceMsMax, () => socket.destroy())
   }
 
   /** Stops accepting new calls. */

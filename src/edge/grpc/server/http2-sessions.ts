@@ -16,7 +16,8 @@ import type { MemoryPool, ConnectionMemory } from '../../listener/memory-pool.ts
 import { principalOf } from '../../tls/tls-acceptor.ts'
 import { handshakeMsMax, unauthenticatedFrameBytesMax } from '../../listener/limits.ts'
 import type { PendingConnections } from '../../listener/pending-connections.ts'
-import { raiseWindow, windowAnnouncer } from '../http2-internals.ts'
+import { raiseWindow, sendSignOfLife, windowAnnouncer } from '../http2-internals.ts'
+import { UploadMeter } from './upload-meter.ts'
 
 export interface Http2SessionsOptions {
   readonly clock: Clock
@@ -60,7 +61,11 @@ export class Http2Sessions {
       const isUnauthenticated = pendingConnections.has(peer) && headers.authorization === undefined
       const callerBytesMax = isUnauthenticated ? unauthenticatedFrameBytesMax : frameBytesMax
       const { memory } = state
-      guardFrames(stream, { memory, countUnread, frameBytesMax, callerBytesMax, clock })
+      const meter = new UploadMeter({
+        acknowledge: sendSignOfLife.bind(undefined, state.session),
+        setSlow: flowControl.setSlow.bind(flowControl, state.flowState),
+      })
+      guardFrames(stream, { memory, countUnread, frameBytesMax, callerBytesMax, clock, meter })
     })
   }
 

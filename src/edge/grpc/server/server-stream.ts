@@ -25,7 +25,7 @@ import { defaultWindowBytes } from './flow-control.ts'
 import { acceptHello } from './hello.ts'
 import {
   responseBytesOf,
-  responseBytesPerMsMin,
+  stallTimeoutMs,
   responseStallMsMax,
   defaultTimeoutMs,
   streamRequestBytesMax,
@@ -267,7 +267,7 @@ export class ServerStream<A extends ApiName> {
     this.#stallTimer = service.clock.after(delayMs, () => {
       this.#stallTimer = undefined
       if (this.#unsentBytes === 0) return
-      const timeoutMs = responseStallMsMax + this.#unsentBytes / responseBytesPerMsMin
+      const timeoutMs = stallTimeoutMs(this.#unsentBytes)
       const leftMs = this.#writtenAtMs + timeoutMs - service.clock.nowMs()
       if (leftMs > 0) this.#watchForStall(leftMs)
       else resetStream(call)

@@ -16,11 +16,23 @@ import { type WireMessage } from '../codec/wire-message.ts'
 import { dispatch, notServed } from '../../listener/dispatch.ts'
 import type { GrpcListenerService } from './listener-service.ts'
 import { acceptHello } from './hello.ts'
-import { defaultTimeoutMs } from '../limits.ts'
+import { unaryTimeoutMsMax, defaultTimeoutMs } from '../limits.ts'
 import type { Mapping } from '../mapping/mapping.ts'
-import { helloResponseKey, helloKey, helloRejectionKey } from '../metadata-keys.ts'
+import {
+  handlingTimeoutKey,
+  helloResponseKey,
+  helloKey,
+  helloRejectionKey,
+} from '../metadata-keys.ts'
 import { ServerRequestContext } from '../../listener/request-context.ts'
 import { sessionExpiredStatus } from '../status.ts'
+import { holdResponse } from './unary-response.ts'
+import { operationOf } from '../../../core/api/operations.ts'
+
+const throttled = reject(
+  'THROTTLED',
+  'Too many requests are in flight on this connection: wait for some to complete.',
+)
 
 /** Creates the grpc-js handler for one API. */
 export function unaryHandler<A extends ApiName>(
@@ -28,12 +40,20 @@ export function unaryHandler<A extends ApiName>(
   mapping: Mapping<A>,
   service: GrpcListenerService,
 ): UntypedHandleCall {
+  const isRead = operationOf(api).isRead === true
   return (
     call: ServerUnaryCall<Buffer, WireMessage>,
     callback: sendUnaryData<WireMessage>,
   ): void => {
+    const peer = call.getPeer()
+    const memory = service.memoryOf(peer)
     const respond = (outcome: Outcome<Apis[A]['response']>): void => {
-      callback(null, outcomeMessage(mapping, outcome))
+      let message = outcomeMessage(mapping, outcome)
+      // Calls that were admitted together can all turn out to be large. A read can be repeated, and one always fits.
+      if (isRead && memory.transferBytes > 0 && !memory.hasCapacityFor(message.length))
+        message = outcomeMessage(mapping, throttled)
+      holdResponse(call, message.length, memory, service.clock)
+      callback(null, message)
     }
     const helloResult = exchangeHello(mapping, call.metadata, service)
     if (helloResult.metadata !== undefined) call.sendMetadata(helloResult.metadata)
@@ -43,15 +63,8 @@ export function unaryHandler<A extends ApiName>(
       return
     }
     const frameBytes = call.request.length
-    const peer = call.getPeer()
-    const memory = service.memoryOf(peer)
     if (!memory.hasCapacityFor(frameBytes)) {
-      respond(
-        reject(
-          'THROTTLED',
-          'Too many requests are in flight on this connection: wait for some to complete.',
-        ),
-      )
+      respond(throttled)
       return
     }
     const releaseBytes = memory.holdForHandler(frameBytes)
@@ -74,7 +87,7 @@ export function unaryHandler<A extends ApiName>(
       const { listener } = listen.endpoint
       const caller = { listener, peer, principal, hello: helloResult.hello, memory }
       const startMs = clock.nowMs()
-      const context = new ServerRequestContext(caller, startMs + timeoutOf(call.getDeadline()))
+      const context = new ServerRequestContext(caller, startMs + handlingTimeoutOf(call))
       call.on('cancelled', () => {
         context.abort()
       })
@@ -118,6 +131,11 @@ function rejectHello(rejection: Rejection): HelloResult {
   const metadata = new Metadata()
   metadata.set(helloRejectionKey, Buffer.from(rejection.message))
   return { metadata, rejection }
+}
+
+function handlingTimeoutOf(call: ServerUnaryCall<Buffer, WireMessage>): number {
+  const ms = Number(call.metadata.get(handlingTimeoutKey)[0])
+  return ms > 0 ? Math.min(ms, unaryTimeoutMsMax) : timeoutOf(call.getDeadline())
 }
 
 /** Returns the milliseconds until a call's deadline, which grpc-js keeps as wall-clock time. */

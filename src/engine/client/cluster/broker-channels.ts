@@ -28,6 +28,10 @@ export class BrokerChannels {
     return opened
   }
 
+  isSlow(address: Address | undefined): boolean {
+    return address !== undefined && this.#open.get(addressText(address))?.channel.isSlow() === true
+  }
+
   /** Removes the channels to all other addresses, unless a request is in flight. The caller closes them. */
   removeUnlisted(addresses: readonly Address[]): readonly Channel[] {
     const listed = new Set(addresses.map(addressText))

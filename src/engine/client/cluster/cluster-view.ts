@@ -33,7 +33,7 @@ import { LongWaits } from './long-waits.ts'
 import { IgnoredArguments } from '../ignored-arguments.ts'
 import { withDeadline, checkDeadline, type Deadline } from './deadline.ts'
 import { type TopicPurpose, TopicUses } from '../../../core/client/topic-uses.ts'
-import { fatalErrorOf, isTlsFailure, unreachableError } from './refresh-errors.ts'
+import { fatalErrorOf, isDiagnosed, isTlsFailure, unreachableError } from './refresh-errors.ts'
 
 /** The ports that the SDK uses. */
 export type ClientPorts = Pick<
@@ -237,13 +237,26 @@ export class ClusterView {
         }
       // If the advertised address has never been reachable, the error points to `advertised.listeners`.
       if (!(cause instanceof TransportFault) || channel.peer() !== undefined) throw cause
-      if (cause.code === 'cancelled' || cause.code === 'closed') throw cause
+      if (cause.code === 'cancelled' || cause.code === 'closed' || cause.isDiagnosed) throw cause
       const problem = `broker ${to} is advertised at ${addressText(address)} and cannot be reached there`
       const message = `${problem} (advertised.listeners): ${cause.message}`
       throw new TransportFault(cause.code, message, { cause })
     } finally {
       open.requestCount -= 1
     }
+  }
+
+  /** Whether requests to a broker are waiting for a slow link, on which bytes still move. */
+  isLinkSlow(to: NodeId): boolean {
+    const broker = this.cache.brokers.find(({ id }) => id === to)
+    return this.#channels.isSlow(broker && addressOf(broker))
+  }
+
+  /** The reason to report for an overdue response. */
+  overdueError(from: NodeId): SluiceError {
+    return this.isLinkSlow(from)
+      ? new SluiceError('TIMED_OUT', `the network link to broker ${from} is slow`)
+      : new SluiceError('BROKER_UNREACHABLE', `broker ${from} is not responding`)
   }
 
   /** The addresses to try: live brokers, starting at a random one and ending with those that are demoted or just failed, then the bootstrap list. */
@@ -347,7 +360,8 @@ export class ClusterView {
         fatal ??= fatalErrorOf(outcome)
       } catch (failure) {
         if (!(failure instanceof TransportFault)) throw failure
-        if (isTlsFailure(cause)) continue // more useful than an address that is down
+        // These are more useful than an address that is down.
+        if (isTlsFailure(cause) || (isDiagnosed(cause) && !isTlsFailure(failure))) continue
         cause = failure
         lastFailure = failure.message
       }
@@ -392,7 +406,8 @@ export class ClusterView {
     address: Address,
     request: MetadataRequest,
   ): Promise<Outcome<MetadataResponse>> {
-    const options = { timeoutMs: metadataTimeoutMs, signal: this.#lifecycle.signal }
+    const { signal } = this.#lifecycle
+    const options = { timeoutMs: metadataTimeoutMs, excludesTransfer: true, signal }
     try {
       return await this.requestAt(address, 'metadata', request, options)
     } catch (cause) {

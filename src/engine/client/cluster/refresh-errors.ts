@@ -26,11 +26,17 @@ export function unreachableError(
     const message = `no broker is ready at ${where}: try again shortly, or read /readyz on the HTTP port of its node`
     return new SluiceError('BROKER_UNREACHABLE', message)
   }
+  if (isDiagnosed(cause))
+    return new SluiceError('BROKER_UNREACHABLE', `no broker responded at ${where}`, { cause })
   const advice = isTlsFailure(cause)
     ? 'check the TLS options, such as --tls-ca FILE on the command line or tls: { ca } in the SDK'
     : 'check the address, or start a cluster: npx sluice cluster up'
   const message = `no broker responded at ${where}: ${advice}`
   return new SluiceError('BROKER_UNREACHABLE', message, { cause })
+}
+
+export function isDiagnosed(cause: unknown): boolean {
+  return cause instanceof TransportFault && cause.isDiagnosed
 }
 
 /** True if a server is listening, but TLS is missing or its handshake failed. */

@@ -197,9 +197,9 @@ export class Fetcher {
     for (const request of [...this.#inFlight, ...this.#offsetLookups]) {
       if (request.suspectAtMs <= nowMs) {
         request.suspectAtMs = nowMs + suspectAfterMs
-        this.#cluster.refreshSoon()
+        if (!this.#cluster.isLinkSlow(request.broker)) this.#cluster.refreshSoon()
         const broker = `broker ${request.broker}`
-        const why = new SluiceError('BROKER_UNREACHABLE', `${broker} is not responding`)
+        const why = this.#cluster.overdueError(request.broker)
         const { sinceMs } = request
         this.#cluster.waits.failed({ what: `reading from ${broker}`, why, sinceMs })
         if (request.readers.some((reader) => this.#hasMoved(reader, request, nowMs)))

@@ -139,6 +139,11 @@ export class ProduceSender {
     return this.#hasSent
   }
 
+  /** Whether a request is crossing a slow link. `progressed` is notified meanwhile. */
+  isTransferring(): boolean {
+    return [...this.#requests].some(({ frame }) => this.#cluster.isLinkSlow(frame.brokerId))
+  }
+
   /** Disables lingering until the matching `endFlush`, because a caller is waiting for all records to be sent. */
   beginFlush(): void {
     this.#flushCount += 1
@@ -438,12 +443,12 @@ export class ProduceSender {
     for (const { queue, batch } of expired)
       this.#fail(queue, batch, this.#timeoutError(queue, batch))
     if (expired.length > 0) this.progressed.notify()
-    for (const { frame, abort, sentAtMs } of this.#requests) {
-      if (nowMs - sentAtMs < suspectAfterMs) continue
-      this.#cluster.refreshSoon()
-      const broker = `broker ${frame.brokerId}`
-      const why = new SluiceError('BROKER_UNREACHABLE', `${broker} is not responding`)
-      this.#cluster.waits.failed({ what: `sending to ${broker}`, why, sinceMs: sentAtMs })
+    for (const { frame, abort, sentAtMs: sinceMs } of this.#requests) {
+      if (nowMs - sinceMs < suspectAfterMs) continue
+      if (this.#cluster.isLinkSlow(frame.brokerId)) this.progressed.notify()
+      else this.#cluster.refreshSoon()
+      const why = this.#cluster.overdueError(frame.brokerId)
+      this.#cluster.waits.failed({ what: `sending to broker ${frame.brokerId}`, why, sinceMs })
       // The leader has changed and the old one is unresponsive, so its response would no longer count.
       if (frame.runs.some((run) => this.#hasLeaderChanged(run.queue, frame.brokerId))) abort.abort()
     }

@@ -348,7 +348,8 @@ export class Producer {
     if (hasTime) this.#sender.beginFlush()
     try {
       while (!isFlushed()) {
-        if (countLeft() !== left.count) left = { count: countLeft(), atMs: clock.nowMs() }
+        if (countLeft() !== left.count || this.#sender.isTransferring())
+          left = { count: countLeft(), atMs: clock.nowMs() }
         const atMs = Math.min(deadline.atMs, left.atMs + stallMsMax)
         await withDeadline(this.#sender.progressed.wait(), { ...deadline, atMs }, ending)
         this.#turnBytes = 0 // The socket has run, so the next `sendMany` need not yield midway.

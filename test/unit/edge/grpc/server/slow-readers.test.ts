@@ -3,7 +3,7 @@ import { type ClientHttp2Session, connect as connectHttp2, constants } from 'nod
 import { expect, test, vi } from 'vitest'
 import { offset, partitionIndex } from '../../../../../src/base/id.ts'
 import { type Apis } from '../../../../../src/core/api/apis.ts'
-import { type Outcome } from '../../../../../src/core/api/error-code.ts'
+import { type Outcome, reject } from '../../../../../src/core/api/error-code.ts'
 import {
   authenticatePath,
   readSaslResult,
@@ -47,7 +47,7 @@ function skippingClock(): { readonly clock: Clock; readonly skip: (ms: number) =
       ...clock,
       nowMs: () => clock.nowMs() + skippedMs,
       after: (delayMs, work) => {
-        if (delayMs < responseStallMsMax / 2 || delayMs > 2 * responseStallMsMax)
+        if (delayMs < responseStallMsMax / 2 || delayMs > 3 * responseStallMsMax)
           return clock.after(delayMs, work)
         due.push(work)
         return { cancel: () => (due = due.filter((each) => each !== work)) }
@@ -127,6 +127,30 @@ test('an unread stream is reset after the stall timeout although its session has
   await vi.waitFor(() => {
     expect(stream.rstCode).toBe(constants.NGHTTP2_ENHANCE_YOUR_CALM)
   }, waitTimeoutMs)
+  session.destroy()
+  await listener.close({ graceMs: 0 })
+})
+
+test('unread unary responses count against the limit of their connection, and are released once read', async () => {
+  let handledCount = 0
+  const large = reject('INVALID_REQUEST', 'x'.repeat(4 * mib))
+  const listener = await serve({
+    'describe-health': async () => {
+      handledCount += 1
+      await vi.waitUntil(() => handledCount >= 20, waitTimeoutMs)
+      return large
+    },
+  })
+  const session = connectHttp2(`http://127.0.0.1:${listener.endpoint.port}`, {
+    maxSessionMemory: 100,
+  })
+  const call = () => openCall(session, '/sluice.v1.Cluster/DescribeHealth').end(Buffer.alloc(5))
+  const isLarge = async (stream: ReturnType<typeof call>) =>
+    Buffer.concat(await stream.toArray()).length > mib
+  const unread = Array.from({ length: 20 }, call)
+  await vi.waitUntil(() => unread.every(({ readableLength }) => readableLength > 0), waitTimeoutMs)
+  expect((await Promise.all(unread.map(isLarge))).filter(Boolean)).toHaveLength(7)
+  await vi.waitUntil(async () => isLarge(call()), waitTimeoutMs)
   session.destroy()
   await listener.close({ graceMs: 0 })
 })
