@@ -6,6 +6,7 @@ import { code, escaped, type Page, referencePage, table, undescribed } from './p
 const sections: readonly (readonly [string, RegExp])[] = [
   ['Controller', /^kafka_controller_|^sluice_broker_demoted/],
   ['Metadata quorum', /raftmetrics|snapshotemitter|metadata_log|metadata_version/],
+  ['State that clients create', /produceridcount|^sluice_(producer|coordinator)_/],
   ['Replication', /replicamanager/],
   ['Topics', /brokertopicmetrics|^kafka_topic_/],
   ['Requests', /^kafka_network_|^sluice_request_|^sluice_quota_/],

@@ -17,6 +17,7 @@ import { Queues } from './pages/queues.tsx'
 import { Quorum } from './pages/quorum.tsx'
 import { Schedule } from './pages/schedule.tsx'
 import { Schedules } from './pages/schedules.tsx'
+import { Clients } from './pages/clients.tsx'
 import { Schemas } from './pages/schemas.tsx'
 import { Streams } from './pages/streams.tsx'
 import { Subject } from './pages/subject.tsx'
@@ -57,6 +58,7 @@ const pages: Readonly<Record<string, (name?: string, tab?: string) => VNode>> = 
     ),
   streams: () => <Streams />,
   transactions: () => <Transactions />,
+  clients: () => <Clients />,
   brokers: (name, tab) =>
     name === undefined ? <Brokers /> : <Broker key={name} name={name} tab={tab} />,
   quorum: () => <Quorum />,

@@ -26,6 +26,8 @@ export const otherLimits: Readonly<Record<string, readonly string[]>> = {
     'core/topology/time/source-watermark.ts#sampleCountMax',
     'core/topology/operators/lookup-misses.ts#sampleCountMax',
     'base/fair-share.ts#idleCountMax',
+    'core/access/client-usage.ts#clientCountMax',
+    'core/replica/producer-eviction.ts#partitionProducerCountMax',
     'core/wire/apis/resuming-producers.ts#partitionCountMax',
     'core/wire/apis/resuming-producers.ts#sequenceCountMax',
     'core/access/authorizer.ts#topicCountMax',

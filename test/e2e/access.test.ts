@@ -127,9 +127,9 @@ test('the same ACLs apply over HTTP, whichever node is the leader or coordinator
     async () => ann.call('POST /groups/{group}/reset', { name: 'others', input: { to: 'latest' } }),
     async () => ann.call('DELETE /groups/{group}', { name: 'readers' }),
     async () => ann.call('PUT /users/{user}', { name: 'admin', input: { password: 'mine' } }),
-    ...(['doctor', 'history', 'quorum', 'metadata', 'users', 'acls', 'quotas'] as const).map(
-      (name) => async () => ann.call(`GET /${name}`),
-    ),
+    ...(
+      ['doctor', 'clients', 'history', 'quorum', 'metadata', 'users', 'acls', 'quotas'] as const
+    ).map((name) => async () => ann.call(`GET /${name}`)),
   ]
   for (const call of denied)
     await expect(call(), String(call)).rejects.toThrow(/^403 \w+_AUTHORIZATION_FAILED/)

@@ -32,6 +32,7 @@ test('no command or endpoint that reads creates the topic, group or coordinator 
   const lines = [
     ...linesOf(await loadProgram(), ''),
     'doctor',
+    'top',
     'doctor --no-loss missing',
     'doctor --no-loss jobs --group missing',
     'consume __scheduled --max 0',

@@ -113,6 +113,10 @@ export const storageEvents: LogEvents = {
     'A move between log directories failed.',
     'Check both disks with `sluice logdirs list`, and repeat the move if it has ended.',
   ),
+  'producers-evicted': warn(
+    'Idempotent producers were forgotten before they expired, because there are too many. Logged at most every ten minutes.',
+    'Find the client with `sluice top --sort producer-ids`. See [State that clients create](limits-memory.md#state-that-clients-create).',
+  ),
   'producers-not-loaded': warn(
     "The state of a partition's idempotent producers could not be read.",
     'Read `cause`, and check the disk with `sluice logdirs list`.',

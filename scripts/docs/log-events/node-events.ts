@@ -59,6 +59,10 @@ export const nodeEvents: LogEvents = {
     'The console and the JSON API could not be loaded.',
     "Check that the package's files are complete and readable, and restart the node.",
   ),
+  'authentication-failed': warn(
+    'A client failed SASL authentication. Each address is logged at most once a minute.',
+    'Correct the credentials of the client at `peer`. `sluice top --sort errors` lists all such clients.',
+  ),
   'client-refused': warn(
     'A connection was rejected, for example at the connection limit. Repeats from one address are counted instead of logged.',
     'Read `why`. Run `sluice doctor connect` on the host in `peer`, or see the [connection limits](limits-requests.md#connections).',

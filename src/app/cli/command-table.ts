@@ -150,6 +150,10 @@ export const commands: Readonly<Record<string, CommandEntry>> = {
     summary: 'Check and restore the backups in an object store',
     load: async () => import('./commands/backup/backup.ts'),
   },
+  top: {
+    summary: 'Rank clients by the load that they cause',
+    load: async () => import('./commands/cluster/top.ts'),
+  },
   doctor: {
     summary: 'Diagnose problems and suggest fixes',
     load: async () => import('./commands/cluster/doctor.ts'),

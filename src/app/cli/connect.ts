@@ -8,6 +8,7 @@ import { type Client, type Logger } from '../sdk/client.ts'
 import { CommandError } from '../operations/failure.ts'
 import { type Shell } from './shell.ts'
 import { clientTls } from './tls.ts'
+import { diagnosticClientId } from '../../core/api/clients.ts'
 
 /** Connect and request timeout without --timeout. */
 const defaultTimeoutMs = 15_000
@@ -16,6 +17,8 @@ const defaultTimeoutMs = 15_000
  * broker still accepts connections.
  */
 const connectRetryMs = 3000
+/** The commands that find and limit a client, and so must work when it holds all connections. */
+const diagnosticCommands: ReadonlySet<string> = new Set(['doctor', 'top', 'quota', 'config'])
 /** Timeout per broker when a request is sent to all brokers. */
 const fanOutTimeoutMs = 5000
 
@@ -99,7 +102,7 @@ export async function withClientInRack<T>(
   const { login } = shell.options
   const client = new Client({
     bootstrap: shell.options.bootstrap,
-    clientId: 'sluice-cli',
+    clientId: diagnosticCommands.has(shell.topCommand) ? diagnosticClientId : 'sluice-cli',
     connectTimeoutMs: shell.options.timeoutMs ?? defaultTimeoutMs,
     refusedTimeoutMs: shell.options.timeoutMs ?? connectRetryMs,
     requestTimeoutMs: shell.options.timeoutMs ?? defaultTimeoutMs,

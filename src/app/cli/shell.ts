@@ -57,6 +57,13 @@ export class Shell {
     this.options = options
   }
 
+  /** The first word of the command, such as `topic`. */
+  get topCommand(): string {
+    let command = this.#command
+    while (command.parent !== null && command.parent.parent !== null) command = command.parent
+    return command.name()
+  }
+
   /** Aborted by the first SIGINT or SIGTERM after `catchInterrupt`, or by a closed pipe after `abortOnClosedPipe`. */
   get signal(): AbortSignal {
     return this.#abort.signal

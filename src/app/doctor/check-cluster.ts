@@ -13,9 +13,10 @@ import { type DoctorView } from '../../core/web/views.ts'
 import { commandLine } from '../../base/command-line.ts'
 import { checkDuties, dutiesFailedByOutage, type HealthReports } from './check-duties.ts'
 import { type StoreDirectory } from './check-object-store.ts'
-import { bad, type Finding, ok } from './finding.ts'
+import { note, bad, type Finding, ok } from './finding.ts'
 import { adviseLeaderless, isFaulty } from './leaderless-advice.ts'
 import { checkDemotions } from './check-demotions.ts'
+import { checkCertificates } from './check-certificates.ts'
 
 /** A log directory of a broker that responded. */
 type BrokerDirectory = StoreDirectory & Pick<DescribedLogDir, 'state'>
@@ -25,6 +26,8 @@ export interface ClusterInfo {
   readonly metadata: Pick<MetadataResponse, 'brokers' | 'topics'>
   /** Undefined if no quorum leader responded. */
   readonly quorum: Pick<DescribeQuorumResponse, 'voters'> | undefined
+  /** Why `quorum` is undefined, unless a broker has confirmed that no controller is active. */
+  readonly quorumFailure?: string
   readonly directories: readonly BrokerDirectory[]
   /** Unfenced brokers that did not respond to this host. */
   readonly unresponsive: readonly number[]
@@ -50,6 +53,7 @@ export function checkCluster(info: ClusterInfo): readonly Finding[] {
     .map((check) => check(info))
     .concat(checkDemotions(info.metadata.brokers))
     .concat(checkDuties(info.health, info.directories), checkSuperUsers(info), checkAudience(info))
+    .concat(checkCertificates(info.health))
 }
 
 /** The findings as the HTTP API returns them, for the console's overview. */
@@ -79,10 +83,10 @@ function checksFailedByOutage(info: ClusterInfo): readonly string[] {
   const isDown = (id: number): boolean => [...fencedIds, ...unresponsive].includes(id)
   const partitions = metadata.topics.flatMap((topic) => topic.partitions)
   const outOfSync = brokersOutOfSync(partitions)
-  const isStale = info.quorum === undefined
+  const isStale = isQuorumLost(info)
   const explained = {
     brokers: true,
-    controller: true,
+    controller: info.quorumFailure === undefined,
     leaders: partitions.every((one) => one.leader !== undefined || one.replicas.some(isDown)),
     replicas: isStale || (outOfSync.length > 0 && outOfSync.every(isDown)),
     disks: unresponsive.length > 0,
@@ -115,10 +119,14 @@ function checkSuperUsers({ superUsers }: ClusterInfo): readonly Finding[] {
 function unlessStale(check: Check): Check {
   return (info) => {
     const finding = check(info)
-    if (info.quorum !== undefined || !finding.isOk) return finding
+    if (!isQuorumLost(info) || !finding.isOk) return finding
     const why = 'Unknown while no controller is active. Last known state'
     return bad(finding.check, `${why}: ${finding.message}`)
   }
+}
+
+function isQuorumLost(info: ClusterInfo): boolean {
+  return info.quorum === undefined && info.quorumFailure === undefined
 }
 
 type Check = (info: ClusterInfo) => Finding
@@ -133,7 +141,12 @@ const brokers: Check = ({ metadata }) => {
   return bad('brokers', `Broker ${fencedIds.join(', ')} is fenced: ${advice}`)
 }
 
-const quorum: Check = ({ quorum: known }) => {
+const quorum: Check = ({ quorum: known, quorumFailure }) => {
+  if (quorumFailure !== undefined)
+    return bad(
+      'controller',
+      `The state of the quorum is unknown: ${quorumFailure}. If a node is busy, see: sluice top`,
+    )
   if (known === undefined) {
     const why = 'No controller is active, so metadata cannot change and partitions cannot fail over'
     return bad(
@@ -169,14 +182,44 @@ const leaders: Check = ({ metadata, directories, unresponsive }) => {
 }
 
 const replicas: Check = ({ metadata }) => {
-  const names = partitionNamesWhere(metadata, ({ isr, replicas: all }) => isr.length < all.length)
+  const names = partitionNamesWhere(
+    metadata,
+    (partition) => missingReplicas(metadata, partition).length > 0,
+  )
   if (names.length === 0)
-    return checkColocatedReplicas(metadata) ?? ok('replicas', 'Every replica is in sync.')
+    return (
+      checkColocatedReplicas(metadata) ??
+      noteReassignments(metadata) ??
+      ok('replicas', 'Every replica is in sync.')
+    )
   const why = `Replicas of ${abbreviatedList(names)} are out of sync, and one more failure may stop writes`
-  const ids = brokersOutOfSync(metadata.topics.flatMap(({ partitions }) => partitions))
+  const ids = brokersOutOfSync(
+    metadata.topics
+      .flatMap(({ partitions }) => partitions)
+      .map((one) => ({ replicas: missingReplicas(metadata, one), isr: [] })),
+  )
   return bad(
     'replicas',
     `${why}: check whether broker ${ids.join(', ')} is down, slow or out of disk space.`,
+  )
+}
+
+/** The replicas that should be in sync and are not. One that a reassignment is adding counts only if its broker is down. */
+function missingReplicas(
+  metadata: ClusterInfo['metadata'],
+  { replicas: all, isr, addingReplicas = [] }: DescribedPartition,
+): readonly number[] {
+  const isUp = (id: number): boolean =>
+    metadata.brokers.some((one) => one.id === id && !one.isFenced)
+  return all.filter((id) => !isr.includes(id) && !(addingReplicas.includes(id) && isUp(id)))
+}
+
+function noteReassignments(metadata: ClusterInfo['metadata']): Finding | undefined {
+  const names = partitionNamesWhere(metadata, ({ isr, replicas: all }) => isr.length < all.length)
+  if (names.length === 0) return undefined
+  return note(
+    'replicas',
+    `A reassignment is copying ${abbreviatedList(names)}, and all other replicas are in sync. See: sluice reassign status`,
   )
 }
 

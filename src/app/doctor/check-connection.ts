@@ -91,10 +91,14 @@ const failureTexts: Readonly<Record<ProbeFailure, (text: string) => string>> = {
   http2: () =>
     'is a gRPC port that does not serve clients, such as a controller listener (controller.listener.names)',
   http: (text) => `is a web server (${text})`,
+  closed: () => 'closes the connection without a response',
   foreign: (text) => `is neither Sluice nor Kafka (${text})`,
 }
 
 const clientPort = 'use the client port from listeners (default 7092)'
+
+const closedAdvice =
+  'it may be a broker at a connection limit, a proxy that cannot reach the broker, or another kind of server'
 
 const bootstrapAdvice: Readonly<Record<ProbeFailure, string>> = {
   unresolved: 'check the host name, or use an IP address',
@@ -108,6 +112,7 @@ const bootstrapAdvice: Readonly<Record<ProbeFailure, string>> = {
   sasl: 'provide credentials with sasl: { username, password } in the SDK, sasl.jaas.config in Kafka clients, or --user for commands such as sluice topic list',
   http2: clientPort,
   http: `${clientPort}; http.listener is for health and metrics`,
+  closed: closedAdvice,
   foreign: clientPort,
 }
 
@@ -122,6 +127,8 @@ function brokerAdvice(failure: ProbeFailure, reachable: string): string {
       return `allow the traffic (firewall, security group), or ${reachable}`
     case 'untrusted':
       return `give the broker a certificate that its clients trust and that names this host, or ${reachable}`
+    case 'closed':
+      return closedAdvice
     default:
       return reachable
   }

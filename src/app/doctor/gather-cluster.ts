@@ -17,7 +17,7 @@ export async function gatherCluster(admin: Admin): Promise<ClusterInfo> {
   const live = metadata.brokers.filter(({ isFenced }) => !isFenced)
   const unresponsive: number[] = []
   const [quorum, hanging, security, health, ...directories] = await Promise.all([
-    admin.describeQuorum({ timeoutMs: probeTimeoutMs }).catch(() => undefined),
+    gatherQuorum(admin),
     admin.transactions
       .list({ states: ['ongoing'], runsLongerThanMs: hangingMs })
       .catch(() => undefined),
@@ -36,12 +36,28 @@ export async function gatherCluster(admin: Admin): Promise<ClusterInfo> {
   const ids = hanging?.map(({ transactionalId }) => transactionalId)
   return {
     metadata,
-    quorum,
+    ...quorum,
     hanging: ids,
     directories: directories.flat(),
     unresponsive,
     health,
     ...security,
+  }
+}
+
+/** A failed request proves nothing. The quorum counts as lost only if a broker then says that it knows no controller. */
+async function gatherQuorum(admin: Admin): Promise<Pick<ClusterInfo, 'quorum' | 'quorumFailure'>> {
+  try {
+    return { quorum: await admin.describeQuorum({ timeoutMs: probeTimeoutMs }) }
+  } catch (cause) {
+    if (!(cause instanceof SluiceError)) throw cause
+    const after = await admin.describeCluster().catch(() => undefined)
+    if (after !== undefined && after.controllerId === undefined) return { quorum: undefined }
+    const active =
+      after?.controllerId === undefined ? '' : `controller ${after.controllerId} is active, but `
+    const isLate = ['TIMED_OUT', 'REQUEST_TIMED_OUT', 'NOT_CONTROLLER'].includes(cause.code)
+    const why = isLate ? `got no response within ${probeTimeoutMs} ms` : `failed (${cause.message})`
+    return { quorum: undefined, quorumFailure: `${active}the request for its status ${why}` }
   }
 }
 

@@ -43,6 +43,7 @@ export type ProbeResult =
  * - `sasl`: the server requires authentication.
  * - `http2`: gRPC without the Kafka protocol, as on a Sluice controller listener.
  * - `http`: a web server.
+ * - `closed`: the server closes each connection without a response.
  * - `foreign`: any other server.
  */
 export type ProbeFailure =
@@ -56,6 +57,7 @@ export type ProbeFailure =
   | 'sasl'
   | 'http2'
   | 'http'
+  | 'closed'
   | 'foreign'
 
 /** This Metadata version includes the cluster ID, and is supported by Sluice and by Kafka since 0.10.1. */
@@ -168,7 +170,7 @@ async function identifySilentServer(
   const versions = await exchange(address, writeRequest(apiVersionsApi.key, 0), options)
   const response = 'bytes' in versions ? bodyOf(versions.bytes) : undefined
   if (response === undefined)
-    return { type: 'foreign', text: 'it closes the connection without a response' }
+    return { type: 'closed', text: 'it closes the connection without a response' }
   if (servesClients(response))
     return { type: 'sasl', text: 'it closes unauthenticated connections' }
   return { type: 'controller', text: 'it has no metadata for clients' }

@@ -91,6 +91,7 @@ export function systemPorts(
     stores: levelStores(),
     transport,
     listeners: {
+      firstExpiry: () => listeners.firstExpiry(),
       listen: async (listen) => {
         const listener = await listeners.listen(listen)
         onListening({ listen, tls: tls.server(listen.endpoint.listener) })

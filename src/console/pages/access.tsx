@@ -27,6 +27,8 @@ const quotaKeys = [
   'consumer_byte_rate',
   'request_percentage',
   'controller_mutation_rate',
+  'producer_ids_rate',
+  'offset_commits_rate',
   'connection_creation_rate',
 ]
 const password = { label: 'Password', is: 'password', isNeeded: true } as const

@@ -92,6 +92,7 @@ import { type Kind, type Value } from './shape.ts'
 import { schemaApis } from './schemas.ts'
 import { tableApis } from './tables.ts'
 import { demoteBroker, probeBroker, reportHealth } from './demotion.ts'
+import { describeClients } from './clients.ts'
 
 export const apis = {
   produce,
@@ -156,6 +157,7 @@ export const apis = {
   'allocate-producer-ids': allocateProducerIds,
   'describe-log-dirs': describeLogDirs,
   'describe-health': describeHealth,
+  'describe-clients': describeClients,
   'alter-replica-log-dirs': alterReplicaLogDirs,
   explain,
   'check-rights': checkRights,

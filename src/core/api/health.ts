@@ -84,6 +84,17 @@ export const describeHealth = {
     duties: list(dutyHealth),
     /** Only from the broker that takes the restore points. */
     restorePoint: optional(restorePointSummary),
+    /** The certificate of the node's listeners that expires first. Absent without TLS. */
+    certificate: optional(
+      shape({
+        /** The name of the listener. */
+        listener: text,
+        /** `keystore` or `truststore`. */
+        store: text,
+        /** The time until it expires, or 0 if it has. */
+        remainingMs: count,
+      }),
+    ),
   }),
 }
 /**

@@ -124,6 +124,7 @@ const operations = {
   'describe-configs': { service: 'Cluster', handledBy: 'any-broker', isRead: true },
   'describe-features': { service: 'Cluster', handledBy: 'any-broker', isRead: true },
   'describe-log-dirs': { service: 'Cluster', handledBy: 'any-broker', isRead: true },
+  'describe-clients': { service: 'Cluster', handledBy: 'any-broker', isRead: true },
   'describe-health': { service: 'Cluster', handledBy: 'any-broker', isRead: true },
   'alter-replica-log-dirs': { service: 'Cluster', handledBy: 'any-broker', isIdempotent: true },
   explain: { service: 'Cluster', handledBy: 'any-broker', isRead: true },

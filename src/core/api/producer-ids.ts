@@ -67,3 +67,9 @@ export const allocateProducerIds = {
 }
 export type AllocateProducerIdsRequest = Value<typeof allocateProducerIds.request>
 export type AllocateProducerIdsResponse = Value<typeof allocateProducerIds.response>
+
+/**
+ * A client that keeps requesting new IDs gets this number plus an allocated ID. Every replica can therefore see from a
+ * batch alone which producers to evict first, also after a restart or a failover.
+ */
+export const shortLivedProducerIdMin = 5e11

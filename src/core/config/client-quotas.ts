@@ -21,6 +21,8 @@ export type ClientQuotaKey =
   | 'consumer_byte_rate'
   | 'request_percentage'
   | 'controller_mutation_rate'
+  | 'producer_ids_rate'
+  | 'offset_commits_rate'
 
 /** The name of a quota: a {@link ClientQuotaKey}, or the connection rate of an IP address. */
 export type QuotaKey = ClientQuotaKey | 'connection_creation_rate'
@@ -49,6 +51,12 @@ export const clientQuotas: Readonly<Record<ClientQuotaKey, Setting>> = {
   ),
   controller_mutation_rate: fraction(
     'Maximum number of partitions created or deleted through a broker per second.',
+  ),
+  offset_commits_rate: fraction(
+    'Maximum number of offset commits per broker and second. Kafka has no such quota.',
+  ),
+  producer_ids_rate: fraction(
+    'Maximum number of producer IDs requested from a broker per second. Kafka has no such quota.',
   ),
 }
 

@@ -23,8 +23,14 @@ const jobStatusKey = 'share.coordinator.job.status.max.bytes'
 /** The share of the heap for job statuses, if one broker has a replica of every partition of `__share_group_state`. */
 const jobStatusHeapRatio = 3 / 16
 
+/** The budgets for state that clients create. Their defaults suit `fullHeapBytes`, and scale with the heap. */
+const stateSettings = ['producer.state.max.bytes', 'coordinator.state.max.bytes'] as const
+const fullHeapBytes = 4096 * mib
+/** The heap of a node without clients. */
+const idleHeapBytes = 48 * mib
+
 /** Every setting that the plan may lower. */
-export const sizedSettings = [...bufferSettings, jobStatusKey] as const
+export const sizedSettings = [...bufferSettings, jobStatusKey, ...stateSettings] as const
 
 /**
  * Heap budget for each item of a request. The most expensive items use 1 to 2 KiB while they are handled, including the
@@ -66,11 +72,16 @@ export function planMemory(
   const statusBytes =
     (jobStatusHeapRatio * brokerHeapMib * mib) /
     configured['share.coordinator.state.topic.num.partitions']
+  const heapScale = Math.min(
+    1,
+    (brokerHeapMib * mib - idleHeapBytes) / (fullHeapBytes - idleHeapBytes),
+  )
   const sized = sizedSettings
     .filter((key) => !isConfigured(key))
     .map((key) => {
+      const ratio = stateSettings.some((each) => each === key) ? heapScale : scale
       const bytes =
-        key === jobStatusKey ? Math.min(configured[key], statusBytes) : configured[key] * scale
+        key === jobStatusKey ? Math.min(configured[key], statusBytes) : configured[key] * ratio
       return [key, Math.max(table[key].min, Math.floor(bytes))] as const
     })
   return { settings: { ...configured, ...Object.fromEntries(sized) }, processBytes, brokerHeapMib }

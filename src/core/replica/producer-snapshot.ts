@@ -145,7 +145,8 @@ function readEntry(reader: ByteReader): ProducerEntry {
   const count = reader.uint8()
   if (count > sequenceRangeCountMax)
     throw new MalformedBytesError(`too many sequence ranges: ${count}`)
-  const ranges = Array.from({ length: count }, () => readSequenceRange(reader))
+  const ranges = new Array<SequenceRange>(count)
+  for (let index = 0; index < count; index++) ranges[index] = readSequenceRange(reader)
   return { producerId, producerEpoch, idleMs, ranges }
 }
 

@@ -22,6 +22,12 @@ import { isProducerReset } from '../record/producer-reset.ts'
 import { sequenceDistance, sequencePlus } from '../record/sequence.ts'
 import { readMarker } from '../record/transaction-marker.ts'
 import { Transactions } from './transactions.ts'
+import {
+  evictedFraction,
+  EvictionCandidates,
+  isShortLived,
+  partitionProducerCountMax,
+} from './producer-eviction.ts'
 
 /** The producer and sequence numbers of one or more consecutive batches. */
 export interface ProducerAppend {
@@ -81,7 +87,7 @@ interface TrackedProducer {
   /** Some of the producer's batches may have been unreadable, so its next sequence number is unknown. */
   isSequenceUnknown: boolean
   /** The highest coordinator epoch in the producer's markers. A data batch of another producer epoch resets it. */
-  coordinatorEpoch?: number
+  coordinatorEpoch?: number | undefined
   /** The value before that reset. It is only reported. */
   formerCoordinatorEpoch?: number | undefined
   seenAtMs: number
@@ -96,6 +102,9 @@ const rangeRecordsMax = 1 << 30
 export class ProducerState {
   readonly transactions: Transactions
   readonly #producers = new Map<number, TrackedProducer>()
+  #evictedCount = 0
+  /** Open transactions cannot be evicted, so they raise the partition's limit. */
+  #pinnedCount = 0
   #endOffset: Offset
   #mayHaveForgotten: boolean
   #skipped: readonly SkippedRange[] = []
@@ -120,13 +129,17 @@ export class ProducerState {
   ): ProducerState {
     const state = new ProducerState(at.endOffset, at.mayHaveForgotten, at.transactions)
     state.#skipped = at.skipped ?? []
-    for (const { producerId: id, producerEpoch: epoch, idleMs, ...rest } of entries)
-      state.#producers.set(id, {
+    for (const entry of entries) {
+      const { producerEpoch: epoch, isSequenceUnknown = false, coordinatorEpoch, ranges } = entry
+      const seenAtMs = at.nowMs - entry.idleMs
+      state.#track(entry.producerId, {
         epoch,
-        isSequenceUnknown: false,
-        seenAtMs: at.nowMs - idleMs,
-        ...rest,
+        isSequenceUnknown,
+        coordinatorEpoch,
+        seenAtMs,
+        ranges,
       })
+    }
     return state
   }
 
@@ -155,19 +168,21 @@ export class ProducerState {
    */
   entries(nowMs: number): readonly ProducerEntry[] {
     const hasSkipped = this.#skipped.length > 0
-    const kept = [...this.#producers].filter(
-      ([, { isSequenceUnknown }]) => hasSkipped || !isSequenceUnknown,
-    )
-    return kept.map(
-      ([id, { epoch, seenAtMs, ranges, coordinatorEpoch = 0, isSequenceUnknown }]) => ({
-        producerId: id,
-        producerEpoch: epoch,
-        idleMs: Math.max(0, nowMs - seenAtMs),
+    const entries: ProducerEntry[] = []
+    this.#producers.forEach((known, producerId) => {
+      const { epoch: producerEpoch, ranges, coordinatorEpoch = 0, isSequenceUnknown } = known
+      if (isSequenceUnknown && !hasSkipped) return
+      const idleMs = Math.max(0, nowMs - known.seenAtMs)
+      entries.push({
+        producerId,
+        producerEpoch,
+        idleMs,
         ranges,
-        ...(coordinatorEpoch > 0 && { coordinatorEpoch }),
-        ...(isSequenceUnknown && { isSequenceUnknown }),
-      }),
-    )
+        coordinatorEpoch,
+        isSequenceUnknown,
+      })
+    })
+    return entries
   }
 
   /** Returns the producers for DescribeProducers, which operators use to find hanging transactions. */
@@ -279,7 +294,7 @@ export class ProducerState {
     }
     const known = this.#producers.get(id)
     if (known?.epoch !== epoch) {
-      this.#producers.set(id, {
+      this.#track(id, {
         epoch,
         isSequenceUnknown: false,
         formerCoordinatorEpoch: known?.coordinatorEpoch ?? known?.formerCoordinatorEpoch,
@@ -308,14 +323,14 @@ export class ProducerState {
       known === undefined || epoch > known.epoch
         ? { epoch, isSequenceUnknown: false, ranges: [] }
         : known
-    this.#producers.set(id, { ...kept, coordinatorEpoch, seenAtMs: nowMs })
+    this.#track(id, { ...kept, coordinatorEpoch, seenAtMs: nowMs })
   }
 
   /**
    * Copies the producers of a state at the same offset that has also seen earlier records. Transactions are unchanged.
    */
   mergeFrom(other: ProducerState): void {
-    for (const [id, known] of other.#producers) this.#producers.set(id, known)
+    for (const [id, known] of other.#producers) this.#track(id, known)
   }
 
   /** The skipped corrupt ranges, in offset order. */
@@ -340,6 +355,39 @@ export class ProducerState {
     this.#endOffset = endOffset
     this.#mayHaveForgotten = true
     for (const known of this.#producers.values()) known.isSequenceUnknown = true
+  }
+
+  #track(id: number, producer: TrackedProducer): void {
+    if (this.#producers.set(id, producer).size > partitionProducerCountMax + this.#pinnedCount)
+      this.evict(partitionProducerCountMax * (1 - evictedFraction))
+  }
+
+  shortLivedCount(): number {
+    let count = 0
+    for (const id of this.#producers.keys()) if (isShortLived(id)) count += 1
+    return count
+  }
+
+  /** Forgets all but `keptCount` of the producers that have no open transaction. */
+  evict(keptCount: number, shortLivedKeptCount = Infinity): void {
+    if (this.#producers.size <= Math.min(keptCount, shortLivedKeptCount)) return
+    const candidates = new EvictionCandidates()
+    this.#pinnedCount = 0
+    this.#producers.forEach(({ seenAtMs, ranges }, id) => {
+      if (this.transactions.isOpen(id)) this.#pinnedCount += 1
+      else candidates.add(id, seenAtMs, ranges.length > 1 || ranges[0]?.firstSequence !== 0)
+    })
+    const evicted = candidates.plan(keptCount, shortLivedKeptCount)
+    for (const id of evicted) this.#producers.delete(id)
+    this.#evictedCount += evicted.length
+    this.#mayHaveForgotten ||= evicted.length > 0
+  }
+
+  /** Returns the number of evictions since the previous call. */
+  takeEvictedCount(): number {
+    const count = this.#evictedCount
+    this.#evictedCount = 0
+    return count
   }
 
   /** Removes producers that have been idle for `idleMsMax`, unless they have an open transaction. */

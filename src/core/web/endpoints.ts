@@ -32,6 +32,7 @@ import * as schemaViews from './schema-views.ts'
 import * as operatorViews from './operator-views.ts'
 import * as tableViews from './table-views.ts'
 import * as views from './views.ts'
+import { clientsEndpointInput, clientsView } from './client-views.ts'
 
 export interface Endpoint {
   readonly summary: string
@@ -174,6 +175,7 @@ export const endpoints = {
     emptyObject,
     views.doctorView,
   ),
+  'GET /clients': plainEndpoint('The 200 busiest clients', clientsEndpointInput, clientsView),
   'GET /brokers': plainEndpoint('Brokers with their disks', emptyObject, list(views.brokerView)),
   'GET /brokers/{broker}': plainEndpoint(
     'A broker with its log directories and replicas',

@@ -228,17 +228,9 @@ export class KafkaConnection {
   #begin({ header, api, request, itemCount }: DecodedRequest, frame: Uint8Array): void {
     const { served, memory, service } = this.#options
     const authenticator = this.#authenticator
-    const { nodeId, endpoint } = service.listen
-    const hello = { clientId: header.clientId ?? '' }
-    const caller = {
-      listener: endpoint.listener,
-      peer: this.peer,
-      principal: this.#principal(),
-      hello,
-      memory,
-      pause: this.#throttle,
-    }
-    const context = new ServerRequestContext(caller, Infinity) // `#dispatch` sets the deadline.
+    const { nodeId, clients } = service.listen
+    const context = this.#contextOf(header)
+    clients?.received(context, frame.length, this.#activeAtMs, memory)
     const releaseBytes = memory.holdForHandler(frame.length)
     const releaseItems = service.itemBudget.take(memory, itemCount)
     // Whatever size a fetch requests, it gets at least one batch.
@@ -247,6 +239,7 @@ export class KafkaConnection {
     const enqueue = this.#responses.reserve(context)
     const send = (parts: readonly Uint8Array[]): void => {
       releaseBytes()
+      clients?.sent(context, parts.reduce(addLength, 0))
       enqueue(parts)
       memory.expect(-expectedBytes)
       releaseItems()
@@ -292,6 +285,20 @@ export class KafkaConnection {
         digests: systemPasswords,
       }),
     )
+  }
+
+  #contextOf(header: RequestHeader): ServerRequestContext {
+    const { service, memory } = this.#options
+    const hello = { clientId: header.clientId ?? '' }
+    const caller = {
+      listener: service.listen.endpoint.listener,
+      peer: this.peer,
+      principal: this.#principal(),
+      hello,
+      memory,
+      pause: this.#throttle,
+    }
+    return new ServerRequestContext(caller, Infinity) // `#dispatch` sets the deadline.
   }
 
   #principal(): string | undefined {
@@ -466,4 +473,8 @@ export class KafkaConnection {
     this.#responses.abortPending()
     this.#options.memory.close()
   }
+}
+
+function addLength(sum: number, { length }: Uint8Array): number {
+  return sum + length
 }

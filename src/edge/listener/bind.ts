@@ -13,6 +13,7 @@ import type { Admission } from './connection-quotas.ts'
 import { backlogCountMax, handshakeMsMax } from './limits.ts'
 import { limitConnections } from './descriptor-budget.ts'
 import type { PendingConnections } from './pending-connections.ts'
+import { type ConnectionReserve, reservedConnectionCount } from './connection-reserve.ts'
 
 /** The parts of a listener that receive its connections. */
 export interface ConnectionHandlers {
@@ -24,7 +25,7 @@ export interface ConnectionHandlers {
   /** Called with the reason when a connection is rejected. */
   readonly onRejected: (peer: string, reason: string, kind: ConnectionRejection) => void
   /** Called when a TCP connection is accepted, and when it closes. */
-  readonly onEvent: ((event: 'opened' | 'closed') => void) | undefined
+  readonly onEvent: ((event: 'opened' | 'closed', peer: string) => void) | undefined
   readonly pendingConnections: PendingConnections
   /**
    * Returns how long a new connection from this address is throttled by its `connection_creation_rate` quota, or 0 to
@@ -33,6 +34,8 @@ export interface ConnectionHandlers {
   readonly throttleMs: (address: string) => number
   /** Counts a new connection against the broker's limits. Absent if none apply. */
   readonly admit?: ((address: string) => Admission) | undefined
+  /** Takes the connections beyond a limit. If absent, they are closed. */
+  readonly reserve?: ConnectionReserve | undefined
 }
 
 /** Takes ownership of a connection whose first bytes are still unread. */
@@ -73,14 +76,14 @@ export async function bind(endpoint: Endpoint, handlers: ConnectionHandlers): Pr
   const server = createServer((socket) => {
     const peer = peerOf(socket)
     sockets.set(peer, socket)
-    onEvent?.('opened')
+    onEvent?.('opened', peer)
     const end = (): void => {
       socket.destroy()
     }
     socket.once('close', () => {
       if (sockets.get(peer) === socket) sockets.delete(peer)
       pendingConnections.remove(peer)
-      onEvent?.('closed')
+      onEvent?.('closed', peer)
     })
     const delayMs = throttleMs(socket.remoteAddress ?? '')
     if (delayMs > 0) {
@@ -95,7 +98,7 @@ export async function bind(endpoint: Endpoint, handlers: ConnectionHandlers): Pr
       return
     }
     pendingConnections.add(peer, end)
-    serveIfAdmitted(socket, handlers, () => {
+    serveIfAdmitted(socket, handlers, exceededLimit(), () => {
       if (acceptor === undefined) detectProtocol(socket, routes)
       else
         peekFirstBytes(socket, (head) => {
@@ -103,7 +106,8 @@ export async function bind(endpoint: Endpoint, handlers: ConnectionHandlers): Pr
         })
     })
   })
-  limitConnections(server, onRejected)
+  const reservedCount = handlers.reserve && reservedConnectionCount
+  const exceededLimit = limitConnections(server, onRejected, undefined, reservedCount)
   return new Promise((resolve, reject) => {
     server.once('error', (error) => {
       reject(new TransportFault('refused', bindErrorMessage(endpoint, error), { cause: error }))
@@ -127,11 +131,22 @@ export async function bind(endpoint: Endpoint, handlers: ConnectionHandlers): Pr
   })
 }
 
-function serveIfAdmitted(socket: Socket, handlers: ConnectionHandlers, serve: () => void): void {
-  const admission = handlers.admit?.(socket.remoteAddress ?? '')
+function serveIfAdmitted(
+  socket: Socket,
+  handlers: ConnectionHandlers,
+  reason: string | undefined,
+  serve: () => void,
+): void {
+  const admission: Admission | undefined =
+    reason === undefined
+      ? handlers.admit?.(socket.remoteAddress ?? '')
+      : { ok: false, kind: 'limit', reason }
   if (admission?.ok === false) {
     handlers.onRejected(peerOf(socket), admission.reason, admission.kind)
-    socket.destroy()
+    if (admission.kind !== 'limit' || admission.isBanned === true || handlers.reserve === undefined)
+      socket.destroy()
+    else handlers.reserve.add(socket, admission.reason)
+    if (!socket.destroyed) serve()
     return
   }
   if (admission !== undefined) socket.once('close', admission.release)

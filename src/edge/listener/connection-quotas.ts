@@ -12,7 +12,13 @@ import type { ConnectionRejection } from '../../engine/ports/transport.ts'
 /** An admitted connection is served after `delayMs`, and must call `release` once when it closes. */
 export type Admission =
   | { readonly ok: true; readonly delayMs: number; readonly release: () => void }
-  | { readonly ok: false; readonly kind: ConnectionRejection; readonly reason: string }
+  | {
+      readonly ok: false
+      readonly kind: ConnectionRejection
+      readonly reason: string
+      /** The limit is 0, which denies access instead of limiting load. */
+      readonly isBanned?: true
+    }
 
 /** A connection that would have to wait longer for `max.connection.creation.rate` is closed instead. */
 const delayMsMax = 1000
@@ -49,7 +55,8 @@ export class ConnectionQuotas {
     if (addressCount >= (override ?? limits.countPerAddress)) {
       const key = `max.connections.per.ip${override === undefined ? '' : '.overrides'}`
       const reason = `its address has ${addressCount} connections, and ${key} allows ${override ?? limits.countPerAddress}`
-      return { ok: false, kind: 'limit', reason }
+      const isBanned = (override ?? limits.countPerAddress) === 0
+      return { ok: false, kind: 'limit', reason, ...(isBanned && { isBanned }) }
     }
     const own = this.#listeners.get(listener) ?? newUsage()
     this.#listeners.set(listener, own)
@@ -62,7 +69,7 @@ export class ConnectionQuotas {
     for (const [usage, { count, perSecond }, prefix] of scopes) {
       if (usage.count >= count) {
         const reason = `${usage.count} connections are open, and ${prefix}max.connections is ${count}`
-        return { ok: false, kind: 'limit', reason }
+        return { ok: false, kind: 'limit', reason, ...(count === 0 && { isBanned: true }) }
       }
       usage.rate.setRate(perSecond === Infinity ? undefined : perSecond)
       delayMs = Math.max(delayMs, usage.rate.waitMs(nowMs))

@@ -10,18 +10,28 @@ import { openFileCountMax } from './open-files.ts'
 /** The open connections of each listener. Like `ulimit -n`, this belongs to the process. */
 const counts = new Map<Server, number>()
 
+/** The connections that a listener accepts beyond its limit. */
+const reserves = new WeakMap<Server, number>()
+
+/** Returns a function for the server's connection callback, which gives the reason if the new one is over the limit. */
 export function limitConnections(
   server: Server,
   onRejected: (peer: string, reason: string, kind: ConnectionRejection) => void,
   descriptorCountMax = openFileCountMax(),
-): void {
+  reservedCount = 0,
+): () => string | undefined {
+  reserves.set(server, reservedCount)
+  const limit = (): number => server.maxConnections - reservedCount
+  const reason = (): string =>
+    `the listener has reached its limit of ${limit()} connections (at most 100000, and three quarters of ulimit -n for all listeners together)`
   const count = (change: number): void => {
     const before = counts.get(server)
     if (before !== undefined) counts.set(server, before + change)
     let totalCount = 0
     for (const ownCount of counts.values()) totalCount += ownCount
     for (const [each, ownCount] of counts)
-      each.maxConnections = connectionCountMax(descriptorCountMax, totalCount - ownCount)
+      each.maxConnections =
+        connectionCountMax(descriptorCountMax, totalCount - ownCount) + (reserves.get(each) ?? 0)
   }
   const onClose = (): void => {
     count(-1)
@@ -39,7 +49,7 @@ export function limitConnections(
     socket.once('close', onClose)
   })
   server.on('drop', (dropped) => {
-    const reason = `the listener has reached its limit of ${server.maxConnections} connections (at most 100000, and three quarters of ulimit -n for all listeners together)`
-    onRejected(`${dropped?.remoteAddress ?? ''}:${dropped?.remotePort ?? 0}`, reason, 'limit')
+    onRejected(`${dropped?.remoteAddress ?? ''}:${dropped?.remotePort ?? 0}`, reason(), 'limit')
   })
+  return () => ((counts.get(server) ?? 0) < limit() ? undefined : reason())
 }

@@ -52,6 +52,7 @@ export function dispatch<A extends ApiName>(
   if (isTracked) trackRecords(frame, request as ProduceRequest)
   const onOutcome = (outcome: Outcome<Apis[A]['response']>): void => {
     try {
+      service.listen.clients?.completed(context, api, outcome)
       respond(outcome)
       if (isTracked) releaseSlice(frame)
     } catch (cause) {

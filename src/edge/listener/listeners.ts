@@ -23,6 +23,9 @@ import { ItemBudget } from './item-budget.ts'
 import { requestItemCountMax } from '../../core/api/request-limits.ts'
 import type { ItemLimits } from '../../core/config/memory-plan.ts'
 import { PendingConnections } from './pending-connections.ts'
+import { ConnectionReserve } from './connection-reserve.ts'
+import { firstExpiryOf } from '../tls/certificate-metrics.ts'
+import { type BrokerHealth } from '../../core/api/health.ts'
 
 export interface SocketListenersOptions extends Pick<
   GrpcServerOptions,
@@ -57,6 +60,7 @@ export class SocketListeners implements Listeners {
   readonly #options: SocketListenersOptions & SharedLimits
   /** A request that the broker forwards to the controller in the same process must not wait for the items that it holds itself. */
   readonly #controllerBudget: ItemBudget
+  readonly #certificates = new Map<string, ServerTls['certificates']>()
 
   constructor(options: SocketListenersOptions) {
     const { clock, heldBytesMax, itemLimits = defaultItemLimits } = options
@@ -74,7 +78,14 @@ export class SocketListeners implements Listeners {
     this.#options = { ...options, memoryPool, flowControl, itemBudget, connectionQuotas }
   }
 
+  firstExpiry(): BrokerHealth['certificate'] {
+    return firstExpiryOf(this.#certificates, this.#options.clock.wallMs())
+  }
+
   async listen(options: ListenOptions): Promise<Listener> {
+    const { listener } = options.endpoint
+    const tls = this.#options.serverTls?.(listener)
+    if (tls !== undefined) this.#certificates.set(listener, tls.certificates)
     const isController = options.topics === undefined
     const itemBudget = isController ? this.#controllerBudget : this.#options.itemBudget
     return SocketListener.open(options, { ...this.#options, itemBudget })
@@ -128,13 +139,15 @@ class SocketListener implements Listener {
     const markActive = (socket: Socket): void => {
       if (listen.authenticator === undefined) pendingConnections.remove(peerOf(socket))
     }
-    const grpc = new GrpcServer({ ...options, service })
+    const reserve = connectionLimits && new ConnectionReserve()
+    const grpc = new GrpcServer({ ...options, service, reserve })
     const kafka = kafkaServerOf(service, memoryPool)
     const port = await bind(endpoint, {
       tls: isEncrypted(protocol)
         ? present(options.serverTls?.(endpoint.listener), `TLS of ${endpoint.listener}`)
         : undefined,
       onRejected,
+      reserve,
       onEvent: listen.onConnectionEvent,
       pendingConnections,
       throttleMs: listen.connectionThrottleMs ?? (() => 0),
@@ -149,7 +162,8 @@ class SocketListener implements Listener {
         kafka &&
         ((socket) => {
           markActive(socket)
-          kafka.accept(socket)
+          if (reserve?.reasonOf(peerOf(socket)) === undefined) kafka.accept(socket)
+          else socket.destroy()
         }),
     })
     return new SocketListener({ ...endpoint, port: port.port }, { clock, port, grpc, kafka })

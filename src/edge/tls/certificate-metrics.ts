@@ -3,6 +3,7 @@ import { X509Certificate } from 'node:crypto'
 import { pemPartsOf } from '../../core/certificate/pem.ts'
 import { type Metric, metric } from '../../engine/ports/telemetry.ts'
 import { type Certificates, type LoadedCertificates } from './certificates.ts'
+import { type BrokerHealth } from '../../core/api/health.ts'
 
 /** The earliest expiry in each store, in seconds since the Unix epoch. Infinity for an empty store. */
 type Expiries = Readonly<Record<'keystore' | 'truststore', number>>
@@ -10,12 +11,28 @@ type Expiries = Readonly<Record<'keystore' | 'truststore', number>>
 const parsed = new WeakMap<LoadedCertificates, Expiries>()
 
 export function certificateMetric(byListener: ReadonlyMap<string, Certificates>): Metric {
-  const samples = [...byListener].flatMap(([listener, certificates]) =>
+  return metric('sluice_certificate_expiry_timestamp_seconds', samplesOf(byListener))
+}
+
+function samplesOf(byListener: ReadonlyMap<string, Certificates>): readonly {
+  readonly labels: { readonly listener: string; readonly store: string }
+  readonly value: number
+}[] {
+  return [...byListener].flatMap(([listener, certificates]) =>
     Object.entries(expiriesOf(certificates.current()))
       .filter(([, value]) => Number.isFinite(value))
       .map(([store, value]) => ({ labels: { listener, store }, value })),
   )
-  return metric('sluice_certificate_expiry_timestamp_seconds', samples)
+}
+
+export function firstExpiryOf(
+  byListener: ReadonlyMap<string, Certificates>,
+  wallMs: number,
+): BrokerHealth['certificate'] {
+  const [first] = samplesOf(byListener).toSorted((one, other) => one.value - other.value)
+  return (
+    first && { ...first.labels, remainingMs: Math.max(0, Math.floor(first.value * 1000 - wallMs)) }
+  )
 }
 
 function expiriesOf(loaded: LoadedCertificates): Expiries {

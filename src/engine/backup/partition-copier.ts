@@ -190,6 +190,7 @@ export class PartitionCopier {
       nowMs,
       dynamicSetting(metadata.current(), nodeConfig, 'producer.id.expiration.ms'),
     )
+    this.#hosted.producers.limitCopy(producers)
     return { aborted, producers: encodeProducers(producers, nowMs) }
   }
 

@@ -63,6 +63,7 @@ import { type ReplicaCheckpoints } from './replica-checkpoints.ts'
 import { DivergedReplicas } from './replication/diverged-replicas.ts'
 import { type DiskSample } from '../../core/api/demotion.ts'
 import { type ProbedDirectory } from './health/disk-prober.ts'
+import { type ClientUsage } from '../../core/access/client-usage.ts'
 
 export interface BrokerOptions {
   readonly ports: Ports
@@ -78,6 +79,7 @@ export interface BrokerOptions {
   readonly metadata: MetadataPublisher
   readonly quorum: Pick<Quorum, 'checkpointer' | 'leadership' | 'leadershipChanged' | 'committed'>
   readonly clocks: Pick<ClusterClock, 'status'>
+  readonly clients: ClientUsage
   /** Undefined if authorization is disabled. */
   readonly authorizer?: Authorizer | undefined
   /** Undefined if no object store is configured. */
@@ -92,6 +94,7 @@ export interface BrokerDeps extends BaseDeps, LeaderDeps, ReplicationDeps {
   readonly verifier: TransactionVerifier
   readonly logValidator: LogValidator
   readonly clocks: BrokerOptions['clocks']
+  readonly clients: ClientUsage
   readonly newLeaders: NewLeaders
   readonly schemas: SchemaRegistry
   readonly timestampLookup: TimestampLookup
@@ -200,6 +203,7 @@ export function createBrokerDeps(
     schemas,
     logValidator: new LogValidator({ ...ports, time: base.time }),
     clocks: options.clocks,
+    clients: options.clients,
     newLeaders: new NewLeaders({ ...base, ...leaderDeps, ...replicationDeps }),
     timestampLookup: new TimestampLookup(ports),
     purgatoryReserve: {
@@ -327,6 +331,7 @@ function createLeaderDeps({ settings }: BrokerOptions, base: BaseDeps): LeaderDe
     ports,
     background,
     hosted: () => partitions.all(),
+    bytesMax: settings['producer.state.max.bytes'],
     expirationMs: () =>
       dynamicSetting(base.metadata.current(), base.nodeConfig, 'producer.id.expiration.ms'),
     directoryChanged: base.directories.stateChanged,

@@ -15,7 +15,7 @@ import { LogCleaner } from '../partitions/log-cleaner.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
 import { runRetention } from '../partitions/log-retention.ts'
 import { stateMachineLog } from '../partitions/state-machine-log.ts'
-import { type Metric } from '../ports/telemetry.ts'
+import { metric, type Metric } from '../ports/telemetry.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { sweep } from '../runtime/sweep.ts'
 import { CoordinatorRuntime } from '../state-machine/coordinator-runtime.ts'
@@ -238,6 +238,18 @@ export class Broker {
   /** Metrics of the Iceberg tables that this broker writes. */
   tableMetrics(): readonly Metric[] {
     return this.#deps.tables.manager.metrics()
+  }
+
+  clientStateMetrics(): readonly Metric[] {
+    const { producerMaintenance, groups, transactions } = this.#deps
+    const samples = Object.entries({ groups, transactions }).map(([coordinator, { budget }]) => ({
+      labels: { coordinator },
+      value: budget.usedRatio(),
+    }))
+    return [
+      ...producerMaintenance.metrics(),
+      metric('sluice_coordinator_state_used_ratio', samples),
+    ]
   }
 
   /** Metrics of whole-cluster backups. */

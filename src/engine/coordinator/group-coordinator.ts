@@ -58,6 +58,8 @@ import { type GroupShardService } from './group-shard-service.ts'
 import { GroupHistory } from './group-history.ts'
 import { OpenShards, type ServiceLookup } from './open-shards.ts'
 import { ShareOffsets, type ShareStorage } from './share-offsets.ts'
+import { StateBudget } from '../../core/coordinator/state-budget.ts'
+import { groupGrowthOf } from '../../core/coordinator/group/group-growth.ts'
 
 /** The state machine that runs on each partition of `__consumer_offsets`. */
 export const groupPlan: StateMachineSpec<GroupStateMachine, GroupRecord> = {
@@ -101,6 +103,7 @@ interface WithGroups<G> {
 }
 
 export class GroupCoordinator {
+  readonly budget: StateBudget
   readonly #options: GroupCoordinatorOptions
   readonly #shards: OpenShards
   readonly #history: GroupHistory
@@ -166,6 +169,8 @@ export class GroupCoordinator {
     this.#history = new GroupHistory({ clock: options.ports.clock, topics })
     const settings = groupSettingsOf(options.settings)
     this.#shards = new OpenShards({ ...options, settings, topics, history: this.#history })
+    const used = (): number => options.coordinator.sum((one) => one.bytes()) + this.#shards.bytes()
+    this.budget = new StateBudget('groups', options.settings['coordinator.state.max.bytes'], used)
     this.#shares = new ShareOffsets({
       topics,
       history: this.#history,
@@ -180,6 +185,15 @@ export class GroupCoordinator {
     request: Apis[A]['request'],
     context: RequestContext,
   ): PromiseLike<Outcome<Apis[A]['response']>> {
+    const { coordinator, image } = this.#options
+    const growth = groupGrowthOf(
+      api,
+      request,
+      (id) => coordinator.peek(this.#partitionOf(id)),
+      (id) => image().topics.get(id)?.name,
+    )
+    const rejection = growth && this.budget.admit(context, growth)
+    if (rejection !== undefined) return Promise.resolve(rejection)
     return this.#handlers[api](request, context)
   }
 

@@ -157,6 +157,11 @@ export class GroupShardService {
     return { ok: true, value: service }
   }
 
+  /** The classic groups in memory. A join creates one before it has any record. */
+  classicCount(): number {
+    return this.#classic.active.size
+  }
+
   /** Runs a decision and resolves once its records are committed. */
   execute<T>(
     decide: (view: GroupsView) => GroupDecision<T>,

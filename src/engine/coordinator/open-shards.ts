@@ -5,6 +5,7 @@ import { type GroupRecord } from '../../core/coordinator/group/records.ts'
 import { type CoordinatorShard } from '../state-machine/coordinator-shard.ts'
 import { type GroupServiceDeps } from './group-service-deps.ts'
 import { GroupShardService } from './group-shard-service.ts'
+import { entryBytes } from '../../core/coordinator/state-budget.ts'
 
 type GroupShard = CoordinatorShard<GroupStateMachine, GroupRecord>
 
@@ -21,6 +22,13 @@ export class OpenShards {
 
   all(): Iterable<ServiceLookup> {
     return this.#services.values()
+  }
+
+  /** The estimated memory of the state that is not in the log. */
+  bytes(): number {
+    let count = 0
+    for (const found of this.all()) if ('value' in found) count += found.value.classicCount()
+    return count * entryBytes.group
   }
 
   /** A failed open is retried by the next call. */

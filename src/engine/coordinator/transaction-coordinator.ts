@@ -42,6 +42,7 @@ import {
   type TransactionShard,
 } from './transaction-completer.ts'
 import { explainTransaction, listTransactions } from './transaction-reports.ts'
+import { entryBytes, StateBudget } from '../../core/coordinator/state-budget.ts'
 
 /** The state machine that runs on each partition of `__transaction_state`. */
 export const transactionPlan: StateMachineSpec<TransactionStateMachine, TransactionRecord> = {
@@ -79,6 +80,7 @@ const drainPollMs = 2
 const noProducerId = { ok: true, value: -1 } as const
 
 export class TransactionCoordinator {
+  readonly budget: StateBudget
   readonly #options: TransactionCoordinatorOptions
   readonly #completer: TransactionCompleter
   readonly #ages = new WeakMap<TransactionShard, TransactionAges>()
@@ -154,6 +156,10 @@ export class TransactionCoordinator {
   constructor(options: TransactionCoordinatorOptions) {
     this.#options = options
     this.#completer = new TransactionCompleter(options)
+    const bytesMax = options.settings['coordinator.state.max.bytes']
+    this.budget = new StateBudget('transactional IDs', bytesMax, () =>
+      options.coordinator.sum((machine) => machine.bytes()),
+    )
   }
 
   /**
@@ -207,9 +213,12 @@ export class TransactionCoordinator {
     if (!newProducerId.ok) return newProducerId
     const requested = { ...request, newProducerId: newProducerId.value }
     await this.#completer.waitForPipeline(transactionalId, context.deadlineAtMs)
-    const outcome = await this.#execute(transactionalId, context, (machine, nowMs) =>
-      machine.decideInit(requested, nowMs),
-    )
+    const outcome = await this.#execute(transactionalId, context, (machine, nowMs) => {
+      const isNew = machine.last(transactionalId) === undefined
+      const bytes = entryBytes.transactionalId + transactionalId.length
+      const rejection = isNew ? this.budget.admit(context, { isNew, bytes }) : undefined
+      return rejection ?? machine.decideInit(requested, nowMs)
+    })
     if (!outcome.ok) return outcome
     const expirationMs = this.#options.settings['transactional.id.expiration.ms']
     const expiry = request.incarnationId === undefined ? {} : { expirationMs }

@@ -20,6 +20,8 @@ import {
   type RequestOptions,
   type Transport,
 } from '../ports/transport.ts'
+import { bytesRead, bytesWritten } from '../../core/access/record-bytes.ts'
+import { type FetchResponse } from '../../core/api/fetch.ts'
 
 /** The placeholder address of the local node. */
 export const localAddress: Address = { host: 'this node', port: 0 }
@@ -51,7 +53,11 @@ export function localTransport(
           handle: async (same, part) => other.request(same, part, requestOptions),
         }
         const guarded = listen.guard?.(forwarder) ?? forwarder
-        return guarded.handle(api, request, contextOf(listen, clock, requestOptions))
+        return counted(guarded, listen, clock).handle(
+          api,
+          request,
+          contextOf(listen, clock, requestOptions),
+        )
       })
     },
   }
@@ -72,10 +78,11 @@ function isProduce(request: Apis[ApiName]['request']): request is Apis['produce'
 }
 
 function localChannel(listen: ListenOptions, clock: Clock): Channel {
+  const handler = counted(listen.handler, listen, clock)
   const inProcess = { peer: () => undefined, close: async () => Promise.resolve() }
   return Channel.from(inProcess, async (api, request, options) => {
     const startMs = clock.nowMs()
-    const outcome = await listen.handler.handle(api, request, contextOf(listen, clock, options))
+    const outcome = await handler.handle(api, request, contextOf(listen, clock, options))
     listen.onResponse?.('local', api, startMs, outcome)
     if (outcome.ok && isMetadata(outcome.value)) {
       const brokers = outcome.value.brokers.map((broker) => withReachableEndpoint(listen, broker))
@@ -83,6 +90,27 @@ function localChannel(listen: ListenOptions, clock: Clock): Channel {
     }
     return outcome
   })
+}
+
+/** Counts the requests of HTTP and Publish/Subscribe clients. They have no frames here, so only records count as bytes. */
+function counted(
+  handler: RequestHandler,
+  { clients }: ListenOptions,
+  clock: Clock,
+): RequestHandler {
+  return {
+    handle: (api, request, context) => {
+      if (clients === undefined || context.principal === localNodePrincipal)
+        return handler.handle(api, request, context)
+      clients.received(context, api === 'produce' ? bytesWritten(api, request) : 0, clock.nowMs())
+      return handler.handle(api, request, context).then((outcome) => {
+        clients.completed(context, api, outcome)
+        if (api === 'fetch' && outcome.ok)
+          clients.sent(context, bytesRead(outcome.value as FetchResponse))
+        return outcome
+      })
+    },
+  }
 }
 
 function contextOf(

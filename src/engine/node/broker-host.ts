@@ -49,7 +49,14 @@ export interface BrokerHostStatus extends BrokerStatus {
 /** The node components that a broker depends on. */
 type NodeServices = Pick<
   BrokerOptions,
-  'endpoints' | 'metadata' | 'quorum' | 'clocks' | 'authorizer' | 'io' | 'metadataDirectory'
+  | 'endpoints'
+  | 'metadata'
+  | 'quorum'
+  | 'clocks'
+  | 'authorizer'
+  | 'io'
+  | 'metadataDirectory'
+  | 'clients'
 >
 
 export class BrokerHost {

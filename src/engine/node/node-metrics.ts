@@ -108,6 +108,7 @@ export async function brokerMetrics(
     ...broker.shareMetrics(),
     ...broker.mirrorMetrics(),
     ...broker.tableMetrics(),
+    ...broker.clientStateMetrics(),
     ...broker.backupMetrics(),
     ...(await healthMetrics(broker)),
     ...groupMetrics(await broker.groupPositions()),

@@ -429,6 +429,7 @@ export class Node {
       clocks: this.#clocks,
       io: this.#io,
       metadataDirectory: directory,
+      clients: this.#listeners.clients,
       authorizer: this.#authorizer,
       endpoints: this.#listeners.endpoints('broker'),
     })

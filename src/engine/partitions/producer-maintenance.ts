@@ -1,6 +1,6 @@
 /**
- * Maintains the producer state of all local replicas in the background: loads it, takes snapshots and expires idle
- * producers.
+ * Maintains the producer state of all local replicas in the background: loads it, takes snapshots, expires idle
+ * producers, and evicts producers beyond the broker's budget.
  */
 import { StorageFault } from '../ports/fault.ts'
 import { type Ports } from '../ports/ports.ts'
@@ -9,22 +9,39 @@ import { type Lifecycle } from '../runtime/lifecycle.ts'
 import { sweep } from '../runtime/sweep.ts'
 import { type HostedPartition } from './hosted-partition.ts'
 import { longTermOf } from '../runtime/skipped-time.ts'
+import {
+  partitionProducerCountMax,
+  planProducerLevels,
+  producerBytes,
+  type ProducerCounts,
+} from '../../core/replica/producer-eviction.ts'
+import { type Metric, metric } from '../ports/telemetry.ts'
+import { TimeSlicer } from '../runtime/time-slicer.ts'
 
 export interface ProducerMaintenanceDeps {
   readonly ports: Pick<Ports, 'clock' | 'telemetry'>
   readonly background: Lifecycle
   readonly hosted: () => Iterable<HostedPartition>
   readonly expirationMs: () => number
+  readonly bytesMax: number
   /** Notified when the state of a log directory changes. */
   readonly directoryChanged: Notifier
 }
 
 const snapshotEveryMs = 1000
 const expireEvery = 10
+/** A snapshot with fewer producers is never postponed. */
+const smallSnapshotCount = 50
+const warnEveryMs = 600_000
+/** Each pause lasts a turn of a busy event loop, and eviction must keep up with the appends of those turns. */
+const evictionSliceMs = 10
 
 export class ProducerMaintenance {
   readonly #deps: ProducerMaintenanceDeps
   readonly #loading = new Set<HostedPartition>()
+  #producerCount = 0
+  #evictedCount = 0
+  #warnedAtMs = -Infinity
 
   constructor(deps: ProducerMaintenanceDeps) {
     this.#deps = deps
@@ -57,16 +74,61 @@ export class ProducerMaintenance {
       // A reopened directory may contain records whose writes appeared to fail.
       const timeout = { clock: longTermOf(this.#deps.ports.clock), ms: snapshotEveryMs }
       await this.#deps.directoryChanged.wait({ signal, timeout })
+      let producerCount = 0
+      let savedCount = 0
       const maintain = (hosted: HostedPartition): void => {
         // An old image may have a shorter expiration than the effective one.
         if (round % expireEvery === 0 && hosted.hasUpToDateImage)
           hosted.producers.expire(this.#deps.expirationMs())
         // Called for its side effect of pruning ended transactions, since no consumer triggers that on a follower.
         hosted.lastStableOffset()
-        hosted.producers.maybeSave()
+        const count = hosted.producers.count()
+        producerCount += count
+        this.#countEvictions(hosted)
+        // Snapshots that come due together are spread over several rounds.
+        const fits =
+          count < smallSnapshotCount ||
+          savedCount === 0 ||
+          savedCount + count <= partitionProducerCountMax
+        if (fits && hosted.producers.maybeSave() === 'saved' && count >= smallSnapshotCount)
+          savedCount += count
         this.load(hosted)
       }
       await sweep(this.#deps.hosted(), maintain, { clock: timeout.clock, signal })
+      this.#producerCount = producerCount
+      if (producerCount * producerBytes > this.#deps.bytesMax) await this.#evict()
     }
+  }
+
+  metrics(): readonly Metric[] {
+    return [
+      metric('kafka_server_replicamanager_produceridcount', this.#producerCount),
+      metric('sluice_producer_evictions_total', this.#evictedCount),
+    ]
+  }
+
+  async #evict(): Promise<void> {
+    const { ports, hosted, bytesMax } = this.#deps
+    const slicer = new TimeSlicer(ports.clock, evictionSliceMs)
+    const counts: ProducerCounts[] = []
+    for (const { producers } of hosted()) {
+      counts.push(producers.counts())
+      await slicer.pause()
+    }
+    const kept = planProducerLevels(counts, bytesMax / producerBytes)
+    for (const { producers } of hosted()) {
+      producers.evict(kept)
+      await slicer.pause()
+    }
+  }
+
+  #countEvictions({ producers, topicName: topic, partition }: HostedPartition): void {
+    const count = producers.takeEvictedCount()
+    if (count === 0) return
+    this.#evictedCount += count
+    const { clock, telemetry } = this.#deps.ports
+    if (clock.nowMs() - this.#warnedAtMs < warnEveryMs) return
+    this.#warnedAtMs = clock.nowMs()
+    telemetry.log('warn', 'producers-evicted', { topic, partition, count })
   }
 }

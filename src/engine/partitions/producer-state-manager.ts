@@ -30,6 +30,7 @@ import { type Clock } from '../ports/clock.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { type PartitionLog } from '../storage/partition-log.ts'
 import { longTermOf } from '../runtime/skipped-time.ts'
+import { type ProducerCounts } from '../../core/replica/producer-eviction.ts'
 
 /** A snapshot is taken after this many appended bytes, which limits the replay after a crash. */
 const snapshotAfterBytes = 8 * 1024 * 1024
@@ -37,6 +38,8 @@ const snapshotAfterBytes = 8 * 1024 * 1024
 const snapshotCostFactor = 4
 const readBytesMax = 1024 * 1024
 const loadAttemptsMax = 10
+/** A copy is at an earlier offset, so it may have producers that have expired here. */
+const copyMarginCount = 100
 
 export class ProducerStateManager {
   readonly #log: PartitionLog
@@ -202,8 +205,10 @@ export class ProducerStateManager {
   }
 
   /** Takes a snapshot if enough was appended since the last one. With many producers a snapshot is large. */
-  maybeSave(): void {
+  maybeSave(): 'saved' | 'skipped' {
+    const before = this.#savedEnd
     if (this.#unsavedBytes >= snapshotCostFactor * this.#savedBytes) this.save()
+    return this.#savedEnd === before ? 'skipped' : 'saved'
   }
 
   /** Passes a snapshot to the log, unless the log already has this one. */
@@ -221,6 +226,28 @@ export class ProducerStateManager {
     const bytes = encodeProducers(state, this.#clock.nowMs())
     this.#savedBytes = bytes.length
     this.#log.saveProducers({ endOffset, epoch, bytes })
+  }
+
+  count(): number {
+    return this.#state?.producerCount() ?? 0
+  }
+
+  counts(): ProducerCounts {
+    return { count: this.count(), shortLivedCount: this.#state?.shortLivedCount() ?? 0 }
+  }
+
+  evict(kept: ProducerCounts): void {
+    this.#state?.evict(kept.count, kept.shortLivedCount)
+  }
+
+  /** Keeps the state of an upload or a backup of this log in proportion to this one, and so to the budget. */
+  limitCopy(copy: ProducerState): void {
+    if (this.#state !== undefined) copy.evict(this.count() + copyMarginCount)
+  }
+
+  /** Returns the number of evictions since the previous call. */
+  takeEvictedCount(): number {
+    return this.#state?.takeEvictedCount() ?? 0
   }
 
   /** Removes producers that have been idle for `idleMsMax`. */

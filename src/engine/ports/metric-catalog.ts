@@ -181,6 +181,16 @@ export const metricCatalog = {
     'topic',
     'partition',
   ),
+  kafka_server_replicamanager_produceridcount: gauge(
+    'Idempotent producers that this broker tracks, counted once in each partition.',
+  ),
+  sluice_producer_evictions_total: counter(
+    'Producers that a partition forgot before they expired, to stay within its limit or producer.state.max.bytes.',
+  ),
+  sluice_coordinator_state_used_ratio: gauge(
+    'Fraction of coordinator.state.max.bytes in use. From 0.5 on, the client that created the most may be rejected.',
+    'coordinator',
+  ),
   sluice_fetch_out_of_range_total: counter(
     'Fetches of a partition that failed with OFFSET_OUT_OF_RANGE, as when retention overtakes a running consumer.',
   ),

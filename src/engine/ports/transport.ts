@@ -14,6 +14,8 @@ import { type SecurityProtocol } from '../../core/config/security-protocol.ts'
 import { type Authenticator } from './security/authenticator.ts'
 import { type Clock } from './clock.ts'
 import { type RequestHandler } from './request-handler.ts'
+import { type ClientUsage } from '../../core/access/client-usage.ts'
+import { type BrokerHealth } from '../../core/api/health.ts'
 
 /** A connection that is not open after this long fails, as with Kafka's `socket.connection.setup.timeout.ms`. */
 export const connectTimeoutMs = 10_000
@@ -178,8 +180,10 @@ export interface ListenOptions {
     startMs: number,
     outcome: Outcome<unknown>,
   ) => void
+  /** Counts the requests of each client. Absent on a controller listener. */
+  readonly clients?: ClientUsage
   /** Counts an event for the metrics. */
-  readonly onConnectionEvent?: (event: ConnectionEvent) => void
+  readonly onConnectionEvent?: (event: ConnectionEvent, peer?: string) => void
   /** The name of the listener that this node uses to reach other brokers. Defaults to this listener. */
   readonly interBrokerListener?: string
   /** Authenticates clients. Absent if the security protocol does not use SASL. */
@@ -227,4 +231,6 @@ export interface Listener {
 /** Opens listeners. Rejects with `TransportFault('refused')` when the port is in use. */
 export interface Listeners {
   readonly listen: (options: ListenOptions) => Promise<Listener>
+  /** The certificate of the open listeners that expires first. */
+  readonly firstExpiry?: () => BrokerHealth['certificate']
 }

@@ -51,6 +51,19 @@ export class CoordinatorRuntime<M extends StateMachine<R>, R> {
     })
   }
 
+  /** Adds up a measure of all replicas, including followers. */
+  sum(measure: (machine: M) => number): number {
+    let sum = 0
+    for (const { machine } of this.#replicas.values()) sum += measure(machine)
+    return sum
+  }
+
+  /** The state of a loaded shard, for estimates only: it may be uncommitted. */
+  peek(partition: PartitionIndex | undefined): M | undefined {
+    const replica = partition === undefined ? undefined : this.#replicas.get(partition)
+    return replica?.shard().ok === true ? replica.machine : undefined
+  }
+
   /** The shards that are currently loaded. */
   loadedShards(): readonly CoordinatorShard<M, R>[] {
     return [...this.#replicas.values()].flatMap((replica) => {

@@ -54,6 +54,11 @@ export class StateMachineReplica<M extends StateMachine<R>, R> {
   #hasLogChanged = false
   #followerTimer: Timer | undefined
 
+  /** For estimates only: the state may be incomplete or uncommitted. */
+  get machine(): M {
+    return this.#machine
+  }
+
   constructor(options: StateMachineReplicaOptions<M, R>) {
     this.#options = options
     this.#machine = options.plan.createStateMachine(options.log.partition)

@@ -71,6 +71,7 @@ export class Uploader {
     assert(next <= upTo, 'only records below the last stable offset are uploaded')
     const nowMs = ports.clock.nowMs()
     producers.expire(nowMs, dynamicSetting(image(), nodeConfig, 'producer.id.expiration.ms'))
+    hosted.producers.limitCopy(producers)
     producers.transactions.startMoved(next)
     const index = encodeIndex({
       blocks,

@@ -73,6 +73,7 @@ rules:
   controller.quota.window.num: {}
   controller.quota.window.size.seconds: {}
   controller.socket.timeout.ms: {}
+  coordinator.state.max.bytes: {"expected":"an integer of at least 1048576","pattern":"^-?\\d{1,16}$","min":1048576,"max":9007199254740991,"allowsUnlimited":true}
   cordoned.log.dirs: {"expected":"one of none, *","pattern":"(?i)^(none|\\*|)$"}
   create.topic.policy.class.name: {"expected":"empty, because Sluice lacks this feature","pattern":"^$"}
   default.replication.factor: {"expected":"an integer from 1 to 1000, or -1","pattern":"^-?\\d{1,16}$","min":1,"max":1000,"also":-1,"allowsUnlimited":true}
@@ -272,6 +273,7 @@ rules:
   producer.id.expiration.check.interval.ms: {}
   producer.id.expiration.ms: {"expected":"an integer of at least 1000","pattern":"^-?\\d{1,16}$","min":1000,"max":9007199254740991,"allowsUnlimited":true}
   producer.purgatory.purge.interval.requests: {}
+  producer.state.max.bytes: {"expected":"an integer of at least 1048576","pattern":"^-?\\d{1,16}$","min":1048576,"max":9007199254740991,"allowsUnlimited":true}
   queued.max.bytes: {"expected":"an integer of at least 1048576","pattern":"^-?\\d{1,16}$","min":1048576,"max":9007199254740991,"allowsUnlimited":true}
   queued.max.request.bytes: {}
   queued.max.requests: {}

@@ -1,4 +1,4 @@
-/** The endpoints for one broker, mirrors, tiered storage and backups. They need permissions on the cluster. */
+/** The endpoints for clients, one broker, mirrors, tiered storage and backups. They need permissions on the cluster. */
 import { isInternalTopic } from '../../../core/api/internal-topics.ts'
 import { type DescribedLogDir } from '../../../core/api/log-directories.ts'
 import { type BrokerDescription } from '../../../core/api/metadata.ts'
@@ -16,8 +16,16 @@ import { brokerTimeoutMs } from '../partition-offsets.ts'
 import { requirePermission, VisibleStatus } from '../status/visible-status.ts'
 import { clusterOf, type VisibleTopic } from '../visible-topics.ts'
 import { type Handlers } from './handlers.ts'
+import { clientsViewOf } from '../../doctor/check-clients.ts'
+import { gatherClients } from '../../operations/client-load.ts'
 
 export const operatorHandlers = {
+  'GET /clients': async ({ access, input: { by = 'client', sort = 'requests' } }) => {
+    await requirePermission(access, 'describe', 'cluster')
+    const gathered = await gatherClients(access.client(), brokerTimeoutMs)
+    return clientsViewOf(gathered, { by, sort, limit: 200 })
+  },
+
   'GET /brokers/{broker}': async ({ access, name }) => {
     await requirePermission(access, 'describe', 'cluster')
     const status = await VisibleStatus.of(access)

@@ -80,6 +80,7 @@ export const guards: { readonly [A in ApiName]: Guard<A> } = {
   'describe-configs': cluster.describeConfigs,
   'describe-features': allowAll,
   'describe-log-dirs': describesCluster,
+  'describe-clients': describesCluster,
   'describe-health': cluster.describeHealth,
   'alter-replica-log-dirs': altersCluster,
   explain: cluster.explain,

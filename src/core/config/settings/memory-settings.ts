@@ -29,4 +29,16 @@ export const memorySettings = {
     'Memory that caches the newest batches for followers and consumers, in bytes, divided among the log directories. Under load, committed batches older than 250 ms use at most an eighth of it.',
     { min: 0 },
   ),
+  'producer.state.max.bytes': int(
+    'static',
+    1024 * mib,
+    'Heap for the state of idempotent producers on a broker, in bytes. A producer takes 512 bytes in each partition. Beyond it, short-lived producers are evicted first. The default shrinks to a quarter of the heap.',
+    { min: mib },
+  ),
+  'coordinator.state.max.bytes': int(
+    'static',
+    512 * mib,
+    'Heap for the groups and committed offsets on a broker, and as much again for transactional IDs, in bytes. A client that has used up its share cannot create more. The default shrinks to an eighth of the heap.',
+    { min: mib },
+  ),
 } as const

@@ -16,6 +16,7 @@ import {
   type StoredOffset,
 } from './records.ts'
 import { isShareRecord, newShareGroup, replayShare, type ShareGroup } from '../share/share-group.ts'
+import { entryBytes } from '../state-budget.ts'
 
 /** A classic group as of its latest record. */
 export interface PersistedClassicGroup extends StoredClassicGroup {
@@ -45,12 +46,43 @@ export class GroupStateMachine implements StateMachine<GroupRecord> {
   /** By group ID and `offsetKey`. */
   readonly #negative = new Map<string, Map<string, NegativeOffsetRecord>>()
   readonly #revisions: Record<RevisedState, number> = { offsets: 0, shareGroups: 0 }
+  #bytes = 0
+
+  /** The estimated memory of the state. */
+  bytes(): number {
+    return this.#bytes
+  }
 
   replay(record: GroupRecord): void {
+    this.#bytes -= this.#bytesOf(record)
     if (record.type === 'offset') this.#replayOffset(record)
     else if (record.type === 'pending-offset') replayInto(this.#pending, record.producerId, record)
     else if (record.type === 'negative-offset') replayInto(this.#negative, record.groupId, record)
     else this.#replayGroup(record)
+    this.#bytes += this.#bytesOf(record)
+  }
+
+  /** The memory of the entries that a record can change. */
+  #bytesOf(record: GroupRecord): number {
+    const { groupId } = record
+    const idBytes = this.has(groupId) ? entryBytes.group + groupId.length : 0
+    if (record.type === 'offset')
+      return idBytes + offsetBytes(this.offset(groupId, record.topic, record.partition))
+    if (record.type === 'pending-offset' || record.type === 'negative-offset') {
+      const records =
+        record.type === 'pending-offset'
+          ? this.#pending.get(record.producerId)
+          : this.#negative.get(groupId)
+      const known = records?.get(offsetKey(record))?.value
+      return idBytes + (known === undefined ? 0 : 2 * (offsetBytes(known) + groupId.length))
+    }
+    const group = this.#groups.get(groupId)
+    if (group?.type !== 'classic') return idBytes + (group?.members.size ?? 0) * entryBytes.member
+    return group.members.reduce(
+      (sum, { metadata, assignment }) =>
+        sum + entryBytes.member + metadata.length + assignment.length,
+      idBytes,
+    )
   }
 
   /** Returns a number that grows whenever this part of the state changes. */
@@ -183,6 +215,10 @@ function applyGroupRecord(
   }
   if (before?.type === 'consumer') return replayConsumer(before, record)
   return value === undefined ? before : replayConsumer(newConsumerGroup(groupId), record)
+}
+
+function offsetBytes(stored: { readonly metadata: string } | undefined): number {
+  return stored === undefined ? 0 : entryBytes.offset + stored.metadata.length
 }
 
 function offsetKey(of: Pick<PendingOffsetRecord, 'groupId' | 'topic' | 'partition'>): string {

@@ -42,6 +42,7 @@ import {
   type TransactionRecord,
 } from './transaction.ts'
 import { assertTransition } from './transitions.ts'
+import { entryBytes } from '../state-budget.ts'
 
 /** An InitProducerId request for a transactional ID. */
 export interface InitTransactionsRequest {
@@ -85,8 +86,16 @@ export class TransactionStateMachine implements StateMachine<TransactionRecord> 
   readonly #transactions = new Map<string, Transaction>()
   /** The transactions that are open or ending. Only these need a check every second. */
   readonly #active = new Map<string, Transaction>()
+  #bytes = 0
+
+  /** The estimated memory of the state. */
+  bytes(): number {
+    return this.#bytes
+  }
 
   replay({ transactionalId, value }: TransactionRecord): void {
+    const addedCount = Number(value !== undefined) - Number(this.#transactions.has(transactionalId))
+    this.#bytes += addedCount * (entryBytes.transactionalId + transactionalId.length)
     if (value === undefined) this.#transactions.delete(transactionalId)
     else this.#transactions.set(transactionalId, value)
     if (value !== undefined && isActive(value)) this.#active.set(transactionalId, value)

@@ -5,9 +5,10 @@ import { fastPathOptions } from '../fast-path/client-call.ts'
 import { clientWindowOptions } from '../http2-internals.ts'
 import { frameBytesMax, livenessLimits } from '../limits.ts'
 import { pingOptions } from '../liveness.ts'
+import { diagnosticClientId } from '../../../core/api/clients.ts'
 
 /** A dedicated connection, no retries, and no DNS lookups other than the host name. */
-export function clientOptions({ role }: ConnectOptions): ChannelOptions {
+export function clientOptions({ role, hello }: ConnectOptions): ChannelOptions {
   return {
     ...clientWindowOptions,
     ...fastPathOptions,
@@ -18,6 +19,8 @@ export function clientOptions({ role }: ConnectOptions): ChannelOptions {
     'grpc.max_receive_message_length': frameBytesMax,
     'grpc.max_send_message_length': -1,
     ...pingOptions(livenessLimits[role].pingMs),
-    'grpc.primary_user_agent': 'sluice',
+    // Unlike the Hello, this is also sent with the calls that authenticate.
+    'grpc.primary_user_agent':
+      hello.clientId === diagnosticClientId ? diagnosticClientId : 'sluice',
   }
 }

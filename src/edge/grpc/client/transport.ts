@@ -155,8 +155,7 @@ class GrpcChannel implements ChannelPort {
     }
     const watching = api === 'metadata' ? this.#movingOnIfNotReady(connection, listener) : listener
     const bytesMax = hasRecords ? connection.link.responseBytesMax : Infinity
-    const isTooLarge =
-      bytesMax < Infinity && 'bytesMax' in request && request.bytesMax > bytesMax
+    const isTooLarge = bytesMax < Infinity && 'bytesMax' in request && request.bytesMax > bytesMax
     connection.submit(api, isTooLarge ? { ...request, bytesMax } : request, options, watching)
   }
 

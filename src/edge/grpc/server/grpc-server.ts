@@ -39,12 +39,15 @@ import { Http2Sessions, type Http2SessionsOptions } from './http2-sessions.ts'
 import { unaryHandler } from './unary-handler.ts'
 import { setSessionLimits, http2ServersOf } from '../http2-internals.ts'
 import { pingOptions, SocketSampler } from '../liveness.ts'
+import { screenReservedCalls } from './reserved-calls.ts'
+import { type ConnectionReserve } from '../../listener/connection-reserve.ts'
 
 export interface GrpcServerOptions extends Pick<
   Http2SessionsOptions,
   'memoryPool' | 'flowControl'
 > {
   readonly service: ListenerService
+  readonly reserve?: ConnectionReserve | undefined
   /**
    * Largest record batch that any topic can be configured to accept. The frame limit is this or 1 MiB, whichever is
    * larger, plus 64 KiB.
@@ -111,7 +114,10 @@ export class GrpcServer {
     registerHealth(server, { services, isServing: options.isServing ?? always, clock, streams })
     registerReflection(server, { services, streams })
     this.#injector = server.createConnectionInjector(ServerCredentials.createInsecure())
-    for (const http2Server of http2ServersOf(server)) sessions.watch(http2Server)
+    for (const http2Server of http2ServersOf(server)) {
+      sessions.watch(http2Server)
+      if (options.reserve !== undefined) screenReservedCalls(http2Server, options.reserve)
+    }
     this.#server = server
     this.#sessions = sessions
   }

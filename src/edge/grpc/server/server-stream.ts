@@ -198,6 +198,7 @@ export class ServerStream<A extends ApiName> {
     }
     const { request, release } = admitted.value
     const context = new ServerRequestContext(caller, deadlineAtMs)
+    service.listen.clients?.received(context, frameBytes, startMs, this.#memory)
     const responseBytes = this.#isFetch ? responseBytesOf(request) : 0
     this.#running.add(correlationId, { context, deadlineAtMs, frameBytes })
     this.#requestBytes += frameBytes
@@ -211,7 +212,8 @@ export class ServerStream<A extends ApiName> {
       release()
       const running = this.#running.take(correlationId)
       if (running !== undefined) {
-        this.#respond(correlationId, outcome)
+        const sentBytes = this.#respond(correlationId, outcome)
+        service.listen.clients?.sent(context, sentBytes)
         this.#onSettled(running)
       }
       this.#memory.expect(-responseBytes) // A cancelled fetch may have been reading until now.
@@ -239,8 +241,11 @@ export class ServerStream<A extends ApiName> {
     this.#endWhenIdle()
   }
 
-  #respond(correlationId: number, outcome: Outcome<Apis[A]['response']>): void {
-    this.#write(responseFrame(this.#options.mapping, correlationId, outcome))
+  /** Returns the size of the response. */
+  #respond(correlationId: number, outcome: Outcome<Apis[A]['response']>): number {
+    const frame = responseFrame(this.#options.mapping, correlationId, outcome)
+    this.#write(frame)
+    return frame.length
   }
 
   #write(frame: WireMessage): void {

@@ -47,11 +47,12 @@ export function unaryHandler<A extends ApiName>(
   ): void => {
     const peer = call.getPeer()
     const memory = service.memoryOf(peer)
-    const respond = (outcome: Outcome<Apis[A]['response']>): void => {
+    const respond = (outcome: Outcome<Apis[A]['response']>, to?: ServerRequestContext): void => {
       let message = outcomeMessage(mapping, outcome)
       // Calls that were admitted together can all turn out to be large. A read can be repeated, and one always fits.
       if (isRead && memory.transferBytes > 0 && !memory.hasCapacityFor(message.length))
         message = outcomeMessage(mapping, throttled)
+      if (to !== undefined) service.listen.clients?.sent(to, message.length)
       holdResponse(call, message.length, memory, service.clock)
       callback(null, message)
     }
@@ -88,6 +89,7 @@ export function unaryHandler<A extends ApiName>(
       const caller = { listener, peer, principal, hello: helloResult.hello, memory }
       const startMs = clock.nowMs()
       const context = new ServerRequestContext(caller, startMs + handlingTimeoutOf(call))
+      listen.clients?.received(context, frameBytes, startMs, memory)
       call.on('cancelled', () => {
         context.abort()
       })
@@ -95,7 +97,7 @@ export function unaryHandler<A extends ApiName>(
         listen.onResponse?.('grpc', api, startMs, done)
         release()
         releaseBytes()
-        respond(done)
+        respond(done, context)
       })
     })
   }

@@ -54,8 +54,9 @@ const handlers: { readonly [A in BrokerApi]: Handler<A> } = {
   'delete-records': withReserve('look', deleteRecords, ({ partitions }) => partitions.length),
   'restore-records': withReserve('append', restoreRecords, () => 1),
   'describe-producers': describeProducers,
-  'init-producer-id': async (deps, request, context) =>
-    request.transactionalId === undefined
+  'init-producer-id': async (deps, request, context) => {
+    deps.clients.countProducerId(context, deps.ports.clock.nowMs())
+    return request.transactionalId === undefined
       ? initProducerId(deps, context)
       : deps.transactions.init(
           {
@@ -64,7 +65,8 @@ const handlers: { readonly [A in BrokerApi]: Handler<A> } = {
             transactionalId: request.transactionalId,
           },
           context,
-        ),
+        )
+  },
   'find-coordinator': async (deps, request, context) => {
     const { peerMetadata } = deps
     const value = peerMetadata.isAhead()
@@ -140,6 +142,10 @@ const handlers: { readonly [A in BrokerApi]: Handler<A> } = {
   'describe-features': describeFeatures,
   'describe-log-dirs': describeLogDirs,
   'describe-health': describeHealth,
+  'describe-clients': ({ clients, ports }) => ({
+    ok: true,
+    value: clients.describe(ports.clock.nowMs()),
+  }),
   'alter-replica-log-dirs': alterReplicaLogDirs,
   'start-mirror': async ({ mirrors }, { settings }, context) => mirrors.start(settings, context),
   'describe-mirrors': async ({ mirrors }, { findsTorn }, context) =>

@@ -3,7 +3,10 @@
  * request, because the client's ownership of that ID cannot be verified.
  */
 import { type Outcome } from '../../../core/api/error-code.ts'
-import { type InitProducerIdResponse } from '../../../core/api/producer-ids.ts'
+import {
+  shortLivedProducerIdMin,
+  type InitProducerIdResponse,
+} from '../../../core/api/producer-ids.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
 import { type BrokerDeps } from '../broker-deps.ts'
 
@@ -12,5 +15,7 @@ export async function initProducerId(
   context: RequestContext,
 ): Promise<Outcome<InitProducerIdResponse>> {
   const taken = await deps.producerIds.take(context)
-  return taken.ok ? { ok: true, value: { producerId: taken.value, producerEpoch: 0 } } : taken
+  if (!taken.ok) return taken
+  const base = deps.clients.churnsProducers(context) ? shortLivedProducerIdMin : 0
+  return { ok: true, value: { producerId: base + taken.value, producerEpoch: 0 } }
 }

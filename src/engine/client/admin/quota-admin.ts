@@ -21,7 +21,8 @@ export interface QuotaOwner {
 
 /**
  * Quotas by their Kafka names, enforced per broker. Users and client IDs have `producer_byte_rate` and
- * `consumer_byte_rate` (bytes per second), `request_percentage` (100 is all of a broker's time) and
+ * `consumer_byte_rate` (bytes per second), `request_percentage` (100 is all of a broker's time), `producer_ids_rate` and
+ * `offset_commits_rate` (requests per second), and
  * `controller_mutation_rate` (partitions created or deleted per second). IP addresses have `connection_creation_rate`.
  */
 export type Quotas = Readonly<Partial<Record<QuotaKey, number>>>

@@ -30,7 +30,9 @@ export function unreachableError(
     return new SluiceError('BROKER_UNREACHABLE', `no broker responded at ${where}`, { cause })
   const advice = isTlsFailure(cause)
     ? 'check the TLS options, such as --tls-ca FILE on the command line or tls: { ca } in the SDK'
-    : 'check the address, or start a cluster: npx sluice cluster up'
+    : cause instanceof TransportFault && cause.code === 'timeout'
+      ? 'check the address, the network, and whether the brokers are overloaded'
+      : 'check the address, or start a cluster: npx sluice cluster up'
   const message = `no broker responded at ${where}: ${advice}`
   return new SluiceError('BROKER_UNREACHABLE', message, { cause })
 }

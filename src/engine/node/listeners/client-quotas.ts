@@ -15,9 +15,7 @@ import {
 import { type ApiName, type Apis } from '../../../core/api/apis.ts'
 import { type Outcome, reject, type Rejection } from '../../../core/api/error-code.ts'
 import { type FetchResponse } from '../../../core/api/fetch.ts'
-import { type ProduceRequest } from '../../../core/api/produce.ts'
 import { localNodePrincipal, type RequestContext } from '../../../core/api/request-context.ts'
-import { type RestoreRecordsRequest } from '../../../core/api/restore-records.ts'
 import { type ShareFetchResponse } from '../../../core/api/share-groups.ts'
 import {
   clientQuotaKeys,
@@ -31,6 +29,7 @@ import { normalizeAddress } from '../../../core/security/address.ts'
 import { type Clock } from '../../ports/clock.ts'
 import { type RequestHandler } from '../../ports/request-handler.ts'
 import { sleep } from '../../runtime/sleep.ts'
+import { bytesRead, bytesWritten } from '../../../core/access/record-bytes.ts'
 
 /** A caller's budgets, one for each quota that applies to it. Callers that share a quota share its budget. */
 type Budgets = Readonly<Partial<Record<ClientQuotaKey, RateLimiter>>>
@@ -46,6 +45,8 @@ const budgetLimits: Readonly<Record<ClientQuotaKey, ConstructorParameters<typeof
     producer_byte_rate: { burstMs: 1000, waitMsMax: 600_000 },
     consumer_byte_rate: { burstMs: 1000, waitMsMax: 600_000 },
     request_percentage: { burstMs: 1000, waitMsMax: 1000 },
+    offset_commits_rate: { burstMs: 1000, waitMsMax: 600_000 },
+    producer_ids_rate: { burstMs: 10_000, waitMsMax: 600_000 },
     controller_mutation_rate: { burstMs: 10_000, waitMsMax: 600_000 },
   }
 
@@ -65,6 +66,14 @@ const unitsPerSecond: Readonly<Record<ClientQuotaKey, number>> = {
   consumer_byte_rate: 1,
   request_percentage: 10,
   controller_mutation_rate: 1,
+  producer_ids_rate: 1,
+  offset_commits_rate: 1,
+}
+
+/** The quotas on the number of requests of one API. */
+const requestCountQuotas: Readonly<Partial<Record<ApiName, ClientQuotaKey>>> = {
+  'init-producer-id': 'producer_ids_rate',
+  'commit-offsets': 'offset_commits_rate',
 }
 
 export interface ClientQuotasOptions {
@@ -149,6 +158,9 @@ export class ClientQuotas {
     const [changes, bytes] = [budgets.controller_mutation_rate, bytesBudget(api, budgets)]
     if (changes !== undefined && isMutation(api))
       return this.#mutate(handler, call as LimitedCall<MutationName>, changes)
+    const counted = requestCountQuotas[api]
+    if (counted !== undefined && budgets[counted] !== undefined)
+      return this.#count(handler, call, counted, budgets[counted])
     if (bytes !== undefined && api === 'fetch')
       return this.#fetch(handler, call as LimitedCall<'fetch'>, bytes)
     if (bytes !== undefined && api === 'share-fetch')
@@ -175,6 +187,31 @@ export class ClientQuotas {
     }
     budget.spend(bytesWritten(api, request), nowMs)
     return undefined
+  }
+
+  /**
+   * Counts a request, and delays its response on every protocol. A pause would not slow down a client that pipelines its
+   * requests or connects again for each. A rejection is delayed too, or the client would repeat it in a tight loop.
+   */
+  async #count(
+    handler: RequestHandler,
+    { api, request, context }: LimitedCall<ApiName>,
+    quota: ClientQuotaKey,
+    budget: RateLimiter,
+  ): Promise<Outcome<unknown>> {
+    const { clock } = this.#options
+    const ms = this.#throttleMs(quota, budget)
+    const delayMs = Math.max(0, Math.min(ms, debtMsMax, (context.deadlineAtMs - clock.nowMs()) / 2))
+    if (ms === delayMs) budget.spend(1, clock.nowMs())
+    const outcome =
+      ms === delayMs
+        ? await handler.handle(api, request, context)
+        : reject(
+            'THROTTLED',
+            `The quota ${quota} is exceeded: retry in ${Math.ceil(ms - delayMs)} ms.`,
+          )
+    if (delayMs > 0) await sleep(clock, delayMs, context.signal)
+    return outcome
   }
 
   /** Limits the records like `#fetch`. The acknowledgements in the request are always processed. */
@@ -324,19 +361,4 @@ function isWrite(api: ApiName): boolean {
 function bytesBudget(api: ApiName, budgets: Budgets): RateLimiter | undefined {
   if (isWrite(api)) return budgets.producer_byte_rate
   return api === 'fetch' || api === 'share-fetch' ? budgets.consumer_byte_rate : undefined
-}
-
-function bytesWritten(api: ApiName, request: Apis[ApiName]['request']): number {
-  if (api === 'produce')
-    return (request as ProduceRequest).partitions.reduce(
-      (sum, { records }) => sum + records.length,
-      0,
-    )
-  return (request as RestoreRecordsRequest).records.reduce((sum, slice) => sum + slice.length, 0)
-}
-
-function bytesRead({ partitions }: FetchResponse): number {
-  let bytes = 0
-  for (const { records } of partitions) for (const slice of records) bytes += slice.length
-  return bytes
 }

@@ -1,25 +1,43 @@
-/** Counts the connections and the failed authentications of one listener, for `/metrics`. */
+/** Counts the connections and the failed authentications of one listener, for `/metrics` and by client. */
 import { scramMechanisms } from '../../../core/security/scram.ts'
 import { type Authenticator, type SaslExchange } from '../../ports/security/authenticator.ts'
 import { type Metric, metric } from '../../ports/telemetry.ts'
 import { type ConnectionEvent } from '../../ports/transport.ts'
 import { Counter } from '../../runtime/counter.ts'
+import { addressOfPeer, type ClientUsage } from '../../../core/access/client-usage.ts'
+import { RecentMap } from '../../../base/recent-map.ts'
+import { type Rejection } from '../../../core/api/error-code.ts'
+import { type Ports } from '../../ports/ports.ts'
+import { claimedUserOf } from '../security/node-authenticator.ts'
 
 /** A client may name any mechanism, so all that are not enabled share the label `unsupported`. */
 const mechanisms = [...scramMechanisms, 'PLAIN', 'OAUTHBEARER', 'SSL', 'unsupported'] as const
+
+const logIntervalMs = 60_000
 
 export class ConnectionCounters {
   readonly #listener: string
   readonly #rejected = new Counter('reason', ['limit', 'quota', 'protocol'])
   readonly #failures = new Counter('mechanism', mechanisms)
+  readonly #ports: Pick<Ports, 'clock' | 'telemetry'>
+  readonly #clients: ClientUsage | undefined
+  /** When a failed authentication was last logged, by address. */
+  readonly #loggedAtMs = new RecentMap<string, number>(1000)
   #openedCount = 0
   #closedCount = 0
 
-  constructor(listener: string) {
+  constructor(
+    listener: string,
+    ports: Pick<Ports, 'clock' | 'telemetry'>,
+    clients: ClientUsage | undefined,
+  ) {
+    this.#ports = ports
+    this.#clients = clients
     this.#listener = listener
   }
 
-  readonly record = (event: ConnectionEvent): void => {
+  readonly record = (event: ConnectionEvent, peer = ''): void => {
+    this.#countByClient(event, peer)
     if (event === 'opened') this.#openedCount += 1
     else if (event === 'closed') this.#closedCount += 1
     else if (event === 'tls-failed') this.#failures.add('SSL')
@@ -36,9 +54,11 @@ export class ConnectionCounters {
       begin: (mechanism, peer) => {
         const exchange = authenticator.begin(mechanism, peer)
         if (exchange === undefined) this.record('unsupported-mechanism')
-        return exchange && this.#counting(exchange, mechanism)
+        return exchange && this.#counting(exchange, mechanism, peer)
       },
-      ...(byPassword && { beginByPassword: (peer) => this.#counting(byPassword(peer), 'PLAIN') }),
+      ...(byPassword && {
+        beginByPassword: (peer) => this.#counting(byPassword(peer), 'PLAIN', peer),
+      }),
     }
   }
 
@@ -59,12 +79,29 @@ export class ConnectionCounters {
     ]
   }
 
-  #counting(exchange: SaslExchange, mechanism: string): SaslExchange {
+  #countByClient(event: ConnectionEvent, peer: string): void {
+    if (event === 'opened') this.#clients?.opened(peer, this.#ports.clock.nowMs())
+    else if (event === 'closed') this.#clients?.closed(peer)
+    else if (event === 'limit') this.#clients?.rejected(this.#ports.clock.nowMs())
+  }
+
+  #onFailure(rejection: Rejection, mechanism: string, peer: string): void {
+    this.#failures.add(mechanisms.find((known) => known === mechanism) ?? 'unsupported')
+    const { clock, telemetry } = this.#ports
+    const [user, address, nowMs] = [claimedUserOf(rejection), addressOfPeer(peer), clock.nowMs()]
+    const clientId = this.#clients?.failedAuthentication(peer, user, nowMs)
+    if (nowMs - (this.#loggedAtMs.get(address) ?? -Infinity) < logIntervalMs) return
+    this.#loggedAtMs.set(address, nowMs)
+    const fields = { listener: this.#listener, peer, user, clientId, mechanism }
+    telemetry.log('warn', 'authentication-failed', { ...fields, reason: rejection.message })
+  }
+
+  #counting(exchange: SaslExchange, mechanism: string, peer = ''): SaslExchange {
     return {
       evaluate: async (bytes) => {
         const outcome = await exchange.evaluate(bytes)
         if (!outcome.ok && outcome.code === 'SASL_AUTHENTICATION_FAILED')
-          this.#failures.add(mechanisms.find((known) => known === mechanism) ?? 'unsupported')
+          this.#onFailure(outcome, mechanism, peer)
         return outcome
       },
     }

@@ -36,6 +36,7 @@ import {
 } from './node-handlers.ts'
 import { type NodeSecurity } from '../security/node-security.ts'
 import { StartFailure } from '../start-failure.ts'
+import { ClientUsage } from '../../../core/access/client-usage.ts'
 
 export interface NodeListenersDeps {
   readonly ports: Ports
@@ -55,6 +56,8 @@ interface OpenListener {
 }
 
 export class NodeListeners {
+  /** The clients of the broker listeners. */
+  readonly clients = new ClientUsage()
   readonly #deps: NodeListenersDeps
   readonly #quotas: ClientQuotas
   readonly #open: OpenListener[] = []
@@ -83,7 +86,8 @@ export class NodeListeners {
     const { endpoint, protocol } = planned
     const { authorization } = security
     const authenticator = security.authenticatorOf(endpoint.listener)
-    const connections = new ConnectionCounters(endpoint.listener)
+    const clients = isBrokerListener ? this.clients : undefined
+    const connections = new ConnectionCounters(endpoint.listener, ports, clients)
     const audited = (handler: RequestHandler): RequestHandler =>
       audit.wrap(authorized(handler, authorization, counters.recordDenial))
     const limited = (handler: RequestHandler): RequestHandler =>
@@ -98,6 +102,7 @@ export class NodeListeners {
       ...service,
       handler: guarded(service.handler),
       onResponse: counters.recordResponse,
+      ...(clients && { clients }),
       onConnectionEvent: connections.record,
       guard: (other: RequestHandler) =>
         limited(authorization === undefined ? other : audited(other)),

@@ -280,16 +280,25 @@ export class NodeAuthenticator {
   async #rejectCredentials(name: string): Promise<Rejection> {
     await sleep(this.#options.clock, failureDelayMs)
     const quotedName = JSON.stringify(name.slice(0, 100))
-    return reject(
+    const rejection = reject(
       'SASL_AUTHENTICATION_FAILED',
       `The user ${quotedName} does not exist, or the password is wrong.`,
     )
+    claimedUsers.set(rejection, name.slice(0, 100))
+    return rejection
   }
 
   async #rejectMalformed(mechanism: string): Promise<Rejection> {
     await sleep(this.#options.clock, failureDelayMs)
     return reject('SASL_AUTHENTICATION_FAILED', `Invalid ${mechanism} authentication message.`)
   }
+}
+
+const claimedUsers = new WeakMap<Rejection, string>()
+
+/** The user name in the credentials that caused a rejection. */
+export function claimedUserOf(rejection: Rejection): string | undefined {
+  return claimedUsers.get(rejection)
 }
 
 function authenticated(name: string, bytes: Uint8Array): Outcome<SaslStep> {

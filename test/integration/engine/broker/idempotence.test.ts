@@ -242,3 +242,54 @@ test.each([2, 3])(
     })
   },
 )
+
+test('a flood of producers stays within the budget, and another client’s only batch is still deduplicated after a failover', async () => {
+  await withBrokers(
+    3,
+    async (fixture) => {
+      const topicId = await fixture.topic('t', [1, 2, 3])
+      const firstBatch = async (clientId: string): Promise<Uint8Array> => {
+        const hello = { clientId, protocolMin: 1, protocolMax: 1, features: [] }
+        const outcome = await fixture.request(1, 'init-producer-id', {}, { hello })
+        return numbered(0, 1, 0, outcome.ok ? outcome.value.producerId : -1)
+      }
+      const flood = async (count: number): Promise<void> => {
+        const one = async () => fixture.produce(1, topicId, { bytes: await firstBatch('faulty') })
+        for (let sent = 0; sent < count; sent += 200)
+          await Promise.all(Array.from({ length: 200 }, one))
+      }
+      await flood(600)
+      const bytes = await firstBatch('billing')
+      expect(await fixture.produce(1, topicId, { bytes })).toMatchObject({ baseOffset: 600 })
+      await flood(2400)
+      await fixture.until(() =>
+        [1, 2, 3].every((id) => Number(fixture.replica(id, 't')?.producers.count()) <= 2048),
+      )
+      fixture.cluster.stop(fixture.node(1), 'kill')
+      await fixture.until(() => fixture.replica(2, 't')?.state.leader() !== undefined)
+      expect(await fixture.produce(2, topicId, { bytes })).toMatchObject({ baseOffset: 600 })
+    },
+    { 'producer.state.max.bytes': '1048576' },
+  )
+})
+
+test.each([
+  ['producer_ids_rate', 'init-producer-id', {}],
+  ['offset_commits_rate', 'commit-offsets', { groupId: 'g', partitions: [] }],
+] as const)('%s limits parallel requests', async (key, api, request) => {
+  await withBrokers(1, async (fixture) => {
+    const resources = [
+      { resource: { type: 'user', name: '' }, changes: [{ key, value: '1' }] },
+    ] as const
+    await fixture.request(1, 'alter-configs', { resources, validateOnly: false })
+    await fixture.sleep(1000)
+    const startMs = fixture.nowMs()
+    const outcomes = await Promise.all(
+      Array.from({ length: 100 }, async () => fixture.request(1, api, request)),
+    )
+    const servedCount = outcomes.filter((one) => one.ok || one.code !== 'THROTTLED').length
+    expect(fixture.nowMs() - startMs).toBeGreaterThan(14_000)
+    expect(servedCount).toBeGreaterThan(14)
+    expect(servedCount).toBeLessThan(28)
+  })
+})

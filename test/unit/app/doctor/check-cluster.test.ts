@@ -129,3 +129,32 @@ test.each<[string, ClusterInfo, RegExp]>([
   const failed = checkCluster(state).filter(({ isOk }) => !isOk)
   expect(failed.map(({ message }) => message)).toEqual([expect.stringMatching(expected)])
 })
+
+test('a timeout is not reported as a lost quorum', () => {
+  const found = checkCluster({ ...healthy, quorum: undefined, quorumFailure: 'no response' })
+  expect(found.filter(({ isOk }) => !isOk).map(({ message }) => message)).toEqual([
+    expect.stringMatching(/^The state of the quorum is unknown/),
+  ])
+})
+
+test.each([
+  [[], true],
+  [[3], false],
+])('with brokers %j down, a replica that is being added passes: %s', (fenced, isOk) => {
+  const info = cluster([partition(0, { isr: all.slice(0, 2), addingReplicas: [nodeId(3)] })])
+  const found = checkCluster({
+    ...info,
+    metadata: { ...info.metadata, brokers: brokers(...fenced) },
+  })
+  expect(found.find(({ check }) => check === 'replicas')).toMatchObject({ isOk })
+})
+
+test.each([
+  [0, false],
+  [13_000, false],
+  [15 * 86_400_000, true],
+])('a certificate with %i ms left passes: %s', (remainingMs, isOk) => {
+  const certificate = { listener: 'CLIENT', store: 'keystore', remainingMs }
+  const found = checkCluster({ ...healthy, health: new Map([[1, { duties: [], certificate }]]) })
+  expect(found.find(({ check }) => check === 'certificates')).toMatchObject({ isOk })
+})

@@ -18,7 +18,7 @@ function planOf(totalMib: number, values: Record<string, string>, heapMib = 4096
 
 function plan(totalMib: number, values: Record<string, string> = {}) {
   const { settings, brokerHeapMib } = planOf(totalMib, values)
-  const buffers = sizedSettings.filter((key) => key !== jobStatusKey)
+  const buffers = sizedSettings.filter((key) => key !== jobStatusKey && !key.includes('.state.'))
   return { buffersMib: buffers.map((key) => settings[key] / mib), brokerHeapMib }
 }
 
@@ -36,6 +36,15 @@ test('an explicitly configured size is kept, even if it equals the default', () 
     124, 24, 32, 32, 64,
   ])
 })
+
+test.each([64, 512, 4096])(
+  'state that clients create gets at most half of a heap of %d MiB',
+  (heapMib) => {
+    const { settings } = planOf(65_536, {}, heapMib)
+    const bytes = settings['producer.state.max.bytes'] + 2 * settings['coordinator.state.max.bytes']
+    expect(bytes / mib).toBeLessThanOrEqual(heapMib / 2)
+  },
+)
 
 test('the broker processes of a node share its memory', () => {
   expect(plan(4096, { 'broker.processes': '4' })).toEqual({ ...plan(1024), brokerHeapMib: 512 })

@@ -59,16 +59,20 @@ async function diagnose(
   }
   if (group !== undefined) throw new CommandError('USAGE', '--group needs --no-loss TOPIC.')
   const { checkCluster } = await import('../../../doctor/check-cluster.ts')
+  const { checkClients } = await import('../../../doctor/check-clients.ts')
+  const { gatherClients } = await import('../../../operations/client-load.ts')
   const { checkTables, withTableFindings } = await import('../../../doctor/check-tables.ts')
   const { checkStreams } = await import('../../../doctor/check-streams.ts')
-  const [cluster, tables, streams] = await withClient(shell, async (client) =>
+  const [cluster, clients, tables, streams] = await withClient(shell, async (client) =>
     Promise.all([
       gatherCluster(client.admin),
+      gatherClients(client, shell.options.timeoutMs ?? 2 * probeTimeoutMs),
       checkTables(client.admin, shell.options.timeoutMs ?? 2 * probeTimeoutMs),
       checkStreams(client, probeTimeoutMs),
     ]),
   )
-  printFindings(shell, [...withTableFindings(checkCluster(cluster), tables), ...streams])
+  const findings = withTableFindings(checkCluster(cluster), tables)
+  printFindings(shell, [...findings, ...checkClients(clients), ...streams])
 }
 
 async function noLoss(shell: Shell, topic: string, group: string | undefined): Promise<void> {

@@ -13,6 +13,8 @@ Quotas of users and client IDs, which each broker enforces separately:
   consumer_byte_rate         bytes fetched per second
   request_percentage         percentage of the broker's request-handling time
   controller_mutation_rate   partitions created or deleted per second
+  producer_ids_rate          new producers per second
+  offset_commits_rate        offset commits per second
 Quotas of IP addresses:
   connection_creation_rate   new connections per second
 

@@ -27,6 +27,10 @@ export function describeHealth(deps: HandlerDeps): Outcome<BrokerHealth> {
     replicaHealth(deps.identity.nodeId, deps.diverged.list()),
     clockHealth(deps.clocks.status()),
   ].filter((duty) => duty !== undefined)
+  const certificate = deps.ports.listeners.firstExpiry?.()
   const restorePoint = backups.newestPoint()
-  return { ok: true, value: { duties, ...(restorePoint && { restorePoint }) } }
+  return {
+    ok: true,
+    value: { duties, ...(restorePoint && { restorePoint }), ...(certificate && { certificate }) },
+  }
 }

@@ -1,4 +1,5 @@
 /** A node does not hold responses indefinitely for a client that fetches records and never reads them. */
+import { once } from 'node:events'
 import { type ClientHttp2Session, connect as connectHttp2, constants } from 'node:http2'
 import { expect, test, vi } from 'vitest'
 import { offset, partitionIndex } from '../../../../../src/base/id.ts'
@@ -145,8 +146,14 @@ test('unread unary responses count against the limit of their connection, and ar
     maxSessionMemory: 100,
   })
   const call = () => openCall(session, '/sluice.v1.Cluster/DescribeHealth').end(Buffer.alloc(5))
-  const isLarge = async (stream: ReturnType<typeof call>) =>
-    Buffer.concat(await stream.toArray()).length > mib
+  const isLarge = async (stream: ReturnType<typeof call>) => {
+    let bytes = 0
+    await once(
+      stream.on('data', (chunk: Buffer) => (bytes += chunk.length)),
+      'end',
+    )
+    return bytes > mib
+  }
   const unread = Array.from({ length: 20 }, call)
   await vi.waitUntil(() => unread.every(({ readableLength }) => readableLength > 0), waitTimeoutMs)
   expect((await Promise.all(unread.map(isLarge))).filter(Boolean)).toHaveLength(7)

@@ -1,0 +1,64 @@
+/**
+ * Limits the memory of the groups, or the transactional IDs, on a broker. Evicting one would lose committed offsets or
+ * unfence a producer, so new ones are rejected instead, starting with the client that has created the most.
+ *
+ * The logs do not record who created an entry. A client's share therefore starts at zero when the broker starts.
+ */
+import { hasShare } from '../../base/fair-share.ts'
+import { RecentMap } from '../../base/recent-map.ts'
+import { clientIdPattern } from '../access/client-usage.ts'
+import { reject, type Rejection } from '../api/error-code.ts'
+import { anonymous, type RequestContext } from '../api/request-context.ts'
+
+/** Estimates of the heap for one entry, with its tracking in the engine but without its strings. */
+export const entryBytes = { group: 1536, member: 2048, offset: 256, transactionalId: 512 } as const
+
+export interface StateGrowth {
+  readonly bytes: number
+  /** False if an existing group gains a member or an offset. Running applications are rejected last. */
+  readonly isNew: boolean
+}
+
+const ownerCountMax = 10_000
+/** A user's clients together may take three quarters of what is free. */
+const userWeight = 1 / 3
+/** Beyond the budget, existing groups grow only for clients with less than this fraction, up to this multiple. */
+const overdraft = { ownFraction: 1 / 8, multiple: 3 }
+
+export class StateBudget {
+  readonly #usedBytes: () => number
+  readonly #bytesMax: number
+  readonly #what: string
+  readonly #createdBytes = new RecentMap<string, number>(ownerCountMax)
+
+  constructor(what: 'groups' | 'transactional IDs', bytesMax: number, usedBytes: () => number) {
+    this.#what = what
+    this.#bytesMax = bytesMax
+    this.#usedBytes = usedBytes
+  }
+
+  usedRatio(): number {
+    return this.#usedBytes() / this.#bytesMax
+  }
+
+  /** Charges the growth to the caller, or rejects it. */
+  admit(
+    { principal, clientId }: Pick<RequestContext, 'principal' | 'clientId'>,
+    { bytes, isNew }: StateGrowth,
+  ): Rejection | undefined {
+    const [used, max] = [this.#usedBytes(), this.#bytesMax]
+    const client = JSON.stringify([principal, clientIdPattern(clientId)])
+    const [ofClient = 0, ofUser = 0] = [client, principal].map((key) => this.#createdBytes.get(key))
+    // Entries that were deleted since cannot be told apart, but no client holds more than all together.
+    const fits = isNew
+      ? hasShare(Math.min(used, Math.max(ofClient, ofUser * userWeight)), used, max)
+      : used < max * (ofClient < max * overdraft.ownFraction ? overdraft.multiple : 1)
+    if (!fits) {
+      const message = `This broker's ${this.#what} take ${used} of ${max} bytes (coordinator.state.max.bytes), and this client has no share left. Reuse existing ${this.#what}, remove unused ones, or raise the setting.`
+      return reject('THROTTLED', message)
+    }
+    this.#createdBytes.set(client, Math.min(max, ofClient + bytes))
+    if (principal !== anonymous) this.#createdBytes.set(principal, Math.min(max, ofUser + bytes))
+    return undefined
+  }
+}

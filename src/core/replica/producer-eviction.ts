@@ -1,0 +1,113 @@
+/**
+ * Chooses the producers to forget when producer state exceeds its budget. Forgetting a producer that later retries a
+ * batch duplicates that batch, so a flood of producers must push out its own kind and no others.
+ *
+ * Producers are pooled by what every replica knows from the log, and the largest pools shrink first.
+ */
+import { shortLivedProducerIdMin, transactionalProducerIdMin } from '../api/producer-ids.ts'
+
+/** The memory of one producer in one partition, with its share of the snapshots. */
+export const producerBytes = 512
+/** Keeps a partition's snapshot, which is encoded in one turn of the event loop, at a few megabytes. */
+export const partitionProducerCountMax = 50_000
+/** An eviction frees this fraction of the limit, so that its scan is rare. */
+export const evictedFraction = 1 / 8
+/** Short-lived producers keep this fraction of a limit, so that their own prompt retries are still deduplicated. */
+const shortLivedFraction = 1 / 8
+/** The oldest producers of a pool stay, because they were there before the flood. They still expire. */
+const incumbentFraction = 1 / 4
+
+export function isShortLived(producerId: number): boolean {
+  return producerId >= shortLivedProducerIdMin && producerId < transactionalProducerIdMin
+}
+
+/** Returns the highest level such that the counts, each capped at it, add up to at most `total`. */
+function fairLevel(counts: readonly number[], total: number): number {
+  let left = Math.max(0, total)
+  for (const [index, count] of Float64Array.from(counts).sort().entries()) {
+    const level = Math.floor(left / (counts.length - index))
+    if (count > level) return level
+    left -= count
+  }
+  return Infinity
+}
+
+class Pool {
+  readonly ids: number[] = []
+  readonly seenAtMs: number[] = []
+
+  /** The least recently seen producers after the incumbents. On a tie, the order of `ids` decides. */
+  beyond(keptCount: number): readonly number[] {
+    const { ids, seenAtMs } = this
+    if (ids.length <= keptCount) return []
+    const from = Math.floor(keptCount * incumbentFraction)
+    return ids
+      .map((_, index) => index)
+      .sort((one, other) => (seenAtMs[one] ?? 0) - (seenAtMs[other] ?? 0))
+      .slice(from, from + ids.length - keptCount)
+      .map((index) => ids[index] ?? -1)
+  }
+}
+
+/** The producers of one partition that may be evicted. */
+export class EvictionCandidates {
+  readonly #shortLived = [new Pool(), new Pool()] as const
+  readonly #idempotent = [new Pool(), new Pool()] as const
+  readonly #transactional = new Pool()
+
+  /** `hasReturned` means that the producer has written again after another one. */
+  add(id: number, seenAtMs: number, hasReturned: boolean): void {
+    const pools = isShortLived(id) ? this.#shortLived : this.#idempotent
+    const pool = id >= transactionalProducerIdMin ? this.#transactional : pools[hasReturned ? 1 : 0]
+    pool.ids.push(id)
+    pool.seenAtMs.push(seenAtMs)
+  }
+
+  /** Returns the IDs to evict so that `keptCount` remain, of which at most `shortLivedKeptCount` are short-lived. */
+  plan(keptCount: number, shortLivedKeptCount: number): readonly number[] {
+    const others = [...this.#idempotent, this.#transactional]
+    const shortLivedCount = Math.min(
+      sizeOf(this.#shortLived),
+      shortLivedKeptCount,
+      Math.max(keptCount - sizeOf(others), Math.floor(keptCount * shortLivedFraction)),
+    )
+    return [
+      ...shrink(this.#shortLived, shortLivedCount),
+      ...shrink(others, keptCount - shortLivedCount),
+    ]
+  }
+}
+
+function sizeOf(pools: readonly Pool[]): number {
+  return pools.reduce((sum, { ids }) => sum + ids.length, 0)
+}
+
+function shrink(pools: readonly Pool[], keptCount: number): readonly number[] {
+  const level = fairLevel(
+    pools.map(({ ids }) => ids.length),
+    keptCount,
+  )
+  return pools.flatMap((pool) => pool.beyond(level))
+}
+
+export interface ProducerCounts {
+  readonly count: number
+  readonly shortLivedCount: number
+}
+
+/** Divides a broker's budget: returns how many producers, and how many short-lived ones, any partition may keep. */
+export function planProducerLevels(
+  partitions: readonly ProducerCounts[],
+  budgetCount: number,
+): ProducerCounts {
+  const keptCount = Math.floor(budgetCount * (1 - evictedFraction))
+  const otherCount = partitions.reduce((sum, each) => sum + each.count - each.shortLivedCount, 0)
+  const shortLivedCount = fairLevel(
+    partitions.map((each) => each.shortLivedCount),
+    Math.max(keptCount - otherCount, keptCount * shortLivedFraction),
+  )
+  const counts = partitions.map(
+    (each) => each.count - Math.max(0, each.shortLivedCount - shortLivedCount),
+  )
+  return { count: fairLevel(counts, keptCount), shortLivedCount }
+}

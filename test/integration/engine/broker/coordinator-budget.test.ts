@@ -1,0 +1,41 @@
+/** A client that keeps creating groups or transactional IDs runs out of its own share, and no other. */
+import { expect, test } from 'vitest'
+import { type ApiName } from '../../../../src/core/api/apis.ts'
+import { withBrokers } from './broker-fixture.ts'
+
+const member = { memberId: 'm', memberEpoch: 0, rebalanceTimeoutMs: 1000, topicNames: ['t'] }
+const creations: Partial<Record<ApiName, (id: string, topicId: string) => object>> = {
+  'init-producer-id': (transactionalId) => ({ transactionalId }),
+  'commit-offsets': (groupId, topicId) => ({
+    groupId,
+    partitions: [{ topicId, partition: 0, offset: 0, metadata: '' }],
+  }),
+  'consumer-group-heartbeat': (groupId) => ({ groupId, ...member, owned: [] }),
+  'share-group-heartbeat': (groupId) => ({ groupId, ...member }),
+}
+
+test.each(Object.entries(creations))('%s', async (api, requestOf) => {
+  await withBrokers(
+    1,
+    async (fixture) => {
+      const topicId = await fixture.topic('t', [1])
+      const type = api === 'init-producer-id' ? 'transaction' : 'group'
+      await fixture.request(1, 'find-coordinator', { type, keys: ['a'] })
+      await fixture.sleep(1000)
+      const create = async (clientId: string, index: number): Promise<string> => {
+        const hello = { clientId, protocolMin: 1, protocolMax: 1, features: [] }
+        const request = requestOf(String(index).padEnd(20_000, 'x'), topicId) as never
+        const outcome = await fixture.request(1, api as ApiName, request, { hello })
+        return outcome.ok ? 'ok' : outcome.message
+      }
+      let count = 0
+      while (count < 100 && (await create(`faulty-${count}`, count)) === 'ok') count += 1
+      expect(await create('faulty-0', count)).toContain('coordinator.state.max.bytes')
+      expect(count).toBeGreaterThan(20)
+      expect(count).toBeLessThan(28)
+      expect(await create('faulty-0', 0)).toBe('ok')
+      expect(await create('billing', count)).toBe('ok')
+    },
+    { 'coordinator.state.max.bytes': '1048576' },
+  )
+})

@@ -1,0 +1,60 @@
+import { expect, test } from 'vitest'
+import { offset } from '../../../../src/base/id.ts'
+import {
+  shortLivedProducerIdMin,
+  transactionalProducerIdMin,
+} from '../../../../src/core/api/producer-ids.ts'
+import {
+  partitionProducerCountMax,
+  planProducerLevels,
+} from '../../../../src/core/replica/producer-eviction.ts'
+import { ProducerState } from '../../../../src/core/replica/producer-state.ts'
+
+test.each([
+  ['short-lived', shortLivedProducerIdMin],
+  ['ordinary', 100],
+  ['transactional', transactionalProducerIdMin],
+])(
+  'a flood of %s IDs evicts no earlier or returning producer, and no open transaction',
+  (_, firstId) => {
+    const state = new ProducerState(offset(0))
+    const write = (producerId: number, firstSequence = 0) => {
+      const batch = {
+        producerId,
+        producerEpoch: 0,
+        firstSequence,
+        recordCount: 1,
+        baseOffset: state.endOffset(),
+        appendTimeMs: -1,
+      }
+      state.replay(batch, batch.baseOffset)
+      return batch
+    }
+    let nextId = firstId
+    const flood = (count: number): void => {
+      for (let left = count; left > 0; left--) write(nextId++)
+    }
+    const kept = [write(1)]
+    flood(15_000)
+    state.transactions.applyBatch({
+      producerId: nextId,
+      producerEpoch: 0,
+      first: state.endOffset(),
+    })
+    kept.push(write(2), write(nextId++), write(2, 1))
+    const evicted = write(nextId++)
+    flood(partitionProducerCountMax)
+    expect(state.producerCount()).toBeLessThanOrEqual(partitionProducerCountMax + 1)
+    for (const batch of kept)
+      expect(state.check(batch)).toMatchObject({ type: 'duplicate', baseOffset: batch.baseOffset })
+    expect(state.check({ ...evicted, firstSequence: 5 })).toEqual({ type: 'accept' })
+  },
+)
+
+test('a flood on many partitions takes nothing from a partition with many ordinary producers', () => {
+  const flooded = Array.from({ length: 100 }, () => ({ count: 100, shortLivedCount: 100 }))
+  expect(planProducerLevels([{ count: 5000, shortLivedCount: 0 }, ...flooded], 8000)).toEqual({
+    count: Infinity,
+    shortLivedCount: 20,
+  })
+})
