@@ -9,6 +9,7 @@ import { storeMarkPrefix } from './settings/remote-settings.ts'
 /**
  * - `table`, by topic ID: the table's version. See `core/iceberg/table/table-mark.ts`.
  * - `tiered`, by topic ID: a partition that has a manifest.
+ *   By `TOPIC-ID.PARTITION`: its log start offset. See `core/tiered/start-mark.ts`.
  * - `series`, by series ID: the sequence of a restore point.
  */
 export const storeKinds = ['table', 'tiered', 'series'] as const

@@ -73,6 +73,9 @@ export const tablesLevel = 6
 /** Enables format 2 of Iceberg tables. Older writers would ignore its settings, its columns and a rebuild in progress. */
 export const tableFormat2Level = 9
 
+/** Enables the start marks of tiered partitions, which older controllers would leave behind when a topic is deleted. */
+export const startMarksLevel = 9
+
 /** Enables keeping a topic's `flush.messages`. Older controllers would leave it behind when `flush` changes. */
 export const flushCountLevel = 6
 

@@ -12,6 +12,7 @@ import { assert } from '../../base/assert.ts'
 import { type Offset } from '../../base/id.ts'
 import { topicResource } from '../../core/config/effective-config.ts'
 import { markLevel, storeMarkKey, unsetMarkCommand } from '../../core/config/store-marks.ts'
+import { requireLevel, startMarksLevel } from '../../core/metadata/features.ts'
 import { originalReplicas } from '../../core/metadata/image/reassignment.ts'
 import { type Leader } from '../../core/replica/leader.ts'
 import { encodeManifest } from '../../core/tiered/documents.ts'
@@ -31,6 +32,7 @@ import {
   withGeneration,
 } from '../../core/tiered/manifest.ts'
 import { isRemoteStorageEnabled } from '../../core/tiered/policy.ts'
+import { nextStartMark, withMarkedStart } from '../../core/tiered/start-mark.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
 import { ObjectStoreFault } from '../ports/object-store.ts'
 import { Semaphore } from '../runtime/semaphore.ts'
@@ -110,6 +112,39 @@ export class ManifestStore {
     if (marks.get(key) === undefined) marks.raiseSoon(key, String(this.#hosted.partition))
   }
 
+  /** Records in the metadata that the records below the manifest's start are deleted. Returns false if that failed. */
+  async markStart(manifest: Manifest): Promise<boolean> {
+    const { marks, image } = this.#deps
+    const key = this.#startMarkKey()
+    const mark = nextStartMark(marks.get(key), manifest)
+    const isSupported = requireLevel(image(), startMarksLevel, 'A start mark') === undefined
+    if (
+      mark === undefined ||
+      !isSupported ||
+      !isRemoteStorageEnabled(image(), this.#hosted.topicName)
+    )
+      return true
+    await marks.raise(key, mark)
+    return nextStartMark(marks.get(key), manifest) === undefined
+  }
+
+  #startMarkKey(): string {
+    return storeMarkKey('tiered', `${this.#hosted.topicId}.${this.#hosted.partition}`)
+  }
+
+  /** Loads the manifest, without the records that were deleted after the store's state. */
+  async #load(): Promise<StoredManifest | undefined> {
+    const { controlRequests, marks } = this.#deps
+    const found = await controlRequests.run(async () => this.#stored.load())
+    const mark = marks.get(this.#startMarkKey())
+    return (
+      found && {
+        ...found,
+        manifest: withMarkedStart(found.manifest, mark, this.#hosted.log.startOffset()),
+      }
+    )
+  }
+
   /**
    * Returns the latest manifest that this replica has seen, unless it is from an earlier generation. It may be stale.
    */
@@ -128,8 +163,7 @@ export class ManifestStore {
   /** Reads the manifest without taking ownership. Returns undefined if there is none. */
   async refresh(): Promise<Manifest | undefined> {
     return this.#mutex.run(async () => {
-      const manifest = (await this.#deps.controlRequests.run(async () => this.#stored.load()))
-        ?.manifest
+      const manifest = (await this.#load())?.manifest
       if (manifest !== undefined && this.current() === undefined) this.#cached = { manifest }
       if (manifest !== undefined) this.#enabledAt = undefined
       return manifest
@@ -209,7 +243,7 @@ export class ManifestStore {
     // The local start offset can be beyond the manifest's end if retention advanced it while tiered storage was
     // disabled.
     if (written?.leader === leader && endOf(written.manifest) >= log.startOffset()) return written
-    const found = await this.#deps.controlRequests.run(async () => this.#stored.load())
+    const found = await this.#load()
     await this.#rejectIfDataLost(leader, found && this.#inGeneration(found.manifest))
     this.assertLeader(leader)
     const { leaderEpoch } = leader.registration()

@@ -60,6 +60,10 @@ export class TierMaintenance {
   #refreshedTruncationCount = 0
   /** The last object whose index was found to be corrupt. */
   #corruptObjectName: string | undefined
+  /** The limits of the last retention pass, and the start offset that it left. */
+  #retained: { readonly limits: string; readonly start: number } | undefined
+  /** Unchanged limits repeat their deletions in an older manifest, so a start mark is due only if they may have changed. */
+  #isStartMarkDue = false
 
   constructor(deps: TierMaintenanceDeps) {
     this.#deps = deps
@@ -77,10 +81,13 @@ export class TierMaintenance {
     const { manifests, partition, time } = this.#deps
     if (policy.mode === 'emptying') return this.#empty(leader)
     this.#nothingToEmptyFor = undefined
+    const limits = JSON.stringify(policy.total)
     const wasKnown = manifests.current() !== undefined
     let manifest = await this.#change(leader, (found) =>
       this.#applyRetention(withTopic(found, manifests.topicSpec(leader)), leader, policy),
     )
+    this.#isStartMarkDue ||= !wasKnown || this.#retained?.limits !== limits
+    this.#retained = { limits, start: manifest.start }
     if (!wasKnown) this.#deps.onLoaded()
     manifests.mark()
     await this.#loadProducers(manifest)
@@ -91,6 +98,7 @@ export class TierMaintenance {
     if (policy.mode === 'copying' && this.#isUploadDue(manifest, ageOf))
       manifest = await this.#upload(leader, manifest)
     this.#localAges.sweep()
+    if (this.#isStartMarkDue) this.#isStartMarkDue = !(await manifests.markStart(manifest))
     const hasUploaded = endOf(manifest) > end
     const hasMore = await this.#sweep(leader).catch((cause: unknown) => {
       // A store that rejects deletes must not slow down uploads. The run after the last upload reports the fault.
@@ -151,7 +159,8 @@ export class TierMaintenance {
   #applyRetention(manifest: Manifest, leader: Leader, { total }: TierPolicy): Manifest {
     const { partition: hosted, ports, time, nodeConfig, image } = this.#deps
     const nowMs = ports.clock.nowMs()
-    if (nowMs < this.#retentionAtMs) return manifest
+    const hasGoneBack = manifest.start < (this.#retained?.start ?? 0)
+    if (nowMs < this.#retentionAtMs && !hasGoneBack) return manifest
     this.#retentionAtMs = nowMs + nodeConfig.settings['log.retention.check.interval.ms']
     const ageOf = this.#totalAges.at(time.now())
     const parts = [...manifest.objects, ...notUploaded(manifest, hosted.log.segments())]

@@ -179,10 +179,12 @@ export class TieredPartition implements RemoteRecords {
     const leader = this.#hosted.state.leader()
     try {
       if (leader === undefined) throw new LeadershipLostError()
-      await this.#withDeadline(deadlineAtMs, async (assertInTime) =>
-        this.#manifests.change(leader, (found) => withStart(found, start), assertInTime),
+      const isMarked = await this.#withDeadline(deadlineAtMs, async (assertInTime) =>
+        this.#manifests.markStart(
+          await this.#manifests.change(leader, (found) => withStart(found, start), assertInTime),
+        ),
       )
-      return undefined
+      return isMarked ? undefined : 'the controller has not recorded the deletion'
     } catch (cause) {
       if (cause instanceof LeadershipLostError) return 'it is no longer led by this broker'
       if (cause instanceof ObjectStoreFault) return cause.message

@@ -30,9 +30,9 @@ export function removeMarks(
   kinds: readonly StoreKind[],
   id: string,
 ): readonly ConfigRecord[] {
-  return kinds
-    .map((kind) => storeMarkKey(kind, id))
-    .filter((key) => storeMarkOf(image, key) !== undefined)
+  const prefixes = kinds.map((kind) => `${storeMarkKey(kind, id)}.`)
+  return Object.keys(image.configs.get(clusterResource) ?? {})
+    .filter((key) => prefixes.some((prefix) => `${key}.`.startsWith(prefix)))
     .map((key) => ({ type: 'config', resource: clusterResource, key }))
 }
 

@@ -187,6 +187,41 @@ test('local retention keeps uploaded records that the store has lost since', asy
   })
 })
 
+const deletions: Readonly<Record<string, (on: TableFixture) => Promise<unknown>>> = {
+  'delete-records': async ({ admin }) => admin.deleteRecords('t', [{ partition: 0, before: 5 }]),
+  'a retention that was raised again': async (on) => {
+    await on.alter({ 'retention.ms': '8000' })
+    await on.on.until(() => on.manifest()?.start === 5)
+    await on.alter({ 'retention.ms': '-1' })
+  },
+}
+
+describe.each(Object.entries(deletions))('tiered records that %s deleted', (_, remove) => {
+  test.each(['running', 'restarted'])(
+    'do not return with an older manifest on %s nodes',
+    async (nodes) => {
+      await withTables(2, async (on) => {
+        await on.create([1, 2])
+        await on.send(0, 5)
+        await on.on.sleep(10_000)
+        await on.send(5, 10)
+        await on.awaitLocalStart([1, 2], 10)
+        const older = new Map(on.store.objects)
+        await remove(on)
+        await on.on.sleep(2000)
+        replaceStore(on, older)
+        if (nodes === 'restarted') on.restart([1, 2])
+        await on.send(10, 11)
+        await on.on.sleep(10_000)
+        expect(await on.values()).toEqual(numbers(5, 11))
+        await on.admin.deleteTopic('t')
+        await on.on.sleep(1000)
+        expect(await marks(on)).toEqual([])
+      })
+    },
+  )
+})
+
 test('a restore point does not name objects that only a lost one had', async () => {
   await withTables(1, async (on) => {
     await on.admin.createTopic('t', { partitions: 1 })
