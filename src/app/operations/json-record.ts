@@ -95,7 +95,7 @@ export function recordOfJson(line: Uint8Array, encoded: EncodedFields = {}): Rec
     const near = nearestWord(unknownField, fields)
     const hint = near === undefined ? '' : `, did you mean ${near}?`
     throw invalid(
-      `unknown record field ${JSON.stringify(unknownField)}${hint} (--format lines takes each line as a value)`,
+      `unknown record field ${JSON.stringify(unknownField)}${hint} (--format jsonl takes each line as a value)`,
     )
   }
   if (!('value' in json)) throw invalid('the record has no value: use null for a tombstone')
@@ -129,7 +129,7 @@ function parse(line: Uint8Array): Readonly<Record<string, unknown>> {
 }
 
 /** Recognizes JSON that is not one record per line, for which the parser would only report an unexpected character. */
-function whyNotJson(text: string, cause: unknown): string {
+export function whyNotJson(text: string, cause: unknown): string {
   if (text.includes('\r'))
     return 'it contains carriage returns, but only a line feed ends a line: save the file with LF line endings'
   if (text.trimStart().startsWith('['))

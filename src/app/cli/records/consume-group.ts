@@ -1,16 +1,13 @@
 /** `sluice consume --group`: prints the records of a topic as a member of a consumer group. */
 import { once } from 'node:events'
 import { type Isolation } from '../../../core/api/fetch.ts'
+import { type PrintableRecord } from '../../operations/json-record.ts'
 import { withClientInRack } from '../connect.ts'
 import { CommandError } from '../../operations/failure.ts'
 import { warnIfTimestamp } from './offsets.ts'
-import {
-  checkLogicalTypes,
-  type RecordPrinter,
-  recordPrinter,
-  schemaLines,
-} from './record-format.ts'
+import { checkLogicalTypes, outputPrinter, schemaLines } from './record-format.ts'
 import { type Shell } from '../shell.ts'
+import { type CsvOptions } from './rows/row-options.ts'
 import { requireTopic } from './topic-rules.ts'
 import { escapeControlBytes } from '../terminal-escape.ts'
 import { parseInteger } from '../../operations/integers.ts'
@@ -18,7 +15,7 @@ import { parsePosition } from '../../operations/positions.ts'
 import { type SchemaLinesDeps } from './schema-lines.ts'
 
 /** The options of `sluice consume --group`. `until` and `partition` are listed only so that they can be rejected. */
-export interface MemberOptions {
+export interface MemberOptions extends CsvOptions {
   readonly group: string
   readonly rack?: string
   readonly from?: string
@@ -87,7 +84,7 @@ interface MemberOutput {
   readonly countMax: number
   readonly writerFor: (
     of: Omit<SchemaLinesDeps, 'shell'>,
-  ) => Promise<(record: Parameters<RecordPrinter>[0]) => Promise<void>>
+  ) => Promise<(record: PrintableRecord) => Promise<void>>
   /** Aborted by Ctrl-C, or when --timeout expires. */
   readonly signal: AbortSignal
 }
@@ -107,7 +104,7 @@ export function prepareOutput(options: MemberOptions, shell: Shell): MemberOutpu
     )
   }
   const format = options.format ?? (shell.options.json ? 'json' : 'value')
-  const print = recordPrinter(format)
+  const print = outputPrinter(format, options, shell)
   checkLogicalTypes(format, options)
   const { logicalTypes } = options
   const isEscaped = process.stdout.isTTY && options.raw !== true
@@ -124,7 +121,8 @@ export function prepareOutput(options: MemberOptions, shell: Shell): MemberOutpu
       : undefined
     return async (record) => {
       if (schemas?.needsSchemas(record) === true) await schemas.loadSchemas(record)
-      const printed = schemas?.print(record) ?? print(record)
+      const printed = print(record, schemas)
+      if (printed === undefined) return
       const bytes = isEscaped ? escapeControlBytes(printed) : printed
       if (!process.stdout.write(Buffer.concat([bytes, Buffer.from('\n')]))) {
         await once(process.stdout, 'drain')

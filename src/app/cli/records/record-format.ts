@@ -1,17 +1,37 @@
 /**
- * Formats records for `sluice consume`: as the bare value, as JSON, or with a template. Record bytes are printed
+ * Formats records for `sluice consume`: as the bare value, as JSON or CSV, or with a template. Record bytes are printed
  * unchanged.
  */
 import { utf8 } from '../../../base/bytes.ts'
 import { CommandError } from '../../operations/failure.ts'
 import { jsonOf, type PrintableRecord } from '../../operations/json-record.ts'
-import { unescaped } from '../shell.ts'
+import { type Shell, unescaped } from '../shell.ts'
+import { checkFormatOptions, type CsvOptions, rowFormats } from './rows/row-options.ts'
+import { csvPrinter, type OutputPrinter, printJsonLine } from './rows/row-output.ts'
 import { type SchemaLines, type SchemaLinesDeps } from './schema-lines.ts'
 
 /** Formats one record, without a line ending. */
-export type RecordPrinter = (record: PrintableRecord) => Uint8Array
+type RecordPrinter = (record: PrintableRecord) => Uint8Array
 
 const empty = new Uint8Array(0)
+
+const formatsWithSchemas = ['json', ...rowFormats]
+
+/** The printer of `sluice consume`. Throws for an option that the format would ignore. */
+export function outputPrinter(
+  format: string,
+  options: CsvOptions,
+  shell: Pick<Shell, 'note'>,
+): OutputPrinter {
+  checkFormatOptions(format, [
+    ['--columns', options.columns, ['csv']],
+    ['--delimiter', options.delimiter, ['csv']],
+  ])
+  if (format === 'jsonl') return printJsonLine
+  if (format === 'csv') return csvPrinter(options, shell.note.bind(shell))
+  const print = recordPrinter(format)
+  return (record, schemas) => schemas?.print(record) ?? print(record)
+}
 
 /** The printer for a format: `value`, `json`, or a template with fields such as `{key}`. */
 export function recordPrinter(format: string): RecordPrinter {
@@ -26,19 +46,20 @@ export function checkLogicalTypes(
   { logicalTypes, schemas }: { readonly logicalTypes?: boolean; readonly schemas?: boolean },
 ): void {
   if (logicalTypes !== true) return
-  if (format !== 'json') throw new CommandError('USAGE', '--logical-types needs --format json.')
+  if (!formatsWithSchemas.includes(format))
+    throw new CommandError('USAGE', '--logical-types needs --format json, jsonl or csv.')
   if (schemas === false)
     throw new CommandError('USAGE', '--logical-types cannot be combined with --no-schemas.')
 }
 
-/** For the `json` format, lazily loads the codec for records with registered schemas. Undefined for other formats. */
+/** Lazily loads the codec for records with registered schemas. Undefined for a format that prints bytes. */
 export async function schemaLines(
   format: string,
   deps: SchemaLinesDeps,
 ): Promise<SchemaLines | undefined> {
-  if (format !== 'json') return undefined
+  if (!formatsWithSchemas.includes(format)) return undefined
   const { SchemaLines: Lines } = await import('./schema-lines.ts')
-  return new Lines(deps)
+  return new Lines(format === 'csv' ? { ...deps, logicalTypes: true } : deps)
 }
 
 const fields: Readonly<Record<string, RecordPrinter>> = {
@@ -65,7 +86,7 @@ function templatePrinter(template: string): RecordPrinter {
   if (unknownField !== undefined || !template.includes('{'))
     throw new CommandError(
       'USAGE',
-      `--format takes value, json or a template with ${Object.keys(fields)
+      `--format takes value, json, jsonl, csv or a template with ${Object.keys(fields)
         .map((name) => `{${name}}`)
         .join(' ')}, not '${template}'.`,
     )

@@ -1,6 +1,6 @@
 /**
- * Converts the input of `sluice produce` into records. Depending on `--format`, a record is a line, a line of JSON, or
- * a file.
+ * Converts the input of `sluice produce` into records. Depending on `--format`, a record is a line, a line of JSON, a
+ * CSV row or a file.
  */
 import { equalBytes, utf8 } from '../../../base/bytes.ts'
 import { settings } from '../../../core/config/settings.ts'
@@ -17,14 +17,13 @@ import { LineInspector } from './input-warnings.ts'
 import { toUtf8, readInputs, splitLines } from './record-lines.ts'
 import { unescaped } from '../shell.ts'
 import { parseInteger } from '../../operations/integers.ts'
+import { checkFormatOptions, rowFormats, type RowInputOptions } from './rows/row-options.ts'
+import type { RowInput } from './rows/row-input.ts'
 import { type SchemaLines } from './schema-lines.ts'
 
 /** The options that control how input is converted into records. */
-export interface RecordOptions {
-  readonly format: string
+export interface RecordOptions extends RowInputOptions {
   readonly keySeparator?: string
-  readonly nullMarker?: string
-  readonly keepCr?: boolean
   readonly header?: readonly string[]
   readonly partition?: string
 }
@@ -41,13 +40,14 @@ const recordBytesMax = settings['message.max.bytes'].max
 const jsonBytesMax = 2 * recordBytesMax
 
 export class RecordInput {
-  readonly #format: 'lines' | 'json' | 'file'
+  readonly #format: string
   readonly #keySeparator: Uint8Array | undefined
   readonly #nullMarker: Uint8Array | undefined
   readonly #keepCr: boolean
   readonly #headers: readonly RecordHeader[] | undefined
   readonly #partition: number | undefined
   readonly #inspector = new LineInspector()
+  #readBytes = 0
   #lineCount = 0
   #keyedCount = 0
   #oldestMs: number | undefined
@@ -55,19 +55,25 @@ export class RecordInput {
   /** Throws for conflicting options, before any input is read. */
   constructor(options: RecordOptions) {
     const { format, keySeparator, nullMarker, keepCr, header, partition } = options
-    if (format !== 'lines' && format !== 'json' && format !== 'file')
-      throw new CommandError('USAGE', `--format takes lines, json or file, not '${format}'.`)
-    const lineOptions = {
-      '--key-separator': keySeparator,
-      '--null-marker': nullMarker,
-      '--keep-cr': keepCr,
-    }
-    const [stray] = Object.entries(lineOptions).filter(([, value]) => value !== undefined)
-    if (format !== 'lines' && stray !== undefined)
+    if (!['lines', 'json', 'file', ...rowFormats].includes(format))
       throw new CommandError(
         'USAGE',
-        `${stray[0]} applies only to --format lines, not to ${format}.`,
+        `--format takes lines, csv, jsonl, json or file, not '${format}'.`,
       )
+    checkFormatOptions(format, [
+      ['--key-separator', keySeparator, ['lines']],
+      ['--null-marker', nullMarker, ['lines', 'csv']],
+      ['--keep-cr', keepCr, ['lines', 'csv']],
+      ['--key-field', options.keyField, rowFormats],
+      ['--timestamp-field', options.timestampField, rowFormats],
+      ['--timestamp-unit', options.timestampUnit, rowFormats],
+      ['--no-schemas', options.schemas === false ? false : undefined, rowFormats],
+      ['--type', options.type, ['csv']],
+      ['--decimal-separator', options.decimalSeparator, ['csv']],
+      ['--delimiter', options.delimiter, ['csv']],
+      ['--columns', options.columns, ['csv']],
+      ['--skip-lines', options.skipLines, ['csv']],
+    ])
     if (keySeparator === '')
       throw new CommandError('USAGE', '--key-separator takes at least one character.')
     this.#format = format
@@ -90,7 +96,9 @@ export class RecordInput {
   ): AsyncGenerator<InputRecord> {
     let number = 0
     const pieces = readInputs(files, signal, (chunks, name) =>
-      this.#format === 'file' ? wholeFile(chunks) : this.#linesOf(chunks, name),
+      this.#format === 'file'
+        ? wholeFile(this.#counted(chunks))
+        : this.#linesOf(this.#counted(chunks), name),
     )
     for await (const piece of pieces) {
       number += 1
@@ -99,6 +107,33 @@ export class RecordInput {
       const record = encoded instanceof SluiceError ? encoded : this.#recordOf(piece, encoded)
       if (record !== undefined) yield { number, record }
     }
+  }
+
+  /** Like `read`, for the formats of `RowInput`. */
+  async *readRows(
+    files: readonly string[],
+    signal: AbortSignal,
+    rows: RowInput,
+  ): AsyncGenerator<InputRecord> {
+    let [number, firstNumber, file] = [0, 0, '']
+    const lines = readInputs(files, signal, (chunks, name) => {
+      ;[firstNumber, file] = [number, name]
+      return rows.read(toUtf8(this.#counted(chunks), name), name)
+    })
+    for await (const { line, record } of lines) {
+      number = firstNumber + line
+      if (!(record instanceof SluiceError)) yield { number, record: this.#completed(record) }
+      else if (files.length <= 1) yield { number, record }
+      else
+        yield {
+          number,
+          record: new SluiceError(record.code, `${record.message} (line ${line} of ${file})`),
+        }
+    }
+  }
+
+  get readBytes(): number {
+    return this.#readBytes
   }
 
   /** The earliest explicit timestamp in the input, if any. */
@@ -134,18 +169,29 @@ export class RecordInput {
     if (this.#format === 'json' && isBlank(bytes)) return undefined
     try {
       const record = this.#format === 'json' ? recordOfJson(bytes, encoded) : this.#plain(bytes)
-      const { timestampMs } = record
-      if (timestampMs !== undefined)
-        this.#oldestMs = Math.min(timestampMs, this.#oldestMs ?? Infinity)
-      const headers = [record.headers ?? [], this.#headers ?? []].flat() as readonly RecordHeader[]
-      return {
-        ...record,
-        ...(headers.length > 0 && { headers }),
-        ...(this.#partition !== undefined && { partition: this.#partition }),
-      }
+      return this.#completed(record)
     } catch (cause) {
       if (cause instanceof SluiceError) return cause
       throw cause
+    }
+  }
+
+  #completed(record: RecordToSend): RecordToSend {
+    const { timestampMs } = record
+    if (timestampMs !== undefined)
+      this.#oldestMs = Math.min(timestampMs, this.#oldestMs ?? Infinity)
+    const headers = [record.headers ?? [], this.#headers ?? []].flat() as readonly RecordHeader[]
+    return {
+      ...record,
+      ...(headers.length > 0 && { headers }),
+      ...(this.#partition !== undefined && { partition: this.#partition }),
+    }
+  }
+
+  async *#counted(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+    for await (const chunk of chunks) {
+      this.#readBytes += chunk.length
+      yield chunk
     }
   }
 

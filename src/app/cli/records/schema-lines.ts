@@ -15,7 +15,7 @@ import {
 } from '../../../core/schema/json-value.ts'
 import { SluiceError, sluiceErrorOf } from '../../../engine/client/errors.ts'
 import { type Client } from '../../sdk/client.ts'
-import { ReadableRecords } from '../../sdk/readable-records.ts'
+import { ReadableRecords, type ReadableValue } from '../../sdk/readable-records.ts'
 import { type EncodedFields, jsonOf, type PrintableRecord } from '../../operations/json-record.ts'
 import { latestSchemaId } from '../../operations/latest-schema.ts'
 import { type Shell } from '../shell.ts'
@@ -57,12 +57,9 @@ export class SchemaLines {
       this.#deps.shell.note(`Records with schemas are printed as bytes: ${failure.message}`)
   }
 
-  /** Returns undefined if neither the key nor the value can be decoded with a schema. */
-  print(record: PrintableRecord): Uint8Array | undefined {
-    const readable = {
-      key: this.#records.readCached(record.key),
-      value: this.#records.readCached(record.value),
-    }
+  /** Returns undefined if no schema decodes the key or value. */
+  decode(bytes: Uint8Array | undefined): ReadableValue | undefined {
+    const readable = this.#records.readCached(bytes)
     const { firstProblem } = this.#records
     if (firstProblem !== undefined && !this.#hasNotedProblem) {
       this.#hasNotedProblem = true
@@ -70,6 +67,12 @@ export class SchemaLines {
         `Records that their schema cannot decode are printed as bytes. The first: ${firstProblem}`,
       )
     }
+    return readable
+  }
+
+  /** Returns undefined if neither the key nor the value can be decoded with a schema. */
+  print(record: PrintableRecord): Uint8Array | undefined {
+    const readable = { key: this.decode(record.key), value: this.decode(record.value) }
     if (readable.key === undefined && readable.value === undefined) return undefined
     const fields = Object.entries(jsonOf(record)).flatMap(([name, plain]) => {
       const read = name === 'key' || name === 'value' ? readable[name] : undefined

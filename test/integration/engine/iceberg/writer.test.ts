@@ -1,5 +1,7 @@
 /** Tests a table's writer: commits, failover, store faults, pauses and the operator's commands. */
 import { expect, test } from 'vitest'
+import { checkTables, withTableFindings } from '../../../../src/app/doctor/check-tables.ts'
+import { ok } from '../../../../src/app/doctor/finding.ts'
 import { textOf, utf8 } from '../../../../src/base/bytes.ts'
 import {
   filePath,
@@ -284,6 +286,13 @@ test('a warehouse that hangs is reported within the caller’s timeout, and does
       const { tables } = await fixture.request('describe-tables', {})
       expect(tables).toMatchObject([
         { state: 'failing', reason: expect.stringContaining('timed out') as unknown },
+      ])
+      const findings = withTableFindings(
+        [ok('tables', 'Every table is being written.')],
+        await checkTables(fixture.admin, 30_000),
+      )
+      expect(findings).toMatchObject([
+        { isOk: false, message: expect.stringContaining('timed out') as unknown },
       ])
     },
     { 'remote.log.request.timeout.ms': '60000' },

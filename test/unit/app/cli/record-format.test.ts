@@ -54,6 +54,8 @@ test('a template refers to fields and may contain tabs', () => {
 })
 
 test('a template with an unknown field, or with no field, is rejected', () => {
-  expect(() => recordPrinter('{valu}')).toThrow(/--format takes value, json or a template/)
+  expect(() => recordPrinter('{valu}')).toThrow(
+    /--format takes value, json, jsonl, csv or a template/,
+  )
   expect(() => recordPrinter('jsno')).toThrow(/not 'jsno'/)
 })

@@ -15,20 +15,17 @@ import {
 } from '../../records/consume-plan.ts'
 import { consumeAsShareMember } from '../../records/consume-share.ts'
 import { CommandError } from '../../../operations/failure.ts'
-import {
-  checkLogicalTypes,
-  type RecordPrinter,
-  recordPrinter,
-  schemaLines,
-} from '../../records/record-format.ts'
+import { checkLogicalTypes, outputPrinter, schemaLines } from '../../records/record-format.ts'
 import { leaderlessError, watchLeaders } from '../../records/leaderless-partitions.ts'
+import { type CsvOptions } from '../../records/rows/row-options.ts'
+import { type OutputPrinter } from '../../records/rows/row-output.ts'
 import { Shell } from '../../shell.ts'
 import { requireTopic } from '../../records/topic-rules.ts'
 import { escapeControlBytes } from '../../terminal-escape.ts'
 import { type SchemaLines } from '../../records/schema-lines.ts'
 import { parseInteger } from '../../../operations/integers.ts'
 
-interface ConsumeOptions extends RangeOptions {
+interface ConsumeOptions extends RangeOptions, CsvOptions {
   readonly format?: string
   readonly raw?: boolean
   readonly schemas: boolean
@@ -42,7 +39,7 @@ interface ConsumeOptions extends RangeOptions {
 interface ConsumeRun extends ConsumePlan, Pick<ConsumeRange, 'isolation' | 'isFollowed'> {
   readonly topic: string
   readonly countMax: number
-  readonly print: RecordPrinter
+  readonly print: OutputPrinter
   readonly schemas?: SchemaLines | undefined
   /** Aborted by Ctrl-C, or when --timeout expires. */
   readonly signal: AbortSignal
@@ -65,6 +62,7 @@ Examples:
   sluice consume orders --from latest --follow --format '{partition} {offset} {key}={value}'
   sluice consume orders --from 2026-11-23T08:00:00Z --until end --format json
   sluice consume orders --format json --logical-types
+  sluice consume orders --format csv --columns _kafka_key,_kafka_timestamp,item
   sluice consume orders --partition 0 --from 1000 --max 10
   sluice consume orders --from -10              # the last 10 records of each partition
   sluice consume orders --group billing         # until Ctrl-C; --from applies if no offset is committed
@@ -88,11 +86,22 @@ export function addCommand(program: Command): void {
       '--rack <name>',
       'fetch from an in-sync replica with this broker.rack, if the brokers set replica.selector.class',
     )
-    .option('--format <value|json|TEMPLATE>', 'output format (default: value, or json with --json)')
-    .option('--no-schemas', 'with --format json, do not decode records with their schemas')
+    .option(
+      '--format <value|json|jsonl|csv|TEMPLATE>',
+      'output format (default: value, or json with --json)',
+    )
+    .option(
+      '--columns <names>',
+      'CSV columns, such as _kafka_key,item (default: the fields of the first value)',
+    )
+    .option('--delimiter <character>', 'CSV delimiter (default: a comma)')
+    .option(
+      '--no-schemas',
+      'with --format json, jsonl or csv, do not decode records with their schemas',
+    )
     .option(
       '--logical-types',
-      'with --format json, print Avro decimals as numbers, and dates and times in ISO 8601',
+      'with --format json or jsonl, print Avro decimals as numbers, and dates and times in ISO 8601',
     )
     .option('--raw', 'do not escape control characters on a terminal')
     .option(
@@ -116,12 +125,10 @@ const pollIntervalMs = 50
 
 async function consume(topic: string, options: ConsumeOptions, shell: Shell): Promise<void> {
   const format = options.format ?? (shell.options.json ? 'json' : 'value')
-  const printer = recordPrinter(format)
+  const printer = outputPrinter(format, options, shell)
   checkLogicalTypes(format, options)
   let schemas: SchemaLines | undefined
-  const plain: RecordPrinter = (record) => schemas?.print(record) ?? printer(record)
   const isEscaped = process.stdout.isTTY && options.raw !== true
-  const print: RecordPrinter = isEscaped ? (record) => escapeControlBytes(plain(record)) : plain
   const countMax =
     options.max === undefined ? Infinity : parseInteger(options.max, { what: '--max', min: 0 })
   const range = parseRange(options, shell)
@@ -130,9 +137,10 @@ async function consume(topic: string, options: ConsumeOptions, shell: Shell): Pr
   const timeout = timeoutMs === Infinity ? undefined : AbortSignal.timeout(timeoutMs)
   const signal = timeout === undefined ? shell.signal : AbortSignal.any([shell.signal, timeout])
   let count = 0
-  const counted: RecordPrinter = (record) => {
+  const counted: OutputPrinter = (record) => {
     count += 1
-    return print(record)
+    const printed = printer(record, schemas)
+    return isEscaped && printed !== undefined ? escapeControlBytes(printed) : printed
   }
   if (range.mayWait) shell.abortOnClosedPipe()
   try {
@@ -232,8 +240,9 @@ async function printBatch(batch: BytesBatch, run: ConsumeRun, countMax: number):
     if (record.offset >= end || count >= countMax || run.signal.aborted) break
     if (run.schemas?.needsSchemas(record) === true) await run.schemas.loadSchemas(record)
     const printed = run.print(record)
-    pieces.push(printed, lineFeed)
     count += 1
+    if (printed === undefined) continue
+    pieces.push(printed, lineFeed)
     bufferedBytes += printed.length + 1
     if (bufferedBytes < bufferBytesMax) continue
     await write(pieces)

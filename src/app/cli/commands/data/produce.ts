@@ -17,10 +17,13 @@ import { type Client } from '../../../sdk/client.ts'
 import { AckedLog } from '../../records/acked-log.ts'
 import { withClient } from '../../connect.ts'
 import { CommandError } from '../../../operations/failure.ts'
+import { withInputOptions } from '../../records/input-options.ts'
+import { showProgress } from '../../records/produce-progress.ts'
 import { ProduceReport } from '../../records/produce-report.ts'
 import { type RecordToSend } from '../../../operations/json-record.ts'
 import { type InputRecord, RecordInput, type RecordOptions } from '../../records/record-input.ts'
 import { checkInputs } from '../../records/record-lines.ts'
+import { rowFormats } from '../../records/rows/row-options.ts'
 import { requireTopic, rulesOf, type TopicRules } from '../../records/topic-rules.ts'
 import { collect, durationMs, Shell } from '../../shell.ts'
 import { parseTime } from '../../../operations/times.ts'
@@ -28,7 +31,6 @@ import { checkLogicalTypes, schemaLines } from '../../records/record-format.ts'
 import { parseInteger } from '../../../operations/integers.ts'
 
 interface ProduceOptions extends RecordOptions {
-  readonly logicalTypes?: boolean
   readonly acks: string
   readonly compression: string
   readonly rate?: string
@@ -80,8 +82,9 @@ const transactionMsMax = 900_000
 /** How long records in flight may still be acknowledged after an abort. */
 const closeTimeoutMs = 5000
 
-/** Maximum number of unacknowledged records. */
+/** Maximum number and size of unacknowledged records. */
 const inFlightCountMax = 20_000
+const inFlightBytesMax = 64 * 1024 * 1024
 
 const help = `
 Each line of the files becomes one record. Without files, or with -, the command reads stdin.
@@ -89,6 +92,8 @@ Each line of the files becomes one record. Without files, or with -, the command
 Examples:
   echo 'ann:tea' | sluice produce orders --key-separator :
   echo 'ann:-' | sluice produce users --key-separator : --null-marker -    # write a tombstone
+  sluice produce orders orders.csv --format csv --key-field id --timestamp-field placed --type total=number
+  sluice produce orders orders.jsonl --format jsonl --key-field customer.id
   sluice produce orders a.txt b.txt --compression zstd --rate 1000
   sluice consume orders --format json > dump; sluice produce copy --format json dump
   echo 'call ann' | sluice produce reminders --delay 10m                   # schedule a record
@@ -98,24 +103,8 @@ Examples:
   seq 100000 | sluice produce numbers --acked-log acked.txt                # log partition, offset and line number`
 
 export function addCommand(program: Command): void {
-  program
-    .command('produce <topic> [files...]')
+  withInputOptions(program.command('produce <topic> [files...]'))
     .description('Write lines or files to a topic.')
-    .option(
-      '--format <lines|json|file>',
-      'input format: one value per line, the JSON that consume prints, or one record per file',
-      'lines',
-    )
-    .option(
-      '--logical-types',
-      'with --format json, read Avro decimals as numbers, and dates and times in ISO 8601',
-    )
-    .option(
-      '--key-separator <text>',
-      'split each line into key and value at this text; \\t is a tab',
-    )
-    .option('--null-marker <text>', 'treat this value as null (a tombstone)')
-    .option('--keep-cr', 'keep a carriage return at the end of a line')
     .option('--header <key=value>', 'add a header to every record (repeatable)', collect)
     .option('--partition <n>', 'write to this partition instead of partitioning by key')
     .addOption(
@@ -175,15 +164,12 @@ async function produce(
   checkLogicalTypes(options.format, options)
   const perSecond =
     options.rate === undefined ? undefined : parseInteger(options.rate, { what: '--rate', min: 1 })
-  if (options.acks === '0' && options.ackedLog !== undefined)
-    throw new CommandError(
-      'USAGE',
-      '--acked-log cannot be used with --acks 0, which has no acknowledgements.',
-    )
+  checkAcks(options)
   const { transactionalId } = options
-  if (options.acks !== 'all' && transactionalId !== undefined)
-    throw new CommandError('USAGE', '--transactional-id needs --acks all.')
   const input = new RecordInput(options)
+  const rows = rowFormats.includes(options.format)
+    ? new (await import('../../records/rows/row-input.ts')).RowInput(options)
+    : undefined
   const due = { ...deliveryTimeOf(options), ...deduplicationOf(options) }
   await checkInputs(files)
   shell.catchInterrupt()
@@ -205,30 +191,29 @@ async function produce(
     })
     let cachedRules: Promise<TopicRules> | undefined
     const rules = async (): Promise<TopicRules> => (cachedRules ??= rulesOf(client, name))
-    const run: ProduceRun = {
-      shell,
-      producer,
-      topic,
-      report,
-      input,
-      due,
-      ackedLog,
-      rules,
-      stop,
+    const run: ProduceRun = { shell, producer, topic, report, input, due, ackedLog, rules, stop }
+    const deps = { client, shell, topic: name, logicalTypes: options.logicalTypes }
+    await rows?.loadSchemas(deps)
+    const records =
+      rows === undefined
+        ? input.read(files, stop, await schemaLines(options.format, deps))
+        : input.readRows(files, stop, rows)
+    const sendTo = async (writer: Pick<Producer, 'send'>): Promise<Error | undefined> => {
+      using _progress = await showProgress({
+        shell,
+        report,
+        input,
+        files,
+        isLogged: rows !== undefined,
+      })
+      return await sendAndFlush({ ...run, producer: writer }, records, perSecond)
     }
-    const schemas = await schemaLines(options.format, {
-      client,
-      shell,
-      topic: name,
-      logicalTypes: options.logicalTypes,
-    })
-    const sendTo = async (writer: Pick<Producer, 'send'>): Promise<Error | undefined> =>
-      sendAndFlush({ ...run, producer: writer }, input.read(files, stop, schemas), perSecond)
     const failure = await (transactionalId === undefined
       ? sendTo(producer)
       : inTransaction({ client, producer }, run, sendTo))
     // Records that are still in flight after the timeout fail.
     await producer.close({ timeoutMs: closeTimeoutMs }).catch(() => undefined)
+    for (const warning of rows?.warnings ?? []) shell.note(warning)
     await printWarnings(run)
     if (failure !== undefined || report.sentCount > 0 || stop.aborted) return failure
     // No record was sent, so nothing has checked that the topic exists.
@@ -236,6 +221,17 @@ async function produce(
   })
   await ackedLog?.close()
   finish({ shell, report, ackedLog, failure })
+}
+
+function checkAcks(options: ProduceOptions): void {
+  if (options.acks === '0' && options.ackedLog !== undefined)
+    throw new CommandError(
+      'USAGE',
+      '--acked-log cannot be used with --acks 0, which has no acknowledgements.',
+    )
+  const { transactionalId } = options
+  if (options.acks !== 'all' && transactionalId !== undefined)
+    throw new CommandError('USAGE', '--transactional-id needs --acks all.')
 }
 
 /** Sends all records and waits for their acknowledgements. Returns the error that ended the input early, if any. */
@@ -284,9 +280,9 @@ async function sendAll(
   records: AsyncIterable<InputRecord>,
   perSecond: number | undefined,
 ): Promise<void> {
-  const { report, shell, stop } = run
+  const { report, stop } = run
   const startedAtMs = performance.now()
-  let count = 0
+  let [count, unawaitedBytes] = [0, 0]
   for await (const { number, record } of records) {
     if (stop.aborted) return
     if (record instanceof SluiceError) failRecord(run, number, record)
@@ -295,8 +291,13 @@ async function sendAll(
     else send(run, number, record)
     count += 1
     if (report.inFlightCount >= inFlightCountMax) await waitForInFlight(run, inFlightCountMax / 2)
+    if (!(record instanceof SluiceError))
+      unawaitedBytes += (record.key?.length ?? 0) + (record.value?.length ?? 0)
+    if (unawaitedBytes >= inFlightBytesMax) {
+      await waitForInFlight(run, 0)
+      unawaitedBytes = 0
+    }
     if (report.hasFatalError) return
-    if (count % 1000 === 0) shell.progress(report.line())
     if (perSecond === undefined) continue
     const aheadMs = (count / perSecond) * 1000 - (performance.now() - startedAtMs)
     if (aheadMs > 5) await pause(aheadMs, undefined, { signal: stop }).catch(() => undefined)
@@ -324,7 +325,7 @@ function failRecord({ report }: ProduceRun, number: number, problem: SluiceError
 
 /** This is checked here because a broker would reject the whole batch, including its valid records. */
 function missingKeyError({ topic }: ProduceRun): SluiceError {
-  const message = `the line has no key, but ${topic.name} is compacted: add a key with --key-separator`
+  const message = `the line has no key, but ${topic.name} is compacted: add a key with --key-separator or --key-field`
   return new SluiceError('INVALID_RECORD', message)
 }
 

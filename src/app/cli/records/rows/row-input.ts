@@ -1,0 +1,216 @@
+/** Converts CSV and JSON Lines into records. A row becomes the value, and its fields can give the key and the timestamp. */
+import { isUtf8 } from 'node:buffer'
+import { textOf, utf8 } from '../../../../base/bytes.ts'
+import { isWellFormed, loneSurrogateMessage } from '../../../../base/well-formed.ts'
+import {
+  isObject,
+  type Json,
+  type JsonObject,
+  parseJson,
+  printJson,
+} from '../../../../core/schema/json-value.ts'
+import { quoted, SchemaError } from '../../../../core/schema/limits.ts'
+import { SluiceError } from '../../../../engine/client/errors.ts'
+import { CommandError } from '../../../operations/failure.ts'
+import { parseInteger } from '../../../operations/integers.ts'
+import { type RecordToSend, whyNotJson } from '../../../operations/json-record.ts'
+import { unescaped } from '../../shell.ts'
+import { splitLines } from '../record-lines.ts'
+import { type SchemaLinesDeps } from '../schema-lines.ts'
+import { csvError, type CsvSettings } from './csv-layout.ts'
+import { openCsv } from './csv-reader.ts'
+import {
+  type CellType,
+  cellTypes,
+  fieldOf,
+  invalidRow,
+  plainTextOf,
+  timestampOf,
+  typedCell,
+} from './row-fields.ts'
+import { columnsOf, delimiterOf, type RowInputOptions } from './row-options.ts'
+import { type RowSchema, rowSchemaOf } from './row-schema.ts'
+
+interface LineRecord {
+  readonly line: number
+  readonly record: RecordToSend | SluiceError
+}
+
+/** Gives a field the type that a schema has for it. */
+type Typing = (name: string, field: Json, type: CellType | undefined) => Json
+
+const lineBytesMax = 16 * 1024 * 1024
+
+export class RowInput {
+  readonly warnings: string[] = []
+  readonly #options: RowInputOptions
+  readonly #csv: CsvSettings
+  readonly #types: ReadonlyMap<string, CellType>
+  #keySchema: RowSchema | undefined
+  #valueSchema: RowSchema | undefined
+
+  /** Throws for invalid options, before any input is read. */
+  constructor(options: RowInputOptions) {
+    const { type = [], skipLines = '0', keepCr = false } = options
+    if (options.timestampUnit !== undefined && options.timestampField === undefined)
+      throw new CommandError('USAGE', '--timestamp-unit needs --timestamp-field.')
+    this.#options = options
+    this.#types = new Map(type.map(parseType))
+    const skippedLineCount = parseInteger(skipLines, { what: '--skip-lines', min: 0 })
+    this.#csv = {
+      delimiter: delimiterOf(options),
+      columns: columnsOf(options),
+      skippedLineCount,
+      keepCr,
+    }
+  }
+
+  async loadSchemas(deps: Pick<SchemaLinesDeps, 'client' | 'topic'>): Promise<void> {
+    const { schemas, keyField, format, logicalTypes = format === 'csv' } = this.#options
+    if (schemas === false) return
+    this.#valueSchema = await rowSchemaOf({ ...deps, logicalTypes }, 'value')
+    if (keyField !== undefined)
+      this.#keySchema = await rowSchemaOf({ ...deps, logicalTypes }, 'key')
+  }
+
+  /** Takes one file in UTF-8. */
+  read(chunks: AsyncIterable<Uint8Array>, file: string): AsyncIterable<LineRecord> {
+    return this.#options.format === 'csv'
+      ? this.#readCsv(chunks, file)
+      : this.#readJsonLines(chunks)
+  }
+
+  async *#readCsv(chunks: AsyncIterable<Uint8Array>, file: string): AsyncGenerator<LineRecord> {
+    const { keyField = [], timestampField = [], decimalSeparator, nullMarker } = this.#options
+    const { names, headerLine, delimiter, warning, rows } = await openCsv(chunks, file, this.#csv)
+    const missing = [keyField, timestampField, ...this.#types.keys()]
+      .flat()
+      .find((name) => !names.includes(name))
+    if (missing !== undefined && names.length > 0)
+      throw csvError(
+        file,
+        Math.max(1, headerLine),
+        `there is no column ${quoted(missing)}, only ${names
+          .slice(0, 50)
+          .map((name) => quoted(name))
+          .join(', ')}`,
+      )
+    if (warning !== undefined) this.warnings.push(warning)
+    const point = decimalSeparator ?? (delimiter === ';' ? undefined : '.')
+    const marker = nullMarker === undefined ? undefined : unescaped(nullMarker)
+    const typed: Typing = (name, cell, type = 'string') =>
+      cell === marker
+        ? null
+        : typedCell(name, plainTextOf(cell), this.#types.get(name) ?? type, point)
+    for await (const { line, cells } of rows)
+      yield {
+        line,
+        record:
+          cells instanceof SluiceError
+            ? cells
+            : await this.#recordOfCells(cells, typed).catch(errorOfLine),
+      }
+  }
+
+  async *#readJsonLines(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<LineRecord> {
+    let line = 0
+    for await (const bytes of splitLines(chunks, { keepCr: false, bytesMax: lineBytesMax })) {
+      line += 1
+      const record = await this.#recordOfLine(bytes).catch(errorOfLine)
+      if (record !== undefined) yield { line, record }
+    }
+  }
+
+  async #recordOfCells(cells: JsonObject, typed: Typing): Promise<RecordToSend> {
+    const schema = this.#valueSchema
+    const row = new Map<string, Json>()
+    for (const [name, cell] of cells) {
+      const field = typed(name, cell, schema?.types.get(name))
+      if (field !== null || schema?.omitsNulls !== true) row.set(name, field)
+    }
+    return this.#recordOf(
+      cells,
+      typed,
+      schema === undefined ? utf8(printJson(row)) : await schema.encode(row),
+    )
+  }
+
+  /** Returns undefined for a blank line. */
+  async #recordOfLine(bytes: Uint8Array | undefined): Promise<RecordToSend | undefined> {
+    if (bytes === undefined) throw invalidRow(`the line has more than ${lineBytesMax} bytes`)
+    if (!isUtf8(bytes)) throw invalidRow('the line is not UTF-8: save the file as UTF-8')
+    const text = textOf(bytes).trim()
+    if (text === '') return undefined
+    const row = objectOf(text)
+    return this.#recordOf(
+      row,
+      (_, field) => field,
+      (await this.#valueSchema?.encode(row)) ?? utf8(text),
+    )
+  }
+
+  async #recordOf(row: JsonObject, typed: Typing, value: Uint8Array): Promise<RecordToSend> {
+    const { keyField, timestampField: time, timestampUnit } = this.#options
+    return {
+      key: keyField && (await this.#keyOf(keyField, row, typed)),
+      value,
+      ...(time !== undefined && {
+        timestampMs: timestampOf(
+          time,
+          required('timestamp', time, fieldOf(row, time)),
+          timestampUnit,
+        ),
+      }),
+    }
+  }
+
+  /** One field is the key itself, unless the key's schema has a field of that name. Several are an object. */
+  async #keyOf(names: readonly string[], row: JsonObject, typed: Typing): Promise<Uint8Array> {
+    const schema = this.#keySchema
+    const partOf = (name: string, declaredAs = name): Json => {
+      const type =
+        schema === undefined ? this.#valueSchema?.types.get(name) : schema.types.get(declaredAs)
+      return required('key', name, typed(name, required('key', name, fieldOf(row, name)), type))
+    }
+    const [first = ''] = names
+    const isScalar = names.length === 1 && schema?.types.has(first) !== true
+    const key = isScalar
+      ? partOf(first, 'value')
+      : new Map(names.map((name) => [name, partOf(name)]))
+    if (schema !== undefined) return schema.encode(key)
+    if (typeof key === 'string' && !isWellFormed(key))
+      throw invalidRow(`the key field ${first} ${loneSurrogateMessage}`)
+    return utf8(plainTextOf(key))
+  }
+}
+
+function parseType(text: string): readonly [string, CellType] {
+  const [, name, given] = /^(.+)=(.*)$/.exec(text) ?? []
+  const type = cellTypes.find((one) => one === given)
+  if (name !== undefined && type !== undefined) return [name, type]
+  throw new CommandError('USAGE', `--type takes COLUMN=${cellTypes.join('|')}, not '${text}'.`)
+}
+
+function objectOf(text: string): JsonObject {
+  let json: Json
+  try {
+    json = parseJson(text)
+  } catch (cause) {
+    if (!(cause instanceof SchemaError)) throw cause
+    throw invalidRow(`the line is not one JSON object: ${whyNotJson(text, cause)}`)
+  }
+  if (isObject(json)) return json
+  throw invalidRow(
+    'the line is not a JSON object: split an array with jq -c ".[]", or send other values with --format lines',
+  )
+}
+
+function required(role: string, name: string, field: Json | undefined): Json {
+  if (field !== undefined && field !== null && field !== '') return field
+  throw invalidRow(`the ${role} field ${name} is ${field === undefined ? 'missing' : 'empty'}`)
+}
+
+function errorOfLine(cause: unknown): SluiceError {
+  if (cause instanceof SluiceError && cause.code === 'INVALID_RECORD') return cause
+  throw cause
+}

@@ -1,0 +1,60 @@
+/** The latest schema of a topic's key or value subject, which gives CSV cells their types and encodes rows. */
+import { avroRows } from '../../../../core/iceberg/rows/avro-rows.ts'
+import { jsonRows } from '../../../../core/iceberg/rows/json-rows.ts'
+import { jsonText, type SourceType } from '../../../../core/iceberg/rows/record-reader.ts'
+import { type Json, printJson } from '../../../../core/schema/json-value.ts'
+import { schemaHeaderBytes } from '../../../../core/schema/wire-format.ts'
+import { protobufRows } from '../../../../edge/schema/protobuf-rows.ts'
+import { schemaCacheOf } from '../../../../engine/client/schemas/schema-cache.ts'
+import { CommandError } from '../../../operations/failure.ts'
+import { latestSchemaId } from '../../../operations/latest-schema.ts'
+import { ReadableRecords } from '../../../sdk/readable-records.ts'
+import { type SchemaLinesDeps } from '../schema-lines.ts'
+import { type CellType } from './row-fields.ts'
+
+export interface RowSchema {
+  /** By top-level field. A schema without fields has the one entry `value`. */
+  readonly types: ReadonlyMap<string, CellType>
+  /** JSON Schema's optional properties are absent rather than null. */
+  readonly omitsNulls: boolean
+  /** Rejects with `INVALID_RECORD`. */
+  readonly encode: (json: Json) => Promise<Uint8Array>
+}
+
+const formats = { AVRO: avroRows, JSON: jsonRows, PROTOBUF: protobufRows }
+const lookupTimeoutMs = 30_000
+/** The header of a record of the first Protobuf message. */
+const firstMessage = new Uint8Array(schemaHeaderBytes + 1)
+
+export async function rowSchemaOf(
+  { client, topic, logicalTypes }: Omit<SchemaLinesDeps, 'shell'>,
+  side: 'key' | 'value',
+): Promise<RowSchema | undefined> {
+  const schemaId = await latestSchemaId(client, topic, side)
+  if (schemaId === undefined) return undefined
+  const cluster = client.connection()
+  const cache = schemaCacheOf(cluster)
+  await cache.load(schemaId, { atMs: cluster.ports.clock.nowMs() + lookupTimeoutMs })
+  const writer = cache.get(schemaId)
+  if (typeof writer !== 'object')
+    throw new CommandError('FAILED', `The ${side} schema of ${topic} cannot be read: ${writer}`)
+  const {
+    schema: { type, text },
+    imports,
+  } = writer
+  const { fields } = formats[type]({ text, imports })(firstMessage)
+  const records = new ReadableRecords(client, { logicalTypes })
+  return {
+    types: new Map(fields.map((field) => [field.name, cellTypeOf(field.type)])),
+    omitsNulls: type === 'JSON',
+    encode: async (json) => records.write({ schemaId, json: printJson(json) }, side),
+  }
+}
+
+function cellTypeOf(type: SourceType): CellType {
+  if (type === jsonText || ['struct', 'list', 'map'].includes(type.kind)) return 'any'
+  if ('parsed' in type || ['date', 'timestamp', 'timestamptz'].includes(type.kind)) return 'text'
+  if (type.kind === 'int' || type.kind === 'long') return 'integer'
+  if (type.kind === 'boolean') return 'boolean'
+  return type.kind === 'string' || type.kind === 'binary' ? 'string' : 'number'
+}

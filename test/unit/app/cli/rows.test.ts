@@ -1,0 +1,169 @@
+/** Tests CSV and JSON Lines as the input of `sluice produce`, and as the output of `sluice consume`. */
+import { Readable } from 'node:stream'
+import { parse } from 'csv-parse/sync'
+import fc from 'fast-check'
+import { expect, test } from 'vitest'
+import { toUtf8 } from '../../../../src/app/cli/records/record-lines.ts'
+import { RowInput } from '../../../../src/app/cli/records/rows/row-input.ts'
+import {
+  type CsvOptions,
+  type RowInputOptions,
+} from '../../../../src/app/cli/records/rows/row-options.ts'
+import { csvPrinter } from '../../../../src/app/cli/records/rows/row-output.ts'
+
+type Options = Partial<RowInputOptions>
+
+/** Returns `KEY TIMESTAMP VALUE` or the error of each line. The chunks split every line ending and character. */
+async function read(file: string | Buffer, options: Options = {}): Promise<string[]> {
+  const chunks = Readable.from(Array.from(Buffer.from(file), (byte) => Buffer.of(byte)))
+  const seen: string[] = []
+  try {
+    for await (const { line, record } of new RowInput({ format: 'csv', ...options }).read(
+      toUtf8(chunks, 'f'),
+      'f',
+    ))
+      seen.push(
+        record instanceof Error
+          ? `line ${line}: ${record.message}`
+          : [
+              record.key && Buffer.from(record.key),
+              record.timestampMs,
+              Buffer.from(record.value ?? []),
+            ]
+              .filter((one) => one !== undefined)
+              .join(' '),
+      )
+  } catch (cause) {
+    seen.push((cause as Error).message)
+  }
+  return seen
+}
+
+const clean = `id,note\n${'007,"é ""a""\nb"\n8,\n'.repeat(12)}`
+
+test.each<[string, string | Buffer, Options?]>([
+  ['nothing special', clean],
+  ['a byte-order mark and semicolons', `\uFEFF${clean.replaceAll(',', ';')}`],
+  ['UTF-16 and tabs', Buffer.from(`\uFEFF${clean.replaceAll(',', '\t')}`, 'utf16le')],
+  ['CRLF', clean.replaceAll('\n', '\r\n')],
+  ['CR', clean.replaceAll('\n', '\r')],
+  ['empty rows', `${',\n'.repeat(30)}${clean.replaceAll('8,', '\n,\n8,')} \n`],
+  ['an empty column', clean.replaceAll(/^(id|007|8)/gm, ',$1')],
+  ['no last line break', clean.trimEnd()],
+  ['a sep= line', `sep=|\r\n${clean.replaceAll(',', '|')}`],
+  ['a skipped title', `5" disks\r\n\r\n${clean}`, { skipLines: '2' }],
+  ['no header', clean.slice(8), { columns: 'id,note' }],
+])('a CSV file with %s gives the same records', async (_, file, options) => {
+  const pair = [String.raw`{"id":"007","note":"é \"a\"\nb"}`, '{"id":"8","note":""}']
+  expect(await read(file, options)).toEqual(Array.from({ length: 12 }, () => pair).flat())
+})
+
+test.each<[string, RegExp, Options?]>([
+  ['Sales\na;b\n1;2', /^Line 1 .*--skip-lines 1/],
+  ['Sales\nMay\n\na,b\n1,2', /^Line 1 .*--skip-lines 3/],
+  ['Sales;;\n;;\na;b;c\n1;2;3', /^Line 1 .*--skip-lines 2/],
+  ['Sales, May\na;b\n1;2', /^Line 1 .*--skip-lines 1/],
+  ['Sales, May\na;b\n1,5;2\n2,5;3', /^Line 1 .*--skip-lines 1/],
+  ['"Sales, May"\n"a";"b"\n"1";"2"', /^Line 1 .*--skip-lines 1/],
+  ['a,a\n1,2', /^Line 1 .*two columns/],
+  [',a\n0,2', /^Line 1 .*column 1 has a value/],
+  ['a,b;c\n1,2;3', /^Line 1 .*--delimiter/],
+  ['a,b\n1,2', /^Line 1 .*no column "id"/, { keyField: ['id'] }],
+])('%j is rejected before its first record', async (file, message, options) => {
+  expect(await read(file, options)).toEqual([expect.stringMatching(message)])
+})
+
+test.each([
+  ['1,2,3', 'line 5: the row has 3 cells', 3],
+  ['1', 'line 5: the row has 1 cell', 3],
+  ['a,b', 'line 5: the row repeats', 3],
+  ['\u00E9,2', 'line 5: the line is not UTF-8', 3],
+  ['24" box,2', 'Line 5 of f: a cell has a quote', 2],
+  ['"1"1,2', 'Line 5 of f: a cell continues', 2],
+  ['"1,2', 'Line 5 of f: a quote is never closed', 2],
+])('the row %s is reported with its line', async (row, message, count) => {
+  const seen = await read(Buffer.from(`a,b\r\n"x\r\ny",0\r\n\r\n${row}\r\n3,4\r\n`, 'latin1'))
+  expect([seen[1], seen.length]).toEqual([expect.stringContaining(message), count])
+})
+
+test.each<[string, Options, string]>([
+  ['+009007199254740993', { type: ['a=integer'] }, '"a":9007199254740993,'],
+  ['1.000', { type: ['a=integer'] }, 'type integer'],
+  ['', { type: ['a=number'] }, '"a":null'],
+  ['3,50', { type: ['a=number'] }, '--decimal-separator'],
+  ['1.234', { type: ['a=number'] }, '--decimal-separator'],
+  ['3,50', { type: ['a=number'], decimalSeparator: ',' }, '"a":3.50,'],
+  ['TRUE', { type: ['a=boolean'] }, '"a":true'],
+  ['[1]', { type: ['a=json'] }, '"a":[1]'],
+  ['NULL', { nullMarker: 'NULL' }, '"a":null'],
+  ['7', { keyField: ['b', 'a'], type: ['a=integer'] }, '{"b":"x","a":7} '],
+  ['', { keyField: ['a'] }, 'the key field a is empty'],
+  ['2001-09-09 03:46:40.5+02', { timestampField: 'a' }, '1000000000500 '],
+  ['1000000000', { timestampField: 'a' }, '--timestamp-unit'],
+  ['1000000000.25', { timestampField: 'a', timestampUnit: 's' }, '1000000000250 '],
+  ['01/02/2024', { timestampField: 'a' }, 'neither ISO 8601'],
+  ['1965-01-01', { timestampField: 'a' }, 'years 1970'],
+])('the cell %j with %j gives %s', async (cell, options, text) => {
+  expect(await read(`a;b\n${cell};x`, options)).toEqual([expect.stringContaining(text)])
+})
+
+test.each(['1,tea\n2,cake', 'Sales, May\nid,item'])(
+  'a doubtful header causes a warning: %j',
+  async (file) => {
+    const input = new RowInput({ format: 'csv' })
+    await Readable.from(input.read(Readable.from([Buffer.from(file)]), 'f')).toArray()
+    expect(input.warnings).toEqual([expect.stringContaining('Line 1 of f was used as the header')])
+  },
+)
+
+test('a JSON line is the value unchanged, and its key keeps every digit', async () => {
+  const line = '{"user": {"id": 9007199254740993}, "n": 1.10}'
+  expect(
+    await read(`\uFEFF${line}\r\n\n{}\n[1]\n{`, { format: 'jsonl', keyField: ['user.id'] }),
+  ).toEqual([
+    `9007199254740993 ${line}`,
+    'line 3: the key field user.id is missing',
+    expect.stringContaining('line 4: the line is not a JSON object'),
+    expect.stringContaining('line 5: the line is not one JSON object'),
+  ])
+})
+
+function printed(values: readonly (string | undefined)[], options: CsvOptions = {}): string[][] {
+  const print = csvPrinter(options, () => undefined)
+  const lines = values.flatMap((value, offset) => {
+    const record = {
+      topic: 't',
+      partition: 0,
+      offset,
+      timestampMs: 0,
+      key: Buffer.from('=k'),
+      headers: [],
+    }
+    const line = print({ ...record, value: value === undefined ? value : Buffer.from(value) })
+    return line === undefined ? [] : Buffer.from(line).toString()
+  })
+  return parse(lines.join('\n'), { delimiter: options.delimiter ?? ',' })
+}
+
+test('no name or cell becomes a formula, and nothing else is changed', () => {
+  const text = fc.string({ unit: fc.constantFrom(...'=+-@\t\r\n ",;a'.split('')) })
+  fc.assert(
+    fc.property(text, fc.constantFrom(',', ';', '\t'), (cell, delimiter) => {
+      const safe = /^[\t\r\n]/.test(cell) || /^[=+@-]/.test(cell.trim()) ? `'${cell}` : cell
+      expect(printed([JSON.stringify({ n: -1.5, [cell]: cell })], { delimiter })).toEqual([
+        ['n', safe],
+        ['-1.5', safe],
+      ])
+    }),
+  )
+})
+
+test('a field that the header lacks is an error, unless the columns were chosen', () => {
+  const values = [undefined, '{"a":"-1+1"}', '{"b":{"c":2}}']
+  expect(() => printed(values)).toThrow('Offset 2 of t-0 has the field "b"')
+  expect(printed(values, { columns: '_kafka_key,_kafka_tombstone,a,b.c' }).slice(1)).toEqual([
+    ["'=k", 'true', '', ''],
+    ["'=k", 'false', "'-1+1", ''],
+    ["'=k", 'false', '', '2'],
+  ])
+})
