@@ -44,7 +44,6 @@ export const otherLimits: Readonly<Record<string, readonly string[]>> = {
     'engine/controller/heartbeat-manager.ts#incarnationCountMax',
     'engine/coordinator/past-events.ts#eventCountMax',
     'engine/storage/journal/journal-ring.ts#freeCountMax',
-    'engine/storage/log/extent-cache.ts#logCountMax',
     'engine/storage/log/prefetcher.ts#windowCountMax',
     'engine/storage/log/read-cache.ts#rangeCountMax',
     'engine/storage/log/tail.ts#freeChunksMax',

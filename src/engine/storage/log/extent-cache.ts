@@ -11,18 +11,20 @@ interface CachedExtents {
   readonly extents: readonly Extent[]
 }
 
-const logCountMax = 64
+/** About 3 MB. A consumer may read hundreds of logs in turn. */
+const cachedExtentsMax = 16_384
 
 export class ExtentCache {
-  /** Ordered by lookup time, oldest first. */
-  readonly #byLog = new Map<LogState, CachedExtents>()
+  /** By log ID, and ordered by lookup time, oldest first. */
+  readonly #byLog = new Map<number, CachedExtents>()
+  #extentCount = 0
 
   /**
    * Returns the cached extents, starting with the one that contains `from`. Returns none if the log's layout has
    * changed.
    */
   find(log: LogState, from: Offset): readonly Extent[] {
-    const cached = this.#byLog.get(log)
+    const cached = this.#byLog.get(log.logId)
     if (cached?.layout !== log.layout) return []
     const index = extentIndex(cached.extents, from)
     return index < 0 ? [] : cached.extents.slice(index)
@@ -30,14 +32,18 @@ export class ExtentCache {
 
   /** Caches extents together with the layout version at which they were looked up. */
   put(log: LogState, cached: CachedExtents): void {
-    this.#byLog.delete(log)
-    this.#byLog.set(log, cached)
-    const [oldest] = this.#byLog.keys()
-    if (this.#byLog.size > logCountMax && oldest !== undefined) this.#byLog.delete(oldest)
+    this.invalidate(log)
+    this.#byLog.set(log.logId, cached)
+    this.#extentCount += cached.extents.length
+    for (const logId of this.#byLog.keys()) {
+      if (this.#extentCount <= cachedExtentsMax) return
+      this.invalidate({ logId })
+    }
   }
 
   /** Forces the next read of the log to query the table. */
-  invalidate(log: LogState): void {
-    this.#byLog.delete(log)
+  invalidate({ logId }: Pick<LogState, 'logId'>): void {
+    this.#extentCount -= this.#byLog.get(logId)?.extents.length ?? 0
+    this.#byLog.delete(logId)
   }
 }

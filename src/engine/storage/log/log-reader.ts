@@ -18,7 +18,7 @@ import { extentBytesMax } from './placement.ts'
 import { Prefetcher } from './prefetcher.ts'
 import { ExtentCache } from './extent-cache.ts'
 import { ReadCache, type ReadRange } from './read-cache.ts'
-import { sliceRun, maxOffset, matchesRun, minOffset } from './run.ts'
+import { sliceRun, maxOffset, matchesRun, minOffset, bodiesAreValid } from './run.ts'
 import { type TableDeps } from '../table/segment-table.ts'
 
 /** Enough for several 1 MiB responses, even if the extents are small. */
@@ -93,8 +93,9 @@ export class LogReader {
     return ranges
   }
 
-  /** Performs one disk read, then fills the result up to `bytesMax` from the read cache. */
+  /** Performs one disk read, then fills the result up to `bytesMax` from the read cache and the tail. */
   async #fromDisk(log: LogState, query: LogQuery): Promise<LogRead> {
+    const { layout } = log
     const read = await this.#readOnce(log, query)
     const slices = [...read.slices]
     let { nextOffset, bytes } = read
@@ -108,7 +109,11 @@ export class LogReader {
       nextOffset = more.next
       bytes += more.slice.length
     }
-    return { slices, nextOffset, bytes }
+    const rest = { from: nextOffset, bytesMax: query.bytesMax - bytes }
+    const mayContinue = bytes > 0 && layout === log.layout && query.readsAhead === true
+    const newest = mayContinue ? log.tail.read(rest, readLimitOf(log, query), false) : undefined
+    if (newest === undefined) return { slices, nextOffset, bytes }
+    return { ...newest, slices: slices.concat(newest.slices), bytes: bytes + newest.bytes }
   }
 
   async #readOnce(log: LogState, query: LogQuery): Promise<LogRead> {
@@ -131,9 +136,10 @@ export class LogReader {
       const extents = await this.#extentsFor(log, { from, bytesMax })
       const spans = contiguousSpans(log, extents, { from, bytesMax })
       const [bytes, ...following] = await this.#readSpans(log, spans, { layout, verifiesBodies })
-      // Retention advanced the start past `from` during the read. The bytes are still valid, so return them.
+      // Retention advanced the start past `from` during the read. Return the bytes, unless erasure has reached them.
       const isStale = from < log.start
-      if (isStale && bytes !== undefined) return sliceRead(bytes, query, end)
+      if (isStale && bytes !== undefined && bodiesAreValid(bytes))
+        return sliceRead(bytes, query, end)
       if (layout !== log.layout || isStale) continue
       if (bytes !== undefined) {
         const read = sliceRead(bytes, query, end)
@@ -279,7 +285,8 @@ export class LogReader {
   /** Returns the extents starting at `from`: from the cache if it has enough, otherwise from one table seek. */
   async #extentsFor(log: LogState, { from, bytesMax }: LogQuery): Promise<readonly Extent[]> {
     const known = this.#extentCache.find(log, from)
-    if (lengthOf(known) >= Math.min(bytesMax, extentBytesMax)) return known
+    const isAll = known.at(-1)?.next === log.tableEnd
+    if (isAll || lengthOf(known) >= Math.min(bytesMax, extentBytesMax)) return known
     const { layout, tableEnd } = log
     const extents = await this.#extentsAt(log, from, extentsPerSeek)
     // Do not cache rows beyond that end. They await truncation, and other records will reuse their offsets.

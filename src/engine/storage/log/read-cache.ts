@@ -23,48 +23,66 @@ interface CachedRange extends ReadRange {
 
 /** Enough for eight readers of 1 MiB each. A single larger range is still cached. */
 const cachedBytesMax = 8_388_608
-/** Every read scans all ranges, and scanning thousands of small ones is slower than the disk. */
-const rangeCountMax = 64
+/** Every read scans the ranges of its log, and scanning thousands of small ones is slower than the disk. */
+const rangesPerLogMax = 64
+const rangeCountMax = 2048
 
 export class ReadCache {
   /** Least recently used first. */
-  readonly #ranges: CachedRange[] = []
+  readonly #ranges = new Set<CachedRange>()
+  readonly #byLog = new WeakMap<LogState, CachedRange[]>()
+  /** The number of ranges in each buffer. The ranges of a coalesced read keep its entire buffer alive. */
+  readonly #buffers = new Map<ArrayBufferLike, number>()
   #cachedBytes = 0
 
   /** Returns the cached range that contains `from`. */
   find(log: LogState, from: Offset): ReadRange | undefined {
-    const index = this.#ranges.findLastIndex(
-      (range) => range.log === log && range.first <= from && from < range.next,
-    )
-    const [found] = index < 0 ? [] : this.#ranges.splice(index, 1)
+    const found = this.#byLog.get(log)?.findLast(({ first, next }) => first <= from && from < next)
     if (found === undefined) return undefined
     if (found.layout === log.layout && found.damaged === log.damaged) {
-      this.#ranges.push(found)
+      this.#ranges.delete(found)
+      this.#ranges.add(found)
       return found
     }
-    this.#cachedBytes -= found.bytes.length
+    this.#evict(found)
     return undefined
   }
 
   /** True if a cached range ends at `from`, which indicates a sequential reader. */
   hasRangeEndingAt(log: LogState, from: Offset): boolean {
-    return this.#ranges.some((range) => range.log === log && range.next === from)
+    return this.#byLog.get(log)?.some(({ next }) => next === from) === true
   }
 
   /** Takes ownership of a range, and evicts the least recently used ranges if necessary. */
-  put(log: LogState, range: ReadRange): void {
+  put(log: LogState, { first, next, bytes }: ReadRange): void {
     const { layout, damaged } = log
-    this.#ranges.push({ ...range, log, layout, damaged })
-    this.#cachedBytes += range.bytes.length
-    while (this.#isOverLimit()) {
-      const { bytes } = present(this.#ranges.shift(), 'a range to drop')
-      this.#cachedBytes -= bytes.length
-      releaseSlice(bytes)
+    const range = { first, next, bytes, log, layout, damaged }
+    const ofLog = this.#byLog.get(log) ?? []
+    this.#byLog.set(log, ofLog)
+    ofLog.push(range)
+    this.#ranges.add(range)
+    const count = this.#buffers.get(bytes.buffer) ?? 0
+    this.#buffers.set(bytes.buffer, count + 1)
+    if (count === 0) this.#cachedBytes += bytes.buffer.byteLength
+    if (ofLog.length > rangesPerLogMax) this.#evict(present(ofLog[0], 'a range to drop'))
+    for (const oldest of this.#ranges) {
+      const fits = this.#ranges.size <= rangeCountMax && this.#cachedBytes <= cachedBytesMax
+      if (fits || oldest === range) return
+      this.#evict(oldest)
     }
   }
 
-  #isOverLimit(): boolean {
-    const { length } = this.#ranges
-    return length > rangeCountMax || (length > 1 && this.#cachedBytes > cachedBytesMax)
+  #evict(range: CachedRange): void {
+    const { buffer } = range.bytes
+    const ofLog = present(this.#byLog.get(range.log), 'the ranges of a log')
+    ofLog.splice(ofLog.indexOf(range), 1)
+    this.#ranges.delete(range)
+    const count = this.#buffers.get(buffer) ?? 0
+    if (count > 1) this.#buffers.set(buffer, count - 1)
+    else {
+      this.#buffers.delete(buffer)
+      this.#cachedBytes -= buffer.byteLength
+    }
+    releaseSlice(range.bytes)
   }
 }

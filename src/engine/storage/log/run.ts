@@ -136,10 +136,13 @@ export function batchesOf(bytes: Uint8Array): readonly Uint8Array[] {
 
 /** True if `bytes` match `run`, by the CRC of the headers and optionally by each batch's CRC. */
 export function matchesRun(bytes: Uint8Array, run: RunSummary, verifiesBodies: boolean): boolean {
-  const batches = parseBatches(bytes)
-  const found = summarize([batches], run.first)
-  if (found?.headersCrc !== run.headersCrc || found.next !== run.next) return false
-  return !verifiesBodies || areVerified(batches)
+  // Equal headers imply everything else in the summary, so they need not be decoded.
+  let headersCrc = 0
+  let at = 0
+  for (let length; (length = completeBatchBytes(bytes, at)) !== undefined; at += length)
+    headersCrc = portableCrc32c(bytes, headersCrc, at, at + batchHeaderBytes)
+  if (headersCrc !== run.headersCrc || at !== run.length || at !== bytes.length) return false
+  return !verifiesBodies || bodiesAreValid(bytes)
 }
 
 /** Returns the byte position of the batch that contains `target`, or the run's length if the run ends before it. */

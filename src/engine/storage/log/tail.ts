@@ -27,6 +27,8 @@ const chunkBytes = 256 * 1024
 /** A larger append is copied to a separate buffer instead of a chunk. */
 const chunkedBytesMax = chunkBytes / 8
 const freeChunksMax = 64
+/** A read copies this many consecutive small appends into one slice, which costs less than passing on a view of each. */
+const packing = { entriesMin: 8, entryBytesMax: 2048 } as const
 /** A view that covers at least this fraction of its buffer is kept. A smaller one is copied. */
 export const viewFractionMin = 1 / 8
 
@@ -157,7 +159,7 @@ export class LogTail {
   }
 
   /** Reads batches from memory. Returns undefined if the tail does not contain `query.from`. */
-  read(query: LogQuery, upTo: Offset): LogRead | undefined {
+  read(query: LogQuery, upTo: Offset, atLeastOne = true): LogRead | undefined {
     let index = this.#indexOf(query.from)
     if (index < 0) return undefined
     let slices: Uint8Array[] = []
@@ -166,8 +168,15 @@ export class LogTail {
     for (; index < this.#entries.length; index++) {
       const entry = this.#entries[index]
       if (entry === undefined) break
-      const limit = { upTo, bytesMax: query.bytesMax - bytes, atLeastOne: bytes === 0 }
-      const part = sliceEntry(entry, next, limit)
+      const limit = {
+        upTo,
+        bytesMax: query.bytesMax - bytes,
+        atLeastOne: atLeastOne && bytes === 0,
+      }
+      const mayPack = this.#entries.length - index >= packing.entriesMin && next <= entry.run.first
+      const packed = mayPack ? pack(this.#entries, index, limit) : undefined
+      if (packed !== undefined) index += packed.entryCount - 1
+      const part = packed ?? sliceEntry(entry, next, limit)
       if (part === undefined) break
       if (entry.chunk !== undefined) entry.chunk.isShared = true
       bytes += part.slice.length
@@ -330,6 +339,33 @@ function sliceEntry(entry: TailEntry, from: Offset, limit: SliceLimit): BatchSli
   const { bytes, run } = entry
   const fitsEntirely = from <= run.first && run.next <= limit.upTo && bytes.length <= limit.bytesMax
   return fitsEntirely ? { slice: bytes, next: run.next } : sliceRun(bytes, from, limit)
+}
+
+/** Copies the small entries from `index` on that are within the limits. Returns undefined if they are few. */
+function pack(
+  entries: readonly TailEntry[],
+  index: number,
+  { upTo, bytesMax }: SliceLimit,
+): (BatchSlice & { readonly entryCount: number }) | undefined {
+  let end = index
+  let length = 0
+  for (let run; (run = entries[end]?.run) !== undefined; end++) {
+    if (run.length > packing.entryBytesMax || run.next > upTo || length + run.length > bytesMax)
+      break
+    length += run.length
+  }
+  if (end - index < packing.entriesMin) return undefined
+  const slice = new Uint8Array(length)
+  for (let at = 0, each = index; each < end; each++) {
+    const bytes = entries[each]?.bytes ?? emptyBytes
+    slice.set(bytes, at)
+    at += bytes.length
+  }
+  return {
+    slice,
+    next: present(entries[end - 1], 'a packed entry').run.next,
+    entryCount: end - index,
+  }
 }
 
 /** Appends a new view of a slice, or extends the previous view if they are adjacent in the same buffer. */
