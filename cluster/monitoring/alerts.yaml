@@ -52,6 +52,14 @@ groups:
           summary: A partition leader lacks committed records that a follower has.
           action: Run sluice doctor for the partition, and choose the replica whose log continues.
           runbook_url: docs/operations/restore-disk-copy.md#a-replica-has-diverged
+      - alert: SluiceErasureOverdue
+        expr: max(sluice_erasure_overdue_bytes) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Deleted records are still on disk after log.erasure.delay.ms.
+          action: Run sluice doctor for the cause, fix it, and run sluice logdirs erase.
+          runbook_url: docs/operations/erasure.md#erasure-is-overdue
       - alert: SluiceDiskFull
         expr: min(sluice_log_directory_takes_records) < 1
         for: 1m

@@ -168,6 +168,7 @@ const cases: readonly Case[] = [
   ...healthCases('BackupUnusable', 'backups', 'empty', 5),
   ...healthCases('BackupUnusable', 'backups', 'corrupt', 5),
   ...healthCases('BackupPartial', 'backups', 'partial', 15),
+  ...gaugeCases('ErasureOverdue', 'sluice_erasure_overdue_bytes', { forMinutes: 5 }),
   ...healthCases('ReplicaDiverged', 'replication', 'diverged', 1),
   ...healthCases('RestoreUnfinished', 'restores', 'unfinished', 30),
   ...healthCases('MirrorPartial', 'mirrors', 'partial', 15),

@@ -97,6 +97,13 @@ export const storageEvents: LogEvents = {
     'The leader lacks committed records of this follower, although no unclean election took place. The follower keeps them, and does not replicate.',
     '[Choose the history that continues](../operations/restore-disk-copy.md#a-replica-has-diverged).',
   ),
+  'erasure-completed': info(
+    'An erasure pass has removed all records that were deleted before it began from the files of this broker.',
+  ),
+  'erasure-incomplete': warn(
+    'Deleted records may remain on disk after an erasure pass. The broker retries within ten minutes.',
+    'Fix the logged reason. See [Erasure is overdue](../operations/erasure.md#erasure-is-overdue).',
+  ),
   'checkpoint-file-failed': warn(
     'A replica or quorum checkpoint could not be read or written. After a restart, elections may wait for more replicas.',
     'Read `cause`, and check the disk with `sluice logdirs list`.',

@@ -143,7 +143,7 @@ export const commands: Readonly<Record<string, CommandEntry>> = {
     load: async () => import('./commands/migration/mirror.ts'),
   },
   logdirs: {
-    summary: 'List log directories and move replicas between them',
+    summary: 'List log directories, move replicas, erase deleted records',
     load: async () => import('./commands/cluster/logdirs.ts'),
   },
   backup: {

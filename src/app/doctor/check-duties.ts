@@ -72,6 +72,12 @@ const wordings: { readonly [D in Duty]: Readonly<Record<DutyCondition<D>, Wordin
         'If it is no longer running, repeat the same command to resume it: sluice backup restore --help',
       ],
     },
+    erasure: {
+      overdue: ({ duration }) => [
+        `Deleted records are still on disk, ${duration} after log.erasure.delay.ms has passed`,
+        'Fix the cause, and then run: sluice logdirs erase',
+      ],
+    },
     mirrors: {
       stopped: ({ topics }) => [
         `Mirroring of ${topics} has stopped and will not resume`,

@@ -270,6 +270,8 @@ const changesByApi: { readonly [A in MutatingApi]: ChangesOf<A> } = {
     succeeded(request.moves, response.moves).map(({ topic, partition, path }) =>
       onCluster('alter', `${topic}-${partition} to ${path}`),
     ),
+  'erase-deleted-records': ({ request, response }) =>
+    request.ticket === response.ticket ? [] : [onCluster('alter', 'erasure of deleted records')],
   'alter-reassignments': ({ request, response }) =>
     succeeded(request.partitions, response.partitions).map(({ topic, partition, replicas }) =>
       onCluster(

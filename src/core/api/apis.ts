@@ -30,7 +30,7 @@ import { fetch } from './fetch.ts'
 import { commitOffsets, deleteOffsets, fetchOffsets } from './group-offsets.ts'
 import { listOffsets } from './list-offsets.ts'
 import { describeHealth } from './health.ts'
-import { alterReplicaLogDirs, describeLogDirs } from './log-directories.ts'
+import { alterReplicaLogDirs, describeLogDirs, eraseDeletedRecords } from './log-directories.ts'
 import { metadata } from './metadata.ts'
 import {
   alterMirror,
@@ -159,6 +159,7 @@ export const apis = {
   'describe-health': describeHealth,
   'describe-clients': describeClients,
   'alter-replica-log-dirs': alterReplicaLogDirs,
+  'erase-deleted-records': eraseDeletedRecords,
   explain,
   'check-rights': checkRights,
   'backup-step': backupStep,

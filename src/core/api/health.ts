@@ -12,6 +12,7 @@ export const dutyConditions = {
   backups: ['missing', 'unknown', 'stale', 'failing', 'corrupt', 'empty', 'partial'],
   'object-store': ['failing', 'behind'],
   restores: ['unfinished'],
+  erasure: ['overdue'],
   mirrors: ['stopped', 'waiting', 'offline', 'behind', 'partial'],
   schedules: ['blocked', 'dead-lettered', 'skipped', 'offline', 'late'],
   queues: [

@@ -109,3 +109,11 @@ export const alterReplicaLogDirs = {
 }
 export type AlterReplicaLogDirsRequest = Value<typeof alterReplicaLogDirs.request>
 export type AlterReplicaLogDirsResponse = Value<typeof alterReplicaLogDirs.response>
+
+export const eraseDeletedRecords = {
+  /** Starts an erasure pass on the receiving broker. With the ticket of an earlier response, reports on that pass. */
+  request: shape({ ticket: optional(text) }),
+  /** `problems` says why deleted records may remain after the pass. */
+  response: shape({ ticket: text, isDone: flag, problems: list(text) }),
+}
+export type EraseDeletedRecordsResponse = Value<typeof eraseDeletedRecords.response>

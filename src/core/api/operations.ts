@@ -127,6 +127,7 @@ const operations = {
   'describe-clients': { service: 'Cluster', handledBy: 'any-broker', isRead: true },
   'describe-health': { service: 'Cluster', handledBy: 'any-broker', isRead: true },
   'alter-replica-log-dirs': { service: 'Cluster', handledBy: 'any-broker', isIdempotent: true },
+  'erase-deleted-records': { service: 'Cluster', handledBy: 'any-broker', isIdempotent: true },
   explain: { service: 'Cluster', handledBy: 'any-broker', isRead: true },
   'check-rights': { service: 'Cluster', handledBy: 'any-broker', isRead: true },
   'backup-step': { service: 'Cluster', handledBy: 'any-broker' },

@@ -145,6 +145,31 @@ export function* filterBatch(
   }
 }
 
+/** Removes the records below a log start offset. The header keeps its timestamps, so that replicas agree on them. */
+export function* dropRecordsBelow(
+  { batch, records }: InflatedBatch,
+  start: Offset,
+): Generator<undefined, FilterResult> {
+  const cursor = new RecordCursor().openInflated(batch, 0, records)
+  let droppedCount = 0
+  let from = 0
+  while (cursor.next() && cursor.offset < start) {
+    from = cursor.recordEnd
+    droppedCount += 1
+    if (droppedCount % yieldRecordCount === 0) yield
+  }
+  if (droppedCount === 0) return { type: 'whole' }
+  if (droppedCount === recordCount(batch, 0)) return { type: 'empty' }
+  return {
+    type: 'fewer',
+    records: records.subarray(from),
+    recordCount: recordCount(batch, 0) - droppedCount,
+    baseTimestampMs: baseTimestampMs(batch, 0),
+    maxTimestampMs: maxTimestampMs(batch, 0),
+    hasDeleteHorizon: deleteHorizonMs(batch, 0) !== undefined,
+  }
+}
+
 /** Whether the batch's header must be kept even if no record remains. */
 export function mustKeepHeader(batch: Uint8Array, ends: BatchEnds): boolean {
   const next = nextOffset(batch, 0)

@@ -29,6 +29,10 @@ export interface LevelSizes {
 
 type BytesLevel = Level<Uint8Array, Uint8Array>
 
+interface Compactable {
+  readonly compactRange: (from: Uint8Array, to: Uint8Array) => Promise<void>
+}
+
 const mib = 1024 * 1024
 /** With the default of 16 KiB, an iterator returns only one 64 KiB value per call. */
 const readAheadBytes = mib
@@ -167,6 +171,25 @@ class LevelStore implements KeyValueStore {
         }),
       close: async () => iterator.close(),
     }
+  }
+
+  /**
+   * LevelDB rewrites a file of its deepest level only if a file above overlaps it, so each round writes markers that span
+   * all keys. The first round may put the write buffer, with its deleted values, directly into that level.
+   */
+  async purge(): Promise<void> {
+    const [from, to] = [Uint8Array.of(0), Uint8Array.of(0xff)]
+    const level = this.#level as BytesLevel & Compactable // `level` omits what browsers lack
+    for (let round = 0; round < 2; round++) {
+      await this.batch(
+        [from, to].map((key) => ({ type: 'delete', key })),
+        { sync: true },
+      )
+      await withStorageFault(`compact ${this.#path}`, async () => level.compactRange(from, to))
+    }
+    // A failed compaction is reported only by the next write.
+    await this.batch([{ type: 'delete', key: from }], { sync: true })
+    await withStorageFault(`sync ${this.#path}`, async () => syncDirectory(this.#path))
   }
 
   async close(): Promise<void> {

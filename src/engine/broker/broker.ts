@@ -44,6 +44,8 @@ import { createMirrors, createTierTasks } from './wiring.ts'
 import { isJobFinished } from './share/job-finished.ts'
 import { PeerMetadata } from './health/peer-metadata.ts'
 import { HealthReporter } from './health/health-reporter.ts'
+import { ErasureManager } from './erasure-manager.ts'
+import { type ErasureState } from '../../core/health/erasure-health.ts'
 
 /** The broker's status, for operators. */
 export interface BrokerStatus {
@@ -114,7 +116,7 @@ export class Broker {
       missingTopics: new MissingTopicLog(ports),
       peerMetadata: new PeerMetadata(deps),
     }
-    this.#deps = { ...deps, ...services, ...lookups, tables: createTables(deps) }
+    this.#deps = { ...deps, ...services, ...lookups, ...createUpkeep(deps, services) }
     deps.peerConnections.setLocalHandler(this.handle.bind(this))
     const connection = deps.heartbeatConnection
     this.#lifecycle = new BrokerLifecycle({ ...options, ...deps, connection })
@@ -137,7 +139,8 @@ export class Broker {
     background.spawn('health-reports', async (signal) => health.run(signal))
     background.spawn('lag-check', async (signal) => this.#checkLag(signal))
     background.spawn('producers', async (signal) => maintenance.run(signal))
-    background.spawn('compaction', async (signal) => this.#createLogCleaner().run(signal))
+    background.spawn('compaction', async (signal) => this.#deps.cleaner.run(signal))
+    background.spawn('erasure', async (signal) => this.#deps.erasure.run(signal))
     background.spawn('log-upkeep', async (signal) => this.#runRetention(signal))
     background.spawn('strays', async (signal) => this.#removeStrays(signal))
     background.spawn('log-moves', async (signal) => this.#moveLogs(signal))
@@ -276,6 +279,10 @@ export class Broker {
     return this.#lifecycle.pendingReason()
   }
 
+  erasureState(): ErasureState {
+    return this.#deps.erasure.state()
+  }
+
   /** Requests a controlled shutdown. Returns false if leadership was not moved within `timeoutMs`. */
   async shutdown(timeoutMs: number): Promise<boolean> {
     return this.#lifecycle.shutdown(timeoutMs)
@@ -313,21 +320,6 @@ export class Broker {
     const { registrationState, moves } = this.#deps
     if (await registrationState.changed.until(() => registrationState.isServing(), { signal }))
       await moves.run(signal)
-  }
-
-  #createLogCleaner(): LogCleaner {
-    const { ports } = this.#options
-    const { time, nodeConfig, metadata, partitions, moves } = this.#deps
-    return new LogCleaner({
-      ports,
-      time,
-      nodeConfig,
-      layers: () => metadata.current(),
-      hosted: () => partitions.all(),
-      isMoving: ({ key }) => moves.isMoving(key),
-      limitRemoval: (hosted, limit) => this.#deps.tableHolds.limit(hosted, limit),
-      isPaused: (hosted) => this.#deps.backups.participant.pausesCompaction(hosted),
-    })
   }
 
   /**
@@ -402,6 +394,25 @@ export class Broker {
     await replicas.removeStrays(this.#options.settings['file.delete.delay.ms'], signal)
     if (!signal.aborted) await this.#deps.schedules.removeStrays(this.#options.directories.paths())
   }
+}
+
+function createUpkeep(
+  deps: BrokerDeps,
+  { backups, shares }: Pick<HandlerDeps, 'backups' | 'shares'>,
+): Pick<HandlerDeps, 'tables' | 'cleaner' | 'erasure'> {
+  const { ports, time, nodeConfig, metadata, partitions, moves, tableHolds } = deps
+  const cleaner = new LogCleaner({
+    ports,
+    time,
+    nodeConfig,
+    layers: () => metadata.current(),
+    hosted: () => partitions.all(),
+    isMoving: ({ key }) => moves.isMoving(key),
+    limitRemoval: (hosted, limit) => tableHolds.limit(hosted, limit),
+    isPaused: (hosted) => backups.participant.pausesCompaction(hosted),
+  })
+  const sweepJobs = async (): Promise<void> => shares.coordinator.sweepJobs()
+  return { tables: createTables(deps), cleaner, erasure: new ErasureManager({ ...deps, cleaner, sweepJobs }) }
 }
 
 function coordinate<M extends StateMachine<R>, R>(

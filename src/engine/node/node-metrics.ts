@@ -12,6 +12,7 @@ import { type Quorum } from '../quorum/raft-driver.ts'
 import { type TakenSnapshot } from '../quorum/snapshot-generator.ts'
 import { type Metric, metric, type Sample } from '../ports/telemetry.ts'
 import { replicaMetrics } from './replica-metrics.ts'
+import { overdueBytesOf } from '../../core/health/erasure-health.ts'
 
 /** Metrics of the active controller. Other nodes report only that they are not active. */
 export function controllerMetrics(image: MetadataImage, isActive: boolean): readonly Metric[] {
@@ -175,6 +176,9 @@ async function diskMetrics(broker: Broker, image: MetadataImage): Promise<readon
   const { directories } = outcome.value
   const disks = directories.flatMap(({ path, disk }) => (disk === undefined ? [] : { path, disk }))
   return [
+    metric('sluice_erasure_overdue_bytes', [
+      { labels: {}, value: overdueBytesOf(broker.erasureState()) },
+    ]),
     metric(
       'sluice_log_directory_takes_records',
       directories.map(({ path, state }) => ({

@@ -11,7 +11,12 @@ import {
   type NodeConfigContext,
 } from '../../core/config/effective-config.ts'
 import { isCompacted } from '../../core/config/settings/topic-settings.ts'
-import { planCompaction, type CompactionPlan } from '../../core/replica/compaction-plan.ts'
+import {
+  planCompaction,
+  type CompactionPlan,
+  type CompactionRules,
+  type PlannedSegment,
+} from '../../core/replica/compaction-plan.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { type Ports } from '../ports/ports.ts'
 import { longTermOf } from '../runtime/skipped-time.ts'
@@ -21,6 +26,7 @@ import { Throttle } from '../runtime/throttle.ts'
 import { type ParentDirectory, type PartitionLog } from '../storage/partition-log.ts'
 import { type HostedPartition, logPolicy } from './hosted-partition.ts'
 import { type LimitRemoval } from './log-retention.ts'
+import { type ErasureProblem } from '../../core/health/erasure-health.ts'
 
 export interface LogCleanerDeps {
   readonly ports: Pick<Ports, 'clock' | 'telemetry' | 'compressor' | 'entropy'>
@@ -35,6 +41,15 @@ export interface LogCleanerDeps {
   readonly isPaused?: (hosted: HostedPartition) => boolean
   readonly limitRemoval?: LimitRemoval
 }
+
+/**
+ * When `compactNow` compacts a log: if it has uncompacted records older than `max.compaction.lag.ms`, if it has any, or
+ * always, which also removes expired tombstones.
+ */
+export type CompactionScope = 'overdue' | 'dirty' | 'all'
+
+/** How long `compactNow` waits in total for logs that cannot be compacted yet. */
+const retries = { count: 100, pauseMs: 100 } as const
 
 interface DueCompaction {
   readonly hosted: HostedPartition
@@ -86,6 +101,85 @@ export class LogCleaner {
     }
   }
 
+  /** Compacts logs including their active segments, but within `min.compaction.lag.ms`. Returns why some were not. */
+  async compactNow(
+    scopeOf: (hosted: HostedPartition) => CompactionScope,
+    signal: AbortSignal,
+  ): Promise<readonly ErasureProblem[]> {
+    const problems: ErasureProblem[] = []
+    const budget = { left: retries.count }
+    for (const hosted of [...this.#deps.hosted()]) {
+      if (signal.aborted || !this.#isInScope(hosted, scopeOf(hosted))) continue
+      const reason = await this.#compactToEnd(hosted, budget, signal).catch((cause: unknown) => {
+        if (cause instanceof StorageFault) return cause.message
+        throw cause
+      })
+      const { topicName: topic, partition } = hosted
+      if (reason !== undefined)
+        problems.push({ topic, message: `${topic}-${partition} is not compacted: ${reason}` })
+    }
+    return problems
+  }
+
+  #isInScope(hosted: HostedPartition, scope: CompactionScope): boolean {
+    if (!isCompacted(hosted.config()) || hosted.isDropped()) return false
+    const segments = hosted.log.segments().map((segment) => ({ ...segment, isActive: false }))
+    if (scope === 'all') return segments.length > 0
+    return this.#planToEnd(hosted, segments, scope === 'dirty' ? 0 : Infinity) !== undefined
+  }
+
+  #planToEnd(
+    hosted: HostedPartition,
+    segments: readonly PlannedSegment[],
+    minDirtyRatio: number,
+  ): CompactionPlan | undefined {
+    return planCompaction(segments, {
+      ...this.#rulesOf(hosted),
+      highWatermark: hosted.log.endOffset(),
+      minDirtyRatio,
+    })
+  }
+
+  async #compactToEnd(
+    hosted: HostedPartition,
+    budget: { left: number },
+    signal: AbortSignal,
+  ): Promise<string | undefined> {
+    const { log } = hosted
+    const upTo = this.#planToEnd(hosted, await log.roll(), 0)?.upTo ?? log.cleanedTo()
+    while (!signal.aborted && !hosted.isDropped() && isCompacted(hosted.config())) {
+      while (hosted.compaction !== undefined) await hosted.compaction
+      const isReady = this.#mayCompact(hosted) && this.#rulesOf(hosted).highWatermark >= upTo
+      if (isReady) {
+        const plan = { from: log.cleanedTo(), upTo, dirtyRatio: 1 }
+        const hasAdvanced = await this.#compactAlone({ hosted, plan }, log.directory(), signal)
+        if (log.cleanedTo() >= upTo) break
+        if (this.#corrupt.get(hosted) === upTo) return 'it has a corrupt range'
+        await log.roll() // The merged segment may be the last one.
+        if (hasAdvanced) continue
+      }
+      if (--budget.left < 0)
+        return isReady
+          ? 'it lacks disk space, or keeps changing'
+          : 'it waits for replication, an open transaction, a restore point or its Iceberg table'
+      await sleep(this.#deps.ports.clock, retries.pauseMs, signal)
+    }
+    return undefined
+  }
+
+  async #compactAlone(
+    due: DueCompaction,
+    directory: ParentDirectory,
+    signal: AbortSignal,
+  ): Promise<boolean> {
+    const { hosted } = due
+    const compaction = this.#compact(due, directory, signal)
+    hosted.compaction = compaction
+    const hasAdvanced = await compaction
+    hosted.compaction = undefined
+    return hasAdvanced
+  }
+
   /**
    * An idle log's latest records are in the journal, which is not compacted. A checkpoint lets an old active segment
    * roll.
@@ -107,10 +201,7 @@ export class LogCleaner {
         // Plan again, because the log may have changed while earlier ones were compacted.
         const current = this.#dueOf(hosted, directory)
         if (current === undefined) continue
-        const compaction = this.#compact(current, directory, signal)
-        hosted.compaction = compaction
-        if (!(await compaction)) failed.add(hosted)
-        hosted.compaction = undefined
+        if (!(await this.#compactAlone(current, directory, signal))) failed.add(hosted)
       }
   }
 
@@ -133,21 +224,30 @@ export class LogCleaner {
   }
 
   #planOf(hosted: HostedPartition): CompactionPlan | undefined {
+    return this.#mayCompact(hosted)
+      ? planCompaction(hosted.log.segments(), this.#rulesOf(hosted))
+      : undefined
+  }
+
+  #mayCompact(hosted: HostedPartition): boolean {
+    if (!isCompacted(hosted.config()) || hosted.isDropped() || !hosted.producers.isCurrent())
+      return false
+    return hosted.compaction === undefined && this.#deps.isPaused?.(hosted) !== true
+  }
+
+  #rulesOf(hosted: HostedPartition): CompactionRules {
     const config = hosted.config()
-    if (!isCompacted(config) || hosted.isDropped() || !hosted.producers.isCurrent())
-      return undefined
-    if (this.#deps.isPaused?.(hosted) === true) return undefined
     const { log } = hosted
     const maxLagMs = config['max.compaction.lag.ms']
     const decided = hosted.lastDecidedOffset()
-    return planCompaction(log.segments(), {
+    return {
       cleanedTo: log.cleanedTo(),
       highWatermark: this.#deps.limitRemoval?.(hosted, decided) ?? decided,
       ageOf: this.#agesOf(hosted),
       minLagMs: config['min.compaction.lag.ms'],
       maxLagMs: maxLagMs < 0 ? Infinity : maxLagMs,
       minDirtyRatio: config['min.cleanable.dirty.ratio'],
-    })
+    }
   }
 
   async #compact(

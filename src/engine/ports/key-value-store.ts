@@ -48,6 +48,11 @@ export interface KeyValueStore {
   /** Returns the first `countMax` entries of a range. */
   readonly scan: (range: KeyRange, countMax: number) => Promise<readonly KeyValueEntry[]>
   readonly cursor: (range: KeyRange) => KeyValueCursor
+  /**
+   * Rewrites the store's files without the values that were deleted or replaced. Every key must sort after the single
+   * byte 0 and before 0xff. Absent if the store keeps no such values.
+   */
+  readonly purge?: () => Promise<void>
   /** Waits for the operations in flight, then closes the store and its cursors. A second call does nothing. */
   readonly close: () => Promise<void>
 }

@@ -230,6 +230,9 @@ export const metricCatalog = {
     '1 if the log directory accepts produce requests, 0 if it is offline or its disk is full.',
     'directory',
   ),
+  sluice_erasure_overdue_bytes: gauge(
+    'Estimated bytes of deleted records on disk, if no erasure pass has completed within log.erasure.delay.ms, and otherwise 0.',
+  ),
   sluice_log_directory_free_bytes: gauge(
     'Free space on the disk of the log directory, in bytes.',
     'directory',

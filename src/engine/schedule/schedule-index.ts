@@ -85,6 +85,7 @@ export class ScheduleIndex {
   readonly #delivering = new Map<Offset, StoredEntry & { readonly header: EntryHeader }>()
   #position: Position = { end: offset(0), epoch: undefined }
   #writeCount = 0
+  #purgedCount = 0
   #synced = { end: offset(0), atMs: -Infinity }
   #sinceYield = { rowCount: 0, bytes: 0 }
 
@@ -123,6 +124,13 @@ export class ScheduleIndex {
   /** Returns the offset up to which the index would survive a power loss. */
   syncedEnd(): Offset {
     return this.#synced.end
+  }
+
+  /** Erases the values of delivered and cancelled entries from the index's files. */
+  async purge(): Promise<void> {
+    const writeCount = this.#writeCount
+    if (writeCount !== this.#purgedCount) await this.#store.purge?.()
+    this.#purgedCount = writeCount
   }
 
   async close(): Promise<void> {

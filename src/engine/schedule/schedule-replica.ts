@@ -105,6 +105,15 @@ export class ScheduleReplica {
     await this.#progressed.until(isDone, { timeout, signal: this.#deps.background.signal })
   }
 
+  /** Purges the index once it has replayed the committed records. Returns false if that was not possible. */
+  async purgeIndex(): Promise<boolean> {
+    const end = this.log.highWatermark()
+    const isReplayed = (): boolean => (this.#index?.position().end ?? -1) >= end
+    await this.until(isReplayed, followerIdleMs)
+    if (!isReplayed()) return this.log.isDropped()
+    return (await this.#index?.purge().then(() => true, ignoreFault)) === true
+  }
+
   /** Follows the log until `signal` aborts or the replica is removed from this broker. */
   async run(signal: AbortSignal): Promise<void> {
     const { entropy, telemetry } = this.#deps.ports

@@ -260,6 +260,17 @@ export class ScheduledRecordManager {
     return decided.ok ? decided.value : decided
   }
 
+  /** Erases delivered and cancelled records from all indexes. Returns why some may remain. */
+  async purgeIndexes(): Promise<readonly string[]> {
+    const problems: string[] = []
+    for (const [partition, replica] of [...this.#replicas])
+      if (!(await replica.purgeIndex()))
+        problems.push(
+          `the index of ${scheduledTopic}-${partition} is behind its log or is being rebuilt`,
+        )
+    return problems
+  }
+
   /** Deletes the indexes of partitions that moved out of these log directories while the broker was down. */
   async removeStrays(directories: readonly string[]): Promise<void> {
     const { metadata, ports } = this.#deps

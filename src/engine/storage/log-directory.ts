@@ -29,6 +29,7 @@ import { PartitionLog, type DirectoryState } from './partition-log.ts'
 import { recover, type Recovered } from './recovery/recovery.ts'
 import { type Losses } from './recovery/replay.ts'
 import { type LogRole, type LogRow, type ScrubCursor, type UncleanReason } from './table/rows.ts'
+import { type DirectoryEraser } from './erasure/directory-eraser.ts'
 
 const reopenPauseMs = 1000
 /** Maximum time that reads wait for a directory that is being reopened. */
@@ -146,25 +147,21 @@ export class LogDirectory {
 
   /** Returns the scrubber's position in its current pass, or undefined if it is disabled or has not started. */
   scrubCursor(): ScrubCursor | undefined {
-    return this.#incarnation.scrubCursor()
+    return this.#incarnation.scrubber.cursor()
   }
 
   /** Returns the scrubber's progress for operators, as a fraction of the current number of extents. */
   scrubProgress(): ScrubProgress | undefined {
-    const cursor = this.#incarnation.scrubCursor()
-    if (cursor === undefined) return undefined
-    const { extentCount, startedAtMs, damagedCount, lastEndedAtMs, lastDamagedCount } = cursor
-    const states = this.copies().map(({ state }) => state)
-    const allCount = states.reduce((sum, { table }) => sum + table.extentCount, 0)
-    // Ordinary reads also detect corruption, not only the scrubber.
-    const knownCount = states.reduce((sum, { damaged }) => sum + damaged.length, 0)
-    return {
-      startedAtMs,
-      damagedCount: Math.max(damagedCount, knownCount),
-      lastDamagedCount,
-      ...(lastEndedAtMs !== undefined && { lastEndedAtMs }),
-      share: allCount === 0 ? 1 : Math.min(1, extentCount / allCount),
-    }
+    return this.#incarnation.scrubber.progress()
+  }
+
+  eraser(): DirectoryEraser {
+    return this.#incarnation.eraser
+  }
+
+  /** True if segment files without rows exist. See `removeStrays`. */
+  hasStrays(): boolean {
+    return this.#strayFiles.length > 0
   }
 
   /** Returns all served logs, in no particular order. */

@@ -202,6 +202,13 @@ export class PartitionLog {
     this.#log.deps.checkpointer.checkpointSoon(this.#log.state)
   }
 
+  /** Ends the active segment without waiting for an append, so that it can be compacted. Returns the sealed segments. */
+  async roll(): Promise<readonly SegmentView[]> {
+    const log = this.#log
+    await log.checkpoint('roll')
+    return log.state.table.sealedSegments().map((segment) => ({ ...segment, isActive: false }))
+  }
+
   /** Removes all records at or after `offset`, including the entire batch that contains it. Resolves when durable. */
   async truncateTo(offset: Offset): Promise<void> {
     return this.#log.truncateTo(offset)

@@ -23,8 +23,12 @@ export interface StorageSettings {
   readonly ownFileBytesMin: number
   /** Whether large writes of rarely read logs are padded to whole pages, and bypass the page cache. */
   readonly usesDirectIo: boolean
-  /** A log is checkpointed once the journal holds this many of its bytes. */
+  /** A log is not checkpointed until the journal holds this many of its bytes, unless a journal file must be reused. */
   readonly checkpointBytes: number
+  /** The size that a disk read should have. Checkpoints wait for it, and smaller extents are defragmented. 0 disables both. */
+  readonly extentBytesMin: number
+  /** The logs that keep a journal file in use are checkpointed once this many newer ones exist. */
+  readonly journalKeptCount: number
   /** A round of checkpoints, whose logs share their fsyncs, starts when they hold this many times `checkpointBytes`. */
   readonly checkpointRoundFactor: number
   /**
@@ -73,11 +77,13 @@ export function dataStorageSettings(
     journalBytes: 32 * mib,
     journalFirstBytes: mib,
     journalCountMax: 16,
-    directBytesMin: 32 * kib,
+    directBytesMin: settings['log.journal.bypass.bytes'],
     directSyncBytesMin: 256 * kib,
     ownFileBytesMin: 256 * kib,
     usesDirectIo: settings['log.direct.io.enable'],
     checkpointBytes: 64 * kib,
+    extentBytesMin: 256 * kib,
+    journalKeptCount: 3,
     checkpointRoundFactor: 48,
     checkpointLingerMs: 1000,
     tableLingerMs: 250,
@@ -108,6 +114,8 @@ export function metadataStorageSettings(settings: Settings): StorageSettings {
   return {
     ...dataStorageSettings(settings),
     journalBytes: 4 * mib,
+    extentBytesMin: 0,
+    journalKeptCount: 2,
     journalFirstBytes: mib / 4,
     uncheckpointedBytesMax: 16 * mib,
     tailCacheBytes: 4 * mib,

@@ -40,9 +40,10 @@ export class CompactedLog {
   }
 
   /** Compacts all eligible segments. From then on, the log is never truncated below their end. */
-  async compact(log: PartitionLog, clock: Clock): Promise<void> {
+  async compact(log: PartitionLog, clock: Clock, rolls = false): Promise<void> {
+    const segments = rolls ? await log.roll() : log.segments()
     const durable = log.durableOffset()
-    const sealed = log.segments().filter(({ isActive, next }) => !isActive && next <= durable)
+    const sealed = segments.filter(({ isActive, next }) => !isActive && next <= durable)
     const upTo = sealed.at(-1)?.next ?? offset(0)
     this.compactedTo = Math.max(this.compactedTo, upTo)
     this.#onCompact(this.compactedTo)

@@ -17,6 +17,7 @@ import { readRecovered, LogModel } from './log-model.ts'
 import { checkSharedRows } from './shared-rows.ts'
 import { StorageActor } from './storage-actor.ts'
 import { drawSettings, partition, StorageFixture, topicOf } from './storage-fixture.ts'
+import { checkErasure } from './erasure-checks.ts'
 
 const roundCount = 7
 /** Long enough for a directory to reopen in place. */
@@ -93,6 +94,12 @@ class StorageRun {
     }
     this.#fixture.machine.disk.faults.clear()
     // Whatever is only in the page cache must show in the last comparison.
+    this.#end('power')
+    const directory = await this.#openAndClassify()
+    await this.#compare(directory)
+    if (this.#violations.length > 0) return
+    const problem = await checkErasure(this.#fixture, directory)
+    if (problem !== undefined) this.#report(problem)
     this.#end('power')
     await this.#compare(await this.#openAndClassify())
   }

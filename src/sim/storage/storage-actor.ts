@@ -15,11 +15,14 @@ import { drawKeyedBatch, firstMismatch, recordsFrom } from './compacted-log.ts'
 import { checkTimestamps } from './log-query-checks.ts'
 import { producersAfter, type LogModel } from './log-model.ts'
 import { createBatch, createLog, partition, topicOf } from './storage-fixture.ts'
+import { eraseWholeBatches } from './erasure-checks.ts'
 
 /** Fraction of steps in which an actor compacts, if its log is compacted. */
 const compactShare = 0.06
 /** Fraction of reads that look up a timestamp. */
 const seekShare = 0.1
+/** Fraction of steps in which an actor starts an erasure pass, which runs beside its next steps. */
+const eraseShare = 0.1
 
 /** The parts of a model that an actor uses. */
 export type ActorModel = Pick<
@@ -68,6 +71,9 @@ export class StorageActor {
   readonly #auxiliaryRandom: Random
   /** Random stream that decides which appends bypass the page cache. Undefined if none do. */
   readonly #cacheRandom: Random | undefined
+  /** Undefined if this actor starts no erasure passes. */
+  readonly #erasureRandom: Random | undefined
+  #erasing: Promise<void> | undefined
   #epoch = 0
   #tag = 0
   #wasTruncated = false
@@ -77,6 +83,8 @@ export class StorageActor {
     this.#deps = deps
     this.#keyedRandom = deps.random.fork('keyed')
     this.#auxiliaryRandom = deps.random.fork('beside')
+    const erasureRandom = deps.random.fork('erasure')
+    this.#erasureRandom = erasureRandom.chance(0.2) ? erasureRandom : undefined
     const cacheRandom = deps.random.fork('cache')
     this.#cacheRandom = cacheRandom.chance(0.4) ? cacheRandom : undefined
   }
@@ -116,6 +124,8 @@ export class StorageActor {
       await this.#compact(log)
       return log
     }
+    if (!isMetadata && this.#erasureRandom?.chance(eraseShare) === true)
+      this.#erasing ??= this.#erase()
     const draw = random.next()
     if (draw < 0.6) await this.#append(log)
     else if (draw < 0.83) await (this.#shouldSeek() ? this.#seek(log) : this.#read(log))
@@ -127,6 +137,16 @@ export class StorageActor {
     else if (draw < 0.99) await this.#toggleFlushMode(log)
     else return this.#drop(log)
     return log
+  }
+
+  async #erase(): Promise<void> {
+    const { directory, count, onViolation } = this.#deps
+    try {
+      count((await eraseWholeBatches(directory)).length === 0 ? 'erasures' : 'erasures interrupted')
+    } catch (cause) {
+      onViolation(`erasure: ${cause instanceof Error ? (cause.stack ?? '') : String(cause)}`)
+    }
+    this.#erasing = undefined
   }
 
   /** Runs a few concurrent appends of mixed sizes. */
@@ -289,12 +309,14 @@ export class StorageActor {
     const { model, count, clock } = this.#deps
     if (model.compacted === undefined || clock === undefined) return
     const before = log.segments()
-    const compacted = model.compacted.compact(log, clock).catch((cause: unknown) => {
-      // A truncation or an advance of the log start may delete segments while compaction is reading them.
-      if (!this.#wasTruncated || !(cause instanceof StorageFault) || cause.code !== 'closed')
-        throw cause
-      count('compactions aborted')
-    })
+    const compacted = model.compacted
+      .compact(log, clock, this.#erasureRandom?.chance(0.5) === true)
+      .catch((cause: unknown) => {
+        // A truncation or an advance of the log start may delete segments while compaction is reading them.
+        if (!this.#wasTruncated || !(cause instanceof StorageFault) || cause.code !== 'closed')
+          throw cause
+        count('compactions aborted')
+      })
     const work = [compacted]
     if (this.#keyedRandom.chance(0.7)) work.push(this.#append(log))
     for (const result of await Promise.allSettled(work))

@@ -41,6 +41,8 @@ export const smallStorage: StorageSettings = {
   ownFileBytesMin: 4 * kib,
   usesDirectIo: true,
   checkpointBytes: 8 * kib,
+  extentBytesMin: 0,
+  journalKeptCount: 2,
   checkpointRoundFactor: 16,
   checkpointLingerMs: 100,
   tableLingerMs: 50,
@@ -71,6 +73,11 @@ export function drawSettings(random: Random): StorageSettings {
   // Ranges from giving every large write a dedicated file to giving none.
   return {
     ...settings,
+    ...(settings.flushIntervalMs % 3 === 0 && {
+      extentBytesMin: 6 * kib,
+      journalKeptCount: 3,
+      checkpointLingerMs: 10,
+    }),
     ownFileBytesMin: (directBytesMin * settings.openFilesMax) / 4,
     directSyncBytesMin: settings.openFilesMax % 4 === 0 ? 2 * directBytesMin : 0,
   }

@@ -165,7 +165,7 @@ export const storageMutants: readonly Mutant[] = [
     ...defaults,
     name: 'the active segment is compacted',
     file: 'src/engine/storage/maintenance/cleaner.ts',
-    find: 'this.#log.table.segments.slice(0, -1).filter(',
+    find: 'this.#log.table.sealedSegments().filter(',
     replacement: 'this.#log.table.segments.filter(',
   },
   {

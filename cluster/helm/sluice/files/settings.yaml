@@ -195,6 +195,7 @@ rules:
   log.dir: {}
   log.direct.io.enable: {"expected":"true or false","pattern":"(?i)^(true|false)$"}
   log.dirs: {"isString":true,"isList":true,"isRequired":true}
+  log.erasure.delay.ms: {"expected":"an integer of at least 1000","pattern":"^-?\\d{1,16}$","min":1000,"max":9007199254740991,"allowsUnlimited":true}
   log.flush.interval.messages: {}
   log.flush.interval.ms: {"expected":"an integer of at least 10","pattern":"^-?\\d{1,16}$","min":10,"max":9007199254740991,"allowsUnlimited":true}
   log.flush.offset.checkpoint.interval.ms: {}
@@ -204,6 +205,7 @@ rules:
   log.index.interval.bytes: {}
   log.index.size.max.bytes: {}
   log.initial.task.delay.ms: {}
+  log.journal.bypass.bytes: {"expected":"an integer from 4096 to 65536","pattern":"^-?\\d{1,16}$","min":4096,"max":65536}
   log.level: {"expected":"one of debug, info, warn, error","pattern":"(?i)^(debug|info|warn|error)$"}
   log.local.retention.bytes: {"expected":"an integer of at least -1, or -2","pattern":"^-?\\d{1,16}$","min":-1,"max":9007199254740991,"also":-2,"allowsUnlimited":true}
   log.local.retention.ms: {"expected":"an integer of at least -1, or -2","pattern":"^-?\\d{1,16}$","min":-1,"max":9007199254740991,"also":-2,"allowsUnlimited":true}

@@ -83,6 +83,7 @@ export const guards: { readonly [A in ApiName]: Guard<A> } = {
   'describe-clients': describesCluster,
   'describe-health': cluster.describeHealth,
   'alter-replica-log-dirs': altersCluster,
+  'erase-deleted-records': altersCluster,
   explain: cluster.explain,
   'check-rights': cluster.checkRights,
   'backup-step': isNode,

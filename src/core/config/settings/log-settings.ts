@@ -67,6 +67,18 @@ export const logSettings = {
     true,
     'Whether journal writes and large writes of follower replicas bypass the page cache (O_DIRECT), on Linux file systems that support it. That saves CPU time and leaves the cache to leaders.',
   ),
+  'log.erasure.delay.ms': int(
+    'static',
+    day,
+    'Time within which deleted records leave every file of a running broker, in ms. The broker starts an erasure pass twice in this time.',
+    { min: 1000 },
+  ),
+  'log.journal.bypass.bytes': int(
+    'static',
+    32 * kib,
+    'A partition with this many bytes in one group commit writes them only to a segment file, instead of to the journal first. A lower value saves disk bandwidth under load, but a replay then needs more disk reads.',
+    { min: 4 * kib, max: 64 * kib },
+  ),
   'log.scrub.interval.ms': int(
     'static',
     7 * day,

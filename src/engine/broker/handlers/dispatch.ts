@@ -147,6 +147,10 @@ const handlers: { readonly [A in BrokerApi]: Handler<A> } = {
     value: clients.describe(ports.clock.nowMs()),
   }),
   'alter-replica-log-dirs': alterReplicaLogDirs,
+  'erase-deleted-records': async ({ erasure }, { ticket }) => ({
+    ok: true,
+    value: await erasure.request(ticket),
+  }),
   'start-mirror': async ({ mirrors }, { settings }, context) => mirrors.start(settings, context),
   'describe-mirrors': async ({ mirrors }, { findsTorn }, context) =>
     mirrors.describe(findsTorn, context),

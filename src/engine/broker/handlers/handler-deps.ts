@@ -12,6 +12,8 @@ import { type SharePartitionManager } from '../share/share-partition-manager.ts'
 import { type Tables } from '../table-wiring.ts'
 import { type MissingTopicLog } from './missing-topic-log.ts'
 import { type PeerMetadata } from '../health/peer-metadata.ts'
+import { type LogCleaner } from '../../partitions/log-cleaner.ts'
+import { type ErasureManager } from '../erasure-manager.ts'
 
 /** Adds the coordinators, which are built on top of the broker's other components. */
 export interface HandlerDeps extends BrokerDeps {
@@ -21,6 +23,8 @@ export interface HandlerDeps extends BrokerDeps {
   readonly mirrors: MirrorManager
   readonly backups: BackupManager
   readonly tables: Tables
+  readonly cleaner: LogCleaner
+  readonly erasure: ErasureManager
   readonly groups: GroupCoordinator
   readonly shares: {
     readonly coordinator: ShareCoordinator

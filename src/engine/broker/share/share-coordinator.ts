@@ -329,13 +329,26 @@ export class ShareCoordinator {
           deadlineAtMs,
           allowsStale: true,
         })
-        const sweepJobs = (
-          states: ShareStateMachine,
-        ): Decision<ShareCoordinatorRecord, undefined> =>
-          decided(planJobSweep(states, this.#deps.time.now().wallMs), undefined)
-        await shard.execute(sweepJobs, { deadlineAtMs, allowsStale: true })
       }
+      await this.sweepJobs()
       missingBefore = missing
+    }
+  }
+
+  /** Removes expired job statuses, with their results. */
+  async sweepJobs(): Promise<void> {
+    const { ports, time } = this.#deps
+    const { wallMs } = time.now()
+    const sweep = (states: ShareStateMachine): Decision<ShareCoordinatorRecord, boolean> => {
+      const records = planJobSweep(states, wallMs)
+      return decided(records, records.length > 0)
+    }
+    for (const shard of this.#coordinator.loadedShards()) {
+      const options = { deadlineAtMs: ports.clock.nowMs() + sweepTimeoutMs, allowsStale: true }
+      for (let mayHaveMore = true; mayHaveMore && ports.clock.nowMs() < options.deadlineAtMs;) {
+        const outcome = await shard.execute(sweep, options)
+        mayHaveMore = outcome.ok && outcome.value
+      }
     }
   }
 }

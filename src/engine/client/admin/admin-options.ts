@@ -55,6 +55,7 @@ const writes: Readonly<Record<string, Signature>> = {
   updateFeatures: [1, 'mayLower'],
   alterConfig: [2],
   moveReplica: [1],
+  eraseDeletedRecords: [1],
   addVoter: [1, 'directoryId'],
   removeVoter: [1, 'directoryId'],
   electLeaders: [1, 'unclean', 'force'],

@@ -63,6 +63,7 @@ import { TableAdmin } from './table-admin.ts'
 import { TransactionAdmin } from './transaction-admin.ts'
 import { deadlineOf, remainingMs, type Deadline } from '../cluster/deadline.ts'
 import { SchemaAdmin } from '../schemas/schema-admin.ts'
+import { awaitErasure } from './erase-deleted-records.ts'
 
 const attemptMs = 10_000
 
@@ -325,6 +326,13 @@ export class Admin {
   /** Reports whether a broker's backups, uploads, restores, mirrors and schedules work, as `sluice doctor` does. */
   async describeHealth(broker: number, options: CallOptions = {}): Promise<BrokerHealth> {
     return await this.#request('describe-health', {}, options, broker)
+  }
+
+  /** Erases deleted records from a broker's files now. Waits up to an hour by default. `KAFKA_STORAGE_ERROR` if some may remain. */
+  async eraseDeletedRecords(broker: number, options: CallOptions = {}): Promise<void> {
+    await awaitErasure(this.#cluster, options, async (request, each) =>
+      this.#request('erase-deleted-records', request, each, broker),
+    )
   }
 
   /**

@@ -22,13 +22,7 @@ import { ChunkPool, TailCache } from '../log/tail.ts'
 import { type TableLog } from '../recovery/read-table.ts'
 import { idKey } from '../table/keys.ts'
 import { LogTable, put, remove } from '../table/log-table.ts'
-import {
-  logRow,
-  newLogRow,
-  type LogRow,
-  type ScrubCursor,
-  type SharedUsage,
-} from '../table/rows.ts'
+import { logRow, newLogRow, type LogRow, type SharedUsage } from '../table/rows.ts'
 import { SegmentTable, type RecoveredTable } from '../table/segment-table.ts'
 import { Evacuation } from '../maintenance/evacuation.ts'
 import { ExtentRewriter } from '../maintenance/extent-rewriter.ts'
@@ -36,6 +30,10 @@ import { Scrubber } from '../maintenance/scrubber.ts'
 import { Checkpointer } from '../maintenance/checkpointer.ts'
 import { type WriteGuard } from './write-guard.ts'
 import { type IncarnationDeps } from './incarnation-deps.ts'
+import { DirectoryEraser } from '../erasure/directory-eraser.ts'
+import { FileIndex } from '../files/file-index.ts'
+import { Defragmenter } from '../maintenance/defragmenter.ts'
+import { ExtentMover } from '../maintenance/extent-mover.ts'
 
 /** The result of recovery, from which an incarnation starts. */
 export interface RecoveredDirectory extends IncarnationDeps, RecoveredTable {
@@ -53,6 +51,8 @@ export class DirectoryIncarnation {
   readonly checkpointer: Checkpointer
   readonly shared: SharedSpace
   readonly removal: SegmentRemoval
+  readonly eraser: DirectoryEraser
+  readonly scrubber: Scrubber
   readonly #recovered: RecoveredDirectory
   readonly #logParts: OpenLogDeps
   readonly #commitParts: GroupCommitDeps
@@ -63,7 +63,7 @@ export class DirectoryIncarnation {
   readonly #openingCommits = new Map<FlushMode, Promise<GroupCommit>>()
   readonly #interval: IntervalFlush
   readonly #writers: SharedWriters
-  readonly #scrubber: Scrubber
+  readonly #defragmenter: Defragmenter
   readonly #evacuation: Evacuation
   readonly #pool = new ChunkPool()
   #closing: Promise<void> | undefined
@@ -81,20 +81,24 @@ export class DirectoryIncarnation {
     const reader = new LogReader({ ...recovered, table })
     const removal = new SegmentRemoval({ ...recovered, table })
     const rewriter = new ExtentRewriter({ ...recovered, table, writers })
-    this.#evacuation = new Evacuation({
-      ...recovered,
-      logs,
-      shared,
-      table,
-      writers,
-      reader,
-      rewriter,
-    })
-    this.#scrubber = new Scrubber({ ...recovered, logs, table, reader })
+    const index = new FileIndex({ ...recovered, table, shared })
+    const mover = new ExtentMover({ ...recovered, table, reader, rewriter })
+    const maintenance = { ...recovered, logs, shared, table, writers, index, mover, rewriter }
+    this.#evacuation = new Evacuation(maintenance)
+    this.#defragmenter = new Defragmenter(maintenance)
+    this.scrubber = new Scrubber({ ...recovered, logs, table, reader })
     const groupCommitFor = async (mode: FlushMode): Promise<GroupCommit> =>
       this.groupCommitFor(mode)
     this.#logParts = { ...recovered, groupCommitFor, table, checkpointer, reader, rewriter }
     this.#commitParts = { ...recovered, table, checkpointer, cache, interval }
+    this.eraser = new DirectoryEraser({
+      ...this.#logParts,
+      ...maintenance,
+      interval,
+      removal,
+      openLogs: () => this.all(),
+      commits: () => [...this.#commits.values()],
+    })
     this.#recovered = recovered
     this.guard = recovered.guard
     this.#interval = interval
@@ -143,9 +147,9 @@ export class DirectoryIncarnation {
     this.shared.endReplay()
     const { lifecycle, mark } = this.#recovered
     const { table, checkpointer, removal } = this
-    const [interval, evacuation, scrubber] = [this.#interval, this.#evacuation, this.#scrubber]
+    const [interval, evacuation, scrubber] = [this.#interval, this.#evacuation, this.scrubber]
     const running = { mark, table, interval, settler: checkpointer, removal, evacuation, scrubber }
-    for (const [name, part] of Object.entries(running))
+    for (const [name, part] of Object.entries({ ...running, defragmenter: this.#defragmenter }))
       lifecycle.spawn(name, async (signal) => part.run(signal))
   }
 
@@ -212,11 +216,6 @@ export class DirectoryIncarnation {
     await this.table.updateLogRows(unclean, { unclean: undefined })
   }
 
-  /** Returns the scrubber's position in its current pass. */
-  scrubCursor(): ScrubCursor | undefined {
-    return this.#scrubber.progress()
-  }
-
   /** Returns the last acknowledged group of `flush=interval`, or 0. */
   intervalGroup(): number {
     return this.#interval.lastGroup()
@@ -233,7 +232,7 @@ export class DirectoryIncarnation {
       }
     await this.checkpointer.checkpoint([...this.#states])
     await this.#interval.flush()
-    this.#scrubber.save()
+    this.scrubber.save()
     await this.table.flush()
     for (const { ring } of this.#commits.values()) await ring.retireAll()
     await mark.writeBoth()

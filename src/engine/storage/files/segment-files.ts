@@ -1,6 +1,6 @@
 /**
  * Owns a directory's segment files and their handles. A segment file is append-only, belongs to one log or is shared by
- * many, and is named by an ID that is never reused. Each byte position is written once, and a file is deleted as a
+ * many, and is named by an ID that is never reused. Only erasure overwrites a position, and a file is deleted as a
  * unit. Handles are reference-counted and kept in an LRU cache, and a handle is never closed while it is held.
  *
  * A file starts with a 64-byte header, followed by record batches exactly as they were appended:
@@ -165,6 +165,14 @@ export class SegmentFiles {
     } finally {
       this.release(handle)
     }
+  }
+
+  /** Returns 0 if the file does not exist. */
+  async sizeOf(fileId: number): Promise<number> {
+    return this.use(fileId, async (file) => file.size()).catch((cause: unknown) => {
+      if (cause instanceof StorageFault && cause.code === 'not-found') return 0
+      throw cause
+    })
   }
 
   /** Releases one reference to a handle. */

@@ -6,11 +6,12 @@
  *
  * The table keeps a row for each obsolete file, so deletion resumes after a shutdown or a crash.
  */
-import { StorageFault } from '../../ports/fault.ts'
 import { Throttle } from '../../runtime/throttle.ts'
-import { idKey } from '../table/keys.ts'
+import { idKey, rangeOfContents } from '../table/keys.ts'
 import { remove } from '../table/log-table.ts'
 import { type ObsoleteFile, type TableDeps } from '../table/segment-table.ts'
+import { Notifier } from '../../runtime/notifier.ts'
+import { forEachRow } from '../table/scan-rows.ts'
 
 const stepBytes = 8 * 1024 * 1024
 const bytesPerSecondMin = 20_000_000
@@ -32,6 +33,9 @@ export class SegmentRemoval {
   #delayed: { readonly fileId: number; readonly dueAtMs: number }[] = []
   readonly #due: DueFile[] = []
   #dueBytes = 0
+  /** The files that were taken from the table and still exist. */
+  readonly #remaining = new Set<number>()
+  readonly #expedited = new Notifier()
 
   constructor(deps: TableDeps) {
     this.#deps = deps
@@ -57,15 +61,39 @@ export class SegmentRemoval {
           Infinity,
         )
         const timeout = { clock, ms: nextAtMs - clock.nowMs() }
-        await table.written.wait({ signal, ...(nextAtMs < Infinity && { timeout }) })
+        await Notifier.any([table.written, this.#expedited], {
+          signal,
+          ...(nextAtMs < Infinity && { timeout }),
+        })
       }
     }
   }
 
-  /** Deletes files immediately, then queues the removal of the rows that mark them obsolete. */
+  /** The size of the files whose delete delay has passed. */
+  get dueBytes(): number {
+    return this.#dueBytes
+  }
+
+  /** Ends the delete delay of the files that are obsolete now. Returns a function that says whether they are gone. */
+  expedite(): () => boolean {
+    const all = [...this.#delayed, ...this.#deps.table.takeObsolete()]
+    this.#delayed = all.map(({ fileId }) => ({ fileId, dueAtMs: -Infinity }))
+    for (const { fileId } of all) this.#remaining.add(fileId)
+    this.#expedited.notify()
+    const awaited = [...this.#remaining]
+    return () => !awaited.some((fileId) => this.#remaining.has(fileId))
+  }
+
+  /** Deletes files immediately, then queues the removal of their rows. */
   async remove(fileIds: readonly number[]): Promise<void> {
-    await this.#deps.files.remove(fileIds)
-    this.#deps.table.enqueue({ rows: fileIds.map((id) => remove({ key: idKey('obsolete', id) })) })
+    const { files, table } = this.#deps
+    await files.remove(fileIds)
+    const rows = fileIds.map((id) => remove({ key: idKey('obsolete', id) }))
+    for (const fileId of fileIds) {
+      this.#remaining.delete(fileId)
+      await forEachRow(table.store, rangeOfContents(fileId), (row) => rows.push(remove(row)))
+    }
+    table.enqueue({ rows })
   }
 
   /** Frees up to 8 MiB, by truncating one large file or deleting several small ones. Returns the bytes freed. */
@@ -92,6 +120,7 @@ export class SegmentRemoval {
   #takeDue(obsolete: readonly ObsoleteFile[]): readonly number[] {
     const nowMs = this.#deps.clock.nowMs()
     const all = this.#delayed
+    for (const { fileId } of obsolete) this.#remaining.add(fileId)
     for (const { fileId, delayMs } of obsolete) all.push({ fileId, dueAtMs: nowMs + delayMs })
     this.#delayed = all.filter(({ dueAtMs }) => dueAtMs > nowMs)
     return all.filter(({ dueAtMs }) => dueAtMs <= nowMs).map(({ fileId }) => fileId)
@@ -99,11 +128,7 @@ export class SegmentRemoval {
 
   async #measure(fileIds: readonly number[]): Promise<void> {
     for (const fileId of fileIds) {
-      const size = this.#deps.files.use(fileId, async (file) => file.size())
-      const bytes = await size.catch((cause: unknown) => {
-        if (cause instanceof StorageFault && cause.code === 'not-found') return 0
-        throw cause
-      })
+      const bytes = await this.#deps.files.sizeOf(fileId)
       this.#due.push({ fileId, bytes })
       this.#dueBytes += bytes
     }

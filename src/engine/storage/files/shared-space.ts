@@ -18,8 +18,10 @@ interface SharedFile {
   /** Bytes that are written but whose rows are pending. */
   pending: number
   written: number
+  /** See `SharedUsage.erased`. */
+  erased?: number | undefined
   isOpen: boolean
-  /** Live bytes that an evacuation left behind because they are unreadable. */
+  /** Live bytes that an evacuation left behind because they are unreadable, or below their log's start offset. */
   stuck: number
 }
 
@@ -28,8 +30,10 @@ const openFileWasteFraction = 1 / 16
 
 export class SharedSpace {
   readonly #wasteMax: number
-  readonly #last: number | undefined
+  #last: number | undefined
   readonly #files = new Map<number, SharedFile>()
+  /** The files that were at least half dead at their last change. */
+  readonly #wasteful = new Map<number, SharedFile>()
   /**
    * Files that the next table batch must check because they may be empty: those closed since the last batch, and those
    * recovered with no live bytes.
@@ -52,22 +56,26 @@ export class SharedSpace {
     for (const [fileId, use] of found) {
       this.#files.set(fileId, { ...use, pending: 0, isOpen: false, stuck: 0 })
       if (use.live === 0) this.#closed.add(fileId)
+      if (isMostlyDead(use)) this.#wasteful.set(fileId, this.#file(fileId))
     }
   }
 
   /**
    * Returns the newest shared file of the previous incarnation, for a writer to continue. Returns undefined if that
-   * file is mostly dead.
+   * file is mostly dead, or if its row says that `written` is final.
    */
   resumableFile(): number | undefined {
     const file = this.#last === undefined ? undefined : this.#files.get(this.#last)
-    return file === undefined || isMostlyDead(file) ? undefined : this.#last
+    return file === undefined || isMostlyDead(file) || file.erased !== undefined
+      ? undefined
+      : this.#last
   }
 
   /** Counts bytes that replay found in a file and whose rows are pending. */
   recordReplayed(fileId: number, bytes: number): void {
     const file = this.#getOrAdd(fileId)
     file.pending += bytes
+    file.erased = undefined
     file.written = Math.max(file.written, file.live + file.pending)
   }
 
@@ -79,6 +87,41 @@ export class SharedSpace {
   /** Marks a file as open for writing. */
   open(fileId: number): void {
     this.#getOrAdd(fileId).isOpen = true
+  }
+
+  liveBytesOf(fileId: number): number {
+    return this.#files.get(fileId)?.live ?? 0
+  }
+
+  /** Keeps writers from resuming a file. Returns true if it is *sealed*: no extent will ever be added to it. */
+  seal(fileId: number): boolean {
+    if (this.#last === fileId) this.#last = undefined
+    const file = this.#files.get(fileId)
+    return file === undefined || isSealed(file)
+  }
+
+  /** See `SharedUsage.erased`. */
+  unverifiedFiles(): readonly number[] {
+    return [...this.#files].flatMap(([fileId, { erased }]) => (erased === undefined ? fileId : []))
+  }
+
+  /** Returns the files that may hold deleted records. */
+  filesToErase(): readonly number[] {
+    return [...this.#files].flatMap(([fileId, file]) =>
+      file.erased === undefined || unerasedBytesOf(file) > 0 ? fileId : [],
+    )
+  }
+
+  unerasedBytes(): number {
+    return [...this.#files.values()].reduce((sum, file) => sum + unerasedBytesOf(file), 0)
+  }
+
+  /** Records that all but `liveBytes` of a sealed file are zeros. The next table batch writes its row. */
+  recordErasure(fileId: number, liveBytes: number): void {
+    const file = this.#files.get(fileId)
+    if (file === undefined) return
+    file.erased = file.written - liveBytes
+    this.#closed.add(fileId)
   }
 
   /** Counts space that a writer has reserved in the file. */
@@ -120,7 +163,7 @@ export class SharedSpace {
     this.#mayWaste = false
     this.#isCheckedWhileFull = isDiskFull
     let waste = 0
-    for (const [fileId, file] of this.#files) {
+    for (const [fileId, file] of this.#wasteful) {
       if (file.isOpen || file.pending > 0 || !isMostlyDead(file) || file.live <= file.stuck)
         continue
       found.add(fileId)
@@ -153,7 +196,11 @@ export class SharedSpace {
       file.pending -= addedBytes
       file.live += addedBytes - removedBytes
       const isNeeded = file.live > 0 || file.pending > 0 || file.isOpen || this.#isReplaying
-      if (isNeeded) operations.push(put(sharedRow(fileId, file)))
+      if (isNeeded && isMostlyDead(file)) this.#wasteful.set(fileId, file)
+      else this.#wasteful.delete(fileId)
+
+      const erased = isSealed(file) ? file.erased : undefined
+      if (isNeeded) operations.push(put(sharedRow(fileId, { ...file, erased })))
       else {
         operations.push(remove({ key: idKey('shared', fileId) }), put(obsoleteFileRow(fileId)))
         obsolete.push(fileId)
@@ -172,11 +219,19 @@ export class SharedSpace {
 
   /** Returns a file's entry, adding an empty one if necessary. */
   #getOrAdd(fileId: number): SharedFile {
-    const fresh = { live: 0, pending: 0, written: 0, isOpen: false, stuck: 0 }
+    const fresh = { live: 0, pending: 0, written: 0, erased: 0, isOpen: false, stuck: 0 }
     const file = this.#files.get(fileId) ?? fresh
     this.#files.set(fileId, file)
     return file
   }
+}
+
+function isSealed({ isOpen, pending }: SharedFile): boolean {
+  return !isOpen && pending === 0
+}
+
+function unerasedBytesOf({ written, live, pending, erased = 0 }: SharedFile): number {
+  return written - live - pending - erased
 }
 
 function isMostlyDead({ live, written }: SharedUsage): boolean {

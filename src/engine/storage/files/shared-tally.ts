@@ -3,10 +3,26 @@
  * into rows.
  */
 import { isShared, type Extent } from '../table/extent.ts'
+import { type ExtentRef } from '../table/file-contents.ts'
+
+export interface LogExtent {
+  readonly logId: number
+  readonly extent: Extent
+}
 
 export class SharedTally {
   readonly added = new Map<number, number>()
   readonly removed = new Map<number, number>()
+  /** The new extent rows of each file. */
+  readonly listed = new Map<number, ExtentRef[]>()
+
+  /** Lists an extent among the contents of its file. */
+  list(logId: number, extent: Extent): void {
+    if (!isShared(extent)) return
+    const refs = this.listed.get(extent.fileId) ?? []
+    this.listed.set(extent.fileId, refs)
+    refs.push({ logId, lastOffset: extent.next - 1 })
+  }
 
   /** Counts an extent that gets a row. */
   add(extent: Extent): void {

@@ -81,12 +81,19 @@ export class SharedWriter implements SharedAllocator {
 
   /** Stops writing to the current file if it is mostly dead, so that its space can be reclaimed. */
   abandonWastedFile(): void {
+    const fileId = this.#current?.handle.fileId
+    if (fileId !== undefined && this.#deps.shared.shouldAbandon(fileId)) this.abandon(fileId)
+  }
+
+  /** Stops writing to a file, if this writer has it. */
+  abandon(fileId: number): void {
     const { shared, files, table } = this.#deps
-    const current = this.#current
-    if (current === undefined || !shared.shouldAbandon(current.handle.fileId)) return
-    this.#current = undefined
-    shared.close(current.handle.fileId)
-    files.release(current.handle)
+    const output = [this.#current, this.#next].find((each) => each?.handle.fileId === fileId)
+    if (output === undefined) return
+    if (output === this.#current) this.#current = undefined
+    else this.#next = undefined
+    shared.close(fileId)
+    files.release(output.handle)
     // Only a table batch can mark the file obsolete, so queue an empty one in case no other follows.
     table.enqueue({ rows: [] })
   }

@@ -33,6 +33,12 @@ export class SharedWriters {
     return writer
   }
 
+  /** Makes the writer of a file continue in another one. */
+  abandon(fileId: number): void {
+    for (const writer of [this.forCheckpoints, this.forRewrites, ...this.#usedTopicWriters])
+      writer.abandon(fileId)
+  }
+
   /** Makes every writer abandon a mostly dead file, so that the live bytes can be evacuated and the file deleted. */
   abandonWastedFiles(): void {
     this.forCheckpoints.abandonWastedFile()

@@ -80,10 +80,15 @@ export class GroupCommit {
   }
 
   #submit(write: WaitingWrite): void {
-    const { guard, lifecycle, capacityFreed } = this.#deps
-    guard.assertWritable()
+    this.#deps.guard.assertWritable()
     write.log.beginOperation()
     this.#planner.add(write)
+    this.wake()
+  }
+
+  /** Starts the next group, if one is due and none is in flight. */
+  wake(): void {
+    const { lifecycle, capacityFreed } = this.#deps
     if (this.#phase === 'blocked') capacityFreed.notify()
     if (this.#phase !== 'idle') return
     this.#phase = 'running'

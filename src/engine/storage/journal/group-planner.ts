@@ -105,7 +105,7 @@ export class GroupPlanner {
   }
 
   get isEmpty(): boolean {
-    return this.#waiting.length === 0
+    return this.#waiting.length === 0 && !this.#ring.isRollDue
   }
 
   add(write: WaitingWrite): void {
@@ -136,7 +136,9 @@ export class GroupPlanner {
   /** Forms the next group from the waiting writes that fit. Returns undefined if none can start now. */
   next(): WriteGroup | undefined {
     const { journaled, direct } = this.#select(this.#isThrottled())
-    if (journaled.length === 0 && direct.length === 0) return undefined
+    const hasWrites = journaled.length > 0 || direct.length > 0
+    if (!hasWrites && !(this.#ring.isRollDue && this.#ring.hasSpace(groupHeadBytes(0))))
+      return undefined
     const entries: JournalEntry[] = extentEntriesOf(direct)
     const bodies: Uint8Array[] = []
     let bodiesBytes = 0
@@ -156,7 +158,7 @@ export class GroupPlanner {
     }
     const head = this.#ring.encode(entries, bodiesBytes)
     const isNewGeneration = head.position === 0
-    // Checkpoint every log that keeps a journal file other than the newest two in use.
+    // Checkpoint every log that keeps an old journal file in use.
     if (isNewGeneration) this.#deps.checkpointer.checkpointAllSoon(this.#ring.staleGenerations())
     const bytes = head.bytes.length + bodiesBytes
     const padding = paddingOf(bytes)

@@ -96,6 +96,11 @@ export class JournalRing {
   #keptThrough: number
   #previousCrc: number
   #isPreparing = false
+  /** Files that are deleted instead of reused, because they may hold deleted records. */
+  readonly #expired = new Set<File>()
+  /** False if no record was written since the files last expired. */
+  #mayHoldRecords = true
+  #isRollDue = false
   /** Undefined after a change of the newest generation or of `#free`. */
   #bodiesBytesMax: number | undefined
   /** False until recovery has replayed the existing generations. */
@@ -152,14 +157,40 @@ export class JournalRing {
     return capacity >= this.#deps.settings.journalFirstBytes
   }
 
+  /** Makes the next group start a new file. All existing files are deleted as soon as they are retired. */
+  async expireFiles(): Promise<void> {
+    await this.#retiring.run() // A file that is being retired is in neither list.
+    if (!this.#mayHoldRecords) return
+    this.#mayHoldRecords = false
+    for (const { file } of [...this.#generations.map((each) => each.file), ...this.#free])
+      this.#expired.add(file)
+    await this.#prepare(this.#newest().file.capacity)
+    const unused = this.#free.filter(({ file }) => this.#expired.has(file))
+    for (const file of unused) this.#free.splice(this.#free.indexOf(file), 1)
+    this.#bodiesBytesMax = undefined
+    const newest = this.#newest()
+    this.#isRollDue = this.#expired.has(newest.file.file)
+    if (this.#isRollDue) newest.position = newest.file.capacity
+    for (const file of unused) await this.#discard(file)
+  }
+
+  hasExpiredFiles(): boolean {
+    return this.#expired.size > 0
+  }
+
+  /** True if a group is needed even without entries, because the newest generation cannot retire. */
+  get isRollDue(): boolean {
+    return this.#isRollDue && this.#deps.guard.isWritable()
+  }
+
   /** Returns the number of the last encoded group. */
   lastGroup(): number {
     return this.#nextGroup - 1
   }
 
-  /** Returns all generations except the newest two. Their entries should be checkpointed. */
+  /** Returns all generations except the newest `journalKeptCount`. Their entries should be checkpointed. */
   staleGenerations(): readonly JournalGeneration[] {
-    return this.#generations.slice(0, -2)
+    return this.#generations.slice(0, -this.#deps.settings.journalKeptCount)
   }
 
   /** Returns the generations in use, oldest first, including the current one. */
@@ -207,6 +238,7 @@ export class JournalRing {
     const { bytes, crc } = encodeGroup(header, entries, { bodiesBytes, seed: this.#seed })
     const position = generation.position
     generation.position += length
+    this.#mayHoldRecords ||= bodiesBytes > 0
     this.#keptThrough = number
     this.#nextGroup += 1
     this.#previousCrc = crc
@@ -263,6 +295,7 @@ export class JournalRing {
     this.#previousGeneration = current?.generation ?? this.#previousGeneration
     this.#current = newGeneration(this, { generation: file.generation, file, firstGroup: number })
     this.#generations.push(this.#current)
+    this.#isRollDue = false
     this.#bodiesBytesMax = undefined
     this.#retireSoon()
     return this.#current
@@ -300,7 +333,12 @@ export class JournalRing {
       const { file } = generation
       generation.isRetired = true
       const isSmall = file.capacity < this.#deps.settings.journalBytes && this.#free.length > 0
-      if (isSmall || !this.#isUsable(file) || this.#free.length >= freeCountMax)
+      if (
+        isSmall ||
+        this.#expired.has(file.file) ||
+        !this.#isUsable(file) ||
+        this.#free.length >= freeCountMax
+      )
         await this.#discard(file)
       else await this.#addFree(file)
     }
@@ -339,6 +377,7 @@ export class JournalRing {
   async #discard(file: RingFile): Promise<void> {
     await file.file.close()
     await this.#deps.fileStore.remove(file.path)
+    this.#expired.delete(file.file)
   }
 }
 

@@ -34,12 +34,6 @@ import { maxOffset, minOffset, runOfParsed, type RunSummary } from './run.ts'
 import { type ChunkPool, LogTail, type TailEntry } from './tail.ts'
 
 /**
- * A log that writes directly is not checkpointed until the journal holds 16 × `checkpointBytes` of it, because its next
- * direct write will absorb those bytes.
- */
-const directCheckpointFactor = 16
-
-/**
  * The lifecycle of a log:
  *
  *     replaying ──▶ open ◀──▶ draining ──▶ exclusive ──▶ dropped
@@ -110,6 +104,8 @@ class MutableLogState {
   /** Quarantined ranges, whose data on disk differs from what was written. Truncating a range away removes it. */
   damaged: readonly CorruptRange[] = []
   heldBytes = 0
+  /** The size of all appends of this incarnation. */
+  appendedBytes = 0
   /** True if the last appends were large enough to bypass the journal. The next direct write absorbs the held bytes. */
   writesDirectly = false
   /** The number of appends, truncations and checkpoints in flight. */
@@ -291,6 +287,7 @@ class MutableLogState {
   appendRun(run: RunSummary, bytes: Uint8Array): TailEntry {
     this.epochs.assign(run.epoch, run.first)
     this.end = run.next
+    this.appendedBytes += run.length
     return this.tail.push(run, bytes)
   }
 
@@ -302,14 +299,6 @@ class MutableLogState {
   /** Records whether the log's appends in this group are large enough to bypass the journal. */
   setWritesDirectly(isLarge: boolean): void {
     this.writesDirectly = isLarge
-  }
-
-  /** True if the journal holds enough of this log for a checkpoint. See `directCheckpointFactor`. */
-  isCheckpointDue(checkpointBytes: number): boolean {
-    return (
-      this.heldBytes >=
-      (this.writesDirectly ? directCheckpointFactor * checkpointBytes : checkpointBytes)
-    )
   }
 
   /** Records an entry that is committed to the journal. */

@@ -114,6 +114,27 @@ export class OpenLog {
     await this.#runExclusive(async () => this.#changeFlush(policy.flush))
   }
 
+  /**
+   * Gives every earlier append its row, and drops the segments below the start offset. With `roll`, later appends go to a
+   * new segment.
+   */
+  async checkpoint(mode?: 'roll'): Promise<void> {
+    const { state, deps } = this
+    await this.#runExclusive(async () => {
+      await deps.checkpointer.checkpoint([state])
+      await this.#untilIdle()
+      const { table, start } = state
+      const mayDropLast = mode === 'roll' || start >= table.end
+      if (mayDropLast) {
+        state.writer.abandon()
+        table.rolledSegmentId = table.segments.at(-1)?.fileId
+      }
+      if (table.droppableCount(mayDropLast) > 0)
+        deps.table.enqueue({ log: state, act: { type: 'start', offset: start, mayDropLast } })
+    })
+    await deps.table.flush()
+  }
+
   /** Queues a rewrite of the log's tail row, and of any producer snapshot that the table has reached. */
   writeTail(): void {
     if (this.deps.guard.isWritable())

@@ -16,6 +16,7 @@ import { type TailCache, type TailEntry } from '../log/tail.ts'
 import { type Extent } from '../table/extent.ts'
 import { type TableDeps } from '../table/segment-table.ts'
 import { longTermOf } from '../../runtime/skipped-time.ts'
+import { type StorageSettings } from '../storage-settings.ts'
 
 /**
  * The size limit of a round. Larger rounds cost less CPU time per byte, but the journal's next write waits behind the
@@ -24,6 +25,13 @@ import { longTermOf } from '../../runtime/skipped-time.ts'
 const roundBytesMax = 3 * 1024 * 1024
 /** More logs in one round would block the event loop. */
 const roundLogsMax = 256
+/**
+ * A log that writes directly is not checkpointed until the journal holds 16 × `checkpointBytes` of it, because its next
+ * direct write will absorb those bytes.
+ */
+const directCheckpointFactor = 16
+/** A log with this many held entries does not wait for a full extent, because each entry takes heap memory. */
+const manyEntries = 256
 
 interface CheckpointerDeps extends TableDeps {
   readonly logs: ReadonlySet<LogState>
@@ -109,7 +117,7 @@ export class Checkpointer {
     const mayFillRound = this.#uncheckpointedBytes >= checkpointRoundFactor * checkpointBytes
     let mustWake = false
     for (const { log } of written) {
-      if (!log.isCheckpointDue(checkpointBytes)) continue
+      if (!isCheckpointDue(log, this.#deps.settings)) continue
       const isQueued = this.#queue.has(log)
       mustWake ||= !isQueued || mayFillRound || holdsQuarterSegment(log)
       if (!isQueued) this.#enqueue(log)
@@ -269,6 +277,16 @@ export class Checkpointer {
     if (ageMs > log.policy.segmentMs) this.checkpointSoon(log)
     else this.checkpointEventually([{ log }])
   }
+}
+
+function isCheckpointDue(
+  log: LogState,
+  { checkpointBytes, extentBytesMin }: StorageSettings,
+): boolean {
+  const { heldBytes } = log
+  if (heldBytes < checkpointBytes) return false
+  if (log.writesDirectly) return heldBytes >= directCheckpointFactor * checkpointBytes
+  return heldBytes >= extentBytesMin || log.held.length >= manyEntries || holdsQuarterSegment(log)
 }
 
 function holdsQuarterSegment({ heldBytes, policy }: LogState): boolean {

@@ -8,7 +8,7 @@
  *
  * Invariants: the active segment is never modified, and every batch passes its CRC check before it is copied.
  */
-import { type Offset } from '../../../base/id.ts'
+import { type Offset, offset } from '../../../base/id.ts'
 import { MalformedBytesError } from '../../../base/bytes.ts'
 import {
   batchHeaderBytes,
@@ -95,7 +95,7 @@ class Compaction {
     const { from, segmentBytes } = this.#task
     // `log.table` may already list segments whose rows are not yet readable. Exclude them.
     const upTo = Math.min(this.#task.upTo, this.#log.tableEnd)
-    const sealed = this.#log.table.segments.slice(0, -1).filter(({ next }) => next <= upTo)
+    const sealed = this.#log.table.sealedSegments().filter(({ next }) => next <= upTo)
     const last = sealed.at(-1)
     if (last === undefined) return { cleanedTo: from, bytesBefore: 0, bytesAfter: 0 }
     const mappedTo = await this.#buildOffsetMap(sealed, from)
@@ -146,9 +146,12 @@ class Compaction {
       const group = { base: first.base, next: last.next, upTo, segmentId }
       const { from, bytes, hasChanged } = await this.#copy(group, copier)
       this.#assertNotAborted()
-      const joined = { segments, segmentId, supersededBy: upTo }
+      const isChanged = hasChanged || segments.length > 1
+      // A dedicated file may also hold truncated copies of records that a later compaction removes.
+      const hasOwnFile = await this.#deps.fileStore.exists(this.#deps.files.pathOf(first.fileId))
+      const joined = { segments, segmentId, supersededBy: isChanged ? upTo : offset(0) }
       const isApplied =
-        hasChanged || segments.length > 1
+        isChanged || hasOwnFile
           ? await copier.replace(from, { joined, cleanedTo })
           : await rewriter.beginCopy(this.#log).replace([], { cleanedTo })
       if (!isApplied) throw this.#abortFault('was truncated during compaction')

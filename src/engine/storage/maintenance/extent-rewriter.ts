@@ -49,6 +49,11 @@ export class ExtentRewriter {
     return this.#busy.has(log)
   }
 
+  /** True while a rewrite may still write records of a log that no longer exists. */
+  isCopyingDroppedLog(): boolean {
+    return [...this.#busy].some(({ phase }) => phase === 'dropped')
+  }
+
   /** Starts a copy. Call this before reading the rows to be replaced, because it captures the table version. */
   beginCopy(log: LogState): ExtentCopier {
     return new ExtentCopier(this.#deps, log)
@@ -85,7 +90,7 @@ export class ExtentCopier {
    */
   async replace(
     from: readonly Extent[],
-    options: Pick<Rewrite, 'joined' | 'cleanedTo'> = {},
+    options: Pick<Rewrite, 'joined' | 'cleanedTo' | 'isPrefix'> = {},
   ): Promise<boolean> {
     const { guard, clock } = this.#deps
     await this.#write()

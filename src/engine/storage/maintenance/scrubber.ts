@@ -16,6 +16,7 @@ import { type LogState } from '../log/log-state.ts'
 import { put } from '../table/log-table.ts'
 import { decodeScrubRow, scrubRow, type ScrubCursor } from '../table/rows.ts'
 import { type TableDeps } from '../table/segment-table.ts'
+import { type ScrubProgress } from '../../../core/api/log-directories.ts'
 
 interface ScrubberDeps extends TableDeps {
   readonly logs: ReadonlySet<LogState>
@@ -42,8 +43,26 @@ export class Scrubber {
   }
 
   /** Returns the cursor, or undefined if the scrubber has not started. */
-  progress(): ScrubCursor | undefined {
+  cursor(): ScrubCursor | undefined {
     return this.#cursor
+  }
+
+  /** See `LogDirectory.scrubProgress`. */
+  progress(): ScrubProgress | undefined {
+    const cursor = this.#cursor
+    if (cursor === undefined) return undefined
+    const { extentCount, startedAtMs, damagedCount, lastEndedAtMs, lastDamagedCount } = cursor
+    const states = [...this.#deps.logs]
+    const allCount = states.reduce((sum, { table }) => sum + table.extentCount, 0)
+    // Ordinary reads also detect corruption, not only the scrubber.
+    const knownCount = states.reduce((sum, { damaged }) => sum + damaged.length, 0)
+    return {
+      startedAtMs,
+      damagedCount: Math.max(damagedCount, knownCount),
+      lastDamagedCount,
+      ...(lastEndedAtMs !== undefined && { lastEndedAtMs }),
+      share: allCount === 0 ? 1 : Math.min(1, extentCount / allCount),
+    }
   }
 
   /** Runs one pass after another until `signal` aborts. */

@@ -8,7 +8,7 @@ import {
   type KeyValueEntry,
   type KeyValueStore,
 } from '../../ports/key-value-store.ts'
-import { allRows } from '../table/segment-table.ts'
+import { allRows } from '../table/scan-rows.ts'
 
 /** Small, because the rest of a page is wasted if the next range is far away. */
 const pageRowCount = 128

@@ -44,7 +44,8 @@ import {
   type TableSegment,
   type TailRow,
 } from '../table/rows.ts'
-import { allRows, forEachRow, type RecoveredTable } from '../table/segment-table.ts'
+import { allRows, forEachRow } from '../table/scan-rows.ts'
+import { type RecoveredTable } from '../table/segment-table.ts'
 import { SharedTally } from '../files/shared-tally.ts'
 import { RangeReader } from './range-reader.ts'
 
@@ -153,13 +154,14 @@ async function readShared(
   }
   if (isKnown) return { files: found, isRecounted: false }
   const counted = new SharedTally()
-  for (const entry of await allRows(store, rangeOfKind('extent'))) {
+  await forEachRow(store, rangeOfKind('extent'), (entry) => {
     const extent = decodeExtent(entry)
     if (extent !== undefined) counted.add(extent)
-  }
+  })
   for (const fileId of new Set([...found.keys(), ...counted.added.keys()])) {
     const live = counted.added.get(fileId) ?? 0
-    found.set(fileId, { live, written: Math.max(live, found.get(fileId)?.written ?? 0) })
+    if (live !== found.get(fileId)?.live)
+      found.set(fileId, { live, written: Math.max(live, found.get(fileId)?.written ?? 0) })
   }
   return { files: found, isRecounted: true }
 }
@@ -327,23 +329,19 @@ async function readCorrupt(
   }: LogRows & { readonly quarantined: readonly Extent[] },
 ): Promise<LoadedLog> {
   const { logId } = row
-  const entries = await allRows(store, rangeOfLog('extent', logId))
-  const good: Extent[] = []
+  const table = new LogTable(logId, tail?.start ?? offset(0))
   const bad: KeyValueEntry[] = []
-  for (const entry of entries) {
+  await forEachRow(store, rangeOfLog('extent', logId), (entry) => {
     const extent = decodeExtent(entry)
-    const last = good.at(-1)
-    const isNext = last === undefined || extent?.first === last.next
-    if (extent !== undefined && isNext && bad.length === 0) good.push(extent)
+    const isNext = table.extentCount === 0 || extent?.first === table.end
+    if (extent !== undefined && isNext && bad.length === 0) table.restoreExtent(extent)
     else bad.push(entry)
-  }
-  const first = good[0]
-  const start = tail?.start ?? first?.first ?? offset(0)
-  const table = new LogTable(logId, start)
-  table.end = first?.first ?? start
+  })
+  const start = tail?.start ?? table.segments[0]?.base ?? offset(0)
+  table.moveStart(start)
   table.settledThrough = tail?.settledThrough ?? 0
   table.supersededBy = tail?.supersededBy ?? start
-  const repairs: KeyValueOperation[] = [...table.planExtents(good, new SharedTally()).operations]
+  const repairs: KeyValueOperation[] = table.segmentRows().map(put)
   for (const { key } of await allRows(store, rangeOfLog('segment', logId))) {
     const fileId = fileIdOf(key)
     if (table.segments.some((segment) => segment.fileId === fileId)) continue

@@ -7,6 +7,7 @@
  *     c  0                 the scrubber's cursor
  *     d  file ID           an obsolete segment file that awaits deletion
  *     f  file ID           the live and written bytes of a shared file
+ *     h  file ID, batch    the extents that a table batch added to a shared file
  *     l  log ID            a log in this directory
  *     m  0                 present if the rows of entire logs may be missing
  *     p  log ID, offset    a producer snapshot up to that offset
@@ -24,6 +25,7 @@ const prefixes = {
   scrub: 'c'.charCodeAt(0),
   obsolete: 'd'.charCodeAt(0),
   shared: 'f'.charCodeAt(0),
+  contents: 'h'.charCodeAt(0),
   log: 'l'.charCodeAt(0),
   missing: 'm'.charCodeAt(0),
   producers: 'p'.charCodeAt(0),
@@ -97,6 +99,19 @@ export function producersKey(logId: number, endOffset: number): Uint8Array {
   setInt32(key, 1, logId)
   setInt64(key, 5, endOffset)
   return key
+}
+
+export function contentsKey(fileId: number, batchNumber: number): Uint8Array {
+  const key = new Uint8Array(13)
+  key[0] = prefixes.contents
+  setInt32(key, 1, fileId)
+  setInt64(key, 5, batchNumber)
+  return key
+}
+
+/** Returns the key range of the rows that list a shared file's extents. */
+export function rangeOfContents(fileId: number): KeyRange {
+  return { from: contentsKey(fileId, 0), to: contentsKey(fileId + 1, 0) }
 }
 
 /** Extracts the last offset from an extent's key, or the end offset from a snapshot's key. */

@@ -34,6 +34,8 @@ export interface Rewrite {
   readonly rows: readonly KeyValueOperation[]
   /** The sealed segments that compaction merged. Absent if the copies stay in their original segments. */
   readonly joined?: MergedSegments
+  /** True if `from` are the log's first extents, and `to` is their part from the log start offset on. */
+  readonly isPrefix?: boolean
   /** Set by the last rewrite of a compaction: everything below this offset is then compacted. */
   readonly cleanedTo?: Offset | undefined
   /** True if the table applied the rewrite. */
@@ -67,6 +69,12 @@ export class LogTable {
   cleanedTo: Offset
   /** See `PartitionLog.supersededBy`. */
   supersededBy: Offset
+  /** The records below this offset have no rows, and are not in the dedicated file of a remaining segment. */
+  erasedTo = offsetOf(0)
+  /** The size of the extents that this process has appended. */
+  addedBytes = 0
+  /** A segment that gets no more extents, although it may be the last one. A restart forgets this. */
+  rolledSegmentId: number | undefined
   /**
    * Incremented by every change other than an append, both when it is planned and when it is written. A reader of rows
    * uses it to detect that they are stale.
@@ -90,6 +98,8 @@ export class LogTable {
       assert(extent.first === this.end, `extent at ${extent.first}, the table ends at ${this.end}`)
       operations.push(put(extentRow(this.logId, extent)))
       shared.add(extent)
+      shared.list(this.logId, extent)
+      this.addedBytes += extent.length
       let segment = this.segments.at(-1)
       if (segment?.fileId !== extent.segmentId) {
         if (segment !== undefined) operations.push(put(this.#sealedRow(segment)))
@@ -107,6 +117,19 @@ export class LogTable {
     return { operations, obsolete: [] }
   }
 
+  /** Adds an extent that already has its row, when recovery rebuilds the summary. */
+  restoreExtent(extent: Extent): void {
+    if (this.segments.at(-1)?.fileId !== extent.segmentId)
+      this.segments.push(emptySegment(extent.segmentId, extent.first))
+    addToSegment(present(this.segments.at(-1), 'a segment'), extent)
+    this.end = extent.next
+    this.extentCount += 1
+  }
+
+  segmentRows(): readonly KeyValueEntry[] {
+    return this.segments.map((segment) => this.#rowOf(segment))
+  }
+
   /** Empties the log and restarts it at `offset`. `rows` must be all of its extent rows. */
   planRestart(offset: Offset, rows: readonly KeyValueEntry[], shared: SharedTally): TablePlan {
     for (const row of rows) removeShared(row, shared)
@@ -118,6 +141,7 @@ export class LogTable {
     this.end = offset
     this.cleanedTo = offset
     this.supersededBy = offset
+    this.erasedTo = offset
     return { operations, obsolete }
   }
 
@@ -132,9 +156,23 @@ export class LogTable {
     for (const extent of to) shared.add(extent)
     for (const extent of isApplied ? from : to) shared.remove(extent)
     if (!isApplied) return { operations: [], obsolete: [] }
+    for (const extent of to) shared.list(this.logId, extent)
     this.cleanedTo = cleanedTo ?? this.cleanedTo
     this.extentCount += to.length - from.length
     return joined === undefined ? { operations: rows, obsolete: [] } : this.#merge(joined, to, rows)
+  }
+
+  /** Like `planRewrite`, for a prefix. `remainder` has the new totals of the first segment, if the rewrite may be applied. */
+  planPrefix(
+    rewrite: Rewrite,
+    remainder: TableSegment | undefined,
+    shared: SharedTally,
+  ): TablePlan {
+    const plan = this.planRewrite(rewrite, remainder !== undefined, shared)
+    if (remainder === undefined || !rewrite.isApplied) return plan
+    assert(remainder.base <= this.start, 'erasure removes live records')
+    this.segments[0] = remainder
+    return { ...plan, operations: [...plan.operations, put(this.#rowOf(remainder))] }
   }
 
   #merge(
@@ -150,7 +188,7 @@ export class LogTable {
     this.supersede(supersededBy)
     const obsolete = segments.map(({ fileId }) => fileId)
     const obsoleteRows = obsolete.flatMap((id) => this.#markObsolete(id))
-    return { operations: [...rows, ...obsoleteRows, put(this.#sealedRow(segment))], obsolete }
+    return { operations: [...rows, ...obsoleteRows, put(this.#rowOf(segment))], obsolete }
   }
 
   /**
@@ -184,6 +222,7 @@ export class LogTable {
       const { segmentId, fileId, position } = extent
       const rest: Extent = { ...left, segmentId, fileId, position }
       operations.push(put(extentRow(this.logId, rest)))
+      shared.list(this.logId, rest)
       this.extentCount += 1
       if (rebuilt !== undefined) addToSegment(rebuilt, rest)
     }
@@ -192,6 +231,12 @@ export class LogTable {
     this.end = rebuilt?.next ?? offset
     if (this.cleanedTo > this.end) this.cleanedTo = this.end
     return { operations, obsolete }
+  }
+
+  /** Returns the segments that get no more extents. */
+  sealedSegments(): readonly TableSegment[] {
+    const isRolled = this.segments.at(-1)?.fileId === this.rolledSegmentId
+    return isRolled ? this.segments : this.segments.slice(0, -1)
   }
 
   /** Raises `supersededBy` to `offset`. */
@@ -244,17 +289,13 @@ export class LogTable {
     const left = isLast ? count - obsolete.length : 0
     for (const first of this.segments.slice(0, left)) dropFirst(first)
     const [first] = this.segments
-    if (!isLast && first !== undefined) {
-      const isOnly = this.segments.length === 1
-      operations.push(put(isOnly ? this.#unsealedRow(first) : this.#sealedRow(first)))
-    }
+    if (!isLast && first !== undefined) operations.push(put(this.#rowOf(first)))
     return { operations, obsolete }
   }
 
   /** Encodes the tail row as of the plans so far. */
   tail(): KeyValueEntry {
-    const { logId, start, end, extentCount, settledThrough, cleanedTo, supersededBy } = this
-    return tailRow({ logId, start, end, extentCount, settledThrough, cleanedTo, supersededBy })
+    return tailRow(this)
   }
 
   /**
@@ -272,6 +313,10 @@ export class LogTable {
 
   #markObsolete(fileId: number): KeyValueOperation[] {
     return [{ type: 'delete', key: segmentKey(this.logId, fileId) }, put(obsoleteFileRow(fileId))]
+  }
+
+  #rowOf(segment: TableSegment): KeyValueEntry {
+    return segment === this.segments.at(-1) ? this.#unsealedRow(segment) : this.#sealedRow(segment)
   }
 
   #sealedRow(segment: TableSegment): KeyValueEntry {

@@ -21,7 +21,7 @@ import { batchKey, idKey, lastOffsetOf, producersKey, segmentKey } from './keys.
 import { type FlushMode } from '../log-policy.ts'
 import { type ProducersSnapshot } from '../log-query.ts'
 
-const formatNumber = 1
+export const formatNumber = 1
 const crcBytes = 4
 const modes: readonly FlushMode[] = ['ack', 'interval']
 const roles: readonly LogRole[] = ['current', 'future', 'leaving']
@@ -73,6 +73,8 @@ export interface TailRow {
   readonly cleanedTo: Offset
   /** See `PartitionLog.supersededBy`. */
   readonly supersededBy: Offset
+  /** See `LogTable.erasedTo`. Older releases omit it. */
+  readonly erasedTo?: Offset
 }
 
 /** A segment of a log, with the totals of its extents. */
@@ -130,6 +132,11 @@ export interface SharedUsage {
   /** Bytes that extents still reference. */
   readonly live: number
   readonly written: number
+  /**
+   * The dead bytes that have been overwritten. Absent if the file is *unverified*: it may have bytes that `written` does
+   * not count, because its process ended while it was open, or an older release wrote the row.
+   */
+  readonly erased?: number | undefined
 }
 
 /** Returns the row of a newly created log. */
@@ -194,6 +201,7 @@ export function tailRow(row: TailRow): KeyValueEntry {
     .int64(row.settledThrough)
     .int64(row.cleanedTo)
     .int64(row.supersededBy)
+  if (row.erasedTo !== undefined) writer.int64(row.erasedTo)
   return withChecksum(idKey('tail', row.logId), writer)
 }
 
@@ -207,7 +215,12 @@ export function decodeTailRow(entry: KeyValueEntry): TailRow | undefined {
       settledThrough: reader.int64(),
       cleanedTo: offset(reader.int64()),
     }
-    return { ...row, supersededBy: reader.remaining > 0 ? offset(reader.int64()) : row.cleanedTo }
+    const supersededBy = reader.remaining > 0 ? offset(reader.int64()) : row.cleanedTo
+    return {
+      ...row,
+      supersededBy,
+      ...(reader.remaining > 0 && { erasedTo: offset(reader.int64()) }),
+    }
   })
 }
 
@@ -310,13 +323,18 @@ export function decodeScrubRow(entry: KeyValueEntry): ScrubCursor | undefined {
   })
 }
 
-export function sharedRow(fileId: number, { live, written }: SharedUsage): KeyValueEntry {
+export function sharedRow(fileId: number, { live, written, erased }: SharedUsage): KeyValueEntry {
   const writer = new ByteWriter(24).uint8(formatNumber).int64(live).int64(written)
+  if (erased !== undefined) writer.int64(erased)
   return withChecksum(idKey('shared', fileId), writer)
 }
 
 export function decodeSharedRow(entry: KeyValueEntry): SharedUsage | undefined {
-  return decodeChecked(entry, (reader) => ({ live: reader.int64(), written: reader.int64() }))
+  return decodeChecked(entry, (reader) => ({
+    live: reader.int64(),
+    written: reader.int64(),
+    ...(reader.remaining > 0 && { erased: reader.int64() }),
+  }))
 }
 
 /** Encodes the row that marks a file as obsolete, so that it is deleted even after a restart. */
@@ -334,7 +352,7 @@ export function isObsoleteFileRow(entry: KeyValueEntry): boolean {
   return decodeChecked(entry, () => true) === true
 }
 
-function withChecksum(key: Uint8Array, writer: ByteWriter): KeyValueEntry {
+export function withChecksum(key: Uint8Array, writer: ByteWriter): KeyValueEntry {
   const body = writer.finish()
   const value = new Uint8Array(body.length + crcBytes)
   value.set(body)
@@ -342,7 +360,7 @@ function withChecksum(key: Uint8Array, writer: ByteWriter): KeyValueEntry {
   return { key, value }
 }
 
-function decodeChecked<T>(
+export function decodeChecked<T>(
   entry: KeyValueEntry,
   read: (reader: ByteReader) => T | undefined,
 ): T | undefined {

@@ -10,25 +10,29 @@
  */
 import { crc32c } from '../../../base/crc32c.ts'
 import { type Offset } from '../../../base/id.ts'
-import {
-  type KeyRange,
-  type KeyValueEntry,
-  type KeyValueOperation,
-  type KeyValueStore,
-} from '../../ports/key-value-store.ts'
+import { type KeyValueOperation, type KeyValueStore } from '../../ports/key-value-store.ts'
 import { Notifier } from '../../runtime/notifier.ts'
 import { Coalescer } from '../../runtime/coalescer.ts'
 import { TimeSlicer } from '../../runtime/time-slicer.ts'
 import { type IncarnationDeps } from '../directory/incarnation-deps.ts'
 import { type SharedSpace } from '../files/shared-space.ts'
-import { SharedTally } from '../files/shared-tally.ts'
+import { SharedTally, type LogExtent } from '../files/shared-tally.ts'
 import { type JournalGeneration } from '../journal/journal-ring.ts'
 import { type LogState } from '../log/log-state.ts'
 import { type RunSummary } from '../log/run.ts'
 import { decodeExtent, type Extent } from './extent.ts'
 import { batchKey, extentKey, extentsFrom, idKey, rangeOfLog } from './keys.ts'
-import { put, remove, type LogTable, type Rewrite, type TablePlan } from './log-table.ts'
-import { batchRow, logRow, type LogRow } from './rows.ts'
+import {
+  put,
+  remove,
+  type LogTable,
+  type Rewrite,
+  type TablePlan,
+  addToSegment,
+} from './log-table.ts'
+import { batchRow, logRow, type LogRow, emptySegment, type TableSegment } from './rows.ts'
+import { allRows, forEachRow, pagesOf } from './scan-rows.ts'
+import { contentsRow } from './file-contents.ts'
 
 /** A change to one log's rows. */
 export interface TableChange {
@@ -55,8 +59,10 @@ export interface TableChange {
   readonly holds?: readonly JournalGeneration[]
 }
 
-/** A change to one log, or raw row operations. */
-type QueuedChange = TableChange | { readonly rows: readonly KeyValueOperation[] }
+/** A change to one log, or raw row operations with existing extents to list among the contents of their files. */
+type QueuedChange =
+  | TableChange
+  | { readonly rows: readonly KeyValueOperation[]; readonly listed?: readonly LogExtent[] }
 
 /** A segment file that no row references any more. */
 export interface ObsoleteFile {
@@ -92,7 +98,7 @@ const batchChangesMax = 512
  * leaves a visible gap.
  */
 const numberRowsKept = 16_384
-const scanCount = 1024
+
 /** A batch with more deletions would block the event loop. */
 const dropRowsMax = 2048
 /** The number of rows processed between checks of whether to yield to the event loop. */
@@ -178,17 +184,11 @@ export class SegmentTable {
 
   /** Returns the first extent of a log that ends after `from` and has a valid row. */
   async nextValidExtent(logId: number, from: Offset): Promise<Extent | undefined> {
-    const cursor = this.store.cursor(extentsFrom(logId, from))
-    try {
-      for (;;) {
-        const rows = await cursor.next(scanCount)
-        if (rows.length === 0) return undefined
-        const valid = rows.map(decodeExtent).find((extent) => extent !== undefined)
-        if (valid !== undefined) return valid
-      }
-    } finally {
-      await cursor.close()
+    for await (const rows of pagesOf(this.store, extentsFrom(logId, from))) {
+      const valid = rows.map(decodeExtent).find((extent) => extent !== undefined)
+      if (valid !== undefined) return valid
     }
+    return undefined
   }
 
   /** Writes queued changes until `signal` aborts, lingering unless the queue is long. */
@@ -229,12 +229,14 @@ export class SegmentTable {
       if ('rows' in change) {
         // Push one at a time, because spreading a long array could exceed the argument limit.
         for (const operation of change.rows) operations.push(operation)
+        for (const { logId, extent } of change.listed ?? []) shared.list(logId, extent)
         changes.push(change)
         continue
       }
       const { log, act, row, settledThrough } = change
       const { table, policy } = log
-      const readsRows = act.type !== 'extents' && act.type !== 'rewrite'
+      const readsRows =
+        act.type === 'rewrite' ? act.rewrite.isPrefix === true : act.type !== 'extents'
       if (readsRows && (changed.has(log) || operations.length >= dropRowsMax)) break
       const plan = await this.#plan(change, shared)
       changes.push(change)
@@ -256,7 +258,10 @@ export class SegmentTable {
     for (const log of changed) operations.push(...rowsOf(log))
     operations.push(...this.#forgetDropped(changed))
     const sharedPlan = this.#deps.shared.plan(shared)
-    operations.push(...sharedPlan.operations)
+    for (const operation of sharedPlan.operations) operations.push(operation)
+    for (const [fileId, refs] of shared.listed)
+      if (this.#deps.shared.liveBytesOf(fileId) > 0)
+        operations.push(put(contentsRow(fileId, this.#number + 1, refs)))
     for (const fileId of sharedPlan.obsolete) obsolete.push({ fileId, delayMs: 0 })
     await this.#commit(done, operations, obsolete)
     for (const table of rewritten) table.version += 1
@@ -266,6 +271,10 @@ export class SegmentTable {
   async #plan({ log, act }: TableChange, shared: SharedTally): Promise<TablePlan> {
     const { table, logId } = log
     if (act.type === 'extents') return table.planExtents(act.extents, shared)
+    if (act.type === 'rewrite' && act.rewrite.isPrefix === true) {
+      const remainder = await this.#remainderOf(table, act.rewrite)
+      return table.planPrefix(act.rewrite, log.phase === 'open' ? remainder : undefined, shared)
+    }
     // Apply a rewrite only to an open log: a truncation in progress has already read the rows that would be replaced.
     if (act.type === 'rewrite') return table.planRewrite(act.rewrite, log.phase === 'open', shared)
     let quarantineRange = rangeOfLog('quarantine', logId)
@@ -287,6 +296,24 @@ export class SegmentTable {
     // Remove the quarantine rows of the removed range, because other records may reuse its offsets.
     const quarantine = await allRows(this.store, quarantineRange)
     return { ...plan, operations: [...plan.operations, ...quarantine.map(remove)] }
+  }
+
+  /** Sums up the first segment as it is after the rewrite of its prefix. Returns undefined if its rows do not fit. */
+  async #remainderOf(
+    { logId, segments: [segment] }: LogTable,
+    { from, to }: Rewrite,
+  ): Promise<TableSegment | undefined> {
+    const next = from.at(-1)?.next
+    if (segment === undefined || next === undefined) return undefined
+    const sum = emptySegment(segment.fileId, to[0]?.first ?? next)
+    for (const extent of to) addToSegment(sum, extent)
+    const range = { ...extentsFrom(logId, next), to: extentsFrom(logId, segment.next).from }
+    await forEachRow(this.store, range, (row) => {
+      const extent = decodeExtent(row)
+      if (extent?.first === sum.next) addToSegment(sum, extent)
+    })
+    const isWhole = sum.extentCount === segment.extentCount - from.length + to.length
+    return isWhole && sum.next === segment.next ? sum : undefined
   }
 
   /** Plans one batch of a start offset change: the new start, and the removal of up to 2048 extent rows below it. */
@@ -346,35 +373,6 @@ export class SegmentTable {
     }
     this.#obsolete.push(...obsolete)
     this.written.notify()
-  }
-}
-
-/** Reads all rows in a key range. */
-export async function allRows(
-  store: KeyValueStore,
-  range: KeyRange,
-): Promise<readonly KeyValueEntry[]> {
-  const rows: KeyValueEntry[] = []
-  await forEachRow(store, range, (row) => rows.push(row))
-  return rows
-}
-
-/** Visits all rows in a key range. Unlike `allRows`, it lets each page of native buffers be freed while it is young. */
-export async function forEachRow(
-  store: KeyValueStore,
-  range: KeyRange,
-  visit: (row: KeyValueEntry) => void,
-): Promise<void> {
-  const cursor = store.cursor(range)
-  try {
-    for (
-      let page = await cursor.next(scanCount);
-      page.length > 0;
-      page = await cursor.next(scanCount)
-    )
-      for (const row of page) visit(row)
-  } finally {
-    await cursor.close()
   }
 }
 

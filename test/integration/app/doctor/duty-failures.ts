@@ -10,6 +10,7 @@ import { type Failure, healStore, killLeaderOf, orders, send, setStore } from '.
 import { retentionFailures } from './retention-failures.ts'
 import { tableFailures } from './table-failures.ts'
 import { divergeThird } from '../../engine/node/rollback-fixture.ts'
+import { erasureFailures } from './erasure-failures.ts'
 
 const cluster = { type: 'cluster', name: '' } as const
 const shareGroup = { type: 'group', name: 'workers' } as const
@@ -479,6 +480,7 @@ export const failures: {
       },
     ],
   },
+  erasure: erasureFailures,
   tables: tableFailures,
   replication: {
     diverged: [

@@ -13,6 +13,7 @@ import {
 import { Shell } from '../../shell.ts'
 import { corruptRangeCount } from '../../../operations/node-status.ts'
 import { parseInteger } from '../../../operations/integers.ts'
+import { erase } from './logdirs-erase.ts'
 
 interface ListOptions {
   readonly internal?: boolean
@@ -29,12 +30,13 @@ const help = `
 Examples:
   sluice logdirs list --topic orders
   sluice logdirs list --broker 2 --json
-  sluice logdirs move orders-0 --broker 2 --to /disk2/data`
+  sluice logdirs move orders-0 --broker 2 --to /disk2/data
+  sluice logdirs erase`
 
 export function addCommand(program: Command): void {
   const logdirs = program
     .command('logdirs')
-    .description('List log directories and move replicas between them.')
+    .description('List log directories, move replicas, erase deleted records.')
     .addHelpText('after', help)
   // `list` is a subcommand because a --broker option on `logdirs` itself would shadow that of `move`.
   logdirs
@@ -50,6 +52,13 @@ export function addCommand(program: Command): void {
     .requiredOption('--broker <id>', 'broker that hosts the replica')
     .requiredOption('--to <path>', 'target path from log.dirs; the current path cancels a move')
     .action(move)
+  logdirs
+    .command('erase')
+    .description(
+      'Erase deleted records from the files of all brokers now, and wait until that is done',
+    )
+    .option('--broker <id>', 'only this broker')
+    .action(erase)
 }
 
 async function list(options: ListOptions, command: Command): Promise<void> {

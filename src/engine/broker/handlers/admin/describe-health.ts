@@ -10,6 +10,7 @@ import { scheduleHealth } from '../../../../core/health/schedule-health.ts'
 import { uploadHealth } from '../../../../core/health/upload-health.ts'
 import { type HandlerDeps } from '../handler-deps.ts'
 import { objectStoreOf } from './log-dirs.ts'
+import { erasureHealth } from '../../../../core/health/erasure-health.ts'
 
 export function describeHealth(deps: HandlerDeps): Outcome<BrokerHealth> {
   const { metadata, directories, backups, mirrors, schedules, tiers } = deps
@@ -18,6 +19,7 @@ export function describeHealth(deps: HandlerDeps): Outcome<BrokerHealth> {
   const stores = directories.all().flatMap(({ path }) => objectStoreOf(deps, path) ?? [])
   const duties = [
     backups.health(),
+    erasureHealth(deps.erasure.state()),
     uploadHealth(stores, tiers?.uploadLagMs() ?? 0),
     restoreHealth(image),
     mirrorHealth(image, mirrors.healthState()),

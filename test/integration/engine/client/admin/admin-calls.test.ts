@@ -306,6 +306,7 @@ const otherCalls: Readonly<
   describeCluster: async (admin, options) => admin.describeCluster(options),
   describeQuorum: async (admin, options) => admin.describeQuorum(options),
   describeFeatures: async (admin, options) => admin.describeFeatures(options),
+  eraseDeletedRecords: async (admin, options) => admin.eraseDeletedRecords(1, options),
   describeHealth: async (admin, options) => admin.describeHealth(1, options),
   'groups.list': async (admin, options) => admin.groups.list(options),
   'groups.describe': async (admin, options) => admin.groups.describe('g', options),

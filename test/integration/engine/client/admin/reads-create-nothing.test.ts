@@ -38,7 +38,7 @@ const readsOf = (name: string, jobId: string): Readonly<Record<string, readonly 
 })
 
 const writePattern =
-  /(^|\.)(create|apply|delete|update|alter|unregister|demote|reinstate|move|add|remove|elect|abort|start|stop|restart|promote|cancel|set|deliver|retry|pause|resume|takeOver|undo|configure|register|flush|rebuild)/
+  /(^|\.)(create|apply|erase|delete|update|alter|unregister|demote|reinstate|move|add|remove|elect|abort|start|stop|restart|promote|cancel|set|deliver|retry|pause|resume|takeOver|undo|configure|register|flush|rebuild)/
 
 type Method = (...args: readonly unknown[]) => Promise<unknown>
 

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { levelStores } from '../../../../../src/edge/leveldb/level-stores.ts'
 import { RangeReader } from '../../../../../src/engine/storage/recovery/range-reader.ts'
-import { allRows } from '../../../../../src/engine/storage/table/segment-table.ts'
+import { allRows } from '../../../../../src/engine/storage/table/scan-rows.ts'
 
 const keyOf = (number: number): Uint8Array => Uint8Array.of(number >> 8, number & 255)
 

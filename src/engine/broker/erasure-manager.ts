@@ -1,0 +1,198 @@
+/**
+ * Runs a broker's erasure passes: twice per `log.erasure.delay.ms`, and on request. A pass compacts the logs whose
+ * deleted records would otherwise wait for more appends, purges the indexes of scheduled records, and then erases each
+ * log directory (`engine/storage/erasure`).
+ */
+import { scheduledTopic, shareStateTopic } from '../../core/api/internal-topics.ts'
+import { type EraseDeletedRecordsResponse } from '../../core/api/log-directories.ts'
+import { type ErasureProblem, type ErasureState } from '../../core/health/erasure-health.ts'
+import { type HostedPartition } from '../partitions/hosted-partition.ts'
+import { type CompactionScope, type LogCleaner } from '../partitions/log-cleaner.ts'
+import { trimBatch } from '../partitions/trim-batch.ts'
+import { StorageFault } from '../ports/fault.ts'
+import { Notifier } from '../runtime/notifier.ts'
+import { sleep } from '../runtime/sleep.ts'
+import { type BrokerDeps } from './broker-deps.ts'
+import { forward } from './handlers/forward.ts'
+
+interface ErasureDeps extends BrokerDeps {
+  readonly cleaner: LogCleaner
+  /** Deletes the expired job results of the share state that this broker leads. */
+  readonly sweepJobs: () => Promise<void>
+}
+
+/** The longest pause after the broker's start, which does not know when the last pass ran, and after a failed pass. */
+const shortPauseMs = 600_000
+/** Lets the deletions of other leaders arrive, whose passes were requested at the same time. */
+const replicationMs = 1000
+const catchUpMs = 10_000
+const pollMs = 50
+/** A request waits this long for its pass, and is then repeated. */
+const responseWaitMs = 500
+const problemsMax = 20
+
+export class ErasureManager {
+  readonly #deps: ErasureDeps
+  readonly #changed = new Notifier()
+  /** Requested passes are numbered from 1. */
+  readonly #passes = { requested: 0, started: 0, finished: 0 }
+  /** Distinguishes this process's tickets. */
+  #ticketPrefix: string | undefined
+  #requestedProblems: readonly ErasureProblem[] = []
+  #problems: readonly ErasureProblem[] = []
+  /** When the last complete pass started. */
+  #erasedAtMs: number
+  /** A periodic pass keeps strays until then, so that an operator can save them after a loss of metadata. */
+  readonly #straysDueAtMs: number
+
+  constructor(deps: ErasureDeps) {
+    this.#deps = deps
+    this.#erasedAtMs = deps.ports.clock.nowMs()
+    const { settings } = deps.nodeConfig
+    this.#straysDueAtMs =
+      this.#erasedAtMs +
+      Math.min(settings['file.delete.delay.ms'], settings['log.erasure.delay.ms'] / 2)
+  }
+
+  state(): ErasureState {
+    const { identity, nodeConfig, ports, directories } = this.#deps
+    return {
+      brokerId: identity.nodeId,
+      delayMs: nodeConfig.settings['log.erasure.delay.ms'],
+      ageMs: ports.clock.nowMs() - this.#erasedAtMs,
+      problems: this.#problems,
+      unerasedBytes: () =>
+        directories.all().reduce((sum, each) => sum + each.eraser().unerasedBytes(), 0),
+    }
+  }
+
+  /** Reports on the pass of a ticket. Without a ticket of this process, requests a pass that starts after this call. */
+  async request(ticket = ''): Promise<EraseDeletedRecordsResponse> {
+    const { ports, background } = this.#deps
+    const passes = this.#passes
+    const prefix = (this.#ticketPrefix ??= `${ports.entropy.uuid()}/`)
+    const given = ticket.startsWith(prefix) ? Number(ticket.slice(prefix.length)) : 0
+    const pass = given >= 1 && given <= passes.requested ? given : passes.started + 1
+    passes.requested = Math.max(passes.requested, pass)
+    this.#changed.notify()
+    const isDone = await this.#changed.until(() => passes.finished >= pass, {
+      signal: background.signal,
+      timeout: { clock: ports.clock, ms: responseWaitMs },
+    })
+    const problems = isDone ? this.#requestedProblems.map(({ message }) => message) : []
+    return { ticket: `${prefix}${pass}`, isDone, problems }
+  }
+
+  async run(signal: AbortSignal): Promise<void> {
+    const { clock, telemetry } = this.#deps.ports
+    const passes = this.#passes
+    const intervalMs = this.state().delayMs / 2
+    const retryMs = Math.min(intervalMs / 2, shortPauseMs)
+    for (let dueAtMs = clock.nowMs() + retryMs; !signal.aborted;) {
+      const isRequested = passes.requested > passes.started
+      const startMs = clock.nowMs()
+      if (!isRequested && startMs < dueAtMs) {
+        await this.#changed.wait({
+          signal,
+          timeout: { clock, ms: Math.min(dueAtMs - startMs, shortPauseMs) },
+        })
+        continue
+      }
+      passes.started = passes.requested
+      const problems = await this.#pass(isRequested, signal)
+      if (this.#deps.background.isClosing) return
+      this.#problems = problems.slice(0, problemsMax)
+      if (isRequested) this.#requestedProblems = this.#problems
+      passes.finished = passes.started
+      this.#changed.notify()
+      const [problem] = problems
+      if (problem === undefined) {
+        this.#erasedAtMs = startMs
+        telemetry.log('info', 'erasure-completed', {
+          durationMs: Math.round(clock.nowMs() - startMs),
+        })
+      } else
+        telemetry.log('warn', 'erasure-incomplete', {
+          reason: problem.message,
+          problemCount: problems.length,
+        })
+      dueAtMs = problem === undefined ? startMs + intervalMs : clock.nowMs() + retryMs
+    }
+  }
+
+  async #pass(isRequested: boolean, signal: AbortSignal): Promise<readonly ErasureProblem[]> {
+    const { ports, directories, cleaner, schedules, sweepJobs } = this.#deps
+    await sweepJobs()
+    if (isRequested) await sleep(ports.clock, replicationMs, signal)
+    const unapplied = await this.#applyDeletions(isRequested, signal)
+    const lagging = isRequested ? this.#laggingReplicas() : []
+    const uncompacted = await cleaner.compactNow(
+      isRequested ? () => 'all' : periodicScopeOf,
+      signal,
+    )
+    const task = { trimBatch: trimBatch.bind(undefined, ports), signal }
+    const messages = [
+      ...unapplied,
+      ...(await schedules.purgeIndexes()),
+      ...(
+        await Promise.all(directories.all().map(async (each) => each.eraser().erase(task)))
+      ).flat(),
+      ...directories.unopened.map(({ path, state }) => `${path} is ${state}`),
+      ...directories
+        .all()
+        .filter((each) => each.hasStrays())
+        .map(({ path }) => `${path} keeps segment files that no row refers to`),
+    ]
+    return [...messages.map((message) => ({ message })), ...lagging, ...uncompacted]
+  }
+
+  /** Drops the logs of all topics that the controller has deleted so far. Returns why some may remain. */
+  async #applyDeletions(isRequested: boolean, signal: AbortSignal): Promise<readonly string[]> {
+    const { ports, metadata, directories, replicas, schedules, registrationState } = this.#deps
+    const deadlineAtMs = ports.clock.nowMs() + catchUpMs
+    const until = async (isDone: () => boolean): Promise<boolean> => {
+      while (!isDone() && !signal.aborted && ports.clock.nowMs() < deadlineAtMs)
+        await sleep(ports.clock, pollMs, signal)
+      return isDone()
+    }
+    const quorum = await forward(this.#deps, 'describe-quorum', {}, { deadlineAtMs, signal })
+    const isCurrent =
+      quorum.ok &&
+      (await until(
+        () =>
+          registrationState.isServing() && metadata.current().offset >= quorum.value.highWatermark,
+      ))
+    if (!isCurrent) return ['the broker has not caught up with an active controller']
+    const areStraysDue = isRequested || ports.clock.nowMs() >= this.#straysDueAtMs
+    // Dropping a log waits until its directory accepts writes, and the other directories must not wait for that.
+    if (areStraysDue && directories.all().every((each) => each.state() !== 'full'))
+      await replicas.removeStrays(0, signal).catch((cause: unknown) => {
+        if (!(cause instanceof StorageFault)) throw cause
+      })
+    await schedules.removeStrays(directories.paths())
+    const areDropped = (): boolean =>
+      directories
+        .all()
+        .every(
+          (each) =>
+            each.state() === 'offline' ||
+            each.copies().every(({ state }) => metadata.current().topics.has(state.topicId)),
+        )
+    return (await until(areDropped)) ? [] : ['the log of a deleted topic is not dropped yet']
+  }
+
+  #laggingReplicas(): readonly ErasureProblem[] {
+    const { partitions, identity } = this.#deps
+    return [...partitions.all()]
+      .filter(({ state }) => state.registration()?.isr.includes(identity.nodeId) !== true)
+      .map(({ topicName: topic, partition }) => ({
+        topic,
+        message: `${topic}-${partition} is out of sync, and may not know of a deletion`,
+      }))
+  }
+}
+
+/** These topics hold the values of cancelled scheduled records and expired job results until they are compacted. */
+function periodicScopeOf({ topicName }: HostedPartition): CompactionScope {
+  return topicName === scheduledTopic || topicName === shareStateTopic ? 'dirty' : 'overdue'
+}
