@@ -50,6 +50,10 @@ import { transactions } from './suites/with-kafka/transactions.ts'
 import { schemas } from './suites/schemas.ts'
 import { work } from './suites/work.ts'
 import { degraded, degradedCases } from './degraded/suite.ts'
+import { everydayCases } from './same-client/everyday.ts'
+import { terabyte } from './suites/terabyte.ts'
+import { aged } from './suites/with-kafka/aged.ts'
+import { everyday } from './suites/with-kafka/everyday.ts'
 
 const { values, positionals } = parseOrExit(() =>
   parseArgs({
@@ -63,6 +67,7 @@ const { values, positionals } = parseOrExit(() =>
       partitions: { type: 'string' },
       groups: { type: 'string' },
       stored: { type: 'string' },
+      gigabytes: { type: 'string' },
       functions: { type: 'boolean', default: false },
       'without-kafka': { type: 'boolean', default: false },
       quick: { type: 'boolean', default: false },
@@ -96,6 +101,20 @@ const kafkaSuites: Readonly<Record<string, Suite>> = {
       ),
       roundCount: positiveNumber(values.pairs, values.quick ? 1 : 4),
     })(options),
+  everyday: async (options) =>
+    everyday({
+      release: optionalRelease(),
+      names: values.case.map((name) =>
+        name in everydayCases ? name : usage(`unknown case ${name}`),
+      ),
+      roundCount: positiveNumber(values.pairs, values.quick ? 1 : 3),
+    })(options),
+  aged: aged(
+    (values.gigabytes ?? (values.quick ? '0.1' : '2,20'))
+      .split(',')
+      .map((text) => positiveNumber(text, 0)),
+    values.against !== undefined,
+  ),
   sizing,
   connections,
   transactions,
@@ -149,6 +168,7 @@ const suites: Readonly<Record<string, Suite>> = {
   restore,
   encryption,
   mirror,
+  terabyte,
   recovery,
   startup,
   import: clientImport,
@@ -167,9 +187,10 @@ const versusSuites = [...new Set(cases.map(({ suite }) => suite))]
 
 const help = `npm run bench -- [suite…] [options]
 
-  suites             ${Object.keys(suites).join(', ')}; default: all but endurance and those with Kafka
-  with Kafka         ${Object.keys(kafkaSuites).join(', ')}: measure both brokers, except sizing and bullmq, and large without --against
+  suites             ${Object.keys(suites).join(', ')}; default: all but endurance, terabyte and those with Kafka
+  with Kafka         ${Object.keys(kafkaSuites).join(', ')}: measure both brokers, except sizing and bullmq, and large and aged without --against
   kafka-tools        the same Kafka clients on both brokers; takes --against ${lastRelease.name}, --pairs (default 4) and --case: ${workloadNames.join(', ')}
+  everyday           the Java client at its defaults; takes --against ${lastRelease.name}, --pairs (default 3) and --case: ${Object.keys(everydayCases).join(', ')}
   commits            the time of an offset commit; takes --against ${lastRelease.name} and --pairs (default 4)
   queues             includes bullmq, unless it has --against ${lastRelease.name}; takes --pairs (default 4)
   bullmq             a queue against BullMQ on Redis, and order per key; needs redis-server, not Kafka; takes --pairs (default 2) and --case: ${bullmqCases.join(', ')}
@@ -183,6 +204,7 @@ const help = `npm run bench -- [suite…] [options]
   --minutes M        length of each part of endurance (default 10), and of the healthy case of degraded (default 1)
   --partitions N     partitions in the large suite (default 5000)
   --groups N         groups in the large suite (default 5000)
+  --gigabytes N,N    the stored sizes at which the aged suite measures (default 2,20)
   --stored PERCENT   objects in the idle suite, as a share of a million transactional IDs, 1000 share groups and 10000 ACLs (default 100; quick 1)
   --quick            a smoke test of a few seconds per suite; the results are not meaningful
   --json             rows as JSON: {name, value, unit, baseline?, ratio?, goal?, floorShare?}
@@ -252,12 +274,14 @@ async function runComparison(): Promise<readonly Row[]> {
 async function runSuites(): Promise<readonly Row[]> {
   if (
     values.case.length > 0 &&
-    !positionals.some((name) => ['kafka-tools', 'bullmq', 'degraded', 'work'].includes(name))
+    !positionals.some((name) => ['kafka-tools', 'everyday', 'bullmq', 'degraded', 'work'].includes(name))
   )
-    usage('--case needs --against, or the suite kafka-tools, degraded, bullmq or work')
+    usage('--case needs --against, or the suite kafka-tools, everyday, degraded, bullmq or work')
   const selected =
     positionals.length === 0
-      ? Object.keys(suites).filter((name) => name !== 'endurance' && !(name in kafkaSuites))
+      ? Object.keys(suites).filter(
+          (name) => !['endurance', 'terabyte'].includes(name) && !(name in kafkaSuites),
+        )
       : positionals
   const unknownSuite = selected.find((name) => suites[name] === undefined)
   if (unknownSuite !== undefined) usage(`unknown suite ${unknownSuite}`)

@@ -1,11 +1,11 @@
 /** Reads the CPU time and the memory of a process from Linux's /proc. */
-import { readFileSync, writeFileSync } from 'node:fs'
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 
 const clockTicksPerSecond = 100
 
 /** Total CPU seconds that the processes have used, across all threads. */
-export function cpuSeconds(pids: readonly number[]): number {
-  return pids.reduce((total, pid) => {
+export function cpuSeconds(pids: readonly (number | string)[]): number {
+  return pids.reduce<number>((total, pid) => {
     const text = readFileSync(`/proc/${pid}/stat`, 'utf8')
     const fields = text.slice(text.lastIndexOf(')') + 2).split(' ')
     return total + (Number(fields[11]) + Number(fields[12])) / clockTicksPerSecond
@@ -18,6 +18,22 @@ export function cpuSeconds(pids: readonly number[]): number {
  */
 export function writtenBytes(): number {
   return Number(/^pgpgout (\d+)/m.exec(readFileSync('/proc/vmstat', 'utf8'))?.[1]) * 1024
+}
+
+/** CPU seconds of the JIT compiler threads of JVMs. Other processes have none. */
+export function compilerSeconds(pids: readonly number[]): number {
+  const threads = pids.flatMap((pid) =>
+    readdirSync(`/proc/${pid}/task`).map((id) => `${pid}/task/${id}`),
+  )
+  return cpuSeconds(
+    threads.filter((thread) => {
+      try {
+        return /^C[12] Compiler/.test(readFileSync(`/proc/${thread}/comm`, 'utf8'))
+      } catch {
+        return false // The thread has ended.
+      }
+    }),
+  )
 }
 
 /** CPU seconds that the main thread of a process has used. */

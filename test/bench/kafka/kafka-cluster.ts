@@ -220,6 +220,8 @@ function launch(jars: Jars, self: Node): ChildProcess {
     'java',
     [`-Xms${heap}`, `-Xmx${heap}`, ...jvmOptions].concat(
       [`-Dlog4j2.configurationFile=${jars.serverLogging}`, '-cp', jars.classPath],
+      // A compiler thread that ends would take its CPU time with it.
+      ['-XX:-UseDynamicNumberOfCompilerThreads'],
       ['kafka.Kafka', configFile(self)],
     ),
     {

@@ -76,7 +76,7 @@ export const encryption: Suite = async ({ isQuick }) => {
   return [written, read]
 }
 
-async function twoListeners(directory: string): Promise<{
+export async function twoListeners(directory: string): Promise<{
   readonly set: readonly string[]
   readonly plain: ListenerOptions
   readonly secure: ListenerOptions
@@ -89,7 +89,7 @@ async function twoListeners(directory: string): Promise<{
     ...times,
   })
   const file = join(directory, 'node.pem')
-  await writeFile(file, certificate + key)
+  await writeFile(file, key + certificate)
   const [node] = await planNodes({ nodeCount: 1, isSplit: false, ports: 'auto' })
   const { grpc, quorum, http: spare } = node?.ports ?? {}
   const [plain = '', controller = '', secure = ''] = [grpc, quorum, spare].map(

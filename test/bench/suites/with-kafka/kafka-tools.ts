@@ -13,6 +13,7 @@ import {
   type Workload,
   workloads,
 } from '../../same-client/workloads.ts'
+import { CompilerMeter, warmUpJvm } from '../../kafka/warm-up.ts'
 
 export interface KafkaToolsOptions {
   /** The baseline. Default: Apache Kafka. */
@@ -23,8 +24,7 @@ export interface KafkaToolsOptions {
 }
 
 /**
- * Kafka's CPU time falls for about ten rounds. The count is fixed, because noise can hide that gain for several rounds
- * in a row.
+ * Kafka's CPU time falls for about ten rounds. More follow while its JIT compiler is busy.
  */
 const warmUpRoundCount = 12
 /** The default delay of 3 s is longer than a consumer's pass, and a broker's idle work during it would count. */
@@ -45,6 +45,7 @@ export function kafkaTools({ release, names, roundCount }: KafkaToolsOptions): S
     const rows: Row[] = []
     for (const workload of selected) {
       const rounds: Round[] = []
+      const compiler = new CompilerMeter(pair.theirs)
       const count = workload.isLong === true ? Math.ceil(roundCount / 2) : roundCount
       for (let round = 0; round < count; round++) {
         const samples: Partial<Record<keyof Round, Sample>> = {}
@@ -58,7 +59,7 @@ export function kafkaTools({ release, names, roundCount }: KafkaToolsOptions): S
           theirs: present(samples.theirs, 'a sample'),
         })
       }
-      rows.push(...rowsOf(workload, rounds))
+      rows.push(...rowsOf(workload, rounds), ...compiler.rows(workload.title))
     }
     return rows
   }
@@ -77,7 +78,7 @@ function scaled(workload: Workload, share: number): Workload {
  */
 async function warmUp(pair: ClusterPair, tools: JavaTools): Promise<void> {
   const warming = workloads.filter(({ warmsUp }) => warmsUp === true)
-  for (let round = 1; round <= warmUpRoundCount; round++)
+  await warmUpJvm(pair.theirs, warmUpRoundCount, async (round) => {
     for (const side of sides) {
       // The geometric mean gives each workload the same weight.
       let cost = 1
@@ -86,6 +87,7 @@ async function warmUp(pair: ClusterPair, tools: JavaTools): Promise<void> {
       cost **= 1 / warming.length
       process.stderr.write(`  warm-up ${round}, ${side}: ${cost.toFixed(1)} CPU s/GB\n`)
     }
+  })
 }
 
 /** The target for the baseline's CPU time divided by Sluice's. */
