@@ -274,7 +274,9 @@ async function runComparison(): Promise<readonly Row[]> {
 async function runSuites(): Promise<readonly Row[]> {
   if (
     values.case.length > 0 &&
-    !positionals.some((name) => ['kafka-tools', 'everyday', 'bullmq', 'degraded', 'work'].includes(name))
+    !positionals.some((name) =>
+      ['kafka-tools', 'everyday', 'bullmq', 'degraded', 'work'].includes(name),
+    )
   )
     usage('--case needs --against, or the suite kafka-tools, everyday, degraded, bullmq or work')
   const selected =

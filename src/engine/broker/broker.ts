@@ -412,7 +412,11 @@ function createUpkeep(
     isPaused: (hosted) => backups.participant.pausesCompaction(hosted),
   })
   const sweepJobs = async (): Promise<void> => shares.coordinator.sweepJobs()
-  return { tables: createTables(deps), cleaner, erasure: new ErasureManager({ ...deps, cleaner, sweepJobs }) }
+  return {
+    tables: createTables(deps),
+    cleaner,
+    erasure: new ErasureManager({ ...deps, cleaner, sweepJobs }),
+  }
 }
 
 function coordinate<M extends StateMachine<R>, R>(
