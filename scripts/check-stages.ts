@@ -34,7 +34,7 @@ export const stages: readonly Stage[] = [
   {
     name: 'processes',
     tier: 'all',
-    needs: 'Linux with root, Chromium, curl and script',
+    needs: 'Linux with root, Chromium, PostgreSQL, curl and script',
     deferred: /^test\/interop\/|^test\/e2e\/installed.* pnpm /,
   },
   { name: 'browser', tier: 'all', needs: 'Chromium' },

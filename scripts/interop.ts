@@ -3,6 +3,7 @@
  * `npm run interop -- apps [NAME...]` instead runs whole applications through broker kills: all, or the named ones.
  * `npm run interop -- differential` compares Sluice's responses with Kafka's: see `test/interop/differential`.
  * `npm run interop -- kubernetes [SCENARIO...]` tests the Helm chart under a real kubelet.
+ * `npm run interop -- postgres` runs only the tests of the PostgreSQL connectors.
  */
 import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
@@ -19,10 +20,14 @@ if (args[0] === 'apps') {
   const { runOnKubernetes } = await import('../test/interop/kubernetes/kubelet/command.ts')
   process.exitCode = await runOnKubernetes(args.slice(1))
 } else {
+  const { installPostgres } = await import('../test/interop/apps/postgres.ts')
+  installPostgres()
+  const isPostgres = args[0] === 'postgres'
+  const paths = isPostgres ? ['test/interop/postgres/'] : ['test/interop', 'test/e2e/installed']
   const vitest = ['node_modules/vitest/vitest.mjs', 'run', '--config', 'test/vitest.config.ts']
   const { status } = spawnSync(
     process.execPath,
-    [...vitest, 'test/interop', 'test/e2e/installed', ...args],
+    [...vitest, ...paths, ...args.slice(isPostgres ? 1 : 0)],
     {
       cwd: fileURLToPath(new URL('..', import.meta.url)),
       env: { ...process.env, INTEROP: 'all' },

@@ -36,6 +36,12 @@ const entryPoints = [
     summary: 'An in-process cluster for tests',
   },
   {
+    directory: 'postgres',
+    name: 'sluice/postgres',
+    page: 'sdk-postgres',
+    summary: 'Connectors for PostgreSQL',
+  },
+  {
     directory: 'opentelemetry',
     name: 'sluice/opentelemetry',
     page: 'sdk-opentelemetry',

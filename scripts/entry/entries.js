@@ -9,6 +9,7 @@ export const entries = [
   { name: '.', file: 'index', source: 'app/sdk/index', isInClient: true },
   { name: './streams', file: 'streams', source: 'app/streams/index' },
   { name: './testkit', file: 'testkit', source: 'app/testkit/index' },
+  { name: './postgres', file: 'postgres', source: 'app/postgres/index' },
   {
     name: './opentelemetry',
     file: 'opentelemetry',

@@ -7,6 +7,7 @@ import { apiErrorOf, accessError, logIn, logOut, node } from './api.ts'
 import { Access } from './pages/access.tsx'
 import { Broker } from './pages/broker.tsx'
 import { Brokers } from './pages/brokers.tsx'
+import { Connectors } from './pages/connectors.tsx'
 import { Login } from './pages/login.tsx'
 import { Group } from './pages/group.tsx'
 import { Groups } from './pages/groups.tsx'
@@ -57,6 +58,7 @@ const pages: Readonly<Record<string, (name?: string, tab?: string) => VNode>> = 
       <Schedule key={`${topic}/${name}`} topic={topic} name={name} />
     ),
   streams: () => <Streams />,
+  connectors: () => <Connectors />,
   transactions: () => <Transactions />,
   clients: () => <Clients />,
   brokers: (name, tab) =>

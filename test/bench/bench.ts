@@ -23,6 +23,7 @@ import { commits } from './suites/with-kafka/commits.ts'
 import { compact } from './suites/compact.ts'
 import { connections } from './suites/with-kafka/connections.ts'
 import { consoleSuite } from './suites/console.ts'
+import { debezium } from './suites/debezium.ts'
 import { encryption } from './suites/encryption.ts'
 import { failover } from './suites/failover.ts'
 import { floor } from './suites/floor.ts'
@@ -91,7 +92,7 @@ const bullmqSuite: Suite = async (options) =>
     values.case.map((name) => (bullmqCases.includes(name) ? name : usage(`unknown case ${name}`))),
   )(options)
 
-/** Suites that start Kafka or Redis themselves and measure both systems in one run. */
+/** Suites that start Kafka, Redis or Debezium themselves and measure both systems in one run. */
 const kafkaSuites: Readonly<Record<string, Suite>> = {
   'kafka-tools': async (options) =>
     kafkaTools({
@@ -132,6 +133,7 @@ const kafkaSuites: Readonly<Record<string, Suite>> = {
       withKafka: !values['without-kafka'],
     })(options),
   bullmq: bullmqSuite,
+  debezium,
   queues: async (options) => [
     ...(optionalRelease() === undefined ? await bullmqSuite(options) : []),
     ...(await queues(
@@ -195,6 +197,7 @@ const help = `npm run bench -- [suite…] [options]
   queues             includes bullmq, unless it has --against ${lastRelease.name}; takes --pairs (default 4)
   bullmq             a queue against BullMQ on Redis, and order per key; needs redis-server, not Kafka; takes --pairs (default 2) and --case: ${bullmqCases.join(', ')}
   degraded           stalls and p99 with one degraded node, and demotions of a healthy cluster under full load; needs Linux and gcc; takes --without-kafka, --minutes and --case: ${degradedCases.join(', ')}
+  debezium           the PostgreSQL source against Debezium, both writing to Sluice; needs PostgreSQL, a JDK and Maven
   work               counts calls, functions, promises and heap per operation; takes --case and --functions, which lists each function
   --against kafka    the workloads of ${versusSuites.join(', ')} alternately on Sluice and Apache Kafka
   --against ${lastRelease.name} the same against the last release, with that release's SDK

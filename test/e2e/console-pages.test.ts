@@ -8,6 +8,7 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { type Browser, type Locator, type Page } from 'playwright-core'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { entryRecord } from '../../src/app/postgres/state-topic.ts'
 import { Client, serde } from '../../src/app/sdk/index.ts'
 import { StreamsApp, StreamsBuilder, windows } from '../../src/app/streams/index.ts'
 import { TestCluster } from '../../src/app/testkit/index.ts'
@@ -129,6 +130,9 @@ async function addData(): Promise<void> {
 /** Adds internal topics, so it must come after the checks that count topics. */
 async function addJobs(): Promise<void> {
   const { admin } = client
+  await admin.createTopic('copy.postgres-sink', { partitions: 1 })
+  const status = { state: 'failed', lag: 12, error: hostile, reportedAtMs: Date.now() }
+  await client.producer().send('copy.postgres-sink', entryRecord('status', status))
   const record = { key: hostile, value: hostile, headers: { [hostile]: hostile } }
   {
     await using queue = client.queue('orders', { group: 'workers' })
@@ -303,6 +307,7 @@ describe.runIf(hasBrowser)('in the browser', () => {
       'brokers/*/settings': /sasl\.jaas\.config.*\[hidden\]/,
       tables: /ordersrunningschema22/,
       'tables/*': /2 records could not be converted.*ENDPOINT 'http.*\/\w+\/iceberg'.*file:/s,
+      connectors: /Sink copy has failed.*copysinkfailed12/s,
       mirrors: /mirroredcaught up/,
       storage:
         /Restore point\d+ \w+ ago.*Users cannot be restored.*:\d\d UTC\+05:30.*3 of \d.*omitted.*Tiered topics.*orders/,

@@ -86,7 +86,7 @@ const controllerCommands = [
   ...['broker list', 'broker describe 2', 'broker safe-to-stop 1', 'logdirs list'],
   ...['topic list', 'topic describe all', 'config get topic all', 'features describe'],
   ...['quota list', 'user list', 'acl list', 'acl suggest', 'mirror status'],
-  ...['table list', 'table describe all'],
+  ...['table list', 'table describe all', 'connector list'],
   ...['reassign plan', 'reassign status', 'reassign throttle'],
   ...['why broker 2', 'why topic all', 'why controller', 'doctor', 'doctor --no-loss all'],
   ...['quorum status', 'quorum replication'],
@@ -133,6 +133,7 @@ const withoutRow = Object.values({
     ...['schema add', 'schema delete', 'user remove', 'acl add', 'acl remove', 'quota unset'],
     ...['table flush', 'table resume', 'table rebuild', 'table erase', 'table delete'],
     ...['mirror start', 'mirror promote', 'mirror restart', 'mirror stop'],
+    ...['connector source', 'connector sink', 'connector resnapshot', 'connector remove'],
   ],
   'the tests of core/controller/feature and core/raft/voter-change.ts cover them': [
     'features upgrade',

@@ -50,8 +50,11 @@ export class Project {
   }
 
   /** Starts a program that keeps running. */
-  start(file: string): { readonly child: ChildProcess; readonly output: () => string } {
-    const child = spawn(process.execPath, [file], this.#options())
+  start(...args: readonly string[]): {
+    readonly child: ChildProcess
+    readonly output: () => string
+  } {
+    const child = spawn(process.execPath, args, this.#options())
     this.#children.push(child)
     let output = ''
     for (const stream of [child.stdout, child.stderr])

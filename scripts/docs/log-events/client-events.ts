@@ -30,6 +30,14 @@ export const clientEvents: LogEvents = {
     'A failed transaction could not be aborted. It stays open until its timeout at the latest.',
     'Nothing, or run `sluice transaction abort ID` to unblock consumers sooner.',
   ),
+  'connector-retrying': warn(
+    'A PostgreSQL connector has lost its database or the cluster, and will resume from its stored position.',
+    'Read `reason`. If it continues, check the database and run `sluice doctor`.',
+  ),
+  'connector-advice': warn(
+    'A PostgreSQL connector is waiting or slowed down, or has left something for an administrator.',
+    'Follow `reason`.',
+  ),
   'offset-out-of-range': warn(
     "A consumer's offset is no longer in the log, usually because of retention. It continues at `to`.",
     "Raise the retention, or consume faster. `outOfRange: 'fail'` makes this an error.",

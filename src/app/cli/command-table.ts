@@ -90,6 +90,10 @@ export const commands: Readonly<Record<string, CommandEntry>> = {
     summary: 'Inspect and manage the Iceberg tables of topics',
     load: async () => import('./commands/data/table.ts'),
   },
+  connector: {
+    summary: 'Move data between PostgreSQL tables and topics',
+    load: async () => import('./commands/data/connector.ts'),
+  },
   user: {
     summary: 'Manage SASL/SCRAM users',
     load: async () => import('./commands/security/user.ts'),

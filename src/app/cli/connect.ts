@@ -50,6 +50,9 @@ export class UnresponsiveBrokers {
   }
 }
 
+/** Warnings that are not about a wait. */
+const noticeEvents = ['connector-advice', 'first-dead-letter', 'dead-letter-incomplete']
+
 /** Prints the SDK's warnings and the reason for its retries on stderr, so that a command never waits silently. */
 function retryLogger(shell: Shell): Logger {
   const ignore = (): void => undefined
@@ -60,6 +63,10 @@ function retryLogger(shell: Shell): Logger {
       if (typeof reason !== 'string') return
       if (event === 'ambiguous-argument') {
         shell.warn({ code: 'CONFIG_WARNING', message: `Warning: ${reason}` })
+        return
+      }
+      if (noticeEvents.includes(event)) {
+        shell.note(`Warning: ${reason}`)
         return
       }
       const hasPrefix = typeof what !== 'string' || reason.startsWith(what)

@@ -57,8 +57,8 @@ export function checkCluster(info: ClusterInfo): readonly Finding[] {
 }
 
 /** The findings as the HTTP API returns them, for the console's overview. */
-export function doctorViewOf(info: ClusterInfo): DoctorView {
-  const findings = checkCluster(info)
+export function doctorViewOf(info: ClusterInfo, others: readonly Finding[] = []): DoctorView {
+  const findings = [...checkCluster(info), ...others]
   const outage = checksFailedByOutage(info)
   return {
     ok: findings.every(({ isOk }) => isOk),

@@ -2,6 +2,7 @@
  * Collects the input of `check-cluster.ts` from a cluster. Nodes that do not respond are recorded instead of causing an
  * error.
  */
+import { connectorOfTopic } from '../../core/ownership/names.ts'
 import { acceptsAnyAudience } from '../../core/security/token-audience.ts'
 import { type Admin } from '../../engine/client/admin/admin.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
@@ -33,7 +34,10 @@ export async function gatherCluster(admin: Admin): Promise<ClusterInfo> {
       return found.map((directory) => ({ ...directory, broker: id }))
     }),
   ])
-  const ids = hanging?.map(({ transactionalId }) => transactionalId)
+  // A source's snapshot is one long transaction. The `connectors` check reports a source that hangs.
+  const ids = hanging
+    ?.map(({ transactionalId }) => transactionalId)
+    .filter((id) => connectorOfTopic(id) === undefined)
   return {
     metadata,
     ...quorum,

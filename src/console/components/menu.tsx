@@ -17,6 +17,7 @@ const icons: Readonly<Record<string, string>> = {
   queues: 'M3 13l3-8h12l3 8v6H3zM3 13h5l2 3h4l2-3h5',
   schedules: 'M4 6h16v14H4zM4 11h16M8 3v5M16 3v5',
   streams: 'M3 7h5c5 0 3 10 8 10h5M3 17h5c5 0 3-10 8-10h5M18 4l3 3-3 3M18 14l3 3-3 3',
+  connectors: 'M9 3v5M15 3v5M6 8h12v4a6 6 0 01-12 0zM12 18v3',
   transactions: 'M4 8h16M16 4l4 4-4 4M20 16H4M8 12l-4 4 4 4',
   brokers: 'M4 4h16v6H4zM4 14h16v6H4zM8 7h.01M8 17h.01',
   quorum: 'M9.5 3h5v5h-5zM3 16h5v5H3zM16 16h5v5h-5zM10.5 8l-5 8M13.5 8l5 8M8 18.5h8',

@@ -34,6 +34,7 @@ export const topicRoles = [
   'internal',
   'schemas',
   'audit',
+  'connector',
   'retry',
   'dead-letter',
   'settled',

@@ -88,3 +88,54 @@ export function changelogTopic(applicationId: string, store: { readonly name: st
 
 /** Records of a repartition topic are purged once processed, never because of their timestamps. */
 export const repartitionTopicConfig = { 'cleanup.policy': 'delete', 'retention.ms': '-1' } as const
+
+export const connectorKinds = ['source', 'sink'] as const
+type ConnectorKind = (typeof connectorKinds)[number]
+
+/** The name also becomes part of a replication slot's, which allows few characters. */
+export function isConnectorName(name: string): boolean {
+  return /^[a-z][a-z\d_-]{0,47}$/.test(name)
+}
+
+/** The topic with a PostgreSQL connector's status and position. It is also a source's transactional ID. */
+export function connectorTopic(name: string, kind: ConnectorKind): string {
+  return `${name}.postgres-${kind}`
+}
+
+/** The inverse of `connectorTopic`. */
+export function connectorOfTopic(
+  topic: string,
+): { readonly name: string; readonly kind: ConnectorKind } | undefined {
+  const [name = ''] = topic.split('.', 1)
+  const kind = connectorKinds.find((one) => topic === connectorTopic(name, one))
+  return kind !== undefined && isConnectorName(name) ? { name, kind } : undefined
+}
+
+/** Only the last record of each partition matters, so segments roll early for compaction. */
+export const connectorTopicConfigs = {
+  'cleanup.policy': 'compact',
+  'segment.ms': '3600000',
+  'max.message.bytes': '33554432',
+} as const
+
+/** The topic with the changes of a PostgreSQL table, named as Debezium names it. */
+export function changeTopic(
+  source: string,
+  table: { readonly schema: string; readonly name: string },
+): string {
+  return [source, table.schema, table.name].map((part) => part.replaceAll(/[^\w-]/g, '_')).join('.')
+}
+
+/** A topic with keys retains every change for a week, and each row's last one indefinitely. */
+export function changeTopicConfigs(hasKey: boolean): TopicConfigs {
+  const weekMs = '604800000'
+  const compaction = {
+    'cleanup.policy': 'compact',
+    'min.compaction.lag.ms': weekMs,
+    'delete.retention.ms': weekMs,
+  }
+  return {
+    'max.message.bytes': '33554432',
+    ...(hasKey ? compaction : { 'cleanup.policy': 'delete' }),
+  }
+}

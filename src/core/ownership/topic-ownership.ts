@@ -7,7 +7,7 @@ import { groupBy } from '../../base/group-by.ts'
 import { isInternalTopic } from '../api/internal-topics.ts'
 import { schemasTopic } from '../api/schemas.ts'
 import { type Evidence, prefixesOf, type TopicOwner, type TopicRole } from './evidence.ts'
-import { streamsRoles } from './names.ts'
+import { connectorOfTopic, streamsRoles } from './names.ts'
 import { queueOwners } from './queue-topics.ts'
 import { streamsOwners } from './streams-topics.ts'
 import { type RelatedTopic } from './topic-state.ts'
@@ -148,6 +148,7 @@ export class TopicOwnership {
 function clusterRoleOf(name: string, { auditTopic }: Evidence): TopicRole | undefined {
   if (isInternalTopic(name)) return 'internal'
   if (name === schemasTopic) return 'schemas'
+  if (connectorOfTopic(name) !== undefined) return 'connector'
   return name === auditTopic ? 'audit' : undefined
 }
 
@@ -161,6 +162,8 @@ function describeOwner({ role, parents, groups: [id] }: TopicOwner): string {
       return 'the topic of the schema registry'
     case 'audit':
       return 'the audit log'
+    case 'connector':
+      return 'the state topic of a PostgreSQL connector'
     case 'retry':
     case 'dead-letter':
     case 'priority':

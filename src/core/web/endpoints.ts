@@ -3,6 +3,7 @@
  * handlers (`app/web/api`) and the console, and the OpenAPI document are derived from it. Paths are relative to
  * `/api/v1`.
  */
+import { connectorRow } from './connector-views.ts'
 import {
   anything,
   between,
@@ -192,6 +193,7 @@ export const endpoints = {
     emptyObject,
     list(operatorViews.mirrorView),
   ),
+  'GET /connectors': plainEndpoint('PostgreSQL connectors', emptyObject, list(connectorRow)),
   'GET /tables': plainEndpoint('Iceberg tables', emptyObject, list(tableViews.tableRow)),
   'GET /tables/{table}': plainEndpoint(
     'One Iceberg table, with its partitions and the lines that query it',

@@ -77,6 +77,10 @@ export const clientCodes = {
   JOB_FAILED: false,
   /** The queue has no job with this ID, or no longer knows how it ended. */
   JOB_NOT_FOUND: false,
+  /** A PostgreSQL connector cannot continue until an operator acts. The message has the SQL or the command. */
+  CONNECTOR_FAILED: false,
+  /** PostgreSQL is unreachable, restarting or busy. A running connector retries this itself. */
+  DATABASE_UNAVAILABLE: true,
 } satisfies Readonly<Record<string, boolean>>
 
 function isClientCode(code: SluiceErrorCode): code is ClientErrorCode {

@@ -65,7 +65,11 @@ function eventOf({ op, after }: ChangeEvent): string {
 }
 
 /** Returns the URL of the worker's REST API. */
-async function startWorker(environment: Environment): Promise<string> {
+export async function startWorker(
+  environment: Pick<Environment, 'dir' | 'bootstrap' | 'spawn'>,
+  replicationFactor = 3,
+  jvmOptions?: readonly string[],
+): Promise<string> {
   const { dir, bootstrap } = environment
   const plugins = join(dir, 'plugins')
   await mkdir(plugins)
@@ -82,7 +86,10 @@ async function startWorker(environment: Environment): Promise<string> {
     'admin.request.timeout.ms=15000',
     `plugin.path=${plugins}`,
     'plugin.discovery=service_load',
-    ...['config', 'offset', 'status'].map((name) => `${name}.storage.topic=connect-${name}`),
+    ...['config', 'offset', 'status'].flatMap((name) => [
+      `${name}.storage.topic=connect-${name}`,
+      `${name}.storage.replication.factor=${replicationFactor}`,
+    ]),
     ...['key', 'value'].flatMap((part) => [
       `${part}.converter=org.apache.kafka.connect.json.JsonConverter`,
       `${part}.converter.schemas.enable=false`,
@@ -90,11 +97,15 @@ async function startWorker(environment: Environment): Promise<string> {
   ]
   await writeFile(file, properties.join('\n'))
   const mainClass = 'org.apache.kafka.connect.cli.ConnectDistributed'
-  await startJvm(environment, { libraries: workerLibraries, mainClass, args: [file] })
+  await startJvm(environment, { libraries: workerLibraries, mainClass, args: [file], jvmOptions })
   return url
 }
 
-async function createConnector(url: string, databasePort: number): Promise<void> {
+export async function createConnector(
+  url: string,
+  databasePort: number,
+  overrides: object = {},
+): Promise<void> {
   const config = {
     'connector.class': 'io.debezium.connector.postgresql.PostgresConnector',
     'database.hostname': '127.0.0.1',
@@ -107,6 +118,7 @@ async function createConnector(url: string, databasePort: number): Promise<void>
     'exactly.once.support': 'required',
     'topic.creation.default.partitions': 3,
     'topic.creation.default.replication.factor': 3,
+    ...overrides,
   }
   await until('the Connect worker is ready', 300_000, async () => {
     const health = await fetch(`${url}/health`).catch(() => undefined)

@@ -18,11 +18,13 @@ export interface JavaProgram {
   readonly args: readonly string[]
   /** The packages of `java.base` that the program accesses by reflection. */
   readonly opens?: readonly string[]
+  /** Default: those for a short run. */
+  readonly jvmOptions?: readonly string[] | undefined
 }
 
 export async function startJvm(
-  { dir, spawn }: Environment,
-  { libraries, mainClass, args, opens = [] }: JavaProgram,
+  { dir, spawn }: Pick<Environment, 'dir' | 'spawn'>,
+  { libraries, mainClass, args, opens = [], jvmOptions = shortLived }: JavaProgram,
 ): Promise<void> {
   const classes = join(dir, 'classes')
   const classPath = ['-cp', [classes, join(await mavenJars(libraries), '*')].join(delimiter)]
@@ -33,7 +35,7 @@ export async function startJvm(
   }
   spawn('application', [
     'java',
-    ...shortLived,
+    ...jvmOptions,
     ...opens.map((name) => `--add-opens=java.base/${name}=ALL-UNNAMED`),
     `-Djava.io.tmpdir=${dir}`,
     `-Dlog4j2.configurationFile=${pathOf('log4j2.properties')}`,

@@ -17,6 +17,7 @@ import { followRecords } from '../records/topic-tail.ts'
 import { StatusPoller } from '../status/status-poller.ts'
 import { accessHandlers } from './access.ts'
 import { clusterHandlers } from './cluster.ts'
+import { connectorHandlers } from './connectors.ts'
 import { groupHandlers } from './groups.ts'
 import { type EndpointCall, type Handlers, type PlannedChange } from './handlers.ts'
 import { operatorHandlers } from './operator.ts'
@@ -37,6 +38,7 @@ const handlers: Handlers = {
   ...scheduleHandlers,
   ...schemaHandlers,
   ...tableHandlers,
+  ...connectorHandlers,
   ...accessHandlers,
 }
 

@@ -12,7 +12,8 @@ import { describeFailure } from '../../operations/failure.ts'
 import { readLiveTree } from '../../operations/live-metadata-tree.ts'
 import { listNames } from '../../operations/metadata-tree.ts'
 import { doctorViewOf } from '../../doctor/check-cluster.ts'
-import { gatherCluster } from '../../doctor/gather-cluster.ts'
+import { checkConnectors } from '../../doctor/check-connectors.ts'
+import { gatherCluster, probeTimeoutMs } from '../../doctor/gather-cluster.ts'
 import { topicOf, unwrap } from '../visible-topics.ts'
 import { brokerTimeoutMs } from '../partition-offsets.ts'
 import { type ClusterAccess } from '../cluster-access.ts'
@@ -79,7 +80,12 @@ export const clusterHandlers = {
   'GET /doctor': async ({ access }) => {
     // Without this permission, the quorum would be misreported as unresponsive.
     await requirePermission(access, 'describe', 'cluster')
-    return doctorViewOf(await gatherCluster(access.client().admin))
+    const client = access.client()
+    const [cluster, connectors] = await Promise.all([
+      gatherCluster(client.admin),
+      checkConnectors(client, probeTimeoutMs),
+    ])
+    return doctorViewOf(cluster, connectors)
   },
 
   'GET /brokers': async ({ access }) => (await VisibleStatus.of(access)).brokers(),

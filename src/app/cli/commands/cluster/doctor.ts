@@ -63,16 +63,18 @@ async function diagnose(
   const { gatherClients } = await import('../../../operations/client-load.ts')
   const { checkTables, withTableFindings } = await import('../../../doctor/check-tables.ts')
   const { checkStreams } = await import('../../../doctor/check-streams.ts')
-  const [cluster, clients, tables, streams] = await withClient(shell, async (client) =>
+  const { checkConnectors } = await import('../../../doctor/check-connectors.ts')
+  const [cluster, clients, tables, streams, connectors] = await withClient(shell, async (client) =>
     Promise.all([
       gatherCluster(client.admin),
       gatherClients(client, shell.options.timeoutMs ?? 2 * probeTimeoutMs),
       checkTables(client.admin, shell.options.timeoutMs ?? 2 * probeTimeoutMs),
       checkStreams(client, probeTimeoutMs),
+      checkConnectors(client, probeTimeoutMs),
     ]),
   )
   const findings = withTableFindings(checkCluster(cluster), tables)
-  printFindings(shell, [...findings, ...checkClients(clients), ...streams])
+  printFindings(shell, [...findings, ...checkClients(clients), ...streams, ...connectors])
 }
 
 async function noLoss(shell: Shell, topic: string, group: string | undefined): Promise<void> {

@@ -1,4 +1,5 @@
 /** An application that uses every feature that creates a topic or keeps state about one. */
+import { connectorTopic, connectorTopicConfigs } from '../../../../../src/core/ownership/names.ts'
 import { StreamsBuilder } from '../../../../../src/core/topology/builder/streams-builder.ts'
 import { RetryAfterError } from '../../../../../src/engine/client/handler/retry-after.ts'
 import { serde } from '../../../../../src/engine/client/serde.ts'
@@ -84,6 +85,10 @@ export async function runApplication(fixture: TieredFixture): Promise<void> {
   const { admin, client } = fixture
   for (const [name, config] of Object.entries(userTopics))
     await admin.createTopic(name, { partitions: 1, config })
+  await admin.createTopic(connectorTopic('reports', 'sink'), {
+    partitions: 1,
+    config: connectorTopicConfigs,
+  })
   await admin.schemas.takeOver()
   await admin.schemas.register('reminders-value', { text: '"string"' })
   await admin.schedules.upsert(text('reminders'), 'hourly', { everyMs: 3_600_000, value: 'tick' })

@@ -1,0 +1,251 @@
+/** `sluice connector …`: runs, lists and removes the PostgreSQL connectors. Only a command that needs the driver loads it. */
+import { type Command, Option } from 'commander'
+import { type ChangeFormat } from '../../../../core/postgres/change-records.ts'
+import { connectorFinding, formatLag } from '../../../doctor/check-connectors.ts'
+import { formatDuration } from '../../../doctor/format-units.ts'
+import { CommandError } from '../../../operations/failure.ts'
+import { parseInteger } from '../../../operations/integers.ts'
+import { type ConnectorOptions, type DatabaseOptions } from '../../../postgres/options.ts'
+import { readConnectors } from '../../../postgres/status.ts'
+import { confirm } from '../../confirm.ts'
+import { withClient } from '../../connect.ts'
+import { readPassword } from '../../credentials.ts'
+import { collect, durationMs, Shell } from '../../shell.ts'
+import { withClientWarnIfStale } from '../../unavailable-nodes.ts'
+
+interface DatabaseFlags {
+  readonly database: string
+  readonly databasePasswordFile?: string
+}
+
+interface SourceFlags extends DatabaseFlags {
+  readonly table: readonly string[]
+  readonly format: ChangeFormat
+  readonly partitions?: string
+  readonly snapshotTimeout?: string
+}
+
+interface SinkFlags extends DatabaseFlags {
+  readonly topic: string
+  readonly table: string
+  readonly format: ChangeFormat
+  readonly mode: 'upsert' | 'insert'
+  readonly key?: readonly string[]
+  readonly createTable?: boolean
+  readonly ignoreUnknownFields?: boolean
+  readonly attempts: string
+  readonly deadLetter?: string
+  readonly skipFailed?: boolean
+}
+
+interface ConfirmFlags {
+  readonly yes?: boolean
+}
+
+const help = `
+A source or sink runs until it is interrupted. A second instance with the same name is a standby.
+The database password comes from PGPASSWORD or --database-password-file.
+
+Examples:
+  sluice connector source shop --database postgres://app@db/shop --table orders --table customers
+  sluice connector sink copy --database postgres://app@db/reports --topic shop.public.orders --table orders --create-table
+  sluice connector list
+  sluice connector resnapshot shop --yes
+  sluice connector remove shop --database postgres://app@db/shop --yes`
+
+export function addCommand(program: Command): void {
+  const connector = program
+    .command('connector')
+    .description('Move data between PostgreSQL tables and topics.')
+    .addHelpText('after', help)
+  const withDatabase = (usage: string): Command =>
+    connector
+      .command(usage)
+      .requiredOption('--database <url>', 'the database, as postgres://USER@HOST:PORT/NAME')
+      .option('--database-password-file <file>', "read the database user's password from this file")
+  const format = (): Option =>
+    new Option('--format <format>', "the row as JSON, or Debezium's envelope")
+      .choices(['row', 'debezium'])
+      .default('row')
+  withDatabase('source <name>')
+    .description(
+      'Write a snapshot of tables, and then each change, to the topics NAME.SCHEMA.TABLE',
+    )
+    .requiredOption('--table <table>', 'a table to capture (repeatable)', collect)
+    .addOption(format())
+    .option('--partitions <count>', 'partitions of each new topic')
+    .option('--snapshot-timeout <duration>', 'time limit of a snapshot (default: 15m)')
+    .action(source)
+  withDatabase('sink <name>')
+    .description('Write the records of a topic to a table')
+    .requiredOption('--topic <topic>', 'the topic to read')
+    .requiredOption('--table <table>', 'the table to write')
+    .addOption(
+      new Option('--mode <mode>', 'one row per key, or one per record')
+        .choices(['upsert', 'insert'])
+        .default('upsert'),
+    )
+    .option('--key <column>', 'a key column (repeatable; default: the primary key)', collect)
+    .addOption(format())
+    .option('--create-table', 'create the table, and add a column for each new field')
+    .option('--ignore-unknown-fields', 'omit fields that have no column')
+    .option('--attempts <count>', 'attempts for a record that does not fit', '1')
+    .option('--dead-letter <topic>', 'write such a record to this topic instead of stopping')
+    .addOption(
+      new Option('--skip-failed', 'discard such a record instead of stopping').conflicts(
+        'deadLetter',
+      ),
+    )
+    .action(sink)
+  connector
+    .command('list')
+    .description('List the connectors with their state, lag and errors')
+    .action(list)
+  connector
+    .command('resnapshot <name>')
+    .description('Make a source start over with a new slot and a new snapshot')
+    .option('--yes', 'do not ask for confirmation')
+    .action(resnapshot)
+  withDatabase('remove <name>')
+    .description("Remove a stopped connector, with a source's slot or a sink's offsets")
+    .option('--yes', 'do not ask for confirmation')
+    .action(remove)
+}
+
+function databaseOptions(
+  shell: Shell,
+  name: string,
+  { database, databasePasswordFile: file }: DatabaseFlags,
+): DatabaseOptions {
+  if (/:\/\/[^/@]*:.*@|password=/.test(database))
+    throw new CommandError(
+      'USAGE',
+      '--database must not contain a password, because other users can see the arguments of a process. Set PGPASSWORD, or use --database-password-file.',
+    )
+  return {
+    name,
+    database,
+    password: file === undefined ? undefined : readPassword(file, shell.note.bind(shell)),
+  }
+}
+
+/** Prints each new state. The SDK's warnings and the command's error cover the failures. */
+function runOptions(shell: Shell): Pick<ConnectorOptions, 'signal' | 'onStatus'> {
+  let printed = ''
+  shell.catchInterrupt()
+  return {
+    signal: shell.signal,
+    onStatus: (status) => {
+      const { state } = status
+      const { message } = connectorFinding(status)
+      shell.progress(state === 'snapshot' && state === printed ? message : '')
+      if (state !== printed && state !== 'failed')
+        shell.printResult(status, state === 'retrying' ? '' : message)
+      printed = state
+    },
+  }
+}
+
+async function source(name: string, flags: SourceFlags, command: Command): Promise<void> {
+  const shell = Shell.of(command)
+  const { table: tables, format, partitions, snapshotTimeout } = flags
+  const options = {
+    ...databaseOptions(shell, name, flags),
+    tables,
+    format,
+    partitions:
+      partitions === undefined
+        ? undefined
+        : parseInteger(partitions, { what: '--partitions', min: 1 }),
+    snapshotTimeoutMs:
+      snapshotTimeout === undefined
+        ? undefined
+        : Math.ceil(durationMs(snapshotTimeout, '--snapshot-timeout')),
+  }
+  const { runPostgresSource } = await import('../../../postgres/index.ts')
+  await withClient(shell, async (client) =>
+    runPostgresSource(client, { ...options, ...runOptions(shell) }),
+  )
+}
+
+async function sink(name: string, flags: SinkFlags, command: Command): Promise<void> {
+  const shell = Shell.of(command)
+  const { topic, table, format, mode, key, createTable, ignoreUnknownFields, deadLetter } = flags
+  const options = {
+    ...databaseOptions(shell, name, flags),
+    topic,
+    table,
+    format,
+    mode,
+    key,
+    createTable,
+    ignoreUnknownFields,
+    retry: { attempts: parseInteger(flags.attempts, { what: '--attempts', min: 1 }) },
+    ...(deadLetter !== undefined && { deadLetter }),
+    ...(flags.skipFailed === true && { onFailure: () => 'skip' as const }),
+  }
+  const { runPostgresSink } = await import('../../../postgres/index.ts')
+  await withClient(shell, async (client) =>
+    runPostgresSink(client, { ...options, ...runOptions(shell) }),
+  )
+}
+
+async function list(_: object, command: Command): Promise<void> {
+  const shell = Shell.of(command)
+  const all = await withClientWarnIfStale(shell, async (client) =>
+    readConnectors(client, shell.options.timeoutMs),
+  )
+  await shell.printTable(all, {
+    head: ['CONNECTOR', 'KIND', 'STATE', 'LAG', 'BEHIND', 'RECORDS', 'REJECTED'],
+    rows: all.map((one) => [
+      one.name,
+      one.kind,
+      one.state,
+      one.lag === null ? '-' : formatLag(one),
+      one.lagMs === null ? '-' : formatDuration(one.lagMs),
+      String(one.recordCount),
+      String(one.rejectedCount),
+    ]),
+  })
+  for (const { isOk, isNote, message } of all.map(connectorFinding))
+    if (!isOk || isNote === true) shell.note(message)
+}
+
+async function resnapshot(name: string, flags: ConfirmFlags, command: Command): Promise<void> {
+  const shell = Shell.of(command)
+  await requireConfirmation(
+    `Source ${name} will discard the changes that it has not read, and write every row again.`,
+    flags.yes,
+  )
+  const { resnapshotSource } = await import('../../../postgres/index.ts')
+  await withClient(shell, async (client) => resnapshotSource(client, name))
+  shell.printResult(
+    { name, resnapshot: true },
+    `Source ${name} takes a new snapshot now if it is running, and otherwise at its next start.`,
+  )
+}
+
+async function remove(
+  name: string,
+  flags: DatabaseFlags & ConfirmFlags,
+  command: Command,
+): Promise<void> {
+  const shell = Shell.of(command)
+  const options = databaseOptions(shell, name, flags)
+  await requireConfirmation(
+    `Connector ${name} will lose its position, so it cannot resume.`,
+    flags.yes,
+  )
+  const { removeConnector } = await import('../../../postgres/index.ts')
+  await withClient(shell, async (client) => removeConnector(client, options))
+  shell.printResult(
+    { name, removed: true },
+    `Connector ${name} removed. Its tables and their topics remain.`,
+  )
+}
+
+async function requireConfirmation(effect: string, yes = false): Promise<void> {
+  const isConfirmed = yes || (await confirm(`${effect} Continue?`))
+  if (isConfirmed === undefined) throw new CommandError('USAGE', `${effect} To confirm, add --yes.`)
+  if (!isConfirmed) throw new CommandError('FAILED', 'Nothing was changed.')
+}

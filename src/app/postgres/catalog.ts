@@ -1,0 +1,133 @@
+/** Reads the definitions of tables and types from PostgreSQL's catalog. Names reach it only as parameters. */
+import { type Column, type Table } from '../../core/postgres/tables.ts'
+import { scalarFormOf, type ValueForm } from '../../core/postgres/values.ts'
+import { type Database } from './database.ts'
+import { connectorError } from './errors.ts'
+
+export interface DescribedTable {
+  readonly table: Table
+  readonly isPartitioned: boolean
+  readonly generatedColumns: readonly string[]
+}
+
+interface TableRow extends Omit<Table, 'columns'>, Omit<DescribedTable, 'table'> {
+  readonly isTable: boolean
+  readonly columns: readonly (Omit<Column, 'form'> & { readonly typeId: number })[]
+}
+
+interface TypeInfo {
+  readonly form: ValueForm
+  /** Set for a domain, and for an array of one. */
+  readonly baseType: string | undefined
+}
+
+/** It takes no lock on the table, so it never waits for DDL. */
+const tableSql = `
+  SELECT c.oid AS id, nspname AS schema, relname AS name, quote_ident(nspname) || '.' || quote_ident(relname) AS "sqlName",
+    relkind IN ('r', 'p') AS "isTable", relkind = 'p' AS "isPartitioned",
+    ARRAY(SELECT json_build_object('name', attname, 'number', attnum, 'typeId', atttypid::int8,
+        'type', format_type(atttypid, atttypmod), 'hasDefault', atthasdef OR attidentity <> '' OR typdefault IS NOT NULL,
+        'hasMissingValue', EXISTS (SELECT FROM pg_attribute leaf
+          WHERE leaf.attrelid = ANY("leafIds") AND leaf.attname = a.attname AND leaf.atthasmissing),
+        'isAlwaysIdentity', attidentity = 'a', 'version', a.xmin)
+      FROM pg_attribute a JOIN pg_type t ON t.oid = atttypid
+      WHERE attrelid = c.oid AND attnum > 0 AND attgenerated = '' ORDER BY attnum) AS columns,
+    ARRAY(SELECT attname::text FROM pg_attribute WHERE attrelid = c.oid AND attgenerated <> '') AS "generatedColumns",
+    ARRAY(SELECT attname::text
+      FROM (SELECT * FROM pg_index WHERE indrelid = c.oid AND (indisprimary OR indisreplident)
+        ORDER BY indisprimary DESC LIMIT 1) i, unnest(indkey) WITH ORDINALITY k (number, position), pg_attribute
+      WHERE attrelid = c.oid AND attnum = number AND position <= indnkeyatts ORDER BY position) AS key,
+    leaves.*
+  FROM unnest($1::text[]) WITH ORDINALITY given (name, position)
+    LEFT JOIN pg_class c ON c.oid = to_regclass(given.name) LEFT JOIN pg_namespace n ON n.oid = relnamespace,
+    LATERAL (WITH RECURSIVE tree AS (SELECT c.oid, c.relkind, c.relfilenode
+        UNION ALL SELECT child.oid, child.relkind, child.relfilenode
+        FROM tree JOIN pg_inherits ON inhparent = tree.oid AND tree.relkind = 'p' JOIN pg_class child ON child.oid = inhrelid)
+      SELECT coalesce(array_agg(oid ORDER BY oid), '{}') AS "leafIds", coalesce(array_agg(relfilenode ORDER BY oid), '{}') AS "fileIds"
+      FROM tree WHERE relkind <> 'p') leaves
+  ORDER BY given.position`
+
+const typeSql = `
+  SELECT typbasetype AS "baseId", format_type(typbasetype, typtypmod) AS "baseType",
+    CASE WHEN typinput = 'array_in'::regproc AND typdelim = ',' THEN typelem END AS "itemId"
+  FROM pg_type WHERE oid = $1`
+
+export class Catalog {
+  readonly #database: Database
+  readonly #types = new Map<number, TypeInfo>()
+
+  constructor(database: Database) {
+    this.#database = database
+  }
+
+  /** Returns undefined for each table that does not exist. */
+  async describe(names: readonly string[]): Promise<readonly (DescribedTable | undefined)[]> {
+    const described: (DescribedTable | undefined)[] = []
+    for (const row of await this.#database.query<TableRow | { readonly id: null }>(tableSql, [
+      names,
+    ]))
+      described.push(row.id === null ? undefined : await this.#describedOf(row))
+    return described
+  }
+
+  /** Checks what `describe` needs: that each name is valid, and that the user may use its schema. */
+  async checkNames(names: readonly string[]): Promise<void> {
+    const [denied] = await this.#database.query<{ readonly schema: string }>(
+      `SELECT quote_ident(nspname) AS schema FROM unnest($1::text[]) name, parse_ident(name) parts, pg_namespace n
+      WHERE nspname = parts[cardinality(parts) - 1] AND NOT has_schema_privilege(n.oid, 'USAGE')`,
+      [names],
+    )
+    const { role } = this.#database
+    if (denied !== undefined)
+      throw connectorError(
+        `the user ${role} may not use the schema ${denied.schema}. As an administrator, run: GRANT USAGE ON SCHEMA ${denied.schema} TO ${role};`,
+      )
+  }
+
+  async formOf(typeId: number): Promise<ValueForm> {
+    return (await this.#typeOf(typeId)).form
+  }
+
+  async #describedOf({
+    isTable,
+    isPartitioned,
+    generatedColumns,
+    ...table
+  }: TableRow): Promise<DescribedTable> {
+    if (!isTable)
+      throw connectorError(
+        `${table.sqlName} is not a table. Views and foreign tables are not supported`,
+      )
+    const columns: Column[] = []
+    for (const { typeId, ...column } of table.columns) {
+      const { form, baseType = column.type } = await this.#typeOf(typeId)
+      columns.push({ ...column, type: baseType, form })
+    }
+    return { table: { ...table, columns }, isPartitioned, generatedColumns }
+  }
+
+  async #typeOf(typeId: number): Promise<TypeInfo> {
+    const type = this.#types.get(typeId) ?? (await this.#loadType(typeId))
+    this.#types.set(typeId, type)
+    return type
+  }
+
+  async #loadType(typeId: number): Promise<TypeInfo> {
+    const [row] = await this.#database.query<{
+      readonly baseId: number
+      readonly baseType: string
+      readonly itemId: number | null
+    }>(typeSql, [typeId])
+    if (row !== undefined && row.baseId !== 0) {
+      const { form, baseType = row.baseType } = await this.#typeOf(row.baseId)
+      return { form, baseType }
+    }
+    if (row === undefined || row.itemId === null)
+      return { form: scalarFormOf(typeId), baseType: undefined }
+    const { form, baseType } = await this.#typeOf(row.itemId)
+    return {
+      form: { scalar: form.isArray ? 'string' : form.scalar, isArray: true },
+      baseType: baseType === undefined ? undefined : `${baseType}[]`,
+    }
+  }
+}

@@ -1,0 +1,139 @@
+/** The public options of the connectors, and their validation. */
+import { isConnectorName } from '../../core/ownership/names.ts'
+import { type ChangeFormat } from '../../core/postgres/change-records.ts'
+import { type RunOptions } from '../../engine/client/group/run-options.ts'
+import { checkCount, rejectOption } from '../../engine/client/handler/options.ts'
+import { checkFields } from '../../engine/client/option-checks.ts'
+import { type NamedTopic, nameOf } from '../../engine/client/topic-handle.ts'
+import { type ConnectorStatus } from './status.ts'
+
+/** Identifies a connector and its database. */
+export interface DatabaseOptions {
+  /** Unique in the cluster: up to 48 lowercase letters, digits, `-` and `_`, starting with a letter. */
+  readonly name: string
+  /** A URL such as `postgres://app@db.example.com/shop?sslmode=verify-full`. `PGHOST`, `PGUSER` and so on supply omitted parts. */
+  readonly database: string
+  /** Default: `PGPASSWORD`. */
+  readonly password?: string | undefined
+}
+
+/** The options that sources and sinks share. */
+export interface ConnectorOptions extends DatabaseOptions {
+  /** The format of record values. Default `row`. */
+  readonly format?: ChangeFormat | undefined
+  /** Stops the connector. Its call then resolves. */
+  readonly signal?: AbortSignal | undefined
+  /** Called when the state of this instance changes, and every two seconds while it is active. */
+  readonly onStatus?: ((status: ConnectorStatus) => void) | undefined
+}
+
+/** Options of `runPostgresSource`. */
+export interface PostgresSourceOptions extends ConnectorOptions {
+  /** Up to 1,000 tables, named as in SQL: `orders`, `sales.orders` or `"Orders"`. Each goes to the topic `NAME.SCHEMA.TABLE`. */
+  readonly tables: readonly string[]
+  /** Partitions of each topic that the source creates. Default: the cluster's `num.partitions`. */
+  readonly partitions?: number | undefined
+  /** Time limit of a snapshot, in ms, up to the brokers' `transaction.max.timeout.ms`. Default 900 000. */
+  readonly snapshotTimeoutMs?: number | undefined
+}
+
+/** Options of `runPostgresSink`. The failure options are those of `consumer.run`, and receive keys and values as bytes. */
+export interface PostgresSinkOptions
+  extends
+    ConnectorOptions,
+    Pick<
+      RunOptions<Uint8Array, Uint8Array | undefined>,
+      'retry' | 'deadLetter' | 'onFailure' | 'onAttemptFailed'
+    > {
+  /** The topic to read. A new sink starts at its beginning. */
+  readonly topic: NamedTopic
+  /** The table to write, named as in SQL. */
+  readonly table: string
+  /** `upsert` keeps one row per key, and deletes it for a tombstone. `insert` adds a row per record. Default `upsert`. */
+  readonly mode?: 'upsert' | 'insert' | undefined
+  /** The key columns for `upsert`. Default: the table's primary key or, for a new table, the fields of the record key. */
+  readonly key?: readonly string[] | undefined
+  /** Creates the table if it is missing, and adds a column for each new field. Default false. */
+  readonly createTable?: boolean | undefined
+  /** Omits fields that have no column. Default false: such a record fails. */
+  readonly ignoreUnknownFields?: boolean | undefined
+}
+
+const namesMax = 1000
+const connectorNames = ['format', 'signal', 'onStatus']
+
+export function checkName(name: unknown): void {
+  // The value is not shown, because it may be a misplaced URL.
+  if (typeof name !== 'string' || !isConnectorName(name))
+    rejectOption(
+      'the name of a connector has up to 48 lowercase letters, digits, - and _, and starts with a letter',
+    )
+}
+
+export function checkDatabaseOptions(
+  owner: string,
+  options: DatabaseOptions,
+  others: readonly string[] = [],
+): void {
+  checkFields(owner, options, ['name', 'database', 'password', ...others])
+  checkName(options.name)
+  if (
+    !/^postgres(ql)?:\/\/[^/]*(\/[^@?]*)?(\?.*)?$/.test(options.database) ||
+    !URL.canParse(options.database)
+  )
+    rejectOption(
+      'the database must be a URL such as postgres://app@db.example.com:5432/shop, with special characters percent-encoded',
+    )
+}
+
+export function checkSourceOptions(options: PostgresSourceOptions): void {
+  checkDatabaseOptions('runPostgresSource', options, [
+    ...connectorNames,
+    'tables',
+    'partitions',
+    'snapshotTimeoutMs',
+  ])
+  checkChoice('format', options.format, ['row', 'debezium'])
+  checkList('tables', options.tables)
+  checkCount('partitions', options.partitions)
+  checkCount('snapshotTimeoutMs', options.snapshotTimeoutMs)
+}
+
+export function checkSinkOptions(options: PostgresSinkOptions): void {
+  const failureNames = ['retry', 'deadLetter', 'onFailure', 'onAttemptFailed']
+  const ownNames = ['topic', 'table', 'mode', 'key', 'createTable', 'ignoreUnknownFields']
+  checkDatabaseOptions('runPostgresSink', options, [
+    ...connectorNames,
+    ...failureNames,
+    ...ownNames,
+  ])
+  checkChoice('format', options.format, ['row', 'debezium'])
+  checkChoice('mode', options.mode, ['upsert', 'insert'])
+  checkChoice('createTable', options.createTable, [true, false])
+  checkChoice('ignoreUnknownFields', options.ignoreUnknownFields, [true, false])
+  if (!isName(options.table)) rejectOption('table must be the name of a table')
+  if (options.key !== undefined) checkList('key', options.key)
+  if (options.key !== undefined && options.mode === 'insert')
+    rejectOption('key applies only to the mode upsert')
+  if (options.createTable === true && options.ignoreUnknownFields === true)
+    rejectOption(
+      'a sink that creates its table adds a column for each field, so it cannot ignore unknown fields',
+    )
+  const topic = nameOf(options.topic)
+  if (options.deadLetter !== undefined && nameOf(options.deadLetter) === topic)
+    rejectOption(`the dead-letter topic is ${topic}, which this sink reads. Use another topic`)
+}
+
+function checkChoice(name: string, value: unknown, choices: readonly (string | boolean)[]): void {
+  if (value !== undefined && !choices.some((choice) => choice === value))
+    rejectOption(`${name} is ${JSON.stringify(value)}, it must be ${choices.join(' or ')}`)
+}
+
+function checkList(name: string, list: unknown): void {
+  if (!Array.isArray(list) || list.length === 0 || list.length > namesMax || !list.every(isName))
+    rejectOption(`${name} must be a list of 1 to ${namesMax} names`)
+}
+
+function isName(name: unknown): boolean {
+  return typeof name === 'string' && name !== ''
+}

@@ -1,0 +1,248 @@
+/**
+ * One session of a sink. Each batch and its offset commit in one transaction, on the connection that holds the lock. A
+ * batch that fails is halved until one record remains, which then follows the failure policy of `consumer.run`.
+ */
+import { setImmediate } from 'node:timers/promises'
+import { ConsumedRecord } from '../../../engine/client/consumer/consumed-record.ts'
+import { type Consumer } from '../../../engine/client/consumer/consumer.ts'
+import { SluiceError } from '../../../engine/client/errors.ts'
+import { RecordProcessor } from '../../../engine/client/group/record-processor.ts'
+import { FailureHandler, positionOf } from '../../../engine/client/handler/failure-handler.ts'
+import { consumerPolicy } from '../../../engine/client/handler/retry-policy.ts'
+import { type Producer } from '../../../engine/client/producer/producer.ts'
+import { nameOf } from '../../../engine/client/topic-handle.ts'
+import { isTransient, type Session } from '../connector.ts'
+import { connectorError, sqlStateOf } from '../errors.ts'
+import { type PostgresSinkOptions } from '../options.ts'
+import { type RawRecord, TopicReader } from '../topic-reader.ts'
+import { OffsetTable } from './offset-table.ts'
+import { misfit, type SinkRecord } from './record-decoder.ts'
+import { TargetTable } from './target-table.ts'
+
+const recordsPerBatch = 2000
+
+/** Invalid data, a violated constraint, an exceeded limit, a trigger's exception, or the syntax of a `tsvector`. */
+const recordStates = /^(2[1237]|44|54|P0|42601)/
+
+export async function runSink(session: Session<PostgresSinkOptions>): Promise<void> {
+  const { client, database, options, status, signal } = session
+  const topic = nameOf(options.topic)
+  const target = await TargetTable.open(session)
+  const { id: topicId } = await client.admin.describeTopic(topic, { signal })
+  if (options.deadLetter !== undefined)
+    await client.admin.describeTopic(options.deadLetter, { signal })
+  const offsets = new OffsetTable(database, {
+    name: options.name,
+    schema: target.schema,
+    target: target.sqlName,
+    topic,
+    topicId,
+  })
+  const stored = await offsets.load(target.exists)
+  await status.register()
+  await status.enter('running')
+  const consumer = client.consumer({ outOfRange: 'fail', bufferBytesMax: 8_388_608 })
+  const producer = client.producer()
+  try {
+    await new Sink(session, { topic, topicId, target, offsets, stored, consumer, producer }).run()
+  } finally {
+    await consumer.close()
+    await producer.close({ timeoutMs: 0 }).catch(() => undefined)
+  }
+}
+
+interface SinkParts {
+  readonly topic: string
+  readonly topicId: string
+  readonly target: TargetTable
+  readonly offsets: OffsetTable
+  /** The committed rows of `offsets`. */
+  readonly stored: Map<number, number>
+  readonly consumer: Consumer
+  /** Writes dead-letter records. */
+  readonly producer: Producer
+}
+
+class Sink {
+  readonly #session: Session<PostgresSinkOptions>
+  readonly #parts: SinkParts
+  readonly #reader: TopicReader
+  readonly #processor: RecordProcessor<Uint8Array, Uint8Array | undefined>
+  /** The partition whose consumer position is ahead of the table. */
+  #writingPartition: number | undefined
+  #advancing: Promise<void> | undefined
+
+  constructor(session: Session<PostgresSinkOptions>, parts: SinkParts) {
+    const { client, options, signal } = session
+    const cluster = client.connection()
+    this.#session = session
+    this.#parts = parts
+    this.#reader = new TopicReader(client, parts.topic, signal)
+    this.#processor = new RecordProcessor({
+      ports: cluster.ports,
+      handler: async (record) => this.#attempt(record),
+      failures: new FailureHandler({
+        cluster,
+        group: options.name,
+        options,
+        policy: consumerPolicy(options),
+        isStopping: () => signal.aborted,
+      }),
+      producer: () => parts.producer,
+    })
+  }
+
+  async run(): Promise<void> {
+    const { topic, consumer, stored, offsets } = this.#parts
+    const batches = consumer.batches(topic, {
+      from: ({ partition }) => stored.get(partition) ?? 'earliest',
+      recordCountMax: recordsPerBatch,
+      signal: this.#session.signal,
+    })
+    this.#session.poll(async () => this.#measure())
+    try {
+      for await (const batch of batches) {
+        this.#writingPartition = batch.partition
+        const records = [...batch]
+        if ((records[0]?.offset ?? Infinity) < (stored.get(batch.partition) ?? 0))
+          throw offsets.recreatedError()
+        await this.#advancing
+        await this.#write(records)
+        this.#writingPartition = undefined
+      }
+    } catch (error) {
+      throw error instanceof SluiceError ? await this.#withAdvice(error) : error
+    }
+  }
+
+  async #write(records: readonly RawRecord[]): Promise<void> {
+    const last = records.at(-1)
+    if (last === undefined) return
+    if (records.length === 1) return this.#writeOne(last)
+    try {
+      await this.#commit(records, last.partition, last.offset + 1)
+    } catch (error) {
+      if (isTransient(error)) throw error
+      const half = records.length >> 1
+      await this.#write(records.slice(0, half))
+      await this.#write(records.slice(half))
+    }
+  }
+
+  async #writeOne(record: RawRecord): Promise<void> {
+    const { signal, status } = this.#session
+    const { partition, offset } = record
+    let lastReason = ''
+    await this.#processor.process(ConsumedRecord.copyOf(record), {
+      signals: { ending: signal, stopping: signal },
+      restore: () => ConsumedRecord.copyOf(record),
+      schedule: async (work) => work(),
+      failed: (_, { reason }) => (lastReason = reason),
+    })
+    signal.throwIfAborted()
+    if (this.#parts.stored.get(partition) === offset + 1) return
+    await this.#commit([], partition, offset + 1)
+    status.rejected(`${positionOf(record)}: ${lastReason}`)
+  }
+
+  /** An error that would affect every record ends the session, so the failure policy never discards a record for it. */
+  async #attempt(record: SinkRecord): Promise<void> {
+    const commit = async (): Promise<void> =>
+      this.#commit([record], record.partition, record.offset + 1)
+    const { target } = this.#parts
+    const { definition } = target
+    try {
+      await commit().catch(async (error: unknown) => {
+        if (target.definition === definition || isTransient(error)) throw error
+        await commit() // the table was altered
+      })
+    } catch (error) {
+      if (error instanceof SluiceError && recordStates.test(sqlStateOf(error)))
+        throw misfit(error.message, error.cause)
+      if (!(error instanceof SluiceError) || error.code !== 'INVALID_RECORD')
+        this.#session.fail(error)
+      throw error
+    }
+  }
+
+  async #commit(
+    records: readonly SinkRecord[],
+    partition: number,
+    nextOffset: number,
+  ): Promise<void> {
+    const { database, status } = this.#session
+    const { target, offsets, stored } = this.#parts
+    const { definition } = target
+    try {
+      await database.query('BEGIN')
+      await target.write(records)
+      await offsets.store(partition, nextOffset)
+      await database.query('COMMIT')
+    } catch (error) {
+      if (isTransient(error)) throw error
+      await database.query('ROLLBACK')
+      await target.reload()
+      // The next session fills a new table from the beginning of the topic.
+      if (!target.exists && target.definition !== definition)
+        throw new SluiceError('DATABASE_UNAVAILABLE', `the table ${target.sqlName} was dropped`)
+      throw error
+    }
+    stored.set(partition, nextOffset)
+    status.wrote(records.length)
+  }
+
+  /** The consumer's position also passes transaction markers and aborted records. */
+  async #measure(): Promise<void> {
+    const { client, signal, status } = this.#session
+    const { topic, topicId, consumer, stored, offsets } = this.#parts
+    if ((await client.admin.describeTopic(topic, { signal })).id !== topicId)
+      throw offsets.recreatedError()
+    const [starts, ends] = await Promise.all([
+      this.#reader.offsets('earliest'),
+      this.#reader.offsets('latest'),
+    ])
+    // Within one event loop turn, a batch may have left the consumer without having reached `run`.
+    await setImmediate()
+    const read = new Map(
+      consumer.assignment().map((one) => [one.partition, consumer.position(one)]),
+    )
+    read.delete(this.#writingPartition ?? -1)
+    const positions = ends.map((end, at) =>
+      Math.min(end, read.get(at) ?? stored.get(at) ?? starts[at] ?? 0),
+    )
+    const sumOf = (all: readonly number[]): number => all.reduce((sum, one) => sum + one, 0)
+    status.measured(sumOf(positions), sumOf(ends))
+    if (this.#writingPartition === undefined) await (this.#advancing = this.#advance(read))
+  }
+
+  /** Otherwise, retention that deletes a trailing marker would look like the loss of a record. */
+  async #advance(read: ReadonlyMap<number, number | undefined>): Promise<void> {
+    for (const [partition, position = 0] of read)
+      if (position > (this.#parts.stored.get(partition) ?? Infinity))
+        await this.#commit([], partition, position)
+  }
+
+  async #withAdvice(error: SluiceError): Promise<SluiceError> {
+    const { stored, offsets } = this.#parts
+    const problem = error.message.replace(/\.$/, '')
+    if (error.code === 'HANDLER_FAILED')
+      return new SluiceError(
+        error.code,
+        `${problem}. Change the table, or set such records aside with --dead-letter (deadLetter)`,
+        { cause: error.cause },
+      )
+    if (error.code !== 'OFFSET_OUT_OF_RANGE') return error
+    const [starts, ends] = await Promise.all([
+      this.#reader.offsets('earliest'),
+      this.#reader.offsets('latest'),
+    ])
+    const lost = [...stored].flatMap(([at, offset]) =>
+      offset < (starts[at] ?? 0) || offset > (ends[at] ?? 0) ? at : [],
+    )
+    if (lost.length === 0) return error
+    return connectorError(
+      `${problem}. The table may lack records that the topic no longer has. To continue with the oldest that remain, run: ${offsets.partitionResetSql(lost)}`,
+      error,
+    )
+  }
+}

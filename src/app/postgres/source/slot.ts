@@ -1,0 +1,111 @@
+/** Checks that the server can replicate, and manages a source's replication slot. */
+import { present } from '../../../base/assert.ts'
+import { formatLsn, type Lsn, parseLsn } from '../../../core/postgres/pgoutput.ts'
+import { Database } from '../database.ts'
+import { connectorError, insufficientPrivilege, resnapshotError, withRemedy } from '../errors.ts'
+import { type SourceSession } from './source-session.ts'
+
+interface Slot {
+  readonly isInThisDatabase: boolean | null
+  readonly isLost: boolean | null
+  readonly confirmedLsn: string | null
+}
+
+export function slotNameOf(name: string): string {
+  return `sluice_${name.replaceAll('-', '_')}`
+}
+
+export async function openReplication({
+  options,
+  database,
+  signal,
+}: SourceSession): Promise<Database> {
+  return withReplicationRemedy(database, Database.open(options, 'replication', signal))
+}
+
+async function withReplicationRemedy<T>({ role }: Database, work: Promise<T>): Promise<T> {
+  return withRemedy(insufficientPrivilege, `ALTER ROLE ${role} REPLICATION;`, work)
+}
+
+export async function checkServer(session: SourceSession): Promise<void> {
+  const [row] = await session.database.query<{ readonly level: string; readonly senders: string }>(
+    "SELECT current_setting('wal_level') AS level, current_setting('max_wal_senders') AS senders",
+  )
+  const { level, senders } = present(row, 'the settings')
+  const fixes = [
+    ...(level === 'logical' ? [] : ['ALTER SYSTEM SET wal_level = logical;']),
+    ...(Number(senders) >= 2 ? [] : ['ALTER SYSTEM SET max_wal_senders = 10;']),
+  ]
+  if (fixes.length > 0)
+    throw connectorError(
+      `PostgreSQL has wal_level=${level} and max_wal_senders=${senders}, but a source needs logical and at least 2. Restart PostgreSQL after you run: ${fixes.join(' ')}`,
+    )
+  await (await openReplication(session)).close()
+}
+
+export async function databaseIdOf(database: Database): Promise<string> {
+  const [row] = await database.query<{ readonly id: string }>(
+    "SELECT system_identifier || '/' || oid AS id FROM pg_control_system(), pg_database WHERE datname = current_database()",
+  )
+  return present(row, 'the current database').id
+}
+
+export async function walEndOf(database: Database): Promise<Lsn> {
+  const [row] = await database.query<{ readonly lsn: string }>(
+    'SELECT pg_current_wal_flush_lsn() AS lsn',
+  )
+  return parseLsn(present(row, 'the end of the WAL').lsn)
+}
+
+export async function findSlot(database: Database, slot: string): Promise<Slot | undefined> {
+  const [found] = await database.query<Slot>(
+    `SELECT database = current_database() AS "isInThisDatabase", wal_status = 'lost' AS "isLost",
+      confirmed_flush_lsn AS "confirmedLsn" FROM pg_replication_slots WHERE slot_name = $1`,
+    [slot],
+  )
+  return found
+}
+
+/** Throws unless the slot has every change from `lsn` on. PostgreSQL itself would silently start later. */
+export async function checkSlot(
+  { database, slot, options }: SourceSession,
+  lsn: Lsn,
+): Promise<void> {
+  const found = await findSlot(database, slot)
+  const lost = (problem: string, first?: string): Error =>
+    resnapshotError(options.name, `the replication slot ${slot} ${problem}`, first)
+  if (found?.isInThisDatabase !== true)
+    throw lost(
+      `no longer exists, so the changes after ${formatLsn(lsn)} cannot be read. A slot that is created with SQL would not have them either`,
+    )
+  if (found.isLost === true)
+    throw lost(
+      'is lost, because PostgreSQL has removed WAL that it needs',
+      'To prevent that, run: ALTER SYSTEM SET max_slot_wal_keep_size = -1; SELECT pg_reload_conf();',
+    )
+  if (found.confirmedLsn === null || parseLsn(found.confirmedLsn) > lsn)
+    throw lost(
+      `is ahead of the source's position ${formatLsn(lsn)}: it was recreated or read by another client, or the topics were restored`,
+    )
+  if ((await walEndOf(database)) < lsn)
+    throw lost(
+      `is in a database that was restored to before the source's position ${formatLsn(lsn)}`,
+    )
+}
+
+/** Disconnects a former instance. The caller holds the connector's lock. */
+export async function releaseSlot(database: Database, slot: string): Promise<void> {
+  await database.query(
+    `SELECT pg_terminate_backend(pid, 5000) FROM pg_replication_slots JOIN pg_stat_activity ON pid = active_pid
+    WHERE slot_name = $1 AND database = current_database() AND usename = current_user`,
+    [slot],
+  )
+}
+
+/** Returns whether the slot existed. */
+export async function dropSlot(database: Database, slot: string): Promise<boolean> {
+  await releaseSlot(database, slot)
+  const sql =
+    'SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = $1 AND database = current_database()'
+  return (await withReplicationRemedy(database, database.query(sql, [slot]))).length > 0
+}

@@ -1,0 +1,37 @@
+/**
+ * The layout of a connector's state topic. Each entry is one JSON value in a dedicated partition, so that it is found at
+ * the partition's end, and so that an open transaction does not hide the status.
+ */
+import { type ProducerRecord } from '../../engine/client/records.ts'
+import { connectorError } from './errors.ts'
+import { type TopicReader } from './topic-reader.ts'
+
+/** In partition order. */
+export const stateEntries = { sink: ['status'], source: ['status', 'position', 'capture'] } as const
+type Entry = (typeof stateEntries.source)[number]
+
+const version = 1
+
+export function entryRecord(key: Entry, value: object | null): ProducerRecord<string, string> {
+  return {
+    key,
+    partition: stateEntries.source.indexOf(key),
+    value: JSON.stringify({ version, value }),
+  }
+}
+
+/** Returns undefined if the entry is missing or null. */
+export async function readEntry(
+  reader: TopicReader,
+  key: Entry,
+  ends: readonly number[],
+): Promise<unknown> {
+  const partition = stateEntries.source.indexOf(key)
+  const text = (await reader.latestValues(partition, ends[partition] ?? 0, new Set([key]))).get(key)
+  if (text === undefined) return undefined
+  if (!text.startsWith(`{"version":${version},`))
+    throw connectorError(
+      `the connector's ${key} has an unknown format. Use the version of Sluice that wrote it`,
+    )
+  return Reflect.get(Object(JSON.parse(text)), 'value') ?? undefined
+}

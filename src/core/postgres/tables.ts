@@ -1,0 +1,97 @@
+/** The definition of a PostgreSQL table, and what a source must do when it changes. */
+import { type ValueForm } from './values.ts'
+
+export interface Column {
+  readonly name: string
+  /** `attnum`, which a renamed column keeps and a recreated one does not. */
+  readonly number: number
+  /** In SQL, with domains resolved. */
+  readonly type: string
+  readonly form: ValueForm
+  readonly hasDefault: boolean
+  /** Whether it was added with a constant default. Any other default rewrites the table. */
+  readonly hasMissingValue: boolean
+  readonly isAlwaysIdentity: boolean
+  /** The ID of the transaction that last altered it. */
+  readonly version: string
+}
+
+export interface Table {
+  readonly id: number
+  readonly schema: string
+  readonly name: string
+  /** The qualified name, as PostgreSQL quotes it. */
+  readonly sqlName: string
+  /** Without generated columns, which are neither replicated nor written. */
+  readonly columns: readonly Column[]
+  /** The primary key, or else the replica identity index. Empty if it has neither. */
+  readonly key: readonly string[]
+  /** The relations that hold the rows: the table itself, or its partitions. */
+  readonly leafIds: readonly number[]
+  /** The file of each of `leafIds`, which a rewrite replaces. */
+  readonly fileIds: readonly number[]
+}
+
+/** A table whose snapshot is in its topic. */
+export interface CapturedTable extends Table {
+  readonly topic: string
+  readonly topicId: string
+  /** As of the first snapshot. Later partitions stay empty, because moving a key would reorder its changes. */
+  readonly partitionCount: number
+  /** Identifies the table's entry in the publication, and changes if the table was ever removed from it. */
+  readonly membershipId: number
+  /** Rows have changed without a replicated change, so the table needs another snapshot. */
+  readonly isStale: boolean
+  /** For each partition, where a repeated snapshot starts. Keys without a later record still need their tombstones. */
+  readonly sweepBefore: readonly number[] | null
+}
+
+/** Equal for two tables exactly if they give a row the same record key. */
+export function keySignatureOf(
+  key: readonly string[],
+  columns: readonly Pick<Column, 'name' | 'form'>[],
+): string {
+  return JSON.stringify(key.map((name) => [name, columns.find((one) => one.name === name)?.form]))
+}
+
+/** The type without a length limit, which cannot change a value. */
+function unlimited(type: string): string {
+  return type.replace(/^character varying(\(\d+\))?/, 'text')
+}
+
+/** Whether the key's values may have other record keys now. */
+export function hasOtherKey(before: Table, now: Table): boolean {
+  const typesOf = ({ key, columns }: Table): string =>
+    key.map((name) => unlimited(columns.find((one) => one.name === name)?.type ?? '')).join()
+  return (
+    typesOf(before) !== typesOf(now) ||
+    keySignatureOf(before.key, before.columns) !== keySignatureOf(now.key, now.columns)
+  )
+}
+
+/** Whether DDL has changed existing rows, for which PostgreSQL replicates nothing. */
+export function hasRewrittenRows(
+  before: Table,
+  now: Table,
+  filledLeafIds: readonly number[],
+): boolean {
+  const hasNewFiles = before.fileIds.every((id) => !now.fileIds.includes(id))
+  const isRewritten = (column: Column): boolean => {
+    const old = before.columns.find(
+      ({ number, name }) => number === column.number || name === column.name,
+    )
+    if (old === undefined) return column.hasMissingValue || hasNewFiles
+    // `ALTER … TYPE … USING` can change the values and keep the type. `VACUUM FULL` alters no column.
+    if (hasNewFiles && old.version !== column.version) return true
+    return (
+      old.number !== column.number ||
+      old.name !== column.name ||
+      unlimited(old.type) !== unlimited(column.type)
+    )
+  }
+  return (
+    now.columns.some(isRewritten) ||
+    before.leafIds.some((id) => !now.leafIds.includes(id)) ||
+    filledLeafIds.some((id) => !before.leafIds.includes(id))
+  )
+}

@@ -1,0 +1,205 @@
+/** The PostgreSQL sink with each format, records that do not fit, and changes of its table and topic. */
+import { describe, expect, test } from 'vitest'
+import { serde, topic } from '../../../src/app/sdk/index.ts'
+import { isInterop, type Pipeline, polling, usePipelines } from './pipeline.ts'
+
+async function send(db: Pipeline, records: readonly (readonly [string, string?])[]): Promise<void> {
+  await db.client.admin.createTopic(db.topicOf('t'), { partitions: 1, ifNotExists: true })
+  await using producer = db.client.producer()
+  await producer.sendMany(
+    db.topicOf('t'),
+    records.map(([key, value]) => ({ key, value })),
+  )
+}
+
+const remedyOf = (message: string): string => message.split('run: ').at(-1) ?? ''
+
+describe.runIf(isInterop)('the PostgreSQL sink', () => {
+  const create = usePipelines()
+
+  test('applies the writes of a key in order, and keeps only the defaulted columns that a record lacks', async () => {
+    const db = await create(
+      "CREATE TABLE copy (id text PRIMARY KEY, n bigint, note text, state text DEFAULT 'new', twice int GENERATED ALWAYS AS (2) STORED)",
+    )
+    await send(db, [
+      ['007', '{"n":1,"note":"x","state":"paid"}'],
+      ['b', '{"n":2,"state":"paid"}'],
+      ['b'],
+      ['c', '{}'],
+      ['007', '{"n":9007199254740993,"twice":5}'],
+      ['"b"', '{"n":3,"other":1}'],
+      ['{"id":"c"}'],
+    ])
+    db.sink({ createTable: false, ignoreUnknownFields: true })
+    await db.expectEqual(
+      "(VALUES ('007', 9007199254740993, NULL, 'paid', 2), ('b', 3, NULL, 'new', 2))",
+    )
+  })
+
+  test('stops at a record that does not fit, or dead-letters exactly those', async () => {
+    const db = await create(
+      'CREATE TABLE copy (id int PRIMARY KEY, s varchar(3) CHECK (s <> $$no$$), parent int REFERENCES copy DEFERRABLE INITIALLY DEFERRED)',
+    )
+    const misfits = [
+      '{"s":"long"}',
+      '{"s":"no"}',
+      '{"s":"\\u0000"}',
+      '{"s":"\\ud800"}',
+      '{"id":50,"parent":99}',
+      '{"id":1.5}',
+      '{"id":null}',
+      '{"other":1}',
+      '{',
+      '',
+      '[1]',
+      '\0\0\0\x7f\x7fx',
+    ]
+    await send(
+      db,
+      misfits.flatMap(
+        (value, id) =>
+          [
+            [`${id}`, '{}'],
+            [`${id}`, value],
+            [`${id}`, '{"s":"ok"}'],
+          ] as const,
+      ),
+    )
+    expect(await db.sink({ createTable: false }).ended).toMatch(
+      /at offset 1.*too long.*--dead-letter/,
+    )
+    expect(await db.sql('SELECT next_offset, id FROM sluice_offsets, copy')).toEqual([['1', 0]])
+    await db.client.admin.createTopic('dead', { partitions: 1 })
+    const sink = db.sink({
+      createTable: false,
+      deadLetter: 'dead',
+      retry: { attempts: 2, backoff: { initialMs: 1, maxMs: 1 } },
+    })
+    await db.expectEqual(`(SELECT generate_series(0, ${misfits.length - 1}), 'ok', NULL)`)
+    const dead: string[] = []
+    for await (const { value } of db.client
+      .consumer({ from: 'earliest' })
+      .subscribe(topic('dead', { value: serde.string }), { until: 'end' }))
+      dead.push(value)
+    expect(dead).toEqual(misfits)
+    await expect.poll(sink.status, polling).toMatchObject({ lag: 0, rejectedCount: misfits.length })
+    await db.sql('ALTER TABLE copy ADD other int, DROP parent; TRUNCATE copy')
+    await send(db, [['1', '{"other":2}']])
+    await db.expectEqual('(VALUES (1, NULL, 2))')
+  })
+
+  test('treats names and values as data, and refills a table that was dropped', async () => {
+    const db = await create('CREATE TABLE t ()')
+    const odd = 'x" text); DROP TABLE t; --\'$1'
+    const values = [
+      { [odd]: odd, later: null },
+      { ['é'.repeat(32)]: 1 },
+      { xmin: 1 },
+      { '': 1 },
+      { later: [1] },
+    ]
+    await send(
+      db,
+      values.map((value) => ['', JSON.stringify(value)]),
+    )
+    const table = '"a""; DROP TABLE t"'
+    db.sink({ table, mode: 'insert', onFailure: () => 'skip' })
+    await db.expectEqual(`(VALUES ($v$${odd}$v$, NULL), (NULL, '[1]'))`, table)
+    await db.sql(`DROP TABLE t, ${table}`)
+    await send(db, [['', '{}']])
+    await db.expectEqual('(SELECT 3)', `(SELECT count(*) FROM ${table})`)
+  })
+
+  const fields = {
+    id: 'long',
+    data: 'bytes',
+    at: { type: 'long', logicalType: 'timestamp-micros' },
+    tags: { type: 'array', items: 'string' },
+    note: ['null', 'int'],
+  }
+  const common = { id: 9007199254740993n, data: Uint8Array.of(0, 255, 92), tags: ['a,b'] }
+  const row =
+    "9007199254740993, '\\x00ff5c'::bytea, '1970-01-01 00:00:01.000001Z'::timestamptz, ARRAY['a,b'], NULL"
+  test.each([
+    [
+      'Avro',
+      serde.avro(
+        {
+          type: 'record',
+          name: 'R',
+          fields: Object.entries(fields).map(([name, type]) => ({ name, type })),
+        },
+        { longs: 'bigint' },
+      ),
+      { ...common, at: 1_000_001n, note: null },
+      row,
+    ],
+    [
+      'Protobuf',
+      serde.protobuf(
+        'syntax = "proto3"; import "google/protobuf/timestamp.proto"; message R { int64 id = 1; bytes data = 2; google.protobuf.Timestamp at = 3; repeated string tags = 4; optional int32 note = 5; }',
+      ),
+      { ...common, at: { seconds: 1n, nanos: 1000 } },
+      row,
+    ],
+    [
+      'JSON Schema',
+      serde.json(
+        {
+          type: 'object',
+          properties: { id: { type: 'integer' }, note: { type: 'string' } },
+        },
+        { registry: true },
+      ),
+      { id: 1 },
+      '1, NULL',
+    ],
+  ])('creates and fills its table from %s', async (_, format, value, expected) => {
+    const db = await create('')
+    await db.client.admin.schemas.takeOver()
+    await send(db, [])
+    await db.client.producer().send(topic(db.topicOf('t'), { value: format }), { value })
+    db.sink({ key: ['id'] })
+    await db.expectEqual(`(SELECT ${expected})`)
+    expect(await db.sql('SELECT pg_typeof(id) FROM copy')).toEqual([['bigint']])
+  })
+
+  test('skips no record for an error that affects all, and names the SQL that fixes it', async () => {
+    const db = await create('CREATE ROLE writer LOGIN; CREATE TABLE copy (a int, b int)')
+    await send(db, [['{"a":1,"b":2}', '{}'], ['{"a":1,"b":3}', '{}'], ['{"a":1,"b":2}']])
+    const options = {
+      database: db.url.replace('postgres@', 'writer@'),
+      key: ['a', 'b'],
+      onFailure: () => 'skip' as const,
+    }
+    for (const expected of ['sluice_offsets', 'UNIQUE INDEX', 'ON public.copy TO']) {
+      const sql = remedyOf(await db.sink(options).ended)
+      expect(sql).toContain(expected)
+      await db.sql(sql)
+    }
+    db.sink(options)
+    await db.expectEqual('(SELECT 1, 3)')
+  })
+
+  test('stops if its topic lost unread records or was recreated', async () => {
+    const db = await create('CREATE TABLE copy (id int PRIMARY KEY)')
+    await send(db, [['1', '{}']])
+    const first = db.sink()
+    await db.expectEqual('(SELECT 1)')
+    await first.stop()
+    await send(db, [
+      ['2', '{}'],
+      ['3', '{}'],
+    ])
+    await db.client.admin.deleteRecords(db.topicOf('t'), [{ partition: 0, before: 2 }])
+    await db.sql(remedyOf(await db.sink().ended))
+    const second = db.sink()
+    await db.expectEqual('(VALUES (1), (3))')
+    await db.client.admin.deleteTopic(db.topicOf('t'))
+    await send(db, [['4', '{}']])
+    expect(await second.ended).toContain(db.topicOf('t'))
+    await db.sql(remedyOf(await db.sink().ended))
+    db.sink()
+    await db.expectEqual('(VALUES (1), (3), (4))')
+  })
+})
