@@ -75,7 +75,7 @@ export const otherLimits: Readonly<Record<string, readonly string[]>> = {
     'engine/storage/recovery/lift-quarantine.ts#ioErrorCountMax',
     'core/topology/partitioner-check.ts#sampleCountMax',
     'core/topology/partitioner-check.ts#coincidenceMax',
-    'core/topology/time/input-report.ts#writerCountMax',
+    'core/topology/time/writer-merge.ts#listedWriterCountMax',
     'base/legacy-pattern.ts#copiesMax',
     'base/legacy-pattern.ts#sizeMax',
     'base/topic-pattern.ts#expandedSizeMax',

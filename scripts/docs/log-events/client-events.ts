@@ -143,9 +143,13 @@ export const streamsEvents: LogEvents = {
     'A join misses matches, because its table is newer than its stream or its topics use different partitioners.',
     'Apply the remedy in `reason`, then reset the application.',
   ),
-  'streams-join-unordered': warn(
-    'A stream-table join cannot order its two sides by time, because its task reads its own repartition topic.',
-    'Send both sides of the join through `repartition()`.',
+  'streams-watermarks-interrupted': warn(
+    'Watermarks do not fully reach a window or join, so its results can depend on the partition count or the backlog.',
+    'Change the topology as `reason` says.',
+  ),
+  'streams-upgrade-waiting': warn(
+    'This instance runs no tasks until the instances of an older release have stopped, because they divide the topology into other tasks.',
+    'Continue the rolling upgrade.',
   ),
   'streams-watermarks-off': warn(
     'The application uses stream time, because its group cannot use watermarks. This is expected during an upgrade.',

@@ -5,7 +5,7 @@
 import { commandLine } from '../../base/command-line.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
 import { mapBounded } from '../../engine/runtime/semaphore.ts'
-import { fetchAppStatus } from '../../engine/streams/plan/app-status.ts'
+import { fetchAppStatus, listApplications } from '../../engine/streams/plan/app-status.ts'
 import { type StreamsClient } from '../../engine/streams/streams-options.ts'
 import { describeDiscards, describeWatermark } from '../operations/streams-status.ts'
 import { type Finding, note, ok } from './finding.ts'
@@ -17,10 +17,8 @@ export async function checkStreams(
   timeoutMs: number,
 ): Promise<readonly Finding[]> {
   // Other checks report brokers that do not respond.
-  const groups = await client.admin.groups
-    .list({ timeoutMs, onUnresponsiveBroker: () => undefined })
-    .catch(() => [])
-  const running = groups.filter(({ type, state }) => type === 'streams' && state !== 'Empty')
+  const groups = await listApplications(client.admin, timeoutMs).catch(() => [])
+  const running = groups.filter(({ state }) => state !== 'Empty')
   return mapBounded(concurrencyMax, running, async ({ groupId: id }) => {
     try {
       const { operators, watermarks } = await fetchAppStatus(client.connection(), id, timeoutMs)

@@ -2,32 +2,42 @@
 import { commandLine } from '../../base/command-line.ts'
 import { readGroupFacts } from '../../engine/client/admin/ownership-facts.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
+import { listApplications } from '../../engine/streams/plan/app-status.ts'
 import { type Client } from '../sdk/client.ts'
 
 const timeoutMs = 2000
 
-/** Returns a sentence for each streams group that reads the topic. Groups that cannot be listed or described are omitted. */
+/** Returns a sentence for each application that reads the topic. Groups that cannot be listed or described are omitted. */
 export async function explainAddedPartitions(
   client: Client,
   topic: string,
 ): Promise<readonly string[]> {
   const cluster = client.connection()
   try {
-    const listed = await client.admin.groups.list({
-      timeoutMs,
-      onUnresponsiveBroker: () => undefined,
-    })
+    const listed = await listApplications(client.admin, timeoutMs)
+    const older: string[] = []
+    // The coordinator does not know the topology of a consumer group.
+    for (const { groupId: id } of listed.filter(({ type }) => type === 'consumer')) {
+      const { partitions } = await client.admin.groups.describe(id, { timeoutMs })
+      if (partitions.some((each) => each.topic === topic))
+        older.push(
+          `Streams application ${id} reads ${topic}. It starts tasks for the new partitions, or stops and logs why.`,
+        )
+    }
     const applications = listed.filter(({ type }) => type === 'streams')
     const atMs = cluster.ports.clock.nowMs() + timeoutMs
-    return (await readGroupFacts(cluster, applications, { atMs })).flatMap(({ id, topology }) => {
-      const readers = (topology?.subtopologies ?? []).filter(({ sourceTopics }) =>
-        sourceTopics.includes(topic),
-      )
-      if (readers.length === 0) return []
-      return readers.some(({ changelogTopics }) => changelogTopics.length > 0)
-        ? `Streams application ${id} keeps state for each partition of ${topic}, so it stops. To rebuild its state: ${commandLine('streams reset', [id])}`
-        : `Streams application ${id} reads ${topic}, and starts tasks for the new partitions.`
-    })
+    const sentences = (await readGroupFacts(cluster, applications, { atMs })).flatMap(
+      ({ id, topology }) => {
+        const readers = (topology?.subtopologies ?? []).filter(({ sourceTopics }) =>
+          sourceTopics.includes(topic),
+        )
+        if (readers.length === 0) return []
+        return readers.some(({ changelogTopics }) => changelogTopics.length > 0)
+          ? `Streams application ${id} keeps state for each partition of ${topic}, so it stops. To rebuild its state: ${commandLine('streams reset', [id])}`
+          : `Streams application ${id} reads ${topic}, and starts tasks for the new partitions.`
+      },
+    )
+    return [...sentences, ...older]
   } catch (cause) {
     if (!(cause instanceof SluiceError)) throw cause
     return [`The Streams applications that read ${topic} could not be listed: ${cause.message}`]

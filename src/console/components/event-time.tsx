@@ -15,7 +15,7 @@ export function EventTime({
       {operators.map(({ operator, advice, lateCount }) => (
         <>
           {advice !== null && (
-            <Note tone="warn">{`${operator} is missing matches: ${advice}.`}</Note>
+            <Note tone="warn">{`Results of ${operator} may be missing: ${advice}.`}</Note>
           )}
           {lateCount > 0 && (
             <Note tone="warn">{`${operator} has dropped late records. To accept more of them, raise graceMs or idlePartitionMs.`}</Note>

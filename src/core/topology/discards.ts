@@ -9,8 +9,23 @@ import { entryOf } from './offset-metadata.ts'
 /** Operators that do not fit are omitted. */
 const entryBytesMax = 700
 
-/** The recognized causes of a join without results, each with its explanation and remedy. */
+/** The places in a topology that watermarks do not fully cross (`TimePlan.gaps`). */
+const timeGaps = {
+  'own-repartition':
+    'it may miss table rows or see them early, because its task also writes a repartition topic that the join depends on. Send both sides of the join through repartition()',
+  'intermediate-topic':
+    'it reads a topic that this topology also writes, whose records are not in event-time order. After a backlog, records may be late or see other table rows. Use repartition() instead of reading that topic',
+  'unknown-delay':
+    'it may forward any timestamp, so the windows and joins after it use stream time, and close only when newer records reach their task. For a processor, set delayMsMax, which is 0 if it keeps the timestamps',
+  'second-timestamp':
+    'another source reads its topic with another timestamp function, which sets the watermark. The windows and joins after this source use stream time. Pass the same function to both, or use two applications',
+} as const
+
+export type TimeGap = keyof typeof timeGaps
+
+/** The recognized causes of missing results, each with its explanation and remedy. */
 export const missCauses = {
+  ...timeGaps,
   'newer-table':
     'its table rows have later timestamps than the records that look them up, and a record sees only older rows. For reference data, use builder.table(topic, { timestamp: () => 0 }) or globalTable',
   partitioner:
@@ -42,7 +57,9 @@ export class Discards {
   }
 
   all(): readonly OperatorDiscards[] {
-    return [...this.#operators.values()]
+    return [...this.#operators.values()].filter(
+      (each) => each.lateCount + each.droppedCount + each.unmatchedCount > 0 || each.cause !== null,
+    )
   }
 
   /** Adds the counts in an offset's metadata. Any client can commit metadata, so malformed items are ignored. */
@@ -57,6 +74,15 @@ export class Discards {
       counts.unmatchedCount += Number(unmatched)
       if (isMissCause(cause)) counts.cause = cause
     }
+  }
+
+  /** Replaces the gaps of the topology that committed the counts with those of the current one. */
+  setGaps(
+    gaps: readonly { readonly node: { readonly name: string }; readonly cause: TimeGap }[],
+  ): void {
+    for (const counts of this.#operators.values())
+      if (Object.hasOwn(timeGaps, counts.cause ?? '')) counts.cause = null
+    for (const { node, cause } of gaps) this.of(node.name).cause = cause
   }
 
   /** Returns the entry for an offset's metadata, or none if nothing was discarded. */

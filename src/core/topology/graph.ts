@@ -20,6 +20,8 @@ export type NodeRole =
       readonly serdes: SerdePair
       /** The timestamp extractor. Absent if the event time is the record timestamp. */
       readonly timeOf?: ((record: BytesRecord) => number) | undefined
+      /** The user's function behind `timeOf`. Sources with the same one measure the same time. */
+      readonly timestamp?: unknown
     }
   | { readonly type: 'operator' }
   /** `topic` is undefined if the topic is chosen per record. */
@@ -39,6 +41,8 @@ export interface NodeTime {
   readonly sides?: readonly GraphNode[]
   /** The table in which a stream-table join looks up rows. */
   readonly table?: GraphNode
+  /** True in a table-table join, whose updates depend on the order of its two sides. */
+  readonly needsOrder?: boolean
 }
 
 export interface GraphNode {

@@ -37,6 +37,8 @@ export interface Watermark {
   /** The time that the current record's source partition had reached, which decides whether the record is late. */
   readonly ofRecordMs: () => number
   readonly setTimer: (timer: Timer) => void
+  /** Wraps a handler that a timer calls for each result, so that a failure affects only that result. */
+  readonly guard: <K, V>(handler: RecordHandler<K, V>) => RecordHandler<K, V>
 }
 
 /** Emits the results that an operator holds until its watermark reaches them. */
@@ -50,6 +52,8 @@ export interface Timer {
 /** Reports the records for which a join found no match. */
 export interface JoinMisses {
   readonly count: () => void
+  /** Takes back the count of a record that has found a match since. */
+  readonly retract: () => void
   readonly explain: (cause: MissCause) => void
 }
 
@@ -79,6 +83,8 @@ export interface OperatorContext<K, V> {
   readonly drop: (reason?: DropReason) => void
   /** Undefined if the runtime does not report them. */
   readonly misses: JoinMisses | undefined
+  /** The same for another node, such as the other side of a join. */
+  readonly missesOf: ((operator: string) => JoinMisses) | undefined
   /** The partition that the task processes. */
   readonly partition: number
   /** False if no operator consumes the records that this one forwards. */

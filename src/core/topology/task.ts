@@ -22,7 +22,7 @@ import { type BytesRecord, type OutputRecord } from './record.ts'
 import { type Rows, RowTooLargeError } from './stores/rows.ts'
 import { type Store, type StoreSpec } from './stores/store.ts'
 import { type TaskClock } from './time/task-clock.ts'
-import { toOperatorError, TopologyError } from './topology-error.ts'
+import { toOperatorError, toRecordError, TopologyError } from './topology-error.ts'
 import { type Subtopology } from './topology.ts'
 
 const keyLengthShown = 100
@@ -200,7 +200,7 @@ export class Task {
       try {
         run(record)
       } catch (error) {
-        throw toOperatorError(node.name, 'process', error)
+        throw toRecordError(node.name, error, record)
       }
     }
     this.#handlers.set(node, process)
@@ -222,7 +222,7 @@ export class Task {
     if (stage > 0 && node.kind === 'process') this.#processorStages.add(stage)
     const timers = node.time.hasTimers === true ? clock?.ofStage(stage) : undefined
     return {
-      forward: timers?.guard(forwardToAll(children)) ?? forwardToAll(children),
+      forward: timers?.guard(node, forwardToAll(children)) ?? forwardToAll(children),
       watermark: timers?.watermarkOf(node),
       forwardTo: (name, record) => {
         const child = names.get(name)
@@ -246,6 +246,7 @@ export class Task {
         if (reason !== undefined) this.#options.onDropped?.(node.name, reason)
       },
       misses: this.#options.missesOf?.(node.name),
+      missesOf: this.#options.missesOf,
       isTooFarAhead: (timestampMs) => this.#isTooFarAhead(timestampMs),
       partition: this.#options.partition,
       hasChildren: children.length > 0,

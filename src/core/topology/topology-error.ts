@@ -3,6 +3,7 @@
  * invalid topology. `OperatorError` names the operator that failed on a record.
  */
 import { isError, isPromise } from '../../base/builtin-types.ts'
+import { type StreamRecord } from './record.ts'
 
 /** The topology is invalid. The message names the operator and says how to fix it. */
 export class TopologyError extends Error {
@@ -47,6 +48,25 @@ export function toOperatorError(
   return error instanceof OperatorError || error instanceof TopologyError
     ? error
     : new OperatorError(operator, phase, error)
+}
+
+/** Not a field of the error, so that no logger prints a user's data. */
+const failedInputs = new WeakMap<OperatorError, StreamRecord<unknown, unknown>>()
+
+/** Like `toOperatorError`, and remembers the record that the innermost operator had received. */
+export function toRecordError(
+  operator: string,
+  error: unknown,
+  input: StreamRecord<unknown, unknown>,
+): unknown {
+  const wrapped = toOperatorError(operator, 'process', error)
+  if (wrapped instanceof OperatorError && !failedInputs.has(wrapped))
+    failedInputs.set(wrapped, input)
+  return wrapped
+}
+
+export function failedInputOf(error: OperatorError): StreamRecord<unknown, unknown> | undefined {
+  return failedInputs.get(error)
 }
 
 /** Returns the result of a user function. Throws if it is a promise, because only the operators in `async/` await. */

@@ -362,10 +362,7 @@ export const groupView = object({
         lateCount: integer,
         droppedCount: integer,
         unmatchedCount: integer,
-        cause: described(
-          'Why a join misses matches, if known.',
-          nullable(enumOf(['newer-table', 'partitioner'])),
-        ),
+        cause: described('Why results may be missing, such as `newer-table`.', nullable(text)),
         advice: nullable(text),
       }),
     ),

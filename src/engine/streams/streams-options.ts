@@ -35,7 +35,8 @@ export interface StreamsFailure {
  * How to handle a failed record. `fail` stops the application, which reads the record again on the
  * next start. `skip` continues with the next record. `{ deadLetter }` writes the input record to a
  * dead-letter topic, with the headers `dead-letter-reason`, `-operator`, `-topic`, `-partition`,
- * `-offset` and `-group`.
+ * `-offset` and `-group`. The result of a closed window or a punctuation has no input record, so
+ * the key and value that the failed operator received are written as JSON, with the offset -1.
  */
 export type StreamsFailureAction = 'fail' | 'skip' | { readonly deadLetter: NamedTopic }
 

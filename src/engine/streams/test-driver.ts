@@ -16,6 +16,7 @@ import {
 import { MemoryRows } from '../../core/topology/stores/rows.ts'
 import { type StoreRow, type StoreSpec } from '../../core/topology/stores/store.ts'
 import { Task, type TaskOptions } from '../../core/topology/task.ts'
+import { DriverTime } from '../../core/topology/time/driver-time.ts'
 import { TopologyError } from '../../core/topology/topology-error.ts'
 import { type Topology } from '../../core/topology/topology.ts'
 import { CallPool, checkRetryOptions } from './async/call-pool.ts'
@@ -65,6 +66,13 @@ export interface DriverOptions {
    * `pipe` or `advanceWallClock`. More are treated as an infinite loop. Default: 10,000.
    */
   readonly loopedCountMax?: number
+  /**
+   * As in `StreamsOptions`. With `watermarks`, all inputs count as idle between two calls of `pipe`.
+   * Default: `watermarks`.
+   */
+  readonly time?: 'watermarks' | 'stream-time'
+  /** With `follow-clock`, `advanceWallClock` moves the watermarks to the wall clock. Default: `wait`. */
+  readonly whenIdle?: 'wait' | 'follow-clock'
 }
 
 /** The topics that a record has passed through, most recent first. */
@@ -76,7 +84,11 @@ interface TopicPath {
 
 interface Queue {
   readonly topic: string
-  readonly records: { readonly record: BytesRecord; readonly path: TopicPath }[]
+  readonly records: {
+    readonly record: BytesRecord
+    readonly path: TopicPath
+    readonly stampMs: number
+  }[]
 }
 
 /**
@@ -91,6 +103,10 @@ export class TopologyTestDriver {
   readonly #topology: Topology
   readonly #rows = new Map<string, MemoryRows>()
   readonly #task: Task
+  /** Undefined with stream time, and if no operator has timers. */
+  readonly #time: DriverTime | undefined
+  readonly #followsClock: boolean
+  #followedMs = -1
   readonly #host = driverHost(() => this.#nowMs)
   readonly #pool: CallPool
   readonly #calls: TaskCalls<TopicPath> | undefined
@@ -98,10 +114,12 @@ export class TopologyTestDriver {
   readonly #internal: ReadonlySet<string>
   readonly #sources: ReadonlySet<string>
   readonly #queues = new Map<string, Queue>()
-  /** The topics with queued records, ordered by the timestamp of their first record. */
-  readonly #nonEmptyQueues = new Heap<Queue>((one, other) => headMs(one) < headMs(other))
+  /** The topics with queued records, ordered by the stamp and timestamp of their first record. */
+  readonly #nonEmptyQueues = new Heap<Queue>(isBefore)
   /** Output for topics that the topology also reads. It is queued after the current record has been processed. */
-  #feedback: OutputRecord[] = []
+  #feedback: { readonly record: OutputRecord; readonly stampMs: number }[] = []
+  /** With watermarks, piped records wait here until time has passed the previous one. */
+  readonly #piped: { readonly topic: string; readonly record: BytesRecord }[] = []
   #unread: OutputRecord[] = []
   /** The path of the record being processed. Undefined during a wall-clock punctuation. */
   #path: TopicPath | undefined
@@ -134,9 +152,20 @@ export class TopologyTestDriver {
     nodes.sort((one, other) => (order.get(one) ?? 0) - (order.get(other) ?? 0))
     checkRetryOptions(topology)
     this.#pool = new CallPool(topology, this.#host)
-    this.#calls = TaskCalls.of(nodes, this.#pool)
+    const isTimed =
+      options.time !== 'stream-time' && nodes.some(({ time }) => time.hasTimers === true)
+    this.#time = isTimed ? new DriverTime(topology, nodes) : undefined
+    this.#followsClock = options.whenIdle === 'follow-clock'
+    const clock = this.#time?.clock
+    this.#calls = TaskCalls.of(nodes, this.#pool, clock)
     this.#task = new Task(
-      { ...common, subtopology: { nodes }, globals: this.#globals, queues: this.#calls?.queues },
+      {
+        ...common,
+        subtopology: { nodes },
+        globals: this.#globals,
+        queues: this.#calls?.queues,
+        clock,
+      },
       this.#nowMs,
     )
   }
@@ -154,12 +183,14 @@ export class TopologyTestDriver {
     const { key, value, timestampMs = this.#nowMs, headers = noHeaders } = record
     allowOffline(topic)
     this.#resetLoopDetection()
-    this.#send(topic.name, {
+    const bytes = {
       key: key === undefined ? undefined : topic.key.serialize(key),
       value: value === undefined ? undefined : topic.value.serialize(value),
       timestampMs,
       headers,
-    })
+    }
+    if (this.#time === undefined) this.#send(topic.name, bytes)
+    else this.#piped.push({ topic: topic.name, record: bytes })
     this.#drainQueues()
   }
 
@@ -175,10 +206,10 @@ export class TopologyTestDriver {
         await this.#pool.ended.wait()
         continue
       }
+      queues.advance()
       queues.runNext()
       this.#path = queues.origin
-      this.#task.commit()
-      this.#sendFeedback()
+      this.#finishStep()
       this.#drainQueues()
     }
   }
@@ -188,9 +219,9 @@ export class TopologyTestDriver {
     this.#nowMs += ms
     this.#host.fireTimers()
     this.#resetLoopDetection()
+    if (this.#followsClock) this.#followedMs = this.#nowMs
     this.#task.punctuate(this.#nowMs)
-    this.#task.commit()
-    this.#sendFeedback()
+    this.#finishStep()
     this.#drainQueues()
   }
 
@@ -258,7 +289,11 @@ export class TopologyTestDriver {
     this.#loopedCount = 0
   }
 
-  #send(topic: string, record: BytesRecord): void {
+  #stampOf(topic: string, record: BytesRecord): number {
+    return this.#time?.stamp(topic, () => this.#task.eventTimeOf(topic, record, this.#nowMs)) ?? -1
+  }
+
+  #send(topic: string, record: BytesRecord, stampMs = this.#stampOf(topic, record)): void {
     const isGlobal = this.#isGlobal(topic)
     if (isGlobal && this.#globals !== undefined) {
       this.#globals.process(topic, record, this.#nowMs)
@@ -278,36 +313,59 @@ export class TopologyTestDriver {
     // A path that is longer than the number of topics has visited one of them twice.
     if (path.length > this.#sources.size && ++this.#loopedCount > this.#loopedCountMax)
       throw infiniteLoopError(path, this.#loopedCountMax)
-    queue.records.push({ record, path })
+    queue.records.push({ record, path, stampMs })
     if (queue.records.length === 1) this.#nonEmptyQueues.push(queue)
   }
 
   /** Processes the queued records one at a time, always from the topic whose first record is the oldest. */
   #drainQueues(): void {
     while (this.#calls?.hasCapacity() !== false) {
-      const queue = this.#nonEmptyQueues.pop()
-      if (queue === undefined) return
+      const queue = this.#nonEmptyQueues.peek()
+      if (queue === undefined) {
+        if (this.#refill()) continue
+        return
+      }
+      this.#time?.advance(queue.topic, queue.records[0]?.stampMs ?? -1)
+      this.#nonEmptyQueues.pop()
       const next = queue.records.shift()
       if (queue.records.length > 0) this.#nonEmptyQueues.push(queue)
       if (next === undefined) continue
       this.#path = next.path
       if (this.#calls !== undefined) this.#calls.queues.origin = next.path
       this.#task.process(queue.topic, next.record, this.#nowMs)
-      this.#task.commit()
-      this.#sendFeedback()
+      this.#finishStep()
     }
   }
 
-  #sendFeedback(): void {
+  /** Advances the watermarks or, once they cannot advance, queues the next piped record. Returns false if there is none. */
+  #refill(): boolean {
+    if (this.#time?.follow(this.#followedMs) === true) {
+      this.#finishStep()
+      return true
+    }
+    // A record must not overtake one that awaits a call on its way to a repartition topic.
+    if (this.#topology.subtopologies.length > 1 && (this.#calls?.queues.size ?? 0) > 0) return false
+    const piped = this.#piped.shift()
+    if (piped === undefined) return false
+    this.#resetLoopDetection()
+    this.#send(piped.topic, piped.record)
+    return true
+  }
+
+  /** Commits, and queues the output that the topology reads again. */
+  #finishStep(): void {
+    this.#calls?.queues.advance()
+    this.#task.commit()
     const records = this.#feedback
     this.#feedback = []
-    for (const record of records) this.#send(record.topic, record)
+    for (const { record, stampMs } of records) this.#send(record.topic, record, stampMs)
   }
 
   #collectOutput(record: OutputRecord): void {
     const { topic } = record
     if (!this.#internal.has(topic)) this.#unread.push(record)
-    if (this.#isGlobal(topic) || this.#sources.has(topic)) this.#feedback.push(record)
+    if (this.#isGlobal(topic) || this.#sources.has(topic))
+      this.#feedback.push({ record, stampMs: this.#stampOf(topic, record) })
   }
 
   #isGlobal(topic: string): boolean {
@@ -321,8 +379,10 @@ export class TopologyTestDriver {
   }
 }
 
-function headMs(queue: Queue): number {
-  return queue.records[0]?.record.timestampMs ?? Infinity
+function isBefore({ records: [one] }: Queue, { records: [other] }: Queue): boolean {
+  if (one === undefined || other === undefined) return one !== undefined
+  if (one.stampMs !== other.stampMs) return one.stampMs < other.stampMs
+  return one.record.timestampMs < other.record.timestampMs
 }
 
 /** Creates the error for an infinite loop. It lists the end of the path, back to the first repeated topic. */

@@ -27,7 +27,7 @@ export function batchResults(
   const results = new Map<ResultTopic, Map<string, string[]>>()
   const readsRights = plan.results.includes('pairs') || plan.results.includes('newest')
   const run = (partitions: Iterable<number>, names: readonly ResultTopic[]): void => {
-    const driver = new TopologyTestDriver(topologyOf(plan))
+    const driver = new TopologyTestDriver(topologyOf(plan), { time: 'stream-time' })
     for (const partition of partitions) {
       for (const record of input.lefts.get(partition) ?? []) driver.pipe(lefts, record)
       if (!readsRights) continue

@@ -53,7 +53,10 @@ export function runCase(testCase: StreamsCase, builder?: StreamsBuilder): CaseRe
     builder,
   )
   const cacheBytes = Number(testCase.config?.['statestore.cache.max.bytes'] ?? 0)
-  const driver: TopologyTestDriver = new TopologyTestDriver(topology, { isCaching: cacheBytes > 0 })
+  const driver: TopologyTestDriver = new TopologyTestDriver(topology, {
+    isCaching: cacheBytes > 0,
+    time: 'stream-time',
+  })
   const outputs = testCase.steps.map((step) => {
     out = []
     if (step.pipe === undefined) driver.advanceWallClock(step.advanceWallClockMs ?? 0)

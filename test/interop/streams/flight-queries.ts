@@ -1,6 +1,6 @@
 /**
  * A Streams application over United States flights of 2001. Its arguments are the root of a Sluice source tree, the
- * bootstrap address, and `queries` or `upgrade`. It prints a line once it runs, and closes on SIGTERM.
+ * bootstrap address, and `queries`, `upgrade` or `branches`. It prints a line once it runs, and closes on SIGTERM.
  */
 import type * as Sdk from '../../../src/app/sdk/index.ts'
 import type * as Streams from '../../../src/app/streams/index.ts'
@@ -26,10 +26,8 @@ const final = { emit: 'on-window-close' } as const
 const days = (count: number, graceMs = 0) => windows.tumbling({ sizeMs: count * dayMs, graceMs })
 
 const builder = new StreamsBuilder()
-const flights = builder.stream(
-  topic('flights', { key: serde.string, value: serde.json<Flight>() }),
-  { timestamp: ({ at }) => at },
-)
+const input = topic('flights', { key: serde.string, value: serde.json<Flight>() })
+const flights = builder.stream(input, { timestamp: ({ at }) => at })
 const departures = flights.selectKey(({ origin }) => origin)
 
 function write(name: string, table: Streams.KTable<Streams.Windowed<string>, number>): void {
@@ -39,9 +37,10 @@ function write(name: string, table: Streams.KTable<Streams.Windowed<string>, num
     .to(results)
 }
 
-if (work === 'upgrade') {
+if (work !== 'queries') {
   const all = departures.repartition({ name: 'all' })
-  all.map(({ id }) => ['ids', `${id}`]).to(results)
+  const listed = work === 'branches' ? builder.stream(input) : all
+  listed.map(({ id }) => ['ids', `${id}`]).to(results)
   // The grace period covers the whole input, so that older versions drop nothing.
   write(
     'daily',

@@ -140,6 +140,26 @@ test.runIf(isEnabled)(
     await run.write(15_000, Infinity)
     await run.compare()
     expect(await run.describe()).toContain('flights is at 2002-01-01')
+    await expect(run.start(root)).rejects.toThrow('expected 1 to be null') // the older release is fenced
+  },
+  limitMs,
+)
+
+test.runIf(isEnabled)(
+  'a rolling upgrade works for a topology that reads one topic in two branches',
+  async () => {
+    const { root } = await buildOf(lastRelease)
+    const run = await setUp(1, 'branches', ['ids', 'daily'])
+    const stopOld = await run.start(root)
+    await run.write(0, 5000)
+    await run.start()
+    await run.write(5000, 10_000)
+    await run.awaitOutput(10_000)
+    // The branches of the older release overwrite each other's offset, which is right only without lag.
+    await expect.poll(run.describe, polling).toMatch(/with a lag of \d\d? records/)
+    await stopOld('SIGTERM')
+    await run.write(10_000, Infinity)
+    await run.compare()
   },
   limitMs,
 )

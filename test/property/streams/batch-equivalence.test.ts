@@ -4,6 +4,7 @@
  */
 import { expect, test } from 'vitest'
 import { seededRandom } from '../../../src/base/random.ts'
+import { TopologyTestDriver } from '../../../src/engine/streams/test-driver.ts'
 import { sleep } from '../../../src/engine/runtime/sleep.ts'
 import { startCluster } from '../../integration/engine/client/start-cluster.ts'
 import { collect, startInstance } from '../../integration/engine/streams/instances.ts'
@@ -18,13 +19,16 @@ const endMs = 100_000_000
 
 test.each(seeds)('query %i gives the result of a batch computation', async (seed) => {
   const random = seededRandom(seed)
-  const tree = randomCase(random.fork('query'))
+  const tree = randomCase(random.fork('query'), seed % 2 === 0)
   const drawn =
     seed % 2 === 0 ? tree : { ...tree, query: withLoop(tree.query, random.fork('loop')) }
   const partitions = 1 + random.below(random.chance(0.3) ? 12 : 4)
   await using cluster = await startCluster(1, { seed: `query ${seed}` })
   await using client = cluster.client()
-  for (const name of drawn.input.keys()) await client.admin.createTopic(name, { partitions })
+  const { subtopologies, internalTopics } = topologyOf(drawn)
+  for (const name of subtopologies.flatMap(({ sourceTopics }) => sourceTopics))
+    if (!internalTopics.some((each) => each.name === name))
+      await client.admin.createTopic(name, { partitions })
   await client.admin.createTopic('out', { partitions: 1 })
   const producer = client.producer()
   const write = async (from: number, to: number): Promise<void> => {
@@ -65,7 +69,7 @@ test.each(seeds)('query %i gives the result of a batch computation', async (seed
     else await victim?.app.close()
     instances.push(start())
   }
-  const taskCount = topologyOf(drawn).subtopologies.length * partitions
+  const taskCount = subtopologies.length * partitions
   await cluster.waitUntil(() => {
     const tasks = instances.flatMap((instance) => instance.tasks())
     return (
@@ -86,3 +90,29 @@ test.each(seeds)('query %i gives the result of a batch computation', async (seed
   expect(found(), JSON.stringify({ ...drawn, partitions, options })).toEqual(expected)
   expect(output.flatMap(({ headers }) => headers)).toEqual([])
 })
+
+test.each(seeds)(
+  'the test driver gives the result of a batch computation: queries %i',
+  async (group) => {
+    for (let seed = 4 * group; seed < 4 * group + 4; seed++) {
+      const drawn = randomCase(seededRandom(seed), true)
+      const driver = new TopologyTestDriver(
+        topologyOf(drawn, seed % 4 === 0 ? async () => Promise.resolve() : undefined),
+        { whenIdle: 'follow-clock' },
+      )
+      const rows = [...drawn.input].flatMap(([name, own]) => own.map((row) => ({ name, ...row })))
+      rows.sort((one, other) => Number(one.value.slice(1)) - Number(other.value.slice(1)))
+      for (const { name, key, value, timeMs } of rows)
+        driver.pipe(textTopic(name), { key, value, timestampMs: timeMs })
+      await driver.settle()
+      driver.advanceWallClock(endMs)
+      await driver.settle()
+      const found = driver
+        .read(textTopic('out'))
+        .map((record) => ({ ...record, timeMs: record.timestampMs }))
+      expect(linesOf(found), JSON.stringify(drawn)).toEqual(
+        linesOf(batchResult(drawn.query, drawn.input)),
+      )
+    }
+  },
+)

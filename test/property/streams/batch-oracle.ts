@@ -21,6 +21,7 @@ export function batchResult(query: Query, input: QueryCase['input']): readonly R
   const others = 'other' in query ? sorted(query.other) : []
   switch (query.type) {
     case 'repartition':
+    case 'through':
     case 'merge':
       return [...rows, ...others]
     case 'filter':
@@ -43,14 +44,37 @@ export function batchResult(query: Query, input: QueryCase['input']): readonly R
       })
     case 'join':
       return joined(query, rows, others)
+    case 'tables':
+      return [...rows, ...others].flatMap((row) => {
+        const [left, right] = [rows, others].map((side) =>
+          side.findLast(({ key, timeMs }) => key === row.key && timeMs <= row.timeMs),
+        )
+        if ((!left && query.kind !== 'outerJoin') || (!right && query.kind === 'join')) return []
+        return { ...row, value: `${left?.value ?? ''}+${right?.value ?? ''}` }
+      })
+    case 'limit':
+      return byKey(rows).flatMap((own) => limited(own, query.untilMs))
     case 'window':
-      return [...new Set(rows.map(({ key }) => key))].flatMap((key) =>
-        windowSums(
-          query,
-          rows.filter((row) => row.key === key),
-        ),
-      )
+      return byKey([
+        ...rows,
+        ...others.map((row) => ({ ...row, value: `other ${row.value}` })),
+      ]).flatMap((own) => windowSums(query, own))
   }
+}
+
+function byKey(rows: readonly Row[]): readonly (readonly Row[])[] {
+  const sorted = rows.toSorted((one, two) => one.timeMs - two.timeMs)
+  return Array.from(new Set(rows.map(({ key }) => key)), (key) =>
+    sorted.filter((row) => row.key === key),
+  )
+}
+
+/** The last update of each period, which begins with the first update after the previous period. */
+function limited(rows: readonly Row[], untilMs: number): readonly Row[] {
+  const period = rows.filter(({ timeMs }) => timeMs < (rows[0]?.timeMs ?? 0) + untilMs)
+  return rows.length === 0
+    ? []
+    : [...period.slice(-1), ...limited(rows.slice(period.length), untilMs)]
 }
 
 function windowSums(query: WindowQuery, rows: readonly Row[]): readonly Row[] {

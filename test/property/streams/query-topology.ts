@@ -50,6 +50,22 @@ export function topologyOf(
         return from.selectKey((value) => newKeyOf(name, value))
       case 'repartition':
         return from.repartition({ name })
+      case 'through':
+        from.to(textTopic(name))
+        return builder.stream(textTopic(name))
+      case 'tables': {
+        const left = from.toTable({ store: `${name}-a` })
+        return left[query.kind as 'outerJoin'](
+          build(query.other).toTable({ store: `${name}-b` }),
+          pair,
+          text,
+        ).toStream()
+      }
+      case 'limit':
+        return from
+          .toTable({ store: `${name}-rows` })
+          .suppress({ store: name, untilMs: query.untilMs })
+          .toStream()
       case 'merge':
         return from.merge(build(query.other))
       case 'running':
@@ -81,7 +97,7 @@ export function topologyOf(
         })
       }
       case 'window':
-        return windowed(from, query, graceMs)
+        return windowed(from, query.other && build(query.other), query, graceMs)
     }
   }
   build(root).to(textTopic('out'))
@@ -90,6 +106,7 @@ export function topologyOf(
 
 function windowed(
   from: Texts,
+  second: Texts | undefined,
   { name, kind, sizeMs, isSuppressed }: WindowQuery,
   graceMs: number,
 ): Texts {
@@ -99,14 +116,25 @@ function windowed(
     sliding: windows.sliding({ differenceMs: sizeMs, graceMs }),
     session: windows.session({ gapMs: sizeMs, graceMs }),
   }[kind]
-  const sums = from
-    .groupByKey()
-    .windowedBy(window, { emit: isSuppressed ? 'on-update' : 'on-window-close' })
-    .aggregate(
-      () => 0,
-      (sum, value) => sum + digest(value),
-      { store: name, value: serde.int64, merge: (one: number, other: number) => one + other },
-    )
+  const emit = isSuppressed ? 'on-update' : 'on-window-close'
+  const add = (sum: number, value: string): number => sum + digest(value)
+  const stored = {
+    store: name,
+    value: serde.int64,
+    merge: (one: number, other: number) => one + other,
+  }
+  const sums =
+    second === undefined
+      ? from
+          .groupByKey()
+          .windowedBy(window, { emit })
+          .aggregate(() => 0, add, stored)
+      : from
+          .groupByKey()
+          .cogroup(add)
+          .cogroup(second.groupByKey(), (sum, value) => add(sum, `other ${value}`))
+          .windowedBy(window, { emit })
+          .aggregate(() => 0, stored)
   return (isSuppressed ? sums.suppress({ store: `${name}-held`, until: 'window-closes' }) : sums)
     .toStream()
     .map((sum, { key, startMs }) => [key, `${startMs}:${sum}`], { key: serde.string, ...text })

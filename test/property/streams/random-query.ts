@@ -18,6 +18,8 @@ export interface WindowQuery {
   /** The size, difference or gap. It is even, and hopping windows advance by half of it. */
   readonly sizeMs: number
   readonly isSuppressed: boolean
+  /** The second input of a cogroup. */
+  readonly other?: Query
 }
 
 export interface JoinQuery {
@@ -41,13 +43,28 @@ export interface LookupQuery {
 
 export type Query =
   | { readonly type: 'source'; readonly name: string }
-  /** `running` folds each key's values into a digest that depends on their order. */
+  /** `running` folds each key's values into a digest that depends on their order. `through` writes a user's topic and reads it. */
   | {
-      readonly type: 'filter' | 'rekey' | 'repartition' | 'running'
+      readonly type: 'filter' | 'rekey' | 'repartition' | 'running' | 'through'
       readonly from: Query
       readonly name: string
     }
   | { readonly type: 'merge'; readonly from: Query; readonly other: Query; readonly name: string }
+  /** The updates of a join of two tables. */
+  | {
+      readonly type: 'tables'
+      readonly from: Query
+      readonly other: Query
+      readonly name: string
+      readonly kind: JoinQuery['kind']
+    }
+  /** The updates of a table after `suppress({ untilMs })`. */
+  | {
+      readonly type: 'limit'
+      readonly from: Query
+      readonly name: string
+      readonly untilMs: number
+    }
   | WindowQuery
   | JoinQuery
   | LookupQuery
@@ -63,6 +80,8 @@ export interface QueryCase {
 /** The first event time. It is far enough from 0 that no window is cut off there. */
 const startMs = 1_000_000
 const keyCount = 7
+/** The operators whose results depend on the order of their input. */
+const orderedTypes = ['lookup', 'running', 'tables', 'limit']
 
 /** The user function of the queries: a hash, which keeps values short. */
 export function digest(text: string): number {
@@ -75,7 +94,7 @@ export const newKeyOf = (name: string, value: string): string =>
   `k${digest(name + value) % keyCount}`
 export const isKept = (name: string, value: string): boolean => digest(name + value) % 4 !== 0
 
-export function randomCase(random: Random, recordCount = 120): QueryCase {
+export function randomCase(random: Random, hasUserTopics: boolean, recordCount = 120): QueryCase {
   const pick = <T>(...items: readonly T[]): T => items[random.below(items.length)] as T
   const graceMs = pick(0, 0, 40, 300)
   const input = new Map<string, Row[]>()
@@ -86,15 +105,19 @@ export function randomCase(random: Random, recordCount = 120): QueryCase {
     if (depth === 0) {
       input.set(name, [])
       const source = { type: 'source', name } as const
-      return pick<Query>(source, { type: 'rekey', name: `${name}k`, from: source })
+      const rekeyed = { type: 'rekey', name: `${name}k`, from: source } as const
+      if (hasUserTopics && !isOrdered && random.chance(0.3))
+        return { type: 'through', name: `${name}t`, from: rekeyed }
+      return pick<Query>(source, rekeyed)
     }
     const type = pick(
       ...(isRoot ? [] : (['filter', 'rekey', 'rekey', 'repartition'] as const)),
-      ...(isOrdered ? [] : (['window', 'window', 'join'] as const)),
+      ...(isOrdered ? [] : (['window', 'window', 'cogroup', 'join'] as const)),
       ...(isOrdered || isRoot ? [] : (['merge'] as const)),
       ...(graceMs > 0 ? [] : isRoot ? (['lookup'] as const) : (['lookup', 'running'] as const)),
+      ...(graceMs > 0 ? [] : isOrdered ? (['tables'] as const) : (['tables', 'limit'] as const)),
     )
-    const needsOrder = isOrdered || type === 'lookup' || type === 'running'
+    const needsOrder = isOrdered || orderedTypes.includes(type)
     const from = draw(depth - 1, needsOrder)
     const other = (): Query => draw(random.below(depth), needsOrder)
     if (type === 'merge') return { type, name, from, other: other() }
@@ -111,13 +134,17 @@ export function randomCase(random: Random, recordCount = 120): QueryCase {
         ...window,
       }
     }
-    if (type !== 'window') return { type, name, from }
+    if (type === 'tables')
+      return { type, name, from, other: other(), kind: pick('join', 'leftJoin', 'outerJoin') }
+    if (type === 'limit') return { type, name, from, untilMs: 1 + random.below(300) }
+    if (type !== 'window' && type !== 'cogroup') return { type, name, from }
     const kind = pick('tumbling', 'hopping', 'sliding', 'session')
     return {
-      type,
+      type: 'window',
       name,
       from,
       kind,
+      ...(type === 'cogroup' && { other: other() }),
       sizeMs: 2 + 2 * random.below(150),
       isSuppressed: random.chance(0.4),
     }
@@ -135,8 +162,7 @@ export function randomCase(random: Random, recordCount = 120): QueryCase {
 export function withLoop(from: Query, random: Random): Query {
   let part = from
   // A lookup inside a loop has no defined order.
-  while ('from' in part && part.type !== 'lookup' && part.type !== 'running' && random.chance(0.6))
-    part = part.from
+  while ('from' in part && !orderedTypes.includes(part.type) && random.chance(0.6)) part = part.from
   const rekeyed = { type: 'rekey', name: 'again', from: part } as const
   const other = random.chance(0.5) || part === from ? rekeyed : part
   if (random.chance(0.6))

@@ -1,6 +1,7 @@
 /**
  * Deploys random edits of random topologies over the state of their predecessors. Each version must be refused, or end
- * with the results that plain functions compute from the whole input. `EDIT_SEEDS` sets the number of cases.
+ * with the results that plain functions compute from the whole input. A stream's filter or lookup before an existing store
+ * must warn, and apply from the deployment on. `EDIT_SEEDS` sets the number of cases.
  */
 import { expect, test } from 'vitest'
 import {
@@ -28,6 +29,9 @@ const choices = {
   kind: ['count', 'sum', 'windows', 'table'],
   doubled: ['', 'd', 'e'],
   regrouped: ['', 'g', 'h'],
+  selection: ['', '', 'filter', 'lookup'],
+  isTableFiltered: [false, false, true],
+  joined: ['', '', 'j'],
 } as const
 
 type Branch = { readonly [Field in keyof typeof choices]: (typeof choices)[Field][number] }
@@ -35,6 +39,13 @@ type Input = Record<string, Pair[]>
 
 const groupOf = (value: number): string => `r${value % 3}`
 const windowMs = 20
+/** The rows of the tables that are joined. They are older than all other records. */
+const reference: Pair[] = ['a0', 'a1', 'a2', 'b1', 'b2', 'b3', 'r0', 'a1!', 'b1!'].map((key) => [
+  key,
+  1000,
+])
+const hasReference = (key: string): boolean => reference.some(([known]) => known === key)
+const isKept = (value: number): boolean => value % 4 !== 1
 
 function definitionOf(branches: readonly Branch[], onRecord = (): unknown => 0): Define {
   return (builder) => {
@@ -42,11 +53,16 @@ function definitionOf(branches: readonly Branch[], onRecord = (): unknown => 0):
       builder.stream(numbers(name), { timestamp: (value) => value }).peek(onRecord)
     const [a, b] = [sourceOf('a'), sourceOf('b')]
     a.repartition({ name: `copy${branches[0]?.repartition ?? ''}` }).to(numbers('out'))
+    const tableOf = (name: string) => builder.table(numbers(name), { timestamp: () => 0 })
+    const lookedUp = tableOf('rows')
     for (const [at, branch] of branches.entries()) {
       if (branch.store === '') continue
       const stored = (name: string) => ({ store: `${name}${at}`, value: serdes.value })
       const options = stored(branch.store)
       let stream = branch.topics === 'ab' ? a.merge(b) : { a, b }[branch.topics]
+      if (branch.selection === 'filter') stream = stream.filter(isKept)
+      if (branch.selection === 'lookup')
+        stream = stream.join(lookedUp, (value) => value, { value: serdes.value })
       // The last value of a key is defined only if its records stay in one partition.
       if (branch.isRekeyed)
         stream = stream.selectKey(branch.kind === 'table' ? (_, key) => `${key ?? ''}!` : groupOf)
@@ -57,12 +73,15 @@ function definitionOf(branches: readonly Branch[], onRecord = (): unknown => 0):
         grouped.windowedBy(windows.tumbling({ sizeMs: windowMs, graceMs: 0 })).count(options)
         continue
       }
-      const table: KTable<string, number> =
+      let table: KTable<string, number> =
         branch.kind === 'table'
           ? stream.toTable(options)
           : branch.kind === 'count'
             ? grouped.count(options)
             : grouped.reduce((sum, value) => sum + value, options)
+      if (branch.isTableFiltered) table = table.filter(isKept)
+      if (branch.joined !== '')
+        table.join(tableOf(`rows${at}`), (value, row) => value + row, stored(branch.joined))
       if (branch.doubled !== '') table.mapValues((value) => 2 * value, stored(branch.doubled))
       if (branch.regrouped !== '')
         table.groupBy((value) => [groupOf(value), 1], serdes).count(stored(branch.regrouped))
@@ -70,7 +89,12 @@ function definitionOf(branches: readonly Branch[], onRecord = (): unknown => 0):
   }
 }
 
-function expectedStores(branch: Branch, input: Input): [string, Record<string, number>][] {
+/** `earlier` has the selection that each record met, by its value, unless that is the branch's current one. */
+function expectedStores(
+  branch: Branch,
+  input: Input,
+  earlier: readonly string[],
+): [string, Record<string, number>][] {
   const { kind } = branch
   const [rows, doubled, regrouped] = [{}, {}, {}] as [
     Record<string, number>,
@@ -78,11 +102,17 @@ function expectedStores(branch: Branch, input: Input): [string, Record<string, n
     Record<string, number>,
   ]
   for (const [own, value] of branch.topics.split('').flatMap((name) => input[name] ?? [])) {
+    const selection = earlier[value] ?? branch.selection
+    if (selection === 'filter' ? !isKept(value) : selection === 'lookup' && !hasReference(own))
+      continue
     const group = branch.isRekeyed ? (kind === 'table' ? `${own}!` : groupOf(value)) : own
     const key = kind === 'windows' ? `${group}@${value - (value % windowMs)}` : group
     rows[key] = kind === 'table' ? value : (rows[key] ?? 0) + (kind === 'sum' ? value : 1)
   }
+  const joined: Record<string, number> = {}
   for (const [key, value] of Object.entries(rows)) {
+    if (branch.isTableFiltered && !isKept(value)) continue
+    if (hasReference(key)) joined[key] = value + 1000
     doubled[key] = 2 * value
     regrouped[groupOf(value)] = (regrouped[groupOf(value)] ?? 0) + 1
   }
@@ -90,6 +120,7 @@ function expectedStores(branch: Branch, input: Input): [string, Record<string, n
   return [
     [branch.store, rows],
     [branch.doubled, doubled],
+    [branch.joined, joined],
     [branch.regrouped, regrouped],
   ]
 }
@@ -108,11 +139,20 @@ async function runCase(seed: number, outcomes: Set<string>): Promise<void> {
   const partitions = 1 + random.below(3)
   const guarantee = pick(['at-least-once', 'exactly-once'] as const)
   await using fixture = await appFixture(
-    { a: partitions, b: partitions, out: 1 },
+    {
+      a: partitions,
+      b: partitions,
+      rows: partitions,
+      rows0: partitions,
+      rows1: partitions,
+      out: 1,
+    },
     { guarantee, stateDir: pick(['', '/state']), commitIntervalMs: 300, idlePartitionMs: 500 },
   )
   const input: Input = { a: [], b: [] }
   let timeMs = 0
+  for (const name of ['rows', 'rows0', 'rows1']) await fixture.send(name, reference)
+  const selections: string[][] = [[], []]
   const sendMore = async (): Promise<void> => {
     for (const [name, all] of Object.entries(input)) {
       const records = Array.from({ length: 15 }, (): Pair => [
@@ -125,8 +165,10 @@ async function runCase(seed: number, outcomes: Set<string>): Promise<void> {
   }
   let deployed = [draw(), draw()]
   for (let round = 0; round < 4; round++) {
+    const next = deployed.map(edit)
+    const isReselected = (at: number): boolean => next[at]?.selection !== deployed[at]?.selection
     // The previous version may stop with records in its repartition topics.
-    const isInterrupted = round > 0 && random.chance(0.5)
+    const isInterrupted = round > 0 && ![0, 1].some(isReselected) && random.chance(0.5)
     await sendMore()
     const previous = fixture.create(
       definitionOf(deployed, () => {
@@ -136,8 +178,9 @@ async function runCase(seed: number, outcomes: Set<string>): Promise<void> {
     await previous.start()
     await fixture.cluster.advance(isInterrupted ? 500 : 2500)
     await previous.close()
+    const processedCount = timeMs
+    fixture.warnings.length = 0
     await sendMore()
-    const next = deployed.map(edit)
     const label = JSON.stringify({ seed, round, deployed, next })
     const { isCompatible, changes } = compareTopologies(
       topologyOf(definitionOf(deployed)),
@@ -154,8 +197,18 @@ async function runCase(seed: number, outcomes: Set<string>): Promise<void> {
     if (app === undefined) continue
     expect(isCompatible, label).toBe(true)
     for (const { action } of changes) outcomes.add(action)
+    for (const [at, earlier] of selections.entries()) {
+      const store = next[at]?.store ?? ''
+      if (store === '' || store !== deployed[at]?.store) earlier.length = 0
+      else if (isReselected(at)) {
+        expect(fixture.warnings.join(), label).toContain(
+          `before the store ${store}${at} have changed`,
+        )
+        earlier.push(...Array<string>(processedCount - earlier.length).fill(deployed[at].selection))
+      }
+    }
     for (const [at, branch] of next.entries())
-      for (const [store, expected] of expectedStores(branch, input).filter(
+      for (const [store, expected] of expectedStores(branch, input, selections[at] ?? []).filter(
         ([name]) => name !== '',
       )) {
         const rows = (await app.store(`${store}${at}`).all()).filter(
@@ -184,6 +237,6 @@ test(
     const outcomes = new Set<string>()
     for (let seed = 0; seed < Number(process.env['EDIT_SEEDS'] ?? 5); seed++)
       await runCase(seed, outcomes)
-    expect([...outcomes].sort()).toEqual(['drain', 'fill', 'refuse'])
+    expect([...outcomes].sort()).toEqual(['drain', 'fill', 'refuse', 'warn'])
   },
 )

@@ -22,6 +22,7 @@ import {
 import { groupTombstones } from '../group/group-admin.ts'
 import { areSamePartitions, noPartitions } from '../group/topic-partitions.ts'
 import { type GroupDecision, type GroupsView, hasMembers } from '../group/view.ts'
+import { rejectMemberWithoutMarkers } from './marker-fence.ts'
 import { type TopologyPlan } from './plan-topology.ts'
 import { type StreamsMemberMetadata, type StreamsRecord } from './records.ts'
 import { recoveryLagMax, StreamsDraft } from './streams-draft.ts'
@@ -36,7 +37,10 @@ export function decideStreamsGroupHeartbeat(
   caller: Omit<Caller, 'newMemberId'>,
 ): GroupDecision<StreamsGroupHeartbeatResponse> {
   const { groupId, memberId, memberEpoch } = request
-  const rejection = validateRequest(request) ?? rejectShareGroupId(view, groupId)
+  const rejection =
+    validateRequest(request) ??
+    rejectShareGroupId(view, groupId) ??
+    rejectMemberWithoutMarkers(view, request)
   if (rejection !== undefined) return rejection
   const group = view.groups.group(groupId)
   const before = group?.type === 'streams' ? group.members.get(memberId) : undefined

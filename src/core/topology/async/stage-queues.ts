@@ -7,6 +7,7 @@ import { present } from '../../../base/assert.ts'
 import { type GraphNode } from '../graph.ts'
 import { type RecordHandler } from '../operator.ts'
 import { type TaskClock } from '../time/task-clock.ts'
+import { OperatorError, toRecordError } from '../topology-error.ts'
 import { type StartCall } from './async-call.ts'
 import { planStages, type Stages } from './stages.ts'
 
@@ -76,7 +77,10 @@ export class StageQueues<Origin = unknown> {
       const entry = this.#enqueue(to)
       this.#startCall(call, record, (outcome) => {
         entry.run = () => {
-          if (!outcome.ok) throw outcome.error
+          if (!outcome.ok) {
+            const { error } = outcome
+            throw error instanceof OperatorError ? toRecordError(child.name, error, record) : error
+          }
           handler({ ...record, value: { input: record.value, result: outcome.result } })
         }
       })

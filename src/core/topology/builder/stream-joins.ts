@@ -182,6 +182,7 @@ function withStream(kind: JoinKind, left: Plan, right: Plan, { joiner, options }
       window: isLeft ? window : { beforeMs: afterMs, afterMs: beforeMs, graceMs },
       joiner: isLeft ? joiner : (value, otherValue, key) => joiner(otherValue, value, key),
       isLeft,
+      otherName: `${name}-${isLeft ? 'right' : 'left'}`,
       keepsUnmatched: isLeft ? keepsUnmatchedLeft : keepsUnmatchedRight,
     })
     return graph.add(operator, {

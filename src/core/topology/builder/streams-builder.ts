@@ -233,7 +233,14 @@ export class StreamsBuilder {
     const { isGlobal = false } = options
     checkTopic(topic, name)
     const timeOf = timestampExtractorOf(topic, options)
-    const role = { type: 'source', topic: topic.name, isGlobal, timeOf, serdes: topic } as const
+    const role = {
+      type: 'source',
+      topic: topic.name,
+      isGlobal,
+      timeOf,
+      timestamp: options.timestamp,
+      serdes: topic,
+    } as const
     const functions = options.timestamp === undefined ? [] : [options.timestamp]
     return this.#graph.add(readTopic(name, topic, options), { name, role, functions })
   }

@@ -100,7 +100,12 @@ function primaryKeyJoin(
       { name: `${name}-right`, parents: [right.node], stores: () => one.view.stores(), functions },
     ),
   ]
-  const node = graph.add(joinedTable(rows, key), { name, parents, stores: () => storesOf(rows) })
+  const node = graph.add(joinedTable(rows, key), {
+    name,
+    parents,
+    stores: () => storesOf(rows),
+    time: { needsOrder: true },
+  })
   const topics = [...new Set([...left.topics, ...right.topics])]
   graph.coPartitions.push({ operator: name, topics })
   return {

@@ -167,6 +167,8 @@ export function receiveSubscriptions<K, KO, VO>(
       const { instruction, key, partition, valueHash } = subscription
       if (rightKey !== undefined) subscribers.update(rightKey, subscription)
       const right = rightKey === undefined ? undefined : get(rightKey)
+      if (right === undefined && valueHash !== undefined && instruction.startsWith('answer'))
+        context.misses?.count()
       if (instruction === 'leave' || (instruction === 'answer-if-found' && right === undefined))
         return
       const value = instruction === 'leave-and-answer' ? undefined : right?.value

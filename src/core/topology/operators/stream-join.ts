@@ -7,7 +7,12 @@
  */
 import { copyOf, defensiveSerde } from '../../../base/deep-copy.ts'
 import { type Serde } from '../../../base/serde.ts'
-import { type Operator, type OperatorContext } from '../operator.ts'
+import {
+  type JoinMisses,
+  type Operator,
+  type OperatorContext,
+  type RecordHandler,
+} from '../operator.ts'
 import { noHeaders, type RecordHeader } from '../record.ts'
 import {
   bytesFromText,
@@ -32,7 +37,10 @@ export interface JoinWindow {
 
 /** The records of one side that can still be matched, and an index of those that have no match yet. */
 export class JoinStore<K, V> {
-  /** The records by timestamp. The stored stream time is that of both sides. */
+  /**
+   * The records by timestamp. The stored stream time is that of both sides. A side that does not emit its unmatched records
+   * has no index of them: `secondaryMs` exceeds `timeMs` while a record is counted as unmatched.
+   */
   readonly rows: TimeRows<K, V>
   readonly #key: Serde<K>
   readonly #unmatched: OrderedRows<V[]> | undefined
@@ -119,6 +127,8 @@ export interface StreamJoinSide<K, V, VO, V2> {
   readonly window: JoinWindow
   readonly joiner: (value: V | undefined, other: VO | undefined, key: K) => V2
   readonly isLeft: boolean
+  /** The name of the other side's node. */
+  readonly otherName: string
   /** True if unmatched records of this side are emitted. */
   readonly keepsUnmatched: boolean
 }
@@ -131,6 +141,7 @@ export function joinStreams<K, V, VO, V2>(
     const own = context.open(side.own)
     const other = context.open(side.other)
     const { watermark } = context
+    const otherMisses = context.missesOf?.(side.otherName)
     const advance = (timeMs: number): number =>
       own.rows.advance(Math.max(timeMs, other.rows.streamTimeMs()))
     if (side.isLeft && side.keepsUnmatched) {
@@ -160,12 +171,22 @@ export function joinStreams<K, V, VO, V2>(
         context.drop('they arrived too late')
         return
       }
-      own.rows.add(key, { timeMs: timestampMs, secondaryMs: timestampMs, value })
-      own.rows.dropBefore(streamTimeMs - beforeMs - afterMs - graceMs)
       const matches = other.rows.range(key, timestampMs - beforeMs, timestampMs + afterMs)
+      const isCounted = matches.length === 0 && !side.keepsUnmatched
+      if (isCounted) context.misses?.count()
+      own.rows.add(key, {
+        timeMs: timestampMs,
+        secondaryMs: timestampMs + Number(isCounted),
+        value,
+      })
+      own.rows.dropBefore(streamTimeMs - beforeMs - afterMs - graceMs)
       if (matches.length === 0 && side.keepsUnmatched) own.addUnmatched(key, timestampMs, value)
       for (const match of matches) {
         other.markMatched(key, match.timeMs)
+        if (match.secondaryMs !== match.timeMs) {
+          otherMisses?.retract()
+          other.rows.setSecondary(key, match.timeMs, match.timeMs)
+        }
         const joined = requireSync(side.joiner(copyOf(value), copyOf(match.value), copyOf(key)))
         const timeMs = Math.max(timestampMs, match.timeMs)
         context.forward({ key: copyOf(key), value: joined, timestampMs: timeMs, headers })
@@ -192,33 +213,32 @@ function emitUnmatched<K, V, VO, V2>(
   const own = stores.own.takeUnmatched(stores.streamTimeMs - afterMs - graceMs)
   const other = stores.other.takeUnmatched(stores.streamTimeMs - beforeMs - graceMs)
   if (own.length === 0 && other.length === 0) return
+  const emitterOf = <T>(misses: JoinMisses | undefined, join: (value: T, key: K) => V2) => {
+    const emit: RecordHandler<K, T> = (record) => {
+      misses?.count()
+      const value = requireSync(join(copyOf(record.value), copyOf(record.key)))
+      context.forward({ ...record, key: copyOf(record.key), value })
+    }
+    const guarded = context.watermark?.guard(emit) ?? emit
+    return ({ key, timeMs, values }: UnmatchedRecords<K, T>) =>
+      (): void => {
+        for (const value of values) guarded({ key, value, timestampMs: timeMs, headers })
+      }
+  }
+  const ofOwn = emitterOf<V>(context.misses, (value, key) => side.joiner(value, undefined, key))
+  const ofOther = emitterOf<VO>(context.missesOf?.(side.otherName), (value, key) =>
+    side.joiner(undefined, value, key),
+  )
   const due = [
-    ...own.map((unmatched) => ({
-      ...unmatched,
-      isLeft: side.isLeft,
-      results: unmatched.values.map((value) =>
-        side.joiner(copyOf(value), undefined, copyOf(unmatched.key)),
-      ),
-    })),
-    ...other.map((unmatched) => ({
-      ...unmatched,
-      isLeft: !side.isLeft,
-      results: unmatched.values.map((value) =>
-        side.joiner(undefined, copyOf(value), copyOf(unmatched.key)),
-      ),
-    })),
+    ...own.map((each) => ({ ...each, isLeft: side.isLeft, emit: ofOwn(each) })),
+    ...other.map((each) => ({ ...each, isLeft: !side.isLeft, emit: ofOther(each) })),
   ]
   due.sort((one, next) => {
     if (one.timeMs !== next.timeMs) return one.timeMs - next.timeMs
     if (one.isLeft !== next.isLeft) return one.isLeft ? 1 : -1
     return one.sortKey < next.sortKey ? -1 : 1
   })
-  for (const { key, timeMs, results } of due) {
-    for (const value of results) {
-      context.misses?.count()
-      context.forward({ key: copyOf(key), value, timestampMs: timeMs, headers })
-    }
-  }
+  for (const { emit } of due) emit()
 }
 
 function listSerde<V>(value: Serde<V>): Serde<V[]> {

@@ -52,7 +52,7 @@ export function joinStreamTable<K, V, KT, VT, V2>(
       watermark?.setTimer({
         dueMs: () => graceBuffer.firstMs + graceMs,
         fire: (timeMs) => {
-          graceBuffer.release(timeMs - graceMs, joinRecord)
+          graceBuffer.release(timeMs - graceMs, watermark.guard(joinRecord))
         },
       })
     }

@@ -55,6 +55,7 @@ export function joinTable<K, V1, V2, V>(
         return
       }
       const row = get(key)
+      if (row === undefined && change.value !== undefined) context.misses?.count()
       // Without a match, a joined row exists only if this side keeps unmatched rows.
       if (row === undefined && !side.keepsUnmatched) {
         // Both sides may derive from one deleted row. Neither then finds the other's row, and the joined row would

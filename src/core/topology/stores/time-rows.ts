@@ -153,6 +153,17 @@ export class TimeRows<K, V> {
     this.#change(key, entry, false)
   }
 
+  /** Replaces the entries with this time by copies that have another `secondaryMs`. */
+  setSecondary(key: K, timeMs: number, secondaryMs: number): void {
+    const cache = this.#bucket(Math.floor(timeMs / this.#bucketMs))
+    const row = cache.get(key)
+    if (row === undefined) return
+    let at = lowerBound(row, timeMs)
+    for (let entry = row[at]; entry?.timeMs === timeMs; entry = row[++at])
+      if (entry.secondaryMs !== secondaryMs) row[at] = { ...entry, secondaryMs }
+    cache.put(key, row)
+  }
+
   /** Removes the entries with this time. */
   delete(key: K, timeMs: number): void {
     const bucket = Math.floor(timeMs / this.#bucketMs)

@@ -4,13 +4,20 @@
  *
  * - `t=WATERMARK,READ,AGED,WRITER,FLAGS`: an `InputReport`.
  * - `s=END,BACK,BACK...`: a `MergePosition`, with each writer's offset as its distance from `END`.
+ * - `c=STAMP,OFFSET`: its `cut`.
+ * - `m=1`: markers may follow the offset.
+ * - `pHASH=WATERMARK,THROUGH`: the task's `Progress` in writing the intermediate topic whose name has this hash.
  */
-import { entryOf } from '../offset-metadata.ts'
+import { entryOf, hashOf } from '../offset-metadata.ts'
+import { type Progress } from './progress-header.ts'
 import { type SourceState } from './source-watermark.ts'
 import { type MergePosition } from './writer-merge.ts'
 
-/** The most tasks that may write one repartition topic. Their merge position must fit in the metadata. */
-export const writerCountMax = 256
+export const markersEntry = 'm=1'
+
+export function mayPrecedeMarkers(metadata: string): boolean {
+  return entryOf(metadata, markersEntry) !== undefined
+}
 
 /** The event time of one input partition. The fields of `SourceState` matter only for a user's topic. */
 export interface InputReport extends SourceState {
@@ -21,6 +28,8 @@ export interface InputReport extends SourceState {
   readonly lacksProgress: boolean
   /** True if the input has reached a memory limit while it waits. All processes then exchange progress sooner. */
   readonly isStalled: boolean
+  /** True if the input is its task's only one, and has unprocessed records. It is not committed. */
+  readonly hasBacklog?: boolean
   /** True if the input has records that wait for another partition. Only for display. */
   readonly isWaiting?: boolean
 }
@@ -47,15 +56,28 @@ export function decodeReport(metadata: string): InputReport | undefined {
 
 /** Returns no entry if the committed offset alone describes the position. */
 export function encodePosition(
-  { end, firsts }: MergePosition,
+  { end, firsts, cut }: MergePosition,
   committed: number,
 ): readonly string[] {
-  return end <= committed ? [] : [`s=${encodeNumbers([end, ...firsts.map((at) => end - at)])}`]
+  if (end <= committed) return []
+  const entry = `s=${encodeNumbers([end, ...firsts.map((at) => end - at)])}`
+  return cut === undefined ? [entry] : [entry, `c=${encodeNumbers([cut.stampMs, cut.offset])}`]
 }
 
 export function decodePosition(metadata: string): MergePosition {
   const [end = 0, ...distances] = decodeNumbers(entryOf(metadata, 's='))
-  return { end, firsts: distances.map((distance) => end - distance) }
+  const [stampMs = -1, offset] = decodeNumbers(entryOf(metadata, 'c='))
+  const cut = offset === undefined ? undefined : { stampMs, offset }
+  return { end, firsts: distances.map((distance) => end - distance), cut }
+}
+
+export function encodeProgress(topic: string, { watermarkMs, throughMs }: Progress): string {
+  return `p${hashOf(topic)}=${encodeNumbers([watermarkMs, throughMs])}`
+}
+
+export function decodeProgress(topic: string, metadata: string): Progress {
+  const [watermarkMs = -1, throughMs = -1] = decodeNumbers(entryOf(metadata, `p${hashOf(topic)}=`))
+  return { watermarkMs, throughMs }
 }
 
 function encodeNumbers(numbers: readonly number[]): string {

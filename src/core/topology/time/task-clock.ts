@@ -5,8 +5,8 @@
  */
 import { assert, present } from '../../../base/assert.ts'
 import { type GraphNode } from '../graph.ts'
-import { type Timer, type Watermark } from '../operator.ts'
-import { toOperatorError } from '../topology-error.ts'
+import { type RecordHandler, type Timer, type Watermark } from '../operator.ts'
+import { toOperatorError, toRecordError } from '../topology-error.ts'
 import { type TimePlan } from './time-plan.ts'
 
 /** The time of an input. */
@@ -91,6 +91,7 @@ export class TaskClock {
     return {
       nowMs: () => lowestMs(inputs) - delayMs,
       ofRecordMs: () => this.stampMs - delayMs,
+      guard: (handler) => this.guard(node, handler),
       setTimer: (timer) => {
         const order = [...this.#nodes.keys()] // parents come first
         this.#timers.push({ node, timer, inputs, delayMs })
@@ -100,13 +101,13 @@ export class TaskClock {
   }
 
   /** Wraps an operator's `forward`, so that a timer's failed result can be skipped without losing its other results. */
-  guard<R>(forward: (record: R) => void): (record: R) => void {
+  guard<K, V>(node: GraphNode, forward: RecordHandler<K, V>): RecordHandler<K, V> {
     return (record) => {
       try {
         forward(record)
       } catch (error) {
         if (!this.#isFiring) throw error
-        this.#onError(error)
+        this.#onError(toRecordError(node.name, error, record))
       }
     }
   }

@@ -2,6 +2,7 @@
  * Derives from a topology how event time flows through it: which subtopologies need watermarks, which inputs determine
  * each operator's watermark, and which inputs wait for each other. Topics have their names in the topology.
  */
+import { type TimeGap } from '../discards.ts'
 import { type GraphNode } from '../graph.ts'
 import { type Subtopology, type Topology } from '../topology.ts'
 
@@ -11,11 +12,20 @@ import { type Subtopology, type Topology } from '../topology.ts'
  */
 export type Wait = 'none' | 'order' | 'watermark'
 
+interface Gap {
+  readonly node: GraphNode
+  readonly cause: TimeGap
+}
+
 export class TimePlan {
+  /** The nodes at which watermarks lose some of their guarantee. */
+  readonly gaps: readonly Gap[]
   readonly #topology: Topology
   readonly #parents = new Map<GraphNode, GraphNode[]>()
   /** The sink node of each repartition topic. */
   readonly #sinks = new Map<string, GraphNode>()
+  /** The sink nodes of each intermediate topic: a user's topic that the topology writes and reads, outside any cycle. */
+  readonly #intermediates = new Map<string, readonly GraphNode[]>()
   readonly #timed: ReadonlySet<Subtopology>
   readonly #delaysMs = new Map<GraphNode, number>()
   /** Sets of source topics whose records meet, and so must measure the same time. */
@@ -31,20 +41,35 @@ export class TimePlan {
       if (role.type === 'sink' && role.topic !== undefined && internal.has(role.topic))
         this.#sinks.set(role.topic, node)
     }
+    for (const part of topology.subtopologies)
+      for (const topic of part.sourceTopics) {
+        const writers = internal.has(topic) ? [] : this.#allWritersOf([topic])
+        const upstream = reachable(writers, (each) => this.#allWritersOf(each.sourceTopics))
+        if (writers.length > 0 && !upstream.has(part))
+          this.#intermediates.set(topic, this.#sinksOf(topic))
+      }
     const users = topology.subtopologies.filter(({ nodes, sourceTopics }) => {
-      const isRepartitioned = sourceTopics.some((topic) => internal.has(topic))
+      const isRepartitioned = sourceTopics.some(
+        (topic) => internal.has(topic) || this.#intermediates.has(topic),
+      )
       return nodes.some(
-        ({ time }) => time.hasTimers === true || (isRepartitioned && time.table !== undefined),
+        ({ time }) =>
+          time.hasTimers === true ||
+          (isRepartitioned && (time.table !== undefined || time.needsOrder === true)),
       )
     })
     this.#timed = reachable(users, (part) => this.#writersOf(part))
-    const stamped = [...this.#timed].flatMap((part) => [...this.stampedSinks(part).values()])
+    const stamped = [...this.#timed].flatMap((part) => [
+      ...this.stampedSinks(part).values(),
+      ...[...this.intermediateSinks(part).values()].flat(),
+    ])
     const meetings = [...stamped, ...topology.nodes.filter(({ time }) => time.hasTimers === true)]
     this.#domains = meetings.map((node) =>
       topicsOf(reachable([node], (each) => this.#feedersOf(each))).filter(
         (topic) => !internal.has(topic),
       ),
     )
+    this.gaps = this.#findGaps()
   }
 
   /** True if the subtopology uses time, or is upstream of one that does. */
@@ -58,6 +83,30 @@ export class TimePlan {
     return new Map(
       [...this.#sinks].filter(([topic, sink]) => nodes.includes(sink) && read.includes(topic)),
     )
+  }
+
+  /** Returns the intermediate topics for which a subtopology commits its progress, with its sink nodes. */
+  intermediateSinks({ nodes, sinkTopics }: Subtopology): ReadonlyMap<string, readonly GraphNode[]> {
+    const read = [...this.#timed].flatMap(({ sourceTopics }) => sourceTopics)
+    return new Map(
+      [...this.#intermediates]
+        .filter(([topic]) => sinkTopics.includes(topic) && read.includes(topic))
+        .map(([topic, sinks]) => [topic, sinks.filter((sink) => nodes.includes(sink))]),
+    )
+  }
+
+  /**
+   * If the writers' watermark limits that of a topic, returns how long they may hold a record back. A topic that feeds a
+   * lookup has no limit, because lower stamps would move its records ahead of the other side.
+   */
+  writerDelayMs(topic: string): number | undefined {
+    const sinks = this.#intermediates.get(topic)
+    if (sinks === undefined) return undefined
+    const sides = lookupSidesOf(this.#topology.nodes)
+    if (topicsOf(reachable(sides, (node) => this.#feedersOf(node))).includes(topic))
+      return undefined
+    const ms = Math.max(...sinks.map((sink) => this.delayMsBefore(sink)))
+    return ms === Infinity ? undefined : ms
   }
 
   /** Returns the node, and the nodes of its task that determine its watermark. */
@@ -74,7 +123,8 @@ export class TimePlan {
   delayMsBefore(node: GraphNode): number {
     let ms = this.#delaysMs.get(node)
     if (ms !== undefined) return ms
-    ms = this.#hasSecondaryTime(node) ? Infinity : 0
+    const writerMs = node.role.type === 'source' ? this.writerDelayMs(node.role.topic) : undefined
+    ms = this.#hasSecondaryTime(node) ? Infinity : (writerMs ?? 0)
     for (const feeder of this.#feedersOf(node))
       ms = Math.max(ms, this.delayMsBefore(feeder) + (feeder.time.delayMs ?? 0))
     this.#delaysMs.set(node, ms)
@@ -91,6 +141,7 @@ export class TimePlan {
     const groups = Array.from(this.#timed, (part) => [
       ...part.sourceTopics,
       ...this.stampedSinks(part).keys(),
+      ...this.intermediateSinks(part).keys(),
     ])
     return connected(topic, groups).filter((name) => !this.#sinks.has(name))
   }
@@ -118,14 +169,50 @@ export class TimePlan {
     return shared.some((all) => all.includes(topic) && all.includes(other)) ? 'watermark' : 'order'
   }
 
-  /** Returns the names of the stream-table joins whose two sides cannot wait for each other. */
-  unorderedJoins(): readonly string[] {
+  #findGaps(): readonly Gap[] {
+    const { nodes } = this.#topology
+    const before = (users: readonly GraphNode[]): readonly GraphNode[] => [
+      ...reachable(
+        users.flatMap((node) => this.#feedersOf(node)),
+        (node) => this.#feedersOf(node),
+      ),
+    ]
+    const timers = nodes.filter(({ time }) => time.hasTimers === true)
+    const sides = lookupSidesOf(nodes)
+    const limited = [...this.#timed].flatMap((part) =>
+      [...this.intermediateSinks(part).values()].flat(),
+    )
+    const isUnlimited = ({ role }: GraphNode): boolean =>
+      role.type === 'source' &&
+      !this.#sinks.has(role.topic) &&
+      this.#sinksOf(role.topic).length > 0 &&
+      (role.timeOf !== undefined || this.writerDelayMs(role.topic) === undefined)
+    const gapsAt = (cause: TimeGap, at: readonly GraphNode[]) => at.map((node) => ({ node, cause }))
+    return [
+      ...gapsAt('own-repartition', this.#unorderedJoins()),
+      ...gapsAt(
+        'intermediate-topic',
+        before([...timers, ...sides, ...limited]).filter(isUnlimited),
+      ),
+      ...gapsAt(
+        'unknown-delay',
+        before(timers).filter(({ time }) => time.delayMs === Infinity),
+      ),
+      ...gapsAt(
+        'second-timestamp',
+        before(timers).filter((node) => this.#hasSecondaryTime(node)),
+      ),
+    ]
+  }
+
+  /** Returns the stream-table joins whose two sides cannot wait for each other. */
+  #unorderedJoins(): readonly GraphNode[] {
     return [...this.#timed].flatMap((part) => {
       const isUnordered = (one: string, other: string): boolean =>
         one !== other &&
         [this.waitOf(part, one, other), this.waitOf(part, other, one)].includes('none')
-      return this.#lookupsOf(part).flatMap(({ name, streams, tables }) =>
-        streams.some((stream) => tables.some((table) => isUnordered(stream, table))) ? [name] : [],
+      return this.#lookupsOf(part).flatMap(({ node, streams, tables }) =>
+        streams.some((stream) => tables.some((table) => isUnordered(stream, table))) ? [node] : [],
       )
     })
   }
@@ -160,7 +247,7 @@ export class TimePlan {
   #lookupsOf({ nodes }: Subtopology) {
     return nodes.flatMap((node) =>
       listOf(node.time.table).map((table) => {
-        return { name: node.name, streams: this.inputsOf(node), tables: this.inputsOf(table) }
+        return { node, streams: this.inputsOf(node), tables: this.inputsOf(table) }
       }),
     )
   }
@@ -176,9 +263,19 @@ export class TimePlan {
   }
 
   #writersOf({ sourceTopics }: Pick<Subtopology, 'sourceTopics'>): readonly Subtopology[] {
-    return this.#topology.subtopologies.filter(({ sinkTopics }) =>
-      sinkTopics.some((topic) => this.#sinks.has(topic) && sourceTopics.includes(topic)),
+    return this.#allWritersOf(
+      sourceTopics.filter((topic) => this.#sinks.has(topic) || this.#intermediates.has(topic)),
     )
+  }
+
+  #allWritersOf(topics: readonly string[]): readonly Subtopology[] {
+    return this.#topology.subtopologies.filter(({ sinkTopics }) =>
+      sinkTopics.some((topic) => topics.includes(topic)),
+    )
+  }
+
+  #sinksOf(topic: string): readonly GraphNode[] {
+    return this.#topology.nodes.filter(({ role }) => role.type === 'sink' && role.topic === topic)
   }
 
   /** A partition has one watermark. If several sources read it, the last timestamp extractor sets it. */
@@ -189,7 +286,7 @@ export class TimePlan {
     const last = part?.nodes.findLast(
       ({ role }) => role.type === 'source' && role.topic === own.topic && role.timeOf !== undefined,
     )
-    return last !== undefined && last !== node
+    return last?.role.type === 'source' && last.role.timestamp !== own.timestamp
   }
 }
 
@@ -205,6 +302,11 @@ function connected(topic: string, groups: readonly (readonly string[])[]): reado
 
 function topicsOf(nodes: ReadonlySet<GraphNode>): readonly string[] {
   return [...new Set([...nodes].flatMap(({ role }) => (role.type === 'source' ? role.topic : [])))]
+}
+
+/** Returns the stream-table joins and their tables. */
+function lookupSidesOf(nodes: readonly GraphNode[]): readonly GraphNode[] {
+  return nodes.flatMap((node) => (node.time.table === undefined ? [] : [node, node.time.table]))
 }
 
 function listOf(node: GraphNode | undefined): readonly GraphNode[] {

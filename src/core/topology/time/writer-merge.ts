@@ -10,18 +10,40 @@ import { type Stamped, StampedQueue } from './stamped-queue.ts'
 /** With this many waiting records, equal stamps no longer wait for a lower writer, which could take unlimited memory. */
 const tiedCountMax = 50_000
 
-/** The records below `end` have been processed, except those of each writer from its offset in `firsts`. */
+/**
+ * Up to this many writers, a position lists an offset for each. More would not fit in the offset metadata. A _wide_ merge
+ * therefore orders equal stamps by offset, so that one record divides the processed ones from the others.
+ */
+const listedWriterCountMax = 256
+
+interface MergeKey {
+  readonly stampMs: number
+  readonly offset: number
+}
+
+/**
+ * The records below `end` have been processed, except those of each writer from its offset in `firsts`. With `cut`, the
+ * records that sort before it have been processed too, and a writer that `firsts` omits has no others.
+ */
 export interface MergePosition {
   readonly end: number
   readonly firsts: readonly number[]
+  readonly cut?: MergeKey | undefined
 }
 
+/** `writer` is undefined for a record without a stamp. */
 export function isProcessed(
-  position: MergePosition,
+  { end, firsts, cut }: MergePosition,
   writer: number | undefined,
-  offset: number,
+  record: MergeKey,
 ): boolean {
-  return offset < ((writer === undefined ? undefined : position.firsts[writer]) ?? position.end)
+  if (writer === undefined || record.offset >= end) return record.offset < end
+  if (cut === undefined) return record.offset < (firsts[writer] ?? end)
+  return record.offset < (firsts[writer] ?? 0) || isBefore(record, cut)
+}
+
+function isBefore(one: MergeKey, other: MergeKey): boolean {
+  return one.stampMs === other.stampMs ? one.offset < other.offset : one.stampMs < other.stampMs
 }
 
 interface Writer<T extends Stamped<T>> {
@@ -40,6 +62,10 @@ export class WriterMerge<T extends Stamped<T>> implements Progress {
 
   constructor(writerCount: number) {
     this.#writer(writerCount - 1)
+  }
+
+  get isWide(): boolean {
+    return this.#writers.length > listedWriterCountMax
   }
 
   /** The number of waiting records. */
@@ -109,6 +135,7 @@ export class WriterMerge<T extends Stamped<T>> implements Progress {
 
   /** Returns the position after reading up to `readOffset`. `resumed` is the position from which this merge began. */
   position(readOffset: number, resumed: MergePosition): MergePosition {
+    if (this.isWide) return this.#widePosition(readOffset, resumed)
     const firsts = this.#writers.map(
       ({ records, index }) =>
         records.first?.offset ?? Math.max(readOffset, resumed.firsts[index] ?? resumed.end),
@@ -116,9 +143,23 @@ export class WriterMerge<T extends Stamped<T>> implements Progress {
     return { end: Math.max(readOffset, resumed.end), firsts }
   }
 
+  /** The caller processes nothing before it has read up to `resumed.end`. */
+  #widePosition(readOffset: number, resumed: MergePosition): MergePosition {
+    if (readOffset < resumed.end) return resumed
+    let cut: MergeKey | undefined
+    for (const { records } of this.#writers)
+      for (let record = records.first; record !== undefined; record = record.next)
+        if (cut === undefined || isBefore(record, cut)) cut = record
+    // The merge may have had fewer writers before partitions were added.
+    const oldest = this.oldest()?.offset ?? readOffset
+    const firsts = resumed.firsts.some((first) => first > oldest) ? resumed.firsts : []
+    return { end: readOffset, firsts, cut }
+  }
+
   #lowest(): Writer<T> {
     if (this.#next !== undefined) return this.#next
-    const ordersTies = this.#count < tiedCountMax
+    const { isWide } = this
+    const ordersTies = !isWide && this.#count < tiedCountMax
     let lowest = this.#writer(0)
     let lowestMs = Infinity
     for (const writer of this.#writers) {
@@ -126,7 +167,12 @@ export class WriterMerge<T extends Stamped<T>> implements Progress {
       // Half a millisecond sorts a writer after the records that have its watermark as their stamp.
       const ms =
         records.first?.stampMs ?? watermarkMs + (ordersTies && throughMs < watermarkMs ? 0 : 0.5)
-      if (ms >= lowestMs) continue
+      if (ms > lowestMs) continue
+      if (
+        ms === lowestMs &&
+        !(isWide && (records.first?.offset ?? 0) < (lowest.records.first?.offset ?? 0))
+      )
+        continue
       lowest = writer
       lowestMs = ms
     }

@@ -56,6 +56,7 @@ export interface MemberProtocol {
 export interface MemberOptions {
   readonly groupId: string
   readonly instanceId: string | undefined
+  readonly memberIdSuffix?: string
   /** Called after each join that is rejected because another member still has the instance ID. */
   readonly onJoinBlocked?: (why: Rejection) => void
 }
@@ -119,7 +120,7 @@ export class Membership {
     this.#waits = waits
     this.#protocols = protocols
     this.#options = options
-    this.id = ports.entropy.uuid()
+    this.id = ports.entropy.uuid() + (options.memberIdSuffix ?? '')
   }
 
   /** The member ID and epoch for commits. Undefined while the member is not in the group. */

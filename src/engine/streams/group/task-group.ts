@@ -62,6 +62,7 @@ export interface TaskGroupListener {
 export interface TaskGroupOptions extends Omit<ProcessOptions, 'rebalanceTimeoutMs'> {
   readonly applicationId: string
   readonly tasksTopic: TaskTopic
+  readonly memberIdSuffix: string
 }
 
 /** The tasks that were assigned (`taken`) and revoked (`given`), as indexes in the plan, and the reason. */
@@ -110,7 +111,7 @@ export class TaskGroup implements AssignmentListener {
         new StreamsProtocol(this.#calls, this, { ...options, rebalanceTimeoutMs }),
         new ConsumerProtocol(this.#calls, this.#consumerListener(), consumer),
       ],
-      { groupId: applicationId, instanceId: undefined },
+      { groupId: applicationId, instanceId: undefined, memberIdSuffix: options.memberIdSuffix },
     )
     this.#deps = {
       ports: cluster.ports,

@@ -4,7 +4,7 @@
  */
 import { TopologyError } from '../../../core/topology/topology-error.ts'
 import { type ClusterView } from '../../client/cluster/cluster-view.ts'
-import { type PlanDeps, type TaskPlan } from './task-plan.ts'
+import { type PlanDeps, type TaskPlan, type TaskTopic } from './task-plan.ts'
 
 /** Resolves with the input topics that have more partitions than the plan reads, or with none once `signal` aborts. */
 export async function awaitAddedPartitions(
@@ -13,12 +13,18 @@ export async function awaitAddedPartitions(
   signal: AbortSignal,
 ): Promise<readonly string[]> {
   const inputs = [...new Set([...tasks.flatMap(({ topics }) => topics), ...globalTopics])]
-  const grown = (): readonly string[] =>
-    inputs.flatMap(({ fullName, partitionCount }) =>
-      (cluster.cache.topic(fullName)?.partitions.length ?? 0) > partitionCount ? fullName : [],
-    )
-  await cluster.learned.until(() => grown().length > 0, { signal })
-  return signal.aborted ? [] : grown()
+  await cluster.learned.until(() => grownTopics(cluster, inputs).length > 0, { signal })
+  return signal.aborted ? [] : grownTopics(cluster, inputs)
+}
+
+/** Returns the topics that have more partitions in the client's metadata than in the plan. */
+export function grownTopics(
+  { cache }: ClusterView,
+  topics: readonly TaskTopic[],
+): readonly string[] {
+  return topics.flatMap(({ fullName, partitionCount }) =>
+    (cache.topic(fullName)?.partitions.length ?? 0) > partitionCount ? fullName : [],
+  )
 }
 
 /**

@@ -14,6 +14,7 @@ import { Notifier } from '../../runtime/notifier.ts'
 import { offAbort, onAbort } from '../../runtime/on-abort.ts'
 import { sleep } from '../../runtime/sleep.ts'
 import { checkRetryOptions } from '../async/call-pool.ts'
+import { awaitOlderMembersLeft } from '../group/older-members.ts'
 import { awaitAddedPartitions, checkTaskIndexes } from '../plan/added-partitions.ts'
 import { type AppRunner } from './app-runner.ts'
 import { lockStateDirectory, stateDirectoryOf } from '../state/state-directory.ts'
@@ -44,6 +45,8 @@ export class LocalRunner implements AppRunner {
   #worker: StreamThread | undefined
   #plan: TaskPlan | undefined
   #isPaused = false
+  /** True while older instances run the tasks. `start` resolves, because a rolling upgrade stops them only then. */
+  #isWaiting = false
   /** True from when a thread's plan is outdated, or the thread ends, until the next one runs. */
   #isSwitching = false
   /** Notified when a thread has been replaced or has ended. */
@@ -96,6 +99,11 @@ export class LocalRunner implements AppRunner {
     }
     const worker = (): StreamThread => {
       if (this.#worker !== undefined) return this.#worker
+      if (this.#isWaiting)
+        throw new SluiceError(
+          'NOT_READY',
+          'instances of an older release still have the stores: query one of them, or finish the upgrade',
+        )
       const message = 'the application has not started: await app.start() first'
       throw new SluiceError('INVALID_ARGUMENT', message)
     }
@@ -149,7 +157,10 @@ export class LocalRunner implements AppRunner {
         return directory?.close()
       })
     const isSettled = (): boolean =>
-      signal.aborted || failure !== undefined || this.#worker?.areTasksRunning() === true
+      signal.aborted ||
+      failure !== undefined ||
+      this.#isWaiting ||
+      this.#worker?.areTasksRunning() === true
     while (!isSettled())
       await Notifier.any([this.#changed, this.#worker?.changed ?? this.#changed], { signal })
     if (failure !== undefined) throw failure.cause
@@ -158,11 +169,25 @@ export class LocalRunner implements AppRunner {
   async #run(first: TaskPlan): Promise<void> {
     let plan: TaskPlan | undefined = first
     try {
+      if (this.#deps.topology.hasSharedSource) await this.#awaitOlderInstances(first)
       while (plan !== undefined && !this.#stop.signal.aborted) plan = await this.#runPlan(plan)
     } finally {
       this.#isSwitching = false
       this.#changed.notify()
     }
+  }
+
+  async #awaitOlderInstances(plan: TaskPlan): Promise<void> {
+    const { client, options } = this.#deps
+    this.#plan = plan
+    await awaitOlderMembersLeft(client.connection(), options.applicationId, {
+      signal: this.#stop.signal,
+      onWait: () => {
+        this.#isWaiting = true
+        this.#changed.notify()
+      },
+    })
+    this.#isWaiting = false
   }
 
   /** Runs a thread until the application closes or its inputs grow. In the second case, it returns the next plan. */

@@ -112,7 +112,7 @@ export class StreamThread {
     const { client, options, plan } = deps
     const cluster = client.connection()
     this.#cluster = cluster
-    this.#time = new ThreadTime(deps, cluster.ports)
+    this.#time = new ThreadTime(deps, cluster)
     this.#turns = new TimeSlicer(cluster.ports.clock, sliceMsMax)
     this.#lifecycle = new Lifecycle(cluster.ports.telemetry, (_name, cause) => {
       this.#fail(cause)
@@ -124,7 +124,8 @@ export class StreamThread {
       tasksTopic: plan.tasksTopic,
       tasks: plan.tasks,
       topology: topologySpec(deps.topology, options.applicationId, plan.tasks),
-      clientTags: { ...clientTagsOf(deps.topology), ...this.#time.tags },
+      clientTags: clientTagsOf(deps.topology),
+      memberIdSuffix: this.#time.memberIdSuffix,
       processId: options.processId === '' ? cluster.ports.entropy.uuid() : options.processId,
       standbyCount: options.standbyReplicas,
       offsets: () => this.#taskOffsets.report(this.#standbys.progress()),
@@ -230,6 +231,9 @@ export class StreamThread {
       this.#lifecycle.spawn('streams-time', async () =>
         this.#time.poll(this.#group, stopMember.signal),
       )
+      this.#lifecycle.spawn('streams-partitions', async () =>
+        this.#time.partitions.run(stopMember.signal),
+      )
       await this.#runLoop(signal)
       await this.#commit({ withCheckpoint: true }).catch(async (cause: unknown) =>
         this.#rollBack(cause),
@@ -285,7 +289,10 @@ export class StreamThread {
       }
       const ms = Math.min(idleMsMax, Math.max(0, commitAtMs - clock.nowMs()))
       const notifiers = [this.#reading.fetcher.arrived, this.#group.changed, this.changed]
-      await Notifier.any([...notifiers, this.#calls.ended], { signal, timeout: { clock, ms } })
+      await Notifier.any([...notifiers, this.#calls.ended, this.#time.partitions.passed], {
+        signal,
+        timeout: { clock, ms },
+      })
     }
   }
 

@@ -3,9 +3,11 @@
  * deserialization, processing and production exception handlers of Kafka Streams.
  */
 import { isPromise } from '../../../base/builtin-types.ts'
+import { utf8 } from '../../../base/bytes.ts'
 import { copyOf } from '../../../base/deep-copy.ts'
+import { type BytesRecord, type StreamRecord } from '../../../core/topology/record.ts'
 import { withoutProgress } from '../../../core/topology/time/progress-header.ts'
-import { OperatorError } from '../../../core/topology/topology-error.ts'
+import { failedInputOf, OperatorError } from '../../../core/topology/topology-error.ts'
 import { type Clock } from '../../ports/clock.ts'
 import { type Telemetry } from '../../ports/telemetry.ts'
 import { deadLetterHeaders, locationOnlyHeaders } from '../../client/handler/dead-letter.ts'
@@ -13,6 +15,9 @@ import { SluiceError } from '../../client/errors.ts'
 import { type RecordCollector } from '../producer/record-collector.ts'
 import { bytesRecordOf } from './partition-input.ts'
 import { type StreamsOptions, type FailedRecord } from '../streams-options.ts'
+
+/** The result of a timer or punctuation was never in a topic. */
+const noLocation = { topic: '', partition: -1, offset: -1 }
 
 /** Consults `onError` about a failed record and applies its decision. Throws if the application must stop. */
 export function handleFailure(
@@ -37,12 +42,42 @@ export function handleFailure(
   if (decision === 'fail') throw error
   const label = record && `${record.topic}-${record.partition} at offset ${record.offset}`
   telemetry.log('warn', 'streams-record-failed', { operator, phase, place: label, cause })
-  if (decision === 'skip' || record === undefined || original === undefined) return
+  if (decision === 'skip') return
+  const input = failedInputOf(error)
+  const content = original ?? (input && resultRecordOf(input))
+  if (content === undefined) return // a punctuation failed before it had a result
+  const location = record ?? noLocation
   const origin = { error: cause, operator, group: applicationId }
-  const headers = [...original.headers, ...deadLetterHeaders(record, origin)]
-  const shortHeaders = locationOnlyHeaders(record, origin)
-  const complete = { ...original, headers, topic: decision.deadLetter }
+  const headers = [...content.headers, ...deadLetterHeaders(location, origin)]
+  const shortHeaders = locationOnlyHeaders(location, origin)
+  const complete = { ...content, headers, topic: decision.deadLetter }
   collector.addDeadLetter({ complete, shortHeaders, failedAtMs: clock.wallMs() })
+}
+
+/** A record between two operators need not have serdes, so its key and value are written as JSON. */
+function resultRecordOf({
+  key,
+  value,
+  timestampMs,
+  headers,
+}: StreamRecord<unknown, unknown>): BytesRecord {
+  return { key: jsonOf(key), value: jsonOf(value), timestampMs, headers }
+}
+
+function jsonOf(value: unknown): Uint8Array | undefined {
+  if (value === undefined) return undefined
+  try {
+    return utf8(
+      JSON.stringify(value, (_, part: unknown) => {
+        if (typeof part === 'bigint') return String(part)
+        return part instanceof Map || part instanceof Set || part instanceof Uint8Array
+          ? Array.from<unknown>(part)
+          : part
+      }),
+    )
+  } catch {
+    return undefined // the value is circular, and the headers still report the failure
+  }
 }
 
 /**

@@ -171,6 +171,8 @@ export class StreamTask {
       source.start(offsets.find(({ topicId }) => topicId === source.topic.id))
       this.#discards.counts.addCommitted(source.metadata)
     }
+    const { gaps = [] } = this.#context.time.plan ?? {}
+    this.#discards.counts.setGaps(gaps.filter(({ node }) => this.planned.part.nodes.includes(node)))
     this.#inputs.start()
   }
 

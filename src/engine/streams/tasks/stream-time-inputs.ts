@@ -2,10 +2,16 @@
  * Orders a task's input without watermarks, as Kafka Streams does. Among the next records of its partitions, the oldest
  * is processed first. If a partition has no buffered record but is known to have more, the task waits for it (KIP-695).
  */
-import { decodePosition, encodePosition } from '../../../core/topology/time/input-report.ts'
+import {
+  decodePosition,
+  encodePosition,
+  markersEntry,
+  mayPrecedeMarkers,
+} from '../../../core/topology/time/input-report.ts'
 import {
   isMarker,
   progressValueOf,
+  stampOf,
   withoutProgress,
   writerOf,
 } from '../../../core/topology/time/progress-header.ts'
@@ -74,7 +80,9 @@ export class StreamTimeInputs implements TaskInputs {
   positionOf(source: TaskSource): SourcePosition {
     const offset = source.input.reader.position
     const own = this.#lanes.filter((lane) => lane.source === source)
-    return { offset, entries: own.flatMap(({ resumed }) => encodePosition(resumed, offset ?? 0)) }
+    const entries = own.flatMap(({ resumed }) => encodePosition(resumed, offset ?? 0))
+    if (mayPrecedeMarkers(source.metadata) && !source.input.isAtEnd()) entries.push(markersEntry)
+    return { offset, entries }
   }
 }
 
@@ -86,9 +94,10 @@ function peek(lane: Lane): NextRecord | undefined {
     let bytes = bytesRecordOf(record)
     if (source.isRepartition && (bytes.headers.length > 0 || record.offset < resumed.end)) {
       const value = progressValueOf(bytes.headers)
+      const stampMs = value === undefined ? -1 : stampOf(value, record.timestampMs)
       if (
         isMarker(bytes.headers) ||
-        isProcessed(resumed, value && writerOf(value), record.offset)
+        isProcessed(resumed, value && writerOf(value), { stampMs, offset: record.offset })
       ) {
         source.input.take()
         continue

@@ -42,6 +42,10 @@ export class TaskDiscards {
       count: () => {
         this.counts.of(operator).unmatchedCount++
       },
+      retract: () => {
+        const counts = this.counts.of(operator)
+        counts.unmatchedCount = Math.max(0, counts.unmatchedCount - 1)
+      },
       explain: (cause) => {
         this.#explain(operator, cause)
       },

@@ -5,12 +5,18 @@
  */
 import { present } from '../../../base/assert.ts'
 import { type FetchedOffset } from '../../../core/api/group-offsets.ts'
-import { decodeReport, type InputReport } from '../../../core/topology/time/input-report.ts'
+import {
+  decodeProgress,
+  decodeReport,
+  type InputReport,
+} from '../../../core/topology/time/input-report.ts'
 import { type SourceSummary } from '../../../core/topology/time/source-watermark.ts'
 import { type TimePlan } from '../../../core/topology/time/time-plan.ts'
+import { type WritersProgress } from '../../../core/topology/time/writer-limit.ts'
 import { type Clock } from '../../ports/clock.ts'
 import { type PlannedTask, type TaskTopic } from '../plan/task-plan.ts'
 import { type StreamsOptions } from '../streams-options.ts'
+import { type PartitionCheck } from './partition-check.ts'
 
 type TimeOptions = Required<Pick<StreamsOptions, 'idlePartitionMs' | 'whenIdle' | 'cachedBytesMax'>>
 
@@ -26,6 +32,8 @@ interface TopicProgress {
 interface TopicSummary {
   /** The lowest watermark of the topic's partitions. */
   readonly slowestMs: number
+  /** The same for the partitions with a backlog in this thread. */
+  readonly backlogMs: number
   readonly domain: SourceSummary
   readonly related: SourceSummary
 }
@@ -36,6 +44,7 @@ const wallStepMs = 250
 export class ProgressBoard {
   readonly plan: TimePlan
   readonly options: TimeOptions
+  readonly partitions: PartitionCheck
   /** One input's share of the memory for records that wait for a watermark. */
   waitingBytesMax = Infinity
   /** True if some input has reached that limit. */
@@ -43,17 +52,36 @@ export class ProgressBoard {
   readonly #clock: Clock
   readonly #topics = new Map<string, TopicProgress>()
   readonly #writerCounts = new Map<string, number>()
+  /** By intermediate topic. */
+  readonly #intermediates = new Map<
+    string,
+    { readonly tasks: readonly PlannedTask[]; progress: WritersProgress }
+  >()
   #summaries = new Map<string, TopicSummary>()
   #summariesText = ''
 
-  constructor(plan: TimePlan, tasks: readonly PlannedTask[], options: TimeOptions, clock: Clock) {
+  /** `tasks` are those that use watermarks. */
+  constructor(
+    plan: TimePlan,
+    tasks: readonly PlannedTask[],
+    options: TimeOptions,
+    { clock, partitions }: { readonly clock: Clock; readonly partitions: PartitionCheck },
+  ) {
+    this.partitions = partitions
     this.plan = plan
     this.options = options
     this.#clock = clock
     for (const { part, partition, topics } of tasks) {
-      if (!plan.isTimed(part) || partition > 0) continue
+      if (partition > 0) continue
       const writerCount = tasks.filter((task) => task.part === part).length
       for (const name of plan.stampedSinks(part).keys()) this.#writerCounts.set(name, writerCount)
+      for (const name of plan.intermediateSinks(part).keys()) {
+        const writers = tasks.filter((task) => task.part.sinkTopics.includes(name))
+        this.#intermediates.set(name, {
+          tasks: writers,
+          progress: committedProgress(name, writers, []),
+        })
+      }
       for (const topic of topics) {
         const reports = Array.from({ length: topic.partitionCount }, () => undefined)
         const peers = { domain: plan.domainOf(topic.name), related: plan.relatedTo(topic.name) }
@@ -68,17 +96,23 @@ export class ProgressBoard {
     return this.#writerCounts
   }
 
-  /** True if this thread has some of the inputs, but not all. */
+  /** True if this thread has some of the inputs, and needs the commits of other tasks. */
   get needsRemote(): boolean {
     const all = [...this.#topics.values()]
     return (
       all.some(({ local }) => local.size > 0) &&
-      all.some(({ local, reports }) => local.size < reports.length)
+      (this.#intermediates.size > 0 ||
+        all.some(({ local, reports }) => local.size < reports.length))
     )
   }
 
   topicOf(name: string): TopicProgress {
     return present(this.#topics.get(name), `the progress of ${name}`)
+  }
+
+  /** Returns undefined unless the topic is an intermediate one. */
+  writersOf(name: string): WritersProgress | undefined {
+    return this.#intermediates.get(name)?.progress
   }
 
   /** As of the last `refresh`. */
@@ -94,6 +128,8 @@ export class ProgressBoard {
 
   /** Takes the reports of remote tasks from the group's committed offsets. */
   learn(offsets: readonly FetchedOffset[]): void {
+    for (const [name, each] of this.#intermediates)
+      each.progress = committedProgress(name, each.tasks, offsets)
     const byId = new Map(Array.from(this.#topics.values(), (each) => [each.topic.id, each]))
     for (const { topicId, partition, committed } of offsets) {
       const known = byId.get(topicId)
@@ -112,11 +148,16 @@ export class ProgressBoard {
       for (const [partition, report] of local) reports[partition] = report()
     this.isStalled = all.some(({ reports }) => reports.some((report) => report?.isStalled === true))
     this.#summaries = new Map(
-      all.map(({ topic, reports, domain, related }) => {
+      all.map(({ topic, reports, local, domain, related }) => {
         const slowestMs = Math.min(...reports.map((report) => report?.watermarkMs ?? -1))
+        const backlogMs = Math.min(
+          ...reports.map((report, at) =>
+            report?.hasBacklog === true && local.has(at) ? report.watermarkMs : Infinity,
+          ),
+        )
         return [
           topic.name,
-          { slowestMs, domain: this.#combine(domain), related: this.#combine(related) },
+          { slowestMs, backlogMs, domain: this.#combine(domain), related: this.#combine(related) },
         ]
       }),
     )
@@ -133,5 +174,25 @@ export class ProgressBoard {
       agedMs = Math.max(agedMs, report?.agedMs ?? -1)
     }
     return { activeMs, agedMs }
+  }
+}
+
+/** Each writer commits its progress with all of its offsets. */
+function committedProgress(
+  topic: string,
+  writers: readonly PlannedTask[],
+  offsets: readonly FetchedOffset[],
+): WritersProgress {
+  const metadata = new Map(
+    offsets.map((each) => [`${each.topicId} ${each.partition}`, each.committed?.metadata]),
+  )
+  const all = writers.flatMap(({ topics, partition }) =>
+    topics.map(({ id }) => decodeProgress(topic, metadata.get(`${id} ${partition}`) ?? '')),
+  )
+  const watermarksMs = all.map(({ watermarkMs }) => watermarkMs)
+  return {
+    watermarkMs: Math.min(...watermarksMs),
+    throughMs: Math.min(...all.map(({ throughMs }) => throughMs)),
+    highestMs: Math.max(...watermarksMs.filter((ms) => ms < Number.MAX_SAFE_INTEGER)),
   }
 }

@@ -39,12 +39,7 @@ export class ProgressWriter {
 
   /** Sends markers if anything has changed. `inputs` are those whose records reach this topic. */
   mark(inputs: readonly TimedInput[], collector: RecordCollector, nowMs: number): void {
-    const watermarkMs = this.#stampMs()
-    // A clock that is behind its inputs has timers or held records to come.
-    const isHeld = watermarkMs < Math.min(...inputs.map((input) => input.watermarkMs))
-    const throughMs = isHeld
-      ? watermarkMs - 1
-      : Math.max(watermarkMs - 1, Math.min(...inputs.map((input) => input.throughMs)))
+    const { watermarkMs, throughMs } = sinkProgress(this.#stampMs(), inputs)
     const sent = this.#sent
     const bytes = this.writtenBytes
     const isSame =
@@ -58,4 +53,17 @@ export class ProgressWriter {
       collector.add({ topic: topic.fullName, partition, key: undefined, value: undefined, headers })
     }
   }
+}
+
+/**
+ * Returns the progress of a sink, given the stamp of its next record and the inputs whose records reach it. A task has no
+ * such input if their topics have fewer partitions than its others.
+ */
+export function sinkProgress(watermarkMs: number, inputs: readonly TimedInput[]): Progress {
+  if (inputs.length === 0)
+    return { watermarkMs: Number.MAX_SAFE_INTEGER, throughMs: Number.MAX_SAFE_INTEGER }
+  // A clock that is behind its inputs has timers or held records to come.
+  const isHeld = watermarkMs < Math.min(...inputs.map((input) => input.watermarkMs))
+  const throughMs = isHeld ? -Infinity : Math.min(...inputs.map((input) => input.throughMs))
+  return { watermarkMs, throughMs: Math.max(watermarkMs - 1, throughMs) }
 }

@@ -8,6 +8,7 @@ import {
   decodeReport,
   encodePosition,
   type InputReport,
+  markersEntry,
 } from '../../../core/topology/time/input-report.ts'
 import {
   markedProgress,
@@ -26,6 +27,7 @@ import {
 import { ConsumedRecord } from '../../client/consumer/consumed-record.ts'
 import { type FailedRecord } from '../streams-options.ts'
 import { type SourcePosition, type TaskSource } from '../tasks/task-inputs.ts'
+import { CheckedOffsets, type PartitionCheck } from './partition-check.ts'
 import { type TimedInput, type WaitingRecord } from './timed-input.ts'
 
 export class RepartitionInput implements TimedInput {
@@ -39,8 +41,17 @@ export class RepartitionInput implements TimedInput {
   readonly #committedMs: number
   /** A record of a writer that uses stream time. Reading stops until all records up to it have been processed. */
   #unstamped: WaitingRecord | undefined
+  /** In a wide merge, a record that sorts before processed ones. It goes next, because no position could describe it. */
+  #overdue: WaitingRecord | undefined
+  readonly #checked: CheckedOffsets
 
-  constructor(source: TaskSource, clock: ClockInput, writerCount: number) {
+  constructor(
+    source: TaskSource,
+    clock: ClockInput,
+    writerCount: number,
+    partitions: PartitionCheck,
+  ) {
+    this.#checked = new CheckedOffsets(partitions, source.input.reader)
     this.source = source
     this.clock = clock
     this.#merge = new WriterMerge(writerCount)
@@ -49,26 +60,26 @@ export class RepartitionInput implements TimedInput {
   }
 
   get watermarkMs(): number {
-    return Math.max(this.#merge.watermarkMs, this.#committedMs, this.clock.ms)
+    const isUnknown = this.#overdue !== undefined || this.#isResuming()
+    return Math.max(isUnknown ? -1 : this.#merge.watermarkMs, this.#committedMs, this.clock.ms)
   }
 
   get throughMs(): number {
-    return this.head === undefined ? this.#merge.throughMs : this.watermarkMs - 1
+    return this.head === undefined && !this.#isResuming()
+      ? this.#merge.throughMs
+      : this.watermarkMs - 1
   }
 
   get waitingCount(): number {
-    return this.#merge.count + Number(this.#unstamped !== undefined)
+    return this.#merge.count + Number((this.#unstamped ?? this.#overdue) !== undefined)
   }
 
   fill(): void {
     const { input } = this.source
     while (this.head === undefined) {
-      this.head =
-        this.#unstamped === undefined
-          ? this.#merge.peek()
-          : (this.#merge.oldest() ?? this.#unstamped)
+      this.head = this.#next()
       const record = this.head === undefined ? input.peek() : undefined
-      if (record === undefined) return
+      if (record === undefined || !this.#checked.admits(record.offset)) return
       this.#add(record)
       input.take()
     }
@@ -76,17 +87,22 @@ export class RepartitionInput implements TimedInput {
 
   take(): void {
     if (this.head === this.#unstamped) this.#unstamped = undefined
+    else if (this.head === this.#overdue) this.#overdue = undefined
     else if (this.head !== undefined) this.#merge.remove(this.head)
     this.head = undefined
   }
 
   position(): SourcePosition {
-    const readOffset = this.#unstamped?.offset ?? this.source.input.reader.position
+    const readOffset =
+      (this.#unstamped ?? this.#overdue)?.offset ?? this.source.input.reader.position
     if (readOffset === undefined) return { offset: undefined, entries: [] }
     const offset = this.#merge.oldest()?.offset ?? readOffset
     return {
       offset,
-      entries: encodePosition(this.#merge.position(readOffset, this.#resumed), offset),
+      entries: [
+        ...encodePosition(this.#merge.position(readOffset, this.#resumed), offset),
+        markersEntry,
+      ],
     }
   }
 
@@ -106,11 +122,30 @@ export class RepartitionInput implements TimedInput {
     }
   }
 
+  #next(): WaitingRecord | undefined {
+    if (this.#unstamped !== undefined) return this.#merge.oldest() ?? this.#unstamped
+    return this.#overdue ?? (this.#isResuming() ? undefined : this.#merge.peek())
+  }
+
+  #isResuming(): boolean {
+    return this.#merge.isWide && (this.source.input.reader.position ?? 0) < this.#resumed.end
+  }
+
+  #enqueue(writer: number, waiting: WaitingRecord): void {
+    const { stampMs, offset } = waiting
+    const isOverdue =
+      this.#merge.isWide &&
+      offset >= this.#resumed.end &&
+      stampMs < Math.max(this.#committedMs, this.clock.ms)
+    if (isOverdue) this.#overdue = waiting
+    else this.#merge.add(writer, waiting)
+  }
+
   #add(record: FailedRecord): void {
     const { offset, timestampMs } = record
     const sole = ConsumedRecord.scanHeaders(record, soleWriterAt)
     if (sole !== undefined && offset >= this.#resumed.end) {
-      this.#merge.add(sole, {
+      this.#enqueue(sole, {
         record,
         headers: noHeaders,
         offset,
@@ -122,7 +157,7 @@ export class RepartitionInput implements TimedInput {
     const all = record.headers
     const value = progressValueOf(all)
     if (value === undefined) {
-      if (!isProcessed(this.#resumed, undefined, offset))
+      if (!isProcessed(this.#resumed, undefined, { stampMs: -1, offset }))
         this.#unstamped = { record, headers: all, offset, stampMs: -1, next: undefined }
       return
     }
@@ -132,9 +167,9 @@ export class RepartitionInput implements TimedInput {
     else {
       const stampMs = stampOf(value, timestampMs)
       const headers = withoutProgress(all)
-      if (isProcessed(this.#resumed, writer, offset))
+      if (isProcessed(this.#resumed, writer, { stampMs, offset }))
         this.#merge.mark(writer, { watermarkMs: stampMs, throughMs: stampMs - 1 })
-      else this.#merge.add(writer, { record, headers, offset, stampMs, next: undefined })
+      else this.#enqueue(writer, { record, headers, offset, stampMs, next: undefined })
     }
   }
 }

@@ -5,8 +5,11 @@ import { waitingOverheadBytes } from '../../../core/topology/time/lead-limit.ts'
 import { SourceWatermark } from '../../../core/topology/time/source-watermark.ts'
 import { StampedQueue } from '../../../core/topology/time/stamped-queue.ts'
 import { type ClockInput } from '../../../core/topology/time/task-clock.ts'
+import { WriterLimit } from '../../../core/topology/time/writer-limit.ts'
 import { bytesRecordOf } from '../tasks/partition-input.ts'
 import { type NextRecord, type SourcePosition, type TaskSource } from '../tasks/task-inputs.ts'
+import { IntermediateProgress } from './intermediate-progress.ts'
+import { CheckedOffsets } from './partition-check.ts'
 import { type ProgressBoard } from './progress-board.ts'
 import { type TimedInput, type WaitingRecord } from './timed-input.ts'
 
@@ -16,27 +19,41 @@ const readAheadCountMax = 4096
 export class SourceInput implements TimedInput {
   readonly source: TaskSource
   readonly clock: ClockInput
-  readonly watermark: SourceWatermark
   isLeading = false
   waitingCount = 0
   readonly #board: ProgressBoard
   readonly #eventTimeOf: (next: NextRecord) => number
   readonly #waiting = new StampedQueue<WaitingRecord>()
   #waitingBytes = 0
+  readonly #watermark: SourceWatermark
+  /** Only for an intermediate topic. */
+  readonly #writers: IntermediateProgress | undefined
+  readonly #limit: WriterLimit | undefined
+  /** Only if an added partition could become another input of this task. */
+  readonly #checked: CheckedOffsets | undefined
 
   constructor(
     source: TaskSource,
     clock: ClockInput,
     board: ProgressBoard,
-    eventTimeOf: (next: NextRecord) => number,
+    task: { readonly eventTimeOf: (next: NextRecord) => number; readonly mayGainInput: boolean },
   ) {
     this.source = source
     this.clock = clock
     this.#board = board
-    this.#eventTimeOf = eventTimeOf
-    this.watermark = new SourceWatermark(
+    this.#eventTimeOf = task.eventTimeOf
+    this.#checked = task.mayGainInput
+      ? new CheckedOffsets(board.partitions, source.input.reader)
+      : undefined
+    const { watermarkMs = -1, readMs = -1 } = decodeReport(source.metadata) ?? {}
+    const delayMs = board.plan.writerDelayMs(source.topic.name)
+    this.#limit = delayMs === undefined ? undefined : new WriterLimit(delayMs, watermarkMs)
+    this.#writers =
+      board.writersOf(source.topic.name) &&
+      new IntermediateProgress(source.input.reader, board.partitions)
+    this.#watermark = new SourceWatermark(
       board.options.idlePartitionMs,
-      decodeReport(source.metadata)?.watermarkMs ?? -1,
+      delayMs === undefined ? watermarkMs : readMs,
     )
     source.input.reader.replica.pinToLeader() // a lagging follower would make a backlog look idle
   }
@@ -46,15 +63,23 @@ export class SourceInput implements TimedInput {
   }
 
   get watermarkMs(): number {
-    return this.head?.stampMs ?? this.watermark.readMs
+    return this.head?.stampMs ?? this.#limited(this.#watermark.readMs)
   }
 
   get throughMs(): number {
-    return this.isAtEnd ? this.watermark.throughMs : this.watermarkMs - 1
+    if (!this.#isDrained()) return this.watermarkMs - 1
+    const writersMs = this.#writers?.reached.throughMs ?? Infinity
+    return Math.max(this.watermarkMs - 1, Math.min(this.#watermark.throughMs, writersMs))
   }
 
+  /** The writers of an intermediate topic may still have a backlog. */
   get isAtEnd(): boolean {
-    return this.head === undefined && this.source.input.isAtEnd()
+    return this.#writers === undefined && this.#isDrained()
+  }
+
+  /** Accounts for a record's event time, and returns its stamp. */
+  stamp(timeMs: number): number {
+    return this.#limited(this.#watermark.read(timeMs))
   }
 
   fill(): void {
@@ -78,15 +103,20 @@ export class SourceInput implements TimedInput {
 
   /** Updates the idleness, and follows the other partitions. */
   observe(nowMs: number): void {
-    const { isAtEnd } = this // skips transaction markers, so it precedes the position
+    const isAtEnd = this.#isDrained() // skips transaction markers, so it precedes the position
     const { position: readOffset, highWatermark, confirmedAtMs } = this.source.input.reader
     if (readOffset === undefined) return
     // The records of an open transaction are a backlog too.
     const endOffset = highWatermark ?? readOffset
     const atEndMs = isAtEnd && endOffset <= readOffset ? confirmedAtMs : undefined
-    this.watermark.observe({ nowMs, readOffset, endOffset, atEndMs })
+    this.#watermark.observe({ nowMs, readOffset, endOffset, atEndMs })
     const { domain, related } = this.#board.summaryOf(this.source.topic.name)
-    this.watermark.follow(domain, related, this.#board.followedWallMs())
+    this.#watermark.follow(domain, related, this.#board.followedWallMs())
+    const writers = this.#board.writersOf(this.source.topic.name)
+    if (writers === undefined || this.#writers === undefined) return
+    this.#writers.observe(writers, nowMs)
+    const { reached } = this.#writers
+    this.#limit?.raise({ ...reached, highestMs: writers.highestMs }, this.#watermark.agedMs)
   }
 
   position(): SourcePosition {
@@ -94,7 +124,7 @@ export class SourceInput implements TimedInput {
   }
 
   report(): InputReport {
-    const { readMs, agedMs, isIdle } = this.watermark
+    const { readMs, agedMs, isIdle } = this.#watermark
     const isStalled = this.isLeading || this.#isFull()
     const { watermarkMs } = this
     return {
@@ -108,6 +138,14 @@ export class SourceInput implements TimedInput {
     }
   }
 
+  #limited(readMs: number): number {
+    return this.#limit === undefined ? readMs : this.#limit.apply(readMs)
+  }
+
+  #isDrained(): boolean {
+    return this.head === undefined && this.source.input.isAtEnd()
+  }
+
   #isFull(): boolean {
     return this.#waitingBytes >= this.#board.waitingBytesMax
   }
@@ -115,9 +153,9 @@ export class SourceInput implements TimedInput {
   #read(): boolean {
     const { source } = this
     const record = source.input.peek()
-    if (record === undefined) return false
+    if (record === undefined || this.#checked?.admits(record.offset) === false) return false
     const bytes = bytesRecordOf(record)
-    const stampMs = this.watermark.read(this.#eventTimeOf({ source, record, bytes }))
+    const stampMs = this.stamp(this.#eventTimeOf({ source, record, bytes }))
     const headers = bytes.headers.length === 0 ? noHeaders : bytes.headers
     this.#waiting.push({ record, headers, offset: record.offset, stampMs, next: undefined })
     this.#waitingBytes += record.valueBytes + waitingOverheadBytes

@@ -4,16 +4,17 @@
  */
 import { type DescribedMember } from '../../../core/api/consumer-groups.ts'
 import { type FetchedOffset } from '../../../core/api/group-offsets.ts'
-import { writerCountMax } from '../../../core/topology/time/input-report.ts'
+import { missCauses } from '../../../core/topology/discards.ts'
+import { memberIdSuffixes, memberTimeOf } from '../../../core/topology/time/member-time.ts'
 import { TimePlan } from '../../../core/topology/time/time-plan.ts'
 import { type Topology } from '../../../core/topology/topology.ts'
-import { type ClientPorts } from '../../client/cluster/cluster-view.ts'
+import { type ClientPorts, type ClusterView } from '../../client/cluster/cluster-view.ts'
 import { sleep } from '../../runtime/sleep.ts'
 import { type TaskPlan } from '../plan/task-plan.ts'
 import { type StreamsOptions } from '../streams-options.ts'
+import { PartitionCheck } from './partition-check.ts'
 import { ProgressBoard } from './progress-board.ts'
 
-const tagKey = 'sluice.time'
 const pollIntervalMs = 250
 /** The interval of polls and commits while an input is stalled, and the shortest interval between markers. */
 const hurryIntervalMs = 100
@@ -23,6 +24,7 @@ const markerMsPerWriter = 8
 export class ThreadTime {
   /** Undefined with `time: 'stream-time'`. */
   readonly plan: TimePlan | undefined
+  readonly partitions: PartitionCheck
   readonly #ports: Pick<ClientPorts, 'clock' | 'telemetry'>
   readonly #board: ProgressBoard | undefined
   readonly #writerCount: number
@@ -35,27 +37,33 @@ export class ThreadTime {
       readonly plan: TaskPlan
       readonly options: Required<StreamsOptions>
     },
-    ports: Pick<ClientPorts, 'clock' | 'telemetry'>,
+    cluster: ClusterView,
   ) {
+    const { ports } = cluster
     const { topology, options } = app
     const plan = options.time === 'watermarks' ? new TimePlan(topology) : undefined
     const isTimed = plan !== undefined && topology.subtopologies.some((part) => plan.isTimed(part))
     this.plan = plan
     this.#ports = ports
+    const timedTasks = app.plan.tasks.filter(({ part }) => plan?.isTimed(part) === true)
+    this.partitions = new PartitionCheck(cluster, timedTasks)
     this.#board = isTimed
-      ? new ProgressBoard(plan, app.plan.tasks, options, ports.clock)
+      ? new ProgressBoard(plan, timedTasks, options, {
+          clock: ports.clock,
+          partitions: this.partitions,
+        })
       : undefined
     this.#writerCount = Math.max(0, ...(this.#board?.writerCounts.values() ?? []))
     this.#mode = isTimed ? 'unknown' : 'stream-time'
-    for (const operator of plan?.unorderedJoins() ?? []) {
-      const reason = `${operator} may miss table rows or see them early, because its task also writes a repartition topic that the join depends on. Send both sides of the join through repartition()`
-      ports.telemetry.log('warn', 'streams-join-unordered', { operator, reason })
+    for (const { node, cause } of plan?.gaps ?? []) {
+      const fields = { operator: node.name, reason: `${node.name}: ${missCauses[cause]}` }
+      ports.telemetry.log('warn', 'streams-watermarks-interrupted', fields)
     }
   }
 
-  /** The client tags with which this member announces that it uses watermarks. */
-  get tags(): Readonly<Record<string, string>> {
-    return this.#board === undefined ? {} : { [tagKey]: 'watermarks' }
+  get memberIdSuffix(): string {
+    if (this.#board === undefined) return memberIdSuffixes['stream-time']
+    return memberIdSuffixes[this.#writerCount > 0 ? 'markers' : 'watermarks']
   }
 
   /** Undefined while the tasks use stream time. */
@@ -71,12 +79,14 @@ export class ThreadTime {
   /** Chooses the time that all members support. Returns true if it has changed, so that the tasks must restart. */
   decide(members: readonly DescribedMember[]): boolean {
     if (this.#board === undefined || members.length === 0) return false
-    const obstacle = this.#obstacleIn(members)
+    const obstacle = members.find(
+      ({ memberId }) => (memberTimeOf(memberId) ?? 'stream-time') === 'stream-time',
+    )
     const mode = obstacle === undefined ? 'watermarks' : 'stream-time'
     if (mode === this.#mode) return false
     this.#mode = mode
     if (obstacle !== undefined) {
-      const reason = `The application uses stream time instead of watermarks, so a backlog can make records late: ${obstacle}`
+      const reason = `The application uses stream time instead of watermarks, so a backlog can make records late: ${obstacle.clientId} at ${obstacle.host} runs an older version or has time: 'stream-time'. Upgrade or reconfigure it`
       this.#ports.telemetry.log('warn', 'streams-watermarks-off', { reason })
     }
     return true
@@ -110,15 +120,5 @@ export class ThreadTime {
       if (board.needsRemote) board.learn(await group.offsets(signal))
       await sleep(this.#ports.clock, board.isStalled ? hurryIntervalMs : pollIntervalMs, signal)
     }
-  }
-
-  #obstacleIn(members: readonly DescribedMember[]): string | undefined {
-    if (this.#writerCount > writerCountMax)
-      return `${this.#writerCount} tasks write one repartition topic, and the limit is ${writerCountMax}. Use fewer input partitions`
-    const other = members.find(({ streams }) => streams?.clientTags[tagKey] === undefined)
-    if (other === undefined) return undefined
-    return other.streams === undefined
-      ? 'its group uses the consumer protocol. Upgrade the brokers and all instances, then stop all instances at the same time once'
-      : `${other.clientId} at ${other.host} runs an older version or has time: 'stream-time'. Upgrade or reconfigure it`
   }
 }

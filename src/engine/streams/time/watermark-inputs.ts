@@ -4,8 +4,9 @@
  */
 import { present } from '../../../base/assert.ts'
 import { planStages } from '../../../core/topology/async/stages.ts'
+import { type GraphNode } from '../../../core/topology/graph.ts'
 import { InputOrder } from '../../../core/topology/time/input-order.ts'
-import { encodeReport } from '../../../core/topology/time/input-report.ts'
+import { encodeProgress, encodeReport } from '../../../core/topology/time/input-report.ts'
 import { LeadLimit } from '../../../core/topology/time/lead-limit.ts'
 import { TaskClock } from '../../../core/topology/time/task-clock.ts'
 import { type PlannedTask } from '../plan/task-plan.ts'
@@ -18,10 +19,16 @@ import {
   type TaskSource,
 } from '../tasks/task-inputs.ts'
 import { type ProgressBoard } from './progress-board.ts'
-import { ProgressWriter } from './progress-writer.ts'
+import { ProgressWriter, sinkProgress } from './progress-writer.ts'
 import { RepartitionInput } from './repartition-input.ts'
 import { SourceInput } from './source-input.ts'
 import { type TimedInput } from './timed-input.ts'
+
+/**
+ * How far a task may lead the slowest backlog in its own thread, where waiting costs no round trip. Its records then
+ * leave the merges downstream before the garbage collector has to copy them.
+ */
+const localLeadBytesMax = 256 * 1024
 
 interface TaskHooks {
   readonly eventTimeOf: (next: NextRecord) => number
@@ -40,6 +47,14 @@ export class WatermarkInputs implements TaskInputs {
     string,
     { readonly writer: ProgressWriter; readonly topics: readonly string[] }
   >()
+  /** By intermediate topic: the stamps of its sinks, and the input topics whose records reach them. */
+  readonly #intermediates = new Map<
+    string,
+    { readonly stamps: readonly (() => number)[]; readonly topics: readonly string[] }
+  >()
+  readonly #localLead = new LeadLimit()
+  /** True while the direct input is beyond either limit on its lead. */
+  #isAhead = false
   readonly #leads = new Map<TimedInput, LeadLimit>()
   #inputs: readonly TimedInput[] = []
   #order = new InputOrder<TimedInput>([], () => 'none')
@@ -62,9 +77,15 @@ export class WatermarkInputs implements TaskInputs {
     this.#hooks = hooks
     const topics = sources.map(({ topic }) => topic.name)
     this.clock = new TaskClock(plan, { nodes: part.nodes, topics }, hooks.onError)
+    const stampsOf = (sink: GraphNode): (() => number) =>
+      this.clock.ofStage(planStages(part.nodes).stageOf(sink)).stampsOf(sink)
+    for (const [name, sinks] of plan.intermediateSinks(part))
+      this.#intermediates.set(name, {
+        stamps: sinks.map(stampsOf),
+        topics: sinks.flatMap((sink) => plan.inputsOf(sink)),
+      })
     for (const [name, sink] of plan.stampedSinks(part)) {
-      const clock = this.clock.ofStage(planStages(part.nodes).stageOf(sink))
-      const writer = new ProgressWriter(name, partition, clock.stampsOf(sink), board)
+      const writer = new ProgressWriter(name, partition, stampsOf(sink), board)
       this.#sinks.set(name, { writer, topics: plan.inputsOf(sink) })
     }
   }
@@ -86,13 +107,22 @@ export class WatermarkInputs implements TaskInputs {
   start(): void {
     const { part, partition } = this.#planned
     const board = this.#board
+    const mayGainInput = this.#sources.length < part.sourceTopics.length
     this.#inputs = this.#sources.map((source) => {
       const { name } = source.topic
       const clock = this.clock.input(name)
       const input = source.isRepartition
-        ? new RepartitionInput(source, clock, present(board.writerCounts.get(name), name))
-        : new SourceInput(source, clock, board, this.#hooks.eventTimeOf)
-      board.topicOf(name).local.set(partition, () => input.report())
+        ? new RepartitionInput(
+            source,
+            clock,
+            present(board.writerCounts.get(name), name),
+            board.partitions,
+          )
+        : new SourceInput(source, clock, board, { ...this.#hooks, mayGainInput })
+      board.topicOf(name).local.set(partition, () => ({
+        ...input.report(),
+        hasBacklog: input === this.#direct && !source.input.isAtEnd(),
+      }))
       this.#leads.set(input, new LeadLimit())
       return input
     })
@@ -119,7 +149,11 @@ export class WatermarkInputs implements TaskInputs {
       for (const { writer, topics } of this.#sinks.values())
         if (topics.includes(name)) bytes += writer.writtenBytes
       const own = { watermarkMs: input.clock.ms, bytes }
-      input.isLeading = lead.isExceeded(own, board.summaryOf(name).slowestMs, board.waitingBytesMax)
+      const { slowestMs, backlogMs } = board.summaryOf(name)
+      input.isLeading = lead.isExceeded(own, slowestMs, board.waitingBytesMax)
+      if (input === this.#direct)
+        this.#isAhead =
+          this.#localLead.isExceeded(own, backlogMs, localLeadBytesMax) || input.isLeading
     }
     if (this.#direct !== undefined) this.#advanceTo(this.#direct, this.#direct.watermarkMs)
     else if (!this.hasNext() && this.#waitsForWatermark())
@@ -129,13 +163,13 @@ export class WatermarkInputs implements TaskInputs {
   hasNext(): boolean {
     const direct = this.#direct
     if (direct === undefined) return this.#choose() !== undefined
-    return !direct.isLeading && direct.source.input.peek() !== undefined
+    return !this.#isAhead && direct.source.input.peek() !== undefined
   }
 
   next(): NextRecord | undefined {
     const direct = this.#direct
     if (direct !== undefined) {
-      const record = direct.isLeading ? undefined : direct.source.input.peek()
+      const record = this.#isAhead ? undefined : direct.source.input.peek()
       return record && { source: direct.source, record, bytes: bytesRecordOf(record) }
     }
     const input = this.#choose()
@@ -150,7 +184,7 @@ export class WatermarkInputs implements TaskInputs {
   /** See `TaskOptions.onEventTime`. */
   onEventTime(timeMs: number): void {
     const direct = this.#direct
-    if (direct !== undefined) this.#advanceTo(direct, direct.watermark.read(timeMs))
+    if (direct !== undefined) this.#advanceTo(direct, direct.stamp(timeMs))
   }
 
   take({ source }: NextRecord): void {
@@ -160,17 +194,26 @@ export class WatermarkInputs implements TaskInputs {
 
   /** Sends the task's progress to the repartition topics, after the records that it has written. */
   mark(collector: RecordCollector, nowMs: number): void {
-    for (const { writer, topics } of this.#sinks.values()) {
-      const inputs = this.#inputs.filter(({ source }) => topics.includes(source.topic.name))
-      writer.mark(inputs, collector, nowMs)
-    }
+    for (const { writer, topics } of this.#sinks.values())
+      writer.mark(this.#inputsOf(topics), collector, nowMs)
   }
 
   positionOf(source: TaskSource): SourcePosition {
     const input = present(this.#inputs[this.#sources.indexOf(source)], source.topic.name)
     const { offset, entries } = input.position()
     const isWaiting = source.input.reader.isBlocked && (input.waitingCount > 0 || input.isLeading)
-    return { offset, entries: [...entries, encodeReport({ ...input.report(), isWaiting })] }
+    const written = Array.from(this.#intermediates, ([name, { stamps, topics }]) => {
+      const stampMs = Math.min(...stamps.map((stamp) => stamp()))
+      return encodeProgress(name, sinkProgress(stampMs, this.#inputsOf(topics)))
+    })
+    return {
+      offset,
+      entries: [...entries, ...written, encodeReport({ ...input.report(), isWaiting })],
+    }
+  }
+
+  #inputsOf(topics: readonly string[]): readonly TimedInput[] {
+    return this.#inputs.filter(({ source }) => topics.includes(source.topic.name))
   }
 
   #advanceTo({ clock }: SourceInput, ms: number): void {

@@ -3,6 +3,8 @@ import { expect, test } from 'vitest'
 import { explainAddedPartitions } from '../../../../src/app/operations/added-partitions.ts'
 import { windows } from '../../../../src/app/streams/index.ts'
 import { appFixture, type Define, numbers, pairs, rowsOf } from './app-fixture.ts'
+import { textTopic } from '../../../property/streams/query-topology.ts'
+import { counted, type Definition, rekeyed, rekeyedCount, scenario, through } from './scenario.ts'
 
 const [input, rows, output] = [numbers('in'), numbers('rows'), numbers('out')]
 
@@ -82,4 +84,27 @@ test.each<[string, Define]>([
   expect(await explainAddedPartitions(fixture.client, 'in')).toEqual([
     expect.stringMatching(/app keeps state .* stops.*sluice streams reset app$/),
   ])
+})
+
+test.each<[string, Definition]>([
+  ['a repartition topic', rekeyedCount],
+  ['an intermediate topic', ({ stream }) => counted(through(rekeyed(stream('in')), stream))],
+  [
+    'a merge with a larger topic',
+    ({ stream }) => counted(rekeyed(stream('in').merge(stream('other')))),
+  ],
+])('the first records of an added partition are not late after %s', async (_, define) => {
+  await using run = await scenario({ in: 1, other: 2, middle: 1 })
+  const instances = [0, 1].map(() =>
+    run.start(define, { commitIntervalMs: 100, idlePartitionMs: 300 }),
+  )
+  await run.cluster.advance(1000)
+  await run.client.admin.createPartitions('in', 2)
+  await run.cluster
+    .client()
+    .producer()
+    .send(textTopic('in'), { partition: 1, value: '', timestampMs: 10 })
+  await run.write('in', 0, [20, 110, 210])
+  expect(await run.outputAfter(9000)).toEqual(['0=2', '100=1'])
+  for (const { tasks } of instances) expect(tasks).not.toThrow()
 })

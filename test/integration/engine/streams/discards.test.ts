@@ -3,7 +3,8 @@ import { crc32 } from 'node:zlib'
 import { expect, test } from 'vitest'
 import { checkStreams } from '../../../../src/app/doctor/check-streams.ts'
 import { textTopic } from '../../../property/streams/query-topology.ts'
-import { type Definition, scenario } from './scenario.ts'
+import { collect } from './instances.ts'
+import { counted, type Definition, scenario } from './scenario.ts'
 
 const keys = Array.from({ length: 60 }, (_, at) => `k${at}`)
 const lookup: Definition = ({ builder, stream }) =>
@@ -44,5 +45,101 @@ test.each([
     expect(finding?.message).toContain(
       cause === undefined ? 'no discarded records' : `${unmatchedCount} unmatched`,
     )
+  },
+)
+
+const first = (value = ''): string => value
+const within = { store: 'j', withinMs: 10, graceMs: 0 }
+const bothSides = { 'j-left': 2, 'j-right': 1 }
+
+test.each<[string, Definition, Record<string, number>]>([
+  ...(['join', 'leftJoin', 'outerJoin'] as const).map(
+    (kind): [string, Definition, Record<string, number>] => [
+      `a stream ${kind}`,
+      ({ stream }) => stream('in')[kind as 'outerJoin'](stream('rows'), first, within),
+      bothSides,
+    ],
+  ),
+  [
+    'a table join',
+    ({ builder }) =>
+      builder
+        .table(textTopic('in'))
+        .join(builder.table(textTopic('rows')), first, { name: 'j' })
+        .toStream(),
+    { 'j-left': 2, 'j-right': 3 },
+  ],
+  [
+    'a foreign-key join',
+    ({ builder }) =>
+      builder
+        .table(textTopic('in'))
+        .join(builder.table(textTopic('rows')), first, {
+          store: 'j',
+          value: textTopic('in').value,
+          foreignKey: first,
+        })
+        .toStream(),
+    { 'j-answer': 2 },
+  ],
+])('%s counts its unmatched records, across a restart', async (_, define, expected) => {
+  await using run = await scenario({ in: 2, rows: 2 })
+  for (const [name, sent, whenIdle] of [
+    ['rows', ['a', 'a', 'x'], 'wait'],
+    ['in', ['a', 'a', 'b', 'c'], 'follow-clock'],
+  ] as const) {
+    for (const key of sent)
+      await run.producer.send(textTopic(name), { key, value: key, timestampMs: 5 })
+    const { app } = run.start(define, { whenIdle, idlePartitionMs: 500 })
+    await run.cluster.advance(2000)
+    await app.close()
+  }
+  const { operators } = await run.status()
+  expect(Object.fromEntries(operators.map((each) => [each.operator, each.unmatchedCount]))).toEqual(
+    expected,
+  )
+})
+
+function check(value: string, key: string | undefined): string {
+  if (key === 'bad') throw new Error('bad key')
+  return value
+}
+
+test.each<[string, string, Definition]>([
+  ['a closed window', '0=1', ({ stream }) => counted(stream('in')).mapValues(check)],
+  [
+    'a call after a closed window',
+    '0=1',
+    ({ stream }) =>
+      counted(stream('in')).mapValuesAsync(async (value, key) =>
+        Promise.resolve(check(value, key)),
+      ),
+  ],
+  [
+    'an unmatched record',
+    'v',
+    ({ stream }) =>
+      stream('in').leftJoin(stream('rows'), (value, _, key) => check(value, key), within),
+  ],
+  [
+    'a delayed lookup',
+    'v',
+    ({ stream, builder }) =>
+      stream('in').leftJoin(
+        builder.table(textTopic('rows'), { store: 'rows', historyMs: 100 }),
+        (value, _, key) => check(value, key),
+        { store: 'j', graceMs: 10 },
+      ),
+  ],
+])(
+  'the failed result of %s is dead-lettered, and the others are written',
+  async (_, value, define) => {
+    await using run = await scenario({ in: 1, rows: 1, dead: 1 })
+    const dead = collect(run.client, textTopic('dead'))
+    for (const key of ['a', 'bad', 'c'])
+      await run.producer.send(textTopic('in'), { key, value: 'v', timestampMs: 5 })
+    run.start(define, { whenIdle: 'follow-clock', onError: { deadLetter: 'dead' } })
+    expect(await run.outputAfter(3500)).toEqual([value, value])
+    expect(dead.map((record) => [record.key, record.value])).toEqual([['"bad"', `"${value}"`]])
   },
 )

@@ -9,6 +9,7 @@ import { StreamsApp } from '../../../../src/engine/streams/streams-app.ts'
 import { type StreamsOptions } from '../../../../src/engine/streams/streams-options.ts'
 import { type TaskMetrics } from '../../../../src/engine/streams/tasks/task-context.ts'
 import { type SimMachine } from '../../../../src/sim/runtime/sim-machine.ts'
+import { interceptedTransport, type Interceptor } from '../client/start-cluster.ts'
 
 export interface Instance {
   readonly app: StreamsApp
@@ -24,6 +25,7 @@ export function startInstance(
   test: TestCluster,
   topology: Topology,
   options: Partial<StreamsOptions> = {},
+  interceptor?: Interceptor,
 ): Instance {
   const { machine, ports } = test.parts().cluster.clientMachine()
   const warnings: string[] = []
@@ -34,7 +36,10 @@ export function startInstance(
     .parts()
     .cluster.bootstrap()
     .map(({ host, port }) => `${host}:${port}`)
-  const client = new ClusterClient({ ...ports, telemetry: { log } }, { bootstrap })
+  const transport = interceptor
+    ? interceptedTransport(ports.transport, interceptor)
+    : ports.transport
+  const client = new ClusterClient({ ...ports, transport, telemetry: { log } }, { bootstrap })
   const app = new StreamsApp(client, topology, { applicationId: 'app', ...options })
   const failures: unknown[] = []
   Promise.all([app.start(), app.finished]).catch((cause: unknown) => failures.push(cause))

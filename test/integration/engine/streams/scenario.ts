@@ -4,15 +4,16 @@ import { type TestCluster } from '../../../../src/app/testkit/index.ts'
 import { type ApplicationStatus } from '../../../../src/core/topology/application-status.ts'
 import { type KStream } from '../../../../src/core/topology/builder/dsl.ts'
 import { StreamsBuilder } from '../../../../src/core/topology/builder/streams-builder.ts'
+import { windows } from '../../../../src/core/topology/builder/windows.ts'
 import { type ConsumedRecord } from '../../../../src/engine/client/consumer/consumed-record.ts'
 import { type Producer } from '../../../../src/engine/client/producer/producer.ts'
 import { fetchAppStatus } from '../../../../src/engine/streams/plan/app-status.ts'
 import { type StreamsOptions } from '../../../../src/engine/streams/streams-options.ts'
 import { textTopic } from '../../../property/streams/query-topology.ts'
-import { startCluster } from '../client/start-cluster.ts'
+import { type Interceptor, startCluster } from '../client/start-cluster.ts'
 import { collect, type Instance, startInstance } from './instances.ts'
 
-type Texts = KStream<string | undefined, string>
+export type Texts = KStream<string | undefined, string>
 
 export type Definition = (dsl: {
   readonly builder: StreamsBuilder
@@ -31,7 +32,11 @@ interface Scenario extends AsyncDisposable {
     timesMs: readonly number[],
     value?: string,
   ) => Promise<void>
-  readonly start: (define: Definition, options?: Partial<StreamsOptions>) => Instance
+  readonly start: (
+    define: Definition,
+    options?: Partial<StreamsOptions>,
+    interceptor?: Interceptor,
+  ) => Instance
   /** Advances virtual time, and returns all values written so far. */
   readonly outputAfter: (ms: number) => Promise<readonly string[]>
   readonly status: () => Promise<ApplicationStatus>
@@ -62,10 +67,10 @@ export async function scenario(
       await producer.sendMany(textTopic(name), records)
       await producer.flush()
     },
-    start: (define, options) => {
+    start: (define, options, interceptor) => {
       const builder = new StreamsBuilder()
       define({ builder, stream: (name) => builder.stream(textTopic(name)) }).to(textTopic('out'))
-      const instance = startInstance(cluster, builder.build(), options)
+      const instance = startInstance(cluster, builder.build(), options, interceptor)
       instances.push(instance)
       return instance
     },
@@ -80,4 +85,25 @@ export async function scenario(
       await cluster.close()
     },
   }
+}
+
+export const times = (count: number, fromMs = 0): readonly number[] =>
+  Array.from({ length: count }, (_, at) => fromMs + at)
+
+/** Emits `START=COUNT` for each closed window of 100 ms. */
+export function counted(from: Texts): Texts {
+  return from
+    .groupByKey()
+    .windowedBy(windows.tumbling({ sizeMs: 100, graceMs: 0 }), { emit: 'on-window-close' })
+    .count({ store: 'counts', retentionMs: 100 })
+    .toStream()
+    .map((count, { key, startMs }) => [key, `${startMs}=${count}`])
+}
+export const rekeyed = (from: Texts): Texts => from.selectKey(() => 'k')
+export const rekeyedCount: Definition = ({ stream }) => counted(rekeyed(stream('in')))
+
+/** Sends a stream through the user's topic `middle`. */
+export function through(from: Texts, stream: (name: string) => Texts): Texts {
+  from.to(textTopic('middle'))
+  return stream('middle')
 }

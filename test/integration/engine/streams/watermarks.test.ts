@@ -1,27 +1,8 @@
 /** Watermarks in the situations that random queries do not reach: idleness, alignment, upgrades and failures of timers. */
 import { expect, test } from 'vitest'
-import { type KStream } from '../../../../src/core/topology/builder/dsl.ts'
-import { windows } from '../../../../src/core/topology/builder/windows.ts'
 import { serde } from '../../../../src/engine/client/serde.ts'
 import { textTopic } from '../../../property/streams/query-topology.ts'
-import { type Definition, scenario } from './scenario.ts'
-
-type Texts = KStream<string | undefined, string>
-
-const times = (count: number, fromMs = 0): readonly number[] =>
-  Array.from({ length: count }, (_, at) => fromMs + at)
-
-/** Emits `START=COUNT` for each closed window of 100 ms. */
-function counted(from: Texts): Texts {
-  return from
-    .groupByKey()
-    .windowedBy(windows.tumbling({ sizeMs: 100, graceMs: 0 }), { emit: 'on-window-close' })
-    .count({ store: 'counts', retentionMs: 100 })
-    .toStream()
-    .map((count, { key, startMs }) => [key, `${startMs}=${count}`])
-}
-const rekeyed = (from: Texts): Texts => from.selectKey(() => 'k')
-const rekeyedCount: Definition = ({ stream }) => counted(rekeyed(stream('in')))
+import { counted, type Definition, rekeyed, rekeyedCount, scenario, times } from './scenario.ts'
 
 test('a record is late only by the time of its own partition', async () => {
   await using run = await scenario({ in: 3 })
@@ -170,7 +151,7 @@ test.each([false, true])(
       return from.join(rekeyed(odd).toTable({ store: 'rows' }), (value, row) => value + row)
     })
     const output = await run.outputAfter(4000)
-    expect(warnings.join().includes('streams-join-unordered')).toBe(!isRepartitioned)
+    expect(warnings.join().includes('streams-watermarks-interrupted')).toBe(!isRepartitioned)
     if (isRepartitioned) expect(output).toEqual(['21', '43'])
   },
 )
@@ -290,7 +271,7 @@ test('a table that also feeds a foreign-key join does not run ahead of the strea
     return stream('in').join(rows, (_, row) => row)
   })
   expect(await run.outputAfter(5000)).toEqual(['10', '30', '50'])
-  expect(warnings.join()).not.toContain('streams-join')
+  expect(warnings.join()).not.toMatch(/streams-(join|watermarks)/)
 })
 
 test('a stream waits for the rows of a foreign-key join', async () => {

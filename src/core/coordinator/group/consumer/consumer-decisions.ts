@@ -9,8 +9,10 @@ import {
   leavingEpoch,
 } from '../../../api/consumer-groups.ts'
 import { reject } from '../../../api/error-code.ts'
+import { tasksTopic } from '../../../ownership/names.ts'
 import { decided } from '../../../state-machine/state-machine.ts'
 import { downgradeRecords, upgradeToConsumerGroup } from '../classic/classic-bridge.ts'
+import { rejectMemberWithoutMarkers } from '../../streams/marker-fence.ts'
 import { streamsMemberRemovalRecords } from '../../streams/streams-decisions.ts'
 import { ConsumerDraft } from './consumer-draft.ts'
 import { newConsumerGroup } from './consumer-group.ts'
@@ -28,6 +30,9 @@ export function decideConsumerGroupHeartbeat(
   const { groupId, memberId, memberEpoch } = request
   const nameConflict = rejectShareGroupId(view, groupId)
   if (nameConflict !== undefined) return nameConflict
+  const isStreamsProcess = request.topicNames?.includes(tasksTopic(groupId)) === true
+  const outdated = isStreamsProcess ? rejectMemberWithoutMarkers(view, request) : undefined
+  if (outdated !== undefined) return outdated
   const group = view.groups.group(groupId)
   if (group?.type !== 'consumer' && memberEpoch !== joiningEpoch) {
     return unknownMember(groupId, memberId)

@@ -1,0 +1,88 @@
+/**
+ * Watermarks for `TopologyTestDriver`, whose one task runs all subtopologies. It behaves like an application whose inputs
+ * all become idle after each record.
+ */
+import { planStages } from '../async/stages.ts'
+import { type GraphNode } from '../graph.ts'
+import { type Topology } from '../topology.ts'
+import { TaskClock } from './task-clock.ts'
+import { TimePlan } from './time-plan.ts'
+import { WriterLimit } from './writer-limit.ts'
+
+interface Input {
+  readonly isRepartition: boolean
+  /** The stamp of the next record that the topology writes to the topic. */
+  readonly writtenMs: () => number
+  readonly limit: WriterLimit | undefined
+  readonly domain: readonly string[]
+  readMs: number
+}
+
+export class DriverTime {
+  readonly clock: TaskClock
+  /** Intermediate topics come last, because they follow other topics only when their writers have nothing left. */
+  readonly #inputs: ReadonlyMap<string, Input>
+
+  constructor(topology: Topology, nodes: readonly GraphNode[]) {
+    const plan = new TimePlan(topology)
+    const topics = topology.subtopologies.flatMap(({ sourceTopics }) => sourceTopics)
+    const { stageOf } = planStages(nodes)
+    this.clock = new TaskClock(plan, { nodes, topics }, (error) => {
+      throw error
+    })
+    const inputs = topics.map((topic): [string, Input] => {
+      const stamps = nodes
+        .filter(({ role }) => role.type === 'sink' && role.topic === topic)
+        .map((sink) => this.clock.ofStage(stageOf(sink)).stampsOf(sink))
+      const delayMs = plan.writerDelayMs(topic)
+      const input = {
+        isRepartition: topology.internalTopics.some(({ name }) => name === topic),
+        writtenMs: () => Math.min(...stamps.map((stamp) => stamp())),
+        limit: delayMs === undefined ? undefined : new WriterLimit(delayMs, -1),
+        domain: plan.domainOf(topic),
+        readMs: -1,
+      }
+      return [topic, input]
+    })
+    const rankOf = ([, { limit }]: [string, Input]): number => Number(limit !== undefined)
+    this.#inputs = new Map(inputs.sort((one, other) => rankOf(one) - rankOf(other)))
+  }
+
+  /** Returns the stamp of a record at the moment when it is written to a topic. */
+  stamp(topic: string, eventTimeOf: () => number): number {
+    const input = this.#inputs.get(topic)
+    if (input === undefined) return -1
+    if (input.isRepartition) return input.writtenMs()
+    input.readMs = Math.max(input.readMs, eventTimeOf())
+    return input.limit?.apply(input.readMs) ?? input.readMs
+  }
+
+  /** Fires the timers that are due before a record with this stamp. */
+  advance(topic: string, stampMs: number): void {
+    const input = this.clock.input(topic)
+    input.targetMs = Math.max(input.targetMs, stampMs)
+    this.clock.advance()
+    this.clock.stampMs = stampMs
+  }
+
+  /** Advances one input while no record is queued. Returns false if none can advance. `wallMs` is -1 unless it is followed. */
+  follow(wallMs: number): boolean {
+    for (const [topic, input] of this.#inputs) {
+      const ms = input.isRepartition ? input.writtenMs() : this.#followDomain(input, wallMs)
+      if (ms <= this.clock.input(topic).ms) continue
+      this.advance(topic, ms)
+      return true
+    }
+    return false
+  }
+
+  #followDomain(input: Input, wallMs: number): number {
+    const { limit, domain, writtenMs } = input
+    input.readMs = Math.max(wallMs, ...domain.map((topic) => this.#inputs.get(topic)?.readMs ?? -1))
+    limit?.raise(
+      { watermarkMs: writtenMs(), throughMs: Infinity, highestMs: writtenMs() },
+      input.readMs,
+    )
+    return limit?.apply(input.readMs) ?? input.readMs
+  }
+}

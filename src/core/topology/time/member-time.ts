@@ -1,0 +1,14 @@
+/**
+ * A member announces how it measures time in the suffix of its member ID, which both group protocols carry and every
+ * coordinator reports. A member without a suffix runs a release up to 2724cf4e, and would read markers as records.
+ */
+
+/** `markers` means watermarks in a topology that sends them through a repartition topic. */
+export type MemberTime = 'stream-time' | 'watermarks' | 'markers'
+
+export const memberIdSuffixes = { 'stream-time': '.s', watermarks: '.w', markers: '.m' } as const
+
+export function memberTimeOf(memberId: string): MemberTime | undefined {
+  const times = ['stream-time', 'watermarks', 'markers'] as const
+  return times.find((time) => memberId.endsWith(memberIdSuffixes[time]))
+}
