@@ -29,6 +29,21 @@ export function isReadOnlySerde(serde: object): boolean {
   return readOnlySerdes.has(serde)
 }
 
+/** By `serialize` function, which an application may replace. */
+const textWriters = new WeakMap<object, (value: never) => string>()
+
+/** Records that a serde writes the UTF-8 of the well-formed string that `write` returns, so that callers can encode it. */
+export function withTextWriter<T>(write: (value: T) => string, serde: Serde<T>): Serde<T> {
+  textWriters.set(serde.serialize, write)
+  return serde
+}
+
+export function textWriterOf<T>(
+  serde: Pick<Serde<T>, 'serialize'>,
+): ((value: T) => string) | undefined {
+  return textWriters.get(serde.serialize) as ((value: T) => string) | undefined // `withTextWriter` checked the type
+}
+
 /** Names a serde's format, so that a state store can detect rows that were written with a different serde. */
 export function withFormat<T>(format: string, serde: Serde<T>): Serde<T> {
   formats.set(serde, format)

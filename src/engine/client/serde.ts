@@ -9,6 +9,7 @@ import {
   int64Serde,
   isReadOnlySerde,
   withFormat,
+  withTextWriter,
   markReadOnly,
   windowedSerde,
   type Serde,
@@ -43,18 +44,21 @@ export function checkedUtf8(text: string, what: string): Uint8Array {
 
 const bytesSerde: Serde<Uint8Array> = { serialize: (value) => value, deserialize: present }
 
+function checkedText(value: unknown): string {
+  if (typeof value === 'string' && isWellFormed(value)) return value
+  const message =
+    typeof value === 'string'
+      ? `the text ${loneSurrogateMessage}`
+      : `serde.string requires a string, not a value of type ${typeof value}`
+  throw new SluiceError('SERIALIZATION_FAILED', message)
+}
+
 const utf8Serde: Serde<string> = {
-  serialize: (value) => {
-    const given: unknown = value // untyped callers may pass anything
-    if (typeof given === 'string') return checkedUtf8(given, 'the text')
-    throw new SluiceError(
-      'SERIALIZATION_FAILED',
-      `serde.string requires a string, not a value of type ${typeof given}`,
-    )
-  },
+  serialize: (value) =>
+    checkedUtf8(typeof value === 'string' ? value : checkedText(value), 'the text'),
   deserialize: (bytes) => decoding(() => textOf(present(bytes)), 'not UTF-8 text'),
 }
-const stringSerde = withFormat('text', markReadOnly(utf8Serde))
+const stringSerde = withFormat('text', markReadOnly(withTextWriter(checkedText, utf8Serde)))
 
 function jsonSerde<T>(schema?: StandardSchema<T>, writes?: WrittenForm): Serde<T> {
   const warnings = new SerdeWarnings()
@@ -70,7 +74,7 @@ function jsonSerde<T>(schema?: StandardSchema<T>, writes?: WrittenForm): Serde<T
       return schema === undefined ? (value as T) : validatedValue(schema, value)
     },
   })
-  warnings.attachTo(created)
+  warnings.attachTo(withTextWriter(write, created))
   return schema === undefined ? markReadOnly(created) : created // a validator may modify its input
 }
 

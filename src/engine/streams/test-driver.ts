@@ -409,7 +409,7 @@ function decoded(
   const serdes = given ?? (record.serdes as Partial<Topic<unknown, unknown>>) // a sink's serdes may have no deserializer
   allowOffline(serdes)
   const read = (serde: Partial<Serde<unknown>> | undefined, bytes: Uint8Array | undefined) =>
-    bytes === undefined ? undefined : (serde?.deserialize?.(bytes) ?? bytes)
+    bytes === undefined ? undefined : (serde?.deserialize?.(new Uint8Array(bytes)) ?? bytes)
   return {
     topic,
     key: read(serdes.key, key),

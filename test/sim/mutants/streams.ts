@@ -250,6 +250,14 @@ export const streamsMutants: readonly Mutant[] = [
   },
   {
     ...defaults,
+    name: 'watermarks: progress is used without a check for added partitions',
+    stagedIn: 'test/integration/engine/streams/added-partitions.test.ts',
+    file: 'src/engine/streams/time/partition-check.ts',
+    find: 'number <= this.#passedNumber',
+    replacement: 'true',
+  },
+  {
+    ...defaults,
     name: 'watermarks: an idle partition follows records that have just arrived',
     stagedIn: 'test/integration/engine/streams/watermarks.test.ts',
     file: 'src/core/topology/time/source-watermark.ts',

@@ -7,6 +7,7 @@ import { isReadOnlySerde, type Serde } from '../../../base/serde.ts'
 import { type Operator } from '../operator.ts'
 import { type BytesRecord, keyOrNone, type Present, type StreamRecord } from '../record.ts'
 import { toOperatorError } from '../topology-error.ts'
+import { outputBytesOf } from './output-bytes.ts'
 
 /** A topic name with its key and value serdes. The SDK's topic handles have this type. */
 export interface Topic<K, V> {
@@ -150,7 +151,7 @@ export function writeTopic<K, V>(
           topic: topic.name,
           serdes: topic,
           key: own === undefined ? undefined : topic.key.serialize(own),
-          value: value === undefined ? undefined : topic.value.serialize(value as Present<V>),
+          value: value === undefined ? undefined : outputBytesOf(topic.value, value as Present<V>),
           timestampMs,
           headers,
           partition: partitionOf?.(value),

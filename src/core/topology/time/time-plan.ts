@@ -48,16 +48,16 @@ export class TimePlan {
         if (writers.length > 0 && !upstream.has(part))
           this.#intermediates.set(topic, this.#sinksOf(topic))
       }
-    const users = topology.subtopologies.filter(({ nodes, sourceTopics }) => {
-      const isRepartitioned = sourceTopics.some(
-        (topic) => internal.has(topic) || this.#intermediates.has(topic),
-      )
-      return nodes.some(
-        ({ time }) =>
-          time.hasTimers === true ||
-          (isRepartitioned && (time.table !== undefined || time.needsOrder === true)),
-      )
-    })
+    const isWritten = (topic: string): boolean =>
+      internal.has(topic) || this.#intermediates.has(topic)
+    const users = topology.subtopologies.filter(({ nodes, sourceTopics }) =>
+      nodes.some(
+        (node) =>
+          node.time.hasTimers === true ||
+          (node.time.table !== undefined && sourceTopics.some(isWritten)) ||
+          (node.time.needsOrder === true && this.inputsOf(node).some(isWritten)),
+      ),
+    )
     this.#timed = reachable(users, (part) => this.#writersOf(part))
     const stamped = [...this.#timed].flatMap((part) => [
       ...this.stampedSinks(part).values(),

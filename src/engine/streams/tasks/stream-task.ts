@@ -239,7 +239,8 @@ export class StreamTask {
       else this.#processTraced(tracer, next, nowMs)
       this.#inputs.take(next)
       this.#recordCount++
-      if (this.#context.collector.pendingCount >= stepRecordCountMax || turns.isPauseDue()) break
+      if (this.#context.collector.pendingCount >= stepRecordCountMax || turns.isPauseDueAfterStep())
+        break
     }
     this.#current = undefined
     this.processResults(turns)
