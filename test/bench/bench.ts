@@ -43,7 +43,7 @@ import { recovery } from './suites/recovery.ts'
 import { kafkaTools } from './suites/with-kafka/kafka-tools.ts'
 import { sizing } from './suites/with-kafka/sizing.ts'
 import { startup } from './suites/startup.ts'
-import { streams } from './suites/with-kafka/streams.ts'
+import { streams, streamsCases } from './suites/with-kafka/streams.ts'
 import { restore } from './suites/restore.ts'
 import { tables } from './suites/tables.ts'
 import { tiered } from './suites/tiered.ts'
@@ -122,7 +122,14 @@ const kafkaSuites: Readonly<Record<string, Suite>> = {
   commits: async (options) =>
     commits(optionalRelease(), positiveNumber(values.pairs, values.quick ? 1 : 4))(options),
   clients,
-  streams,
+  streams: async (options) =>
+    streams(
+      options,
+      positiveNumber(values.pairs, values.quick ? 1 : 3),
+      values.case.map((name) =>
+        streamsCases.includes(name) ? name : usage(`unknown case ${name}`),
+      ),
+    ),
   groups,
   degraded: async (options) =>
     degraded({
@@ -198,6 +205,7 @@ const help = `npm run bench -- [suite…] [options]
   bullmq             a queue against BullMQ on Redis, and order per key; needs redis-server, not Kafka; takes --pairs (default 2) and --case: ${bullmqCases.join(', ')}
   degraded           stalls and p99 with one degraded node, and demotions of a healthy cluster under full load; needs Linux and gcc; takes --without-kafka, --minutes and --case: ${degradedCases.join(', ')}
   debezium           the PostgreSQL source against Debezium, both writing to Sluice; needs PostgreSQL, a JDK and Maven
+  streams            sluice/streams beside Kafka Streams; takes --pairs (default 3) and --case: ${streamsCases.join(', ')}
   work               counts calls, functions, promises and heap per operation; takes --case and --functions, which lists each function
   --against kafka    the workloads of ${versusSuites.join(', ')} alternately on Sluice and Apache Kafka
   --against ${lastRelease.name} the same against the last release, with that release's SDK
@@ -278,10 +286,12 @@ async function runSuites(): Promise<readonly Row[]> {
   if (
     values.case.length > 0 &&
     !positionals.some((name) =>
-      ['kafka-tools', 'everyday', 'bullmq', 'degraded', 'work'].includes(name),
+      ['kafka-tools', 'everyday', 'bullmq', 'degraded', 'streams', 'work'].includes(name),
     )
   )
-    usage('--case needs --against, or the suite kafka-tools, everyday, degraded, bullmq or work')
+    usage(
+      '--case needs --against, or the suite kafka-tools, everyday, degraded, bullmq, streams or work',
+    )
   const selected =
     positionals.length === 0
       ? Object.keys(suites).filter(

@@ -93,7 +93,8 @@ async function measure(id: string): Promise<readonly number[]> {
   ]
 }
 
-await measure(`${applicationId}.warmup`)
+// The latency of the calls limits their rate, so they need no warm-up.
+if (work !== 'async') await measure(`${applicationId}.warmup`)
 const measured = await measure(applicationId)
 // `maxRSS` would include the memory of the parent at the fork.
 const peakKib = Number(/VmHWM:\s*(\d+)/.exec(readFileSync('/proc/self/status', 'utf8'))?.[1])

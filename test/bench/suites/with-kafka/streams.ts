@@ -23,6 +23,7 @@ const rounds = [
   { work: 'count', name: 'word count' },
   { work: 'count', theirWork: 'count-changes', name: 'word count, each change written by both' },
 ]
+export const streamsCases = [...new Set(rounds.map(({ work }) => work)), 'async']
 const metrics = [
   { field: 'rate', label: 'rate', unit: 'records/s', goal: 1 },
   { field: 'cpuMicros', label: 'CPU time', unit: 'µs/record', isLowerBetter: true, goal: 1 },
@@ -32,7 +33,13 @@ const metrics = [
 type Result = Readonly<Record<(typeof metrics)[number]['field'] | 'wrongCount', number>>
 
 /** Measures one warm thread on a backlog in six partitions. CPU time and memory are those of the application's process. */
-export const streams: Suite = async ({ isQuick }) => {
+export async function streams(
+  { isQuick }: Parameters<Suite>[0],
+  pairCount: number,
+  names: readonly string[],
+): ReturnType<Suite> {
+  const isSelected = (work: string): boolean =>
+    names.length === 0 ? !isQuick || work !== 'count' : names.includes(work)
   const lineCount = isQuick ? 10_000 : 300_000
   // Recent timestamps are safe from retention.
   const input = { lineCount, startMs: Date.now() - lineCount }
@@ -61,13 +68,14 @@ export const streams: Suite = async ({ isQuick }) => {
       .map(Number)
     const wrongCount = await countWrongResults(server, id, work, input)
     for (const topic of outputs) await deleteTopic(server, topic)
-    process.stderr.write(`  ${id}, ${side}: ${rate.toFixed(0)} records/s, ${wrongCount} wrong\n`)
+    const figures = `${rate.toFixed(0)} records/s, ${cpuMicros.toFixed(1)} µs, ${peakMib.toFixed(0)} MiB`
+    process.stderr.write(`  ${id}, ${side}: ${figures}, ${wrongCount} wrong\n`)
     return { rate, cpuMicros, peakMib, wrongCount }
   }
   const rows: Row[] = []
-  for (const { work, theirWork, name } of isQuick ? rounds.slice(0, 3) : rounds) {
+  for (const { work, theirWork, name } of rounds.filter((round) => isSelected(round.work))) {
     const pairs: Record<'ours' | 'theirs', Result>[] = []
-    for (let round = 0; round < (isQuick ? 1 : 3); round++)
+    for (let round = 0; round < pairCount; round++)
       pairs.push(
         round % 2 === 0
           ? { ours: await measure('ours', work), theirs: await measure('theirs', work, theirWork) }
@@ -86,6 +94,7 @@ export const streams: Suite = async ({ isQuick }) => {
       baseline,
     })
   }
+  if (!isSelected('async')) return rows
   // Kafka Streams has no asynchronous operator.
   const name = '200 concurrent calls of 20 ms'
   const calls = await measure('ours', 'async')
