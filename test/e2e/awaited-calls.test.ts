@@ -96,6 +96,12 @@ const programs: Readonly<Record<string, string>> = {
     await queues.listJobs('NAME', { ...group, state: 'waiting' })
     await queues.cancelJob('NAME', id, group)
     await queues.purge('NAME', group)`,
+  'a job queue': `const jobs = await client.jobs('NAME', { results: true })
+    const job = await jobs.add(1, { uniqueId: 'a', delayMs: 60_000 })
+    await job.retry()
+    await jobs.add(2)
+    await jobs.counts()
+    await jobs.purge()`,
   'scheduled records, schemas and mirrors': `await client.admin.createTopic('NAME')
     await client.admin.schemas.takeOver()
     const notes = topic('NAME', { value: serde.avro('string') })

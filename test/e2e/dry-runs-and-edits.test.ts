@@ -134,6 +134,7 @@ const changes: Readonly<Record<ChangeName, readonly [name: string, input?: objec
   'POST /topics/{topic}/schedules/resume': ['jobs', { name: 'paused' }],
   'POST /topics/{topic}/schedules/run': ['jobs', { name: 'active' }],
   'POST /topics/{topic}/schedules/remove': ['jobs', { name: 'active' }],
+  'POST /topics/{topic}/jobs/retry': ['jobs', delayedJob],
   'POST /topics/{topic}/jobs/cancel': ['jobs', delayedJob],
   'PATCH /groups/{group}/limits': ['workers', { concurrency: 2 }],
   'POST /groups/{group}/pause': ['workers'],

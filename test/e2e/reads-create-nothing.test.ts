@@ -41,6 +41,7 @@ test('no command or endpoint that reads creates the topic, group or coordinator 
   const inputs: Partial<Record<EndpointName, object>> = {
     'GET /why': { type: 'group', name: 'missing' },
     'GET /topics/{topic}/jobs': { group: 'missing', state: 'waiting' },
+    'GET /topics/{topic}/jobs/counts': { group: 'missing' },
     'GET /topics/{topic}/jobs/status': { group: 'missing', id: '0-0' },
     'GET /topics/{topic}/schedules/definition': { name: 'missing' },
   }

@@ -95,6 +95,7 @@ const bodies: Partial<Record<EndpointName, object>> = {
   'POST /topics/{topic}/schedules/resume': { name: 'a' },
   'POST /topics/{topic}/schedules/run': { name: 'a' },
   'POST /topics/{topic}/schedules/remove': { name: 'a' },
+  'POST /topics/{topic}/jobs/retry': { group: 'hidden', id: '0-0' },
   'POST /topics/{topic}/jobs/cancel': { group: 'hidden', id: '0-0' },
   'PATCH /groups/{group}/limits': { concurrency: 1 },
   'PATCH /subjects': { compatibility: 'NONE' },
@@ -109,6 +110,7 @@ const bodies: Partial<Record<EndpointName, object>> = {
 const requiredQueries: Partial<Record<EndpointName, string>> = {
   'GET /topics/{topic}/schedules/definition': '?name=a',
   'GET /topics/{topic}/jobs': '?group=hidden&state=waiting',
+  'GET /topics/{topic}/jobs/counts': '?group=hidden',
   'GET /topics/{topic}/jobs/status': '?group=hidden&id=0-0',
 }
 const registryBody = { schema: '"string"', compatibility: 'NONE', mode: 'READONLY' }

@@ -1,7 +1,7 @@
 /** Schedules, deduplication IDs and the jobs of a queue on a real node: the CLI, the JSON API and the console. */
 import { once } from 'node:events'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { Client, serde, topic } from '../../src/app/sdk/index.ts'
+import { Client, serde, topic, RetryAfterError } from '../../src/app/sdk/index.ts'
 import { hasBrowser, launchBrowser } from '../processes/browser.ts'
 import { sluice } from '../processes/command.ts'
 import { startTemporaryCluster, type TemporaryCluster } from '../processes/temporary-cluster.ts'
@@ -178,6 +178,60 @@ test.runIf(hasBrowser)(
     await page.getByText('cancelled', { exact: true }).waitFor()
     await queue.close()
     await working
+  },
+)
+
+test.runIf(hasBrowser)(
+  'the CLI and the console count the jobs of all levels alike, and retry them by their IDs',
+  async () => {
+    await using client = new Client({ bootstrap: running.bootstrap })
+    const options = {
+      orderBy: String,
+      priorities: { high: 2, normal: 1 },
+      retry: { when: () => false },
+    }
+    const hooks = await client.jobs<string>('hooks', options)
+    let isFixed = false
+    hooks.work(({ value }) => {
+      if (!isFixed) throw value === 'slow' ? new RetryAfterError(3_600_000) : new Error('no good')
+    })
+    const dead = await hooks.add('bad', { priority: 'high', uniqueId: 'bad' })
+    const [retrying, waiting] = [await hooks.add('slow'), await hooks.add('slow')]
+    await hooks.add('other')
+    const counts = async () => Object.values(await hooks.counts()).join(' ')
+    await expect.poll(counts, { timeout: 60_000 }).toBe('0 1 0 1 0 2 0')
+    const run = async (...args: string[]) => sluice([...args, '--bootstrap', running.bootstrap])
+    for (const command of ['queue list', 'job counts', 'job counts hooks'])
+      expect((await run(...command.split(' '))).stdout.replaceAll(/ +/g, ' ')).toContain(
+        'hooks hooks 0 1 0 1 0 2 0',
+      )
+    expect((await run('group', 'describe', 'hooks')).stderr).toContain(
+      '1 waiting, 0 running, 1 retrying, 0 completed, 2 dead',
+    )
+    expect((await run('dlq', 'list', 'hooks.dead')).stdout).toContain(`\n${dead.id} `)
+    expect((await run('job', 'get', 'hooks', waiting.id)).stdout).toContain(
+      `Job ${retrying.id} has the same key`,
+    )
+
+    await using browser = await launchBrowser()
+    const page = await browser.newPage()
+    await page.goto(`http://${running.status.nodes[0]?.http}/#/queues`)
+    await page
+      .getByRole('row', { name: 'hooks hooks 1 0 1 0 1 2' })
+      .getByRole('link')
+      .last()
+      .click()
+    await page.getByRole('link', { name: 'Dead 2' }).click()
+    await page.getByRole('row', { name: /other/ }).waitFor()
+    await page.getByLabel('Job ID or key').fill('bad')
+    await page.getByRole('button', { name: 'Filter by key' }).click()
+    await page.getByText('The filter covers').waitFor()
+    isFixed = true
+    await page.getByRole('button', { name: 'Retry job' }).click()
+    await page.getByRole('dialog').getByRole('button', { name: 'Retry job' }).click()
+    expect(await run('job', 'retry', 'hooks', retrying.id)).toMatchObject({ status: 0 })
+    await expect.poll(counts, { timeout: 60_000 }).toBe('0 0 0 0 3 1 0')
+    expect((await run('job', 'retry', 'hooks', dead.id)).stderr).toContain('is completed')
   },
 )
 

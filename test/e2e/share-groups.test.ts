@@ -14,7 +14,9 @@ test('the guide’s program and the CLI consume a queue, and its share group is 
   const printed: string[] = []
   vi.spyOn(console, 'log').mockImplementation((...values) => printed.push(format(...values)))
   const signals = process.listeners('SIGTERM')
-  const page = snippetsOf('docs/guides/queues.md').join('\n').replace('127.0.0.1:7092', bootstrap)
+  const page = snippetsOf('docs/guides/queue-workers.md')
+    .join('\n')
+    .replace('127.0.0.1:7092', bootstrap)
   const program = asFiles([page], async ([path = '']) => import(path) as Promise<unknown>)
   await vi.waitFor(() => {
     expect(printed).toEqual(['resized cat.png on attempt 2'])
@@ -26,7 +28,7 @@ test('the guide’s program and the CLI consume a queue, and its share group is 
   const share = ['consume', 'jobs', '--share', '--group', 'resize']
   expect(await cli(...share, '--max', '2')).toMatchObject({ status: 0, stdout: 'a\nb\n' })
   const { stdout: table } = await cli('group', 'describe', 'resize')
-  expect(table).toMatch(/LAG +IN FLIGHT +RETRYING +DEAD\njobs +0 +\d +\d +1 +0 +0 +0\n/)
+  expect(table).toMatch(/LAG +IN FLIGHT +RELEASED +REJECTED\njobs +0 +\d +\d +1 +0 +0 +0\n/)
   expect((await cli('why', 'group', 'resize')).stdout).toContain('because it left')
   expect(await cli('group', 'reset-offsets', 'resize', '--to', 'earliest')).toMatchObject({
     status: 0,

@@ -28,7 +28,7 @@ const searches = [
   ['same message processed twice', 'guides/queue-guarantees'],
   ['do I need to install Kafka', 'guides/installation'],
   ['use with Express', 'guides/client-configuration'],
-  ['see what is in the queue', 'guides/queue-operations'],
+  ['see what is in the queue', 'guides/job-status'],
   ['limit how many jobs run at once', 'guides/queue-limits'],
   ['min.insync.replicas', 'operations/high-availability'],
   ['reset consumer group offsets to earliest', 'guides/offsets'],

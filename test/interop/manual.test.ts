@@ -33,7 +33,7 @@ describe.runIf(process.env['INTEROP'] === 'all')('the manual', () => {
     const mailsTo = (name: string): number =>
       mailer.output().split(`to ${name}@example.com: Your tea is on its way.\n`).length - 1
     await expect.poll(() => [mailsTo('ann'), mailsTo('bob')], patiently).toEqual([1, 1])
-    const [failing = '', list = ''] = shellLinesOf(page, 'dlq list')
+    const [failing = '', list = ''] = shellLinesOf(page, 'job list')
     await project.run([failing])
     await expect
       .poll(async () => project.run([list]), patiently)

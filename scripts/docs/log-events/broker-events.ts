@@ -217,7 +217,7 @@ export const schedulesEvents: LogEvents = {
   ),
   'scheduled-records-dead': warn(
     'Scheduled records could not be delivered, and became dead-letter records.',
-    'Fix what `reason` names, then [retry them](../guides/dead-letter-format.md#undeliverable-scheduled-records).',
+    'Fix what `reason` names, then [retry them](../guides/dead-letter-queues.md#undeliverable-scheduled-records).',
   ),
   'scheduled-batch-unreadable': error(
     'A batch of `__scheduled` cannot be decoded. This replica skips its records.',

@@ -103,11 +103,15 @@ export const handlersEvents: LogEvents = {
   ),
   'job-result-not-stored': warn(
     'A job completed, but its result was too large or not JSON.',
-    'Return less, or raise `results.bytesMax`. See [Results and progress](../guides/job-results.md#options-and-limits).',
+    'Return less, or raise `results.bytesMax`. See [Results and progress](../guides/job-status.md#results-and-progress).',
   ),
   'retry-not-written': warn(
     'A job could not be written to the retry topic, and is retried after one minute.',
     'Fix what `reason` names, such as a missing ACL.',
+  ),
+  'queue-definition-differs': warn(
+    'A job queue runs with other limits or a newer definition than this process declares.',
+    'Finish the deployment, or compare the options with `sluice queue limits`.',
   ),
   'retry-topic-shared': warn(
     'The retry topic has jobs of another queue, which this worker leaves to that queue.',
@@ -123,7 +127,7 @@ export const handlersEvents: LogEvents = {
   ),
   'former-retries-kept': warn(
     'A new group may receive the retries of an earlier group with the same name.',
-    'Fix what `reason` names. To discard them, [purge the queue](../guides/queue-operations.md#purge-a-queue).',
+    'Fix what `reason` names. To discard them, [purge the queue](../guides/job-status.md#purge-a-queue).',
   ),
   'former-retries-discarded': info(
     'A new group discarded the retries of an earlier group with the same name.',

@@ -39,6 +39,8 @@ import { type LogLevel, type Telemetry } from '../../engine/ports/telemetry.ts'
 import { optionVariables } from '../config/client-variables.ts'
 import { callerTlsOf, type TlsOptions } from './client-tls.ts'
 import { streamsPorts } from './streams-ports.ts'
+import { type JobQueue } from '../../engine/client/queue/jobs/job-queue.ts'
+import { type JobQueueOptions } from '../../engine/client/queue/jobs/job-queue-types.ts'
 
 /** Receives the client's log entries. Compatible with pino and similar loggers. */
 export type Logger = Readonly<
@@ -148,6 +150,21 @@ export class Client {
   consumer(options: ConsumerOptions | GroupConsumerOptions = {}): Consumer | GroupConsumer {
     keepFreedMemory()
     return this.#client.consumer(options)
+  }
+
+  /**
+   * Opens a job queue with values of type `T` and results of type `R`, and creates it if necessary. Without options, it
+   * uses those that the queue has. Rejects with `INVALID_CONFIG` if the queue has other options of the same `version`.
+   *
+   * @example
+   * const mails = await client.jobs<Mail>('mails', { retry: { attempts: 8 } })
+   */
+  async jobs<T = unknown, R = unknown>(
+    name: string,
+    options: JobQueueOptions<T> = {},
+  ): Promise<JobQueue<T, R>> {
+    keepFreedMemory()
+    return this.#client.jobs(name, options)
   }
 
   /**

@@ -119,6 +119,17 @@ export {
   type UserAdmin,
 } from '../../engine/client/admin/security-admin.ts'
 export { type Producer } from '../../engine/client/producer/producer.ts'
+export { type AddedJob } from '../../engine/client/queue/jobs/added-job.ts'
+export { type JobQueue } from '../../engine/client/queue/jobs/job-queue.ts'
+export {
+  type AddJobOptions,
+  type JobDetails,
+  type JobQueueOptions,
+  type JobSchedule,
+  type JobWorker,
+  type RunningJob,
+  type WorkOptions,
+} from '../../engine/client/queue/jobs/job-queue-types.ts'
 export { withPriority } from '../../engine/client/queue/worker/priorities.ts'
 export { type Queue } from '../../engine/client/queue/worker/queue.ts'
 export {

@@ -29,8 +29,16 @@ import {
 } from '../format.ts'
 import { StuckNote, State } from './groups.tsx'
 import { QueueLimits } from './queue-limits.tsx'
-import { JobLinks, sharedColumns } from './queues.tsx'
+import { JobLinks } from './queues.tsx'
 import { Timeline } from './why.tsx'
+
+/** These count records in one partition, in KIP-932's terms. The queue's page counts jobs. */
+const deliveryColumns: readonly Column<GroupView['partitions'][number]>[] = [
+  { head: 'Lag', is: 'number', cell: ({ lag }) => count(lag) },
+  { head: 'In flight', is: 'number', cell: ({ shared }) => count(shared?.inFlight) },
+  { head: 'Released', is: 'number extra', cell: ({ shared }) => count(shared?.retrying) },
+  { head: 'Rejected', is: 'number', cell: ({ shared }) => count(shared?.dead) },
+]
 
 /** A partition is marked as stuck after this long without progress, which is longer than a usual commit interval. */
 const stuckMsMin = 12_000
@@ -81,7 +89,7 @@ export function Group({ name }: { readonly name: string }): VNode {
                   label="Records by partition"
                   rows={group.partitions}
                   empty="The group has not consumed any records yet."
-                  columns={[partitionColumn, ...sharedColumns]}
+                  columns={[partitionColumn, ...deliveryColumns]}
                 />
               )}
             </Section>

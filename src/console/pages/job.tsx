@@ -43,7 +43,7 @@ export function Job({ queue, id }: { readonly queue: QueueName; readonly id: str
   return (
     <>
       <PageHeader above="Queues" title={`Job ${id}`} details={details}>
-        {known !== undefined && <CancelJob queue={queue} job={known} />}
+        {known !== undefined && <JobActions queue={queue} job={known} />}
       </PageHeader>
       <Loaded result={result}>
         {(job) => (
@@ -63,22 +63,34 @@ export function Job({ queue, id }: { readonly queue: QueueName; readonly id: str
   )
 }
 
-/** Renders nothing for a job that has ended. */
-export function CancelJob({
+/** The buttons that apply in the job's state. */
+export function JobActions({
   queue,
-  job,
+  job: { id, state },
 }: {
   readonly queue: QueueName
   readonly job: JobView
 }): VNode | null {
-  if (job.state === 'completed' || job.state === 'dead' || job.state === 'cancelled') return null
+  if (state === 'completed' || state === 'cancelled') return null
+  const request = { name: queue.topic, input: { group: queue.group, id } }
   return (
-    <ChangeButton
-      isDangerous
-      title="Cancel job"
-      endpoint="POST /topics/{topic}/jobs/cancel"
-      request={() => ({ name: queue.topic, input: { group: queue.group, id: job.id } })}
-    />
+    <>
+      {state !== 'waiting' && state !== 'running' && (
+        <ChangeButton
+          title={state === 'scheduled' ? 'Run now' : 'Retry job'}
+          endpoint="POST /topics/{topic}/jobs/retry"
+          request={() => request}
+        />
+      )}
+      {state !== 'dead' && (
+        <ChangeButton
+          isDangerous
+          title="Cancel job"
+          endpoint="POST /topics/{topic}/jobs/cancel"
+          request={() => request}
+        />
+      )}
+    </>
   )
 }
 
@@ -93,6 +105,7 @@ function State({ job }: { readonly job: JobView }): VNode {
   return (
     <Facts
       rows={[
+        ['Blocked by', job.blockedBy ?? false],
         ['Attempts', count(job.attempts)],
         ['Sent', timeOf(job.timestampMs)],
         ['Next attempt', timeOf(job.nextAttemptAtMs)],

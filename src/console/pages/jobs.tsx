@@ -8,7 +8,7 @@ import { count, dateTime, fromNow } from '../format.ts'
 import { FieldPreview } from '../records/record-detail.tsx'
 import { link, route } from '../route.ts'
 import { useQuery } from '../use-query.ts'
-import { CancelJob, Job, type QueueName } from './job.tsx'
+import { Job, JobActions, type QueueName } from './job.tsx'
 import { QueueLimits } from './queue-limits.tsx'
 
 const states: readonly JobView['state'][] = [
@@ -24,7 +24,7 @@ const listedCountMax = 50
 
 export function Jobs(queue: QueueName): VNode {
   const { topic, group } = queue
-  const { job: id, state: chosen } = route.value.query
+  const { job: id, state: chosen, key } = route.value.query
   if (id !== undefined) return <Job key={id} queue={queue} id={id} />
   const state = states.find((each) => each === chosen) ?? 'waiting'
   const details = [
@@ -39,51 +39,77 @@ export function Jobs(queue: QueueName): VNode {
     <>
       <PageHeader above="Queues" title={topic} details={details} />
       <QueueLimits group={group} />
-      <nav class="tabs states" aria-label="Job states">
-        {states.map((each) => (
-          <a
-            href={link(['queues', topic, group], { state: each })}
-            aria-current={each === state ? 'page' : undefined}
-          >
-            {each.charAt(0).toUpperCase() + each.slice(1)}
-          </a>
-        ))}
-      </nav>
-      <FindJob {...queue} />
-      <JobTable queue={queue} state={state} />
+      <StateTabs queue={queue} state={state} jobKey={key} />
+      <FindJob queue={queue} state={state} jobKey={key} />
+      <JobTable queue={queue} state={state} jobKey={key} />
     </>
   )
 }
 
-function FindJob({ topic, group }: QueueName): VNode {
-  const id = useSignal('')
+interface Selection {
+  readonly queue: QueueName
+  readonly state: JobView['state']
+  readonly jobKey: string | undefined
+}
+
+function StateTabs({ queue: { topic, group }, state, jobKey }: Selection): VNode {
+  const counts = useQuery(
+    'GET /topics/{topic}/jobs/counts',
+    { name: topic, input: { group } },
+    3000,
+  ).value
+  return (
+    <nav class="tabs states" aria-label="Job states">
+      {states.map((each) => (
+        <a
+          href={link(['queues', topic, group], { state: each, key: jobKey })}
+          aria-current={each === state ? 'page' : undefined}
+        >
+          {each.charAt(0).toUpperCase() + each.slice(1)}
+          {counts && <span class="dim"> {count(counts[each])}</span>}
+        </a>
+      ))}
+    </nav>
+  )
+}
+
+function FindJob({ queue: { topic, group }, state, jobKey = '' }: Selection): VNode {
+  const text = useSignal(jobKey)
   const open = (event: Event): void => {
     event.preventDefault()
-    location.hash = link(['queues', topic, group], { job: id.value.trim() })
+    location.hash = link(['queues', topic, group], { job: text.value.trim() })
+  }
+  const filter = (): void => {
+    location.hash = link(['queues', topic, group], {
+      state,
+      key: text.value === '' ? undefined : text.value,
+    })
   }
   return (
     <form class="toolbar" onSubmit={open}>
       <input
         type="search"
         class="finder"
-        aria-label="Job ID"
-        placeholder="Job ID  ( / )"
-        value={id.value}
-        onInput={({ currentTarget }) => (id.value = currentTarget.value)}
+        aria-label="Job ID or key"
+        placeholder="Job ID or key  ( / )"
+        value={text.value}
+        onInput={({ currentTarget }) => (text.value = currentTarget.value)}
       />
       <button type="submit">Find job</button>
+      <button type="button" onClick={filter}>
+        Filter by key
+      </button>
     </form>
   )
 }
 
-function JobTable({
-  queue,
-  state,
-}: {
-  readonly queue: QueueName
-  readonly state: JobView['state']
-}): VNode {
-  const input = { group: queue.group, state, max: listedCountMax }
+function JobTable({ queue, state, jobKey }: Selection): VNode {
+  const input = {
+    group: queue.group,
+    state,
+    max: listedCountMax,
+    ...(jobKey !== undefined && { key: jobKey }),
+  }
   return (
     <Loaded result={useQuery('GET /topics/{topic}/jobs', { name: queue.topic, input }, 3000)}>
       {(jobs) => (
@@ -92,8 +118,13 @@ function JobTable({
             label="Jobs"
             rows={jobs}
             columns={columnsOf(queue, state)}
-            empty={`No ${state} jobs.`}
+            empty={`No ${state} jobs${jobKey === undefined ? '' : ' with this key'}.`}
           />
+          {jobKey !== undefined && (
+            <p class="dim">
+              The filter covers the first 1,000 {state} jobs of each priority level.
+            </p>
+          )}
           {jobs.length === listedCountMax && (
             <p class="dim">
               Only {listedCountMax} jobs are shown. For more: <code>sluice job list</code>
@@ -112,10 +143,10 @@ function columnsOf(queue: QueueName, state: JobView['state']): readonly Column<J
     {
       head: 'Job',
       is: 'whole',
-      // The topic ID at the start of an ID is the same in every row.
+      // The topic ID at the start of an ID only tells the priority levels apart.
       cell: ({ id }) => (
         <a class="name" title={id} href={link(['queues', queue.topic, queue.group], { job: id })}>
-          {id.replace(/^[^:]+:/, '…:')}
+          {id.replace(/^(.{3})[^:]+:/, '$1…:')}
         </a>
       ),
     },
@@ -157,6 +188,6 @@ function columnsOf(queue: QueueName, state: JobView['state']): readonly Column<J
         </>
       ),
     },
-    { head: '', is: 'buttons', cell: (job) => <CancelJob queue={queue} job={job} /> },
+    { head: '', is: 'buttons', cell: (job) => <JobActions queue={queue} job={job} /> },
   ]
 }

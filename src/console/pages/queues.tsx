@@ -12,24 +12,16 @@ import { EmptyText, UnresponsiveBrokers } from '../components/unresponsive-broke
 import { link, recordLink } from '../route.ts'
 import { FieldPreview } from '../records/record-detail.tsx'
 import { useQuery } from '../use-query.ts'
-import { count, counted, dateTime, duration, escapeControls, lagText, time } from '../format.ts'
+import { count, counted, dateTime, duration, escapeControls, time } from '../format.ts'
 
-/** The columns for a share group, or for one partition of it. */
-export const sharedColumns: readonly Column<{
-  readonly lag: number | null
-  readonly isLagKnown?: boolean
-  readonly shared: GroupRow['shared']
-}>[] = [
-  { head: 'In flight', is: 'number', cell: ({ shared }) => count(shared?.inFlight) },
-  {
-    head: 'Waiting',
-    is: 'number',
-    cell: ({ lag, isLagKnown = lag !== null, shared }) =>
-      lagText({ lag: Math.max(0, (lag ?? 0) - (shared?.inFlight ?? 0)), isLagKnown }),
-  },
-  { head: 'Retrying', is: 'number extra', cell: ({ shared }) => count(shared?.retrying) },
-  { head: 'Dead', is: 'number', cell: ({ shared }) => count(shared?.dead) },
-]
+/** The states that the page of all queues counts. Narrow screens omit those that are `extra`. */
+const countedStates = [
+  ['scheduled', 'Scheduled', 'number extra'],
+  ['waiting', 'Waiting', 'number'],
+  ['running', 'Running', 'number'],
+  ['retrying', 'Retrying', 'number extra'],
+  ['dead', 'Dead', 'number'],
+] as const
 
 /** Dead-letter topics have no marker in the metadata, so they are recognized by naming convention. */
 const deadLetterPattern = /(^|[._-])(dead|dlq|dlt)/i
@@ -84,8 +76,12 @@ function AllQueues(): VNode {
               }
               columns={[
                 { head: 'Topic', cell: ({ topic }) => named(topic) },
-                { head: 'Waiting', is: 'number', cell: ({ waitingCount }) => count(waitingCount) },
-                { head: 'Dead', is: 'number', cell: ({ deadCount }) => count(deadCount) },
+                {
+                  head: 'Scheduled',
+                  is: 'number',
+                  cell: ({ waitingCount }) => count(waitingCount),
+                },
+                { head: 'Undeliverable', is: 'number', cell: ({ deadCount }) => count(deadCount) },
               ]}
             />
           )}
@@ -110,9 +106,14 @@ function AllQueues(): VNode {
   )
 }
 
-/** Links to the jobs of a share group in each of its topics. A job in the retry topic is listed under its own topic. */
+/** Links to the jobs of a share group in each of its queues. */
 export function JobLinks({ group, topics }: Pick<GroupRow, 'group' | 'topics'>): VNode {
-  const own = topics.filter((name) => !topics.some((other) => name === `${other}.${group}.retry`))
+  const own = topics.filter(
+    (name) =>
+      !topics.some(
+        (other) => name === `${other}.${group}.retry` || name.startsWith(`${other}.priority.`),
+      ),
+  )
   return (
     <span class="readers">
       {own.map((name) => (
@@ -125,6 +126,14 @@ export function JobLinks({ group, topics }: Pick<GroupRow, 'group' | 'topics'>):
 }
 
 function ShareGroups(): VNode {
+  const queues = useQuery('GET /jobs/counts', {}, 5000).value ?? []
+  const countOf = (group: string, state: (typeof countedStates)[number][0]): VNode | string => {
+    const own = queues.filter((one) => one.group === group)
+    const failed = own.find(({ counts }) => counts === null)
+    if (own.length === 0 || failed !== undefined)
+      return <span title={failed?.problem ?? ''}>–</span>
+    return count(own.reduce((sum, { counts }) => sum + (counts?.[state] ?? 0), 0))
+  }
   return (
     <Loaded result={useQuery('GET /groups')}>
       {(groups) => (
@@ -157,12 +166,11 @@ function ShareGroups(): VNode {
               cell: ({ group, topics }) => <JobLinks group={group} topics={topics} />,
             },
             { head: 'Workers', is: 'number extra', cell: ({ memberCount }) => count(memberCount) },
-            ...sharedColumns,
-            {
-              head: 'Scheduled',
-              is: 'number',
-              cell: ({ scheduled }) => count(scheduled?.reduce((sum, one) => sum + one.count, 0)),
-            },
+            ...countedStates.map(([state, head, is]) => ({
+              head,
+              is,
+              cell: ({ group }: GroupRow) => countOf(group, state),
+            })),
           ]}
         />
       )}
@@ -277,13 +285,16 @@ function DeadLetters({
             {
               head: 'Value and reason',
               is: 'wide',
-              cell: ({ id, value, readableValue, reason }) => (
+              cell: ({ id, jobId, topic, group, value, readableValue, reason }) => (
                 <>
                   <span class="mono">
                     <FieldPreview field={readableValue?.json ?? value} />
                   </span>
                   <div class="dim small">
-                    {escapeControls(reason)} <RecordLink topic={name} id={id} />
+                    {escapeControls(reason)} <RecordLink topic={name} id={id} />{' '}
+                    {jobId !== undefined && group !== null && (
+                      <a href={link(['queues', topic, group], { job: jobId })}>View job</a>
+                    )}
                   </div>
                 </>
               ),

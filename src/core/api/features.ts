@@ -69,6 +69,12 @@ export const metadataVersionFeature = 'metadata.version'
  */
 export const jobOptionsLevel = 6
 
+/**
+ * Enables the definitions and the unique jobs of `client.jobs`. Older controllers would let one definition replace
+ * another, and older leaders of `__scheduled` would deliver duplicates.
+ */
+export const jobQueuesLevel = 9
+
 /** The error for something that needs a higher `metadata.version`. */
 export function levelRejection(level: number, what: string): Rejection {
   return reject(

@@ -40,6 +40,8 @@ export interface Deduplication {
   readonly windowMs?: number | undefined
   /** With `replace`: the record is due at most this long after the first of those that it replaces. */
   readonly debounceMsMax?: number | undefined
+  /** The ID applies to all priority levels of a job queue. With `unique`, it is taken until its job has finished. */
+  readonly scope?: 'queue' | 'unique' | undefined
 }
 
 /** The destination and due time of a scheduled record. */
@@ -58,6 +60,8 @@ const scheduleHeaderName = 'later'
 const deduplicationHeaderName = 'later-id'
 /** Likewise for a record with a deduplication window or a maximum wait. */
 const timedHeaderName = 'later-id-timed'
+/** Likewise for a record with a `scope`. */
+const jobHeaderName = 'later-id-job'
 
 /** Encodes the header that must come first in a scheduled record. */
 export function encodeScheduleHeader(spec: ScheduleSpec): RecordHeader {
@@ -65,12 +69,15 @@ export function encodeScheduleHeader(spec: ScheduleSpec): RecordHeader {
   const flags =
     (spec.kind === 'delay' ? 1 : 0) |
     (spec.keepsTimestamp ? 2 : 0) |
-    (deduplication?.ifPending === 'replace' ? 4 : 0)
+    (deduplication?.ifPending === 'replace' ? 4 : 0) |
+    (deduplication?.scope === 'unique' ? 8 : 0)
   const writer = new ByteWriter(64).uint8(flags).int64(spec.ms).text(spec.topic)
   writer.varint(spec.partition).varint(spec.metadataOffset)
   if (deduplication === undefined) return { name: scheduleHeaderName, value: writer.finish() }
   writer.text(deduplication.id)
   const durationMs = deduplication.windowMs ?? deduplication.debounceMsMax
+  if (deduplication.scope !== undefined)
+    return { name: jobHeaderName, value: writer.int64(durationMs ?? 0).finish() }
   if (durationMs === undefined) return { name: deduplicationHeaderName, value: writer.finish() }
   return { name: timedHeaderName, value: writer.int64(durationMs).finish() }
 }
@@ -81,16 +88,19 @@ export function encodeScheduleHeader(spec: ScheduleSpec): RecordHeader {
  */
 export function decodeScheduleHeader(header: RecordHeader | undefined): ScheduleSpec | undefined {
   if (header?.value === undefined) return undefined
-  const isTimed = header.name === timedHeaderName
+  const isJob = header.name === jobHeaderName
+  const isTimed = isJob || header.name === timedHeaderName
   const hasId = isTimed || header.name === deduplicationHeaderName
   if (!hasId && header.name !== scheduleHeaderName) return undefined
   const reader = new ByteReader(header.value)
   const flags = reader.uint8()
   const readDeduplication = (): Deduplication => {
-    const [id, durationMs] = [reader.text(), isTimed ? reader.int64() : undefined]
+    const [id, ms] = [reader.text(), isTimed ? reader.int64() : undefined]
+    const durationMs = isJob && ms === 0 ? undefined : ms
+    const scoped = isJob && ({ scope: (flags & 8) === 0 ? 'queue' : 'unique' } as const)
     return (flags & 4) === 0
-      ? { id, ifPending: 'keep', windowMs: durationMs }
-      : { id, ifPending: 'replace', debounceMsMax: durationMs }
+      ? { id, ifPending: 'keep', windowMs: durationMs, ...scoped }
+      : { id, ifPending: 'replace', debounceMsMax: durationMs, ...scoped }
   }
   return {
     kind: (flags & 1) === 0 ? 'at' : 'delay',
@@ -140,6 +150,8 @@ export function deduplicationProblem(deduplication: Deduplication): string | und
     return `ifPending must be 'keep' or 'replace', not ${String(given)}`
   if (windowMs !== undefined && ifPending === 'replace')
     return "deduplicationWindowMs keeps the first record, so it cannot be combined with ifPending: 'replace'"
+  if (deduplication.scope === 'unique' && windowMs === undefined)
+    return 'a unique job needs a deduplication window'
   if (debounceMsMax !== undefined && ifPending === 'keep')
     return "debounceMsMax needs ifPending: 'replace'"
   return (

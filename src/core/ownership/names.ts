@@ -23,10 +23,15 @@ export const retryTopicConfigs = {
   'max.message.bytes': '67108864',
 } as const
 
+/** The dead-letter topic of a job queue. */
+export function deadJobsTopic(queue: string): string {
+  return `${queue}.dead`
+}
+
 /** The priority level of the jobs in a queue's own topic. */
 export const normalPriority = 'normal'
 
-/** The topic that holds the jobs of one priority level of a queue. Users create it. */
+/** The topic that holds the jobs of one priority level of a queue. */
 export function priorityTopic(topic: string, level: string): string {
   return level === normalPriority ? topic : `${topic}.priority.${level}`
 }
@@ -40,6 +45,25 @@ export function isPriorityName(level: string): boolean {
 export function priorityParentOf(name: string): string | undefined {
   const [, topic, level = ''] = /^(.+)\.priority\.([^.]+)$/.exec(name) ?? []
   return isPriorityName(level) && level !== normalPriority ? topic : undefined
+}
+
+/** The own topic of the queue to which a priority level's topic belongs. */
+export function queueOf(topic: string): string {
+  return priorityParentOf(topic) ?? topic
+}
+
+/** The queues among the topics of a share group. Levels and retry topics belong to their queue. */
+export function queuesAmong(topics: readonly string[], group: string): readonly string[] {
+  const retryTopics = new Set(topics.map((topic) => defaultRetryTopic(topic, group)))
+  const own = topics.filter((topic) => !retryTopics.has(topic))
+  return [...new Set(own.map((topic) => (own.includes(queueOf(topic)) ? queueOf(topic) : topic)))]
+}
+
+/** The priority level of the jobs in this topic. */
+export function priorityOf(topic: string): string {
+  return priorityParentOf(topic) === undefined
+    ? normalPriority
+    : topic.slice(topic.lastIndexOf('.') + 1)
 }
 
 /** The topic that lists the retried and deleted records of a dead-letter topic. */

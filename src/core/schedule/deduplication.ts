@@ -9,25 +9,53 @@
 import { present } from '../../base/assert.ts'
 import { type Offset } from '../../base/id.ts'
 import { supportsJobLifecycle } from '../metadata/features.ts'
-import { type Entry } from './entry.ts'
+import { type Entry, scopeOf } from './entry.ts'
 import { windowEndOf } from './receipts.ts'
 import { deduplicationKey, type ClockStamp } from './records.ts'
 import { type Round, type StoredEntry } from './round.ts'
 import { timeFor } from './schedule-clock.ts'
+import { queueOf } from '../ownership/names.ts'
+import { type JobLocation } from './repeating.ts'
 
-/** Makes an incoming entry pending, or discards it as a duplicate of the entry that has its ID. */
-export function resolveIncoming(round: Round, stored: StoredEntry): void {
+/**
+ * If an incoming entry is a unique job whose ID belongs to a delivered one, returns where that is. Only its share
+ * coordinator knows whether it has finished.
+ */
+export function deliveredRivalOf(round: Round, { entry }: StoredEntry): JobLocation | undefined {
+  const { name, deduplication } = entry
+  if (name === undefined || deduplication?.queue?.isUnique !== true) return undefined
+  const holder = round.named(deduplicationKey(scopeOf(entry), name), name)?.entry
+  if (holder?.receipt?.outcome !== 'delivered' || holder.receipt.offset === undefined)
+    return undefined
+  const { topicId, topic, partition } = holder
+  if (!round.validator.image.topics.has(topicId)) return undefined
+  return { group: queueOf(topic), topicId, partition, offset: holder.receipt.offset }
+}
+
+/**
+ * Makes an incoming entry pending, or discards it as a duplicate of the entry that has its ID. `isRivalUnfinished` is
+ * about the result of `deliveredRivalOf`, at some time after the entry was sent.
+ */
+export function resolveIncoming(
+  round: Round,
+  stored: StoredEntry,
+  isRivalUnfinished = false,
+): void {
   const { id, entry } = stored
   const name = present(entry.name, 'the deduplication ID of an incoming entry')
   const { kind, ifPending } = present(entry.incoming, 'the options of an incoming entry')
-  const key = deduplicationKey(entry.topicId, name)
+  const key = deduplicationKey(scopeOf(entry), name)
   const holder = round.named(key, name)
   const isPending =
     holder !== undefined && holder.entry.kind !== 'receipt' && !round.isBeingDelivered(holder)
   // A record is compared by the time of its send, however long it has waited to be resolved.
   const sentAtMs = entry.deduplication?.sentAtMs ?? round.now.elapsedMs
   if (holder !== undefined && ifPending === 'keep') {
-    if (isPending || sentAtMs < windowEndOf(holder.entry)) {
+    const isTaken =
+      entry.deduplication?.queue?.isUnique === true
+        ? holder.entry.kind !== 'receipt' || isRivalUnfinished
+        : isPending || sentAtMs < windowEndOf(holder.entry)
+    if (isTaken) {
       round.remove(stored, { outcome: 'duplicate', originalId: holder.id })
       return
     }

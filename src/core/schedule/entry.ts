@@ -63,7 +63,7 @@ export interface Entry extends Target, Sender {
   readonly incoming?: Incoming | undefined
   /** Set if and only if the kind is `repeat`. */
   readonly repeat?: Repeat | undefined
-  /** Only with a deduplication ID, and only if the sender set a window or a maximum wait. */
+  /** Only with a deduplication ID, and only if the sender set a window, a maximum wait or a scope. */
   readonly deduplication?: DeduplicationTimes | undefined
   /** Set if and only if the kind is `receipt`. */
   readonly receipt?: Receipt | undefined
@@ -75,6 +75,8 @@ interface DeduplicationTimes {
   readonly sentAtMs: number
   readonly windowMs: number
   readonly debounceMsMax: number
+  /** Set if the ID applies to all priority levels of the job queue that has this topic. */
+  readonly queue?: { readonly topicId: TopicId; readonly isUnique: boolean }
 }
 
 export type Receipt =
@@ -122,6 +124,11 @@ export const deadOccurrencePrefix = 'its last occurrence is a dead-letter record
 
 /** Starts the reason of a schedule that must know whether its latest record is finished. Stored, so it must not change. */
 export const unknownOverlapPrefix = 'the state of its previous job is unknown: '
+
+/** The topic under which an entry's deduplication ID is stored. */
+export function scopeOf(entry: Entry): TopicId {
+  return entry.deduplication?.queue?.topicId ?? entry.topicId
+}
 
 /** Whether an entry is a schedule. */
 export function isSchedule({ lane }: EntryHeader): boolean {
@@ -185,7 +192,10 @@ export function decodeEntry(bytes: Uint8Array): Entry {
   const named = { ...entry, ...(name !== '' && { name }), ...readExtension(reader, entry.kind) }
   if (reader.remaining <= 4) return named
   const [sentAtMs, windowMs, debounceMsMax] = [reader.int64(), reader.varint(), reader.varint()]
-  return { ...named, deduplication: { sentAtMs, windowMs, debounceMsMax } }
+  const scoped = reader.remaining > 4 && {
+    queue: { topicId: topicId(uuidFromBytes(reader.bytes(16))), isUnique: reader.uint8() === 1 },
+  }
+  return { ...named, deduplication: { sentAtMs, windowMs, debounceMsMax, ...scoped } }
 }
 
 function writeExtension(
@@ -199,6 +209,8 @@ function writeExtension(
   if (deduplication === undefined) return
   writer.int64(deduplication.sentAtMs).varint(deduplication.windowMs)
   writer.varint(deduplication.debounceMsMax)
+  const { queue } = deduplication
+  if (queue !== undefined) writer.bytes(uuidToBytes(queue.topicId)).uint8(Number(queue.isUnique))
 }
 
 function writeReceipt(writer: ByteWriter, receipt: Receipt): void {

@@ -27,6 +27,8 @@ const retentionMs = 300_000
 const expiryStepMs = 10_000
 /** How long the ID of a delayed job lasts by default. */
 const defaultRetentionMs = 86_400_000
+/** Lists show the ID of a dead job for the week that its status lasts, and its retries may have taken another. */
+const jobQueueRetentionMs = 14 * 86_400_000
 /** The part of `scheduled.pending.max.records` above which only requested receipts are written. */
 const defaultShare = 0.1
 const replacementStepsMax = 16
@@ -42,16 +44,18 @@ export function topicRetentionMsOf(
 ): number {
   const { image } = validator
   const ms = validator.config(entry.topic)[receiptKey]
-  // Such a job has no other ID.
-  if (ms <= 0 && hasJobIdPlaceholder(entry.headers) && supportsJobLifecycle(image))
-    return defaultRetentionMs
+  const hasRoom = receiptCount + 1 <= defaultShare * validator.pendingCountMax()
+  // Such a job has no other ID. A receipt has no headers, but keeps the scope.
+  const isOfJobQueue =
+    hasJobIdPlaceholder(entry.headers) || entry.deduplication?.queue !== undefined
+  if (ms <= 0 && isOfJobQueue && supportsJobLifecycle(image))
+    return hasRoom && entry.kind !== 'incoming' ? jobQueueRetentionMs : retentionMs
   if (ms === 0 || (ms < 0 && !image.topicIds.has(shareStateTopic))) return 0
   // A node's default may be set before all nodes can read receipts.
   if (requireLevel(image, jobOptionsLevel, receiptKey) !== undefined) return 0
   if (ms > 0) return ms
   const isJob =
     occurrenceIn(entry) === undefined && !entry.headers.some(({ name }) => name === retryHeaderName)
-  const hasRoom = receiptCount + 1 <= defaultShare * validator.pendingCountMax()
   return isJob && hasRoom ? defaultRetentionMs : 0
 }
 

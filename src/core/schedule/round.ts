@@ -25,6 +25,7 @@ import {
   type Entry,
   type Receipt,
   type Sender,
+  scopeOf,
 } from './entry.ts'
 import { type EntryValidator } from './entry-validator.ts'
 import { occurrenceIn } from './occurrence-headers.ts'
@@ -386,9 +387,9 @@ export class Round {
   }
 
   /** Releases the entry's deduplication ID, unless a later entry has taken it. */
-  #release({ id, entry: { topicId, name } }: StoredEntry): void {
-    if (name === undefined) return
-    const key = deduplicationKey(topicId, name)
+  #release({ id, entry }: StoredEntry): void {
+    if (entry.name === undefined) return
+    const key = deduplicationKey(scopeOf(entry), entry.name)
     if (this.#idOf(key) === id) this.assign(key, undefined)
   }
 

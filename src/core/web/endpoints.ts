@@ -326,6 +326,20 @@ export const endpoints = {
     jobViews.jobSelector,
     jobViews.jobView,
   ),
+  'GET /topics/{topic}/jobs/counts': plainEndpoint(
+    'The number of jobs in each state',
+    jobViews.queueSelector,
+    jobViews.jobCountsView,
+  ),
+  'GET /jobs/counts': plainEndpoint(
+    'The job counts of all queues',
+    emptyObject,
+    list(jobViews.queueCountsView),
+  ),
+  'POST /topics/{topic}/jobs/retry': changeEndpoint(
+    'Runs a scheduled, retrying or dead job now',
+    jobViews.jobSelector,
+  ),
   'POST /topics/{topic}/jobs/cancel': changeEndpoint('Cancels a job', jobViews.jobSelector),
 
   'GET /schedules': plainEndpoint(

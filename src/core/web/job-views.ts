@@ -24,11 +24,17 @@ const jobState = enumOf([
 ])
 const group = described('The share group. Each group has its own state for every job.', text)
 
-export const jobSelector = object({ group, id: described('The ID that send returned.', text) })
+export const jobSelector = object({
+  group,
+  id: described('The ID that add or send returned.', text),
+})
 
 export const jobsQuery = object(
   { group, state: jobState },
-  { max: described('Maximum number of jobs. Default: 100.', between(1, 1000)) },
+  {
+    max: described('Maximum number of jobs. Default: 100.', between(1, 1000)),
+    key: described('Only jobs with this key, among the first 1000 of each priority level.', text),
+  },
 )
 
 export const jobView = object(
@@ -50,9 +56,29 @@ export const jobView = object(
     value: jsonBytes,
     valueBytes: described('Null once the record is gone.', nullable(integer)),
   },
-  readableFields,
+  { ...readableFields, blockedBy: described('Why a job is waiting. A listing omits it.', text) },
 )
 export type JobView = Json<typeof jobView>
+
+export const queueSelector = object({ group })
+
+export const jobCountsView = object({
+  scheduled: integer,
+  waiting: integer,
+  running: integer,
+  retrying: integer,
+  completed: integer,
+  dead: integer,
+  cancelled: integer,
+})
+
+export const queueCountsView = object({
+  topic: text,
+  group,
+  counts: described('The jobs of all priority levels, by state.', nullable(jobCountsView)),
+  problem: described('Why the jobs could not be counted.', nullable(text)),
+})
+export type QueueCountsView = Json<typeof queueCountsView>
 
 const limits = {
   concurrency: described(

@@ -6,6 +6,7 @@ import { type Entropy } from '../../engine/ports/entropy.ts'
 export function systemEntropy(): Entropy {
   return {
     random: () => Math.random(),
-    uuid: () => randomBytes(16).toString('base64url'),
+    // As in Kafka, none starts with a dash. A job ID starts with a topic ID, and a command would take it for an option.
+    uuid: () => randomBytes(16).toString('base64url').replace(/^-/, '_'),
   }
 }

@@ -3,9 +3,7 @@
  */
 import { FairShare } from '../../base/fair-share.ts'
 import { type Offset } from '../../base/id.ts'
-import { type Outcome } from '../../core/api/error-code.ts'
 import { type Hello } from '../../core/api/hello.ts'
-import { type JobLocation } from '../../core/schedule/repeating.ts'
 import { dynamicSetting, type NodeConfigContext } from '../../core/config/effective-config.ts'
 import { type Authorizer } from '../../core/access/authorizer.ts'
 import { type Endpoint } from '../../core/api/endpoint.ts'
@@ -64,6 +62,7 @@ import { DivergedReplicas } from './replication/diverged-replicas.ts'
 import { type DiskSample } from '../../core/api/demotion.ts'
 import { type ProbedDirectory } from './health/disk-prober.ts'
 import { type ClientUsage } from '../../core/access/client-usage.ts'
+import { type JobLookups } from '../schedule/schedule-deps.ts'
 
 export interface BrokerOptions {
   readonly ports: Ports
@@ -177,11 +176,7 @@ const wheelSlotMs = 10
 /** Constructs the components without starting them. */
 export function createBrokerDeps(
   options: BrokerOptions,
-  isJobFinished: (
-    deps: BrokerDeps,
-    job: JobLocation,
-    deadlineAtMs: number,
-  ) => Promise<Outcome<boolean>>,
+  jobLookupsOf: (deps: () => BrokerDeps) => JobLookups,
 ): BrokerDeps {
   const { ports, identity, quorum } = options
   const base = createBaseDeps(options)
@@ -224,8 +219,10 @@ export function createBrokerDeps(
     controllerChanged,
     readMetadataLog: async (from) => quorum.committed.read(from),
   }
-  const schedules = createSchedules(deps, options.authorizer, async (job, deadlineAtMs) =>
-    isJobFinished(all, job, deadlineAtMs),
+  const schedules = createSchedules(
+    deps,
+    options.authorizer,
+    jobLookupsOf(() => all),
   )
   const all: BrokerDeps = { ...deps, schedules }
   base.writePolicies.add(featureWritePolicies({ schedules, schemas }))

@@ -41,7 +41,7 @@ import { shareStorage } from './share/share-storage.ts'
 import { groupConfig } from '../../core/config/settings/group-settings.ts'
 import { createTables } from './table-wiring.ts'
 import { createMirrors, createTierTasks } from './wiring.ts'
-import { isJobFinished } from './share/job-finished.ts'
+import { jobLookupsOf } from './share/job-finished.ts'
 import { PeerMetadata } from './health/peer-metadata.ts'
 import { HealthReporter } from './health/health-reporter.ts'
 import { ErasureManager } from './erasure-manager.ts'
@@ -65,7 +65,7 @@ export class Broker {
   constructor(options: BrokerOptions) {
     this.#options = options
     const { ports, settings } = options
-    const deps = createBrokerDeps(options, isJobFinished)
+    const deps = createBrokerDeps(options, jobLookupsOf)
     const { wheel, background, metadata, time } = deps
     const groups = new GroupCoordinator({
       ports,

@@ -17,7 +17,7 @@ import { TransportFault } from '../ports/fault.ts'
 import { type Ports } from '../ports/ports.ts'
 import { type MetadataPublisher } from '../quorum/metadata-publisher.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
-import { type ScheduleDeps } from '../schedule/schedule-deps.ts'
+import { type ScheduleDeps, type JobLookups } from '../schedule/schedule-deps.ts'
 import { ScheduledRecordManager } from '../schedule/scheduled-record-manager.ts'
 import { decompressedLog } from '../schemas/decompressed-log.ts'
 import { SchemaRegistry } from '../schemas/schema-registry.ts'
@@ -129,7 +129,7 @@ interface SchedulingDeps
 export function createSchedules(
   deps: SchedulingDeps,
   authorizer: Authorizer | undefined,
-  isJobFinished: ScheduleDeps['isJobFinished'],
+  jobLookups: JobLookups,
 ): ScheduledRecordManager {
   const { ports, background, nodeConfig, metadata, identity } = deps
   const schedules = new ScheduledRecordManager({
@@ -141,7 +141,7 @@ export function createSchedules(
     newProducerId: async (signal) =>
       deps.producerIds.take({ deadlineAtMs: ports.clock.nowMs() + timeoutMs, signal }),
     leaderCalls: deps.leaderCalls,
-    isJobFinished,
+    ...jobLookups,
     mayBeUnfinished: deps.jobRetention.mayBeUnfinished,
     shareGroupsOf: async (topicId) => deps.jobRetention.backlogs.groupsOf(topicId),
     listVersions: async (subject, deadlineAtMs) =>

@@ -26,6 +26,11 @@ import { checkQueue, type QueueOptions } from './queue/worker/queue-options.ts'
 import { Queue } from './queue/worker/queue.ts'
 import { type CallOptions, type ProducerOptions } from './records.ts'
 import { handleOf, topic, type TopicHandle, type TopicSerdes } from './topic-handle.ts'
+import { deadlineOf } from './cluster/deadline.ts'
+import { JobQueue } from './queue/jobs/job-queue.ts'
+import { type JobQueueOptions } from './queue/jobs/job-queue-types.ts'
+import { QueueDeclarer } from './queue/jobs/queue-declarer.ts'
+import { checkQueueName, definitionOf } from './queue/jobs/queue-definition.ts'
 
 /** Connection options of a client. */
 export interface ClientOptions {
@@ -65,6 +70,8 @@ export class ClusterClient {
   readonly admin: Admin
   readonly #cluster: ClusterView
   readonly #open = new Set<Closeable>()
+  readonly #requestTimeoutMs: number
+  #jobProducer: Producer | undefined
   #isClosing = false
 
   /** Throws `INVALID_ARGUMENT` if the bootstrap list is invalid. Connects on the first call. */
@@ -80,6 +87,7 @@ export class ClusterClient {
       connectTimeoutMs: full.connectTimeoutMs,
       refusedTimeoutMs: full.refusedTimeoutMs,
     })
+    this.#requestTimeoutMs = full.requestTimeoutMs
     this.admin = new Admin(this.#cluster, full.requestTimeoutMs)
   }
 
@@ -142,6 +150,22 @@ export class ClusterClient {
     // The queue closes this producer itself, because handlers that finish while the client closes may still need it.
     const newProducer = (): Producer => new Producer(this.#cluster, producerDefaults)
     return this.#track(new Queue(this.#cluster, full, newProducer))
+  }
+
+  /** Opens a job queue, and creates or checks its topics and limits. */
+  async jobs<T = unknown, R = unknown>(
+    name: string,
+    options: JobQueueOptions<T> = {},
+  ): Promise<JobQueue<T, R>> {
+    const [cluster, admin] = [this.connection(), this.admin]
+    checkQueueName(name)
+    const definition = definitionOf(options, cluster.ignored)
+    const deadline = deadlineOf(cluster.ports.clock, options, this.#requestTimeoutMs)
+    const declaration = { name, definition, partitions: options.partitions, deadline }
+    const declared = await new QueueDeclarer(cluster, admin, declaration).declare()
+    // A job must not wait for a batch to fill. The jobs of one turn of the event loop still share one.
+    const producer = (): Producer => (this.#jobProducer ??= this.producer({ lingerMs: 0 }))
+    return new JobQueue({ admin, producer, queue: this.queue.bind(this) }, declared, options)
   }
 
   /** The shared cluster view, on which Streams applications also run. */

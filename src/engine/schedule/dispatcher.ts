@@ -12,7 +12,7 @@
 import { assert } from '../../base/assert.ts'
 import { offset, type Epoch } from '../../base/id.ts'
 import { reject, type Outcome, type Rejection } from '../../core/api/error-code.ts'
-import { resolveIncoming, ResolvedTime } from '../../core/schedule/deduplication.ts'
+import { ResolvedTime } from '../../core/schedule/deduplication.ts'
 import { hasShare } from '../../base/fair-share.ts'
 import { expireReceipt } from '../../core/schedule/receipt-expiry.ts'
 import { scheduleCodec, type DeliveryBatch, type ClockStamp } from '../../core/schedule/records.ts'
@@ -36,6 +36,7 @@ import { OverlapChecks } from './overlap-checks.ts'
 import { type ScheduleIndex } from './schedule-index.ts'
 import { newEntryValidator, type ScheduleLog, type ScheduleDeps } from './schedule-deps.ts'
 import { SchemaIds } from './schema-ids.ts'
+import { UniqueChecks } from './unique-checks.ts'
 
 export interface DispatcherOptions {
   readonly deps: ScheduleDeps
@@ -102,6 +103,7 @@ export class Dispatcher {
   readonly #entryLimits = new Map<string, number>()
   readonly #resolvedTime = new ResolvedTime()
   readonly #overlapChecks: OverlapChecks
+  readonly #uniqueChecks: UniqueChecks
   #changes: QueuedChange[] = []
   /** The change requests in the current round, with the functions that send their results. */
   #decided = new Map<QueuedChange, () => void>()
@@ -117,6 +119,7 @@ export class Dispatcher {
     this.index = options.index
     this.schemaIds = new SchemaIds(options.deps)
     this.#overlapChecks = new OverlapChecks(options.deps)
+    this.#uniqueChecks = new UniqueChecks(options.deps, options.wake, this.#abort.signal)
     this.#options = options
     this.#inherited = new Set(options.index.schedule.deliveries.values())
   }
@@ -195,7 +198,8 @@ export class Dispatcher {
     const stamp = this.#options.stamp()
     const isStamped = this.#isStampDue(stamp) || this.#decided.size > 0
     if (isStamped) round.records.push({ type: 'stamp', stamp })
-    if (round.isEmpty()) return Math.max(hasProducer ? 0 : retryDelayMs, round.nextDueInMs())
+    const canProceed = hasProducer && !this.#uniqueChecks.isWaiting
+    if (round.isEmpty()) return Math.max(canProceed ? 0 : retryDelayMs, round.nextDueInMs())
     assert(this.index.position().end === replayedEnd, 'the index changed during a round')
     if (!this.#append(round)) return retryDelayMs
     if (isStamped) this.#stamp = stamp
@@ -246,13 +250,18 @@ export class Dispatcher {
 
   async #resolveIncoming(round: Round): Promise<void> {
     const lane = this.index.schedule.sharedLane('incoming')
-    const rows = lane === undefined ? [] : await this.index.dueRows(lane, 0, incomingMax.count)
+    const rows =
+      lane === undefined || this.#uniqueChecks.isWaiting
+        ? []
+        : await this.index.dueRows(lane, 0, incomingMax.count)
+    const incoming: StoredEntry[] = []
     let bytes = 0
     for (const { id, entryBytes } of rows) {
       if (round.isFull() || bytes >= incomingMax.bytes) break
       bytes += entryBytes
-      resolveIncoming(round, await this.index.laneEntry(id))
+      incoming.push(await this.index.laneEntry(id))
     }
+    this.#uniqueChecks.resolve(round, incoming)
     this.#resolvedTime.advance(
       round.now,
       this.#options.log.highWatermark(),

@@ -28,6 +28,11 @@ export interface ScheduleDeps {
   readonly mayBeUnfinished: MayBeUnfinished
   /** Queries the share coordinators for the groups that read a topic. */
   readonly shareGroupsOf: (topicId: TopicId) => Promise<readonly string[]>
+  /** Like `isJobFinished`, for jobs of one topic and group. A group that does not exist has finished none. */
+  readonly areJobsUnfinished: (
+    jobs: readonly JobLocation[],
+    deadlineAtMs: number,
+  ) => Promise<Outcome<readonly boolean[]>>
   /** Queries the schema registry for the versions of a subject that are not deleted. */
   readonly listVersions: (
     subject: string,
@@ -52,3 +57,5 @@ export function newEntryValidator(
 ): EntryValidator {
   return new EntryValidator({ image: metadata.current(), nodeConfig, authorizer, schemaIds })
 }
+
+export type JobLookups = Pick<ScheduleDeps, 'isJobFinished' | 'areJobsUnfinished'>

@@ -4,7 +4,7 @@
  */
 import { createRequire } from 'node:module'
 import { setTimeout as pause } from 'node:timers/promises'
-import { Client, serde } from '../../../src/app/sdk/index.ts'
+import { Client } from '../../../src/app/sdk/index.ts'
 import { Histogram } from './histogram.ts'
 import { Window } from './window.ts'
 
@@ -30,13 +30,14 @@ export interface JobResult {
 }
 
 interface Job {
+  readonly key: string
   readonly dueAtMs: number
   readonly text: string
 }
 
 /** A queue under test. Both are used with their defaults, except that BullMQ deletes finished jobs. */
 interface JobQueue {
-  readonly send: (key: string, job: Job) => Promise<unknown>
+  readonly send: (job: Job) => Promise<unknown>
   readonly startWorker: (handle: (job: Job) => void) => void
 }
 
@@ -70,7 +71,7 @@ async function openQueue({ server, name }: JobSpec): Promise<JobQueue> {
     const connection = { host: '127.0.0.1', port: server.port }
     const queue = new Queue(name, { connection })
     return {
-      send: async (key, job) => queue.add(key, job, { removeOnComplete: true }),
+      send: async (job) => queue.add('job', job, { removeOnComplete: true }),
       startWorker: (handle) => {
         const run = async ({ data }: { readonly data: Job }): Promise<void> => {
           handle(data)
@@ -81,18 +82,19 @@ async function openQueue({ server, name }: JobSpec): Promise<JobQueue> {
     }
   }
   const { bootstrap } = server
-  const client = new Client({ bootstrap })
-  const topic = client.topic(name, { key: serde.string, value: serde.json<Job>() })
-  await client.admin.createTopic(name, { partitions: 6, config: { flush: 'ack' } })
-  if (server.isOrdered) await client.admin.queues.setLimits(name, { keyConcurrency: 1 })
-  const producer = client.producer()
+  const options = { version: 1, ...(server.isOrdered && { orderBy: ({ key }: Job) => key }) }
+  const open = async () => new Client({ bootstrap }).jobs<Job>(name, options)
+  const queue = await open()
   return {
-    send: async (key, value) => producer.send(topic, { key, value }),
+    send: async (job) => queue.add(job),
     startWorker: (handle) => {
-      const run = ({ value }: { readonly value: Job }): void => {
+      const run = async ({ value }: { readonly value: Job }): Promise<void> => {
         handle(value)
+        return Promise.resolve()
       }
-      new Client({ bootstrap }).queue(topic, { group: name }).run(run, { concurrency }).catch(fail)
+      open()
+        .then(async (own) => own.work(run, { concurrency }).done)
+        .catch(fail)
     },
   }
 }
@@ -148,7 +150,7 @@ class Load {
   /** The keys are random, so that jobs of one key do meet. */
   async #send(dueAtMs = performance.now()): Promise<void> {
     this.#sentCount += 1
-    await this.#queue.send(`key-${Math.floor(Math.random() * keyCount)}`, { dueAtMs, text })
+    await this.#queue.send({ key: `key-${Math.floor(Math.random() * keyCount)}`, dueAtMs, text })
   }
 
   /** All senders share one wait, so that a slow worker costs no polling. */

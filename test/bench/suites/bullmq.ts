@@ -72,6 +72,8 @@ export function bullmq(roundCount: number, names: readonly string[]): Suite {
           const result = await runJobs({
             ...present(targets[side], side),
             ...timing,
+            // At 500 jobs/s, V8 needs this long to optimize the code of either side.
+            ...(work === 'paced' && !isQuick && { warmUpSeconds: 10 }),
             work,
             name: `jobs-${index}-${round.size}`,
           })
@@ -108,7 +110,7 @@ function rowsOf(rounds: readonly Round[]): readonly Row[] {
     })
     return [
       row(
-        { name: `Jobs sent and run, ${versus}`, unit: 'jobs/s', goal: 3 },
+        { name: `Jobs sent and run, ${versus}`, unit: 'jobs/s', goal: side === 'defaults' ? 3 : 5 },
         'jobsPerSecond',
         'flow',
         sides,

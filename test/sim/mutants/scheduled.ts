@@ -199,7 +199,7 @@ export const scheduledMutants: readonly Mutant[] = [
     ...defaults,
     name: 'a schedule takes a running job for finished',
     file: 'src/engine/broker/share/job-finished.ts',
-    find: ` && state !== 'running'`,
+    find: ` || state === 'running'`,
     replacement: '',
   },
   {

@@ -10,22 +10,69 @@ import { SluiceError } from '../../../engine/client/errors.ts'
 import { jobJson } from '../../operations/job-json.ts'
 import { withReadableFields } from '../../operations/readable-previews.ts'
 import { type ClusterAccess } from '../cluster-access.ts'
-import { requirePermission } from '../status/visible-status.ts'
+import { requirePermission, VisibleStatus } from '../status/visible-status.ts'
 import { unwrap } from '../visible-topics.ts'
 import { type Handlers, type PlannedChange, withoutResult } from './handlers.ts'
+import { blockerOf } from '../../operations/job-blocker.ts'
+import { countQueues } from '../../operations/queue-counts.ts'
+
+/** One unavailable queue must not keep the page of all queues waiting. */
+const countTimeoutMs = 5000
 
 export const jobHandlers = {
-  'GET /topics/{topic}/jobs': async ({ access, name: topic, input: { group, state, max } }) => {
+  'GET /jobs/counts': async ({ access }) => {
+    const status = await VisibleStatus.of(access)
+    const groups = status.groups
+      .map((group) => status.groupRow(group))
+      .filter(({ shared }) => shared !== null)
+    return countQueues(access.client(), groups, {
+      signal: AbortSignal.timeout(countTimeoutMs),
+    })
+  },
+
+  'GET /topics/{topic}/jobs/counts': async ({ access, name: topic, input: { group } }) => {
+    await requireQueue(access, topic, group)
+    return access.client().admin.queues.countJobs(topic, { group })
+  },
+
+  'GET /topics/{topic}/jobs': async ({
+    access,
+    name: topic,
+    input: { group, state, max, key },
+  }) => {
     await requireQueue(access, topic, group)
     return viewsOf(
       access,
-      await access.client().admin.queues.listJobs(topic, { group, state, countMax: max }),
+      await access.client().admin.queues.listJobs(topic, { group, state, countMax: max, key }),
     )
   },
 
   'GET /topics/{topic}/jobs/status': async ({ access, name: topic, input }) => {
-    const [view] = await viewsOf(access, [await jobOf(access, topic, input)])
-    return present(view, 'the view of a job')
+    const job = await jobOf(access, topic, input)
+    const [view] = await viewsOf(access, [job])
+    const blockedBy = await blockerOf(access.client().admin, { topic, group: input.group }, job)
+    return { ...present(view, 'the view of a job'), ...(blockedBy !== undefined && { blockedBy }) }
+  },
+
+  'POST /topics/{topic}/jobs/retry': async ({ access, name: topic, input }) => {
+    const { group, id } = input
+    await requirePermission(access, 'read', 'group', [group])
+    const { state, topic: level } = await jobOf(access, topic, input)
+    const notRetried = (current = 'gone'): SluiceError =>
+      new SluiceError('INVALID_ARGUMENT', `Job ${id} cannot be retried: it is ${current}.`)
+    if (state !== 'scheduled' && state !== 'retrying' && state !== 'dead') throw notRetried(state)
+    if (state === 'dead') await requirePermission(access, 'write', 'topic', [level])
+    return {
+      summary:
+        state === 'dead'
+          ? `Adds the dead job ${id} to ${level} again, with the same ID. Every group that reads that topic receives it.`
+          : `Ends the wait of job ${id}, which is ${state}.`,
+      command: commandLine('job retry', [topic, id], { group }),
+      run: withoutResult(async () => {
+        const done = await access.client().admin.queues.retryJob(topic, id, { group })
+        if (!done.isRetried) throw notRetried(done.state)
+      }),
+    }
   },
 
   'POST /topics/{topic}/jobs/cancel': async ({ access, name: topic, input }) => {

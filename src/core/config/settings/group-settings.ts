@@ -17,6 +17,7 @@ import { queueLimitSettings, queueProtectionSettings } from './queue-limits.ts'
 import { shareSettings } from './share-settings.ts'
 import { ignoredDoc, isSettingKey } from './topic-settings.ts'
 import { parseStoredValue, printSettingValue, type SettingValue } from '../value.ts'
+import { queueDefinitionSettings } from './queue-definition.ts'
 
 const heartbeatLimits = { min: 100, max: 2_147_483_647 }
 /** The minimum is two heartbeats at the default interval. */
@@ -121,6 +122,7 @@ const declared = {
   ...laterKafkaSettings,
   ...queueLimitSettings,
   ...queueProtectionSettings,
+  ...queueDefinitionSettings,
 }
 
 export const groupSettings: Readonly<Record<string, Setting>> = declared

@@ -16,6 +16,8 @@ import {
 import { type MetadataImage } from '../../metadata/image/image.ts'
 import { type ConfigRecord } from '../../metadata/records/config.ts'
 import { type ClusterView, Draft } from '../decision.ts'
+import { definitionVersionOf, queueDefinitionKey } from '../../config/settings/queue-definition.ts'
+import { jobQueuesLevel } from '../../api/features.ts'
 
 /** Rejects an empty group ID, and any group config while `metadata.version` allows older nodes. */
 export function rejectGroup(image: MetadataImage, name: string): Rejection | undefined {
@@ -37,11 +39,28 @@ export function rejectGroupChanges(
         ? requireLevel(view.image, jobLifecycleLevel, key)
         : undefined)
     if (unsupported !== undefined) return unsupported
+    const conflict =
+      key === queueDefinitionKey ? rejectDefinition(view.image, groupId, value) : undefined
+    if (conflict !== undefined) return conflict
     if (key !== 'errors.deadletterqueue.topic.name' || value === '') continue
     const why = validateDeadLetterTopic(view.image, value)
     if (why !== undefined) return reject('INVALID_CONFIG', `${why} Create it first.`)
   }
   return rejectHeartbeatInterval(view, groupId, changes)
+}
+
+function rejectDefinition(
+  image: MetadataImage,
+  groupId: string,
+  value: string,
+): Rejection | undefined {
+  const stored = definitionVersionOf(
+    image.configs.get(groupResource(groupId))?.[queueDefinitionKey] ?? '',
+  )
+  if (stored === undefined || (definitionVersionOf(value) ?? Infinity) > stored)
+    return requireLevel(image, jobQueuesLevel, 'Declaring a job queue')
+  const message = `Queue ${groupId} has a definition of version ${stored}. Use a higher version, or unset ${queueDefinitionKey} first.`
+  return reject('POLICY_VIOLATION', message)
 }
 
 /** Rejects changes after which the coordinator would have to shorten a heartbeat interval that the group sets. */

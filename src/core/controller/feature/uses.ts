@@ -31,6 +31,8 @@ import { usesObjectStore } from '../config/tiered-storage.ts'
 import { partitionsWhere } from '../replication/partitions.ts'
 import { usesSchemas } from '../topics/schema-rules.ts'
 import { usesProtection } from '../config/protection.ts'
+import { queueDefinitionKey } from '../../config/settings/queue-definition.ts'
+import { jobQueuesLevel } from '../../api/features.ts'
 
 interface FeatureUse {
   /** The lowest level that supports the feature. */
@@ -152,6 +154,11 @@ const uses: readonly FeatureUse[] = [
     isUsedIn: usesTables,
     message:
       'Older nodes cannot read the Iceberg tables of this level. Unset sluice.iceberg.mode on all topics first, and rebuild the tables afterwards.',
+  },
+  {
+    level: jobQueuesLevel,
+    isUsedIn: ({ configs }) => [...configs.values()].some((values) => queueDefinitionKey in values),
+    message: `Older nodes do not support ${queueDefinitionKey}. Unset it on all groups first.`,
   },
   {
     level: protectionLevel,

@@ -12,6 +12,7 @@ import {
   epochMsMin,
   shownNumber,
   type Due,
+  type Deduplication,
 } from '../../../core/api/scheduled.ts'
 import { utf8 } from '../../../base/bytes.ts'
 import { type TopicQueues } from '../../../core/client/accumulator.ts'
@@ -26,6 +27,13 @@ import { type FullProducerOptions, type ProducerRecord } from '../records.ts'
 import { type ProducerTopic, type ProducerTopics } from './producer-topics.ts'
 import { type SendOutcomes } from './send-outcomes.ts'
 import { withJobId } from './send-result.ts'
+import { queueOf } from '../../../core/ownership/names.ts'
+
+/** The field of a record in which `client.jobs` passes the scope of its ID. It is no part of the public API. */
+export const jobScope = Symbol('job scope')
+export type JobRecord<K, V> = ProducerRecord<K, V> & {
+  readonly [jobScope]?: Deduplication['scope']
+}
 
 /** A record and the queue to which it is appended. */
 export interface RoutedRecord {
@@ -39,12 +47,12 @@ export interface RoutedRecord {
 const failureMs = 1000
 
 /** The due time of a record that has `deliverAtMs`, `delayMs` or a `deduplicationId`. Throws `INVALID_ARGUMENT`. */
-export function dueOf(record: ProducerRecord<unknown, unknown>): Due {
+export function dueOf(record: JobRecord<unknown, unknown>): Due {
   const { deduplicationId: id, deduplicationWindowMs: windowMs, debounceMsMax } = record
   const { ifPending = 'keep' } = record
   const due = dueTimeOf(record)
   if (id === undefined) return due
-  const deduplication = { id, ifPending, windowMs, debounceMsMax }
+  const deduplication = { id, ifPending, windowMs, debounceMsMax, scope: record[jobScope] }
   const problem = deduplicationProblem(deduplication) ?? missingWindowProblem(record)
   if (problem !== undefined) throw new SluiceError('INVALID_ARGUMENT', problem)
   return { ...due, deduplication }
@@ -127,7 +135,11 @@ export class ScheduledRouter {
         due.deduplication === undefined
           ? (partitionOfKey(utf8(topic), scheduledPartitionCount) + partition) %
             scheduledPartitionCount
-          : partitionOfName(topic, due.deduplication.id, scheduledPartitionCount),
+          : partitionOfName(
+              due.deduplication.scope === undefined ? topic : queueOf(topic),
+              due.deduplication.id,
+              scheduledPartitionCount,
+            ),
       input: { key, value, headers, timestampMs, bytesMax: recordBytesMax(key, value, headers) },
       delivery: record.delivery && this.#withScheduleId(record.delivery, { topic, partition }, due),
     }

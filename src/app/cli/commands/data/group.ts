@@ -11,6 +11,7 @@ import { CommandError } from '../../../operations/failure.ts'
 import { Shell, type Table } from '../../shell.ts'
 import { resetTargetOf } from '../../../operations/positions.ts'
 import { parseInteger } from '../../../operations/integers.ts'
+import { countsOfGroups, noteCounts } from './job-counts.ts'
 
 const help = `
 Examples:
@@ -99,6 +100,8 @@ async function describe(name: string, _: object, command: Command): Promise<void
   await shell.printTable(json, tableOf(group))
   if (shell.options.json) return
   shell.note(`${name} is ${group.state}, with ${members.length} members.`)
+  if (group.type === 'share')
+    noteCounts(shell, await withClient(shell, async (client) => countsOfGroups(client, [group])))
   noteScheduled(shell, scheduled)
   if (group.type === 'streams') shell.note(`To see its tasks: sluice streams describe ${name}`)
 }
@@ -146,7 +149,7 @@ function progressJson({
 /** All members of a share group share its partitions, so a row has record counts instead of a member. */
 function shareTableOf(partitions: readonly GroupProgress[]): Table {
   return {
-    head: ['TOPIC', 'PARTITION', 'START', 'END', 'LAG', 'IN FLIGHT', 'RETRYING', 'DEAD'],
+    head: ['TOPIC', 'PARTITION', 'START', 'END', 'LAG', 'IN FLIGHT', 'RELEASED', 'REJECTED'],
     rows: partitions.map(({ topic, partition, committed, end, lag: waiting, shared }) => {
       const counts = [partition, committed, end, waiting]
       const stateCounts = [shared?.inFlight, shared?.retrying, shared?.dead]

@@ -1,4 +1,4 @@
-/** `sluice job …`: finds, lists and cancels the individual jobs of a queue. */
+/** `sluice job …`: finds, lists, counts, retries and cancels the individual jobs of a queue. */
 import { type Command, Option } from 'commander'
 import { commandLine } from '../../../../base/command-line.ts'
 import {
@@ -14,57 +14,80 @@ import { type Client } from '../../../sdk/client.ts'
 import { withClient } from '../../connect.ts'
 import { recordCells, textCell } from '../../records/record-cells.ts'
 import { Shell } from '../../shell.ts'
+import { blockerOf } from '../../../operations/job-blocker.ts'
+import { countsOfAllQueues, countsOfGroups, printCounts } from './job-counts.ts'
 
 interface GroupFlag {
-  readonly group: string
+  readonly group?: string
 }
 
 const help = `
-A job's ID is the id that send returned, record.id in a handler, or an ID from sluice job list.
+A job's ID is the id that add or send returned, the id in a handler, or an ID from sluice job list.
 
 Examples:
-  sluice job list jobs --group resize --state retrying
+  sluice job counts
+  sluice job list mails --state dead
+  sluice job retry mails 2-1517
   sluice job get jobs Zk3v9QeLT2y8uXw1aBcDeg:0:17 --group resize
   sluice job cancel jobs Zk3v9QeLT2y8uXw1aBcDeg:0:17 --group resize`
 
-const groupOption = ['--group <name>', 'the share group of the queue'] as const
+const groupOption = [
+  '--group <name>',
+  'the share group of the queue (default: the topic, as with client.jobs)',
+] as const
 
 export function addCommand(program: Command): void {
   const job = program
     .command('job')
-    .description('Find, list or cancel the jobs of a queue.')
+    .description('Find, list, count, retry or cancel the jobs of a queue.')
     .addHelpText('after', help)
   job
     .command('get <topic> <id>')
     .description("Show a job's state, attempts, last error, progress and result")
-    .requiredOption(...groupOption)
+    .option(...groupOption)
     .action(get)
   job
     .command('list <topic>')
     .description('List the jobs in one state')
-    .requiredOption(...groupOption)
+    .option(...groupOption)
     .addOption(
       new Option('--state <state>', 'the state of the jobs').choices(jobStates).default('waiting'),
     )
+    .option('--key <text>', 'only jobs with this key, among the first 1000 of each priority level')
     .option('--max <n>', 'maximum number of jobs to list', '20')
     .action(list)
   job
+    .command('counts [topic]')
+    .description('Count the jobs in each state, for one queue or for all')
+    .option(...groupOption)
+    .action(counts)
+  job
+    .command('retry <topic> <id>')
+    .description('Run a scheduled, retrying or dead job now')
+    .option(...groupOption)
+    .option('--dead-letter <topic>', 'the deadLetter topic of its workers (default: TOPIC.dead)')
+    .action(retry)
+  job
     .command('cancel <topic> <id>')
     .description('Cancel a job, and abort its handler if it is running')
-    .requiredOption(...groupOption)
+    .option(...groupOption)
     .action(cancel)
 }
 
 async function get(
   topic: string,
   id: string,
-  { group }: GroupFlag,
+  { group = topic }: GroupFlag,
   command: Command,
 ): Promise<void> {
   const shell = Shell.of(command)
-  const [job] = await withQueue(shell, group, async (client) => {
+  const { job, blockedBy } = await withQueue(shell, group, async (client) => {
     const found = await client.admin.queues.getJob(topic, id, { group })
-    return readable(client, found === undefined ? [] : [found])
+    const [shown] = await readable(client, found === undefined ? [] : [found])
+    return {
+      job: shown,
+      blockedBy: found && (await blockerOf(client.admin, { topic, group }, found)),
+    }
   })
   if (job === undefined) throw notFound(topic, id, group)
   const [key, value] = recordCells(job)
@@ -72,6 +95,7 @@ async function get(
     ID: job.id,
     Topic: job.topic,
     State: job.state,
+    'Blocked by': blockedBy,
     Attempts: String(job.attempts),
     Sent: timeOf(job.timestampMs),
     'Next attempt': timeOf(job.nextAttemptAtMs),
@@ -82,18 +106,23 @@ async function get(
     Key: key,
     Value: value,
   }).flatMap(([name, text]) => (text === undefined ? [] : [[name, text]]))
-  await shell.printTable(jobJson(job), { head: ['FIELD', 'VALUE'], rows })
+  await shell.printTable({ ...jobJson(job), blockedBy }, { head: ['FIELD', 'VALUE'], rows })
 }
 
 async function list(
   topic: string,
-  { group, state, max }: GroupFlag & { readonly state: JobState; readonly max: string },
+  {
+    group = topic,
+    state,
+    max,
+    key,
+  }: GroupFlag & { readonly key?: string; readonly state: JobState; readonly max: string },
   command: Command,
 ): Promise<void> {
   const shell = Shell.of(command)
   const countMax = parseInteger(max, { what: '--max', max: 1000 })
   const jobs = await withQueue(shell, group, async (client) =>
-    readable(client, await client.admin.queues.listJobs(topic, { group, state, countMax })),
+    readable(client, await client.admin.queues.listJobs(topic, { group, state, countMax, key })),
   )
   await shell.printTable(jobs.map(jobJson), {
     head: ['ID', 'ATTEMPTS', 'TIME', 'KEY', 'VALUE', 'LAST ERROR'],
@@ -107,10 +136,54 @@ async function list(
   })
 }
 
+async function counts(
+  topic: string | undefined,
+  flags: GroupFlag,
+  command: Command,
+): Promise<void> {
+  const shell = Shell.of(command)
+  const group = flags.group ?? topic
+  const queues =
+    group === undefined
+      ? await withClient(shell, countsOfAllQueues)
+      : await withQueue(shell, group, async (client) =>
+          topic === undefined
+            ? countsOfGroups(client, [await client.admin.groups.describe(group)])
+            : [
+                {
+                  topic,
+                  group,
+                  counts: await client.admin.queues.countJobs(topic, { group }),
+                  problem: null,
+                },
+              ],
+        )
+  await printCounts(shell, queues)
+}
+
+async function retry(
+  topic: string,
+  id: string,
+  { group = topic, deadLetter }: GroupFlag & { readonly deadLetter?: string },
+  command: Command,
+): Promise<void> {
+  const shell = Shell.of(command)
+  const { isRetried, state } = await withQueue(shell, group, async ({ admin }) =>
+    admin.queues.retryJob(topic, id, { group, deadLetter }),
+  )
+  if (state === undefined) throw notFound(topic, id, group)
+  if (!isRetried)
+    throw new CommandError(
+      'FAILED',
+      `Job ${id} is ${state}. Only a scheduled, retrying or dead job can be retried.`,
+    )
+  shell.printResult({ topic, group, id, state }, `Retried job ${id}, which was ${state}.`)
+}
+
 async function cancel(
   topic: string,
   id: string,
-  { group }: GroupFlag,
+  { group = topic }: GroupFlag,
   command: Command,
 ): Promise<void> {
   const shell = Shell.of(command)

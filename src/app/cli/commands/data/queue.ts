@@ -19,9 +19,10 @@ import { addPurgeCommand } from './queue-purge.ts'
 import { Shell } from '../../shell.ts'
 import { requireTopic } from '../../records/topic-rules.ts'
 import { parseInteger } from '../../../operations/integers.ts'
+import { printAvailableCounts } from './job-counts.ts'
 
 const help = `
-Job queues are share groups: inspect them with sluice group, and read from them with sluice consume --share.
+Job queues are share groups: inspect them with sluice job, and read from them with sluice consume --share.
 list, retry and delete are older names: prefer sluice scheduled and sluice dlq. Their --all selects only
 dead-letter records.
 
@@ -41,7 +42,9 @@ export function addCommand(program: Command): void {
   addPurgeCommand(queue)
   queue
     .command('list [topic]')
-    .description('Count the scheduled records of each topic, or list both kinds for one topic')
+    .description(
+      'Count jobs and scheduled records, or list the scheduled and dead-letter records of a topic',
+    )
     .option('--reason <text>', 'only dead-letter records whose reason contains this text')
     .option('--max <n>', 'maximum number of rows in each table', '20')
     .action(list)
@@ -63,6 +66,8 @@ async function list(
   if (topic === undefined) {
     if (reason !== undefined) throw new CommandError('USAGE', '--reason needs a topic.')
     await printScheduledCounts(shell)
+    // The JSON of this command is the list of scheduled counts. `job counts` has the jobs as JSON.
+    if (!shell.options.json) await printAvailableCounts(shell)
     return
   }
   const { pending, dead } = await withClientWarnIfStale(shell, async (client) => {

@@ -123,10 +123,10 @@ export async function pendingRecords(
 export async function printScheduledCounts(shell: Shell): Promise<void> {
   const counts = await withClientWarnIfStale(shell, async ({ admin }) => admin.scheduled.counts())
   await shell.printTable(counts, {
-    head: ['TOPIC', 'WAITING', 'DEAD'],
+    head: ['TOPIC', 'SCHEDULED', 'UNDELIVERABLE'],
     rows: counts.map((each) => [each.topic, String(each.waitingCount), String(each.deadCount)]),
   })
-  shell.note('DEAD counts records that could not be delivered. To list them: sluice dlq list TOPIC')
+  shell.note('To list undeliverable records: sluice dlq list TOPIC')
 }
 
 export async function printPending(

@@ -22,6 +22,7 @@ import { type ScheduledClient } from '../schedules/scheduled-admin.ts'
 import { nameOf, type NamedTopic } from '../../topic-handle.ts'
 import { deadlineOf, type Deadline } from '../../cluster/deadline.ts'
 import { requeue, type DeadRecord } from './requeue.ts'
+import { deadJobsTopic, queueOf } from '../../../../core/ownership/names.ts'
 
 export { type DeadLetterSelector } from './dead-letter-selection.ts'
 
@@ -274,7 +275,12 @@ export class DeadLetterAdmin {
     let failure: PromiseRejectedResult | undefined
     for (const [source, ofSource] of groupBy(records, (one) => one.topic))
       for (const [group, own] of groupBy(ofSource, (one) => one.group)) {
-        const outcomes = await requeue({ cluster, writer, deadline, topic: source, group }, own)
+        // These are the names that `client.jobs` uses. Other programs expect a new ID and their own headers.
+        const keepsIds = group === queueOf(source) && own[0]?.record.topic === deadJobsTopic(group)
+        const outcomes = await requeue(
+          { cluster, keepsIds, writer, deadline, topic: source, group },
+          own,
+        )
         const written = own.filter((_, index) => outcomes[index]?.status === 'fulfilled')
         await topic.markHandled(producer, 'retry', written)
         failure ??= outcomes.find((outcome) => outcome.status === 'rejected')

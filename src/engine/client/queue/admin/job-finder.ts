@@ -8,7 +8,7 @@ import { RecentMap } from '../../../../base/recent-map.ts'
 import { type JobDescription, successorsMax } from '../../../../core/api/jobs.ts'
 import { type ScheduledOutcome, scheduleIdOf } from '../../../../core/api/scheduled.ts'
 import { type JobPosition } from '../../../../core/coordinator/share/job-records.ts'
-import { priorityParentOf, defaultRetryTopic } from '../../../../core/ownership/names.ts'
+import { priorityParentOf, defaultRetryTopic, queueOf } from '../../../../core/ownership/names.ts'
 import { parseRecordId, recordIdOf } from '../../../../core/record/record-id.ts'
 import { retryNameOf } from '../../../../core/record/retry-headers.ts'
 import { type ClusterView } from '../../cluster/cluster-view.ts'
@@ -177,16 +177,20 @@ export class JobFinder {
     }
     const outcome = await this.#scheduled.describe(topic, id, this.callOf(deadline), isWhole)
     const { state, partition, offset: at, originalId, replacedBy } = outcome
-    if (replacedBy !== undefined)
-      return this.#findIn(
-        { name: topic, id: topicId },
-        { ...query, id: scheduleIdOf(Number.parseInt(id), replacedBy) },
-      )
+    const survivor = replacedBy ?? originalId
+    if (survivor !== undefined) {
+      // It may be in another priority level.
+      const next = {
+        ...query,
+        topic: queueOf(topic),
+        id: scheduleIdOf(Number.parseInt(id), survivor),
+      }
+      return (await this.#findIn({ name: topic, id: topicId }, next)) ?? this.find(next)
+    }
     if (state === 'delivered' && partition !== undefined && at !== undefined)
       return this.#follow(await describe({ partition, offset: at }), query)
     if (state === 'delivered' || state === 'unknown') return undefined
-    const scheduleId = originalId === undefined ? id : scheduleIdOf(Number.parseInt(id), originalId)
-    return { type: 'delayed', topic, scheduleId, outcome }
+    return { type: 'delayed', topic, scheduleId: id, outcome }
   }
 }
 

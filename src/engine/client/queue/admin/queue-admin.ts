@@ -51,6 +51,8 @@ export interface PurgeOptions extends CallOptions {
   readonly retryTopic?: NamedTopic | undefined
   /** Also cancels the records scheduled for the topic, such as delayed jobs. No group then receives them. Default false. */
   readonly scheduled?: boolean | undefined
+  /** Keeps the statuses and results of finished jobs even if the group has no workers. Default false. */
+  readonly keepFinished?: boolean | undefined
   /** Returns the counts without changing anything. Default false. */
   readonly dryRun?: boolean | undefined
   /** The `snapshot` of a dry run. Jobs that were sent after that dry run are kept. */
@@ -83,10 +85,11 @@ interface PurgePlan {
   /** Undefined if it does not exist. */
   readonly retryTopic: string | undefined
   readonly snapshot: PurgeSnapshot
+  readonly keepFinished: boolean
   readonly call: CallOptions
 }
 
-const optionNames = ['group', 'retryTopic', 'scheduled', 'dryRun', 'snapshot']
+const optionNames = ['group', 'retryTopic', 'scheduled', 'keepFinished', 'dryRun', 'snapshot']
 /** Interval at which a purge checks whether a delivery in flight, which cannot be cancelled, has ended. */
 const deliveryPollMs = 100
 
@@ -294,14 +297,21 @@ export class QueueAdmin {
             scheduledEnds: hasScheduled ? await this.#offsets(scheduledTopic, 'latest', call) : [],
           }
         : parseSnapshot(options.snapshot, topicId)
-    return { topic, group, retryTopic: hasRetryTopic ? retryTopic : undefined, snapshot, call }
+    return {
+      topic,
+      group,
+      retryTopic: hasRetryTopic ? retryTopic : undefined,
+      snapshot,
+      call,
+      keepFinished: options.keepFinished === true,
+    }
   }
 
   /** Moves the group to `ends` in a topic, but never backward. Returns the number of unfinished records before them. */
   async #skip(
     topic: string,
     ends: readonly number[],
-    { group, call, dryRun }: PurgePlan & { readonly dryRun: boolean },
+    { group, call, dryRun, keepFinished }: PurgePlan & { readonly dryRun: boolean },
   ): Promise<number> {
     const starts = await this.#offsets(topic, 'earliest', call)
     let count = 0
@@ -314,7 +324,8 @@ export class QueueAdmin {
     })
     if (dryRun) return count
     try {
-      await this.#deps.groups.applyReset(group.group, resets, call)
+      if (keepFinished) await this.#discard({ topic, ends, group: group.group, call })
+      else await this.#deps.groups.applyReset(group.group, resets, call)
     } catch (cause) {
       if (!(cause instanceof SluiceError) || cause.code !== 'NON_EMPTY_GROUP') throw cause
       await this.#discard({ topic, ends, group: group.group, call }, cause)
@@ -333,7 +344,7 @@ export class QueueAdmin {
       readonly ends: readonly number[]
       readonly group: string
     },
-    refusal: SluiceError,
+    refusal?: SluiceError,
   ): Promise<void> {
     const discards = ends.flatMap((end, partition) =>
       end === 0 ? [] : { topic, partition, first: 0, last: end - 1 },
@@ -344,7 +355,7 @@ export class QueueAdmin {
       const isOlder =
         cause instanceof SluiceError &&
         ['UNSUPPORTED_VERSION', 'INVALID_REQUEST'].includes(cause.code)
-      if (!isOlder) throw cause
+      if (!isOlder || refusal === undefined) throw cause
       const message = `${refusal.message} Purging while workers run needs metadata.version 6: sluice features upgrade`
       throw new SluiceError(refusal.code, message, { cause })
     }
@@ -397,10 +408,11 @@ export class QueueAdmin {
 
 function checkPurge(options: PurgeOptions): void {
   checkSelector('queues.purge', options, optionNames)
-  const { group, scheduled, dryRun }: Partial<Record<keyof PurgeOptions, unknown>> = options
+  const { group, scheduled, keepFinished, dryRun }: Partial<Record<keyof PurgeOptions, unknown>> =
+    options
   if (typeof group !== 'string' || group === '')
     rejectOption("queues.purge requires a group name: purge(topic, { group: 'resize' })")
-  for (const [name, value] of Object.entries({ scheduled, dryRun }))
+  for (const [name, value] of Object.entries({ scheduled, keepFinished, dryRun }))
     if (value !== undefined && typeof value !== 'boolean')
       rejectOption(`${name} is ${JSON.stringify(value)}, it must be true or false`)
 }

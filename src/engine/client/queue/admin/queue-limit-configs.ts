@@ -16,6 +16,7 @@ import { SluiceError } from '../../errors.ts'
 import { checkCount, rejectOption } from '../../handler/options.ts'
 import { checkFields } from '../../option-checks.ts'
 import { configChanges } from '../../admin/admin-types.ts'
+import { type queueDefinitionKey } from '../../../../core/config/settings/queue-definition.ts'
 
 /** The argument of `queues.setLimits`. An absent limit stays as it is, and `null` removes it. */
 export interface QueueLimitChanges {
@@ -29,7 +30,9 @@ export interface QueueLimitChanges {
 
 type LimitKey = keyof typeof queueLimitSettings
 /** A key whose value is undefined is unset. */
-type LimitConfigs = Partial<Record<LimitKey, string | undefined>>
+type LimitConfigs = Partial<
+  Record<LimitKey | 'sluice.share.key.strict' | typeof queueDefinitionKey, string | undefined>
+>
 
 /** How long a change waits for a broker to learn of it. A broker that is slower is probably about to be fenced. */
 const propagationMsMax = 3000
@@ -124,7 +127,7 @@ export async function changeLimits(
   })
 }
 
-async function readConfigs(
+export async function readConfigs(
   cluster: ClusterView,
   resource: ConfigResource,
   options: { readonly deadline: Deadline; readonly to?: number },

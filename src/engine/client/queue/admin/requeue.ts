@@ -15,6 +15,8 @@ import { SluiceError } from '../../errors.ts'
 import { type compressingWriter } from '../../producer/compressing-writer.ts'
 import { retryJobs } from './discard-jobs.ts'
 import { JobLookups, isLookupUnavailable } from './job-lookups.ts'
+import { withJobIdHeader } from '../../../../core/record/job-id-header.ts'
+import { type SendResult } from '../../records.ts'
 
 /** A record, and where a group dead-lettered it. */
 export interface DeadRecord {
@@ -32,6 +34,8 @@ export interface RequeueCall {
   readonly topic: string
   readonly group: string | undefined
   readonly deadline: () => Deadline
+  /** Handlers receive a dead job under its old ID. */
+  readonly keepsIds?: boolean
 }
 
 /** What the group knows about the records. */
@@ -61,12 +65,13 @@ export async function requeue(
     if (job?.successor !== undefined && jobId !== undefined) return
     const isDead = job?.state === 'dead'
     const partition = partitionOf(record, firstPartitionCount, count)
-    const written = await writer.send(topic, {
-      key,
-      value,
-      headers,
-      ...(partition < count && { partition }),
-    })
+    const plain = { key, value, headers, ...(partition < count && { partition }) }
+    const written = await write(
+      writer,
+      topic,
+      plain,
+      call.keepsIds === true && isDead ? jobId : undefined,
+    )
     if (!isDead || written.offset < 0) return
     const successor = { partition: written.partition, offset: offset(written.offset) }
     links.push({
@@ -88,6 +93,25 @@ export async function requeue(
     )
   }
   return outcomes
+}
+
+async function write(
+  writer: RequeueCall['writer'],
+  topic: string,
+  record: Pick<DeadRecord, 'key' | 'value' | 'headers'>,
+  jobId: string | undefined,
+): Promise<SendResult> {
+  try {
+    if (jobId !== undefined)
+      return await writer.send(topic, {
+        ...record,
+        headers: withJobIdHeader(record.headers, jobId),
+      })
+  } catch (cause) {
+    // A record at the size limit has no space for the header.
+    if (!(cause instanceof SluiceError) || cause.code !== 'MESSAGE_TOO_LARGE') throw cause
+  }
+  return writer.send(topic, record)
 }
 
 /** A record returns to its partition, unless its key chose that and has moved since because partitions were added. */

@@ -1,6 +1,6 @@
 /** Makes a job run again now, wherever it is: in `__scheduled`, in a backoff, or dead. Every step can be repeated. */
 import { producerDefaults } from '../../../../core/config/client-defaults.ts'
-import { defaultRetryTopic, priorityParentOf } from '../../../../core/ownership/names.ts'
+import { defaultRetryTopic, deadJobsTopic, queueOf } from '../../../../core/ownership/names.ts'
 import { jobIdIn, withJobIdHeader } from '../../../../core/record/job-id-header.ts'
 import { parseRecordId, recordIdOf } from '../../../../core/record/record-id.ts'
 import { retryNameOf } from '../../../../core/record/retry-headers.ts'
@@ -66,7 +66,7 @@ async function retryDead(job: LoggedJob, deduplicationId: string, retry: RetryCa
   } = job
   const deps = { cluster, deadline: () => retry.deadline }
   const original = await readRecordAt(deps, { topic, partition, offset })
-  const name = nameOf(options.deadLetter ?? `${priorityParentOf(topic) ?? topic}.dead`)
+  const name = nameOf(options.deadLetter ?? deadJobsTopic(queueOf(topic)))
   const { letters = [], from } = await lettersOf(
     deps,
     name,

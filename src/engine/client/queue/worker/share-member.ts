@@ -37,7 +37,7 @@ export class ShareMember {
    * Sends one heartbeat and returns the delay until the next. Rejects if the coordinator rejects the worker
    * permanently.
    */
-  async heartbeat(signal: AbortSignal): Promise<number> {
+  async heartbeat(signal: AbortSignal | undefined, atMs = Infinity): Promise<number> {
     const isJoining = this.#epoch === joiningEpoch
     const topicNames = this.#topicNames
     const request = {
@@ -46,8 +46,8 @@ export class ShareMember {
       waitMsMax,
     }
     const outcome = await this.#coordinator.request('share-group-heartbeat', request, {
-      atMs: Infinity,
-      signal,
+      atMs,
+      ...(signal && { signal }),
     })
     if (outcome.ok) {
       this.#epoch = outcome.value.memberEpoch

@@ -19,6 +19,7 @@ test('every file that creates a topic is one whose topics the application has', 
     'engine/broker/handlers/metadata.ts',
     'engine/client/admin/admin.ts',
     'engine/client/option-checks.ts',
+    'engine/client/queue/jobs/queue-declarer.ts',
   ]
   expect(files.filter((file) => !ofUsers.includes(file)).toSorted()).toEqual([
     'core/controller/mirrors/sync.ts',

@@ -1,0 +1,70 @@
+/** Prints the job counts of queues, for `sluice job counts`, `queue list` and `group describe`. */
+import { type QueueCountsView } from '../../../../core/web/job-views.ts'
+import { type GroupDetail } from '../../../../engine/client/admin/group-admin.ts'
+import { jobStates } from '../../../../engine/client/queue/admin/job-types.ts'
+import { topicsOf } from '../../../../engine/client/queue/admin/retry-ownership.ts'
+import { countQueues } from '../../../operations/queue-counts.ts'
+import { type Client } from '../../../sdk/client.ts'
+import { type Shell } from '../../shell.ts'
+import { withClient } from '../../connect.ts'
+import { SluiceError } from '../../../../engine/client/errors.ts'
+
+/** The other commands add the counts to their own result, which an unavailable queue must not hold up for long. */
+const call = { timeoutMs: 5000 }
+
+export async function countsOfGroups(
+  client: Client,
+  groups: readonly GroupDetail[],
+): Promise<readonly QueueCountsView[]> {
+  const shared = groups.filter(({ type }) => type === 'share')
+  return countQueues(
+    client,
+    shared.map((one) => ({ group: one.group, topics: topicsOf(one) })),
+    call,
+  )
+}
+
+export async function countsOfAllQueues(client: Client): Promise<readonly QueueCountsView[]> {
+  const groups: GroupDetail[] = []
+  for (const { groupId, type } of await client.admin.groups.list(call))
+    if (type === 'share') groups.push(await client.admin.groups.describe(groupId, call))
+  return countsOfGroups(client, groups)
+}
+
+/** For a command that must succeed without the counts. */
+export async function printAvailableCounts(shell: Shell): Promise<void> {
+  const queues = await withClient(shell, async (client) =>
+    countsOfAllQueues(client).catch((cause: unknown) => {
+      if (!(cause instanceof SluiceError)) throw cause
+      shell.note(`The jobs cannot be counted: ${cause.message}`)
+      return []
+    }),
+  )
+  if (queues.length > 0) await printCounts(shell, queues)
+}
+
+export async function printCounts(shell: Shell, queues: readonly QueueCountsView[]): Promise<void> {
+  await shell.printTable(queues, {
+    head: ['QUEUE', 'GROUP', ...jobStates.map((state) => state.toUpperCase())],
+    rows: queues.map(({ topic, group, counts }) => [
+      topic,
+      group,
+      ...jobStates.map((state) => String(counts?.[state] ?? '-')),
+    ]),
+  })
+  noteCounts(
+    shell,
+    queues.filter(({ counts }) => counts === null),
+  )
+}
+
+export function noteCounts(shell: Shell, queues: readonly QueueCountsView[]): void {
+  for (const { topic, counts, problem } of queues) {
+    const text = counts && jobStates.map((state) => `${counts[state]} ${state}`).join(', ')
+    shell.note(
+      text === null
+        ? `The jobs in ${topic} cannot be counted: ${problem}`
+        : `Jobs in ${topic}: ${text}.`,
+    )
+  }
+}

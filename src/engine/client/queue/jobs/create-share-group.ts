@@ -1,0 +1,80 @@
+/**
+ * Creates a share group and its delivery states, as a worker that takes no job would. Operators then see the queue, and
+ * retention spares its jobs, before the first worker starts.
+ */
+import { reject } from '../../../../core/api/error-code.ts'
+import { queueDefaults } from '../../../../core/config/client-defaults.ts'
+import { keepAlive } from '../../../runtime/background.ts'
+import { type ClusterView } from '../../cluster/cluster-view.ts'
+import { type Deadline, remainingMs } from '../../cluster/deadline.ts'
+import { isAuthorizationError } from '../../cluster/permissions.ts'
+import {
+  type PartitionQuery,
+  requestLeaders,
+  retryUntilDone,
+  type SendToLeader,
+} from '../../cluster/request-leaders.ts'
+import { awaitTopic } from '../../cluster/topic-lookup.ts'
+import { ShareMember } from '../worker/share-member.ts'
+
+/** Time for a leader to claim the share state. */
+const attemptMsMax = 9000
+
+export async function createShareGroup(
+  cluster: ClusterView,
+  { groupId, topics }: { readonly groupId: string; readonly topics: readonly string[] },
+  deadline: Deadline,
+): Promise<void> {
+  const { clock } = cluster.ports
+  const member = new ShareMember(cluster, groupId, topics)
+  const { lockMs, isolation } = queueDefaults
+  const send: SendToLeader<PartitionQuery, true> = async (leader, queries) => {
+    const partitions = queries.map(({ topicIdPartition }) => ({
+      ...topicIdPartition,
+      from: 'earliest' as const,
+      acknowledgements: [],
+    }))
+    const request = {
+      groupId,
+      memberId: member.memberId,
+      worker: { lockMs, isolation },
+      waitMsMax: 0,
+      bytesMax: 0,
+      recordCountMax: 0,
+      partitions,
+      isLeaving: true,
+    } as const
+    const timeoutMs = Math.min(attemptMsMax, remainingMs(clock, deadline))
+    const outcome = await cluster.request(leader, 'share-fetch', request, {
+      timeoutMs,
+      ...(deadline.signal && { signal: deadline.signal }),
+    })
+    if (!outcome.ok) return outcome
+    const error = outcome.value.partitions.find((one) => one.error !== undefined)?.error
+    return {
+      ok: true,
+      value: queries.map(() =>
+        error ? reject(error.code, error.message) : { ok: true, value: true },
+      ),
+    }
+  }
+  for (const topic of topics) cluster.use(topic, 'inspect')
+  // A share fetch is a background request, which alone would let the process exit.
+  const keepAliveTimer = keepAlive(clock)
+  try {
+    const queries: PartitionQuery[] = []
+    for (const topic of topics)
+      for (const { partition } of (await awaitTopic(cluster, topic, deadline)).partitions)
+        queries.push({ topic, partition })
+    await member.heartbeat(deadline.signal, deadline.atMs)
+    await retryUntilDone(cluster, queries, deadline, async (pending) =>
+      requestLeaders(cluster, pending, { send, onFault: 'BROKER_NOT_AVAILABLE' }),
+    ).finally(async () => member.leave())
+  } catch (cause) {
+    // A process that may only add jobs leaves this to the first worker.
+    if (!isAuthorizationError(cause)) throw cause
+  } finally {
+    keepAliveTimer?.cancel()
+    for (const topic of topics) cluster.release(topic, 'inspect')
+  }
+}

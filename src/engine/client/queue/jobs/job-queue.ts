@@ -1,0 +1,321 @@
+/** Implements `client.jobs`. It holds no job state: each method calls the producer, a worker or the admin client. */
+import { queueDefaults } from '../../../../core/config/client-defaults.ts'
+import { deadJobsTopic, queueOf } from '../../../../core/ownership/names.ts'
+import { mapBounded } from '../../../runtime/semaphore.ts'
+import { type Admin } from '../../admin/admin.ts'
+import { rejectOption } from '../../handler/options.ts'
+import { checkIsObject, checkNames, checkSelector } from '../../option-checks.ts'
+import { type Producer } from '../../producer/producer.ts'
+import { type TransactionWriter } from '../../producer/transaction.ts'
+import { type CallOptions, type ProducerRecord, type SendResult } from '../../records.ts'
+import { type TopicHandle } from '../../topic-handle.ts'
+import {
+  type CancelledJob,
+  type JobCounts,
+  type JobListOptions,
+  type JobOptions,
+  type JobState,
+  type RetriedJob,
+} from '../admin/job-types.ts'
+import { type ChangedSchedule, type Schedule } from '../schedules/schedule-admin.ts'
+import { type QueueOptions, type ResultContext } from '../worker/queue-options.ts'
+import { type Queue } from '../worker/queue.ts'
+import { AddedJob } from './added-job.ts'
+import { JobCodec } from './job-codec.ts'
+import {
+  type AddJobOptions,
+  type JobDetails,
+  type JobQueueOptions,
+  type JobSchedule,
+  type JobWorker,
+  type RunningJob,
+  type WorkOptions,
+} from './job-queue-types.ts'
+import { type DeclaredQueue } from './queue-declarer.ts'
+import { runOptionsOf } from './queue-definition.ts'
+
+interface JobQueueDeps {
+  readonly admin: Admin
+  /** The producer that all job queues of a client share. */
+  readonly producer: () => Producer
+  readonly queue: <V>(topic: TopicHandle<string, V>, options: QueueOptions) => Queue<string, V>
+}
+
+const workNames = [
+  'signal',
+  'concurrency',
+  'rateLimit',
+  'handlerTimeoutMs',
+  'onAttemptFailed',
+  'lockMs',
+  'stopTimeoutMs',
+  'stuckAfterMs',
+]
+const workHints = Object.fromEntries(
+  ['retry', 'results', 'ttlMs', 'priorities', 'orderBy'].map((name) => [
+    name,
+    `use client.jobs(name, { ${name} })`,
+  ]),
+)
+/** `addMany` has this many jobs in flight, so that a long list does not fill the producer's buffer. */
+const addConcurrency = 1000
+const lookupConcurrency = 8
+
+/**
+ * A job queue with values of type `T` and results of type `R`, both stored as JSON. Each job runs at least once, on one
+ * worker at a time. Create it with `client.jobs`. Closing the client stops its workers.
+ *
+ * @example
+ * const mails = await client.jobs<Mail>('mails', { retry: { attempts: 8 } })
+ * mails.work(async ({ value }) => send(value), { concurrency: 20 })
+ * const { id } = await mails.add(mail)
+ */
+export class JobQueue<T = unknown, R = unknown> {
+  /** The name of the queue, which is also that of its topic and its share group. */
+  readonly name: string
+  readonly #deps: JobQueueDeps
+  readonly #declared: DeclaredQueue
+  readonly #codec: JobCodec<T>
+
+  constructor(deps: JobQueueDeps, declared: DeclaredQueue, options: JobQueueOptions<T>) {
+    this.name = declared.name
+    this.#deps = deps
+    this.#declared = declared
+    this.#codec = new JobCodec(declared, options)
+  }
+
+  /** Adds a job, and resolves once the cluster has stored it. */
+  async add(value: T, options: AddJobOptions = {}): Promise<AddedJob<R>> {
+    return new AddedJob(this, await this.#send(this.#codec.recordOf(value, options), options))
+  }
+
+  /**
+   * Adds jobs in this order, with the same options or with those that a function returns for each. Invalid options add
+   * no job. After any other error some jobs may have been added, unless they are in a `transaction`.
+   */
+  async addMany(
+    values: Iterable<T>,
+    options: AddJobOptions | ((value: T, index: number) => AddJobOptions) = {},
+  ): Promise<readonly AddedJob<R>[]> {
+    if (typeof values !== 'object' || !(Symbol.iterator in Object(values)))
+      rejectOption('addMany takes an array of values')
+    const jobs = Array.from(values, (value, index) => {
+      const own = typeof options === 'function' ? options(value, index) : options
+      const record = this.#codec.recordOf(value, own)
+      this.#codec.topicOf(own.priority)
+      if (own === options && record.deduplicationId !== undefined)
+        rejectOption(
+          'addMany would discard all jobs but one, because they have the same ID: pass a function, such as (value) => ({ uniqueId: value.id })',
+        )
+      return { record, own }
+    })
+    const added: AddedJob<R>[] = []
+    while (added.length < jobs.length) {
+      const sends = jobs
+        .slice(added.length, added.length + addConcurrency)
+        .map(async ({ record, own }) => this.#send(record, own))
+      await Promise.allSettled(sends) // No job may still be on its way when the call rejects.
+      for (const result of await Promise.all(sends)) added.push(new AddedJob(this, result))
+    }
+    return added
+  }
+
+  /**
+   * Starts a worker. A job is completed when `handler` returns, is retried if it throws, and is dead after its last
+   * attempt. Unless the program handles `done`, an error that stops the worker is an unhandled rejection.
+   */
+  work(
+    handler: (job: RunningJob<T>, context: ResultContext) => R | Promise<R>,
+    options: WorkOptions<T> = {},
+  ): JobWorker {
+    if (typeof (handler as unknown) !== 'function')
+      rejectOption('work requires a handler function: work(async (job) => …)')
+    checkIsObject(options, '{ concurrency: 20 }')
+    checkNames('work', options, workNames, workHints)
+    const codec = this.#codec
+    const { name: group, definition, weights: priorities } = this.#declared
+    const {
+      lockMs = queueDefaults.lockMs,
+      stopTimeoutMs = queueDefaults.stopTimeoutMs,
+      stuckAfterMs = queueDefaults.stuckAfterMs,
+      onAttemptFailed,
+      ...own
+    } = options
+    const queue = this.#deps.queue(codec.topicOf(), {
+      group,
+      priorities,
+      lockMs,
+      stopTimeoutMs,
+      stuckAfterMs,
+    })
+    // Without `results`, `reportProgress` logs a warning that names the option.
+    const done = queue.run(
+      (record, context): unknown => handler(codec.runningJobOf(record), context as ResultContext),
+      {
+        ...own,
+        ...runOptionsOf(definition),
+        deadLetter: deadJobsTopic(group),
+        ...(onAttemptFailed && {
+          onAttemptFailed: (error, record, info) =>
+            onAttemptFailed(error, codec.runningJobOf(record), info),
+        }),
+      },
+    )
+    const close = async (): Promise<void> => queue.close()
+    return {
+      done,
+      pause: queue.pause.bind(queue),
+      resume: queue.resume.bind(queue),
+      close,
+      [Symbol.asyncDispose]: close,
+    }
+  }
+
+  /** Creates or changes a repeating job. Every process may call it at its start. A paused schedule stays paused. */
+  async schedule(
+    name: string,
+    schedule: JobSchedule<T>,
+    options: CallOptions = {},
+  ): Promise<ChangedSchedule> {
+    checkIsObject(schedule, "{ cron: '0 3 * * *', value }")
+    checkSelector('schedule', options)
+    const { schedules } = this.#deps.admin
+    const { priority, skipIfUnfinished = false, ...given } = schedule
+    const topic = this.#codec.topicOf(priority)
+    const input = {
+      ...given,
+      key: this.#codec.keyOf(given.value),
+      ...(skipIfUnfinished && { skipIfUnfinishedIn: this.name }),
+    }
+    let changed = await schedules.upsert<string, T>(topic, name, input, {
+      ...options,
+      allowNewGroup: true,
+    })
+    // A schedule belongs to the topic of one level, so a change of its priority leaves the old one behind.
+    for (const old of await this.schedules(options)) {
+      if (old.name !== name || old.topic === topic.name) continue
+      if (old.isPaused) changed = await schedules.pause(topic, name, options)
+      await schedules.remove(old.topic, name, options)
+    }
+    return changed
+  }
+
+  /** Removes a repeating job, and resolves with whether it existed. The jobs that it has added still run. */
+  async unschedule(name: string, options: CallOptions = {}): Promise<boolean> {
+    const found = (await this.schedules(options)).filter((one) => one.name === name)
+    for (const { topic } of found) await this.#deps.admin.schedules.remove(topic, name, options)
+    return found.length > 0
+  }
+
+  /** Lists the repeating jobs. */
+  async schedules(options: CallOptions = {}): Promise<readonly Schedule[]> {
+    return (await this.#deps.admin.schedules.list(options)).filter(({ topic }) =>
+      this.#isLevel(topic),
+    )
+  }
+
+  /** Returns a job, or undefined if the queue has no such job or no longer keeps its status. */
+  async get(id: string, options: CallOptions = {}): Promise<JobDetails<T, R> | undefined> {
+    const job = await this.#deps.admin.queues.getJob(this.name, id, {
+      ...this.#inGroup('get', options),
+      wholeRecord: true,
+    })
+    return job && this.#codec.detailsOf(job)
+  }
+
+  /** Lists the jobs in one state: the oldest unfinished ones, or the newest finished ones. */
+  async list(
+    state: JobState,
+    options: Omit<JobListOptions, 'group' | 'state'> = {},
+  ): Promise<readonly JobDetails<T, R>[]> {
+    checkSelector('list', options, ['countMax', 'key'])
+    const { queues } = this.#deps.admin
+    const { countMax, key, ...call } = { ...options, group: this.name }
+    const jobs = await queues.listJobs(this.name, { ...call, state, countMax, key })
+    return mapBounded(lookupConcurrency, jobs, async (job) => {
+      if ((job.value?.length ?? 0) === (job.valueBytes ?? 0)) return this.#codec.detailsOf<R>(job)
+      const whole = await queues.getJob(this.name, job.id, { ...call, wholeRecord: true })
+      return this.#codec.detailsOf<R>({ ...job, key: whole?.key, value: whole?.value })
+    })
+  }
+
+  /** Counts the jobs in each state. */
+  async counts(options: CallOptions = {}): Promise<JobCounts> {
+    return this.#deps.admin.queues.countJobs(this.name, this.#inGroup('counts', options))
+  }
+
+  /**
+   * Waits until a job is completed, and resolves with what its handler returned. The queue needs `results`. Rejects with
+   * `JOB_FAILED`, `JOB_CANCELLED` or `JOB_NOT_FOUND`, and with `TIMED_OUT` after `timeoutMs`, which leaves the job as it is.
+   */
+  async result(id: string, options: CallOptions = {}): Promise<R> {
+    if (this.#declared.definition.results === undefined)
+      rejectOption(`queue ${this.name} stores no results: declare it with results: true`)
+    // decoder: the caller vouches for the type, as with JSON.parse
+    return (await this.#deps.admin.queues.waitForResult(
+      this.name,
+      id,
+      this.#inGroup('result', options),
+    )) as R
+  }
+
+  /** Runs a scheduled or retrying job now, or gives a dead job its attempts again. The job keeps its ID. */
+  async retry(id: string, options: CallOptions = {}): Promise<RetriedJob> {
+    return this.#deps.admin.queues.retryJob(this.name, id, this.#inGroup('retry', options))
+  }
+
+  /** Cancels an unfinished job. If it is running, its handler's `signal` aborts. */
+  async cancel(id: string, options: CallOptions = {}): Promise<CancelledJob> {
+    return this.#deps.admin.queues.cancelJob(this.name, id, {
+      ...this.#inGroup('cancel', options),
+      allowNewGroup: true,
+    })
+  }
+
+  /** Stops all workers, in every process, from receiving jobs until `resume`. A deployment does not end the pause. */
+  async pause(options: CallOptions = {}): Promise<void> {
+    await this.#deps.admin.queues.pause(this.name, options)
+  }
+
+  /** Undoes `pause`. */
+  async resume(options: CallOptions = {}): Promise<void> {
+    await this.#deps.admin.queues.resume(this.name, options)
+  }
+
+  /** Returns whether the queue is paused. */
+  async isPaused(options: CallOptions = {}): Promise<boolean> {
+    return (await this.#deps.admin.queues.limits(this.name, options)).isPaused
+  }
+
+  /** Discards all unfinished jobs, including delayed ones, and resolves with their number. Dead jobs and schedules stay. */
+  async purge(options: CallOptions = {}): Promise<number> {
+    const { admin } = this.#deps
+    const selection = { ...this.#inGroup('purge', options), scheduled: true, keepFinished: true }
+    const { scheduled, waiting, running, retrying } = await this.counts(options)
+    for (const { name } of await admin.listTopics(options))
+      if (this.#isLevel(name)) await admin.queues.purge(name, selection)
+    return scheduled + waiting + running + retrying
+  }
+
+  // oxlint-disable-next-line typescript/promise-function-async -- `async` would add promises to every job
+  #send(
+    record: ProducerRecord<string, T>,
+    { priority, transaction, signal, timeoutMs }: AddJobOptions,
+  ): Promise<SendResult> {
+    const call =
+      (signal ?? timeoutMs) === undefined
+        ? undefined
+        : { ...(signal && { signal }), ...(timeoutMs !== undefined && { timeoutMs }) }
+    const sender: Pick<TransactionWriter, 'send'> = transaction ?? this.#deps.producer()
+    return sender.send<string, T>(this.#codec.topicOf(priority), record, call)
+  }
+
+  #isLevel(topic: string): boolean {
+    return queueOf(topic) === this.name
+  }
+
+  #inGroup(method: string, options: CallOptions): JobOptions {
+    checkSelector(method, options)
+    return { ...options, group: this.name }
+  }
+}

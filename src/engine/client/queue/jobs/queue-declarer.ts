@@ -1,0 +1,196 @@
+/**
+ * Creates or checks what a job queue needs: its topics, its share group and its limits. Every step can be repeated. The
+ * definition is stored last, in one request with the limits, so a process that finds it changes no config.
+ */
+import { queueDefinitionKey } from '../../../../core/config/settings/queue-definition.ts'
+import { queueLimitsOf } from '../../../../core/config/settings/queue-limits.ts'
+import {
+  deadJobsTopic,
+  priorityOf,
+  priorityParentOf,
+  priorityTopic,
+} from '../../../../core/ownership/names.ts'
+import { sleep } from '../../../runtime/sleep.ts'
+import { type Admin } from '../../admin/admin.ts'
+import { type ClusterView } from '../../cluster/cluster-view.ts'
+import { checkDeadline, type Deadline, remainingMs } from '../../cluster/deadline.ts'
+import { retryUnknownTopic } from '../../cluster/topic-lookup.ts'
+import { SluiceError } from '../../errors.ts'
+import { type CallOptions } from '../../records.ts'
+import {
+  changeLimits,
+  configsOf,
+  type QueueLimitChanges,
+  readConfigs,
+} from '../admin/queue-limit-configs.ts'
+import { checkPriorities } from '../worker/priorities.ts'
+import { createShareGroup } from './create-share-group.ts'
+import {
+  canonicalText,
+  differencesOf,
+  differingNames,
+  limitsOf,
+  type QueueDefinition,
+} from './queue-definition.ts'
+
+interface Declaration {
+  readonly name: string
+  /** Undefined to use the queue as it is. */
+  readonly definition: QueueDefinition | undefined
+  readonly partitions: number | undefined
+  readonly deadline: Deadline
+}
+
+/** A queue that is ready for use. */
+export interface DeclaredQueue {
+  readonly name: string
+  readonly definition: QueueDefinition
+  /** Includes the levels that are no longer declared, which may still hold jobs. */
+  readonly weights: Readonly<Record<string, number>>
+}
+
+/** The wait for a broker to learn of the definition with which another process has won. */
+const rereadMs = 50
+
+export class QueueDeclarer {
+  readonly #cluster: ClusterView
+  readonly #admin: Admin
+  readonly #declaration: Declaration
+
+  constructor(cluster: ClusterView, admin: Admin, declaration: Declaration) {
+    this.#cluster = cluster
+    this.#admin = admin
+    this.#declaration = declaration
+  }
+
+  async declare(): Promise<DeclaredQueue> {
+    const cluster = this.#cluster
+    const { name, definition: declared, deadline } = this.#declaration
+    for (;;) {
+      const configs = await readConfigs(cluster, { type: 'group', name }, { deadline })
+      const text = configs[queueDefinitionKey] ?? ''
+      const stored = text === '' ? undefined : (JSON.parse(text) as QueueDefinition) // decoder: an SDK wrote it
+      const limits = declared && this.#planLimits(declared, stored, queueLimitsOf(configs))
+      const definition = declared ?? stored ?? { version: 0 }
+      const weights = await this.#prepare(definition, limits !== undefined || stored === undefined)
+      if (limits === undefined || (await this.#store(definition, limits)))
+        return { name, definition, weights }
+      await sleep(cluster.ports.clock, rereadMs, deadline.signal)
+      checkDeadline(cluster.ports.clock, deadline, { what: `declaring queue ${name}` })
+    }
+  }
+
+  /** Returns the limits to store with a new definition, or undefined if the stored one stays. Throws on a conflict. */
+  #planLimits(
+    declared: QueueDefinition,
+    stored: QueueDefinition | undefined,
+    actual: QueueLimitChanges,
+  ): QueueLimitChanges | undefined {
+    const { name } = this.#declaration
+    const storedVersion = stored?.version ?? 0
+    if (stored !== undefined && declared.version < storedVersion) {
+      this.#warn(
+        `Queue ${name} keeps the limits of its newer definition: ${differencesOf(declared, stored)}.`,
+      )
+      return undefined
+    }
+    const [before, after] = [limitsOf(stored), limitsOf(declared)]
+    const overridden = differingNames(before, actual).filter((one) =>
+      differingNames(after, actual).includes(one),
+    )
+    const replaced = overridden.filter((one) => differingNames(after, before).includes(one))
+    const kept = overridden.filter((one) => !replaced.includes(one))
+    // Limits that were set without a definition count as version 1.
+    const conflict =
+      stored === undefined
+        ? differencesOf(after, actual, replaced)
+        : differencesOf(declared, stored)
+    if (declared.version === Math.max(1, storedVersion) && conflict !== '')
+      throw new SluiceError(
+        'INVALID_CONFIG',
+        `queue ${name} exists with other options: ${conflict}. Declare the same options, or change them with version: ${declared.version + 1}`,
+      )
+    if (kept.length > 0)
+      this.#warn(
+        `Queue ${name} keeps the limits that an operator has set: ${differencesOf(after, actual, kept)}. See: sluice queue limits ${name}`,
+      )
+    if (replaced.length > 0)
+      this.#warn(
+        `Version ${declared.version} of queue ${name} replaces limits that an operator has set: ${differencesOf(after, actual, replaced)}.`,
+      )
+    if (declared.version === storedVersion) return undefined
+    return { ...after, ...Object.fromEntries(kept.map((one) => [one, undefined])) }
+  }
+
+  /** Creates what is missing, and returns the weights of all levels. */
+  async #prepare(
+    { priorities }: QueueDefinition,
+    isNew: boolean,
+  ): Promise<DeclaredQueue['weights']> {
+    const { name, partitions, deadline } = this.#declaration
+    const existing = (await this.#admin.listTopics(this.#call())).map((topic) => topic.name)
+    const found = [name, ...existing.filter((topic) => priorityParentOf(topic) === name)]
+    const weights = {
+      ...Object.fromEntries(found.map((topic) => [priorityOf(topic), 1])),
+      ...priorities,
+    }
+    checkPriorities(weights)
+    const levels = Object.keys(weights).map((level) => priorityTopic(name, level))
+    const topics = [...levels, deadJobsTopic(name)]
+    for (const topic of topics) {
+      if (existing.includes(topic)) await this.#checkTopic(topic)
+      else {
+        const spec = {
+          config: { 'cleanup.policy': 'delete' },
+          ...(partitions !== undefined && { partitions }),
+        }
+        await this.#admin.createTopic(topic, { ...spec, ifNotExists: true, ...this.#call() })
+      }
+    }
+    if (isNew || levels.some((topic) => !existing.includes(topic)))
+      await createShareGroup(this.#cluster, { groupId: name, topics: levels }, deadline)
+    return weights
+  }
+
+  async #checkTopic(name: string): Promise<void> {
+    const { deadline } = this.#declaration
+    const configs = await retryUnknownTopic(this.#cluster.ports.clock, deadline, async () =>
+      readConfigs(this.#cluster, { type: 'topic', name }, { deadline }),
+    )
+    if (configs['cleanup.policy']?.includes('compact') !== true) return
+    const message = `topic ${name} is compacted, which would delete jobs: set cleanup.policy=delete on it, or give the queue another name`
+    throw new SluiceError('INVALID_CONFIG', message)
+  }
+
+  /** Resolves with false if another process has stored its definition first. */
+  async #store(definition: QueueDefinition, limits: QueueLimitChanges): Promise<boolean> {
+    const { name: group, deadline } = this.#declaration
+    const configs = {
+      ...configsOf(limits),
+      'sluice.share.key.strict': definition.orderBy && 'true',
+      [queueDefinitionKey]: canonicalText(definition),
+    }
+    try {
+      await changeLimits(this.#cluster, { group, configs }, deadline)
+      return true
+    } catch (cause) {
+      if (cause instanceof SluiceError && cause.code === 'POLICY_VIOLATION') return false
+      throw cause
+    }
+  }
+
+  #call(): CallOptions {
+    const { deadline } = this.#declaration
+    return {
+      timeoutMs: remainingMs(this.#cluster.ports.clock, deadline, 1),
+      ...(deadline.signal && { signal: deadline.signal }),
+    }
+  }
+
+  #warn(reason: string): void {
+    this.#cluster.ports.telemetry.log('warn', 'queue-definition-differs', {
+      group: this.#declaration.name,
+      reason,
+    })
+  }
+}

@@ -1,0 +1,237 @@
+/** Tests the ID, the uniqueness and the counts of the jobs of `client.jobs`, in every state. */
+import { once } from 'node:events'
+import { afterAll, beforeAll, expect, test } from 'vitest'
+import {
+  type Client,
+  type JobQueue,
+  type AddJobOptions,
+  RetryAfterError,
+} from '../../../../../src/app/sdk/index.ts'
+import { type TestCluster } from '../../../../../src/app/testkit/index.ts'
+import { jobStates, type JobState } from '../../../../../src/engine/client/queue/admin/job-types.ts'
+import { startCluster, warningsTo } from '../start-cluster.ts'
+
+const settings = {
+  'scheduled.topic.num.partitions': 2,
+  'share.coordinator.state.topic.num.partitions': 1,
+}
+const priorities = { high: 4, normal: 1 }
+let cluster: TestCluster
+let client: Client
+
+beforeAll(async () => {
+  cluster = await startCluster(1, { settings })
+  client = cluster.client({ logger: warningsTo(() => undefined) })
+})
+
+afterAll(async () => {
+  await client.close()
+  await cluster.close()
+})
+
+const retry = { when: () => false }
+
+/** A job's value says in which state its handler leaves it. */
+function work(queue: JobQueue<string>) {
+  return queue.work(
+    async ({ value }, { signal }) => {
+      if (value === 'running') await once(signal, 'abort')
+      signal.throwIfAborted()
+      if (value === 'retrying') throw new RetryAfterError(50_000)
+      if (value === 'retrying later') throw new RetryAfterError(3_600_000)
+      if (value === 'dead') throw new Error('no good')
+    },
+    { concurrency: 50, stopTimeoutMs: 0 },
+  )
+}
+
+async function until(queue: JobQueue<string>, id: string, state: JobState): Promise<void> {
+  await cluster.waitUntil(async () => (await queue.get(id))?.state === state)
+}
+
+const ways: Record<string, AddJobOptions> = {
+  plain: {},
+  urgent: { priority: 'high' },
+  delayed: { delayMs: 100, priority: 'high' },
+  unique: { uniqueId: 'a' },
+  deduplicated: { deduplicationId: 'a', priority: 'high' },
+  debounced: { deduplicationId: 'a', ifPending: 'replace', delayMs: 100 },
+}
+
+test.each(Object.entries(ways))(
+  'a job that is %s has one ID and its whole value, through a backoff and two deaths',
+  async (name, options) => {
+    const queue = await client.jobs<string, string>(name, {
+      priorities,
+      retry,
+      results: true,
+      deduplicationWindowMs: 60_000,
+      partitions: 2,
+    })
+    const value = 'ü'.repeat(2000)
+    const { id } = JSON.parse(JSON.stringify(await queue.add(value, options))) as { id: string }
+    expect(await queue.get(id)).toMatchObject({ id, value, priority: options.priority ?? 'normal' })
+    const failures = [new RetryAfterError(3_600_000), new Error('once'), new Error('twice')]
+    const seen: string[] = []
+    await using _worker = queue.work((job) => {
+      const failure = failures[seen.push(job.id) - 1]
+      if (failure !== undefined) throw failure
+      return 'done'
+    })
+    for (const state of ['retrying', 'dead'] as const) {
+      await until(queue, id, state)
+      expect(await queue.list(state)).toMatchObject([{ id, value }])
+      expect(await queue.retry(id)).toEqual({ isRetried: true, state })
+    }
+    await expect(queue.result(id)).rejects.toThrow('twice')
+    expect((await client.admin.deadLetters.list(`${name}.dead`)).records).toMatchObject([
+      { jobId: id },
+    ])
+    await client.admin.deadLetters.retry(`${name}.dead`, { ids: [id] })
+    expect(await queue.result(id)).toBe('done')
+    expect(seen).toEqual([id, id, id, id])
+    expect(await queue.list('completed')).toMatchObject([{ id }])
+    expect(await queue.counts()).toMatchObject({ completed: 1, dead: 0, retrying: 0 })
+  },
+)
+
+test('counts, lists and lookups agree, and a uniqueId is taken exactly while its job is unfinished', async () => {
+  const queue = await client.jobs<string>('states', { priorities, retry, partitions: 3 })
+  const jobs: { id: string; uniqueId: string; state: JobState }[] = []
+  const add = async (value: string, options = {}): Promise<void> => {
+    const state = value.split(' ')[0] as JobState
+    for (const priority of Object.keys(priorities)) {
+      const uniqueId = `${value} ${priority}`
+      const { id } = await queue.add(value, { ...options, priority, uniqueId })
+      if (state === 'cancelled') await queue.cancel(id)
+      await until(queue, id, state)
+      jobs.push({ id, uniqueId, state })
+    }
+  }
+  const worker = work(queue)
+  for (const value of ['completed', 'running', 'retrying', 'retrying later', 'dead'])
+    await add(value)
+  await queue.pause()
+  for (const value of ['waiting', 'cancelled']) await add(value)
+  await add('scheduled', { delayMs: 3_600_000 })
+  const counts = await queue.counts()
+  for (const state of jobStates) {
+    const expected = jobs.filter((job) => job.state === state).map(({ id }) => id)
+    expect((await queue.list(state)).map(({ id }) => id).sort()).toEqual(expected.sort())
+    expect([state, counts[state]]).toEqual([state, state === 'retrying' ? 4 : 2])
+  }
+  const addAgain = async () =>
+    queue.addMany(
+      jobs.map(({ uniqueId }) => uniqueId),
+      (uniqueId) => ({ uniqueId, priority: 'high' }),
+    )
+  expect((await addAgain()).map(({ id, isDuplicate }) => isDuplicate && id)).toEqual(
+    jobs.map(({ id, state }) => !['completed', 'dead', 'cancelled'].includes(state) && id),
+  )
+  await worker.close()
+  expect(await queue.purge()).toBe(jobs.length)
+  expect(await queue.counts()).toMatchObject({
+    scheduled: 0,
+    waiting: 0,
+    running: 0,
+    retrying: 0,
+    dead: 2,
+  })
+  expect((await addAgain()).filter(({ isDuplicate }) => isDuplicate)).toEqual([])
+})
+
+test('a dead job that is retried during a pause waits, and holds its uniqueId again', async () => {
+  const queue = await client.jobs<string>('paused', { retry })
+  await using _worker = work(queue)
+  const job = await queue.add('dead', { uniqueId: 'a' })
+  await until(queue, job.id, 'dead')
+  await queue.pause()
+  await job.retry()
+  expect(await queue.add('other', { uniqueId: 'a' })).toMatchObject({
+    id: job.id,
+    isDuplicate: true,
+  })
+  expect(await queue.counts()).toMatchObject({ waiting: 1, dead: 0 })
+  await queue.resume()
+  await until(queue, job.id, 'dead')
+})
+
+test('transaction markers and aborted jobs are not counted', async () => {
+  const queue = await client.jobs<string>('atomic', { partitions: 2 })
+  const producer = client.producer({ transactionalId: 'atomic' })
+  const aborted = producer.transaction(async (transaction) => {
+    await queue.addMany(['x', 'y'], { transaction })
+    throw new Error('abort')
+  })
+  await expect(aborted).rejects.toThrow('abort')
+  for (const value of 'abc')
+    await producer.transaction(async (transaction) => queue.add(value, { transaction }))
+  await cluster.advance(500)
+  expect(await queue.counts()).toMatchObject({ waiting: 3, completed: 0 })
+  await using _worker = work(queue)
+  await cluster.waitUntil(async () => (await queue.list('completed')).length === 3)
+  expect(await queue.counts()).toMatchObject({ waiting: 0, completed: 3 })
+})
+
+test('the ID of a discarded or replaced job leads to the surviving one in another level', async () => {
+  const queue = await client.jobs<string>('across', { priorities })
+  await queue.add('unrelated')
+  await queue.add('first', { uniqueId: 'a', priority: 'high' })
+  const producer = client.producer({ transactionalId: 'across' })
+  const duplicate = await producer.transaction(async (transaction) =>
+    queue.add('second', { uniqueId: 'a', transaction }),
+  )
+  const debounced = { deduplicationId: 'b', ifPending: 'replace' } as const
+  const replaced = await queue.add('old', { ...debounced, delayMs: 60_000, priority: 'high' })
+  await queue.add('new', { ...debounced, delayMs: 0 })
+  await cluster.advance(500)
+  expect(await queue.get(duplicate.id)).toMatchObject({ value: 'first', priority: 'high' })
+  expect(await queue.get(replaced.id)).toMatchObject({ value: 'new', priority: 'normal' })
+})
+
+test('addMany keeps the order of a key, with and without IDs', async () => {
+  const queue = await client.jobs<number>('many', { orderBy: (value) => value % 3, partitions: 2 })
+  const values = Array.from({ length: 1100 }, (_, index) => index)
+  const added = await queue.addMany(values, (value) =>
+    value % 100 < 2 ? { uniqueId: String(value) } : {},
+  )
+  expect(await queue.list('waiting', { key: '1', countMax: 2 })).toMatchObject([
+    { id: added[1]?.id },
+    { id: added[4]?.id },
+  ])
+  const logged: number[] = []
+  for await (const { value } of client.consumer({ from: 'earliest' }).subscribe('many'))
+    if (logged.push(Number(new TextDecoder().decode(value))) === values.length) break
+  const byKey = (list: number[]) => list.toSorted((left, right) => (left % 3) - (right % 3))
+  expect(byKey(logged)).toEqual(byKey(values))
+})
+
+test('concurrent senders get one unique job at a time, across failovers and weeks', async () => {
+  await using three = await startCluster(3, { settings })
+  const open = async () =>
+    three
+      .client({ logger: warningsTo(() => undefined) })
+      .jobs<number, number>('sync', { priorities, results: true })
+  const [one, other] = await Promise.all([open(), open()])
+  const race = async (value: number) =>
+    Promise.all(
+      [one, other].flatMap((queue) =>
+        Object.keys(priorities).map(async (priority) =>
+          queue.add(value, { uniqueId: 'a', priority }),
+        ),
+      ),
+    )
+  const ran = new Set<string>()
+  for (const broker of [1, 2, 3]) {
+    const before = await race(broker)
+    if (broker === 1) await three.advance(15 * 86_400_000)
+    const [after] = await Promise.all([race(-1), three.kill(broker)])
+    const all = [...before, ...after]
+    expect(all.filter(({ isDuplicate }) => !isDuplicate)).toHaveLength(1)
+    await using _worker = one.work(({ id, value }) => ran.add(id).size * value)
+    for (const job of all) expect(await job.result()).toBe(broker * broker)
+    await three.start(broker)
+    for (const topic of ['sync', '__scheduled', '__share_group_state'])
+      await three.waitForIsr(topic, 3)
+  }
+})
