@@ -125,7 +125,11 @@ async function measure(
         stallMs: Math.max(
           ...ofKind.filter((each) => each.endedAtMs > faultAtMs).map(({ latencyMs }) => latencyMs),
         ),
-        healthyMs: p99Between(ofKind, faultAtMs - timing.healthyMs, faultAtMs),
+        healthyMs: p99Between(
+          ofKind.filter((each) => each.endedAtMs <= faultAtMs),
+          faultAtMs - timing.healthyMs,
+          faultAtMs,
+        ),
         laterMs: p99Between(ofKind, faultAtMs + timing.recoveryMs, endedAtMs),
       }
     })

@@ -38,6 +38,8 @@ const fencingWindowMs = 60_000
 /** A broker is flapping after two session timeouts or three crashes. */
 const fencingWeights = { 'session-timeout': 3, 'crash-evidence': 2 }
 const flappingWeight = 6
+/** One stall of this length is enough, because Kafka's clients would wait out the whole of a second one. */
+const longStallMs = 10_000
 /** A flapping broker looks healthy between its stalls. */
 const flappingDelayFactor = 3
 const delayFactorMax = 64
@@ -158,16 +160,23 @@ export class DegradationDetector {
     nowMs: number,
   ): Diagnosis | undefined {
     const fencings = this.#fencingsOf(id, nowMs)
-    if (fencings.reduce((sum, { reason }) => sum + fencingWeights[reason], 0) < flappingWeight)
-      return undefined
+    if (fencings.length === 0) return undefined
     const stable = peers.filter(
       (peer) => !peer.isFenced && this.#fencingsOf(peer.id, nowMs).length === 0,
     )
     if (2 * stable.length <= peers.length) return undefined
-    return {
-      cause: 'flapping',
-      detail: `it was fenced ${fencings.length} times within a minute, unlike its peers`,
-    }
+    if (fencings.reduce((sum, { reason }) => sum + fencingWeights[reason], 0) >= flappingWeight)
+      return {
+        cause: 'flapping',
+        detail: `it was fenced ${fencings.length} times within a minute, unlike its peers`,
+      }
+    const stallMs = this.#observationOf(id).history.at(-1)?.report.stallMs ?? 0
+    return stallMs < longStallMs
+      ? undefined
+      : {
+          cause: 'starved',
+          detail: `its process did not run for ${stallMs} ms, while its peers did`,
+        }
   }
 
   #fencingsOf(id: NodeId, nowMs: number): Observation['fencings'] {

@@ -29,12 +29,12 @@ interface Link {
 const probedPeers = 4
 const probeTimeoutMs = 5000
 /** A transfer stops at the first slow step. The last size is repeated, because TCP starts slowly. */
-const transferStepsBytes = [16 * 1024, probePaddingBytesMax, probePaddingBytesMax]
+const transferStepsBytes = [16 * 1024, 64 * 1024, probePaddingBytesMax, probePaddingBytesMax]
 const slowStepMs = 150
 const transferPauseMsMin = 3000
 /** The pause is at least this many times the transfer, which limits its share of a slow link. */
 const transferPauseFactor = 30
-const transferPauseMsMax = 30_000
+const transferPauseMsMax = 15_000
 
 export class LinkProber {
   readonly #deps: BrokerDeps
@@ -130,17 +130,20 @@ export class LinkProber {
     link.transferDueAtMs = Infinity
     // Connecting must not count toward the first step.
     await this.#send(id, 0)
-    let transferMs = Infinity
+    let transferMs: number | undefined
     let busyMs = 0
-    for (const bytes of transferStepsBytes) {
+    for (const [step, bytes] of transferStepsBytes.entries()) {
       const sentAtMs = clock.nowMs()
-      if ((await this.#send(id, bytes)) === undefined) break
+      const response = await this.#send(id, bytes)
       const stepMs = Math.max(0, clock.nowMs() - sentAtMs - link.usualMs)
-      transferMs = Math.min(transferMs, (stepMs * 2 ** 20) / bytes)
+      // Only the largest size counts, because a rate limiter lets a small burst through at full speed.
+      const isRepeated = bytes === transferStepsBytes[step - 1]
+      const bestMs = Math.min((stepMs * 2 ** 20) / bytes, isRepeated ? (transferMs ?? 0) : Infinity)
+      transferMs = response && bestMs
       busyMs += stepMs
-      if (stepMs > slowStepMs + 4 * link.usualMs) break
+      if (response === undefined || stepMs > slowStepMs) break
     }
-    link.transferMs = transferMs === Infinity ? undefined : transferMs
+    link.transferMs = transferMs
     link.transferDueAtMs =
       clock.nowMs() +
       Math.min(transferPauseMsMax, Math.max(transferPauseMsMin, transferPauseFactor * busyMs))

@@ -121,6 +121,19 @@ test('a broker whose own work delays its event loop is not starved', async () =>
   }))
 })
 
+test.each([1, 2, 3])('broker %i does not lead between two pauses of 12 s', async (id) => {
+  const work = async (fixture: BrokerFixture): Promise<void> => {
+    await fixture.topic('t', [id, ...[1, 2, 3].filter((other) => other !== id)])
+    fixture.node(id).machine.process()?.pause()
+    await fixture.sleep(12_000)
+    fixture.node(id).machine.process()?.resume()
+    await fixture.sleep(7000)
+    expect(demoted(fixture)).toBe(`${id} starved`)
+    expect((await fixture.describe('t')).isr).not.toContain(id)
+  }
+  await withBrokers(3, work, enabled)
+})
+
 test('the delay before a return doubles, and a restart does not shorten it', async () => {
   const work = async (fixture: BrokerFixture): Promise<void> => {
     const id = await fixture.topic('t', [1, 2, 3])
