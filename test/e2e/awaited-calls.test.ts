@@ -102,6 +102,14 @@ const programs: Readonly<Record<string, string>> = {
     await jobs.add(2)
     await jobs.counts()
     await jobs.purge()`,
+  'queues.retryJob': `for (const name of ['NAME', 'NAME.dead']) await client.admin.createTopic(name, { partitions: 1 })
+    const [{ queues }, group] = [client.admin, { group: 'NAME' }]
+    const { id } = await client.producer().send('NAME', { value: '1' })
+    const quiet = new Client({ bootstrap, logger: { debug() {}, info() {}, warn() {}, error() {} } })
+    const queue = quiet.queue('NAME', group)
+    await queue.run(() => { void queue.close(); throw new Error('bad') }, { retry: { attempts: 1 }, deadLetter: 'NAME.dead' })
+    const states = [(await queues.retryJob('NAME', id, group)).state, (await queues.getJob('NAME', id, group)).state]
+    if (states.join() !== 'dead,waiting') throw new Error(states.join())`,
   'scheduled records, schemas and mirrors': `await client.admin.createTopic('NAME')
     await client.admin.schemas.takeOver()
     const notes = topic('NAME', { value: serde.avro('string') })
