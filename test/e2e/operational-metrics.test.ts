@@ -246,7 +246,7 @@ test('no label value is chosen by a client, and every label is in the catalog', 
   const bounded = [
     ...['topic', 'partition', 'consumergroup', 'directory', 'listener', 'process', 'request'],
     ...['protocol', 'reason', 'mechanism', 'resource_type', 'quota', 'store', 'version'],
-    ...['nodejs_version', 'duty', 'condition', 'node_id'],
+    ...['nodejs_version', 'duty', 'condition', 'node_id', 'coordinator'],
     ...['cause', 'detail'], // One value for each demoted broker.
   ]
   const all = Object.values(metricCatalog).flatMap(({ labels }) => labels)

@@ -8,10 +8,14 @@ import { shortLivedProducerIdMin, transactionalProducerIdMin } from '../api/prod
 
 /** The memory of one producer in one partition, with its share of the snapshots. */
 export const producerBytes = 512
-/** Keeps a partition's snapshot, which is encoded in one turn of the event loop, at a few megabytes. */
-export const partitionProducerCountMax = 50_000
-/** An eviction frees this fraction of the limit, so that its scan is rare. */
-export const evictedFraction = 1 / 8
+/** Keeps a partition's snapshot, which is encoded in one turn of the event loop, at about a megabyte. */
+export const partitionProducerCountMax = 20_000
+/** From either count on, eviction starts in the background, so that partitions rarely reach their limit in the same turn. */
+export const crowdedCounts: ProducerCounts = { count: 17_500, shortLivedCount: 7500 }
+/** What a crowded partition keeps. */
+export const keptCounts: ProducerCounts = { count: 15_000, shortLivedCount: 5000 }
+/** An eviction frees this fraction of the budget, so that its scan is rare. */
+const evictedFraction = 1 / 8
 /** Short-lived producers keep this fraction of a limit, so that their own prompt retries are still deduplicated. */
 const shortLivedFraction = 1 / 8
 /** The oldest producers of a pool stay, because they were there before the flood. They still expire. */

@@ -23,7 +23,7 @@ import { sequenceDistance, sequencePlus } from '../record/sequence.ts'
 import { readMarker } from '../record/transaction-marker.ts'
 import { Transactions } from './transactions.ts'
 import {
-  evictedFraction,
+  keptCounts,
   EvictionCandidates,
   isShortLived,
   partitionProducerCountMax,
@@ -359,7 +359,7 @@ export class ProducerState {
 
   #track(id: number, producer: TrackedProducer): void {
     if (this.#producers.set(id, producer).size > partitionProducerCountMax + this.#pinnedCount)
-      this.evict(partitionProducerCountMax * (1 - evictedFraction))
+      this.evict(keptCounts.count, keptCounts.shortLivedCount)
   }
 
   shortLivedCount(): number {

@@ -10,7 +10,7 @@ import { sweep } from '../runtime/sweep.ts'
 import { type HostedPartition } from './hosted-partition.ts'
 import { longTermOf } from '../runtime/skipped-time.ts'
 import {
-  partitionProducerCountMax,
+  keptCounts,
   planProducerLevels,
   producerBytes,
   type ProducerCounts,
@@ -30,8 +30,6 @@ export interface ProducerMaintenanceDeps {
 
 const snapshotEveryMs = 1000
 const expireEvery = 10
-/** A snapshot with fewer producers is never postponed. */
-const smallSnapshotCount = 50
 const warnEveryMs = 600_000
 /** Each pause lasts a turn of a busy event loop, and eviction must keep up with the appends of those turns. */
 const evictionSliceMs = 10
@@ -75,28 +73,23 @@ export class ProducerMaintenance {
       const timeout = { clock: longTermOf(this.#deps.ports.clock), ms: snapshotEveryMs }
       await this.#deps.directoryChanged.wait({ signal, timeout })
       let producerCount = 0
-      let savedCount = 0
+      const large: HostedPartition[] = []
       const maintain = (hosted: HostedPartition): void => {
         // An old image may have a shorter expiration than the effective one.
         if (round % expireEvery === 0 && hosted.hasUpToDateImage)
           hosted.producers.expire(this.#deps.expirationMs())
         // Called for its side effect of pruning ended transactions, since no consumer triggers that on a follower.
         hosted.lastStableOffset()
-        const count = hosted.producers.count()
-        producerCount += count
+        producerCount += hosted.producers.count()
         this.#countEvictions(hosted)
-        // Snapshots that come due together are spread over several rounds.
-        const fits =
-          count < smallSnapshotCount ||
-          savedCount === 0 ||
-          savedCount + count <= partitionProducerCountMax
-        if (fits && hosted.producers.maybeSave() === 'saved' && count >= smallSnapshotCount)
-          savedCount += count
+        if (hosted.producers.isLarge()) large.push(hosted)
+        else hosted.producers.maybeSave()
         this.load(hosted)
       }
       await sweep(this.#deps.hosted(), maintain, { clock: timeout.clock, signal })
       this.#producerCount = producerCount
       if (producerCount * producerBytes > this.#deps.bytesMax) await this.#evict()
+      if (large.length > 0) await this.#maintainLarge(large, signal)
     }
   }
 
@@ -105,6 +98,18 @@ export class ProducerMaintenance {
       metric('kafka_server_replicamanager_produceridcount', this.#producerCount),
       metric('sluice_producer_evictions_total', this.#evictedCount),
     ]
+  }
+
+  async #maintainLarge(large: readonly HostedPartition[], signal: AbortSignal): Promise<void> {
+    const slicer = new TimeSlicer(this.#deps.ports.clock, evictionSliceMs)
+    for (const hosted of large) {
+      const { producers } = hosted
+      if (producers.isCrowded()) producers.evict(keptCounts)
+      await slicer.pause()
+      if (signal.aborted) return
+      if (!hosted.isDropped()) producers.maybeSave()
+      await slicer.pause()
+    }
   }
 
   async #evict(): Promise<void> {

@@ -30,12 +30,13 @@ import { type Clock } from '../ports/clock.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { type PartitionLog } from '../storage/partition-log.ts'
 import { longTermOf } from '../runtime/skipped-time.ts'
-import { type ProducerCounts } from '../../core/replica/producer-eviction.ts'
+import { crowdedCounts, type ProducerCounts } from '../../core/replica/producer-eviction.ts'
 
-/** A snapshot is taken after this many appended bytes, which limits the replay after a crash. */
+/** A snapshot is taken after this many appended bytes, which limits the replay after a crash. A large state waits for `maybeSave`. */
 const snapshotAfterBytes = 8 * 1024 * 1024
 /** `maybeSave` waits for this multiple of the last snapshot's size, so its snapshots add at most 25% to the writes. */
 const snapshotCostFactor = 4
+const largeProducerCount = 64
 const readBytesMax = 1024 * 1024
 const loadAttemptsMax = 10
 /** A copy is at an earlier offset, so it may have producers that have expired here. */
@@ -158,7 +159,7 @@ export class ProducerStateManager {
   appended(batches: ParsedBatches): void {
     this.#state?.replayParsed(batches, this.#clock.nowMs())
     this.#unsavedBytes += batches.end
-    if (this.#unsavedBytes >= snapshotAfterBytes) this.save()
+    if (this.#unsavedBytes >= snapshotAfterBytes && !this.isLarge()) this.save()
   }
 
   /** Must be called after a truncation. The state then has to be reloaded. */
@@ -205,10 +206,13 @@ export class ProducerStateManager {
   }
 
   /** Takes a snapshot if enough was appended since the last one. With many producers a snapshot is large. */
-  maybeSave(): 'saved' | 'skipped' {
-    const before = this.#savedEnd
+  maybeSave(): void {
     if (this.#unsavedBytes >= snapshotCostFactor * this.#savedBytes) this.save()
-    return this.#savedEnd === before ? 'skipped' : 'saved'
+  }
+
+  /** Whether a snapshot takes so long that it must not share a turn of the event loop with many others. */
+  isLarge(): boolean {
+    return this.count() >= largeProducerCount
   }
 
   /** Passes a snapshot to the log, unless the log already has this one. */
@@ -234,6 +238,12 @@ export class ProducerStateManager {
 
   counts(): ProducerCounts {
     return { count: this.count(), shortLivedCount: this.#state?.shortLivedCount() ?? 0 }
+  }
+
+  isCrowded(): boolean {
+    if (this.count() < crowdedCounts.shortLivedCount) return false
+    const { count, shortLivedCount } = this.counts()
+    return count >= crowdedCounts.count || shortLivedCount >= crowdedCounts.shortLivedCount
   }
 
   evict(kept: ProducerCounts): void {
