@@ -123,6 +123,7 @@ const forEveryUser = [
   'POST /api/v1/session',
   'DELETE /api/v1/session',
   'GET /api/v1/tables',
+  'GET /api/v1/jobs/counts',
   'GET /api/v1/connectors',
   'GET /schemas/types',
   ...['config', 'namespaces', 'namespaces/{namespace}', 'namespaces/{namespace}/tables'].map(
