@@ -197,7 +197,7 @@ const versusSuites = [...new Set(cases.map(({ suite }) => suite))]
 const help = `npm run bench -- [suite…] [options]
 
   suites             ${Object.keys(suites).join(', ')}; default: all but endurance, terabyte and those with Kafka
-  with Kafka         ${Object.keys(kafkaSuites).join(', ')}: measure both brokers, except sizing and bullmq, and large and aged without --against
+  with Kafka         ${Object.keys(kafkaSuites).join(', ')}: measure both brokers, except sizing, bullmq and debezium, and large and aged without --against
   kafka-tools        the same Kafka clients on both brokers; takes --against ${lastRelease.name}, --pairs (default 4) and --case: ${workloadNames.join(', ')}
   everyday           the Java client at its defaults; takes --against ${lastRelease.name}, --pairs (default 3) and --case: ${Object.keys(everydayCases).join(', ')}
   commits            the time of an offset commit; takes --against ${lastRelease.name} and --pairs (default 4)

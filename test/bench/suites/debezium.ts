@@ -65,7 +65,7 @@ const startDebezium: Start = async ({ port, dataDir }, bootstrap, run) => {
 export const debezium: Suite = async ({ isQuick }) => {
   const plan = isQuick
     ? { changeCount: 10_000, roundCount: 1 }
-    : { changeCount: 300_000, roundCount: 3 }
+    : { changeCount: 100_000, roundCount: 3 }
   const [ours, theirs] = [await measure(startSource, plan), await measure(startDebezium, plan)]
   const pairs = (name: keyof Round) =>
     ours.map((round, at) => ({ ours: round[name], theirs: present(theirs[at], 'a round')[name] }))
@@ -97,7 +97,7 @@ export const debezium: Suite = async ({ isQuick }) => {
 /** Each transaction inserts five rows and updates them. */
 function changesOf(round: number, changeCount: number): string {
   const rowCount = changeCount / 2
-  return `SET synchronous_commit = off;
+  return `SET synchronous_commit = off; SET enable_seqscan = off;
     DO $$ BEGIN FOR low IN ${round * rowCount}..${(round + 1) * rowCount - 1} BY 5 LOOP
       INSERT INTO orders SELECT n, 'customer ' || n % 1000, n / 100.0, to_timestamp(1.7e9 + n / 7.0), false, md5(n::text) FROM generate_series(low, low + 4) n;
       UPDATE orders SET paid = true WHERE id BETWEEN low AND low + 4;
@@ -159,6 +159,7 @@ async function measure(
       memory: peakMiB(),
       cpu: (1e6 * (cpuSeconds(pids) - cpuBefore)) / count,
     })
+    process.stderr.write(`  round ${round}: ${JSON.stringify(rounds.at(-1))}\n`)
   }
   return rounds.slice(1)
 }
