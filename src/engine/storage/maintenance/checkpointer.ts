@@ -32,6 +32,11 @@ const roundLogsMax = 256
 const directCheckpointFactor = 16
 /** A log with this many held entries does not wait for a full extent, because each entry takes heap memory. */
 const manyEntries = 256
+/**
+ * A log waits for a full extent only while the other logs hold this many extents' worth. Otherwise little is interleaved
+ * with it, and waiting would only delay the roll of its segments.
+ */
+const interleavingFactor = 4
 
 interface CheckpointerDeps extends TableDeps {
   readonly logs: ReadonlySet<LogState>
@@ -117,7 +122,7 @@ export class Checkpointer {
     const mayFillRound = this.#uncheckpointedBytes >= checkpointRoundFactor * checkpointBytes
     let mustWake = false
     for (const { log } of written) {
-      if (!isCheckpointDue(log, this.#deps.settings)) continue
+      if (!isCheckpointDue(log, this.#uncheckpointedBytes, this.#deps.settings)) continue
       const isQueued = this.#queue.has(log)
       mustWake ||= !isQueued || mayFillRound || holdsQuarterSegment(log)
       if (!isQueued) this.#enqueue(log)
@@ -281,11 +286,13 @@ export class Checkpointer {
 
 function isCheckpointDue(
   log: LogState,
+  allHeldBytes: number,
   { checkpointBytes, extentBytesMin }: StorageSettings,
 ): boolean {
   const { heldBytes } = log
   if (heldBytes < checkpointBytes) return false
   if (log.writesDirectly) return heldBytes >= directCheckpointFactor * checkpointBytes
+  if (allHeldBytes - heldBytes < interleavingFactor * extentBytesMin) return true
   return heldBytes >= extentBytesMin || log.held.length >= manyEntries || holdsQuarterSegment(log)
 }
 
