@@ -8,9 +8,10 @@
  * - A status is deleted only together with its window, or with a window that starts above it.
  */
 import { partitionKey } from '../../../base/id.ts'
-import { type JobChange, type JobChanges } from '../../api/jobs.ts'
+import { type JobChange } from '../../api/jobs.ts'
 import { type SaveShareStateRequest, type ShareStart } from '../../api/share-groups.ts'
 import { type PartitionId } from '../../replica/fetch-session.ts'
+import { decodeShare } from '../../replica/share/saved-share.ts'
 import { decodeJobBackup } from './job-backup.ts'
 import { JobReader, type JobSource } from './job-reader.ts'
 import {
@@ -29,6 +30,7 @@ import {
   statusBytes,
   hasMoved,
 } from './job-table.ts'
+import { purgedRanges } from './purged-ranges.ts'
 
 export interface JobContext {
   readonly wallMs: number
@@ -124,7 +126,7 @@ export function planJobSave(
       knownFrom: reader.shareOf(save)?.endOffset ?? 0,
       purgedEnd: 0,
     }
-    const next = advanced(window, save.jobs)
+    const next = advanced(window, save, reader)
     if (next !== table.windowOf(groupId, save)) draft.setWindow(groupId, save, next)
   }
   // Like other shared limits, a group may pin memory while it has pinned less than is left.
@@ -187,11 +189,22 @@ export function planJobSweep(source: JobSource, wallMs: number): readonly JobRec
   return draft.records()
 }
 
-function advanced(window: JobWindow, jobs: JobChanges | undefined): JobWindow {
+function advanced(
+  window: JobWindow,
+  save: SaveShareStateRequest['partitions'][number],
+  reader: JobReader,
+): JobWindow {
+  const { jobs, state } = save
   const knownFrom = Math.max(window.knownFrom, jobs?.droppedEnd ?? 0)
   const purgedEnd = Math.max(window.purgedEnd, jobs?.purgedEnd ?? 0)
   const isSame = knownFrom === window.knownFrom && purgedEnd === window.purgedEnd
-  return isSame ? window : { ...window, knownFrom, purgedEnd }
+  if (isSame) return window
+  const next = { ...window, knownFrom, purgedEnd }
+  const before = purgedEnd > window.purgedEnd ? reader.shareOf(save) : undefined
+  // A state is that of a queue only from the `metadata.version` on that the ranges need.
+  if (before?.queue === undefined) return next
+  const purge = { before, after: decodeShare(state), end: purgedEnd }
+  return { ...next, purged: purgedRanges(window, purge) }
 }
 
 const emptyStatus: JobStatus = {

@@ -167,12 +167,25 @@ export class JobReader {
     if (position.offset >= share.endOffset) return waiting
     const range = this.#rangeAt(position)
     if (range !== undefined) return { ...progressOf(range, share), ...contentsOf(status) }
+    if (this.#isPurged(position, status))
+      return status === undefined
+        ? { state: 'cancelled', attempts: 0, isInferred: true }
+        : { state: 'cancelled', attempts: status.attempts, ...contentsOf(status) }
     if (status !== undefined) return this.#describeRetry(position, status)
     const window = jobs.windowOf(this.#groupId, position)
     const isKnown =
       window !== undefined && position.offset >= Math.max(window.knownFrom, window.purgedEnd)
     if (!isKnown || stored !== undefined) return unknown
     return { state: 'completed', attempts: 1, isInferred: true }
+  }
+
+  /** Whether a purge has ended a job that has left its partition without an outcome. */
+  #isPurged(position: JobPosition, status: JobStatus | undefined): boolean {
+    const window = this.#source.jobs.windowOf(this.#groupId, position)
+    if (window?.purged === undefined || position.offset >= window.purgedEnd) return false
+    return status !== undefined && hasMoved(status)
+      ? this.retryStateOf(position, status) === undefined
+      : rangeWith(window.purged, position.offset) !== undefined
   }
 
   #describeRetry(position: JobPosition, status: JobStatus): Progress {
@@ -197,17 +210,8 @@ export class JobReader {
 
   /** A discarded record counts as having left its partition, although its handler may still be running. */
   #rangeAt(position: JobPosition): SavedRange | undefined {
-    const open = this.shareOf(position)?.open ?? []
-    let [low, high] = [0, open.length]
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if ((open[middle]?.last ?? Infinity) < position.offset) low = middle + 1
-      else high = middle
-    }
-    const range = open[low]
-    const isOpen =
-      range !== undefined && range.first <= position.offset && range.isDiscarded !== true
-    return isOpen ? range : undefined
+    const range = rangeWith(this.shareOf(position)?.open ?? [], position.offset)
+    return range?.isDiscarded === true ? undefined : range
   }
 
   /**
@@ -223,10 +227,14 @@ export class JobReader {
     for (const [partition, bounds] of new Map(partitions.map((one) => [one.partition, one]))) {
       const id = { topicId, partition }
       const { open = [], endOffset: cursor = 0 } = this.shareOf(id) ?? {}
-      const { knownFrom = 0, purgedEnd = 0 } = this.#source.jobs.windowOf(this.#groupId, id) ?? {}
+      const {
+        knownFrom = 0,
+        purgedEnd = 0,
+        purged = [],
+      } = this.#source.jobs.windowOf(this.#groupId, id) ?? {}
       const stored = new Set(withStatus.get(partition))
       const edges = [bounds.startOffset, bounds.endOffset, cursor, knownFrom, purgedEnd]
-      for (const { first, last } of open) edges.push(first, last + 1)
+      for (const { first, last } of [...open, ...purged]) edges.push(first, last + 1)
       for (const at of stored) edges.push(at, at + 1)
       let from = 0
       for (const to of Float64Array.from(edges).sort()) {
@@ -315,7 +323,30 @@ export class JobReader {
     if (state === 'waiting')
       for (let at = Math.max(cursor, startOffset); at < endOffset; at++) yield at
     else yield* state === 'running' || state === 'retrying' ? withStatus : withStatus.toReversed()
+    if (state === 'cancelled') yield* this.#purgedOffsets(bounds)
   }
+
+  /** From the newest on. */
+  *#purgedOffsets(bounds: Bounds & PartitionId): Generator<number, void> {
+    const { purged = [] } = this.#source.jobs.windowOf(this.#groupId, bounds) ?? {}
+    for (const { first, last } of purged.toReversed())
+      for (let at = last; at >= Math.max(first, bounds.startOffset); at--) yield at
+  }
+}
+
+/** `ranges` must be in ascending order. */
+function rangeWith<R extends Pick<SavedRange, 'first' | 'last'>>(
+  ranges: readonly R[],
+  at: number,
+): R | undefined {
+  let [low, high] = [0, ranges.length]
+  while (low < high) {
+    const middle = (low + high) >>> 1
+    if ((ranges[middle]?.last ?? Infinity) < at) low = middle + 1
+    else high = middle
+  }
+  const range = ranges[low]
+  return range !== undefined && range.first <= at ? range : undefined
 }
 
 function progressOf({ phase, deliveryCount, waitMs }: SavedRange, share: SavedShare): Progress {

@@ -44,6 +44,13 @@ export interface JobWindow {
   readonly knownFrom: number
   /** Jobs below this offset may have been purged. */
   readonly purgedEnd: number
+  /** The offsets that certainly were, in ascending order. Needs `metadata.version` 9. A backup omits them. */
+  readonly purged?: readonly PurgedRange[]
+}
+
+export interface PurgedRange {
+  readonly first: number
+  readonly last: number
 }
 
 export interface StatusRecord extends JobPosition {
@@ -69,7 +76,7 @@ export function encodeJobRecord(record: JobRecord): KeyedRecord {
   key.text(record.topicId).varint(record.partition)
   if (record.type === 'job-window') {
     const { window } = record
-    const value = window && writeWindow(new ByteWriter(32), window).finish()
+    const value = window && encodeWindow(window)
     return { key: key.finish(), ...(value && { value }) }
   }
   const value = record.status && writeStatus(new ByteWriter(), record.status).finish()
@@ -87,10 +94,27 @@ export function decodeJobRecord(
   const groupId = key.text()
   if (isWindow) {
     const id = { topicId: topicId(key.text()), partition: partitionIndex(key.varint()) }
-    return { type: 'job-window', groupId, ...id, ...(value && { window: readWindow(value) }) }
+    return { type: 'job-window', groupId, ...id, ...(value && { window: decodeWindow(value) }) }
   }
   const position = readPosition(key)
   return { type: 'job-status', groupId, ...position, ...(value && { status: readStatus(value) }) }
+}
+
+function encodeWindow(window: JobWindow): Uint8Array {
+  const writer = writeWindow(new ByteWriter(32), window)
+  if (window.purged !== undefined) writer.varint(window.purged.length)
+  for (const { first, last } of window.purged ?? []) writer.varint(first).varint(last - first)
+  return writer.finish()
+}
+
+function decodeWindow(reader: ByteReader): JobWindow {
+  const window = readWindow(reader)
+  if (reader.remaining === 0) return window
+  const purged = Array.from({ length: reader.count(2) }, () => {
+    const first = readCount(reader)
+    return { first, last: first + readCount(reader) }
+  })
+  return { ...window, purged }
 }
 
 export function writeWindow(writer: ByteWriter, window: JobWindow): ByteWriter {

@@ -260,7 +260,7 @@ test('a job whose status was evicted, purged or reset is never reported as compl
     await quiet.until(hangs, 'running')
     await shared.admin.queues.purge('quiet', { group: 'quiet' })
     expect(await stateOf(dead)).toBe('dead')
-    for (const id of [short, long, hangs]) expect(await stateOf(id)).toBeUndefined()
+    for (const id of [short, long, hangs]) expect(await stateOf(id)).toBe('cancelled')
   }
   await shared.admin.groups.resetOffsets('quiet', 'earliest', { topic: 'quiet' })
   expect(await stateOf(dead)).toBe('waiting')
