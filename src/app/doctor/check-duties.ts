@@ -125,6 +125,10 @@ const wordings: { readonly [D in Duty]: Readonly<Record<DutyCondition<D>, Wordin
         `A queue on ${topics} has unfinished jobs that are older than retention.ms, so the log keeps growing`,
         'Start or resume its workers, purge the queue, or delete its group if it is no longer used. To find the group: sluice group list',
       ],
+      'retention-blocked': ({ topics }) => [
+        `retention.ms deletes no records of ${topics}, because a share coordinator has not reported its unfinished jobs`,
+        'Check that every partition of __share_group_state has a leader and enough in-sync replicas. Meanwhile, retention.bytes still applies.',
+      ],
       'near-size-limit': ({ topics }) => [
         `The backlog of a queue on ${topics} takes more than half of retention.bytes, which also deletes unfinished jobs`,
         'Raise retention.bytes, add workers, or retry or cancel the oldest jobs.',

@@ -19,6 +19,7 @@ export const dutyConditions = {
     'lookahead-full',
     'lookahead-paused',
     'past-retention',
+    'retention-blocked',
     'near-size-limit',
     'jobs-deleted',
   ],

@@ -263,12 +263,12 @@ groups:
           action: Check that their partitions accept writes; sluice doctor names the topics.
           runbook_url: docs/operations/alerts-cluster.md#schedules-do-not-deliver
       - alert: SluiceQueuePastRetention
-        expr: max(sluice_health_problems{duty="queues",condition="past-retention"}) > 0
+        expr: max(sluice_health_problems{duty="queues",condition=~"past-retention|retention-blocked"}) > 0
         for: 15m
         labels: { severity: warning }
         annotations:
           summary: Unfinished jobs keep a log beyond retention.ms.
-          action: Start or resume the workers, purge the queue, or delete its group; sluice doctor names the topics.
+          action: Start or resume the workers, purge the queue, or delete its group; sluice doctor names the topics and the cause.
           runbook_url: docs/operations/alerts-cluster.md#retention-and-unfinished-jobs
       - alert: SluiceQueueNearSizeLimit
         expr: max(sluice_health_problems{duty="queues",condition="near-size-limit"}) > 0

@@ -20,8 +20,8 @@ import { type BacklogDeps, ShareBacklogs } from './share-backlogs.ts'
 
 /** What the last retention check of a partition found. */
 interface Checked {
-  /** Unfinished jobs keep records beyond `retention.ms`. */
-  readonly isOverdue: boolean
+  /** Why records are kept beyond `retention.ms`: for unfinished jobs, or because those are not known yet. */
+  readonly condition: 'past-retention' | 'retention-blocked' | undefined
   /** Jobs below this offset are already counted as deleted. */
   readonly countedTo: number
   /** The parts of a tiered log, some of which only the object store has. */
@@ -58,10 +58,11 @@ export class JobRetention {
     const countedTo = Math.max(from, planned ?? 0)
     for (const backlog of backlogs)
       this.#noteDeleted(hosted, backlog.groupId, unfinishedBetween(backlog, from, countedTo))
-    const isOverdue = (due ?? 0) > Math.max(countedTo, startOf(backlogs))
+    const isOverdue = (due ?? 0) > Math.max(countedTo, spareFrom)
+    const cause = this.backlogs.isComplete ? 'past-retention' : 'retention-blocked'
     const isRemoteLimited = retention.retentionBytes >= 0 && hosted.remote() !== undefined
     const remote = isRemoteLimited ? segments.filter(({ next }) => next > countedTo) : []
-    this.#checked.set(hosted, { isOverdue, countedTo, remote })
+    this.#checked.set(hosted, { condition: isOverdue ? cause : undefined, countedTo, remote })
     return planned
   }
 
@@ -90,11 +91,14 @@ export class JobRetention {
 
   symptoms(): readonly Symptom<'queues'>[] {
     const nowMs = longTermOf(this.#deps.ports.clock).nowMs()
-    const overdue = [...this.#deps.partitions.all()].filter(
-      (hosted) => this.#checked.get(hosted)?.isOverdue === true && isDeleting(hosted),
-    )
+    const overdue = [...this.#deps.partitions.all()].flatMap((hosted) => {
+      const { condition } = this.#checked.get(hosted) ?? {}
+      if (condition === undefined || !isDeleting(hosted)) return []
+      if (condition === 'retention-blocked' && !this.backlogs.isBlocked) return []
+      return { condition, topic: hosted.topicName }
+    })
     return [
-      ...overdue.map(({ topicName: topic }) => ({ condition: 'past-retention' as const, topic })),
+      ...overdue,
       ...this.#nearLimit.map(({ topicName: topic }) => ({
         condition: 'near-size-limit' as const,
         topic,

@@ -36,6 +36,7 @@ export class ShareBacklogs {
   /** By topic, then by group, then by partition. */
   #byTopic = new Map<TopicId, Map<string, Map<number, ShareBacklog>>>()
   readonly #reads = new Coalescer(async () => this.#readAll())
+  #isBlocked = false
 
   constructor(deps: BacklogDeps) {
     this.#deps = deps
@@ -46,9 +47,15 @@ export class ShareBacklogs {
     return this.#byShard.size >= this.#shards().length
   }
 
+  /** Whether the last refresh left the copy incomplete. Before the first one, an incomplete copy is no fault. */
+  get isBlocked(): boolean {
+    return this.#isBlocked
+  }
+
   /** A share coordinator that does not respond keeps its last response. */
   async refresh(): Promise<void> {
     await this.#reads.run()
+    this.#isBlocked = !this.isComplete
   }
 
   /** The groups that read a topic now. */

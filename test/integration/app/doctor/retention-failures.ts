@@ -1,6 +1,6 @@
 /** Ways in which retention meets the unfinished jobs of a queue. */
 import { type MirrorFixture } from '../../engine/mirror/mirror-fixture.ts'
-import { type Failure, orders } from './failure.ts'
+import { type Failure, killLeaderOf, orders } from './failure.ts'
 
 const settings = {
   'log.retention.check.interval.ms': '5000',
@@ -35,6 +35,27 @@ export const retentionFailures = {
       settings,
       provoke: backlogWith({ 'retention.ms': '1000' }),
       repair: purge,
+    },
+  ],
+  'retention-blocked': [
+    {
+      name: 'a share coordinator fails before the first retention check',
+      alert: 'QueuePastRetention',
+      says: /retention.ms deletes no records of events/,
+      brokerCount: 3,
+      settings: {
+        ...settings,
+        'log.retention.check.interval.ms': '30000',
+        'share.coordinator.state.topic.replication.factor': '1',
+      },
+      provoke: async (on) => {
+        await backlogWith({})(on)
+        const config = { 'retention.ms': '1000' }
+        await on.client.admin.createTopic('events', { assignments: [[1, 2, 3]], config })
+        await using producer = on.client.producer()
+        await producer.send('events', { value: 'x' })
+        await killLeaderOf(on, '__share_group_state')
+      },
     },
   ],
   'near-size-limit': [
