@@ -38,11 +38,11 @@ export async function requireShareGroup(
 ): Promise<void> {
   const { clock } = cluster.ports
   const untilMs = clock.nowMs() + Math.min(joinMs, remainingMs(clock, deadline) / 2)
-  let found = await lookUp(cluster, group, deadline)
+  let found = await lookUpShareGroup(cluster, group, deadline)
   if (found === 'missing' && (await allowsNew())) return
   while (found === 'missing' && clock.nowMs() + pollMs <= untilMs) {
     await sleep(clock, pollMs, deadline.signal)
-    found = await lookUp(cluster, group, deadline)
+    found = await lookUpShareGroup(cluster, group, deadline)
   }
   if (found === 'accepted') return
   const message =
@@ -67,7 +67,7 @@ export async function warnIfTopicName(
     timeoutMs: remainingMs(clock, deadline, 1),
   })
   try {
-    if ((await lookUp(cluster, name, deadline)) === 'accepted') return
+    if ((await lookUpShareGroup(cluster, name, deadline)) === 'accepted') return
     if ((await existingTopic(cluster, name, deadline)) === undefined) return
     for (const { groupId, type } of await groups.list(call())) {
       if (
@@ -87,7 +87,8 @@ export async function warnIfTopicName(
   }
 }
 
-async function lookUp(
+/** A group that the caller may not describe is accepted. */
+export async function lookUpShareGroup(
   cluster: ClusterView,
   group: string,
   deadline: Deadline,

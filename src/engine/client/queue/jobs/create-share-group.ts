@@ -67,12 +67,21 @@ export async function createShareGroup(
       for (const { partition } of (await awaitTopic(cluster, topic, deadline)).partitions)
         queries.push({ topic, partition })
     await member.heartbeat(deadline.signal, deadline.atMs)
-    await retryUntilDone(cluster, queries, deadline, async (pending) =>
-      requestLeaders(cluster, pending, { send, onFault: 'BROKER_NOT_AVAILABLE' }),
-    ).finally(async () => member.leave())
+    try {
+      // A leader may still hold the state of a deleted group. The first fetch then only ends that claim.
+      for (let round = 0; round < 2; round++)
+        await retryUntilDone(cluster, queries, deadline, async (pending) =>
+          requestLeaders(cluster, pending, { send, onFault: 'BROKER_NOT_AVAILABLE' }),
+        )
+    } finally {
+      await member.leave()
+    }
   } catch (cause) {
     // A process that may only add jobs leaves this to the first worker.
     if (!isAuthorizationError(cause)) throw cause
+    cluster.ignored.warnAmbiguous(
+      `This client may not read queue ${groupId}, so retention.ms can delete its jobs until its first worker has started. Start a worker, or grant read on the queue's group and topics.`,
+    )
   } finally {
     keepAliveTimer?.cancel()
     for (const topic of topics) cluster.release(topic, 'inspect')

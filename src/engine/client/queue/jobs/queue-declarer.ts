@@ -23,6 +23,7 @@ import {
   type QueueLimitChanges,
   readConfigs,
 } from '../admin/queue-limit-configs.ts'
+import { lookUpShareGroup } from '../admin/require-share-group.ts'
 import { checkPriorities } from '../worker/priorities.ts'
 import { createShareGroup } from './create-share-group.ts'
 import {
@@ -147,7 +148,12 @@ export class QueueDeclarer {
         await this.#admin.createTopic(topic, { ...spec, ifNotExists: true, ...this.#call() })
       }
     }
-    if (isNew || levels.some((topic) => !existing.includes(topic)))
+    // A definition outlives the deletion of its group.
+    if (
+      isNew ||
+      levels.some((topic) => !existing.includes(topic)) ||
+      (await lookUpShareGroup(this.#cluster, name, deadline)) === 'missing'
+    )
       await createShareGroup(this.#cluster, { groupId: name, topics: levels }, deadline)
     return weights
   }

@@ -2,6 +2,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type Client, type JobQueueOptions } from '../../../../../src/app/sdk/index.ts'
 import { type TestCluster } from '../../../../../src/app/testkit/index.ts'
+import { secured } from '../../schedule/schedule-fixture.ts'
 import { startCluster, warningsTo } from '../start-cluster.ts'
 
 const settings = {
@@ -144,4 +145,24 @@ test('invalid input is rejected by name, and adds nothing', async () => {
   }
   for (const [message, call] of Object.entries(cases)) await expect(call()).rejects.toThrow(message)
   expect(await queue.counts()).toMatchObject({ scheduled: 0, waiting: 0 })
+})
+
+test('a process that may not read its queue adds jobs, and warns once that retention can delete them', async () => {
+  await using own = await startCluster(1, { settings: { ...settings, ...secured } })
+  const resource = { principal: 'User:ann', name: 'mails', patternType: 'prefixed' } as const
+  await own.client().admin.acls.add([
+    { ...resource, resourceType: 'group', operation: 'alter-configs' },
+    ...(['create', 'write', 'describe-configs'] as const).map((operation) => ({
+      ...resource,
+      resourceType: 'topic' as const,
+      operation,
+    })),
+  ])
+  const logged: unknown[] = []
+  for (const value of ['creates', 'opens']) {
+    const logger = warningsTo(({ reason }) => logged.push(reason))
+    await using ann = own.client({ clientId: 'User:ann', logger })
+    await (await ann.jobs('mails', { results: true })).add(value)
+  }
+  expect(logged).toEqual([expect.stringContaining('retention.ms can delete its jobs')])
 })

@@ -204,3 +204,48 @@ test('an ordered job that expires during its backoff frees its key', async () =>
   await on.cluster.advance(8000)
   expect([on.seen, await on.stateOf(job)]).toEqual([['fails', 'next'], 'dead'])
 })
+
+test('purged jobs are cancelled in lookups, lists and counts, through a restart and a second purge', async () => {
+  await using on = await startQueue()
+  const queue = await on.client.jobs<string>('mails')
+  const worker = queue.work(
+    ({ value }) => {
+      if (value !== 'done') throw new RetryAfterError(value === 'long' ? hourMs : 50_000)
+    },
+    { concurrency: 5 },
+  )
+  const first = await queue.addMany(['short', 'done', 'long'])
+  await on.cluster.advance(5000)
+  await worker.close()
+  const purged = [...first.toSpliced(1, 1), ...(await queue.addMany(numbers(3)))]
+  await queue.purge()
+  await on.cluster.kill(1)
+  await on.cluster.start(1)
+  purged.push(await queue.add('later'))
+  await queue.purge()
+  await queue.add('kept')
+  for (const { id } of purged)
+    await expect(on.queues.waitForResult('mails', id, { group: 'mails' })).rejects.toMatchObject({
+      code: 'JOB_CANCELLED',
+    })
+  expect((await queue.list('cancelled')).map(({ id }) => id).sort()).toEqual(
+    purged.map(({ id }) => id).sort(),
+  )
+  expect(await queue.counts()).toMatchObject({ cancelled: 6, waiting: 1, retrying: 0 })
+})
+
+test.each(['new', 'declared again after its group was deleted'])(
+  'retention.ms spares the jobs of a queue that has had no worker and is %s',
+  async (how) => {
+    await using on = await startQueue()
+    const declare = async () =>
+      on.client.jobs('mails', { priorities: { high: 2, normal: 1 }, partitions: 2 })
+    if (how !== 'new') await on.admin.groups.delete((await declare()).name)
+    const queue = await declare()
+    await queue.addMany(['high', 'normal'], (priority) => ({ priority: String(priority) }))
+    await on.cluster.kill(1)
+    await on.cluster.start(1)
+    await on.cluster.advance(9 * dayMs)
+    expect(await queue.list('waiting')).toHaveLength(2)
+  },
+)
