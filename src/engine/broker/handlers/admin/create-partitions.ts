@@ -54,7 +54,7 @@ export async function createPartitions(
   const results = outcome.value.topics.values()
   const topics = request.topics.map(({ name }): CreatePartitionsResponse['topics'][number] => {
     if (!isRejected(name)) return results.next().value ?? { name }
-    const message = `${risks.get(name)?.message} Stop its producers and let the jobs finish first, or override this with force (sluice topic alter --force).`
+    const message = `${risks.get(name)?.message} Stop its producers and let the jobs finish first, or override this with the option force (--force).`
     return { name, error: { code: 'POLICY_VIOLATION', message } }
   })
   const warnings = topics.flatMap(({ name, error }) =>
