@@ -60,7 +60,7 @@ const indexPrefix = new Uint8Array([2])
 export class SuppressBuffer<K, V> {
   readonly #key: Serde<K>
   readonly #rows: OrderedRows<SuppressedRecord<K, V>>
-  /** Maps each key to the sort key of its buffered change. */
+  /** Maps each key to the sort key of its latest buffered change. */
   readonly #sortKeys: RowCache<K, string>
   #size: number | undefined
 
@@ -86,12 +86,19 @@ export class SuppressBuffer<K, V> {
     for (const { value } of this.#rows.range()) yield value
   }
 
-  /** Buffers the latest change of a row. It keeps the position and the old value of the row's first buffered change. */
-  put(timeMs: number, record: SuppressedRecord<K, V>): void {
+  /**
+   * Buffers the latest change of a row. It keeps the position and the old value of the row's first buffered change. A
+   * change that is at least `periodMs` later than that one is buffered after it instead.
+   */
+  put(timeMs: number, record: SuppressedRecord<K, V>, periodMs = Infinity): void {
     const size = this.size
     const existingKey = this.#sortKeys.get(record.key)
     const first = existingKey === undefined ? undefined : this.#rows.get(existingKey)
-    if (existingKey !== undefined && first !== undefined) {
+    if (
+      existingKey !== undefined &&
+      first !== undefined &&
+      timeMs < timeOfSortKey(existingKey) + periodMs
+    ) {
       this.#rows.set(existingKey, { ...record, value: { ...record.value, old: first.value.old } })
       return
     }
@@ -108,7 +115,8 @@ export class SuppressBuffer<K, V> {
     if (first === undefined || timeOfSortKey(first.sortKey) > timeMs) return undefined
     const size = this.size
     this.#rows.delete(first.sortKey)
-    this.#sortKeys.put(first.value.key, undefined)
+    if (this.#sortKeys.get(first.value.key) === first.sortKey)
+      this.#sortKeys.put(first.value.key, undefined)
     this.#size = size - 1
     return first.value
   }
@@ -173,6 +181,8 @@ export function suppress<K, V>(options: {
     }
     const { watermark } = context
     const waitMs = options.waitMs + Number(watermark !== undefined && windows?.includesEnd === true)
+    // One input may hold the watermark back while another delivers changes of later periods.
+    const periodMs = watermark === undefined ? Infinity : Math.max(1, waitMs)
     const sendDue = (timeMs: number): void => {
       const dueMs = timeMs - waitMs
       for (let buffered = buffer.take(dueMs); buffered !== undefined; buffered = buffer.take(dueMs))
@@ -185,7 +195,7 @@ export function suppress<K, V>(options: {
       const timeMs = watermark?.nowMs() ?? Math.min(record.timestampMs, newestMs())
       streamTimeMs = Math.max(streamTimeMs, timeMs)
       deleteMergedSessions?.(record, streamTimeMs - waitMs)
-      buffer.put(options.timeOf(record), record)
+      buffer.put(options.timeOf(record), record, periodMs)
       sendDue(streamTimeMs)
       while (buffer.size > options.recordCountMax) {
         const buffered = buffer.take(Number.MAX_SAFE_INTEGER)

@@ -308,3 +308,17 @@ test('a rekeyed stream can be joined with its own windowed aggregate', async () 
   })
   expect(await run.outputAfter(5000)).toEqual(['10 0=2', '20 0=2'])
 })
+
+test('the time limit of suppress does not merge a backlog while another input holds the watermark back', async () => {
+  await using run = await scenario({ in: 1, rows: 1 })
+  await run.write('rows', 0, [0])
+  await run.write('in', 0, [10, 20, 110, 120, 300, 1000])
+  run.start(({ builder }) =>
+    builder
+      .table(textTopic('in'))
+      .join(builder.table(textTopic('rows')), (value) => value, { value: textTopic('in').value })
+      .suppress({ store: 'held', untilMs: 100 })
+      .toStream(),
+  )
+  expect(await run.outputAfter(6000)).toEqual(['20', '120', '300'])
+})
