@@ -105,6 +105,8 @@ export class TopologyTestDriver {
   readonly #task: Task
   /** Undefined with stream time, and if no operator has timers. */
   readonly #time: DriverTime | undefined
+  /** True with watermarks, and if a call could change the order in which records reach a join. */
+  readonly #isOrdered: boolean
   readonly #followsClock: boolean
   #followedMs = -1
   readonly #host = driverHost(() => this.#nowMs)
@@ -118,7 +120,7 @@ export class TopologyTestDriver {
   readonly #nonEmptyQueues = new Heap<Queue>(isBefore)
   /** Output for topics that the topology also reads. It is queued after the current record has been processed. */
   #feedback: { readonly record: OutputRecord; readonly stampMs: number }[] = []
-  /** With watermarks, piped records wait here until time has passed the previous one. */
+  /** With `#isOrdered`, piped records wait here until they cannot overtake the previous one. */
   readonly #piped: { readonly topic: string; readonly record: BytesRecord }[] = []
   #unread: OutputRecord[] = []
   /** The path of the record being processed. Undefined during a wall-clock punctuation. */
@@ -158,6 +160,8 @@ export class TopologyTestDriver {
     this.#followsClock = options.whenIdle === 'follow-clock'
     const clock = this.#time?.clock
     this.#calls = TaskCalls.of(nodes, this.#pool, clock)
+    const hasJoin = nodes.some(({ time }) => time.table !== undefined || time.needsOrder === true)
+    this.#isOrdered = isTimed || (hasJoin && this.#calls !== undefined)
     this.#task = new Task(
       {
         ...common,
@@ -189,8 +193,8 @@ export class TopologyTestDriver {
       timestampMs,
       headers,
     }
-    if (this.#time === undefined) this.#send(topic.name, bytes)
-    else this.#piped.push({ topic: topic.name, record: bytes })
+    if (this.#isOrdered) this.#piped.push({ topic: topic.name, record: bytes })
+    else this.#send(topic.name, bytes)
     this.#drainQueues()
   }
 

@@ -91,7 +91,8 @@ test.each(seeds)('query %i gives the result of a batch computation', async (seed
   expect(output.flatMap(({ headers }) => headers)).toEqual([])
 })
 
-test.each(seeds)(
+// 7130 has a time limit after a table join, and 7158 a call before a repartition without timers.
+test.each([...new Set([...seeds, 7130, 7158])])(
   'the test driver gives the result of a batch computation: queries %i',
   async (group) => {
     for (let seed = 4 * group; seed < 4 * group + 4; seed++) {
