@@ -63,7 +63,7 @@ export class TimePlan {
       ...this.stampedSinks(part).values(),
       ...[...this.intermediateSinks(part).values()].flat(),
     ])
-    const meetings = [...stamped, ...topology.nodes.filter(({ time }) => time.hasTimers === true)]
+    const meetings = [...stamped, ...timersOf(topology.nodes)]
     this.#domains = meetings.map((node) =>
       topicsOf(reachable([node], (each) => this.#feedersOf(each))).filter(
         (topic) => !internal.has(topic),
@@ -169,19 +169,31 @@ export class TimePlan {
     return shared.some((all) => all.includes(topic) && all.includes(other)) ? 'watermark' : 'order'
   }
 
-  #findGaps(): readonly Gap[] {
+  /** Returns the gaps that open when a subtopology writes a topic that one of its sinks may have chosen per record. */
+  gapsOfWrite({ nodes }: Subtopology, topic: string): readonly Gap[] {
+    const isDynamic = nodes.some(({ role }) => role.type === 'sink' && role.topic === undefined)
+    if (!isDynamic || this.#sinks.has(topic)) return []
+    return this.#beforeTimeUsers()
+      .filter(({ role }) => role.type === 'source' && role.topic === topic)
+      .map((node) => ({ node, cause: 'intermediate-topic' }))
+  }
+
+  #before(users: readonly GraphNode[]): readonly GraphNode[] {
+    const feeders = users.flatMap((node) => this.#feedersOf(node))
+    return [...reachable(feeders, (node) => this.#feedersOf(node))]
+  }
+
+  /** Returns the nodes that feed a timer or a lookup. */
+  #beforeTimeUsers(): readonly GraphNode[] {
     const { nodes } = this.#topology
-    const before = (users: readonly GraphNode[]): readonly GraphNode[] => [
-      ...reachable(
-        users.flatMap((node) => this.#feedersOf(node)),
-        (node) => this.#feedersOf(node),
-      ),
-    ]
-    const timers = nodes.filter(({ time }) => time.hasTimers === true)
-    const sides = lookupSidesOf(nodes)
     const limited = [...this.#timed].flatMap((part) =>
       [...this.intermediateSinks(part).values()].flat(),
     )
+    return this.#before([...timersOf(nodes), ...lookupSidesOf(nodes), ...limited])
+  }
+
+  #findGaps(): readonly Gap[] {
+    const beforeTimers = this.#before(timersOf(this.#topology.nodes))
     const isUnlimited = ({ role }: GraphNode): boolean =>
       role.type === 'source' &&
       !this.#sinks.has(role.topic) &&
@@ -190,17 +202,14 @@ export class TimePlan {
     const gapsAt = (cause: TimeGap, at: readonly GraphNode[]) => at.map((node) => ({ node, cause }))
     return [
       ...gapsAt('own-repartition', this.#unorderedJoins()),
-      ...gapsAt(
-        'intermediate-topic',
-        before([...timers, ...sides, ...limited]).filter(isUnlimited),
-      ),
+      ...gapsAt('intermediate-topic', this.#beforeTimeUsers().filter(isUnlimited)),
       ...gapsAt(
         'unknown-delay',
-        before(timers).filter(({ time }) => time.delayMs === Infinity),
+        beforeTimers.filter(({ time }) => time.delayMs === Infinity),
       ),
       ...gapsAt(
         'second-timestamp',
-        before(timers).filter((node) => this.#hasSecondaryTime(node)),
+        beforeTimers.filter((node) => this.#hasSecondaryTime(node)),
       ),
     ]
   }
@@ -302,6 +311,10 @@ function connected(topic: string, groups: readonly (readonly string[])[]): reado
 
 function topicsOf(nodes: ReadonlySet<GraphNode>): readonly string[] {
   return [...new Set([...nodes].flatMap(({ role }) => (role.type === 'source' ? role.topic : [])))]
+}
+
+function timersOf(nodes: readonly GraphNode[]): readonly GraphNode[] {
+  return nodes.filter(({ time }) => time.hasTimers === true)
 }
 
 /** Returns the stream-table joins and their tables. */

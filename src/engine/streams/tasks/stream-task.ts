@@ -125,13 +125,16 @@ export class StreamTask {
   }
 
   #emit(record: OutputRecord): void {
-    const { collector, plan, clock } = this.#context
+    const { collector, plan, clock, time } = this.#context
     let sink = this.#sinks.get(record.topic)
     if (sink === undefined) {
       const topic = plan.fullNameOf(record.topic)
       const progress = this.#watermarks?.writerOf(record.topic)
       sink = { topic, limits: plan.limits.get(topic), progress }
       this.#sinks.set(record.topic, sink)
+      const gaps = time.plan?.gapsOfWrite(this.planned.part, record.topic) ?? []
+      for (const { node, cause } of gaps) this.#discards.counts.of(node.name).cause = cause
+      time.warnOfGaps(gaps)
     }
     const { key, value, timestampMs, partition } = record
     const headers = sink.progress?.stamp(record) ?? record.headers

@@ -28,6 +28,7 @@ export class ThreadTime {
   readonly #ports: Pick<ClientPorts, 'clock' | 'telemetry'>
   readonly #board: ProgressBoard | undefined
   readonly #writerCount: number
+  readonly #loggedReasons = new Set<string>()
   #mode: 'unknown' | 'watermarks' | 'stream-time'
   #markedAtMs = -Infinity
 
@@ -55,9 +56,16 @@ export class ThreadTime {
       : undefined
     this.#writerCount = Math.max(0, ...(this.#board?.writerCounts.values() ?? []))
     this.#mode = isTimed ? 'unknown' : 'stream-time'
-    for (const { node, cause } of plan?.gaps ?? []) {
+    this.warnOfGaps(plan?.gaps ?? [])
+  }
+
+  /** Logs each gap once, however many tasks find it. */
+  warnOfGaps(gaps: TimePlan['gaps']): void {
+    for (const { node, cause } of gaps) {
       const fields = { operator: node.name, reason: `${node.name}: ${missCauses[cause]}` }
-      ports.telemetry.log('warn', 'streams-watermarks-interrupted', fields)
+      if (this.#loggedReasons.has(fields.reason)) continue
+      this.#loggedReasons.add(fields.reason)
+      this.#ports.telemetry.log('warn', 'streams-watermarks-interrupted', fields)
     }
   }
 

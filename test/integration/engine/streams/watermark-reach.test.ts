@@ -68,6 +68,25 @@ test('the records of 257 writers are merged in order and once, across restarts',
   }
 })
 
+test.each([
+  ['middle', 1],
+  ['other', 0],
+])('a sink that chooses the topic %s per record reports %i gaps', async (chosen, gapCount) => {
+  await using run = await scenario({ in: 2, middle: 1, other: 1 })
+  for (const partition of [0, 1]) await run.write('in', partition, [10])
+  const { warnings } = run.start(({ stream }) => {
+    stream('in').to(() => textTopic(chosen))
+    return counted(stream('middle'))
+  })
+  await run.cluster.advance(2500)
+  expect(warnings.filter((line) => line.includes('streams-watermarks-interrupted'))).toHaveLength(
+    gapCount,
+  )
+  expect((await run.status()).operators).toMatchObject(
+    times(gapCount).map(() => ({ cause: 'intermediate-topic' })),
+  )
+})
+
 test.each<[string, Definition]>([
   ['unknown-delay', ({ stream }) => counted(stream('in').process(({ forward }) => forward, text))],
   [
