@@ -29,7 +29,9 @@ const tableSql = `
         'type', format_type(atttypid, atttypmod), 'hasDefault', atthasdef OR attidentity <> '' OR typdefault IS NOT NULL,
         'hasMissingValue', EXISTS (SELECT FROM pg_attribute leaf
           WHERE leaf.attrelid = ANY("leafIds") AND leaf.attname = a.attname AND leaf.atthasmissing),
-        'isAlwaysIdentity', attidentity = 'a', 'version', a.xmin)
+        'isAlwaysIdentity', attidentity = 'a', 'version', a.xmin,
+        'labels', ARRAY(SELECT e.oid || ' ' || enumlabel FROM pg_enum e
+          WHERE enumtypid IN (t.oid, t.typelem, t.typbasetype) ORDER BY e.oid))
       FROM pg_attribute a JOIN pg_type t ON t.oid = atttypid
       WHERE attrelid = c.oid AND attnum > 0 AND attgenerated = '' ORDER BY attnum) AS columns,
     ARRAY(SELECT attname::text FROM pg_attribute WHERE attrelid = c.oid AND attgenerated <> '') AS "generatedColumns",
@@ -40,10 +42,11 @@ const tableSql = `
     leaves.*
   FROM unnest($1::text[]) WITH ORDINALITY given (name, position)
     LEFT JOIN pg_class c ON c.oid = to_regclass(given.name) LEFT JOIN pg_namespace n ON n.oid = relnamespace,
-    LATERAL (WITH RECURSIVE tree AS (SELECT c.oid, c.relkind, c.relfilenode
-        UNION ALL SELECT child.oid, child.relkind, child.relfilenode
+    LATERAL (WITH RECURSIVE tree AS (SELECT c.oid, c.relkind, c.relfilenode, '' AS path
+        UNION ALL SELECT child.oid, child.relkind, child.relfilenode, path || ' ' || pg_inherits.xmin
         FROM tree JOIN pg_inherits ON inhparent = tree.oid AND tree.relkind = 'p' JOIN pg_class child ON child.oid = inhrelid)
-      SELECT coalesce(array_agg(oid ORDER BY oid), '{}') AS "leafIds", coalesce(array_agg(relfilenode ORDER BY oid), '{}') AS "fileIds"
+      SELECT coalesce(array_agg(oid ORDER BY oid), '{}') AS "leafIds", coalesce(array_agg(relfilenode ORDER BY oid), '{}') AS "fileIds",
+        coalesce(array_agg(oid || path ORDER BY oid), '{}') AS attachments
       FROM tree WHERE relkind <> 'p') leaves
   ORDER BY given.position`
 

@@ -1,6 +1,6 @@
 /** Removes a connector. The state topic goes last, so `doctor` reports a source for as long as its slot exists. */
 import { commandLine } from '../../base/command-line.ts'
-import { connectorKinds, connectorTopic } from '../../core/ownership/names.ts'
+import { connectorKinds, connectorOfTopic, connectorTopic } from '../../core/ownership/names.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
 import { type Client } from '../sdk/client.ts'
 import { lockKeySql } from './connector.ts'
@@ -36,8 +36,9 @@ export async function removeConnector(client: Client, options: DatabaseOptions):
         `the slot of source ${name} is in another database. Correct the URL or, if that database is gone, run: ${commandLine('topic delete', [connectorTopic(name, 'source')])}`,
       )
     // A source without a capture never created a slot, so one of that name is another cluster's.
+    const isOrphan = kind === undefined && !isSlotOfSource(slotNameOf(name), topics)
     const hadSlot =
-      (capture !== undefined || kind === undefined) && (await dropSlot(database, slotNameOf(name)))
+      (capture !== undefined || isOrphan) && (await dropSlot(database, slotNameOf(name)))
     if (capture !== undefined || hadSlot) await dropPublication(client, database, name)
     const hadOffsets = kind !== 'source' && (await deleteOffsets(database, name))
     if (kind !== undefined) await client.admin.deleteTopic(connectorTopic(name, kind))
@@ -46,6 +47,13 @@ export async function removeConnector(client: Client, options: DatabaseOptions):
   } finally {
     await database.close()
   }
+}
+
+/** The names `a-b` and `a_b` give the same slot. */
+function isSlotOfSource(slot: string, topics: ReadonlySet<string>): boolean {
+  return [...topics]
+    .map(connectorOfTopic)
+    .some((one) => one?.kind === 'source' && slotNameOf(one.name) === slot)
 }
 
 /** The server takes a moment to release the lock of an instance that has just stopped. */

@@ -26,10 +26,27 @@ export function quoteName(name: string): string {
 const builtInType =
   /^(boolean|smallint|integer|bigint|real|double precision|numeric|money|text|character( varying)?|bit( varying)?|bytea|uuid|jsonb?|xml|date|time|timestamp|interval|inet|cidr|macaddr8?|oid|point|line|lseg|box|path|polygon|circle|tsvector|(int[48]|num|ts|tstz|date)(multi)?range)(\(\d+(,-?\d+)?\))?( with(out)? time zone)?(\[\])?$/
 
-/** Defines a new column. A type that the database may lack, such as an enum, becomes text. */
 export function columnDefinition(name: string, type: string): string {
+  return `${quoteName(name)} ${portableType(type)}`
+}
+
+/** A type that the database may lack, such as an enum, becomes text. */
+export function portableType(type: string): string {
   const fallback = type.endsWith('[]') ? 'text[]' : 'text'
-  return `${quoteName(name)} ${builtInType.test(type) ? type : fallback}`
+  return builtInType.test(type) ? type : fallback
+}
+
+/** Whether a row may have more digits than the column keeps, which PostgreSQL drops without an error. */
+export function mayRound({ name, type }: Column, rows: readonly RowWrite[]): boolean {
+  const excess = excessDigitsOf(type.replace('[]', ''))
+  return excess !== undefined && rows.some(({ cells }) => excess.test(cells.get(name) ?? ''))
+}
+
+function excessDigitsOf(type: string): RegExp | undefined {
+  if (type === 'date') return /T\d/
+  if (type === 'real') return /[1-9](\.?\d){9}/
+  const scale = /^(?:numeric\(\d+,|(?:time|timestamp|interval)\()(\d+)\)/.exec(type)?.[1]
+  return scale === undefined ? undefined : new RegExp(`\\.\\d{${scale}}0*[1-9]`)
 }
 
 /** The column type for a JSON value without a schema. Undefined for null. */
@@ -50,11 +67,35 @@ export function planInserts(
   return statementsOf(rows, names, (tuples) => `${start} ${tuples}${suffix}`)
 }
 
+/** The texts that equal no other such text of their type. In contrast, `07` equals `7`, and `1.0` equals `1`. */
+function canonicalTextsOf(type: string): RegExp | undefined {
+  if (/^(text|character varying(\(\d+\))?)$/.test(type)) return /^/
+  if (/^(smallint|integer|bigint|numeric)$/.test(type)) return /^(0|-?[1-9]\d*)$/
+  return type === 'uuid' ? /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/ : undefined
+}
+
+/** A delete overtakes the upserts of other keys only if different texts are certain to be different keys. */
+export function planUpserts(
+  table: Table,
+  key: readonly string[],
+  rows: readonly RowWrite[],
+): readonly Statement[] {
+  const isCanonical = table.columns
+    .filter(({ name }) => key.includes(name))
+    .every(({ name, type }) => {
+      const texts = canonicalTextsOf(type)
+      return rows.every(({ cells }) => texts?.test(cells.get(name) ?? '') === true)
+    })
+  if (isCanonical) return planRounds(table, key, rows)
+  const starts = rows.flatMap(({ isDelete }, at) => (isDelete === rows[at - 1]?.isDelete ? [] : at))
+  return starts.flatMap((start, at) => planRounds(table, key, rows.slice(start, starts[at + 1])))
+}
+
 /**
  * One statement cannot change a row twice, so the Nth write of each key goes into the Nth round. No write is dropped in
  * favor of a later one: constraints and triggers then see the same records, whatever the batch size.
  */
-export function planUpserts(
+function planRounds(
   table: Table,
   key: readonly string[],
   rows: readonly RowWrite[],

@@ -14,6 +14,8 @@ export interface Column {
   readonly isAlwaysIdentity: boolean
   /** The ID of the transaction that last altered it. */
   readonly version: string
+  /** The ID and the text of each value of its enum type. */
+  readonly labels?: readonly string[]
 }
 
 export interface Table {
@@ -30,6 +32,8 @@ export interface Table {
   readonly leafIds: readonly number[]
   /** The file of each of `leafIds`, which a rewrite replaces. */
   readonly fileIds: readonly number[]
+  /** Each of `leafIds` with the transactions that attached it. Changes of a detached partition are not published. */
+  readonly attachments?: readonly string[]
 }
 
 /** A table whose snapshot is in its topic. */
@@ -69,6 +73,11 @@ export function hasOtherKey(before: Table, now: Table): boolean {
   )
 }
 
+function isAnyGone(before: readonly string[] = [], now: readonly string[] = []): boolean {
+  const kept = new Set(now)
+  return before.some((one) => !kept.has(one))
+}
+
 /** Whether DDL has changed existing rows, for which PostgreSQL replicates nothing. */
 export function hasRewrittenRows(
   before: Table,
@@ -86,11 +95,13 @@ export function hasRewrittenRows(
     return (
       old.number !== column.number ||
       old.name !== column.name ||
+      isAnyGone(old.labels, column.labels) ||
       unlimited(old.type) !== unlimited(column.type)
     )
   }
   return (
     now.columns.some(isRewritten) ||
+    isAnyGone(before.attachments, now.attachments) ||
     before.leafIds.some((id) => !now.leafIds.includes(id)) ||
     filledLeafIds.some((id) => !before.leafIds.includes(id))
   )

@@ -36,6 +36,40 @@ describe.runIf(isInterop)('the PostgreSQL sink', () => {
     )
   })
 
+  test.each([
+    ['int', '7', '007'],
+    ['numeric', '1.0', '1'],
+    ['uuid', 'a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11', 'A0EEBC99-9C0B-4EF8-BB6D-6BB9BD380A11'],
+    ['timestamptz', '2024-01-01T00:00Z', '2024-01-01T00:00:00.000Z'],
+  ])('deletes a row whose tombstone has another spelling of its %s key', async (type, id, key) => {
+    const db = await create(`CREATE TABLE copy (id ${type} PRIMARY KEY)`)
+    await send(db, [[key, JSON.stringify({ id })], [key]])
+    db.sink()
+    await db.expectEqual(
+      '(SELECT 2, 0)',
+      '(SELECT next_offset, (SELECT count(*) FROM copy) FROM sluice_offsets)',
+    )
+  })
+
+  test('stops instead of rounding the values of a column that the source has widened', async () => {
+    const db =
+      await create(`CREATE TABLE t (id int PRIMARY KEY, n numeric(5,2), d date, s timestamp(0), r real);
+      INSERT INTO t VALUES (1, 1.25, '2024-01-01', '2024-01-01', 0.1)`)
+    await db.source().reach('running')
+    let sink = db.sink()
+    await db.expectEqual()
+    await db.sql(`ALTER TABLE t ALTER n TYPE numeric(9,4), ALTER d TYPE timestamp, ALTER s TYPE timestamp, ALTER r TYPE float8;
+      UPDATE t SET n = 1.2501, d = d + '1 hour', s = s + '1 ms', r = pi()`)
+    for (const column of ['n', 'd', 's', 'r']) {
+      await sink.reach('failed')
+      const sql = remedyOf(await sink.ended)
+      expect(sql).toContain(`ALTER "${column}" TYPE`)
+      await db.sql(sql)
+      sink = db.sink()
+    }
+    await db.expectEqual()
+  })
+
   test('stops at a record that does not fit, or dead-letters exactly those', async () => {
     const db = await create(
       'CREATE TABLE copy (id int PRIMARY KEY, s varchar(3) CHECK (s <> $$no$$), parent int REFERENCES copy DEFERRABLE INITIALLY DEFERRED)',

@@ -80,6 +80,39 @@ describe.runIf(isInterop)('the PostgreSQL source', () => {
     }
   })
 
+  test('notices a reattached partition and a renamed enum value, but takes no snapshot for an added one', async () => {
+    const db =
+      await create(`CREATE TYPE mood AS ENUM ('ok'); CREATE TABLE t (id int PRIMARY KEY, m mood) PARTITION BY RANGE (id);
+      CREATE TABLE rest PARTITION OF t DEFAULT; INSERT INTO t VALUES (1, 'ok'), (2, 'ok')`)
+    await (await db.source().reach('running')).stop()
+    await db.sql(
+      "ALTER TYPE mood ADD VALUE 'new' BEFORE 'ok'; CREATE TABLE high PARTITION OF t FOR VALUES FROM (5) TO (9)",
+    )
+    await db.sql('VACUUM (FULL, FREEZE) pg_inherits')
+    await db.source().reach('running')
+    db.sink()
+    await db.expectEqual()
+    for (const sql of [
+      'ALTER TABLE t DETACH PARTITION rest; DELETE FROM rest WHERE id = 2; ALTER TABLE t ATTACH PARTITION rest DEFAULT',
+      "ALTER TYPE mood RENAME VALUE 'ok' TO 'fine'",
+    ]) {
+      await db.sql(sql)
+      await db.expectEqual()
+    }
+    expect((await db.history())['{"id":1}']).toHaveLength(3)
+  })
+
+  test('keeps its slot when a similar name is removed', async () => {
+    const db = await create(table)
+    await db.source({ name: 'shop-eu' }).reach('running')
+    await expect(removeConnector(db.client, { name: 'shop_eu', database: db.url })).rejects.toThrow(
+      'no connector shop_eu',
+    )
+    expect(await db.sql('SELECT slot_name FROM pg_replication_slots')).toContainEqual([
+      'sluice_shop_eu',
+    ])
+  })
+
   test('snapshots an added table, and neither skips nor repeats a change of the others', async () => {
     const db =
       await create(`${table} CREATE TABLE "U; x" (id int, part text, twice int GENERATED ALWAYS AS (2 * id) STORED, PRIMARY KEY (part, id));

@@ -4,8 +4,10 @@ import { connectorTopic } from '../../../core/ownership/names.ts'
 import {
   columnDefinition,
   inferredTypeOf,
+  mayRound,
   planInserts,
   planUpserts,
+  portableType,
   quoteName,
   type RowWrite,
 } from '../../../core/postgres/sink-statements.ts'
@@ -125,6 +127,7 @@ export class TargetTable {
       throw misfit('the value has no field from which to create the table')
     const { table } = this.#described
     const writes = rows.map((row) => this.#writeOf(row))
+    await this.#checkPrecision(writes)
     const grant = `GRANT ${isInsert ? 'INSERT' : 'SELECT, INSERT, UPDATE, DELETE'} ON ${this.sqlName} TO ${database.role};`
     const index = `CREATE UNIQUE INDEX ON ${this.sqlName} (${key.map(quoteName).join(', ')});`
     const run = async (): Promise<void> => {
@@ -157,6 +160,18 @@ export class TargetTable {
       cells.set(name, text)
     }
     return { isDelete, cells }
+  }
+
+  /** A column that was created with the source's type must not round values after the source has widened it. */
+  async #checkPrecision(writes: readonly RowWrite[]): Promise<void> {
+    if (this.#session.options.createTable !== true) return
+    const narrow = [...this.#columns.values()].filter((column) => mayRound(column, writes))
+    if (narrow.length === 0) return
+    for (const { name, type } of await this.#sourceColumns())
+      if (narrow.some((column) => column.name === name && column.type !== type))
+        throw connectorError(
+          `the column ${shown(name)} of ${this.sqlName} would round values, because its source has the type ${type}. As the table's owner, run: ALTER TABLE ${this.sqlName} ALTER ${quoteName(name)} TYPE ${portableType(type)};`,
+        )
   }
 
   #has(name: string): boolean {
