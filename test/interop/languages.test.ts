@@ -39,7 +39,9 @@ describe.runIf(isEnabled)('with Go and pip', () => {
     expect(
       new Set((await run('sluice consume orders --json')).match(/"partition":\d+/g)).size,
     ).toBe(1)
-    await run('sluice config set topic orders max.message.bytes=64')
+    await run('sluice config set topic orders max.message.bytes=1024')
+    const oversized = programs.at(-1)?.replace('"jam"', `"${'jam'.repeat(500)}"`)
+    writeFileSync(join(project.dir, file), oversized ?? '')
     await expect(run(command)).rejects.toThrow('max.message.bytes')
   })
 })

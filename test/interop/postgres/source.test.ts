@@ -118,8 +118,10 @@ describe.runIf(isInterop)('the PostgreSQL source', () => {
       await create(`${table} CREATE TABLE "U; x" (id int, part text, twice int GENERATED ALWAYS AS (2 * id) STORED, PRIMARY KEY (part, id));
       CREATE TABLE heir () INHERITS ("U; x"); INSERT INTO heir VALUES (5, 'b')`)
     await (await db.source().reach('running')).stop()
-    await db.sql(`UPDATE t SET n = 1; INSERT INTO "U; x" VALUES (1, 'a')`)
+    // Noticed together with the added column, this would look like a volatile default, which needs a snapshot.
     await db.sql('VACUUM FULL t')
+    await (await db.source().reach('running')).stop()
+    await db.sql(`UPDATE t SET n = 1; INSERT INTO "U; x" VALUES (1, 'a')`)
     await db.sql('ALTER TABLE t ADD note text')
     await db.source({ tables: ['t', '"U; x"'] }).reach('running')
     await db.sql('DELETE FROM "U; x"; UPDATE t SET n = 2')
