@@ -255,11 +255,17 @@ function removeComplete(entries: ProduceEntry[]): void {
   for (const entry of entries.splice(0)) if (!entry.isComplete) entries.push(entry)
 }
 
+/** Whether another replica may lead, and so may truncate records that are only on this broker's disk. */
+function mayBeReplaced({ state }: HostedPartition): boolean {
+  return state.leader()?.isTransferringLeadership() ?? state.registration()?.replicas.length !== 1
+}
+
 function statusOf(hosted: HostedPartition, operation: DelayedProduce): AppendStatus {
   const { state, log } = hosted
   // A dropped partition never changes again, so nothing else would end the wait.
   if (hosted.isDropped()) return 'lost'
-  if (operation.until === 'committed') return appendStatus(state, log, operation)
+  if (operation.until === 'committed' || mayBeReplaced(hosted))
+    return appendStatus(state, log, operation)
   // A duplicate may wait for records from an epoch before its `leaderEpoch`. A leader never truncates, so they are
   // still there.
   const isLed = state.leader()?.registration().leaderEpoch === operation.leaderEpoch

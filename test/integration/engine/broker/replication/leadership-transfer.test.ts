@@ -86,3 +86,35 @@ test('a leader rejects acks=1 produces once it has requested a transfer', async 
   }
   await withBrokers(4, work, settings)
 })
+
+test.each(['/data', '/'])(
+  'an acks=1 record is not acknowledged if its sync under %s ends after the transfer',
+  async (prefix) => {
+    const work = async (fixture: BrokerFixture): Promise<void> => {
+      const { id, leader, followers } = await isolateLeader(fixture)
+      const endAtMs = fixture.nowMs() + 10_000
+      fixture.node(leader).machine.disk.extraLatencyMs = (_, path) =>
+        path.startsWith(prefix) ? Math.max(0, endAtMs - fixture.nowMs()) : 0
+      const { error } = await fixture.produce(leader, id, { acks: 1, timeoutMs: 20_000 })
+      const next = fixture.replica(present(followers[0], 'a follower'), 't')
+      expect(next?.state.leader()?.epochStartOffset).toBe(1)
+      expect(error).toBeDefined()
+    }
+    await withBrokers(4, work, settings)
+  },
+)
+
+test('an acks=1 record whose sync ends during a transfer waits for the followers', async () => {
+  const work = async (fixture: BrokerFixture): Promise<void> => {
+    const { id, leader } = await isolateLeader(fixture)
+    await fixture.produce(leader, id, { acks: 1 }) // Keeps the transfer from completing.
+    const endAtMs = fixture.nowMs() + 8000
+    fixture.node(leader).machine.disk.extraLatencyMs = (_, path) =>
+      path.startsWith('/data') ? Math.max(0, endAtMs - fixture.nowMs()) : 0
+    const produced = fixture.produce(leader, id, { acks: 1, timeoutMs: 11_000 })
+    expect(await Promise.race([produced, fixture.sleep(10_000)])).toBeUndefined()
+    expect(fixture.replica(leader, 't')?.log.durableOffset()).toBe(3)
+    expect((await produced).error).toBeDefined()
+  }
+  await withBrokers(4, work, settings)
+})
