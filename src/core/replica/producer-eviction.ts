@@ -18,7 +18,7 @@ export const keptCounts: ProducerCounts = { count: 15_000, shortLivedCount: 5000
 const evictedFraction = 1 / 8
 /** Short-lived producers keep this fraction of a limit, so that their own prompt retries are still deduplicated. */
 const shortLivedFraction = 1 / 8
-/** The oldest producers of a pool stay, because they were there before the flood. They still expire. */
+/** The first producers to arrive in a partition stay, because they were there before the flood. They still expire. */
 const incumbentFraction = 1 / 4
 
 export function isShortLived(producerId: number): boolean {
@@ -36,49 +36,51 @@ function fairLevel(counts: readonly number[], total: number): number {
   return Infinity
 }
 
+/** A producer has `returned` if it wrote again after another one, and is `steady` once it has all its sequence ranges. */
+export type ProducerActivity = 'once' | 'returned' | 'steady'
+
 class Pool {
   readonly ids: number[] = []
   readonly seenAtMs: number[] = []
 
-  /** The least recently seen producers after the incumbents. On a tie, the order of `ids` decides. */
+  /** The least recently seen producers after the incumbents, which come first in `ids`. */
   beyond(keptCount: number): readonly number[] {
     const { ids, seenAtMs } = this
     if (ids.length <= keptCount) return []
     const from = Math.floor(keptCount * incumbentFraction)
     return ids
       .map((_, index) => index)
+      .slice(from)
       .sort((one, other) => (seenAtMs[one] ?? 0) - (seenAtMs[other] ?? 0))
-      .slice(from, from + ids.length - keptCount)
+      .slice(0, ids.length - keptCount)
       .map((index) => ids[index] ?? -1)
   }
 }
 
 /** The producers of one partition that may be evicted. */
 export class EvictionCandidates {
-  readonly #shortLived = [new Pool(), new Pool()] as const
-  readonly #idempotent = [new Pool(), new Pool()] as const
+  readonly #shortLived = { once: new Pool(), returned: new Pool(), steady: new Pool() }
+  readonly #idempotent = { once: new Pool(), returned: new Pool(), steady: new Pool() }
   readonly #transactional = new Pool()
 
-  /** `hasReturned` means that the producer has written again after another one. */
-  add(id: number, seenAtMs: number, hasReturned: boolean): void {
+  /** Call in the order in which the producers first wrote. */
+  add(id: number, seenAtMs: number, activity: ProducerActivity): void {
     const pools = isShortLived(id) ? this.#shortLived : this.#idempotent
-    const pool = id >= transactionalProducerIdMin ? this.#transactional : pools[hasReturned ? 1 : 0]
+    const pool = id >= transactionalProducerIdMin ? this.#transactional : pools[activity]
     pool.ids.push(id)
     pool.seenAtMs.push(seenAtMs)
   }
 
   /** Returns the IDs to evict so that `keptCount` remain, of which at most `shortLivedKeptCount` are short-lived. */
   plan(keptCount: number, shortLivedKeptCount: number): readonly number[] {
-    const others = [...this.#idempotent, this.#transactional]
+    const shortLived = Object.values(this.#shortLived)
+    const others = [...Object.values(this.#idempotent), this.#transactional]
     const shortLivedCount = Math.min(
-      sizeOf(this.#shortLived),
+      sizeOf(shortLived),
       shortLivedKeptCount,
       Math.max(keptCount - sizeOf(others), Math.floor(keptCount * shortLivedFraction)),
     )
-    return [
-      ...shrink(this.#shortLived, shortLivedCount),
-      ...shrink(others, keptCount - shortLivedCount),
-    ]
+    return [...shrink(shortLived, shortLivedCount), ...shrink(others, keptCount - shortLivedCount)]
   }
 }
 

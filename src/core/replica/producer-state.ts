@@ -27,6 +27,7 @@ import {
   EvictionCandidates,
   isShortLived,
   partitionProducerCountMax,
+  type ProducerActivity,
 } from './producer-eviction.ts'
 
 /** The producer and sequence numbers of one or more consecutive batches. */
@@ -375,7 +376,7 @@ export class ProducerState {
     this.#pinnedCount = 0
     this.#producers.forEach(({ seenAtMs, ranges }, id) => {
       if (this.transactions.isOpen(id)) this.#pinnedCount += 1
-      else candidates.add(id, seenAtMs, ranges.length > 1 || ranges[0]?.firstSequence !== 0)
+      else candidates.add(id, seenAtMs, activityOf(ranges))
     })
     const evicted = candidates.plan(keptCount, shortLivedKeptCount)
     for (const id of evicted) this.#producers.delete(id)
@@ -434,6 +435,11 @@ function producerBatchOf(header: ParsedHeader): ProducerBatch {
     baseOffset: offset(header.baseOffset),
     appendTimeMs: header.hasLogAppendTime ? header.maxTimestampMs : -1,
   }
+}
+
+function activityOf(ranges: readonly SequenceRange[]): ProducerActivity {
+  if (ranges.length === sequenceRangeCountMax) return 'steady'
+  return ranges.length > 1 || ranges[0]?.firstSequence !== 0 ? 'returned' : 'once'
 }
 
 function nextSequenceOf({ ranges }: TrackedProducer): number {

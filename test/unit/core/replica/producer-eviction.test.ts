@@ -58,3 +58,35 @@ test('a flood on many partitions takes nothing from a partition with many ordina
     shortLivedCount: 20,
   })
 })
+
+test.each([
+  { began: 'before', batchCount: 6, firstId: 0 },
+  { began: 'during', batchCount: 2, firstId: 0 },
+  { began: 'before', batchCount: 6, firstId: shortLivedProducerIdMin },
+  { began: 'during', batchCount: 4, firstId: shortLivedProducerIdMin },
+])(
+  'a steady producer that began $began a flood of $batchCount batches per ID from $firstId is deduplicated',
+  ({ began, batchCount, firstId }) => {
+    const state = new ProducerState(offset(0))
+    const write = (producerId: number, firstSequence: number) => {
+      // The gap stands for the records of other producers.
+      const baseOffset = offset(state.endOffset() + 1)
+      const batch = { producerId, producerEpoch: 0, firstSequence, recordCount: 1, baseOffset }
+      state.replay({ ...batch, appendTimeMs: -1 }, baseOffset)
+      return batch
+    }
+    let nextId = firstId + 1
+    const flood = (): void => {
+      for (const endId = nextId + 200; nextId < endId; nextId++)
+        for (let sequence = 0; sequence < batchCount; sequence++) write(nextId, sequence)
+      state.evict(100)
+    }
+    if (began === 'during') flood()
+    for (let sequence = 0; sequence < 5; sequence++) write(firstId, sequence)
+    flood()
+    const unacknowledged = write(firstId, 5)
+    flood()
+    expect(state.producerCount()).toBeLessThanOrEqual(100)
+    expect(state.check(unacknowledged)).toMatchObject({ type: 'duplicate' })
+  },
+)
