@@ -43,6 +43,8 @@ export interface RecoveredDirectory extends IncarnationDeps, RecoveredTable {
   readonly sharedFiles: ReadonlyMap<number, SharedUsage>
   /** True if the table records that entire logs may be missing. */
   readonly mayMissLogs: boolean
+  /** See `TableImage.hasLostRows`. */
+  readonly hasLostRows: boolean
 }
 
 export class DirectoryIncarnation {

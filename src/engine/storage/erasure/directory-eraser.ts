@@ -3,7 +3,6 @@
  *
  * Invariant: after a pass without problems, no file has a record that was deleted before the pass began.
  */
-import { assert } from '../../../base/assert.ts'
 import { StorageFault } from '../../ports/fault.ts'
 import { Semaphore, SemaphoreFullError } from '../../runtime/semaphore.ts'
 import { sleep } from '../../runtime/sleep.ts'
@@ -20,7 +19,7 @@ import { type OpenLog, type OpenLogDeps } from '../log/open-log.ts'
 import { type BatchTrimmer, erasePrefix } from './log-prefix.ts'
 import { type ByteRange, type ZeroingDeps, zeroRanges } from './zero-ranges.ts'
 
-interface DirectoryEraserDeps extends OpenLogDeps {
+interface DirectoryEraserDeps extends OpenLogDeps, Pick<ZeroingDeps, 'hasLostRows'> {
   readonly openLogs: () => readonly OpenLog[]
   readonly commits: () => readonly GroupCommit[]
   readonly interval: IntervalFlush
@@ -130,9 +129,9 @@ export class DirectoryEraser {
     const gaps: ByteRange[] = []
     let from = segmentHeaderBytes
     for (const { extent } of extents) {
-      assert(extent.position >= from, `extents overlap in shared file ${fileId}`)
       gaps.push({ from, to: extent.position })
-      from = extent.position + extent.length
+      // Extents can overlap if a writer resumed a file that a hot copy had left shorter than its rows.
+      from = Math.max(from, extent.position + extent.length)
     }
     await zeroRanges(this.#deps, fileId, [...gaps, { from, to: size }])
     shared.recordErasure(fileId, bytes)

@@ -9,6 +9,8 @@ import { type TableDeps } from '../table/segment-table.ts'
 
 export interface ZeroingDeps extends TableDeps {
   readonly throttle: Throttle
+  /** See `TableImage.hasLostRows`. */
+  readonly hasLostRows: boolean
 }
 
 export interface ByteRange {
@@ -28,6 +30,11 @@ export async function zeroRanges(
 ): Promise<void> {
   const { fileStore, files, mark } = deps
   if (ranges.every(({ from, to }) => from >= to)) return
+  if (deps.hasLostRows)
+    throw new StorageFault(
+      'corrupt',
+      `the segment table of ${deps.path} has lost rows, so no bytes are overwritten: restart the broker once its files are no longer needed to recover records`,
+    )
   // If LevelDB loses the batch that removed the rows, recovery must notice.
   await mark.write()
   // A cached handle would be reused by the file's writer, which may need O_DSYNC.

@@ -70,6 +70,8 @@ export interface TableImage extends RecoveredTable {
    * it.
    */
   readonly mayMissLogs: boolean
+  /** True if rows were missing or are discarded now. Bytes without a row may then be acknowledged records. */
+  readonly hasLostRows: boolean
   /** The live and written bytes of each shared file, by file ID. */
   readonly sharedFiles: ReadonlyMap<number, SharedUsage>
   /** The operations that repair the table, including quarantining the discarded extents. */
@@ -125,6 +127,7 @@ export async function readTable(
     ...numbers,
     hasGap,
     mayMissLogs: hasGap || wasHoled,
+    hasLostRows: hasGap || wasHoled || read.some(({ log }) => log.isDamaged),
     obsolete: obsolete.map(({ key }) => idOf(key)),
     sharedFiles,
     repairs: [
@@ -284,6 +287,7 @@ async function readIntact(
   table.settledThrough = tail.settledThrough
   table.cleanedTo = tail.cleanedTo
   table.supersededBy = tail.supersededBy
+  table.erasedTo = tail.erasedTo ?? offset(0)
   const agrees = table.end === tail.end && table.extentCount === tail.extentCount
   return agrees ? table : undefined
 }

@@ -154,6 +154,51 @@ test('the bytes of a missing row are reported, and not erased', async () => {
   })
 })
 
+test('the records of a lost table batch are not overwritten', async () => {
+  await withFixture('lost rows', async (world) => {
+    const first = await world.open()
+    await appendTo(await createLog(first, 0), 'acknowledged')
+    await appendTo(await createLog(first, 1), 'kept', { bytes: kib })
+    await first.close()
+    world.kill()
+    for (const kind of ['extent', 'batch'] as const) await removeRows(world, kind, 1)
+    const problems = await eraseWholeBatches(await world.open())
+    expect(isOnDisk(world, 'acknowledged')).toBe(true)
+    expect(problems).toEqual([expect.stringContaining('has lost rows')])
+  })
+})
+
+test('a resumed file that was copied before its rows keeps its new records', async () => {
+  await withFixture('short file', async (world) => {
+    const first = await world.open()
+    await new Writer(await createLog(first, 1)).append(6, kib)
+    await first.close()
+    world.kill()
+    const { files } = world.machine.start().ports
+    const [name] = await files.list(`${world.path}/segments`)
+    await files.truncate(`${world.path}/segments/${name}`, 4 * kib)
+    world.kill()
+    const directory = await world.open()
+    const writer = new Writer(await createLog(directory, 0))
+    await writer.append(1, kib)
+    expect(await eraseWholeBatches(directory)).toEqual([])
+    world.powerOff()
+    await expectIntact(world, [writer])
+  })
+})
+
+test('a restart does not repeat the erasure of a prefix', async () => {
+  await withFixture('restart', async (world) => {
+    const directory = await world.open()
+    const writer = new Writer(await createLog(directory, 0, 'ack', 1e9))
+    await writer.append(4, 6 * kib)
+    await writer.log.startAt(offset(2))
+    expect(await eraseWholeBatches(directory)).toEqual([])
+    world.powerOff()
+    expect((await world.open()).copies().map(({ state }) => state.table.erasedTo)).toEqual([2])
+  })
+})
+
 test('in a week of mixed retentions, erasure writes each deleted byte once', async () => {
   await withFixture(
     'week',
