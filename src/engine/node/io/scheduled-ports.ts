@@ -65,6 +65,8 @@ function scheduledStore(store: KeyValueStore, run: Run): KeyValueStore {
         close: () => run(() => cursor.close()),
       }
     },
+    // Not scheduled, because a long compaction would count as a hung disk. A broker runs one at a time.
+    purge: async () => store.purge?.(),
     close: () => run(() => store.close()),
   }
 }
