@@ -5,6 +5,7 @@
  */
 import { copyOfBytes } from '../../../base/deep-copy.ts'
 import { ByteMap } from './byte-map.ts'
+import { textFromBytes, timeOfSortKey } from './sort-key.ts'
 
 /** The rows of one store of one task. Neither side may modify an array after passing it to the other. */
 export interface Rows {
@@ -26,6 +27,15 @@ export interface Rows {
    * (`StoreSpec.isOrdered`).
    */
   readonly pageKeys: () => Iterable<Uint8Array>
+  /** Returns the distinct `bucketStartOf` of all keys. Called once, when a store opens (`StoreSpec.listsBuckets`). */
+  readonly bucketStartsMs: () => Iterable<number>
+}
+
+/** Returns the start of the time bucket that a row belongs to, or undefined for a page or a metadata row. */
+export function bucketStartOf(key: Uint8Array): number | undefined {
+  return key.length >= 8 && key[0] === 0
+    ? timeOfSortKey(textFromBytes(key.subarray(0, 8)))
+    : undefined
 }
 
 /**
@@ -79,6 +89,12 @@ export class MemoryRows implements Rows {
 
   *pageKeys(): Iterable<Uint8Array> {
     for (const [key] of this.#rows.entries()) if (key[0] === 1) yield key
+  }
+
+  bucketStartsMs(): Iterable<number> {
+    const starts = new Set<number | undefined>()
+    for (const [key] of this.#rows.entries()) starts.add(bucketStartOf(key))
+    return [...starts].filter((startMs) => startMs !== undefined)
   }
 
   /** Iterates over all rows in no particular order. The rows must not change during iteration. */

@@ -50,6 +50,8 @@ export interface StoreSpec<S extends Store = Store> {
   readonly name: string
   /** True if the store calls `Rows.pageKeys` when it opens. */
   readonly isOrdered: boolean
+  /** True if the store calls `Rows.bucketStartsMs` when it opens. @internal */
+  readonly listsBuckets?: boolean
   /** True for the buffer of a `suppress` operator. */
   readonly isChangeBuffer?: boolean
   /** The store's data format, from `storeFormat`. If absent, the format of existing data is not checked. */

@@ -49,6 +49,8 @@ export class TimeRows<K, V> {
   #lowestBucket = 0
   /** An upper bound on the bucket number of any entry. */
   #newestBucket: number
+  /** With `movesEntries`, the buckets that have been written, in order. One input may be millions of empty buckets ahead of another. */
+  #writtenBuckets: number[] = []
   /** The stream time of each input of the store's operator. */
   readonly #streamTimesMs: number[]
   #hasNewerTime = false
@@ -81,6 +83,9 @@ export class TimeRows<K, V> {
       Math.floor(this.newestMs / this.#bucketMs),
       newest === undefined ? -1 : timeOfSortKey(textFromBytes(newest)),
     )
+    if (this.#movesEntries)
+      for (const startMs of backing.rows.bucketStartsMs())
+        this.#trackWritten(Math.floor(startMs / this.#bucketMs))
   }
 
   /**
@@ -130,7 +135,7 @@ export class TimeRows<K, V> {
     const found: TimeEntry<V>[] = []
     const last = Math.floor(toMs / this.#bucketMs)
     let bucket = Math.max(this.#lowestBucket, Math.floor(Math.max(0, fromMs) / this.#bucketMs))
-    for (; bucket <= last; bucket++) {
+    for (; bucket <= last; bucket = this.#bucketAfter(bucket)) {
       const cache = this.#bucket(bucket)
       const row = isQuery ? cache.peek(key) : cache.get(key)
       if (row === undefined) continue
@@ -184,6 +189,7 @@ export class TimeRows<K, V> {
     this.#backing.rows.deleteRange(this.#prefix(0), this.#prefix(lowest))
     for (const bucket of this.#buckets.keys()) if (bucket < lowest) this.#evictBucket(bucket)
     this.#lowestBucket = lowest
+    this.#writtenBuckets = this.#writtenBuckets.filter((bucket) => bucket >= lowest)
   }
 
   /** Writes the dirty rows, followed by the stream times. */
@@ -221,6 +227,17 @@ export class TimeRows<K, V> {
     return [...this.#used].sort((one, other) => other.at - one.at)
   }
 
+  /** Returns the next bucket that may have entries, or Infinity. */
+  #bucketAfter(bucket: number): number {
+    if (!this.#movesEntries) return bucket + 1
+    return this.#writtenBuckets[countUpTo(this.#writtenBuckets, bucket)] ?? Infinity
+  }
+
+  #trackWritten(bucket: number): void {
+    const count = countUpTo(this.#writtenBuckets, bucket)
+    if (this.#writtenBuckets[count - 1] !== bucket) this.#writtenBuckets.splice(count, 0, bucket)
+  }
+
   #flushAfter(at: number): void {
     for (const bucket of this.#newestFirst()) if (bucket.at > at) bucket.cache.flush()
   }
@@ -228,6 +245,7 @@ export class TimeRows<K, V> {
   #change(key: K, entry: TimeEntry<V>, replaces: boolean): void {
     const bucket = Math.floor(entry.timeMs / this.#bucketMs)
     if (bucket < this.#lowestBucket) return
+    if (this.#movesEntries) this.#trackWritten(bucket)
     if (this.#movesEntries && bucket > this.#newestBucket) {
       // Write this immediately, so that it is stored before any row of the bucket.
       this.#newestBucket = bucket
@@ -332,6 +350,17 @@ function lowerBound(row: readonly TimeEntry<unknown>[], timeMs: number): number 
   }
   while (at > 0 && (row[at - 1]?.timeMs ?? 0) >= timeMs) at--
   return at
+}
+
+/** Returns how many of the ascending numbers are at most `max`. */
+function countUpTo(numbers: readonly number[], max: number): number {
+  let low = 0
+  for (let high = numbers.length; low < high;) {
+    const middle = (low + high) >> 1
+    if ((numbers[middle] ?? 0) <= max) low = middle + 1
+    else high = middle
+  }
+  return low
 }
 
 function entriesCodec<V>(serde: Serde<V>): RowCodec<TimeEntry<V>[]> {

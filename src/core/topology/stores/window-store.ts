@@ -215,5 +215,6 @@ export function windowStore<K, V>(config: WindowStoreConfig<K, V>): StoreSpec<Wi
   // The newest window starts at most one window size before the stream time.
   const bucketLifeMs = retentionMs + (sizeMs ?? 0) + Math.max(1, bucketMs)
   const serdes = storeSerdes(config.key, config.value)
-  return { name, isOrdered, holds, retentionMs, bucketLifeMs, open, serdes }
+  const listsBuckets = sizeMs === undefined
+  return { name, isOrdered, listsBuckets, holds, retentionMs, bucketLifeMs, open, serdes }
 }

@@ -62,6 +62,7 @@ export function changeLoggingRows(
       rows.deleteRange(from, to)
     },
     pageKeys: () => rows.pageKeys(),
+    bucketStartsMs: () => rows.bucketStartsMs(),
   }
 }
 

@@ -8,7 +8,8 @@
 import { ByteReader, ByteWriter, compareBytes, concatBytes, utf8 } from '../../../base/bytes.ts'
 import { pooledBytes } from '../../../base/deep-copy.ts'
 import { ByteMap } from '../../../core/topology/stores/byte-map.ts'
-import { type Rows } from '../../../core/topology/stores/rows.ts'
+import { bucketStartOf, type Rows } from '../../../core/topology/stores/rows.ts'
+import { bytesFromText, timeSortKey } from '../../../core/topology/stores/sort-key.ts'
 import {
   type KeyRange,
   type KeyValueCursor,
@@ -30,6 +31,8 @@ const dirty = 1
 const deleted = 2
 const noValue = new Uint8Array(0)
 
+/** The number of rows that are read before the rest of a time bucket is skipped. */
+const seekCount = 32
 const batchCountMax = 8192
 /** The number of rows per cursor read, and between two checks of the time slice. */
 const stepCount = 1000
@@ -43,6 +46,7 @@ export class DiskRows implements Rows {
   /** The committed rows that were read or changed. */
   #cached = new ByteMap()
   #pageKeys: readonly Uint8Array[] = []
+  readonly #bucketStartsMs = new Set<number>()
 
   constructor(database: KeyValueStore, name: string) {
     this.#database = database
@@ -94,6 +98,27 @@ export class DiskRows implements Rows {
       keys.push(key.slice())
     })
     this.#pageKeys = keys
+  }
+
+  bucketStartsMs(): Iterable<number> {
+    return this.#bucketStartsMs
+  }
+
+  /** Finds the time buckets that have rows, without reading all of those. */
+  async loadBucketStarts(): Promise<void> {
+    for (let fromMs = 0; ;) {
+      const cursor = this.#cursor({
+        from: bytesFromText(timeSortKey(fromMs)),
+        to: Uint8Array.of(1),
+      })
+      const entries = await cursor.next(seekCount).finally(async () => cursor.close())
+      const starts = entries.flatMap(
+        ({ key }) => bucketStartOf(key.subarray(this.#prefix.length)) ?? [],
+      )
+      if (starts.length === 0) return
+      for (const startMs of starts) this.#bucketStartsMs.add(startMs)
+      fromMs = Math.max(...starts) + 1
+    }
   }
 
   /** Applies the pending range deletions to the cache and the database. Call this before `commit`. */

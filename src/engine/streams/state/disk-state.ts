@@ -176,7 +176,10 @@ class DiskState implements TaskState {
   }
 
   async prepare(): Promise<void> {
-    for (const [store, rows] of this.#rowsByStore) if (store.isOrdered) await rows.loadPageKeys()
+    for (const [store, rows] of this.#rowsByStore) {
+      if (store.isOrdered) await rows.loadPageKeys()
+      if (store.listsBuckets === true) await rows.loadBucketStarts()
+    }
     this.#phase = 'running'
     this.#context.memory.taskCount += 1
   }
