@@ -92,7 +92,7 @@ async function readTable(
       .map((row) => ({
         partition: Number(row[present(partition, 'a column')]),
         offset: Number(row[present(offset, 'a column')]),
-        value: String(row[present(value, 'a column')]),
+        value: row[present(value, 'a column')] as string,
       }))
       .sort((one, other) => one.offset - other.offset)
   } catch (cause) {

@@ -71,7 +71,7 @@ function copied(message: EncodedMessage): Buffer {
 
 function joinedWithReferences(message: EncodedMessage): Buffer {
   const out = Buffer.alloc(message.length - message.referableBytes)
-  const references = message.copy(out, 0, true) ?? []
+  const references = message.copy(out, 0, true)
   const parts = references.flatMap(({ at, slice }, index) => [
     out.subarray(references[index - 1]?.at ?? 0, at),
     slice,
