@@ -126,7 +126,7 @@ const withoutRow = Object.values({
       'queue purge',
     ],
     ...['queue pause', 'queue resume', 'queue limits', 'job get', 'job list', 'job cancel'],
-    ...['job counts', 'job retry'],
+    ...['job counts', 'job retry', 'broker demote', 'broker reinstate'],
     ...['scheduled cancel', 'scheduled deliver', 'dlq retry', 'dlq delete', 'elect unclean'],
     ...['apply', 'export'],
     ...['schedule set', 'schedule pause', 'schedule resume', 'schedule remove'],
