@@ -10,7 +10,7 @@ test('bash completes commands, subcommands and options from the word at the curs
     const args = ['-c', `${script}\n${invoke}`, 'bash', 'sluice', ...words]
     return execFileSync('bash', args, { encoding: 'utf8' }).trim().split(' ')
   }
-  expect(complete('top')).toEqual(['topic'])
+  expect(complete('top')).toEqual(['topic', 'top'])
   expect(complete('topic', 'cr')).toEqual(['create'])
   expect(complete('--json', 'topic', 'create', 'orders', '--part')).toEqual(['--partitions'])
   expect(complete('topic', 'create', 'orders', '--boot')).toEqual(['--bootstrap'])
