@@ -273,10 +273,9 @@ export class SegmentTable {
     if (act.type === 'extents') return table.planExtents(act.extents, shared)
     if (act.type === 'rewrite' && act.rewrite.isPrefix === true) {
       const remainder = await this.#remainderOf(table, act.rewrite)
-      return table.planPrefix(act.rewrite, log.phase === 'open' ? remainder : undefined, shared)
+      return table.planPrefix(act.rewrite, this.#mayRewrite(log) ? remainder : undefined, shared)
     }
-    // Apply a rewrite only to an open log: a truncation in progress has already read the rows that would be replaced.
-    if (act.type === 'rewrite') return table.planRewrite(act.rewrite, log.phase === 'open', shared)
+    if (act.type === 'rewrite') return table.planRewrite(act.rewrite, this.#mayRewrite(log), shared)
     let quarantineRange = rangeOfLog('quarantine', logId)
     let plan: TablePlan
     if (act.type === 'truncate') {
@@ -296,6 +295,13 @@ export class SegmentTable {
     // Remove the quarantine rows of the removed range, because other records may reuse its offsets.
     const quarantine = await allRows(this.store, quarantineRange)
     return { ...plan, operations: [...plan.operations, ...quarantine.map(remove)] }
+  }
+
+  /** A truncation that is in progress or queued has already read the rows that a rewrite would replace. */
+  #mayRewrite(log: LogState): boolean {
+    const isTruncation = (change: QueuedChange): boolean =>
+      'log' in change && change.log === log && change.act.type === 'truncate'
+    return log.phase === 'open' && !this.#queue.some(isTruncation)
   }
 
   /** Sums up the first segment as it is after the rewrite of its prefix. Returns undefined if its rows do not fit. */

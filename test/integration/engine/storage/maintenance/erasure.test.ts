@@ -1,5 +1,6 @@
 /** Checks what erasure, evacuation and defragmentation read and write, and that erasure leaves no deleted byte. */
 import { expect, test } from 'vitest'
+import { present } from '../../../../../src/base/assert.ts'
 import { concatBytes } from '../../../../../src/base/bytes.ts'
 import { offset } from '../../../../../src/base/id.ts'
 import { type KeyValueStore } from '../../../../../src/engine/ports/key-value-store.ts'
@@ -280,4 +281,42 @@ test('a slowly written log is read in spans of the target size', async () => {
     },
     { settings: { extentBytesMin, sharedFileBytes: 1024 * kib } },
   )
+})
+
+test('a truncation inside the extent that erasure is trimming keeps the records before it', async () => {
+  await withFixture('overtaken', async (world) => {
+    const directory = await world.open()
+    const log = await createLog(directory, 0, 'ack', 1e9)
+    await Promise.all(
+      Array.from({ length: 8 }, async () => appendTo(log, 'kept', { count: 2, bytes: 20 })),
+    )
+    await log.startAt(offset(3))
+    const before = Buffer.concat(await readAll(log))
+    const { store } = present(directory.copyOf(log), 'the log').deps.table
+    const [scan, cursor] = [store.scan.bind(store), store.cursor.bind(store)]
+    // The rewrite is queued while the truncation reads its row, and is planned after the truncation has returned.
+    const delaysMs = [200, 1000]
+    const delayed = async <T>(reading: Promise<T>) => {
+      await sleepOutside(world, delaysMs.shift() ?? 0)
+      return reading
+    }
+    const slow: Partial<KeyValueStore> = {
+      scan: async (range, count) => delayed(scan(range, count)),
+      cursor: (range) => {
+        const rows = cursor(range)
+        return { next: async (count) => delayed(rows.next(count)), close: async () => rows.close() }
+      },
+    }
+    let truncating: Promise<void> | undefined
+    const trimBatch = async (batch: Uint8Array) => {
+      Object.assign(store, slow)
+      truncating ??= log.truncateTo(offset(10))
+      return Promise.resolve(batch)
+    }
+    expect(await directory.eraser().erase({ trimBatch })).toEqual([])
+    await truncating
+    world.powerOff()
+    const after = Buffer.concat(await readAll(await createLog(await world.open(), 0)))
+    expect(after).toEqual(before.subarray(0, (before.length / 7) * 4))
+  })
 })
