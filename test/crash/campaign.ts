@@ -42,6 +42,8 @@ interface CyclePlan extends CycleFaults {
   /** The worker is stopped after this time, unless the shim kills it first at the call numbered `call`. */
   readonly workMs: number
   readonly call: number | undefined
+  /** Delays that kill until a journal file is reused, which a random call rarely hits. */
+  readonly awaitsReuse?: boolean
   readonly isClosed: boolean
   readonly power: Pick<PowerLoss, 'bytes' | 'names'> | undefined
 }
@@ -167,6 +169,7 @@ class Campaign {
       // A call count is independent of the host's load, provided that the time limit is generous.
       workMs: isCounted ? countedMsMax : workMs,
       call: isCounted ? call * (random.chance(0.5) ? 1 : -1) : undefined,
+      awaitsReuse: isAggressive && bytes === 'sectors',
       isClosed,
       power: keepsPower || shim === undefined ? undefined : { bytes, names },
     }
@@ -309,7 +312,7 @@ class Campaign {
     this.#count('names lost', lost.names)
   }
 
-  #start({ call, fault }: CyclePlan): Worker {
+  #start({ call, awaitsReuse = false, fault }: CyclePlan): Worker {
     const { shim, mutant } = this.#options
     return new Worker({
       ...(mutant !== undefined && { SLUICE_SIM_MUTANT: JSON.stringify(mutant) }),
@@ -317,7 +320,10 @@ class Campaign {
         LD_PRELOAD: shim,
         SLUICE_POWER_ROOT: this.#path,
         SLUICE_POWER_NOTES: this.#undoDirectory,
-        ...(call !== undefined && { SLUICE_POWER_CUT: String(call) }),
+        ...(call !== undefined &&
+          (awaitsReuse
+            ? { SLUICE_POWER_REUSE: String(Math.abs(call)) }
+            : { SLUICE_POWER_CUT: String(call) })),
         ...(fault !== undefined && { SLUICE_POWER_FAIL: fault.setting }),
       }),
     })

@@ -7,6 +7,7 @@
  *   SLUICE_POWER_NOTES  An existing directory outside the root, on the same file system. It receives `undo` (the
  *                       log) and `kept/<inode>` (files that were unlinked or replaced).
  *   SLUICE_POWER_CUT    k sends SIGKILL before the k-th call, and -k immediately after it. Default: never.
+ *   SLUICE_POWER_REUSE  k sends SIGKILL after the first write from the k-th call on that starts a journal file again.
  *   SLUICE_POWER_FAIL   `sync|open K COUNT ERRNO` fails COUNT calls from the K-th of that kind, and creates the
  *                       directory `failed` in the notes. A write with O_DSYNC counts as a sync. The bytes of a failed
  *                       sync stay readable, and no later sync covers them.
@@ -56,7 +57,7 @@ static const char *root, *notes;
 static size_t root_length;
 static int undo = -1;
 static uint64_t undo_end;
-static long kill_at, call_count;
+static long kill_at, kill_at_reuse, call_count;
 static struct { char on[8]; long first, count, seen; int error; } fault;
 /* The value of `has_failed` for a sync that left its pages clean. */
 enum { PAGES_DROPPED = 2 };
@@ -91,6 +92,8 @@ __attribute__((constructor)) static void begin(void) {
   if (root) root_length = strlen(root);
   const char *cut = getenv("SLUICE_POWER_CUT");
   if (cut) kill_at = atol(cut);
+  const char *reuse = getenv("SLUICE_POWER_REUSE");
+  if (reuse) kill_at_reuse = atol(reuse);
   const char *fail = getenv("SLUICE_POWER_FAIL");
   if (fail) sscanf(fail, "%7s %ld %ld %d", fault.on, &fault.first, &fault.count, &fault.error);
 }
@@ -369,6 +372,13 @@ static size_t bytes_in(const struct iovec *slices, int count) {
   return bytes;
 }
 
+/* Only journals are this large when their first byte is written. */
+static void maybe_kill_at_reuse(int fd, off_t position, size_t length) {
+  if (!kill_at_reuse || call_count < kill_at_reuse || position != 0 || size_of(fd) < length + 16384) return;
+  kill(getpid(), SIGKILL);
+  for (;;) pause();
+}
+
 /* Records a write of `length` bytes at `position` (-1 for the current file offset), then performs `call`. */
 #define WRITTEN(fd, position, length, durable, call) \
   struct watched *file = watched(fd); \
@@ -376,6 +386,7 @@ static size_t bytes_in(const struct iovec *slices, int count) {
   uint64_t number = note_write(fd, file, position, length); \
   int is_durable = file->is_durable || (durable); \
   ssize_t count = call; \
+  maybe_kill_at_reuse(fd, position, length); \
   int is_dropped = is_durable && count >= 0 && must_fail("sync"); \
   ends(number, is_dropped ? PAGES_DROPPED : count < 0, is_durable); \
   return is_dropped ? -1 : count
