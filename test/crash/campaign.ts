@@ -227,6 +227,7 @@ class Campaign {
         bootId: `boot ${this.#boot}`,
         clockOffsetMs: plan.clockOffsetMs ?? 0,
         faultMarker: plan.fault && faultMarker,
+        isHotCopy: this.#beforeHotCopy !== undefined,
         flushes: this.#model.logs.map(({ flush }) => flush),
         compactedTo: this.#model.logs.map(({ compacted }) => compacted?.compactedTo ?? null),
       }),

@@ -50,6 +50,8 @@ export interface WorkerConfig {
   readonly cycle: number
   /** Changes after each power loss. */
   readonly bootId: string
+  /** The logs may have earlier flush modes than `flushes`. The driver adopts those, so the worker must too. */
+  readonly isHotCopy: boolean
   /** The error of the wall clock. */
   readonly clockOffsetMs: number
   /** If a fault is planned, the path that the shim creates when it fails a call. */

@@ -47,6 +47,7 @@ async function run({
   bootId,
   clockOffsetMs,
   faultMarker,
+  isHotCopy,
   flushes,
   compactedTo,
 }: WorkerConfig): Promise<void> {
@@ -60,7 +61,10 @@ async function run({
           writeMessage(pipe, { type: 'did', what })
         })
   const directory = await LogDirectory.open(options)
-  const models = flushes.map(
+  const modes = flushes.map(
+    (flush, log) => (isHotCopy ? flushOf(directory, log) : undefined) ?? flush,
+  )
+  const models = modes.map(
     (flush, log) =>
       new ReportingModel({ index: log, flush, compactedTo: compactedTo[log] ?? null }, (event) => {
         writeMessage(pipe, { type: 'event', log, event })
@@ -105,6 +109,11 @@ async function run({
   }
 }
 
+function flushOf(directory: LogDirectory, index: number) {
+  const log = directory.find(topicOf(index), partition)
+  return log && directory.copyOf(log)?.state.row.flush
+}
+
 /** Reports the recovered logs to the driver, and initializes the worker's models from them. */
 async function reportContents(
   directory: LogDirectory,
@@ -119,7 +128,7 @@ async function reportContents(
     report: directory.report,
     markedEnd: logs[0]?.markedEnd(),
     logs: found,
-    flushes: logs.map((log) => log && directory.copyOf(log)?.state.row.flush),
+    flushes: models.map(({ index }) => flushOf(directory, index)),
     lastEpochs: logs.map((log) => log?.lastEpoch()),
   })
   for (const model of models) model.adopt(found[model.index])
