@@ -27,6 +27,10 @@ export function isError(value: unknown): value is Error {
   return value instanceof Error || isBuiltin(value, 'Error') || isBuiltin(value, 'DOMException')
 }
 
+export function isMap(value: unknown): value is ReadonlyMap<unknown, unknown> {
+  return isBuiltin(value, 'Map')
+}
+
 export function isPromise(
   value: unknown,
 ): value is { readonly catch: (handle: () => void) => unknown } {

@@ -2,7 +2,7 @@
  * Applies the application's `onError` policy to a failed record: fail, skip or dead-letter. It covers the
  * deserialization, processing and production exception handlers of Kafka Streams.
  */
-import { isPromise } from '../../../base/builtin-types.ts'
+import { isBytes, isMap, isPromise, isSet } from '../../../base/builtin-types.ts'
 import { utf8 } from '../../../base/bytes.ts'
 import { copyOf } from '../../../base/deep-copy.ts'
 import { type BytesRecord, type StreamRecord } from '../../../core/topology/record.ts'
@@ -70,9 +70,7 @@ function jsonOf(value: unknown): Uint8Array | undefined {
     return utf8(
       JSON.stringify(value, (_, part: unknown) => {
         if (typeof part === 'bigint') return String(part)
-        return part instanceof Map || part instanceof Set || part instanceof Uint8Array
-          ? Array.from<unknown>(part)
-          : part
+        return isMap(part) || isSet(part) || isBytes(part) ? Array.from<unknown>(part) : part
       }),
     )
   } catch {
