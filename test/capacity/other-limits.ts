@@ -22,6 +22,9 @@ export const otherLimits: Readonly<Record<string, readonly string[]>> = {
   connections: ['max.connections', 'max.connections.per.ip', 'max.connections.per.ip.overrides'],
   // Caches, free lists and histories. A full one drops entries, and rejects nothing.
   caches: [
+    'engine/storage/log/extent-cache.ts#cachedExtentsMax',
+    'engine/storage/log/read-cache.ts#rangesPerLogMax',
+    'app/postgres/status-reporter.ts#samplesMax',
     'core/topology/time/lead-limit.ts#sampleCountMax',
     'core/topology/time/source-watermark.ts#sampleCountMax',
     'core/topology/operators/lookup-misses.ts#sampleCountMax',
@@ -69,6 +72,13 @@ export const otherLimits: Readonly<Record<string, readonly string[]>> = {
   ],
   // The size of one request, response, batch, value or pass. Nothing is held afterwards.
   sizes: [
+    'core/postgres/sink-statements.ts#parametersMax',
+    'core/postgres/values.ts#dimensionsMax',
+    'core/iceberg/rows/row-filter.ts#erasedKeysMax',
+    'core/iceberg/rows/text-types.ts#decimalPrecisionMax',
+    'core/iceberg/rows/text-types.ts#digitCountMax',
+    'app/postgres/options.ts#namesMax',
+    'app/postgres/source/topic-rows.ts#keysInMemoryMax',
     'engine/streams/changes/store-fill.ts#chunkRecordCountMax',
     'engine/streams/changes/task-starter.ts#failureCountMax',
     'engine/streams/async/driver-host.ts#repeatCountMax',

@@ -130,9 +130,6 @@ async function addData(): Promise<void> {
 /** Adds internal topics, so it must come after the checks that count topics. */
 async function addJobs(): Promise<void> {
   const { admin } = client
-  await admin.createTopic('copy.postgres-sink', { partitions: 1 })
-  const status = { state: 'failed', lag: 12, error: hostile, reportedAtMs: Date.now() }
-  await client.producer().send('copy.postgres-sink', entryRecord('status', status))
   const record = { key: hostile, value: hostile, headers: { [hostile]: hostile } }
   {
     await using queue = client.queue('orders', { group: 'workers' })
@@ -288,6 +285,11 @@ describe.runIf(hasBrowser)('in the browser', () => {
         operators: [{ operator: 'recent' }],
       })
     await logIn('admin')
+    await page.evaluate("location.hash = '#/overview'")
+    await page.getByText('The cluster is healthy').waitFor()
+    await client.admin.createTopic('copy.postgres-sink', { partitions: 1 })
+    const status = { state: 'failed', lag: 12, error: hostile, reportedAtMs: Date.now() }
+    await client.producer().send('copy.postgres-sink', entryRecord('status', status))
     const first = [
       '#/overview',
       '#/topics/orders/records',
@@ -296,7 +298,7 @@ describe.runIf(hasBrowser)('in the browser', () => {
       '#/queues/orders/workers?state=scheduled',
     ]
     const expected = {
-      overview: /The cluster is healthy/,
+      overview: /Sink copy has failed.*all in sync/s,
       topics: /delete3 d, tiered/,
       'topics/*/records': /cleanup policy deleteretention 3 d, tiered.*:\d\d\.\d+ UTC\+05:30/,
       'topics/*/settings':
@@ -318,7 +320,7 @@ describe.runIf(hasBrowser)('in the browser', () => {
       visits.flatMap(({ kind, problems, alerts }) =>
         [...problems, ...alerts].map((one) => `${kind}: ${one}`),
       ),
-    ).toEqual([])
+    ).toEqual([expect.stringMatching(/^overview: !\nSink copy has failed/)])
     expect(scriptErrors).toEqual([])
     expect(visits.map(({ kind }) => kind)).toEqual(expect.arrayContaining(Object.keys(expected)))
     expect(
