@@ -1,6 +1,6 @@
 /**
  * Preloaded into each broker by `work-counter.ts`. On every SIGWINCH it writes what the main thread has done since the
- * previous one. Counting calls turns off V8's optimizer, so a process counts either calls and promises, or its heap.
+ * previous one. Counting calls turns off V8's optimizer, so the heap figure is then an upper bound.
  */
 import { renameSync, writeFileSync } from 'node:fs'
 import { type HeapProfiler, type Profiler, Session } from 'node:inspector'
@@ -54,9 +54,9 @@ function count(reportDirectory: string): void {
     const report: WorkReport = { calls: callsOf(result), promiseCount, heap: [...bytes] }
     const path = `${reportDirectory}/${process.pid}`
     writeFileSync(`${path}.new`, JSON.stringify(report))
-    if (countsHeap) startSampling()
-    else post('Profiler.takePreciseCoverage') // Discards the calls of this report.
-    isSampling = countsHeap
+    if (!countsHeap) post('Profiler.takePreciseCoverage') // Discards the calls of this report.
+    startSampling()
+    isSampling = true
     promiseCount = 0
     renameSync(`${path}.new`, path)
   })
