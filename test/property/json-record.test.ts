@@ -66,7 +66,7 @@ test('a line that is not a valid record is rejected with the reason', () => {
     'not a JSON object': '[1]',
     'no value': '{"key":"a"}',
     'did you mean value\\?': '{"valeu":"a"}',
-    'unknown record field "id".*--format lines': '{"id":1,"value":"a"}',
+    'unknown record field "id".*--format jsonl': '{"id":1,"value":"a"}',
     'must be a string, null or': '{"value":{"total":1}}',
     'value is not base64': '{"value":{"base64":"?"}}',
     'lone surrogate': '{"value":"\\ud800"}',

@@ -126,7 +126,12 @@ test.each([
       incompleteCount: 0,
     })
     const [original, retried] = await contentsOf(topic)
-    expect(retried).toEqual(original)
+    // A job keeps its ID through the retry.
+    const added = runner === 'queue' && isWhole ? ['sluice-job-id'] : []
+    expect(retried.headers.slice(original.headers.length).map(({ name }) => name)).toEqual(added)
+    expect({ ...retried, headers: retried.headers.slice(0, original.headers.length) }).toEqual(
+      original,
+    )
   },
 )
 
