@@ -251,7 +251,9 @@ test('a job whose status was evicted, purged or reset is never reported as compl
     await busy.until(pinned, 'retrying')
     await busy.cancel(pinned)
     const ids = await Promise.all(numbers(800).map(async () => busy.send('fails')))
-    await busy.until(ids.at(-1) ?? '', 'dead')
+    // Retries finish in any order, so only a job that is sent after them is certain to have the newest status.
+    await cluster.waitUntil(() => busy.started.length > ids.length * quickRetry.retry.attempts)
+    await busy.until(await busy.send('fails'), 'dead')
     expect(await busy.get(ids[0] ?? '')).toBeUndefined()
     expect((await busy.list('dead', 1000)).length).toBeLessThan(350)
     expect(await busy.list('completed')).toEqual([])
