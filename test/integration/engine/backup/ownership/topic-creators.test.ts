@@ -12,6 +12,7 @@ test('every file that creates a topic is one whose topics the application has', 
   const ofUsers = [
     'app/apply/reconciler.ts',
     'app/cli/commands/data/topic.ts',
+    'app/postgres/source/captured-tables.ts',
     'app/web/api/topics.ts',
     'core/controller/topics/create.ts',
     'core/wire/apis/topics.ts',
@@ -22,6 +23,7 @@ test('every file that creates a topic is one whose topics the application has', 
     'engine/client/queue/jobs/queue-declarer.ts',
   ]
   expect(files.filter((file) => !ofUsers.includes(file)).toSorted()).toEqual([
+    'app/postgres/status-reporter.ts',
     'core/controller/mirrors/sync.ts',
     'core/controller/topics/take-over-schemas.ts',
     'engine/broker/broker.ts',
