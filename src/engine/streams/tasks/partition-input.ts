@@ -57,7 +57,8 @@ export class PartitionInput {
     this.#next ??= open.records.nextRecord()
     if (this.#next === undefined) {
       this.#open = undefined
-      this.reader.advance(open.stored.nextOffset)
+      // `isAtEnd` may already have skipped a transaction marker after the batch.
+      this.reader.advance(offset(Math.max(open.stored.nextOffset, this.reader.position ?? 0)))
       this.#reading.fetcher.replan()
     }
     return this.#next

@@ -6,8 +6,10 @@ import { expect, test } from 'vitest'
 import { StreamsBuilder } from '../../../../src/core/topology/builder/streams-builder.ts'
 import { serde } from '../../../../src/engine/client/serde.ts'
 import { topic } from '../../../../src/engine/client/topic-handle.ts'
+import { sleep } from '../../../../src/engine/runtime/sleep.ts'
 import { StreamsApp } from '../../../../src/engine/streams/streams-app.ts'
 import { startCluster } from '../client/start-cluster.ts'
+import { counted, scenario, times } from './scenario.ts'
 
 const text = { key: serde.string, value: serde.string }
 const [busy, quiet, all] = [topic('busy', text), topic('quiet', text), topic('all', text)] as const
@@ -37,4 +39,16 @@ test('a task that starts at the end of one of its topics does not wait for that 
   await cluster.waitUntil(() => seen.length === 2)
   expect(seen).toEqual(['one', 'two'])
   await second.close()
+})
+
+test('a task continues after it has waited for a call just before a transaction marker', async () => {
+  await using run = await scenario({ busy: 1 })
+  const producer = run.client.producer({ transactionalId: 'writer' })
+  for (const timestampMs of times(21, 80))
+    await producer.transaction(async (transaction) => {
+      await transaction.send(busy, { key: 'k', value: '', timestampMs })
+    })
+  const call = async () => sleep(run.client.connection().ports.clock, 10).then(() => true)
+  run.start(({ stream }) => counted(stream('busy').filterAsync(call, { concurrency: 1 })))
+  expect(await run.outputAfter(4000)).toEqual(['0=20'])
 })
