@@ -88,25 +88,40 @@ export class SuppressBuffer<K, V> {
 
   /**
    * Buffers the latest change of a row. It keeps the position and the old value of the row's first buffered change. A
-   * change that is at least `periodMs` later than that one is buffered after it instead.
+   * change is buffered after that one instead if it is at least `periodMs` later, or if that one's buffer time is at most
+   * `dueMs`.
    */
-  put(timeMs: number, record: SuppressedRecord<K, V>, periodMs = Infinity): void {
+  put(timeMs: number, record: SuppressedRecord<K, V>, periodMs = Infinity, dueMs = -1): void {
     const size = this.size
     const existingKey = this.#sortKeys.get(record.key)
     const first = existingKey === undefined ? undefined : this.#rows.get(existingKey)
-    if (
-      existingKey !== undefined &&
-      first !== undefined &&
-      timeMs < timeOfSortKey(existingKey) + periodMs
-    ) {
-      this.#rows.set(existingKey, { ...record, value: { ...record.value, old: first.value.old } })
-      return
+    if (existingKey !== undefined && first !== undefined) {
+      const firstMs = timeOfSortKey(existingKey)
+      if (firstMs > dueMs && timeMs < firstMs + periodMs) {
+        this.#rows.set(existingKey, { ...record, value: { ...record.value, old: first.value.old } })
+        return
+      }
     }
-    const sortKey = timeSortKey(timeMs) + textFromBytes(bytesOf(this.#key, record.key))
+    const sortKey = this.#newSortKey(Math.max(timeMs, dueMs), record.key, first && existingKey)
     this.#sortKeys.put(record.key, sortKey)
     // A crash may have preserved the change but not its index entry.
     if (this.#rows.get(sortKey) === undefined) this.#size = size + 1
     this.#rows.set(sortKey, record)
+  }
+
+  /** A row's further changes with one buffer time get a sequence number, which could also be the end of a longer key. */
+  #newSortKey(timeMs: number, key: K, previous = ''): string {
+    const textOf = (of: K): string => textFromBytes(bytesOf(this.#key, of))
+    const prefix = timeSortKey(timeMs) + textOf(key)
+    let sequence = 0
+    if (previous === prefix) sequence = 1
+    else if (previous.startsWith(prefix))
+      sequence = timeOfSortKey(previous.slice(prefix.length)) + 1
+    for (; ; sequence++) {
+      const sortKey = sequence === 0 ? prefix : prefix + timeSortKey(sequence)
+      const occupant = this.#rows.get(sortKey)
+      if (occupant === undefined || textOf(occupant.key) === textOf(key)) return sortKey
+    }
   }
 
   /** Removes and returns the first change, if its buffer time is at or before `timeMs`. */
@@ -195,7 +210,9 @@ export function suppress<K, V>(options: {
       const timeMs = watermark?.nowMs() ?? Math.min(record.timestampMs, newestMs())
       streamTimeMs = Math.max(streamTimeMs, timeMs)
       deleteMergedSessions?.(record, streamTimeMs - waitMs)
-      buffer.put(options.timeOf(record), record, periodMs)
+      // If no input lagged, the changes that are due by the time of the record's partition would have left already.
+      const dueMs = options.dropsTombstones ? -1 : (watermark?.ofRecordMs() ?? -1) - waitMs
+      buffer.put(options.timeOf(record), record, periodMs, Math.floor(dueMs))
       sendDue(streamTimeMs)
       while (buffer.size > options.recordCountMax) {
         const buffered = buffer.take(Number.MAX_SAFE_INTEGER)

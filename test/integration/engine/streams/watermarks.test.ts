@@ -309,16 +309,29 @@ test('a rekeyed stream can be joined with its own windowed aggregate', async () 
   expect(await run.outputAfter(5000)).toEqual(['10 0=2', '20 0=2'])
 })
 
-test('the time limit of suppress does not merge a backlog while another input holds the watermark back', async () => {
-  await using run = await scenario({ in: 1, rows: 1 })
-  await run.write('rows', 0, [0])
-  await run.write('in', 0, [10, 20, 110, 120, 300, 1000])
-  run.start(({ builder }) =>
-    builder
-      .table(textTopic('in'))
-      .join(builder.table(textTopic('rows')), (value) => value, { value: textTopic('in').value })
-      .suppress({ store: 'held', untilMs: 100 })
-      .toStream(),
-  )
-  expect(await run.outputAfter(6000)).toEqual(['20', '120', '300'])
-})
+test.each([
+  { timesMs: [10, 20, 110, 120, 300], expected: [20, 120, 300] },
+  // At 300, the periods that begin at 150, 20 and 200 have ended, and so has that of 10.
+  { timesMs: [10, -300, 150, 20, 200, 250, 30], expected: [10, 150, 20, 200, 30] },
+])(
+  'the time limit of suppress does not merge a backlog while another input holds the watermark back: $timesMs',
+  async ({ timesMs, expected }) => {
+    await using run = await scenario({ in: 1, rows: 1 })
+    await run.write('rows', 0, [0])
+    // A negative time stands for a key without a row, which only advances the partition's time.
+    for (const ms of [...timesMs, 1000])
+      await run.producer.send(textTopic('in'), {
+        key: ms < 0 ? 'other' : 'k',
+        value: `${ms}`,
+        timestampMs: Math.abs(ms),
+      })
+    run.start(({ builder }) =>
+      builder
+        .table(textTopic('in'))
+        .join(builder.table(textTopic('rows')), (value) => value, { value: textTopic('in').value })
+        .suppress({ store: 'held', untilMs: 100 })
+        .toStream(),
+    )
+    expect(await run.outputAfter(6000)).toEqual(expected.map(String))
+  },
+)
