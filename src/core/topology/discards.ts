@@ -1,24 +1,33 @@
 /**
- * Counts the records for which a task's operators gave no result. The counts are committed in the metadata of one of the
+ * Counts the records for which a task's operators gave no result. The counts are committed in the metadata of the
  * task's offsets, so they survive restarts, and tools can read them without reaching the application.
  *
  * Format: `d=OPERATOR:LATE:DROPPED:UNMATCHED:CAUSE,OPERATOR...`.
  */
 import { entryOf } from './offset-metadata.ts'
 
-/** Operators that do not fit are omitted. */
-const entryBytesMax = 700
+/** The first offset gives the counts this much space, even if that displaces changelog ranges. */
+const entryBytesMin = 700
+/** Stands for the operators that do not fit, and has the sums of their counts. */
+const overflowName = 'other.operators'
+const overflowBytesMax = 100
 
 /** The places in a topology that watermarks do not fully cross (`TimePlan.gaps`). */
 const timeGaps = {
   'own-repartition':
-    'it may miss table rows or see them early, because its task also writes a repartition topic that the join depends on. Send both sides of the join through repartition()',
+    'it may miss table rows or see them early, because its task also writes a repartition topic that the join depends on. Send the stream through repartition(), and join it with a table that nothing else uses: rows.repartition(…).toTable(…)',
   'intermediate-topic':
-    'it reads a topic that this topology also writes, whose records are not in event-time order. After a backlog, records may be late or see other table rows. Use repartition() instead of reading that topic',
+    'it reads a topic that this topology also writes, whose records are not in event-time order. After a backlog, records may be late, see other table rows or be suppressed differently. Keep writing the topic, but continue from repartition() instead of reading it',
+  'reread-timestamp':
+    'it reads a topic that this topology also writes, with a timestamp function. If that returns a time before the record timestamp, a backlog can make records late. Remove the function, and set the time before writing: in the first source, or in a processor with delayMsMax',
+  'topic-cycle':
+    'its records lead to further records in the topic that it reads, which may be late or change a table too late. Write each pass to a separate topic, or keep the state in an aggregate',
+  'chosen-topic':
+    'it reads a topic that a function in to() has chosen, so it does not wait for that writer, and a backlog can make records late. Separate those records with split(), and pass the topic itself to to()',
   'unknown-delay':
-    'it may forward any timestamp, so the windows and joins after it use stream time, and close only when newer records reach their task. For a processor, set delayMsMax, which is 0 if it keeps the timestamps',
+    'it may forward any timestamp, so the windows and joins after it may drop records, or close only when newer records reach their task. For a processor, set delayMsMax, which is 0 if it keeps the timestamps',
   'second-timestamp':
-    'another source reads its topic with another timestamp function, which sets the watermark. The windows and joins after this source use stream time. Pass the same function to both, or use two applications',
+    'another source reads its topic with another timestamp function, which decides the order among topics, so a join may see the table rows of another time. Pass the same function to both, or send this source through repartition()',
 } as const
 
 export type TimeGap = keyof typeof timeGaps
@@ -30,6 +39,8 @@ export const missCauses = {
     'its table rows have later timestamps than the records that look them up, and a record sees only older rows. For reference data, use builder.table(topic, { timestamp: () => 0 }) or globalTable',
   partitioner:
     'its input topics were written with different partitioners, so equal keys are in different partitions. Set partitioner=murmur2_random in librdkafka clients, or send the topic through repartition()',
+  overflow:
+    'these are the sums for the operators that do not fit in the metadata of the committed offsets. To see each one, shorten the operator names, or divide the subtopology with repartition()',
 } as const
 
 export type MissCause = keyof typeof missCauses
@@ -85,15 +96,42 @@ export class Discards {
     for (const { node, cause } of gaps) this.of(node.name).cause = cause
   }
 
-  /** Returns the entry for an offset's metadata, or none if nothing was discarded. */
-  entries(): readonly string[] {
-    const items = this.all().map(({ operator, lateCount, droppedCount, unmatchedCount, cause }) => {
-      return `${operator.replaceAll(/[^\w.-]/g, '_')}:${lateCount}:${droppedCount}:${unmatchedCount}:${cause ?? ''},`
-    })
-    const text = items.join('')
-    const end = text.lastIndexOf(',', entryBytesMax)
-    return end < 0 ? [] : [`d=${text.slice(0, end)}`]
+  /**
+   * Distributes the counts among a task's offsets, given the free bytes in the metadata of each, and returns each one's
+   * entries. Operators with a known cause or with lost records come first.
+   */
+  entries(freeBytes: readonly number[]): readonly (readonly string[])[] {
+    const offsets = freeBytes.map((bytes, at) => ({
+      bytes: (at === 0 ? Math.max(bytes, entryBytesMin) - overflowBytesMax : bytes) - 'd='.length,
+      items: [] as string[],
+    }))
+    const overflow = new Discards().of(overflowName)
+    for (const counts of this.all().toSorted((one, other) => rankOf(one) - rankOf(other))) {
+      const item = itemOf(counts)
+      const offset = offsets.find(({ bytes }) => bytes > item.length)
+      if (offset !== undefined && counts.cause !== 'overflow') {
+        offset.items.push(item)
+        offset.bytes -= item.length + 1
+        continue
+      }
+      overflow.cause = 'overflow'
+      overflow.lateCount += counts.lateCount
+      overflow.droppedCount += counts.droppedCount
+      overflow.unmatchedCount += counts.unmatchedCount
+    }
+    if (overflow.cause !== null) offsets[0]?.items.push(itemOf(overflow))
+    return offsets.map(({ items }) => (items.length === 0 ? [] : [`d=${items.join(',')}`]))
   }
+}
+
+function rankOf({ cause, lateCount, droppedCount }: OperatorDiscards): number {
+  if (cause !== null) return 0
+  return lateCount + droppedCount > 0 ? 1 : 2
+}
+
+function itemOf(counts: OperatorDiscards): string {
+  const { operator, lateCount, droppedCount, unmatchedCount, cause } = counts
+  return `${operator.replaceAll(/[^\w.-]/g, '_')}:${lateCount}:${droppedCount}:${unmatchedCount}:${cause ?? ''}`
 }
 
 function isMissCause(text: string): text is MissCause {

@@ -41,7 +41,7 @@ export interface NodeTime {
   readonly sides?: readonly GraphNode[]
   /** The table in which a stream-table join looks up rows. */
   readonly table?: GraphNode
-  /** True in a table-table join, whose updates depend on the order of its two sides. */
+  /** True in a table-table join and in `suppress` with a time limit, whose updates depend on the order of their input. */
   readonly needsOrder?: boolean
 }
 

@@ -69,6 +69,11 @@ export function withEntries(metadata: string, entries: readonly string[]): strin
   return metadata.slice(0, metadata.lastIndexOf(' ', keptMax)) + added
 }
 
+/** Returns how many bytes can be appended before the list of changelogs may appear to be cut short. */
+export function freeBytesAfter(metadata: string): number {
+  return metadataBytesMax - entryBytesMax - 1 - metadata.length
+}
+
 export function isStreamsMetadata(metadata = ''): boolean {
   return metadata.startsWith(`${formatTag} `)
 }

@@ -51,6 +51,8 @@ export interface BytesRecord {
 /** A record that a task writes to a topic. */
 export interface OutputRecord extends BytesRecord {
   readonly topic: string
+  /** True if a user's function chose the topic, so that the topology does not name it. */
+  readonly isChosen?: boolean | undefined
   /** The serdes that serialized the record. The test driver uses them to deserialize it. */
   readonly serdes: object
   /** An explicit partition, used by foreign-key join responses. If undefined, the key determines the partition. */

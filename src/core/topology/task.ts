@@ -21,6 +21,7 @@ import {
 import { type BytesRecord, type OutputRecord } from './record.ts'
 import { type Rows, RowTooLargeError } from './stores/rows.ts'
 import { type Store, type StoreSpec } from './stores/store.ts'
+import { type SecondaryTime } from './time/secondary-time.ts'
 import { type TaskClock } from './time/task-clock.ts'
 import { toOperatorError, toRecordError, TopologyError } from './topology-error.ts'
 import { type Subtopology } from './topology.ts'
@@ -107,9 +108,10 @@ export class Task {
    * Returns a record's event time, or -1 if it has none that may move a watermark: the time is too far ahead, or the
    * timestamp extractor fails or has no value to read.
    */
-  eventTimeOf(topic: string, record: BytesRecord, nowMs: number): number {
+  eventTimeOf(topic: string, record: BytesRecord, nowMs: number, time?: SecondaryTime): number {
     this.#updateWallClock(nowMs)
-    const timestampMs = this.#timestampExtractors.get(topic)?.(record) ?? record.timestampMs
+    const timeOf = time === undefined ? this.#timestampExtractors.get(topic) : time.timeOf
+    const timestampMs = timeOf?.(record) ?? record.timestampMs
     return this.#isTooFarAhead(timestampMs) ? -1 : timestampMs
   }
 
@@ -208,7 +210,10 @@ export class Task {
     if (role.type === 'source') {
       const sources = this.#sources.get(role.topic) ?? []
       // Although children are initialized first, sources are still reached in creation order.
-      this.#sources.set(role.topic, [...sources, process])
+      this.#sources.set(role.topic, [
+        ...sources,
+        this.#options.clock?.stamping(node, process) ?? process,
+      ])
       if (role.timeOf !== undefined) this.#timestampExtractors.set(role.topic, role.timeOf)
     }
     return process

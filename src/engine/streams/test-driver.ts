@@ -160,7 +160,10 @@ export class TopologyTestDriver {
     this.#followsClock = options.whenIdle === 'follow-clock'
     const clock = this.#time?.clock
     this.#calls = TaskCalls.of(nodes, this.#pool, clock)
-    const hasJoin = nodes.some(({ time }) => time.table !== undefined || time.needsOrder === true)
+    const hasJoin = nodes.some(
+      ({ time }) =>
+        time.table !== undefined || (time.needsOrder === true && time.hasTimers !== true),
+    )
     this.#isOrdered = isTimed || (hasJoin && this.#calls !== undefined)
     this.#task = new Task(
       {
@@ -329,7 +332,11 @@ export class TopologyTestDriver {
         if (this.#refill()) continue
         return
       }
-      this.#time?.advance(queue.topic, queue.records[0]?.stampMs ?? -1)
+      const [first] = queue.records
+      if (first !== undefined)
+        this.#time?.advance(queue.topic, first.stampMs, (time) =>
+          this.#task.eventTimeOf(queue.topic, first.record, this.#nowMs, time),
+        )
       this.#nonEmptyQueues.pop()
       const next = queue.records.shift()
       if (queue.records.length > 0) this.#nonEmptyQueues.push(queue)

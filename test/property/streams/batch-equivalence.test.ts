@@ -3,26 +3,70 @@
  * kills and restarts. Every third has asynchronous operators. `QUERY_SEEDS=100-400` runs other seeds.
  */
 import { expect, test } from 'vitest'
-import { seededRandom } from '../../../src/base/random.ts'
+import { type Random, seededRandom } from '../../../src/base/random.ts'
 import { TopologyTestDriver } from '../../../src/engine/streams/test-driver.ts'
 import { sleep } from '../../../src/engine/runtime/sleep.ts'
 import { startCluster } from '../../integration/engine/client/start-cluster.ts'
 import { collect, startInstance } from '../../integration/engine/streams/instances.ts'
 import { batchResult, linesOf } from './batch-oracle.ts'
 import { textTopic, topologyOf } from './query-topology.ts'
-import { randomCase, withLoop } from './random-query.ts'
+import {
+  caseOf,
+  endMs,
+  type QueryCase,
+  randomCase,
+  withLoop,
+  withSecondTime,
+} from './random-query.ts'
+import { remedies } from './remedies.ts'
 
 const [first = 1, last = first] = (process.env['QUERY_SEEDS'] ?? '1-8').split('-').map(Number)
 const seeds = Array.from({ length: last - first + 1 }, (_, at) => first + at)
-/** A record at this time closes all windows of the others. Results from half of it on are not compared. */
-const endMs = 100_000_000
+const remedyList = Object.entries(remedies)
+const remedyCases = seeds.flatMap((seed) => {
+  const [cause, query] = remedyList[seed % remedyList.length] ?? []
+  return query === undefined ? [] : { seed, cause, query }
+})
 
-test.each(seeds)('query %i gives the result of a batch computation', async (seed) => {
-  const random = seededRandom(seed)
-  const tree = randomCase(random.fork('query'), seed % 2 === 0)
-  const drawn =
-    seed % 2 === 0 ? tree : { ...tree, query: withLoop(tree.query, random.fork('loop')) }
-  const partitions = 1 + random.below(random.chance(0.3) ? 12 : 4)
+// 52053 has a lookup beside a later time.
+test.each([...new Set([...seeds, 52_053])])(
+  'query %i gives the result of a batch computation',
+  async (seed) => {
+    const random = seededRandom(seed)
+    const tree = randomCase(random.fork('query'), seed % 2 === 0)
+    let { query } = tree
+    if (seed % 2 === 1) query = withLoop(query, random.fork('loop'))
+    if (seed % 5 >= 3) query = withSecondTime(query, random.fork('time'))
+    await compareOnCluster(
+      { ...tree, query },
+      seed,
+      random,
+      1 + random.below(random.chance(0.3) ? 12 : 4),
+    )
+  },
+)
+
+test.each(remedyCases)(
+  'the remedy for $cause gives the result of a batch computation, and ends the warning: seed $seed',
+  async ({ seed, query }) => {
+    const random = seededRandom(seed)
+    const warnings = await compareOnCluster(
+      caseOf(query, random),
+      seed,
+      random,
+      2 + random.below(2),
+    )
+    expect(warnings.join()).not.toContain('streams-watermarks')
+  },
+)
+
+/** Returns the warnings of all instances. */
+async function compareOnCluster(
+  drawn: QueryCase,
+  seed: number,
+  random: Random,
+  partitions: number,
+): Promise<readonly string[]> {
   await using cluster = await startCluster(1, { seed: `query ${seed}` })
   await using client = cluster.client()
   const { subtopologies, internalTopics } = topologyOf(drawn)
@@ -50,7 +94,12 @@ test.each(seeds)('query %i gives the result of a batch computation', async (seed
   } as const
   const { clock } = client.connection().ports
   const pause = seed % 3 === 0 ? async (ms: number) => sleep(clock, ms) : undefined
-  const start = () => startInstance(cluster, topologyOf(drawn, pause), options)
+  const warnings: (readonly string[])[] = []
+  const start = () => {
+    const instance = startInstance(cluster, topologyOf(drawn, pause), options)
+    warnings.push(instance.warnings)
+    return instance
+  }
   const output = collect(client, textTopic('out'))
   const cut = random.below(120)
   await write(0, cut)
@@ -70,13 +119,20 @@ test.each(seeds)('query %i gives the result of a batch computation', async (seed
     instances.push(start())
   }
   const taskCount = subtopologies.length * partitions
-  await cluster.waitUntil(() => {
-    const tasks = instances.flatMap((instance) => instance.tasks())
-    return (
-      tasks.filter(({ lag, watermarkMs }) => lag === 0 && (watermarkMs ?? endMs) === endMs)
-        .length === taskCount
-    )
-  })
+  await cluster
+    .waitUntil(() => {
+      const tasks = instances.flatMap((instance) => instance.tasks())
+      return (
+        tasks.filter(({ lag, watermarkMs }) => lag === 0 && (watermarkMs ?? endMs) === endMs)
+          .length === taskCount
+      )
+    })
+    .catch((cause: unknown) => {
+      const tasks = instances.flatMap((instance) => instance.tasks())
+      throw new Error(`The tasks are stuck: ${JSON.stringify({ ...drawn, options, tasks })}`, {
+        cause,
+      })
+    })
   const found = () =>
     linesOf(
       output.flatMap(({ key, value, timestampMs: timeMs }) =>
@@ -89,14 +145,17 @@ test.each(seeds)('query %i gives the result of a batch computation', async (seed
   await cluster.advance(100)
   expect(found(), JSON.stringify({ ...drawn, partitions, options })).toEqual(expected)
   expect(output.flatMap(({ headers }) => headers)).toEqual([])
-})
+  return warnings.flat()
+}
 
 // 7130 has a time limit after a table join, and 7158 a call before a repartition without timers.
 test.each([...new Set([...seeds, 7130, 7158])])(
   'the test driver gives the result of a batch computation: queries %i',
   async (group) => {
     for (let seed = 4 * group; seed < 4 * group + 4; seed++) {
-      const drawn = randomCase(seededRandom(seed), true)
+      const random = seededRandom(seed)
+      const tree = randomCase(random, true)
+      const drawn = group % 4 === 0 ? { ...tree, query: withSecondTime(tree.query, random) } : tree
       const driver = new TopologyTestDriver(
         topologyOf(drawn, seed % 4 === 0 ? async () => Promise.resolve() : undefined),
         { whenIdle: 'follow-clock' },

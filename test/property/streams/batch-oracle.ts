@@ -4,17 +4,22 @@
  */
 import {
   digest,
+  eventTimes,
   isKept,
   type JoinQuery,
   newKeyOf,
   type Query,
   type QueryCase,
   type Row,
+  shiftMsMax,
   type WindowQuery,
 } from './random-query.ts'
 
 export function batchResult(query: Query, input: QueryCase['input']): readonly Row[] {
-  if (query.type === 'source') return input.get(query.name) ?? []
+  if (query.type === 'source') {
+    const timeOf = eventTimes[query.time ?? 'same']
+    return (input.get(query.name) ?? []).map((row) => ({ ...row, timeMs: timeOf(row.timeMs) }))
+  }
   const sorted = (of: Query) =>
     batchResult(of, input).toSorted((one, two) => one.timeMs - two.timeMs)
   const rows = sorted(query.from)
@@ -22,8 +27,12 @@ export function batchResult(query: Query, input: QueryCase['input']): readonly R
   switch (query.type) {
     case 'repartition':
     case 'through':
+    case 'routed':
+    case 'beside':
     case 'merge':
       return [...rows, ...others]
+    case 'shift':
+      return rows.map((row) => ({ ...row, timeMs: row.timeMs - (digest(row.value) % shiftMsMax) }))
     case 'filter':
       return rows.filter(({ value }) => isKept(query.name, value))
     case 'rekey':

@@ -7,10 +7,12 @@ import { serde } from '../../../src/engine/client/serde.ts'
 import { topic, type TopicHandle } from '../../../src/engine/client/topic-handle.ts'
 import {
   digest,
+  eventTimes,
   isKept,
   newKeyOf,
   type Query,
   type QueryCase,
+  shiftMsMax,
   type WindowQuery,
 } from './random-query.ts'
 
@@ -41,7 +43,15 @@ export function topologyOf(
   }
   const buildOperator = (query: Query): Texts => {
     const { name } = query
-    if (query.type === 'source') return builder.stream(textTopic(name))
+    if (query.type === 'source') {
+      const { time } = query
+      return builder.stream(
+        textTopic(name),
+        time === undefined
+          ? {}
+          : { timestamp: (_, { timestampMs }) => eventTimes[time](timestampMs) },
+      )
+    }
     const from = build(query.from)
     switch (query.type) {
       case 'filter':
@@ -53,6 +63,26 @@ export function topologyOf(
       case 'through':
         from.to(textTopic(name))
         return builder.stream(textTopic(name))
+      case 'routed': {
+        const { own, otherwise } = from.split({ own: () => true })
+        otherwise.to(() => textTopic('out'))
+        own.to(textTopic(name))
+        return builder.stream(textTopic(name))
+      }
+      case 'shift':
+        return from.process(
+          ({ forward }) =>
+            (record) => {
+              forward({
+                ...record,
+                timestampMs: record.timestampMs - (digest(record.value) % shiftMsMax),
+              })
+            },
+          { key: serde.string, ...text, delayMsMax: shiftMsMax },
+        )
+      case 'beside':
+        from.to(textTopic('out'))
+        return build(query.other)
       case 'tables': {
         const left = from.toTable({ store: `${name}-a` })
         return left[query.kind as 'outerJoin'](

@@ -42,14 +42,23 @@ export interface LookupQuery {
 }
 
 export type Query =
-  | { readonly type: 'source'; readonly name: string }
+  /** `time` names the source's timestamp function. */
+  | { readonly type: 'source'; readonly name: string; readonly time?: keyof typeof eventTimes }
   /** `running` folds each key's values into a digest that depends on their order. `through` writes a user's topic and reads it. */
   | {
       readonly type: 'filter' | 'rekey' | 'repartition' | 'running' | 'through'
       readonly from: Query
       readonly name: string
     }
-  | { readonly type: 'merge'; readonly from: Query; readonly other: Query; readonly name: string }
+  /** `shift` is a processor that moves timestamps back. `routed` is `through`, beside a sink that chooses its topic. */
+  | { readonly type: 'shift' | 'routed'; readonly from: Query; readonly name: string }
+  /** `beside` must be the root. It writes both queries to the output without connecting them. */
+  | {
+      readonly type: 'merge' | 'beside'
+      readonly from: Query
+      readonly other: Query
+      readonly name: string
+    }
   /** The updates of a join of two tables. */
   | {
       readonly type: 'tables'
@@ -79,6 +88,14 @@ export interface QueryCase {
 
 /** The first event time. It is far enough from 0 that no window is cut off there. */
 const startMs = 1_000_000
+/** A record at this time closes all windows of the others. Results from half of it on are not compared. */
+export const endMs = 100_000_000
+export const shiftMsMax = 700
+export const eventTimes = {
+  same: (ms: number): number => ms,
+  slower: (ms: number): number => (ms === endMs ? ms : Math.floor(ms / 2)),
+  later: (ms: number): number => (ms === endMs ? ms : ms + startMs),
+}
 const keyCount = 7
 /** The operators whose results depend on the order of their input. */
 const orderedTypes = ['lookup', 'running', 'tables', 'limit']
@@ -158,13 +175,15 @@ export function randomCase(random: Random, hasUserTopics: boolean, recordCount =
   return { query, graceMs, input }
 }
 
-/** Joins or merges a query with a rekeyed part of itself. Tasks then write several repartition topics, or read their own. */
+/** Joins or merges a query with a rekeyed part of itself. Tasks then write several repartition topics, or read their own output. */
 export function withLoop(from: Query, random: Random): Query {
   let part = from
   // A lookup inside a loop has no defined order.
   while ('from' in part && !orderedTypes.includes(part.type) && random.chance(0.6)) part = part.from
   const rekeyed = { type: 'rekey', name: 'again', from: part } as const
-  const other = random.chance(0.5) || part === from ? rekeyed : part
+  const through = { type: 'through', name: 'back', from: rekeyed } as const
+  const again = random.fork('topic').chance(0.4) ? through : rekeyed
+  const other = random.chance(0.5) || part === from ? again : part
   if (random.chance(0.6))
     return { type: 'join', name: 'loop', kind: 'outerJoin', from, other, beforeMs: 20, afterMs: 50 }
   const merged = { type: 'merge', name: 'both', from, other } as const
@@ -176,4 +195,39 @@ export function withLoop(from: Query, random: Random): Query {
     sizeMs: 100,
     isSuppressed: false,
   }
+}
+
+export function windowOf(from: Query): Query {
+  const name = `${from.name}w`
+  return { type: 'window', name, kind: 'hopping', from, sizeMs: 60, isSuppressed: false }
+}
+
+/** Adds windows over one of the query's topics, by another time. */
+export function withSecondTime(query: Query, random: Random): Query {
+  const time = random.chance(0.5) ? 'slower' : 'later'
+  // The last timestamp function orders a task's topics, so a query that depends on that order must have it.
+  const isLast =
+    orderedTypes.some((type) => JSON.stringify(query).includes(type)) || random.chance(0.3)
+  const other = structuredClone(query)
+  let source = other
+  while ('from' in source) source = source.from
+  if (isLast) Object.assign(source, { time: 'same' })
+  const type = random.chance(0.7) ? 'rekey' : 'filter'
+  const from = windowOf({ type, name: 'second', from: { ...source, time } })
+  return { type: 'beside', name: 'all', from, other }
+}
+
+/** Ordered records in the topics `a` and `b`, as far as the query reads them. */
+export function caseOf(query: Query, random: Random): QueryCase {
+  const names = ['a', 'b'].filter((name) => JSON.stringify(query).includes(`"${name}"`))
+  const input = new Map(names.map((name): [string, Row[]] => [name, []]))
+  for (let index = 0; index < 120; index++) {
+    const row = {
+      key: `k${random.below(keyCount)}`,
+      value: `v${index}`,
+      timeMs: startMs + 9 * index,
+    }
+    input.get(names[random.below(names.length)] ?? '')?.push(row)
+  }
+  return { query, graceMs: 0, input }
 }

@@ -6,7 +6,7 @@ import { type AsyncFunction, type AsyncOptions } from '../async/async-call.ts'
 import { checkName } from '../graph.ts'
 import { type Operator } from '../operator.ts'
 import { type Present } from '../record.ts'
-import { process, type Processor } from '../operators/processor.ts'
+import { process, type Processor, processorTime } from '../operators/processor.ts'
 import * as stateless from '../operators/stateless.ts'
 import { materializablePlan, tableSource } from '../operators/table.ts'
 import { writeTopic, type TopicSink } from '../operators/source-sink.ts'
@@ -234,7 +234,7 @@ export class Stream<K, V> implements KStream<K, V> {
         `its function returned ${JSON.stringify(chosen)}, which is not a topic: return topic('orders', { key: serde.string, value: serde.json() })`,
       )
     }
-    graph.add(writeTopic(name, topicOf), {
+    graph.add(writeTopic(name, topicOf, { isChosen: isDynamic }), {
       name,
       role: {
         type: 'sink',
@@ -323,13 +323,7 @@ export class Stream<K, V> implements KStream<K, V> {
     const stores = (options.stores ?? []) as readonly StoreSpec[] // created by `builder.store`
     const operator = process(name, processor, stores)
     const functions = [processor]
-    const { delayMsMax: delayMs = Infinity } = options
-    if (delayMs !== Infinity && !(Number.isSafeInteger(delayMs) && delayMs >= 0)) {
-      throw new TopologyError(
-        `${name} has delayMsMax ${String(delayMs)}: pass an integer of at least 0, in milliseconds`,
-      )
-    }
-    const time = { delayMs }
+    const time = processorTime(name, options.delayMsMax)
     const node = graph.add(operator, {
       name,
       parents: [parent],

@@ -4,7 +4,7 @@
  */
 import { type Serde } from '../../../base/serde.ts'
 import { checkName, Graph, type GraphNode } from '../graph.ts'
-import { process, type Processor, type StoreHandle } from '../operators/processor.ts'
+import { process, type Processor, processorTime, type StoreHandle } from '../operators/processor.ts'
 import { materializablePlan, tableSource, storesOf } from '../operators/table.ts'
 import {
   readTopic,
@@ -178,6 +178,8 @@ export class StreamsBuilder {
     processor: Processor<K, V, K2, V2>,
     options: From & {
       readonly stores?: readonly Pick<StoreSpec, 'name'>[]
+      /** As in `KStream.process`. It matters if the topology reads a topic that the processor's sink writes. */
+      readonly delayMsMax?: number
     },
   ): this {
     const stores = (options.stores ?? []) as readonly StoreSpec[] // created by `store`
@@ -187,7 +189,9 @@ export class StreamsBuilder {
       stores,
     )
     const functions = [processor]
-    return this.#link(this.#graph.add(operator, { name, stores: () => stores, functions }), options)
+    const time = processorTime(name, options.delayMsMax)
+    const node = this.#graph.add(operator, { name, stores: () => stores, functions, time })
+    return this.#link(node, options)
   }
 
   /** Adds a sink node that writes to a topic. */

@@ -132,7 +132,8 @@ export class Table<K, V> implements KTable<K, V> {
       dropsTombstones: isFinal,
     })
     const { spanMs = Infinity, includesEnd = false } = this.#plan.windows ?? {}
-    const time = { hasTimers: true, delayMs: waitMs + (isFinal ? spanMs + Number(includesEnd) : 0) }
+    const delayMs = waitMs + (isFinal ? spanMs + Number(includesEnd) : 0)
+    const time = { hasTimers: true, delayMs, needsOrder: !isFinal }
     const node = graph.add(operator, { name, parents: [parent], stores: () => [buffer], time })
     return this.#dsl.table({ ...this.#plan, node })
   }

@@ -3,6 +3,7 @@
  * records to chosen children.
  */
 import { copyOf } from '../../../base/deep-copy.ts'
+import { type NodeTime } from '../graph.ts'
 import { type Operator, type Punctuation, type TaskTime } from '../operator.ts'
 import { noHeaders, type RecordHeader, type StreamRecord } from '../record.ts'
 import { type KeyValueStore } from '../stores/key-value-store.ts'
@@ -144,6 +145,14 @@ export function process<K, V, K2, V2>(
       }
     }
   }
+}
+
+/** Validates a processor's `delayMsMax`. */
+export function processorTime(name: string, delayMs = Infinity): NodeTime {
+  if (delayMs === Infinity || (Number.isSafeInteger(delayMs) && delayMs >= 0)) return { delayMs }
+  throw new TopologyError(
+    `${name} has delayMsMax ${String(delayMs)}: pass an integer of at least 0, in milliseconds`,
+  )
 }
 
 function checkStores(name: string, stores: readonly StoreSpec[]): void {

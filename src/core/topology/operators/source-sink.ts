@@ -133,11 +133,13 @@ export function writeTopic<K, V>(
   options: {
     /** If true, records without a key are dropped. */
     readonly needsKey?: boolean
+    /** See `OutputRecord.isChosen`. */
+    readonly isChosen?: boolean
     /** Chooses the partition of a record. By default, the key determines it. */
     readonly partitionOf?: ((value: V) => number) | undefined
   } = {},
 ): Operator<K, V, never, never> {
-  const { needsKey = false, partitionOf } = options
+  const { needsKey = false, partitionOf, isChosen } = options
   return ({ emit, drop }) =>
     ({ key, value, timestampMs, headers }) => {
       try {
@@ -155,6 +157,7 @@ export function writeTopic<K, V>(
           timestampMs,
           headers,
           partition: partitionOf?.(value),
+          isChosen,
         })
       } catch (error) {
         throw toOperatorError(name, 'write', error)

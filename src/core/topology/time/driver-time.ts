@@ -5,6 +5,7 @@
 import { planStages } from '../async/stages.ts'
 import { type GraphNode } from '../graph.ts'
 import { type Topology } from '../topology.ts'
+import { type SecondaryTime } from './secondary-time.ts'
 import { TaskClock } from './task-clock.ts'
 import { TimePlan } from './time-plan.ts'
 import { WriterLimit } from './writer-limit.ts'
@@ -15,6 +16,7 @@ interface Input {
   readonly writtenMs: () => number
   readonly limit: WriterLimit | undefined
   readonly domain: readonly string[]
+  readonly secondaryTimes: readonly SecondaryTime[]
   readMs: number
 }
 
@@ -30,19 +32,24 @@ export class DriverTime {
     this.clock = new TaskClock(plan, { nodes, topics }, (error) => {
       throw error
     })
-    const inputs = topics.map((topic): [string, Input] => {
+    const times = topics.flatMap((topic) => [
+      { topic, name: topic },
+      ...plan.secondaryTimesOf(topic),
+    ])
+    const inputs = times.map(({ topic, name }): [string, Input] => {
       const stamps = nodes
         .filter(({ role }) => role.type === 'sink' && role.topic === topic)
         .map((sink) => this.clock.ofStage(stageOf(sink)).stampsOf(sink))
       const delayMs = plan.writerDelayMs(topic)
       const input = {
-        isRepartition: topology.internalTopics.some(({ name }) => name === topic),
+        isRepartition: topology.internalTopics.some((each) => each.name === topic),
         writtenMs: () => Math.min(...stamps.map((stamp) => stamp())),
         limit: delayMs === undefined ? undefined : new WriterLimit(delayMs, -1),
-        domain: plan.domainOf(topic),
+        domain: plan.domainOf(name),
+        secondaryTimes: plan.secondaryTimesOf(name),
         readMs: -1,
       }
-      return [topic, input]
+      return [name, input]
     })
     const rankOf = ([, { limit }]: [string, Input]): number => Number(limit !== undefined)
     this.#inputs = new Map(inputs.sort((one, other) => rankOf(one) - rankOf(other)))
@@ -58,7 +65,13 @@ export class DriverTime {
   }
 
   /** Fires the timers that are due before a record with this stamp. */
-  advance(topic: string, stampMs: number): void {
+  advance(topic: string, stampMs: number, eventTimeOf: (time: SecondaryTime) => number): void {
+    for (const time of this.#inputs.get(topic)?.secondaryTimes ?? [])
+      this.clock.input(time.name).targetMs = this.stamp(time.name, () => eventTimeOf(time))
+    this.#advanceTo(topic, stampMs)
+  }
+
+  #advanceTo(topic: string, stampMs: number): void {
     const input = this.clock.input(topic)
     input.targetMs = Math.max(input.targetMs, stampMs)
     this.clock.advance()
@@ -70,7 +83,7 @@ export class DriverTime {
     for (const [topic, input] of this.#inputs) {
       const ms = input.isRepartition ? input.writtenMs() : this.#followDomain(input, wallMs)
       if (ms <= this.clock.input(topic).ms) continue
-      this.advance(topic, ms)
+      this.#advanceTo(topic, ms)
       return true
     }
     return false

@@ -2,14 +2,16 @@
  * The event-time entries in the metadata of a committed input offset (`offset-metadata.ts`). A task resumes from them,
  * other processes follow them, and tools display them. Older versions ignore them. Numbers are in base 36.
  *
- * - `t=WATERMARK,READ,AGED,WRITER,FLAGS`: an `InputReport`.
+ * - `t=WATERMARK,READ,AGED,WRITER,FLAGS`: an `InputReport`. `t1=`, `t2=` and so on are those of secondary times.
  * - `s=END,BACK,BACK...`: a `MergePosition`, with each writer's offset as its distance from `END`.
- * - `c=STAMP,OFFSET`: its `cut`.
+ * - `w=STAMP,WRITER,OFFSET`: its `cut`.
+ * - `c=STAMP,OFFSET`: its `ties`. Without `w=`, all lower stamps have been processed too.
  * - `m=1`: markers may follow the offset.
  * - `pHASH=WATERMARK,THROUGH`: the task's `Progress` in writing the intermediate topic whose name has this hash.
  */
 import { entryOf, hashOf } from '../offset-metadata.ts'
 import { type Progress } from './progress-header.ts'
+import { type SecondaryTime } from './secondary-time.ts'
 import { type SourceState } from './source-watermark.ts'
 import { type MergePosition } from './writer-merge.ts'
 
@@ -34,19 +36,19 @@ export interface InputReport extends SourceState {
   readonly isWaiting?: boolean
 }
 
-export function encodeReport(report: InputReport): string {
+export function encodeReport(report: InputReport, time?: SecondaryTime): string {
   const { watermarkMs, readMs, agedMs, slowestWriter, isIdle, lacksProgress, isStalled } = report
   const flags =
     Number(isIdle) +
     2 * Number(lacksProgress) +
     4 * Number(isStalled) +
     (report.isWaiting === true ? 8 : 0)
-  return `t=${encodeNumbers([watermarkMs, readMs, agedMs, slowestWriter, flags])}`
+  return `t${time?.number ?? ''}=${encodeNumbers([watermarkMs, readMs, agedMs, slowestWriter, flags])}`
 }
 
-export function decodeReport(metadata: string): InputReport | undefined {
+export function decodeReport(metadata: string, time?: SecondaryTime): InputReport | undefined {
   const [watermarkMs = -1, readMs = -1, agedMs = -1, slowestWriter = -1, flags] = decodeNumbers(
-    entryOf(metadata, 't='),
+    entryOf(metadata, `t${time?.number ?? ''}=`),
   )
   if (flags === undefined) return undefined
   const has = (flag: number): boolean => (flags & flag) !== 0
@@ -56,19 +58,26 @@ export function decodeReport(metadata: string): InputReport | undefined {
 
 /** Returns no entry if the committed offset alone describes the position. */
 export function encodePosition(
-  { end, firsts, cut }: MergePosition,
+  { end, firsts, cut, ties }: MergePosition,
   committed: number,
 ): readonly string[] {
   if (end <= committed) return []
-  const entry = `s=${encodeNumbers([end, ...firsts.map((at) => end - at)])}`
-  return cut === undefined ? [entry] : [entry, `c=${encodeNumbers([cut.stampMs, cut.offset])}`]
+  const entries = [`s=${encodeNumbers([end, ...firsts.map((at) => end - at)])}`]
+  if (cut !== undefined) entries.push(`w=${encodeNumbers([cut.stampMs, cut.writer, cut.offset])}`)
+  if (ties !== undefined) entries.push(`c=${encodeNumbers([ties.stampMs, ties.offset])}`)
+  return entries
 }
 
 export function decodePosition(metadata: string): MergePosition {
   const [end = 0, ...distances] = decodeNumbers(entryOf(metadata, 's='))
-  const [stampMs = -1, offset] = decodeNumbers(entryOf(metadata, 'c='))
-  const cut = offset === undefined ? undefined : { stampMs, offset }
-  return { end, firsts: distances.map((distance) => end - distance), cut }
+  const [tiedMs, tiedOffset = 0] = decodeNumbers(entryOf(metadata, 'c='))
+  const [stampMs = tiedMs, writer = 0, offset = 0] = decodeNumbers(entryOf(metadata, 'w='))
+  return {
+    end,
+    firsts: distances.map((distance) => end - distance),
+    cut: stampMs === undefined ? undefined : { stampMs, writer, offset },
+    ties: tiedMs === undefined ? undefined : { stampMs: tiedMs, offset: tiedOffset },
+  }
 }
 
 export function encodeProgress(topic: string, { watermarkMs, throughMs }: Progress): string {

@@ -44,10 +44,12 @@ export class TaskClock {
   ) {
     this.#plan = plan
     this.#onError = onError
-    this.#topics = new Map(task.topics.map((topic) => [topic, { ms: -1, targetMs: -1 }]))
+    const secondary = task.topics.flatMap((topic) => plan.secondaryTimesOf(topic))
+    const names = [...task.topics, ...secondary.map(({ name }) => name)]
+    this.#topics = new Map(names.map((name) => [name, { ms: -1, targetMs: -1 }]))
     this.#inputs = [...this.#topics.values()]
     const inputsOf = (node: GraphNode): ClockInput[] =>
-      plan.inputsOf(node).flatMap((topic) => this.#topics.get(topic) ?? [])
+      plan.timesOf(node).flatMap((topic) => this.#topics.get(topic) ?? [])
     this.#nodes = new Map(task.nodes.map((node) => [node, inputsOf(node)]))
   }
 
@@ -97,6 +99,18 @@ export class TaskClock {
         this.#timers.push({ node, timer, inputs, delayMs })
         this.#timers.sort((one, other) => order.indexOf(one.node) - order.indexOf(other.node))
       },
+    }
+  }
+
+  /** Wraps the handler of a source that has a secondary time, so that its records are late only by that time. */
+  stamping<K, V>(source: GraphNode, handler: RecordHandler<K, V>): RecordHandler<K, V> {
+    if (this.#plan.secondaryTimeOf(source) === undefined) return handler
+    const ownMs = this.stampsOf(source)
+    return (record) => {
+      const primaryMs = this.stampMs
+      this.stampMs = ownMs()
+      handler(record)
+      this.stampMs = primaryMs
     }
   }
 

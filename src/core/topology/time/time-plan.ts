@@ -5,6 +5,7 @@
 import { type TimeGap } from '../discards.ts'
 import { type GraphNode } from '../graph.ts'
 import { type Subtopology, type Topology } from '../topology.ts'
+import { type SecondaryTime, secondaryTimes } from './secondary-time.ts'
 
 /**
  * How an input waits for another. `order`: until the other has no older record. `watermark`: until the other cannot get
@@ -24,8 +25,9 @@ export class TimePlan {
   readonly #parents = new Map<GraphNode, GraphNode[]>()
   /** The sink node of each repartition topic. */
   readonly #sinks = new Map<string, GraphNode>()
-  /** The sink nodes of each intermediate topic: a user's topic that the topology writes and reads, outside any cycle. */
+  /** The sink nodes of each intermediate topic: a user's topic that the topology writes and reads, and waits for. */
   readonly #intermediates = new Map<string, readonly GraphNode[]>()
+  readonly #secondaryTimes: readonly SecondaryTime[]
   readonly #timed: ReadonlySet<Subtopology>
   readonly #delaysMs = new Map<GraphNode, number>()
   /** Sets of source topics whose records meet, and so must measure the same time. */
@@ -41,12 +43,17 @@ export class TimePlan {
       if (role.type === 'sink' && role.topic !== undefined && internal.has(role.topic))
         this.#sinks.set(role.topic, node)
     }
+    this.#secondaryTimes = topology.subtopologies.flatMap(({ nodes, sourceTopics }) =>
+      sourceTopics.flatMap((topic) => secondaryTimes(nodes, topic)),
+    )
+    const lookedUp = topicsOf(this.#originsOf(lookupSidesOf(topology.nodes)))
     for (const part of topology.subtopologies)
       for (const topic of part.sourceTopics) {
         const writers = internal.has(topic) ? [] : this.#allWritersOf([topic])
         const upstream = reachable(writers, (each) => this.#allWritersOf(each.sourceTopics))
-        if (writers.length > 0 && !upstream.has(part))
-          this.#intermediates.set(topic, this.#sinksOf(topic))
+        // A task does not wait for its own output, so a lookup would no longer wait for the topic's existing records.
+        if (upstream.has(part) && (lookedUp.includes(topic) || this.#isCyclic(topic))) continue
+        if (writers.length > 0) this.#intermediates.set(topic, this.#sinksOf(topic))
       }
     const isWritten = (topic: string): boolean =>
       internal.has(topic) || this.#intermediates.has(topic)
@@ -65,7 +72,7 @@ export class TimePlan {
     ])
     const meetings = [...stamped, ...timersOf(topology.nodes)]
     this.#domains = meetings.map((node) =>
-      topicsOf(reachable([node], (each) => this.#feedersOf(each))).filter(
+      this.#timesAt(reachable([node], (each) => this.#feedersOf(each))).filter(
         (topic) => !internal.has(topic),
       ),
     )
@@ -106,7 +113,7 @@ export class TimePlan {
     if (topicsOf(reachable(sides, (node) => this.#feedersOf(node))).includes(topic))
       return undefined
     const ms = Math.max(...sinks.map((sink) => this.delayMsBefore(sink)))
-    return ms === Infinity ? undefined : ms
+    return ms === Infinity ? 0 : ms // an unknown delay is a gap, but fewer records are late with a limit
   }
 
   /** Returns the node, and the nodes of its task that determine its watermark. */
@@ -119,12 +126,31 @@ export class TimePlan {
     return topicsOf(this.upstreamOf(node))
   }
 
+  /** Like `inputsOf`, but a secondary time takes the place of its topic. */
+  timesOf(node: GraphNode): readonly string[] {
+    return this.#timesAt(this.upstreamOf(node))
+  }
+
+  secondaryTimesOf(topic: string): readonly SecondaryTime[] {
+    return this.#secondaryTimes.filter((time) => time.topic === topic)
+  }
+
+  secondaryTimeOf(source: GraphNode): SecondaryTime | undefined {
+    return this.#secondaryTimes.find(({ sources }) => sources.includes(source))
+  }
+
+  /** Returns the time by which an input's lead is limited. Inputs that wait for each other could deadlock in any but the primary one. */
+  leadTimeOf(part: Subtopology, topic: string): string {
+    const times = [...this.stampedSinks(part).values()].flatMap((sink) => this.timesOf(sink))
+    return part.sourceTopics.length > 1 || times.includes(topic) ? topic : (times[0] ?? topic)
+  }
+
   /** Returns how long the operators before a node may hold a record back, in event time. Infinity if it is unknown. */
   delayMsBefore(node: GraphNode): number {
     let ms = this.#delaysMs.get(node)
     if (ms !== undefined) return ms
     const writerMs = node.role.type === 'source' ? this.writerDelayMs(node.role.topic) : undefined
-    ms = this.#hasSecondaryTime(node) ? Infinity : (writerMs ?? 0)
+    ms = writerMs ?? 0
     for (const feeder of this.#feedersOf(node))
       ms = Math.max(ms, this.delayMsBefore(feeder) + (feeder.time.delayMs ?? 0))
     this.#delaysMs.set(node, ms)
@@ -136,14 +162,28 @@ export class TimePlan {
     return connected(topic, this.#domains)
   }
 
+  /**
+   * True if idle partitions must not stay behind the slowest active one. That one may depend on a secondary time whose
+   * records wait, by their primary time, for the idle partition.
+   */
+  followsFastest(topic: string): boolean {
+    const related = this.relatedTo(topic)
+    return [...this.#timed]
+      .flatMap(({ sourceTopics }) => (sourceTopics.length > 1 ? sourceTopics : []))
+      .flatMap((each) => this.secondaryTimesOf(each))
+      .some(({ name }) => related.includes(name))
+  }
+
   /** Returns the source topics whose records may have to wait for this topic. */
   relatedTo(topic: string): readonly string[] {
-    const groups = Array.from(this.#timed, (part) => [
-      ...part.sourceTopics,
-      ...this.stampedSinks(part).keys(),
-      ...this.intermediateSinks(part).keys(),
+    const groups = [...this.#timed].flatMap((part) => [
+      part.sourceTopics,
+      ...[...this.stampedSinks(part), ...this.intermediateSinks(part)].map(([name, sinks]) => [
+        name,
+        ...[sinks].flat().flatMap((sink) => this.timesOf(sink)),
+      ]),
     ])
-    return connected(topic, groups).filter((name) => !this.#sinks.has(name))
+    return connected(topic, [...groups, ...this.#domains]).filter((name) => !this.#sinks.has(name))
   }
 
   /** Sorts a task's inputs for ties: a lookup sees the table's changes that have its own timestamp. */
@@ -165,53 +205,49 @@ export class TimePlan {
     // The other inputs wait for the loop's output, so the loop cannot wait for them either.
     if (early.includes(topic) && (this.#isFeedback(part, other) || !early.includes(other)))
       return 'none'
-    const shared = Array.from(this.stampedSinks(part).values(), (sink) => this.inputsOf(sink))
+    const shared = Array.from(this.stampedSinks(part).values(), (sink) => this.timesOf(sink))
     return shared.some((all) => all.includes(topic) && all.includes(other)) ? 'watermark' : 'order'
   }
 
-  /** Returns the gaps that open when a subtopology writes a topic that one of its sinks may have chosen per record. */
-  gapsOfWrite({ nodes }: Subtopology, topic: string): readonly Gap[] {
-    const isDynamic = nodes.some(({ role }) => role.type === 'sink' && role.topic === undefined)
-    if (!isDynamic || this.#sinks.has(topic)) return []
-    return this.#beforeTimeUsers()
-      .filter(({ role }) => role.type === 'source' && role.topic === topic)
-      .map((node) => ({ node, cause: 'intermediate-topic' }))
-  }
-
-  #before(users: readonly GraphNode[]): readonly GraphNode[] {
-    const feeders = users.flatMap((node) => this.#feedersOf(node))
-    return [...reachable(feeders, (node) => this.#feedersOf(node))]
-  }
-
-  /** Returns the nodes that feed a timer or a lookup. */
-  #beforeTimeUsers(): readonly GraphNode[] {
+  /** Returns the gaps that open when a sink chooses this topic for a record. */
+  gapsOfChoice(topic: string): readonly Gap[] {
     const { nodes } = this.#topology
-    const limited = [...this.#timed].flatMap((part) =>
-      [...this.intermediateSinks(part).values()].flat(),
-    )
-    return this.#before([...timersOf(nodes), ...lookupSidesOf(nodes), ...limited])
+    return [...this.#originsOf([...timersOf(nodes), ...lookupSidesOf(nodes)])]
+      .filter(({ role }) => role.type === 'source' && role.topic === topic)
+      .map((node) => ({ node, cause: 'chosen-topic' }))
   }
 
   #findGaps(): readonly Gap[] {
-    const beforeTimers = this.#before(timersOf(this.#topology.nodes))
-    const isUnlimited = ({ role }: GraphNode): boolean =>
-      role.type === 'source' &&
-      !this.#sinks.has(role.topic) &&
-      this.#sinksOf(role.topic).length > 0 &&
-      (role.timeOf !== undefined || this.writerDelayMs(role.topic) === undefined)
-    const gapsAt = (cause: TimeGap, at: readonly GraphNode[]) => at.map((node) => ({ node, cause }))
-    return [
-      ...gapsAt('own-repartition', this.#unorderedJoins()),
-      ...gapsAt('intermediate-topic', this.#beforeTimeUsers().filter(isUnlimited)),
-      ...gapsAt(
-        'unknown-delay',
-        beforeTimers.filter(({ time }) => time.delayMs === Infinity),
-      ),
-      ...gapsAt(
-        'second-timestamp',
-        beforeTimers.filter((node) => this.#hasSecondaryTime(node)),
-      ),
-    ]
+    const { nodes } = this.#topology
+    const timers = timersOf(nodes)
+    const beforeTimers = this.#originsOf(timers.flatMap((node) => this.#parentsOf(node)))
+    const limits = timers.filter(({ time }) => time.needsOrder === true)
+    const beforeOrdered = this.#originsOf([...lookupSidesOf(nodes), ...limits])
+    const misordered = [...beforeOrdered].flatMap((node) => {
+      const upstream = new Set(
+        [node, ...listOf(node.time.table)].flatMap((side) => [...this.upstreamOf(side)]),
+      )
+      return topicsOf(upstream).length > 1
+        ? [...upstream].filter((each) => this.secondaryTimeOf(each) !== undefined)
+        : []
+    })
+    const unordered = this.#unorderedJoins()
+    const causeAt = (node: GraphNode): TimeGap | undefined => {
+      const { role, time } = node
+      if (unordered.includes(node)) return 'own-repartition'
+      if (misordered.includes(node)) return 'second-timestamp'
+      if (time.delayMs === Infinity && beforeTimers.has(node)) return 'unknown-delay'
+      if (role.type !== 'source' || this.#sinks.has(role.topic)) return undefined
+      if (this.#sinksOf(role.topic).length === 0) return undefined
+      if (this.#isCyclic(role.topic)) return 'topic-cycle'
+      if (beforeOrdered.has(node) || this.writerDelayMs(role.topic) === undefined)
+        return 'intermediate-topic'
+      return role.timeOf === undefined ? undefined : 'reread-timestamp'
+    }
+    return nodes.flatMap((node) => {
+      const cause = beforeTimers.has(node) || beforeOrdered.has(node) ? causeAt(node) : undefined
+      return cause === undefined ? [] : { node, cause }
+    })
   }
 
   /** Returns the stream-table joins whose two sides cannot wait for each other. */
@@ -236,8 +272,9 @@ export class TimePlan {
   /** Returns the inputs whose records come back to the subtopology, and those that share an operator or store with them. */
   #inputsBeforeLoop(part: Subtopology): readonly string[] {
     const upstream = [...reachable([part], (each) => this.#writersOf(each))]
-    const loops = [...this.stampedSinks(part)].flatMap(([name, sink]) =>
-      upstream.some(({ sourceTopics }) => sourceTopics.includes(name)) ? [sink] : [],
+    const written = [...this.stampedSinks(part), ...this.intermediateSinks(part)]
+    const loops = written.flatMap(([name, sinks]) =>
+      upstream.some(({ sourceTopics }) => sourceTopics.includes(name)) ? sinks : [],
     )
     if (loops.length === 0) return []
     const feeding = topicsOf(
@@ -287,15 +324,28 @@ export class TimePlan {
     return this.#topology.nodes.filter(({ role }) => role.type === 'sink' && role.topic === topic)
   }
 
-  /** A partition has one watermark. If several sources read it, the last timestamp extractor sets it. */
-  #hasSecondaryTime(node: GraphNode): boolean {
-    const own = node.role
-    if (own.type !== 'source') return false
-    const part = this.#topology.subtopologies.find(({ nodes }) => nodes.includes(node))
-    const last = part?.nodes.findLast(
-      ({ role }) => role.type === 'source' && role.topic === own.topic && role.timeOf !== undefined,
+  /** Returns these nodes and all whose records reach them, through any topic. */
+  #originsOf(nodes: readonly GraphNode[]): ReadonlySet<GraphNode> {
+    return reachable(nodes, (node) =>
+      node.role.type === 'source' ? this.#sinksOf(node.role.topic) : this.#parentsOf(node),
     )
-    return last?.role.type === 'source' && last.role.timestamp !== own.timestamp
+  }
+
+  /** True if the records that the topology writes to a topic depend on those that it reads from it. */
+  #isCyclic(topic: string): boolean {
+    const origins = reachable(this.#sinksOf(topic), (node) =>
+      node.role.type === 'source'
+        ? this.#sinksOf(node.role.topic)
+        : [...this.#parentsOf(node), ...listOf(node.time.table)],
+    )
+    return topicsOf(origins).includes(topic)
+  }
+
+  #timesAt(nodes: ReadonlySet<GraphNode>): readonly string[] {
+    const names = [...nodes].flatMap((node) =>
+      node.role.type === 'source' ? (this.secondaryTimeOf(node)?.name ?? node.role.topic) : [],
+    )
+    return [...new Set(names)]
   }
 }
 

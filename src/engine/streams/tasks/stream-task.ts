@@ -4,10 +4,15 @@
  */
 import { assert } from '../../../base/assert.ts'
 import { isError } from '../../../base/builtin-types.ts'
-import { type InputOffset } from '../../../core/topology/offset-metadata.ts'
+import {
+  freeBytesAfter,
+  type InputOffset,
+  withEntries,
+} from '../../../core/topology/offset-metadata.ts'
 import { type OutputRecord } from '../../../core/topology/record.ts'
 import { RowSerializationError, RowTooLargeError } from '../../../core/topology/stores/rows.ts'
 import { Task } from '../../../core/topology/task.ts'
+import { type SecondaryTime } from '../../../core/topology/time/secondary-time.ts'
 import { SluiceError } from '../../client/errors.ts'
 import { type GroupPartition } from '../../client/group/group-partition.ts'
 import { StorageFault } from '../../ports/fault.ts'
@@ -81,8 +86,8 @@ export class StreamTask {
     this.#latestMs = context.wallMs()
     const topics = time.plan?.tablesFirst(subtopology, planned.topics) ?? planned.topics
     this.#sources = topics.map((topic) => new TaskSource(topic, partition, context))
-    const eventTimeOf = ({ source, bytes }: NextRecord): number =>
-      this.task.eventTimeOf(source.topic.name, bytes, context.wallMs())
+    const eventTimeOf = ({ source, bytes }: NextRecord, time?: SecondaryTime): number =>
+      this.task.eventTimeOf(source.topic.name, bytes, context.wallMs(), time)
     const hooks = { eventTimeOf, onError: this.#handleTimerFailure.bind(this) }
     const watermarks =
       time.board?.plan.isTimed(subtopology) === true
@@ -130,9 +135,12 @@ export class StreamTask {
     if (sink === undefined) {
       const topic = plan.fullNameOf(record.topic)
       const progress = this.#watermarks?.writerOf(record.topic)
-      sink = { topic, limits: plan.limits.get(topic), progress }
+      sink = { topic, limits: plan.limits.get(topic), progress, wasChosen: false }
       this.#sinks.set(record.topic, sink)
-      const gaps = time.plan?.gapsOfWrite(this.planned.part, record.topic) ?? []
+    }
+    if (record.isChosen === true && !sink.wasChosen) {
+      sink.wasChosen = true
+      const gaps = time.plan?.gapsOfChoice(record.topic) ?? []
       for (const { node, cause } of gaps) this.#discards.counts.of(node.name).cause = cause
       time.warnOfGaps(gaps)
     }
@@ -350,11 +358,16 @@ export class StreamTask {
     this.#flushedCount = this.#recordCount
     this.markProgress()
     this.#progress.commit()
-    for (const [at, source] of this.#sources.entries()) {
+    const commits = this.#sources.flatMap((source) => {
       const { offset, entries } = this.#inputs.positionOf(source)
-      const all = at === 0 ? [...entries, ...this.#discards.counts.entries()] : entries
-      source.prepareCommit({ offset, entries: all }, this.#progress.metadataFor(source.topic))
-    }
+      const stores = this.#progress.metadataFor(source.topic)
+      return offset === undefined ? [] : { source, offset, entries, stores }
+    })
+    const counts = this.#discards.counts.entries(
+      commits.map(({ stores, entries }) => freeBytesAfter(withEntries(stores, entries))),
+    )
+    for (const [at, { source, offset, entries, stores }] of commits.entries())
+      source.prepareCommit({ offset, entries: [...entries, ...(counts[at] ?? [])] }, stores)
   }
 
   /** Flushes the rows that one record changed. If some fail, it writes all others and then throws the first error. */
@@ -416,4 +429,5 @@ interface SinkTopic {
   readonly topic: string
   readonly limits: TopicLimits | undefined
   readonly progress: ProgressWriter | undefined
+  wasChosen: boolean
 }

@@ -16,6 +16,8 @@ interface Pending {
 export class IntermediateProgress {
   /** The latest progress whose records have all been read. */
   reached: WritersProgress = { watermarkMs: -1, throughMs: -1, highestMs: -1 }
+  /** The offset after those records. */
+  reachedOffset = 0
   readonly #reader: PartitionReader
   readonly #partitions: PartitionCheck
   #pending: Pending | undefined
@@ -33,6 +35,7 @@ export class IntermediateProgress {
       pending.endOffset ??= highWatermark
       if (position < pending.endOffset || !this.#partitions.hasPassed(pending.checkNumber)) return
       this.reached = pending.progress
+      this.reachedOffset = pending.endOffset
     }
     const isSame =
       progress.watermarkMs === this.reached.watermarkMs &&

@@ -10,6 +10,7 @@ import {
   decodeReport,
   type InputReport,
 } from '../../../core/topology/time/input-report.ts'
+import { type SecondaryTime } from '../../../core/topology/time/secondary-time.ts'
 import { type SourceSummary } from '../../../core/topology/time/source-watermark.ts'
 import { type TimePlan } from '../../../core/topology/time/time-plan.ts'
 import { type WritersProgress } from '../../../core/topology/time/writer-limit.ts'
@@ -22,11 +23,14 @@ type TimeOptions = Required<Pick<StreamsOptions, 'idlePartitionMs' | 'whenIdle' 
 
 interface TopicProgress {
   readonly topic: TaskTopic
+  /** Undefined for the topic's primary time. */
+  readonly time: SecondaryTime | undefined
   /** By partition. Undefined until the partition's task has reported. */
   readonly reports: (InputReport | undefined)[]
   readonly local: Map<number, () => InputReport>
   readonly domain: readonly string[]
   readonly related: readonly string[]
+  readonly followsFastest: boolean
 }
 
 interface TopicSummary {
@@ -82,11 +86,17 @@ export class ProgressBoard {
           progress: committedProgress(name, writers, []),
         })
       }
-      for (const topic of topics) {
-        const reports = Array.from({ length: topic.partitionCount }, () => undefined)
-        const peers = { domain: plan.domainOf(topic.name), related: plan.relatedTo(topic.name) }
-        this.#topics.set(topic.name, { topic, reports, local: new Map(), ...peers })
-      }
+      for (const topic of topics)
+        for (const time of [undefined, ...plan.secondaryTimesOf(topic.name)]) {
+          const { name } = time ?? topic
+          const reports = Array.from({ length: topic.partitionCount }, () => undefined)
+          const peers = {
+            domain: plan.domainOf(name),
+            related: plan.relatedTo(name),
+            followsFastest: plan.followsFastest(name),
+          }
+          this.#topics.set(name, { topic, time, reports, local: new Map(), ...peers })
+        }
     }
     this.refresh()
   }
@@ -130,13 +140,11 @@ export class ProgressBoard {
   learn(offsets: readonly FetchedOffset[]): void {
     for (const [name, each] of this.#intermediates)
       each.progress = committedProgress(name, each.tasks, offsets)
-    const byId = new Map(Array.from(this.#topics.values(), (each) => [each.topic.id, each]))
-    for (const { topicId, partition, committed } of offsets) {
-      const known = byId.get(topicId)
-      if (known === undefined || committed === undefined || known.local.has(partition)) continue
-      if (partition < known.reports.length)
-        known.reports[partition] = decodeReport(committed.metadata)
-    }
+    for (const { topic, time, local, reports } of this.#topics.values())
+      for (const { topicId, partition, committed } of offsets) {
+        if (topicId !== topic.id || committed === undefined || local.has(partition)) continue
+        if (partition < reports.length) reports[partition] = decodeReport(committed.metadata, time)
+      }
   }
 
   /** Collects the local reports. Returns true if a summary has changed, so that a waiting task may continue. */
@@ -148,7 +156,7 @@ export class ProgressBoard {
       for (const [partition, report] of local) reports[partition] = report()
     this.isStalled = all.some(({ reports }) => reports.some((report) => report?.isStalled === true))
     this.#summaries = new Map(
-      all.map(({ topic, reports, local, domain, related }) => {
+      all.map(({ topic, time, reports, local, domain, related, followsFastest }) => {
         const slowestMs = Math.min(...reports.map((report) => report?.watermarkMs ?? -1))
         const backlogMs = Math.min(
           ...reports.map((report, at) =>
@@ -156,8 +164,13 @@ export class ProgressBoard {
           ),
         )
         return [
-          topic.name,
-          { slowestMs, backlogMs, domain: this.#combine(domain), related: this.#combine(related) },
+          (time ?? topic).name,
+          {
+            slowestMs,
+            backlogMs,
+            domain: this.#combine(domain, followsFastest),
+            related: this.#combine(related),
+          },
         ]
       }),
     )
@@ -166,14 +179,14 @@ export class ProgressBoard {
     return this.#summariesText !== before
   }
 
-  #combine(names: readonly string[]): SourceSummary {
+  #combine(names: readonly string[], followsFastest = false): SourceSummary {
     let activeMs = Infinity
     let agedMs = -1
     for (const report of names.flatMap((name) => this.topicOf(name).reports)) {
       if (report?.isIdle !== true) activeMs = Math.min(activeMs, report?.readMs ?? -1)
       agedMs = Math.max(agedMs, report?.agedMs ?? -1)
     }
-    return { activeMs, agedMs }
+    return { activeMs: followsFastest ? Math.max(activeMs, agedMs) : activeMs, agedMs }
   }
 }
 

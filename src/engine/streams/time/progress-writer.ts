@@ -8,7 +8,6 @@ import {
 } from '../../../core/topology/time/progress-header.ts'
 import { type RecordCollector } from '../producer/record-collector.ts'
 import { type ProgressBoard } from './progress-board.ts'
-import { type TimedInput } from './timed-input.ts'
 
 /** The interval at which an unchanged marker is repeated for a reader that asks for it. */
 const repeatIntervalMs = 1000
@@ -38,7 +37,7 @@ export class ProgressWriter {
   }
 
   /** Sends markers if anything has changed. `inputs` are those whose records reach this topic. */
-  mark(inputs: readonly TimedInput[], collector: RecordCollector, nowMs: number): void {
+  mark(inputs: readonly Progress[], collector: RecordCollector, nowMs: number): void {
     const { watermarkMs, throughMs } = sinkProgress(this.#stampMs(), inputs)
     const sent = this.#sent
     const bytes = this.writtenBytes
@@ -59,7 +58,7 @@ export class ProgressWriter {
  * Returns the progress of a sink, given the stamp of its next record and the inputs whose records reach it. A task has no
  * such input if their topics have fewer partitions than its others.
  */
-export function sinkProgress(watermarkMs: number, inputs: readonly TimedInput[]): Progress {
+export function sinkProgress(watermarkMs: number, inputs: readonly Progress[]): Progress {
   if (inputs.length === 0)
     return { watermarkMs: Number.MAX_SAFE_INTEGER, throughMs: Number.MAX_SAFE_INTEGER }
   // A clock that is behind its inputs has timers or held records to come.

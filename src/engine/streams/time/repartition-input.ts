@@ -34,6 +34,7 @@ export class RepartitionInput implements TimedInput {
   readonly source: TaskSource
   readonly clock: ClockInput
   readonly isAtEnd = false
+  readonly secondaryTimes: TimedInput['secondaryTimes'] = []
   isLeading = false
   head: WaitingRecord | undefined
   readonly #merge: WriterMerge<WaitingRecord>
@@ -136,7 +137,8 @@ export class RepartitionInput implements TimedInput {
     const isOverdue =
       this.#merge.isWide &&
       offset >= this.#resumed.end &&
-      stampMs < Math.max(this.#committedMs, this.clock.ms)
+      (stampMs < Math.max(this.#committedMs, this.clock.ms) ||
+        this.#merge.isOverdue(writer, waiting))
     if (isOverdue) this.#overdue = waiting
     else this.#merge.add(writer, waiting)
   }
@@ -168,7 +170,7 @@ export class RepartitionInput implements TimedInput {
       const stampMs = stampOf(value, timestampMs)
       const headers = withoutProgress(all)
       if (isProcessed(this.#resumed, writer, { stampMs, offset }))
-        this.#merge.mark(writer, { watermarkMs: stampMs, throughMs: stampMs - 1 })
+        this.#merge.skip(writer, { stampMs, offset }, this.#resumed)
       else this.#enqueue(writer, { record, headers, offset, stampMs, next: undefined })
     }
   }

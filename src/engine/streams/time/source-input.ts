@@ -1,16 +1,15 @@
 /** A partition of a user's topic in a task with watermarks. It stamps the records, and detects idleness. */
 import { noHeaders } from '../../../core/topology/record.ts'
-import { decodeReport, type InputReport } from '../../../core/topology/time/input-report.ts'
+import { type InputReport } from '../../../core/topology/time/input-report.ts'
 import { waitingOverheadBytes } from '../../../core/topology/time/lead-limit.ts'
-import { SourceWatermark } from '../../../core/topology/time/source-watermark.ts'
 import { StampedQueue } from '../../../core/topology/time/stamped-queue.ts'
 import { type ClockInput } from '../../../core/topology/time/task-clock.ts'
-import { WriterLimit } from '../../../core/topology/time/writer-limit.ts'
 import { bytesRecordOf } from '../tasks/partition-input.ts'
 import { type NextRecord, type SourcePosition, type TaskSource } from '../tasks/task-inputs.ts'
 import { IntermediateProgress } from './intermediate-progress.ts'
 import { CheckedOffsets } from './partition-check.ts'
 import { type ProgressBoard } from './progress-board.ts'
+import { SourceTime } from './source-time.ts'
 import { type TimedInput, type WaitingRecord } from './timed-input.ts'
 
 /** The most records that one call reads ahead, which keeps the event loop responsive. */
@@ -19,16 +18,17 @@ const readAheadCountMax = 4096
 export class SourceInput implements TimedInput {
   readonly source: TaskSource
   readonly clock: ClockInput
+  /** They order nothing, so they advance when a record is processed, not when it is read. */
+  readonly secondaryTimes: readonly SourceTime[]
   isLeading = false
   waitingCount = 0
   readonly #board: ProgressBoard
   readonly #eventTimeOf: (next: NextRecord) => number
   readonly #waiting = new StampedQueue<WaitingRecord>()
   #waitingBytes = 0
-  readonly #watermark: SourceWatermark
+  readonly #time: SourceTime
   /** Only for an intermediate topic. */
   readonly #writers: IntermediateProgress | undefined
-  readonly #limit: WriterLimit | undefined
   /** Only if an added partition could become another input of this task. */
   readonly #checked: CheckedOffsets | undefined
 
@@ -45,16 +45,14 @@ export class SourceInput implements TimedInput {
     this.#checked = task.mayGainInput
       ? new CheckedOffsets(board.partitions, source.input.reader)
       : undefined
-    const { watermarkMs = -1, readMs = -1 } = decodeReport(source.metadata) ?? {}
-    const delayMs = board.plan.writerDelayMs(source.topic.name)
-    this.#limit = delayMs === undefined ? undefined : new WriterLimit(delayMs, watermarkMs)
     this.#writers =
       board.writersOf(source.topic.name) &&
       new IntermediateProgress(source.input.reader, board.partitions)
-    this.#watermark = new SourceWatermark(
-      board.options.idlePartitionMs,
-      delayMs === undefined ? watermarkMs : readMs,
-    )
+    const partition = { source, writers: this.#writers, isDrained: () => this.#isDrained() }
+    this.#time = new SourceTime(partition, board)
+    this.secondaryTimes = board.plan
+      .secondaryTimesOf(source.topic.name)
+      .map((time) => new SourceTime(partition, board, time))
     source.input.reader.replica.pinToLeader() // a lagging follower would make a backlog look idle
   }
 
@@ -63,13 +61,11 @@ export class SourceInput implements TimedInput {
   }
 
   get watermarkMs(): number {
-    return this.head?.stampMs ?? this.#limited(this.#watermark.readMs)
+    return this.head?.stampMs ?? this.#time.watermarkMs
   }
 
   get throughMs(): number {
-    if (!this.#isDrained()) return this.watermarkMs - 1
-    const writersMs = this.#writers?.reached.throughMs ?? Infinity
-    return Math.max(this.watermarkMs - 1, Math.min(this.#watermark.throughMs, writersMs))
+    return this.head === undefined ? this.#time.throughMs : this.head.stampMs - 1
   }
 
   /** The writers of an intermediate topic may still have a backlog. */
@@ -79,7 +75,7 @@ export class SourceInput implements TimedInput {
 
   /** Accounts for a record's event time, and returns its stamp. */
   stamp(timeMs: number): number {
-    return this.#limited(this.#watermark.read(timeMs))
+    return this.#time.stamp(timeMs)
   }
 
   fill(): void {
@@ -109,14 +105,12 @@ export class SourceInput implements TimedInput {
     // The records of an open transaction are a backlog too.
     const endOffset = highWatermark ?? readOffset
     const atEndMs = isAtEnd && endOffset <= readOffset ? confirmedAtMs : undefined
-    this.#watermark.observe({ nowMs, readOffset, endOffset, atEndMs })
-    const { domain, related } = this.#board.summaryOf(this.source.topic.name)
-    this.#watermark.follow(domain, related, this.#board.followedWallMs())
     const writers = this.#board.writersOf(this.source.topic.name)
-    if (writers === undefined || this.#writers === undefined) return
-    this.#writers.observe(writers, nowMs)
-    const { reached } = this.#writers
-    this.#limit?.raise({ ...reached, highestMs: writers.highestMs }, this.#watermark.agedMs)
+    if (writers !== undefined) this.#writers?.observe(writers, nowMs)
+    const seen = { nowMs, readOffset, endOffset, atEndMs }
+    this.#time.observe(seen)
+    for (const time of this.secondaryTimes)
+      time.observe({ ...seen, readOffset: this.head?.offset ?? readOffset })
   }
 
   position(): SourcePosition {
@@ -124,22 +118,8 @@ export class SourceInput implements TimedInput {
   }
 
   report(): InputReport {
-    const { readMs, agedMs, isIdle } = this.#watermark
     const isStalled = this.isLeading || this.#isFull()
-    const { watermarkMs } = this
-    return {
-      watermarkMs,
-      readMs,
-      agedMs,
-      isIdle,
-      slowestWriter: -1,
-      lacksProgress: false,
-      isStalled,
-    }
-  }
-
-  #limited(readMs: number): number {
-    return this.#limit === undefined ? readMs : this.#limit.apply(readMs)
+    return { ...this.#time.report(), watermarkMs: this.watermarkMs, isStalled }
   }
 
   #isDrained(): boolean {

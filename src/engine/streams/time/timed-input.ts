@@ -5,6 +5,7 @@ import { type InputReport } from '../../../core/topology/time/input-report.ts'
 import { type Stamped } from '../../../core/topology/time/stamped-queue.ts'
 import { type FailedRecord } from '../streams-options.ts'
 import { type SourcePosition, type TaskSource } from '../tasks/task-inputs.ts'
+import { type SourceTime } from './source-time.ts'
 
 /** A record that has been read and waits for its turn. */
 export interface WaitingRecord extends Stamped<WaitingRecord> {
@@ -16,6 +17,7 @@ export interface WaitingRecord extends Stamped<WaitingRecord> {
 export interface TimedInput extends OrderedInput {
   readonly source: TaskSource
   readonly head: WaitingRecord | undefined
+  readonly secondaryTimes: readonly SourceTime[]
   isLeading: boolean
   /** The number of records that have been read but not processed. */
   readonly waitingCount: number

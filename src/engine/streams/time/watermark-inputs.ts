@@ -8,6 +8,8 @@ import { type GraphNode } from '../../../core/topology/graph.ts'
 import { InputOrder } from '../../../core/topology/time/input-order.ts'
 import { encodeProgress, encodeReport } from '../../../core/topology/time/input-report.ts'
 import { LeadLimit } from '../../../core/topology/time/lead-limit.ts'
+import { type Progress } from '../../../core/topology/time/progress-header.ts'
+import { type SecondaryTime } from '../../../core/topology/time/secondary-time.ts'
 import { TaskClock } from '../../../core/topology/time/task-clock.ts'
 import { type PlannedTask } from '../plan/task-plan.ts'
 import { type RecordCollector } from '../producer/record-collector.ts'
@@ -31,7 +33,7 @@ import { type TimedInput } from './timed-input.ts'
 const localLeadBytesMax = 256 * 1024
 
 interface TaskHooks {
-  readonly eventTimeOf: (next: NextRecord) => number
+  readonly eventTimeOf: (next: NextRecord, time?: SecondaryTime) => number
   /** Handles the error of a timer. Throws if the task must stop. */
   readonly onError: (error: unknown) => void
 }
@@ -42,20 +44,24 @@ export class WatermarkInputs implements TaskInputs {
   readonly #sources: readonly TaskSource[]
   readonly #board: ProgressBoard
   readonly #hooks: TaskHooks
-  /** By repartition topic, with the input topics whose records reach it. */
+  /** By repartition topic, with the input topics whose records reach it, and their times. */
   readonly #sinks = new Map<
     string,
-    { readonly writer: ProgressWriter; readonly topics: readonly string[] }
+    {
+      readonly writer: ProgressWriter
+      readonly topics: readonly string[]
+      readonly times: readonly string[]
+    }
   >()
-  /** By intermediate topic: the stamps of its sinks, and the input topics whose records reach them. */
+  /** By intermediate topic: the stamps of its sinks, and the times of the records that reach them. */
   readonly #intermediates = new Map<
     string,
-    { readonly stamps: readonly (() => number)[]; readonly topics: readonly string[] }
+    { readonly stamps: readonly (() => number)[]; readonly times: readonly string[] }
   >()
   readonly #localLead = new LeadLimit()
   /** True while the direct input is beyond either limit on its lead. */
   #isAhead = false
-  readonly #leads = new Map<TimedInput, LeadLimit>()
+  readonly #leads = new Map<TimedInput, { readonly lead: LeadLimit; readonly time: string }>()
   #inputs: readonly TimedInput[] = []
   #order = new InputOrder<TimedInput>([], () => 'none')
   #chosen: TimedInput | undefined
@@ -82,11 +88,11 @@ export class WatermarkInputs implements TaskInputs {
     for (const [name, sinks] of plan.intermediateSinks(part))
       this.#intermediates.set(name, {
         stamps: sinks.map(stampsOf),
-        topics: sinks.flatMap((sink) => plan.inputsOf(sink)),
+        times: sinks.flatMap((sink) => plan.timesOf(sink)),
       })
     for (const [name, sink] of plan.stampedSinks(part)) {
       const writer = new ProgressWriter(name, partition, stampsOf(sink), board)
-      this.#sinks.set(name, { writer, topics: plan.inputsOf(sink) })
+      this.#sinks.set(name, { writer, topics: plan.inputsOf(sink), times: plan.timesOf(sink) })
     }
   }
 
@@ -123,7 +129,9 @@ export class WatermarkInputs implements TaskInputs {
         ...input.report(),
         hasBacklog: input === this.#direct && !source.input.isAtEnd(),
       }))
-      this.#leads.set(input, new LeadLimit())
+      for (const time of input.secondaryTimes)
+        board.topicOf(time.name).local.set(partition, () => time.report())
+      this.#leads.set(input, { lead: new LeadLimit(), time: board.plan.leadTimeOf(part, name) })
       return input
     })
     this.#order = new InputOrder(this.#inputs, (input, other) =>
@@ -135,21 +143,24 @@ export class WatermarkInputs implements TaskInputs {
   }
 
   close(): void {
-    for (const { source } of this.#inputs)
-      this.#board.topicOf(source.topic.name).local.delete(this.#planned.partition)
+    for (const { source, secondaryTimes } of this.#inputs)
+      for (const { name } of [source.topic, ...secondaryTimes])
+        this.#board.topicOf(name).local.delete(this.#planned.partition)
   }
 
   /** Applies the passage of time and the progress of other tasks. Call it before each step. */
   update(nowMs: number): void {
     const board = this.#board
-    for (const [input, lead] of this.#leads) {
+    for (const [input, { lead, time }] of this.#leads) {
       const { name } = input.source.topic
       if (input instanceof SourceInput) input.observe(nowMs)
+      for (const each of input.secondaryTimes)
+        this.clock.input(each.name).targetMs = each.watermarkMs
       let bytes = 0
       for (const { writer, topics } of this.#sinks.values())
         if (topics.includes(name)) bytes += writer.writtenBytes
-      const own = { watermarkMs: input.clock.ms, bytes }
-      const { slowestMs, backlogMs } = board.summaryOf(name)
+      const own = { watermarkMs: this.clock.input(time).ms, bytes }
+      const { slowestMs, backlogMs } = board.summaryOf(time)
       input.isLeading = lead.isExceeded(own, slowestMs, board.waitingBytesMax)
       if (input === this.#direct)
         this.#isAhead =
@@ -177,8 +188,16 @@ export class WatermarkInputs implements TaskInputs {
     this.clock.advance()
     if (input?.head === undefined) return undefined
     const { record, headers, stampMs } = input.head
+    const next = { source: input.source, record, bytes: bytesRecordOf(record, headers) }
+    if (input.secondaryTimes.length > 0) {
+      for (const time of input.secondaryTimes)
+        this.clock.input(time.name).targetMs = time.stamp(
+          this.#hooks.eventTimeOf(next, time.secondary),
+        )
+      this.clock.advance()
+    }
     this.clock.stampMs = stampMs
-    return { source: input.source, record, bytes: bytesRecordOf(record, headers) }
+    return next
   }
 
   /** See `TaskOptions.onEventTime`. */
@@ -194,26 +213,37 @@ export class WatermarkInputs implements TaskInputs {
 
   /** Sends the task's progress to the repartition topics, after the records that it has written. */
   mark(collector: RecordCollector, nowMs: number): void {
-    for (const { writer, topics } of this.#sinks.values())
-      writer.mark(this.#inputsOf(topics), collector, nowMs)
+    for (const { writer, times } of this.#sinks.values())
+      writer.mark(this.#progressOf(times), collector, nowMs)
   }
 
   positionOf(source: TaskSource): SourcePosition {
     const input = present(this.#inputs[this.#sources.indexOf(source)], source.topic.name)
     const { offset, entries } = input.position()
     const isWaiting = source.input.reader.isBlocked && (input.waitingCount > 0 || input.isLeading)
-    const written = Array.from(this.#intermediates, ([name, { stamps, topics }]) => {
+    const written = Array.from(this.#intermediates, ([name, { stamps, times }]) => {
       const stampMs = Math.min(...stamps.map((stamp) => stamp()))
-      return encodeProgress(name, sinkProgress(stampMs, this.#inputsOf(topics)))
+      return encodeProgress(name, sinkProgress(stampMs, this.#progressOf(times)))
     })
+    const secondary = input.secondaryTimes.map((time) =>
+      encodeReport(time.report(), time.secondary),
+    )
     return {
       offset,
-      entries: [...entries, ...written, encodeReport({ ...input.report(), isWaiting })],
+      entries: [
+        ...entries,
+        ...written,
+        ...secondary,
+        encodeReport({ ...input.report(), isWaiting }),
+      ],
     }
   }
 
-  #inputsOf(topics: readonly string[]): readonly TimedInput[] {
-    return this.#inputs.filter(({ source }) => topics.includes(source.topic.name))
+  #progressOf(times: readonly string[]): readonly Progress[] {
+    return this.#inputs.flatMap((input) => [
+      ...(times.includes(input.source.topic.name) ? [input] : []),
+      ...input.secondaryTimes.filter(({ name }) => times.includes(name)),
+    ])
   }
 
   #advanceTo({ clock }: SourceInput, ms: number): void {

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import { checkStreams } from '../../../../src/app/doctor/check-streams.ts'
 import { textTopic } from '../../../property/streams/query-topology.ts'
 import { collect } from './instances.ts'
-import { counted, type Definition, scenario } from './scenario.ts'
+import { counted, type Definition, scenario, times } from './scenario.ts'
 
 const keys = Array.from({ length: 60 }, (_, at) => `k${at}`)
 const lookup: Definition = ({ builder, stream }) =>
@@ -99,6 +99,34 @@ test.each<[string, Definition, Record<string, number>]>([
     expected,
   )
 })
+
+test.each([
+  { operatorCount: 150, nameLength: 20, isSummed: false },
+  { operatorCount: 60, nameLength: 180, isSummed: true },
+])(
+  'no count of $operatorCount operators with names of $nameLength characters is lost',
+  async ({ operatorCount, nameLength, isSummed }) => {
+    await using run = await scenario({ in: 1, rows: 1 })
+    const define: Definition = ({ builder, stream }) => {
+      const [all, rows] = [stream('in'), builder.table(textTopic('rows'))]
+      for (const at of times(operatorCount))
+        all.join(rows, first, { name: `${at}`.padStart(nameLength, 'j') })
+      return all
+    }
+    for (const round of [1, 2]) {
+      await run.write('in', 0, [round])
+      const { app } = run.start(define)
+      await run.cluster.advance(2000)
+      await app.close()
+      const { operators } = await run.status()
+      expect(operators.reduce((sum, each) => sum + each.unmatchedCount, 0)).toBe(
+        round * operatorCount,
+      )
+      expect(operators.length < operatorCount).toBe(isSummed)
+      expect(operators.some(({ cause }) => cause === 'overflow')).toBe(isSummed)
+    }
+  },
+)
 
 function check(value: string, key: string | undefined): string {
   if (key === 'bad') throw new Error('bad key')

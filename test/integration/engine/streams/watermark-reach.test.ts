@@ -23,6 +23,37 @@ test.each(['at-least-once', 'exactly-once'] as const)(
   },
 )
 
+test('a backlog is not late in a task that reads its own intermediate topic', async () => {
+  await using run = await scenario({ in: 3, middle: 3 })
+  for (const partition of [0, 1, 2]) await run.write('in', partition, [10, 110, 210])
+  const { warnings } = run.start(({ stream }) => {
+    const all = stream('in')
+    return counted(all.filter(() => false).merge(through(all, stream)))
+  })
+  expect(await run.outputAfter(7000)).toEqual(['0=3', '100=3'])
+  expect(warnings.join()).not.toContain('streams-')
+})
+
+test.each([0, 5000])(
+  'each timestamp function has its own watermark, across a restart: the other returns %i',
+  async (otherMs) => {
+    await using run = await scenario({ in: 3 })
+    const define: Definition = ({ stream, builder }) => {
+      builder.stream(textTopic('in'), { timestamp: () => otherMs })
+      return counted(rekeyed(stream('in')))
+    }
+    for (const partition of [0, 1]) await run.write('in', partition, [10, 110, 210])
+    const { app } = run.start(define)
+    expect(await run.outputAfter(4000)).toEqual(['0=2', '100=2'])
+    await app.close()
+    await run.write('in', 0, [150, 310])
+    await run.write('in', 1, [220])
+    run.start(define)
+    expect(await run.outputAfter(4000)).toEqual(['0=2', '100=2', '200=3'])
+    expect((await run.status()).operators).toMatchObject([{ lateCount: 1, cause: null }])
+  },
+)
+
 test('idle writers do not hold back another producer of an intermediate topic', async () => {
   await using run = await scenario({ in: 2, middle: 1 })
   await run.write('middle', 0, [10, 110])
@@ -55,12 +86,15 @@ test('the records of 257 writers are merged in order and once, across restarts',
       textTopic('in'),
       times(257).map((partition) => ({ partition, value: '', timestampMs })),
     )
-  await run.write('in', 0, [5, 50, 60])
-  await run.write('in', 256, [1, 5, 20, 55])
+  await run.write('in', 0, [5, 50])
+  await run.write('in', 256, [1, 5, 20, 55, 60])
   for (const [timeMs, expected] of [
-    [20, '1 5 5 20'],
-    [55, '1 5 5 20 50 55'],
+    [21, '1 5 5 20'],
+    [55, '1 5 5 20 50 tie'],
+    [56, '1 5 5 20 50 tie 55'],
   ] as const) {
+    // The lower writer wins a tie, although the other one's record is already in the repartition topic.
+    if (timeMs === 55) await run.write('in', 0, [55], 'tie')
     await writeAll(timeMs)
     const { app } = run.start(define)
     expect((await run.outputAfter(1500)).join(' ')).toBe(expected)
@@ -83,7 +117,7 @@ test.each([
     gapCount,
   )
   expect((await run.status()).operators).toMatchObject(
-    times(gapCount).map(() => ({ cause: 'intermediate-topic' })),
+    times(gapCount).map(() => ({ cause: 'chosen-topic' })),
   )
 })
 
@@ -92,14 +126,36 @@ test.each<[string, Definition]>([
   [
     'second-timestamp',
     ({ stream, builder }) =>
-      counted(stream('in')).merge(builder.stream(textTopic('in'), { timestamp: Number })),
+      stream('in')
+        .join(builder.table(textTopic('middle')), (value) => value)
+        .merge(builder.stream(textTopic('in'), { timestamp: Number })),
+  ],
+  [
+    'unknown-delay',
+    ({ stream, builder }) => {
+      builder
+        .addSource('source', textTopic('in'))
+        .addProcessor('copy', ({ forward }) => forward, { from: 'source' })
+        .addSink('sink', textTopic('middle'), { from: 'copy' })
+      return counted(stream('middle'))
+    },
+  ],
+  ['topic-cycle', ({ stream }) => through(counted(stream('middle')), stream).filter(() => false)],
+  [
+    'reread-timestamp',
+    ({ stream, builder }) =>
+      counted(
+        through(stream('in'), (name) => builder.stream(textTopic(name), { timestamp: Number })),
+      ),
   ],
   [
     'intermediate-topic',
-    ({ stream }) => {
-      const all = stream('in')
-      return counted(all.merge(through(all, stream)))
-    },
+    ({ stream }) => stream('in').join(through(stream('in'), stream).toTable(), (value) => value),
+  ],
+  [
+    'intermediate-topic',
+    ({ stream }) =>
+      through(stream('in'), stream).toTable().suppress({ store: 'held', untilMs: 1 }).toStream(),
   ],
   [
     'own-repartition',
