@@ -132,6 +132,11 @@ export class SharePartition {
     return count
   }
 
+  /** How many offsets are in flight, or not yet delivered and below `end`. */
+  unfinishedCount(end: number): number {
+    return this.#open.count + Math.max(0, end - this.#cursor)
+  }
+
   /** See `Availability`. */
   readSpan(from: number, count: number, rules: ShareRules): number {
     return this.#availability.readSpan(from, count, rules)

@@ -47,6 +47,8 @@ interface Unclaimed {
 const permitWaitMs = 1000
 /** How long a save waits for the reads of an ordered group. */
 const readWaitMs = 50
+/** How long acknowledgements that hold up no job wait to share the write of an acquisition. */
+const acceptLingerMs = 20
 
 export class LeaderShareGroup {
   /** The number of requests in flight. The group is dropped once it has no requests and no share-partitions. */
@@ -65,7 +67,9 @@ export class LeaderShareGroup {
   /** Notified when a read ends. */
   readonly #readEnded = new Notifier()
   #readCount = 0
-  #isSaveSpawned = false
+  /** The save that has yet to read the states, and so covers every change until then. */
+  #nextSave: Promise<void> | undefined
+  #lingeringCount = 0
   #isAwaitingPermits = false
   #saving: Promise<unknown> | undefined
   #config: { readonly of: MetadataImage['configs']; readonly value: GroupConfig } | undefined
@@ -123,7 +127,17 @@ export class LeaderShareGroup {
    * Resolves when the attempt to save all changes so far has ended. `LeaderSharePartition.saveError` has the result.
    */
   async save(): Promise<void> {
-    await this.#saves.run()
+    await (this.#nextSave ??= this.#saves.run())
+  }
+
+  /** Applies changes and waits, without saving them. The caller must then save those that no other request has. */
+  async linger(change: () => void): Promise<void> {
+    const { ports, background } = this.#deps
+    this.#lingeringCount += 1
+    change()
+    await sleep(ports.clock, acceptLingerMs, background.signal)
+    this.#lingeringCount -= 1
+    for (const share of this.#shares.values()) this.#startBackgroundWork(share)
   }
 
   /**
@@ -242,10 +256,8 @@ export class LeaderShareGroup {
   /** Saves and writes dead-letter records in the background. The share-partition's timer retries failures. */
   #startBackgroundWork(share: LeaderSharePartition): void {
     const { background } = this.#deps
-    if (share.isSaveDue() && !this.#isSaveSpawned) {
-      this.#isSaveSpawned = true
+    if (this.#nextSave === undefined && this.#lingeringCount === 0 && share.isSaveDue())
       background.spawn('save-shares', async () => this.save())
-    }
     if (this.#deadLettering.has(share) || share.state.nextToDeadLetter() === undefined) return
     this.#deadLettering.add(share)
     background.spawn('dead-letters', async (signal) => {
@@ -262,7 +274,7 @@ export class LeaderShareGroup {
       await this.#readEnded.until(() => this.#readCount === 0, {
         timeout: { clock, ms: readWaitMs },
       })
-    this.#isSaveSpawned = false
+    this.#nextSave = undefined
     const due = this.shares().filter((share) => share.isSaveDue())
     if (due.length === 0) return
     const saves = due.map((share) => ({ share, save: share.beginSave() }))

@@ -230,6 +230,13 @@ export class LeaderSharePartition {
     return config['sluice.share.concurrency'] > 0 || config['sluice.share.rate.max'] > 0
   }
 
+  /** Whether no order or limit applies, and the unfinished records fill few of the in-flight slots. */
+  hasSpareCapacity(): boolean {
+    const { isExclusive, countsStarts, openCountMax } = this.rules()
+    if (isExclusive === true || countsStarts === true) return false
+    return this.state.unfinishedCount(this.endOf('uncommitted')) <= openCountMax / 16
+  }
+
   /** Requests permits from the share coordinator, and returns true, if a fetch lacks only those. `changed` announces them. */
   askForPermits(budget: FetchBudget, isolation: Isolation): boolean {
     if (this.permitCount() > 0 || !this.#reader.hasRecords(isolation)) return false

@@ -160,7 +160,11 @@ export class SharePartitionManager {
     const partitionCalls = request.partitions.map((entry, at) =>
       partitionCallOf(unpackAccepts(entry), opened[at]),
     )
-    for (const item of partitionCalls) acknowledge(item, call, group.config())
+    const acknowledgeAll = (): void => {
+      for (const item of partitionCalls) acknowledge(item, call, group.config())
+    }
+    if (mayLinger(request, partitionCalls)) await group.linger(acknowledgeAll)
+    else acknowledgeAll()
     const leaving = request.isLeaving === true ? group.shares() : []
     for (const share of leaving) {
       share.state.leave(holder.memberId, share.rules())
@@ -307,6 +311,20 @@ function partitionCallOf(
     acquisition: undefined,
     version: 0,
   }
+}
+
+/**
+ * Whether a worker only completes a few jobs, for which no other job and no caller of `result` waits. A separate write
+ * would delay the next job's start. The worker batches its next acknowledgements until it has the response.
+ */
+function mayLinger(request: ShareFetchRequest, items: readonly PartitionCall[]): boolean {
+  if (request.worker === undefined || request.recordCountMax > 0 || items.length === 0) return false
+  return items.every(
+    ({ share, entry: { acknowledgements: acks } }) =>
+      share?.hasSpareCapacity() === true &&
+      acks.length > 0 &&
+      acks.every(({ type, report }) => type === 'accept' && report === undefined),
+  )
 }
 
 function acknowledge(
