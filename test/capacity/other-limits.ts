@@ -22,6 +22,7 @@ export const otherLimits: Readonly<Record<string, readonly string[]>> = {
   connections: ['max.connections', 'max.connections.per.ip', 'max.connections.per.ip.overrides'],
   // Caches, free lists and histories. A full one drops entries, and rejects nothing.
   caches: [
+    'core/coordinator/share/evicted-backoffs.ts#backoffRangesMax',
     'core/coordinator/share/purged-ranges.ts#rangesMax',
     'engine/storage/log/extent-cache.ts#cachedExtentsMax',
     'engine/storage/log/read-cache.ts#rangesPerLogMax',

@@ -107,7 +107,7 @@ const jobDescription = shape({
 })
 export type JobDescription = Value<typeof jobDescription>
 
-/** Offsets without a job, such as transaction markers, count as waiting or completed. */
+/** Offsets without a job, such as transaction markers, count as jobs unless the request names them. */
 const offsetCounts = shape({
   waiting: count,
   running: count,
@@ -122,6 +122,18 @@ export type OffsetCounts = Value<typeof offsetCounts>
 export const jobRange = shape({ partition, first: offset, last: offset })
 export type JobRange = Value<typeof jobRange>
 
+/** The most that the partitions of one listing use for `emptyBits`. */
+export const emptyBitsBytesMax = 512 * 1024
+
+const jobBounds = shape({
+  partition,
+  startOffset: offset,
+  endOffset: offset,
+  /** Bit N, from the lowest of the first byte, is set if the offset `endOffset - 1 - N` holds no job. */
+  emptyBits: optional(copiedBytes),
+})
+export type JobBounds = Value<typeof jobBounds>
+
 /** Both the request of a client, which any broker takes, and its forwarded form, `read-jobs`. */
 export const describeJobs = {
   request: shape({
@@ -135,7 +147,7 @@ export const describeJobs = {
       shape({
         state: jobState,
         countMax: count,
-        partitions: nonEmptyList(shape({ partition, startOffset: offset, endOffset: offset })),
+        partitions: nonEmptyList(jobBounds),
         /** Also counts the offsets in every state, except those in `jobs`. */
         wantsCounts: optional(trueOrAbsent),
       }),

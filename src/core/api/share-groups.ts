@@ -255,6 +255,8 @@ const shareStart = shape({
   state: optional(copiedBytes),
   /** With `state`: the job statuses from the same backup (`core/coordinator/share/job-backup.ts`). */
   jobs: optional(copiedBytes),
+  /** The unfinished jobs below `startOffset` become cancelled, and the others keep their statuses. */
+  isPurge: optional(trueOrAbsent),
 })
 export type ShareStart = Value<typeof shareStart>
 

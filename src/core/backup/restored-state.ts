@@ -151,7 +151,9 @@ export function restoredShares(
         }))
       // Version 0 suffices without locks, and any cluster can store it.
       const { deadCount, savedAtMs } = share
-      const state = encodeShare({ endOffset, deadCount, savedAtMs, open })
+      // Retention must spare the jobs before the first worker starts. Older brokers ignore this trailer.
+      const queue = share.queue && { queue: { keyLocks: [] } }
+      const state = encodeShare({ endOffset, deadCount, savedAtMs, open, ...queue })
       const startOffset = offset(open[0]?.first ?? endOffset)
       const jobs = allJobs && truncateJobBackup(allJobs, consumedEnd)
       return { topicId, partition: copy.partition, startOffset, state, ...(jobs && { jobs }) }

@@ -7,8 +7,9 @@
  * time has been resolved.
  */
 import { present } from '../../base/assert.ts'
-import { type Offset } from '../../base/id.ts'
+import { offset, type Offset } from '../../base/id.ts'
 import { supportsJobLifecycle } from '../metadata/features.ts'
+import { deadOffsetIn, jobIdIn, withDeadOffset } from '../record/job-id-header.ts'
 import { type Entry, scopeOf } from './entry.ts'
 import { windowEndOf } from './receipts.ts'
 import { deduplicationKey, type ClockStamp } from './records.ts'
@@ -77,8 +78,42 @@ export function resolveIncoming(
     )
   }
   const pending = { ...entry, kind, incoming: undefined }
-  round.write(id, withMaximumWait(pending, replaces ? holder.entry : undefined, round.now))
+  if (entry.deduplication?.queue?.isUnique === true) admitUnique(round, stored, pending, key)
+  else {
+    round.write(id, withMaximumWait(pending, replaces ? holder.entry : undefined, round.now))
+    round.assign(key, id)
+  }
+}
+
+/** The retry of a dead job takes the place of that job's receipt, so that later duplicates get the job's one ID. */
+function admitUnique(round: Round, stored: StoredEntry, pending: Entry, key: Uint8Array): void {
+  const deadOffset = deadOffsetIn(pending.headers)
+  const dead = deadOffset === undefined ? undefined : receiptOfJob(round, pending)
+  if (dead !== undefined) {
+    round.remove(stored, { outcome: 'duplicate', originalId: dead.id })
+    // Another call has retried the job, which has finished since.
+    const isSameLog =
+      dead.entry.topicId === pending.topicId && dead.entry.partition === pending.partition
+    if (isSameLog && dead.deliveredAt > (deadOffset ?? Infinity)) return
+    round.expire(dead)
+  }
+  const { id } = dead ?? stored
+  round.write(id, { ...pending, headers: withDeadOffset(pending.headers, undefined) })
   round.assign(key, id)
+}
+
+/** Any sender can write the header with the job's ID, so the receipt must have the same topic and `uniqueId`. */
+function receiptOfJob(
+  round: Round,
+  { headers, topic, name }: Entry,
+): (StoredEntry & { readonly deliveredAt: number }) | undefined {
+  const digits = /^\d+-(\d+)$/.exec(jobIdIn(headers) ?? '')?.[1]
+  if (digits === undefined) return undefined
+  const id = offset(Number(digits))
+  const entry = round.hasChanged(id) ? undefined : round.read(id)
+  if (entry?.receipt?.outcome !== 'delivered' || entry.topic !== topic || entry.name !== name)
+    return undefined
+  return { id, entry, deliveredAt: entry.receipt.offset ?? -1 }
 }
 
 function hasMaximumWait({ deduplication }: Entry): boolean {

@@ -12,6 +12,10 @@ import { partitionOfKey } from '../client/murmur2.ts'
 import { dynamicSetting, topicConfig, type NodeConfigContext } from '../config/effective-config.ts'
 import { validationKeys } from '../config/settings/schema-settings.ts'
 import { isCompacted, type TopicConfig } from '../config/settings/topic-settings.ts'
+import { nameProblem } from '../api/scheduled.ts'
+import { supportsJobLifecycle } from '../metadata/features.ts'
+import { queueOf } from '../ownership/names.ts'
+import { uniqueIdIn } from '../record/job-id-header.ts'
 import { type MetadataImage, type TopicImage } from '../metadata/image/image.ts'
 import { rejectMirrorWrite } from '../metadata/image/read-only.ts'
 import { isRegistryTopic } from '../metadata/schemas-topic.ts'
@@ -204,6 +208,19 @@ export class EntryValidator {
     if (entry.incoming !== undefined) {
       const incoming = { ...entry.incoming, kind: due.kind }
       return { ok: true, value: { ...retried, kind: 'incoming', incoming } }
+    }
+    // A dead letter has released its `uniqueId`, which a newer job may have taken.
+    const name =
+      entry.kind === 'dead' && supportsJobLifecycle(this.image)
+        ? uniqueIdIn(entry.headers)
+        : undefined
+    if (name !== undefined && nameProblem('uniqueId', name) === undefined) {
+      const own = this.writable(caller, queueOf(entry.topic))
+      if (!own.ok) return own
+      const queue = { topicId: own.value.id, isUnique: true }
+      const deduplication = { sentAtMs: 0, windowMs: 1, debounceMsMax: 0, queue }
+      const incoming = { kind: due.kind, ifPending: 'keep' } as const
+      return { ok: true, value: { ...retried, kind: 'incoming', name, incoming, deduplication } }
     }
     return {
       ok: true,

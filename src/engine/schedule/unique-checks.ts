@@ -50,6 +50,8 @@ export class UniqueChecks {
       const result = check && this.#results.get(JSON.stringify(check))
       if (check !== undefined && (result === undefined || checks.length > 0)) checks.push(check)
       if (checks.length > 0) continue
+      // A dead letter that is retried comes in again with the same ID.
+      if (check !== undefined) this.#results.delete(JSON.stringify(check))
       if (result?.ok === false)
         round.deadLetter(
           stored,

@@ -59,7 +59,10 @@ export const jobHandlers = {
     await requirePermission(access, 'read', 'group', [group])
     const { state, topic: level } = await jobOf(access, topic, input)
     const notRetried = (current = 'gone'): SluiceError =>
-      new SluiceError('INVALID_ARGUMENT', `Job ${id} cannot be retried: it is ${current}.`)
+      new SluiceError(
+        'INVALID_ARGUMENT',
+        `Job ${id} cannot be retried: ${current === 'dead' ? 'an unfinished job has its uniqueId' : `it is ${current}`}.`,
+      )
     if (state !== 'scheduled' && state !== 'retrying' && state !== 'dead') throw notRetried(state)
     if (state === 'dead') await requirePermission(access, 'write', 'topic', [level])
     return {

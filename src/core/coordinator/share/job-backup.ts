@@ -4,11 +4,14 @@
  */
 import { ByteReader, ByteWriter, MalformedBytesError } from '../../../base/bytes.ts'
 import { offset, type Offset, partitionKey } from '../../../base/id.ts'
+import { backoffRangesMax, isInBackoff, rangesWithin, withoutStatuses } from './evicted-backoffs.ts'
 import {
   type JobStatus,
   type JobWindow,
   noBytes,
   readCount,
+  readRanges,
+  writeRanges,
   readStatus,
   readWindow,
   writeStatus,
@@ -17,7 +20,7 @@ import {
 import { isPinned, type JobTable, statusBytes } from './job-table.ts'
 
 interface JobBackup {
-  window: JobWindow
+  readonly window: JobWindow
   /** Least recently changed first. */
   readonly statuses: { readonly offset: Offset; readonly status: JobStatus }[]
 }
@@ -30,9 +33,10 @@ const version = 0
 export function backUpJobs(table: JobTable, groupId: string): ReadonlyMap<string, Uint8Array> {
   const group = table.groups.get(groupId)
   if (group === undefined) return new Map()
-  const backups = new Map<string, JobBackup>(
-    Array.from(group.windows, ([key, { window }]) => [key, { window, statuses: [] }]),
-  )
+  const backups = new Map<
+    string,
+    JobBackup & { readonly omitted: Parameters<typeof withoutStatuses>[1][number][] }
+  >(Array.from(group.windows, ([key, { window }]) => [key, { window, statuses: [], omitted: [] }]))
   let excessBytes = group.bytes - backupBytesMax
   for (const record of group.statuses.values()) {
     const isOmitted = excessBytes > 0
@@ -42,28 +46,39 @@ export function backUpJobs(table: JobTable, groupId: string): ReadonlyMap<string
     // The retry topic gets another ID, and its next worker reports the record again.
     const retry = record.status.outcome === 'retried' ? record.status.retry : undefined
     const status = { ...record.status, generation: '', retry }
-    const { window, statuses } = backup
+    const { omitted, statuses } = backup
     if (!isOmitted) statuses.push({ offset: record.offset, status })
     else if (isPinned(status))
       statuses.push({
         offset: record.offset,
         status: { ...status, lastError: '', progress: noBytes },
       })
-    else backup.window = { ...window, knownFrom: Math.max(window.knownFrom, record.offset + 1) }
+    else
+      omitted.push({
+        offset: record.offset,
+        dueAtMs: isInBackoff(status) ? status.retryAtMs : undefined,
+      })
   }
-  return new Map(Array.from(backups, ([key, backup]) => [key, encodeJobBackup(backup)]))
+  return new Map(
+    Array.from(backups, ([key, { window, statuses, omitted }]) => [
+      key,
+      encodeJobBackup({ window: withoutStatuses(window, omitted, backoffRangesMax), statuses }),
+    ]),
+  )
 }
 
 /** Drops what a backup says about offsets from `end` on, which the restored log uses for other jobs. */
 export function truncateJobBackup(bytes: Uint8Array, end: number): Uint8Array | undefined {
   const backup = decodeJobBackup(bytes)
   if (backup === undefined) return undefined
-  const { generation, knownFrom, purgedEnd } = backup.window
+  const { generation, knownFrom, purgedEnd, purged, backoffs } = backup.window
   return encodeJobBackup({
     window: {
       generation,
       knownFrom: Math.min(knownFrom, end),
       purgedEnd: Math.min(purgedEnd, end),
+      ...(purged && { purged: rangesWithin(purged, 0, end) }),
+      ...(backoffs && { backoffs: { ...backoffs, ranges: rangesWithin(backoffs.ranges, 0, end) } }),
     },
     statuses: backup.statuses.filter((one) => one.offset < end),
   })
@@ -79,7 +94,7 @@ export function decodeJobBackup(bytes: Uint8Array): JobBackup | undefined {
       offset: offset(readCount(reader)),
       status: readStatus(reader),
     }))
-    return { window, statuses }
+    return { window: readRanges(reader, window), statuses }
   } catch (cause) {
     if (cause instanceof MalformedBytesError) return undefined
     throw cause
@@ -89,5 +104,5 @@ export function decodeJobBackup(bytes: Uint8Array): JobBackup | undefined {
 function encodeJobBackup({ window, statuses }: JobBackup): Uint8Array {
   const writer = writeWindow(new ByteWriter().int8(version), window).varint(statuses.length)
   for (const { offset: at, status } of statuses) writeStatus(writer.varint(at), status)
-  return writer.finish()
+  return writeRanges(writer, window).finish()
 }

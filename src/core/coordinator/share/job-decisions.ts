@@ -7,11 +7,14 @@
  *   of different partitions arrive in any order.
  * - A status is deleted only together with its window, or with a window that starts above it.
  */
+import { present } from '../../../base/assert.ts'
+import { groupBy } from '../../../base/group-by.ts'
 import { partitionKey } from '../../../base/id.ts'
-import { type JobChange } from '../../api/jobs.ts'
+import { type JobChange, jobRetentionMsMax } from '../../api/jobs.ts'
 import { type SaveShareStateRequest, type ShareStart } from '../../api/share-groups.ts'
 import { type PartitionId } from '../../replica/fetch-session.ts'
-import { decodeShare } from '../../replica/share/saved-share.ts'
+import { decodeShare, initialShare } from '../../replica/share/saved-share.ts'
+import { backoffRangesMax, isInBackoff, rangesWithin, withoutStatuses } from './evicted-backoffs.ts'
 import { decodeJobBackup } from './job-backup.ts'
 import { JobReader, type JobSource } from './job-reader.ts'
 import {
@@ -20,6 +23,8 @@ import {
   type JobStatus,
   type JobWindow,
   noBytes,
+  emptyStatus,
+  statusRetentionMs,
   type StatusRecord,
 } from './job-records.ts'
 import {
@@ -29,6 +34,7 @@ import {
   type JobTable,
   statusBytes,
   hasMoved,
+  backoffRangeCountOf,
 } from './job-table.ts'
 import { purgedRanges } from './purged-ranges.ts'
 
@@ -36,13 +42,13 @@ export interface JobContext {
   readonly wallMs: number
   /** The memory for the statuses of one `__share_group_state` partition. */
   readonly bytesMax: () => number
+  /** Whether the `metadata.version` allows ranges in a window. */
+  readonly keepsRanges: boolean
   readonly newGeneration: () => string
   /** Called for each status that is deleted before its retention has ended. */
   readonly onEvicted: (groupId: string) => void
 }
 
-/** The retention of a status whose worker sets none. It matches the default `retention.ms`. */
-const defaultRetentionMs = 7 * 86_400_000
 /** No scheduled record is due later than this. */
 const delayMsMax = 2 ** 45
 /** An eviction frees memory down to this share of the limit, so that it runs rarely. */
@@ -54,12 +60,26 @@ const deletionsPerRoundMax = 20_000
 class JobDraft {
   readonly #table: JobTable
   readonly #records = new Map<string, JobRecord>()
+  readonly #forgotten: (StatusRecord & { readonly dueAtMs: number | undefined })[] = []
 
   constructor(table: JobTable) {
     this.#table = table
   }
 
+  /** Ends the decision. */
   records(): readonly JobRecord[] {
+    let spareCount = backoffRangesMax - this.#table.backoffRangeCount
+    for (const deleted of groupBy(
+      this.#forgotten,
+      (one) => `${partitionKey(one)} ${one.groupId}`,
+    ).values()) {
+      const id = present(deleted[0], 'a deleted status')
+      const before = this.windowOf(id.groupId, id)
+      if (before === undefined || before.generation !== id.status?.generation) continue
+      const after = withoutStatuses(before, deleted, spareCount)
+      spareCount -= backoffRangeCountOf(after) - backoffRangeCountOf(before)
+      this.setWindow(id.groupId, id, after)
+    }
     return [...this.#records.values()]
   }
 
@@ -91,13 +111,12 @@ class JobDraft {
   }
 
   /** Deletes a stored status, unless this decision has changed it. Returns whether it did. */
-  forget(record: Required<StatusRecord>): boolean {
+  forget(record: Required<StatusRecord>, keepsBackoff = false): boolean {
     const { groupId } = record
     if (this.#records.has(`s${jobKey(record)} ${groupId}`)) return false
     this.setStatus(groupId, record)
-    const window = this.#table.isCurrent(record) ? this.windowOf(groupId, record) : undefined
-    if (window !== undefined && window.knownFrom <= record.offset)
-      this.setWindow(groupId, record, { ...window, knownFrom: record.offset + 1 })
+    const dueAtMs = keepsBackoff ? record.status.retryAtMs : undefined
+    if (this.#table.isCurrent(record)) this.#forgotten.push({ ...record, dueAtMs })
     return true
   }
 }
@@ -120,13 +139,8 @@ export function planJobSave(
   const draft = new JobDraft(table)
   const reader = new JobReader(source, groupId, context.wallMs)
   for (const save of saves) {
-    // Jobs that were delivered before the first window may have ended in any way.
-    const window = table.windowOf(groupId, save) ?? {
-      generation: context.newGeneration(),
-      knownFrom: reader.shareOf(save)?.endOffset ?? 0,
-      purgedEnd: 0,
-    }
-    const next = advanced(window, save, reader)
+    const window = table.windowOf(groupId, save) ?? firstWindow(reader, save, context)
+    const next = advanced(window, save, reader, context)
     if (next !== table.windowOf(groupId, save)) draft.setWindow(groupId, save, next)
   }
   // Like other shared limits, a group may pin memory while it has pinned less than is left.
@@ -138,7 +152,10 @@ export function planJobSave(
       const job = change.report.job ?? at
       const { generation, purgedEnd = 0 } = draft.windowOf(groupId, job) ?? {}
       if (generation === undefined) continue
-      const before = draft.statusOf(groupId, job) ?? { ...emptyStatus, generation }
+      const { isEvicted: _, ...before } = draft.statusOf(groupId, job) ?? {
+        ...emptyStatus,
+        generation,
+      }
       const retryState = mayPin ? () => reader.retryStateOf(job, before) : () => undefined
       const isPurged = job.offset < purgedEnd
       const after = changed(before, change, { at, wallMs: context.wallMs, retryState, isPurged })
@@ -148,28 +165,83 @@ export function planJobSave(
   return draft.records()
 }
 
-/** The records for a reset or deletion of these partitions, which voids their statuses or restores those of a backup. */
+/** The records for a reset or deletion of these partitions, which voids their statuses or restores those of a backup. A purge keeps them. */
 export function planJobReset(
   source: JobSource,
   groupId: string,
-  starts: readonly Pick<ShareStart, 'topicId' | 'partition' | 'jobs'>[],
+  starts: readonly ShareStart[],
   context: JobContext | undefined,
 ): readonly JobRecord[] {
   const table = source.jobs
   const draft = new JobDraft(table)
   for (const start of starts) {
+    const purged = context && purgedWindow(source, groupId, start, context)
+    if (purged !== undefined) {
+      draft.setWindow(groupId, start, purged)
+      continue
+    }
     const backup = context && start.jobs && decodeJobBackup(start.jobs)
     if (context === undefined || backup === undefined) {
       if (draft.windowOf(groupId, start) !== undefined) draft.setWindow(groupId, start)
       continue
     }
     const generation = context.newGeneration()
-    draft.setWindow(groupId, start, { ...backup.window, generation })
+    const { knownFrom, purgedEnd } = backup.window
+    draft.setWindow(groupId, start, {
+      ...(context.keepsRanges && backup.window),
+      knownFrom,
+      purgedEnd,
+      generation,
+    })
     for (const { offset, status } of backup.statuses)
       draft.setStatus(groupId, { ...start, offset }, { ...status, generation })
   }
   if (context !== undefined && table.bytes > context.bytesMax()) evict(source, draft, context)
   return draft.records()
+}
+
+/** Jobs that were delivered before the first window may have ended in any way. */
+function firstWindow(reader: JobReader, id: PartitionId, context: JobContext): JobWindow {
+  return {
+    generation: context.newGeneration(),
+    knownFrom: reader.shareOf(id)?.endOffset ?? 0,
+    purgedEnd: 0,
+  }
+}
+
+/** The window after a reset that is a purge. Undefined for any other reset, or if it makes jobs run again. */
+function purgedWindow(
+  source: JobSource,
+  groupId: string,
+  start: ShareStart,
+  context: JobContext,
+): JobWindow | undefined {
+  const { isPurge, startOffset: end } = start
+  if (isPurge !== true || end === undefined || !context.keepsRanges) return undefined
+  const reader = new JobReader(source, groupId, context.wallMs)
+  const before = reader.shareOf(start) ?? initialShare(0)
+  if (end < before.endOffset) return undefined
+  const window = source.jobs.windowOf(groupId, start) ?? firstWindow(reader, start, context)
+  // A group without members can still have the locks of a crashed worker.
+  const open = before.open.map((range) => ({ ...range, isDiscarded: true as const }))
+  return {
+    ...window,
+    purgedEnd: end,
+    purged: purgedRanges(window, { before, after: { ...before, open }, end }),
+  }
+}
+
+/** Evicted backoffs expire like statuses: those of purged jobs after their retention, and the others much later. */
+function withoutExpiredBackoffs(window: JobWindow, wallMs: number): JobWindow {
+  const { backoffs, ...rest } = window
+  const overdueMs = wallMs - (backoffs?.lastDueAtMs ?? Infinity) - statusRetentionMs
+  if (backoffs === undefined || overdueMs < 0) return window
+  const ranges =
+    overdueMs < jobRetentionMsMax ? rangesWithin(backoffs.ranges, window.purgedEnd) : []
+  if (ranges.length === 0) return rest
+  return ranges.length < backoffs.ranges.length
+    ? { ...rest, backoffs: { ...backoffs, ranges } }
+    : window
 }
 
 /** Deletes expired and void statuses, and the windows of share states that no longer exist. */
@@ -183,8 +255,12 @@ export function planJobSweep(source: JobSource, wallMs: number): readonly JobRec
       const isLive = table.isCurrent(record) && reader.isKept(record, record.status)
       if (!isLive && count++ < deletionsPerRoundMax) draft.forget(record)
     }
-    for (const [key, record] of windows)
-      if (!source.statesOf(groupId).has(key)) draft.setWindow(groupId, record)
+    for (const [key, record] of windows) {
+      const window = source.statesOf(groupId).has(key)
+        ? withoutExpiredBackoffs(record.window, wallMs)
+        : undefined
+      if (window !== record.window) draft.setWindow(groupId, record, window)
+    }
   }
   return draft.records()
 }
@@ -193,6 +269,7 @@ function advanced(
   window: JobWindow,
   save: SaveShareStateRequest['partitions'][number],
   reader: JobReader,
+  { keepsRanges }: JobContext,
 ): JobWindow {
   const { jobs, state } = save
   const knownFrom = Math.max(window.knownFrom, jobs?.droppedEnd ?? 0)
@@ -201,25 +278,9 @@ function advanced(
   if (isSame) return window
   const next = { ...window, knownFrom, purgedEnd }
   const before = purgedEnd > window.purgedEnd ? reader.shareOf(save) : undefined
-  // A state is that of a queue only from the `metadata.version` on that the ranges need.
-  if (before?.queue === undefined) return next
+  if (before === undefined || !keepsRanges) return next
   const purge = { before, after: decodeShare(state), end: purgedEnd }
   return { ...next, purged: purgedRanges(window, purge) }
-}
-
-const emptyStatus: JobStatus = {
-  generation: '',
-  outcome: 'unfinished',
-  cancelledIn: 'waiting',
-  attempts: 0,
-  changedAtMs: 0,
-  expiresAtMs: 0,
-  retryAtMs: 0,
-  retry: undefined,
-  lastError: '',
-  resultError: '',
-  progress: noBytes,
-  result: noBytes,
 }
 
 interface ChangeContext {
@@ -240,7 +301,7 @@ function changed(
 ): JobStatus | undefined {
   const { event, report } = change
   const { wallMs } = context
-  const { attempts = 0, retentionMs = defaultRetentionMs } = report
+  const { attempts = 0, retentionMs = statusRetentionMs } = report
   if (event === 'retried') {
     if (before.outcome !== 'dead' || report.successor === undefined) return undefined
     const retry = { ...report.successor, topicId: context.at.topicId }
@@ -255,7 +316,7 @@ function changed(
       : isOfRetry && { retryAtMs: event === 'updated' ? wallMs : 0, retry: context.at }
   if (before.outcome === 'cancelled') {
     // The job may have been on its way to the retry topic, where it must still be recognized.
-    const expiresAtMs = Math.max(before.expiresAtMs, dueAtMs + defaultRetentionMs)
+    const expiresAtMs = Math.max(before.expiresAtMs, dueAtMs + statusRetentionMs)
     return retry === false ? undefined : { ...before, ...retry, expiresAtMs }
   }
   const isOutdated = (event === 'updated' || event === 'moved') && attempts < before.attempts
@@ -268,7 +329,7 @@ function changed(
     lastError: report.failure ?? before.lastError,
     progress: report.progress ?? before.progress,
     // An unfinished job outlives a short retention for results.
-    expiresAtMs: Math.max(dueAtMs, before.retryAtMs) + defaultRetentionMs,
+    expiresAtMs: Math.max(dueAtMs, before.retryAtMs) + statusRetentionMs,
   }
   // A purge misses the retries that are written while it runs. Their workers report them before they start them.
   if (event === 'updated' && isOfRetry && context.isPurged)
@@ -301,7 +362,10 @@ function evict(source: JobSource, draft: JobDraft, context: JobContext): void {
     for (const record of evictionOrder(table, group, reader)) {
       if (excessBytes <= 0 || count++ >= deletionsPerRoundMax) break
       excessBytes -= statusBytes(record.status)
-      if (draft.forget(record) && table.isCurrent(record)) context.onEvicted(record.groupId)
+      const keepsBackoff =
+        context.keepsRanges && isInBackoff(record.status) && reader.isUnfinished(record)
+      if (draft.forget(record, keepsBackoff) && table.isCurrent(record))
+        context.onEvicted(record.groupId)
     }
     leftBytes -= Math.min(bytes, shareBytes)
   }
@@ -326,7 +390,8 @@ function* evictionOrder(
     if (isUnfinished && (hasMoved(status) || spareBytes > 0)) spared.push(record)
     else yield record
   }
-  yield* spared.sort(
-    (left, right) => Number(hasMoved(left.status)) - Number(hasMoved(right.status)),
-  )
+  // A window can stand in for a backoff, but not for the link to another record.
+  const rankOf = ({ status }: Required<StatusRecord>): number =>
+    Number(hasMoved(status)) + Number(status.retry !== undefined)
+  yield* spared.sort((left, right) => rankOf(left) - rankOf(right))
 }

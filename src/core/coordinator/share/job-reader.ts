@@ -14,10 +14,12 @@ import {
   type JobRange,
   jobRetentionMsMax,
   successorsMax,
+  type JobBounds,
 } from '../../api/jobs.ts'
 import { type PartitionId } from '../../replica/fetch-session.ts'
 import { decodeShare, type SavedRange, type SavedShare } from '../../replica/share/saved-share.ts'
-import { type JobPosition, type JobStatus } from './job-records.ts'
+import { rangesWithin, rangesWithout, rangeWith } from './evicted-backoffs.ts'
+import { type JobPosition, type JobSpan, type JobStatus, noBytes } from './job-records.ts'
 import { type JobTable, isPinned, hasMoved } from './job-table.ts'
 import { type StoredRecord } from './share-state-machine.ts'
 
@@ -29,10 +31,11 @@ export interface JobSource {
 }
 
 type Listing = NonNullable<DescribeJobsRequest['listing']>
-type Bounds = NonNullable<Listing['partitions']>[number]
 type Progress = Omit<JobDescription, 'partition' | 'offset' | 'originId'>
 
 const responseBytesMax = 4 * 1024 * 1024
+/** A restore supplies a window's ranges, which may contradict the delivery state. */
+const candidatesPerListing = 200_000
 const unknown: Progress = { state: 'unknown', attempts: 0 }
 
 /** Reads one group at one instant. */
@@ -107,9 +110,26 @@ export class JobReader {
   }
 
   /** The unfinished jobs that continue in another record. */
-  movedJobs(): readonly JobPosition[] {
-    const statuses = [...(this.#source.jobs.groups.get(this.#groupId)?.statuses.values() ?? [])]
-    return statuses.filter((one) => hasMoved(one.status) && this.isUnfinished(one))
+  movedJobs(): readonly (PartitionId & JobSpan)[] {
+    const { jobs } = this.#source
+    const group = jobs.groups.get(this.#groupId)
+    const statuses = [...(group?.statuses.values() ?? [])]
+    const moved: (PartitionId & JobSpan)[] = statuses
+      .filter((one) => hasMoved(one.status) && this.isUnfinished(one))
+      .map(({ topicId, partition, offset: at }) => ({ topicId, partition, first: at, last: at }))
+    for (const { topicId, partition, window } of group?.windows.values() ?? []) {
+      if (window.backoffs === undefined) continue
+      const stored = statuses.filter(
+        (one) => one.topicId === topicId && one.partition === partition && jobs.isCurrent(one),
+      )
+      const unpurged = rangesWithin(window.backoffs.ranges, window.purgedEnd)
+      for (const range of rangesWithout(
+        unpurged,
+        stored.map((one) => one.offset),
+      ))
+        moved.push({ topicId, partition, ...range })
+    }
+    return moved
   }
 
   /** The unfinished jobs below the offsets that a request names. */
@@ -122,10 +142,7 @@ export class JobReader {
     const ends = new Map(unfinishedBefore.map((one) => [one.partition, one.offset]))
     return [...ends].flatMap(([partition, end]) => {
       const { open = [], endOffset = 0 } = this.shareOf({ topicId, partition }) ?? {}
-      const elsewhere = (moved.get(partition) ?? []).map((one) => ({
-        first: one.offset,
-        last: one.offset,
-      }))
+      const elsewhere = moved.get(partition) ?? []
       return [...elsewhere, ...open, { first: endOffset, last: Infinity }]
         .filter(({ first }) => first < end)
         .map(({ first, last }) => ({
@@ -198,7 +215,7 @@ export class JobReader {
     return {
       state,
       attempts,
-      ...(nextAttemptAtMs !== undefined && { nextAttemptAtMs }),
+      ...(nextAttemptAtMs !== undefined && status.isEvicted !== true && { nextAttemptAtMs }),
       ...this.#openRetry(status),
       ...contentsOf(status),
     }
@@ -231,18 +248,24 @@ export class JobReader {
         knownFrom = 0,
         purgedEnd = 0,
         purged = [],
+        backoffs,
       } = this.#source.jobs.windowOf(this.#groupId, id) ?? {}
       const stored = new Set(withStatus.get(partition))
       const edges = [bounds.startOffset, bounds.endOffset, cursor, knownFrom, purgedEnd]
-      for (const { first, last } of [...open, ...purged]) edges.push(first, last + 1)
+      for (const { first, last } of [...open, ...purged, ...(backoffs?.ranges ?? [])])
+        edges.push(first, last + 1)
       for (const at of stored) edges.push(at, at + 1)
       let from = 0
       for (const to of Float64Array.from(edges).sort()) {
-        const isListed = from < to && (from >= bounds.startOffset || stored.has(from))
+        const isListed =
+          from < to &&
+          (from >= bounds.startOffset ||
+            stored.has(from) ||
+            rangeWith(backoffs?.ranges ?? [], from) !== undefined)
         const { state } = isListed
           ? this.#describe({ topicId, partition, offset: offset(from) })
           : unknown
-        if (state !== 'unknown') counts[state] += to - from
+        if (state !== 'unknown') counts[state] += to - from - emptyCount(bounds, from, to)
         from = to
       }
     }
@@ -284,12 +307,15 @@ export class JobReader {
 
   *#jobsIn(
     state: StoredJobState,
-    bounds: Bounds & PartitionId,
+    bounds: JobBounds & PartitionId,
     withStatus: readonly number[],
   ): Generator<JobPosition, void> {
     const { topicId, partition } = bounds
     const seen = new Set<Offset>()
+    let leftCount = withStatus.length + candidatesPerListing
     for (const at of this.#candidates(state, bounds, withStatus)) {
+      if (emptyCount(bounds, at, at + 1) > 0) continue
+      if (leftCount-- === 0) return
       const position = { topicId, partition, offset: offset(at) }
       if (seen.has(position.offset) || this.#describe(position).state !== state) continue
       seen.add(position.offset)
@@ -300,7 +326,7 @@ export class JobReader {
   /** Yields few offsets beyond those in the state, because open ranges and gaps between them can hold millions. */
   *#candidates(
     state: StoredJobState,
-    bounds: Bounds & PartitionId,
+    bounds: JobBounds & PartitionId,
     withStatus: readonly number[],
   ): Generator<number, void> {
     const share = this.shareOf(bounds)
@@ -320,33 +346,41 @@ export class JobReader {
     for (const range of share?.open ?? [])
       if (share !== undefined && progressOf(range, share).state === state)
         for (let at = Math.max(range.first, startOffset); at <= range.last; at++) yield at
+    if (state === 'retrying') yield* this.#evictedOffsets(bounds, false)
     if (state === 'waiting')
       for (let at = Math.max(cursor, startOffset); at < endOffset; at++) yield at
     else yield* state === 'running' || state === 'retrying' ? withStatus : withStatus.toReversed()
     if (state === 'cancelled') yield* this.#purgedOffsets(bounds)
   }
 
+  *#evictedOffsets(bounds: JobBounds & PartitionId, isPurged: boolean): Generator<number, void> {
+    const { backoffs, purgedEnd = 0 } = this.#source.jobs.windowOf(this.#groupId, bounds) ?? {}
+    const from = isPurged ? 0 : purgedEnd
+    const end = Math.min(bounds.endOffset, isPurged ? purgedEnd : Infinity)
+    const ranges = rangesWithin(backoffs?.ranges ?? [], from, end)
+    for (const { first, last } of ranges) for (let at = first; at <= last; at++) yield at
+  }
+
   /** From the newest on. */
-  *#purgedOffsets(bounds: Bounds & PartitionId): Generator<number, void> {
+  *#purgedOffsets(bounds: JobBounds & PartitionId): Generator<number, void> {
     const { purged = [] } = this.#source.jobs.windowOf(this.#groupId, bounds) ?? {}
     for (const { first, last } of purged.toReversed())
       for (let at = last; at >= Math.max(first, bounds.startOffset); at--) yield at
+    yield* this.#evictedOffsets(bounds, true)
   }
 }
 
-/** `ranges` must be in ascending order. */
-function rangeWith<R extends Pick<SavedRange, 'first' | 'last'>>(
-  ranges: readonly R[],
-  at: number,
-): R | undefined {
-  let [low, high] = [0, ranges.length]
-  while (low < high) {
-    const middle = (low + high) >>> 1
-    if ((ranges[middle]?.last ?? Infinity) < at) low = middle + 1
-    else high = middle
-  }
-  const range = ranges[low]
-  return range !== undefined && range.first <= at ? range : undefined
+/** How many of the offsets from `from` up to `to` hold no job. */
+function emptyCount(
+  { emptyBits = noBytes, endOffset }: JobBounds,
+  from: number,
+  to: number,
+): number {
+  const end = Math.min(endOffset - from, 8 * emptyBits.length)
+  let count = 0
+  for (let index = Math.max(0, endOffset - to); index < end; index++)
+    count += ((emptyBits[index >> 3] ?? 0) >> (index & 7)) & 1
+  return count
 }
 
 function progressOf({ phase, deliveryCount, waitMs }: SavedRange, share: SavedShare): Progress {

@@ -35,6 +35,8 @@ export interface JobStatus {
   /** Empty if there is none. */
   readonly progress: Uint8Array
   readonly result: Uint8Array
+  /** The status is derived from its window's `backoffs`, so `retryAtMs` is an upper limit. Never stored. */
+  readonly isEvicted?: true
 }
 
 /** Says for which offsets of a share-partition a job without a status has succeeded. A reset deletes it. */
@@ -44,11 +46,13 @@ export interface JobWindow {
   readonly knownFrom: number
   /** Jobs below this offset may have been purged. */
   readonly purgedEnd: number
-  /** The offsets that certainly were, in ascending order. Needs `metadata.version` 9. A backup omits them. */
-  readonly purged?: readonly PurgedRange[]
+  /** The offsets that certainly were, in ascending order. Needs `metadata.version` 9. */
+  readonly purged?: readonly JobSpan[]
+  /** The jobs whose statuses were evicted in a long backoff, in ascending order. Needs `metadata.version` 9. */
+  readonly backoffs?: { readonly ranges: readonly JobSpan[]; readonly lastDueAtMs: number }
 }
 
-export interface PurgedRange {
+export interface JobSpan {
   readonly first: number
   readonly last: number
 }
@@ -71,12 +75,30 @@ export type JobRecord = StatusRecord | WindowRecord
 const jobRecordTypes = { 'job-window': 1120, 'job-status': 1121 } as const
 export const noBytes: Uint8Array = new Uint8Array(0)
 
+/** The retention of a status whose worker sets none. It matches the default `retention.ms`. */
+export const statusRetentionMs = 7 * 86_400_000
+
+export const emptyStatus: JobStatus = {
+  generation: '',
+  outcome: 'unfinished',
+  cancelledIn: 'waiting',
+  attempts: 0,
+  changedAtMs: 0,
+  expiresAtMs: 0,
+  retryAtMs: 0,
+  retry: undefined,
+  lastError: '',
+  resultError: '',
+  progress: noBytes,
+  result: noBytes,
+}
+
 export function encodeJobRecord(record: JobRecord): KeyedRecord {
   const key = new ByteWriter(64).int16(jobRecordTypes[record.type]).text(record.groupId)
   key.text(record.topicId).varint(record.partition)
   if (record.type === 'job-window') {
     const { window } = record
-    const value = window && encodeWindow(window)
+    const value = window && writeRanges(writeWindow(new ByteWriter(32), window), window).finish()
     return { key: key.finish(), ...(value && { value }) }
   }
   const value = record.status && writeStatus(new ByteWriter(), record.status).finish()
@@ -94,27 +116,46 @@ export function decodeJobRecord(
   const groupId = key.text()
   if (isWindow) {
     const id = { topicId: topicId(key.text()), partition: partitionIndex(key.varint()) }
-    return { type: 'job-window', groupId, ...id, ...(value && { window: decodeWindow(value) }) }
+    return {
+      type: 'job-window',
+      groupId,
+      ...id,
+      ...(value && { window: readRanges(value, readWindow(value)) }),
+    }
   }
   const position = readPosition(key)
   return { type: 'job-status', groupId, ...position, ...(value && { status: readStatus(value) }) }
 }
 
-function encodeWindow(window: JobWindow): Uint8Array {
-  const writer = writeWindow(new ByteWriter(32), window)
-  if (window.purged !== undefined) writer.varint(window.purged.length)
-  for (const { first, last } of window.purged ?? []) writer.varint(first).varint(last - first)
-  return writer.finish()
+/** Writes the optional trailer of a window or a backup. */
+export function writeRanges(writer: ByteWriter, { purged, backoffs }: JobWindow): ByteWriter {
+  if ((purged ?? backoffs) !== undefined) writer.varint(purged?.length ?? 0)
+  for (const { first, last } of purged ?? []) writer.varint(first).varint(last - first)
+  if (backoffs !== undefined) writer.varint(backoffs.lastDueAtMs).varint(backoffs.ranges.length)
+  let next = 0
+  for (const { first, last } of backoffs?.ranges ?? []) {
+    writer.varint(first - next).varint(last - first)
+    next = last + 1
+  }
+  return writer
 }
 
-function decodeWindow(reader: ByteReader): JobWindow {
-  const window = readWindow(reader)
-  if (reader.remaining === 0) return window
+export function readRanges(reader: ByteReader, window: JobWindow): JobWindow {
+  const isAtEnd = (): boolean => reader.remaining === 0
+  if (isAtEnd()) return window
   const purged = Array.from({ length: reader.count(2) }, () => {
     const first = readCount(reader)
     return { first, last: first + readCount(reader) }
   })
-  return { ...window, purged }
+  if (isAtEnd()) return { ...window, purged }
+  const lastDueAtMs = readCount(reader)
+  let next = 0
+  const ranges = Array.from({ length: reader.count(2) }, () => {
+    const first = next + readCount(reader)
+    next = first + readCount(reader) + 1
+    return { first, last: next - 1 }
+  })
+  return { ...window, purged, backoffs: { ranges, lastDueAtMs } }
 }
 
 export function writeWindow(writer: ByteWriter, window: JobWindow): ByteWriter {

@@ -1,6 +1,7 @@
 /** The job statuses and windows of one `__share_group_state` partition, as its log has them, and the memory they take. */
 import { partitionKey } from '../../../base/id.ts'
 import { type PartitionId } from '../../replica/fetch-session.ts'
+import { evictedStatusOf } from './evicted-backoffs.ts'
 import {
   type JobPosition,
   type JobRecord,
@@ -26,6 +27,7 @@ export class JobTable {
   readonly #groups = new Map<string, GroupJobs>()
   #bytes = 0
   #pinnedBytes = 0
+  #backoffRangeCount = 0
 
   get groups(): ReadonlyMap<string, Readonly<GroupJobs>> {
     return this.#groups
@@ -39,6 +41,10 @@ export class JobTable {
     return this.#pinnedBytes
   }
 
+  get backoffRangeCount(): number {
+    return this.#backoffRangeCount
+  }
+
   windowOf(groupId: string, id: PartitionId): JobWindow | undefined {
     return this.#groups.get(groupId)?.windows.get(partitionKey(id))?.window
   }
@@ -46,7 +52,9 @@ export class JobTable {
   /** Ignores a status from before the last reset of its partition. */
   statusOf(groupId: string, position: JobPosition): JobStatus | undefined {
     const record = this.#groups.get(groupId)?.statuses.get(jobKey(position))
-    return record !== undefined && this.isCurrent(record) ? record.status : undefined
+    return record !== undefined && this.isCurrent(record)
+      ? record.status
+      : evictedStatusOf(this.windowOf(groupId, position), position.offset)
   }
 
   isCurrent(record: Required<StatusRecord>): boolean {
@@ -61,6 +69,9 @@ export class JobTable {
       bytes: 0,
       pinnedBytes: 0,
     }
+    if (record.type === 'job-window')
+      this.#backoffRangeCount +=
+        backoffRangeCountOf(record.window) - backoffRangeCountOf(this.windowOf(groupId, record))
     if (record.type === 'job-status') this.#replayStatus(group, record)
     else if (record.window === undefined) group.windows.delete(partitionKey(record))
     else group.windows.set(partitionKey(record), { ...record, window: record.window })
@@ -85,6 +96,10 @@ export class JobTable {
     group.pinnedBytes += bytes
     this.#pinnedBytes += bytes
   }
+}
+
+export function backoffRangeCountOf(window: JobWindow | undefined): number {
+  return window?.backoffs?.ranges.length ?? 0
 }
 
 export function jobKey(position: JobPosition): string {

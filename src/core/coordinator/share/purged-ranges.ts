@@ -3,7 +3,7 @@
  * jobs, so their window stores ranges instead of a status for each.
  */
 import { type SavedShare } from '../../replica/share/saved-share.ts'
-import { type JobWindow, type PurgedRange } from './job-records.ts'
+import { type JobWindow, type JobSpan } from './job-records.ts'
 
 /** Every change of a window writes all its ranges. The jobs of earlier ranges become unknown. */
 const rangesMax = 1000
@@ -19,7 +19,7 @@ interface Purge {
 export function purgedRanges(
   { purged = [], purgedEnd }: JobWindow,
   { before, after, end }: Purge,
-): readonly PurgedRange[] {
+): readonly JobSpan[] {
   const discarded = [
     ...before.open.filter(({ phase }) => phase === 'free'),
     // Any other job that was running may have completed in the same save.

@@ -20,7 +20,7 @@ export function backlogsOf(
       const { open, endOffset, queue } = present(reader.shareOf(stored), 'a stored share state')
       const start = open[0]?.first ?? endOffset
       const firstJob = (moved.get(partitionKey(stored)) ?? []).reduce(
-        (least, job) => Math.min(least, job.offset),
+        (least, job) => Math.min(least, job.first),
         start,
       )
       return {

@@ -1,6 +1,10 @@
 /** Handles `describe-jobs` on any broker, by forwarding it to the group's share coordinator. */
 import { type Outcome, reject } from '../../../core/api/error-code.ts'
-import { type DescribeJobsRequest, type DescribeJobsResponse } from '../../../core/api/jobs.ts'
+import {
+  type DescribeJobsRequest,
+  type DescribeJobsResponse,
+  emptyBitsBytesMax,
+} from '../../../core/api/jobs.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
 import { jobStatusLevel, requireLevel } from '../../../core/metadata/features.ts'
 import { type BrokerDeps } from '../broker-deps.ts'
@@ -22,6 +26,12 @@ export async function describeJobs(
   if (unsupported !== undefined) return unsupported
   if (!image.topics.has(topicId))
     return reject('UNKNOWN_TOPIC_ID', `There is no topic with the ID ${topicId}.`)
+  const bounds = request.listing?.partitions ?? []
+  if (bounds.reduce((sum, one) => sum + (one.emptyBits?.length ?? 0), 0) > emptyBitsBytesMax)
+    return reject(
+      'INVALID_REQUEST',
+      `The empty_bits of a listing may have ${emptyBitsBytesMax} bytes in total.`,
+    )
   const outcome = await readJobs(deps, request, context)
   if (!outcome.ok) return outcome
   const jobs = outcome.value.jobs.map((job) => ({

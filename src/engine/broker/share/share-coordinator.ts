@@ -41,7 +41,7 @@ import {
   ShareStateMachine,
   type StoredRecord,
 } from '../../../core/coordinator/share/share-state-machine.ts'
-import { supportsJobStatus } from '../../../core/metadata/features.ts'
+import { supportsJobLifecycle, supportsJobStatus } from '../../../core/metadata/features.ts'
 import { decided, type Decision } from '../../../core/state-machine/state-machine.ts'
 import { type Metric, metric } from '../../ports/telemetry.ts'
 import { Notifier } from '../../runtime/notifier.ts'
@@ -153,6 +153,7 @@ export class ShareCoordinator {
     return {
       wallMs: Math.floor(ports.clock.wallMs()),
       bytesMax: () => dynamicSetting(image, nodeConfig, 'share.coordinator.job.status.max.bytes'),
+      keepsRanges: supportsJobLifecycle(image),
       newGeneration: () => ports.entropy.uuid().slice(0, generationLength),
       onEvicted: this.#noteEviction.bind(this),
     }

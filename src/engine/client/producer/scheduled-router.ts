@@ -35,6 +35,11 @@ export type JobRecord<K, V> = ProducerRecord<K, V> & {
   readonly [jobScope]?: Deduplication['scope']
 }
 
+/** The fields of a unique job. The shortest window makes the broker report whether it was a duplicate. */
+export function uniqueFields(id: string): Omit<JobRecord<never, never>, 'key' | 'value'> {
+  return { deduplicationId: id, deduplicationWindowMs: 1, [jobScope]: 'unique' }
+}
+
 /** A record and the queue to which it is appended. */
 export interface RoutedRecord {
   readonly topic: TopicQueues<Delivery>

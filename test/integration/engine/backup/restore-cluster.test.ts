@@ -305,3 +305,27 @@ test('a restore of one topic names its lost deduplication windows, and delayed I
   }
   await withTieredCluster(1, check, small)
 })
+
+test('a restored queue knows its purged jobs, and retention spares its waiting ones', async () => {
+  const check = async (fixture: TieredFixture): Promise<void> => {
+    const { admin, client, on } = fixture
+    const queue = await client.jobs('jobs')
+    const purged = await queue.add('purged')
+    await queue.purge()
+    const waiting = await queue.add('waiting')
+    await enableBackups(fixture, 'jobs')
+    await nextPoint(fixture)
+    const from = await openPoint(frozenStore(new Map(fixture.store.objects)), on.cluster.clock, -1)
+    await admin.deleteTopic(jobs)
+    const source = from.point.document.topics.find(({ name }) => name === 'jobs')
+    await restoreUnit(client, { ...from, topic: present(source, 'jobs') }, options)
+    await using later = on.newClient()
+    const stateOf = async ({ id }: { id: string }) =>
+      (await later.admin.queues.getJob(jobs, id, { group: 'jobs' }))?.state
+    expect(await stateOf(purged)).toBe('cancelled')
+    await admin.alterConfig({ type: 'topic', name: 'jobs' }, { 'retention.ms': '1000' })
+    await on.sleep(15_000)
+    expect(await stateOf(waiting)).toBe('waiting')
+  }
+  await withTieredCluster(1, check, { ...small, 'log.retention.check.interval.ms': '1000' })
+})

@@ -175,7 +175,9 @@ async function retry(
   if (!isRetried)
     throw new CommandError(
       'FAILED',
-      `Job ${id} is ${state}. Only a scheduled, retrying or dead job can be retried.`,
+      state === 'dead'
+        ? `Job ${id} stays dead, because an unfinished job has its uniqueId. Retry it once that has finished.`
+        : `Job ${id} is ${state}. Only a scheduled, retrying or dead job can be retried.`,
     )
   shell.printResult({ topic, group, id, state }, `Retried job ${id}, which was ${state}.`)
 }

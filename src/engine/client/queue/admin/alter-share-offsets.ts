@@ -2,13 +2,19 @@
  * Sets or deletes the offsets of a share group, on condition that they have not changed since a read just before. An attempt that the
  * network delays therefore cannot undo a later change.
  */
+import { offset, partitionIndex } from '../../../../base/id.ts'
 import { type Outcome, reject } from '../../../../core/api/error-code.ts'
 import {
   type AlterShareOffsetsRequest,
   type AlterShareOffsetsResponse,
 } from '../../../../core/api/share-groups.ts'
-import { type CoordinatorClient } from '../../cluster/coordinator-client.ts'
+import { CoordinatorClient } from '../../cluster/coordinator-client.ts'
 import { type Deadline } from '../../cluster/deadline.ts'
+import { type ClusterView } from '../../cluster/cluster-view.ts'
+import { existingTopic } from '../../cluster/request-any-broker.ts'
+import { retryUnknownTopic } from '../../cluster/topic-lookup.ts'
+import { throwItemError } from '../../cluster/lost-response.ts'
+import { SluiceError } from '../../errors.ts'
 
 const attemptCountMax = 5
 
@@ -32,4 +38,31 @@ export async function alterShareOffsets(
   }
   const message = `The offsets of group ${groupId} are still changing: try again shortly.`
   return reject('COORDINATOR_LOAD_IN_PROGRESS', message)
+}
+
+/** Cancels the jobs of each partition below its entry in `ends`. Rejects with `NON_EMPTY_GROUP` if the group has workers. */
+export async function purgeByReset(
+  cluster: ClusterView,
+  {
+    group,
+    topic,
+    ends,
+  }: { readonly group: string; readonly topic: string; readonly ends: readonly number[] },
+  deadline: Deadline,
+): Promise<void> {
+  const calls = new CoordinatorClient(cluster, { type: 'group', key: group })
+  await retryUnknownTopic(cluster.ports.clock, deadline, async () => {
+    const topicId = (await existingTopic(cluster, topic, deadline))?.id
+    if (topicId === undefined)
+      throw new SluiceError('UNKNOWN_TOPIC_OR_PARTITION', `there is no topic ${topic}`)
+    const partitions = ends.map((end, at) => ({
+      topicId,
+      partition: partitionIndex(at),
+      startOffset: offset(end),
+      isPurge: true as const,
+    }))
+    const outcome = await alterShareOffsets(calls, { groupId: group, partitions }, deadline)
+    if (!outcome.ok) throw new SluiceError(outcome.code, outcome.message)
+    for (const { error } of outcome.value.partitions) throwItemError(error)
+  })
 }

@@ -199,16 +199,19 @@ export class DeadLetterAdmin {
         const all = chunk.filter((found) => found.type === 'topic')
         const selected = all.filter(({ stored }) => action === 'cancel' || stored.hasContent)
         const incomplete = all.filter(({ stored }) => action === 'retry' && !stored.hasContent)
-        const recoveredCount = await this.#republishOriginals(producer, incomplete, options)
-        count += recoveredCount
-        incompleteCount += incomplete.length - recoveredCount
+        const recovered = await this.#republishOriginals(producer, incomplete, options)
+        count += recovered.count
+        incompleteCount += recovered.incompleteCount
         const topic = selected[0]?.topic
         if (topic === undefined) continue
         const records = selected.map(({ stored }) => ({ ...stored, ...stored.record.raw() }))
         await topic.prepare()
-        if (action === 'retry') await this.#republish(producer, { topic, records }, options)
-        else await topic.markHandled(producer, 'delete', records)
-        count += records.length
+        if (action === 'retry')
+          count += await this.#republish(producer, { topic, records }, options)
+        else {
+          await topic.markHandled(producer, 'delete', records)
+          count += records.length
+        }
       }
       return { count, incompleteCount }
     } catch (cause) {
@@ -235,29 +238,26 @@ export class DeadLetterAdmin {
     return withMissingPermissions(this.#cluster, cause, used ?? { topics: [name] }, options.signal)
   }
 
-  /**
-   * Retries records without content by reading their originals, one at a time because each is large. Returns how many
-   * originals were available.
-   */
+  /** Retries records without content by reading their originals, one at a time because each is large. */
   async #republishOriginals(
     producer: Producer,
     records: readonly { readonly topic: DeadLetterTopic; readonly stored: StoredDeadLetter }[],
     options: CallOptions,
-  ): Promise<number> {
+  ): Promise<DeadLetterRetryResult> {
     const deps = { cluster: this.#cluster, deadline: () => this.#deadline(options) }
-    let count = 0
+    let [count, incompleteCount] = [0, records.length]
     for (const { topic, stored } of records) {
       const original = await readOriginal(deps, stored)
       if (original === undefined) continue
       await topic.prepare()
       const records = [{ ...stored, ...original.raw(), headers: original.headers }]
-      await this.#republish(producer, { topic, records }, options)
-      count += 1
+      count += await this.#republish(producer, { topic, records }, options)
+      incompleteCount -= 1
     }
-    return count
+    return { count, incompleteCount }
   }
 
-  /** Writes records back to their source topics, and marks the written ones as handled even if others failed. */
+  /** Writes records back to their source topics, and marks the written ones as handled even if others failed. Returns their number. */
   async #republish(
     producer: Producer,
     {
@@ -268,7 +268,8 @@ export class DeadLetterAdmin {
       readonly records: readonly (StoredDeadLetter & DeadRecord)[]
     },
     options: CallOptions,
-  ): Promise<void> {
+  ): Promise<number> {
+    let count = 0
     const cluster = this.#cluster
     const writer = compressingWriter(cluster, producer, options.timeoutMs ?? this.#timeoutMs)
     const deadline = (): Deadline => this.#deadline(options)
@@ -281,11 +282,19 @@ export class DeadLetterAdmin {
           { cluster, keepsIds, writer, deadline, topic: source, group },
           own,
         )
-        const written = own.filter((_, index) => outcomes[index]?.status === 'fulfilled')
+        const written = own.filter(
+          (_, index) => outcomes[index]?.status === 'fulfilled' && outcomes[index].value,
+        )
+        count += written.length
         await topic.markHandled(producer, 'retry', written)
         failure ??= outcomes.find((outcome) => outcome.status === 'rejected')
       }
     if (failure !== undefined) throw failure.reason
+    if (count < records.length)
+      cluster.ignored.warnAmbiguous(
+        'Some jobs stay dead, because an unfinished job has their uniqueId. Retry them once it has finished, or delete them.',
+      )
+    return count
   }
 
   async *#pages(

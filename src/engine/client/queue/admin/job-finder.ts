@@ -36,7 +36,7 @@ export interface LoggedJob {
   readonly topic: string
   readonly position: JobPosition
   readonly description: JobDescription
-  /** Set if the job's status was evicted, so that only its scheduled retry record remains. */
+  /** Set if the share coordinator has forgotten the job, so that only its scheduled retry record remains. */
   readonly scheduledRetry?: DeduplicatedRecord
 }
 
@@ -109,7 +109,9 @@ export class JobFinder {
       position = { ...position, ...description.successor }
       description = await this.#lookups.describe(group, position, deadline)
     }
-    if (description.state !== 'unknown') return { ...job, position, description }
+    const { state, nextAttemptAtMs } = description
+    const isEvicted = state === 'unknown' || (state === 'retrying' && nextAttemptAtMs === undefined)
+    if (!isEvicted) return { ...job, position, description }
     const topic = defaultRetryTopic(job.topic, group)
     const deduplicationId = retryNameOf(
       recordIdOf(description.originId, position.partition, position.offset),
@@ -127,7 +129,12 @@ export class JobFinder {
       attempts: 1,
       nextAttemptAtMs: retry.record.atMs,
     }
-    return { ...job, position, description, scheduledRetry: { topic, deduplicationId } }
+    return {
+      ...job,
+      position,
+      description,
+      ...(state === 'unknown' && { scheduledRetry: { topic, deduplicationId } }),
+    }
   }
 
   /** The ID of an existing topic. */

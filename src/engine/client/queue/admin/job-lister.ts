@@ -9,6 +9,7 @@ import {
   type JobDescription,
   type DescribeJobsRequest,
   type DescribeJobsResponse,
+  type JobBounds,
   jobCountMax,
   type OffsetCounts,
   type StoredJobState,
@@ -20,8 +21,9 @@ import { awaitTopic } from '../../cluster/topic-lookup.ts'
 import { SluiceError } from '../../errors.ts'
 import { rejectOption } from '../../handler/options.ts'
 import { type GroupAdminDeps } from '../../admin/group-admin.ts'
+import { EmptyOffsets } from './empty-offsets.ts'
 import { type JobFinder, type JobQuery } from './job-finder.ts'
-import { type JobPreview, readPreviews, readEmptyOffsets } from './job-records.ts'
+import { type JobPreview, readPreviews } from './job-records.ts'
 import { type JobInfo, type JobListOptions, jobStates, type JobCounts } from './job-types.ts'
 import { type ScheduledClient } from '../schedules/scheduled-admin.ts'
 import { scheduleIdOf } from '../../../../core/api/scheduled.ts'
@@ -30,20 +32,19 @@ export type JobAdminDeps = GroupAdminDeps & { readonly scheduledClient: Schedule
 
 type QueueQuery = Pick<JobQuery, 'topic' | 'group' | 'deadline'>
 type LevelQuery = QueueQuery & { readonly topicId: TopicId }
-type Bounds = NonNullable<NonNullable<DescribeJobsRequest['listing']>['partitions']>
 
 const listedCountMax = 1000
 const readConcurrencyMax = 8
-/** How much of a topic a count reads to find the offsets that hold no job. */
-const scanBytesMax = 1_048_576
 
 export class JobLister {
   readonly #deps: JobAdminDeps
   readonly #finder: JobFinder
+  readonly #empty: EmptyOffsets
 
   constructor(deps: JobAdminDeps, finder: JobFinder) {
     this.#deps = deps
     this.#finder = finder
+    this.#empty = new EmptyOffsets(deps.cluster)
   }
 
   /** Takes the levels' jobs in turn, so that a long level does not hide the others. */
@@ -136,7 +137,7 @@ export class JobLister {
     state: StoredJobState,
     countMax: number,
   ): Promise<readonly JobInfo[]> {
-    const partitions = await this.#boundsOf(level)
+    let partitions = await this.#boundsOf(level)
     // Some offsets may turn out to be transaction markers or aborted records.
     for (let count = countMax; ; count = Math.min(4 * count, jobCountMax)) {
       const { jobs } = await this.#request(level, {
@@ -145,6 +146,7 @@ export class JobLister {
       })
       const infos = await this.infosOf(level.topic, jobs, level)
       if (infos.length >= countMax || jobs.length < count || count === jobCountMax) return infos
+      if (count === countMax) partitions = await this.#empty.mark(level, partitions)
     }
   }
 
@@ -171,12 +173,9 @@ export class JobLister {
   }
 
   async #countLogged(level: LevelQuery): Promise<OffsetCounts> {
-    const partitions = await this.#boundsOf(level)
+    const partitions = await this.#empty.mark(level, await this.#boundsOf(level))
     const listing = { state: 'waiting', countMax: 0, partitions, wantsCounts: true } as const
-    const { counts } = await this.#request(level, {
-      jobs: await this.#emptyOffsets(level, partitions),
-      listing,
-    })
+    const { counts } = await this.#request(level, { jobs: [], listing })
     if (counts !== undefined) return counts
     throw new SluiceError(
       'UNSUPPORTED_VERSION',
@@ -184,44 +183,7 @@ export class JobLister {
     )
   }
 
-  /** The recent offsets that hold no job. Finding all of them would mean reading the whole topic. */
-  async #emptyOffsets(
-    { topic, deadline }: LevelQuery,
-    partitions: Bounds,
-  ): Promise<DescribeJobsRequest['jobs']> {
-    const { cluster } = this.#deps
-    const used = partitions.filter(({ startOffset, endOffset }) => startOffset < endOffset)
-    const [count, bytesMax] = [
-      Math.floor(jobCountMax / used.length),
-      Math.ceil(scanBytesMax / used.length),
-    ]
-    cluster.use(topic, 'inspect')
-    try {
-      await awaitTopic(cluster, topic, deadline)
-      const found = await mapBounded(
-        readConcurrencyMax,
-        used,
-        async ({ partition, startOffset, endOffset: end }) => {
-          const range = {
-            topic,
-            partition,
-            from: Math.max(startOffset, end - count),
-            end,
-            bytesMax,
-          }
-          return (await readEmptyOffsets(cluster, range, deadline)).map((at) => ({
-            partition,
-            offset: offset(at),
-          }))
-        },
-      )
-      return found.flat()
-    } finally {
-      cluster.release(topic, 'inspect')
-    }
-  }
-
-  async #boundsOf({ topic, deadline }: LevelQuery): Promise<Bounds> {
+  async #boundsOf({ topic, deadline }: LevelQuery): Promise<readonly JobBounds[]> {
     const call = this.#finder.callOf(deadline)
     const [starts, ends] = await Promise.all([
       this.#deps.listOffsets(topic, { type: 'earliest' }, call),

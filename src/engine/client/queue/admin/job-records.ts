@@ -91,36 +91,50 @@ export async function readPreviews(
 }
 
 /**
- * Returns the offsets of transaction markers and aborted records from `from` up to `end`, as far as `bytesMax` reaches.
- * It decodes only batch headers. The caller must `use` the topic.
+ * Finds the transaction markers and aborted records from `from` up to `end`. It stops at `untilMs`, or after `bytesMax`
+ * without a find. The result is final below `stableEnd`. It decodes only batch headers. The caller must `use` the topic.
  */
 export async function readEmptyOffsets(
   cluster: ClusterView,
-  { end, ...query }: Omit<FetchQuery, 'isolation'> & { readonly end: number },
+  {
+    end,
+    untilMs,
+    bytesMax,
+    ...query
+  }: Omit<FetchQuery, 'isolation'> & { readonly end: number; readonly untilMs: number },
   deadline: Deadline,
-): Promise<readonly number[]> {
+): Promise<{
+  readonly empty: readonly number[]
+  readonly stableEnd: number
+  readonly bytes: number
+}> {
   const empty: number[] = []
-  let { from, bytesMax } = query
+  let [from, stableEnd, bytes] = [query.from, query.from, 0]
   const scan = (slice: Uint8Array): void => {
-    bytesMax -= slice.length
+    bytes += slice.length
     forEachBatch(slice, (at) => {
-      const next = lastOffset(slice, at) + 1
+      const next = Math.min(end, lastOffset(slice, at) + 1)
       const isEmpty = isControl(slice, at) || recordCount(slice, at) === 0
       const emptyEnd = Math.min(end, isEmpty ? next : baseOffset(slice, at))
       while (from < emptyEnd) empty.push(from++)
       from = next
     })
   }
-  while (from < end && bytesMax > 0) {
-    const fetched = await fetchAt(
-      cluster,
-      { ...query, from, bytesMax, isolation: 'committed' },
-      deadline,
-    )
-    if (fetched === undefined || fetched.records.length === 0) break
-    fetched.records.forEach(scan)
-  }
-  return empty
+  const wantsMore = (): boolean =>
+    from < end && (bytes < bytesMax || empty.length > 0) && cluster.ports.clock.nowMs() < untilMs
+  // An open transaction hides the markers of later ones from the first read.
+  for (const isolation of ['committed', 'uncommitted'] as const)
+    while (wantsMore()) {
+      const fetched = await fetchAt(
+        cluster,
+        { ...query, from, bytesMax: fetchBytesMax, isolation },
+        deadline,
+      )
+      if (fetched === undefined || fetched.records.length === 0) break
+      fetched.records.forEach(scan)
+      if (isolation === 'committed') stableEnd = from
+    }
+  return { empty, stableEnd, bytes }
 }
 
 async function previewsIn(

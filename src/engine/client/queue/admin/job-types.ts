@@ -108,7 +108,7 @@ export interface RetryJobOptions extends JobOptions {
 
 /** The result of `queues.retryJob`. */
 export interface RetriedJob {
-  /** True if the job was scheduled, retrying or dead, and is now due. */
+  /** True if the job was scheduled, retrying or dead, and is now due. A job stays dead while another has its `uniqueId`. */
   readonly isRetried: boolean
   /** The job's state before the call. Undefined if it was not found. */
   readonly state: JobState | undefined

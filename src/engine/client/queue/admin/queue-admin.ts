@@ -17,6 +17,7 @@ import { rejectOption } from '../../handler/options.ts'
 import { checkSelector } from '../../option-checks.ts'
 import { type CallOptions } from '../../records.ts'
 import { type NamedTopic, nameOf } from '../../topic-handle.ts'
+import { purgeByReset } from './alter-share-offsets.ts'
 import { discardJobs } from './discard-jobs.ts'
 import { type GroupAdmin, type GroupAdminDeps, type GroupDetail } from '../../admin/group-admin.ts'
 import { JobAdmin } from './job-admin.ts'
@@ -51,7 +52,7 @@ export interface PurgeOptions extends CallOptions {
   readonly retryTopic?: NamedTopic | undefined
   /** Also cancels the records scheduled for the topic, such as delayed jobs. No group then receives them. Default false. */
   readonly scheduled?: boolean | undefined
-  /** Keeps the statuses and results of finished jobs even if the group has no workers. Default false. */
+  /** Below `metadata.version` 9, keeps the statuses of finished jobs even if the group has no workers. Default false. */
   readonly keepFinished?: boolean | undefined
   /** Returns the counts without changing anything. Default false. */
   readonly dryRun?: boolean | undefined
@@ -320,12 +321,17 @@ export class QueueAdmin {
         (one) => one.topic === topic && one.partition === partition,
       )
       count += Math.max(0, end - (known ? known.end - known.lag : (starts[partition] ?? 0)))
-      return { topic, partition, to: offset(Math.max(end, known?.committed ?? 0)) }
+      return Math.max(end, known?.committed ?? 0)
     })
     if (dryRun) return count
     try {
       if (keepFinished) await this.#discard({ topic, ends, group: group.group, call })
-      else await this.#deps.groups.applyReset(group.group, resets, call)
+      else
+        await purgeByReset(
+          this.#deps.cluster,
+          { group: group.group, topic, ends: resets },
+          this.#deadline(call),
+        )
     } catch (cause) {
       if (!(cause instanceof SluiceError) || cause.code !== 'NON_EMPTY_GROUP') throw cause
       await this.#discard({ topic, ends, group: group.group, call }, cause)

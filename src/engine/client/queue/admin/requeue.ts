@@ -15,7 +15,14 @@ import { SluiceError } from '../../errors.ts'
 import { type compressingWriter } from '../../producer/compressing-writer.ts'
 import { retryJobs } from './discard-jobs.ts'
 import { JobLookups, isLookupUnavailable } from './job-lookups.ts'
-import { withJobIdHeader } from '../../../../core/record/job-id-header.ts'
+import {
+  jobIdIn,
+  uniqueIdIn,
+  withDeadOffset,
+  withJobIdHeader,
+} from '../../../../core/record/job-id-header.ts'
+import { queueOf } from '../../../../core/ownership/names.ts'
+import { uniqueFields } from '../../producer/scheduled-router.ts'
 import { type SendResult } from '../../records.ts'
 
 /** A record, and where a group dead-lettered it. */
@@ -47,11 +54,14 @@ interface DeadJobs {
 /** A worker reports a dead job just after it has written the dead-letter record. */
 const reportWait = { pauseMs: 50, count: 40 }
 
-/** Returns the outcome of each record. A job that was already retried is not written again. */
+/**
+ * Returns the outcome of each record: false if it stays dead, because an unfinished job has its `uniqueId`. A job that
+ * was already retried is not written again.
+ */
 export async function requeue(
   call: RequeueCall,
   records: readonly DeadRecord[],
-): Promise<readonly PromiseSettledResult<unknown>[]> {
+): Promise<readonly PromiseSettledResult<boolean>[]> {
   const { cluster, writer, topic, group = '', deadline } = call
   const described = await existingTopic(cluster, topic, deadline())
   const message = `the source topic ${topic} no longer exists: create it, or delete its dead-letter records`
@@ -62,17 +72,25 @@ export async function requeue(
   const sent = records.map(async (record) => {
     const { key, value, headers, jobId } = record
     const job = jobs.get(record)
-    if (job?.successor !== undefined && jobId !== undefined) return
+    if (job?.successor !== undefined && jobId !== undefined) return true
     const isDead = job?.state === 'dead'
     const partition = partitionOf(record, firstPartitionCount, count)
     const plain = { key, value, headers, ...(partition < count && { partition }) }
-    const written = await write(
-      writer,
-      topic,
-      plain,
-      call.keepsIds === true && isDead ? jobId : undefined,
+    const uniqueId = group === queueOf(topic) ? uniqueIdIn(headers) : undefined
+    const written = await (uniqueId === undefined
+      ? write(writer, topic, plain, call.keepsIds === true && isDead ? jobId : undefined)
+      : writer.send(topic, {
+          ...plain,
+          ...uniqueFields(uniqueId),
+          headers: withDeadOffset(headers, record.offset),
+        }))
+    if (
+      uniqueId !== undefined &&
+      written.isDuplicate === true &&
+      written.scheduleId !== jobIdIn(headers)
     )
-    if (!isDead || written.offset < 0) return
+      return false
+    if (!isDead || written.offset < 0) return true
     const successor = { partition: written.partition, offset: offset(written.offset) }
     links.push({
       topic,
@@ -81,6 +99,7 @@ export async function requeue(
       last: job.offset,
       report: { successor },
     })
+    return true
   })
   const outcomes = await Promise.allSettled(sent)
   try {

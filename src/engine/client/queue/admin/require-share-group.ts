@@ -87,7 +87,7 @@ export async function warnIfTopicName(
   }
 }
 
-/** A group that the caller may not describe is accepted. */
+/** A group that the caller may not describe, or that has such a topic, is accepted. */
 export async function lookUpShareGroup(
   cluster: ClusterView,
   group: string,
@@ -99,6 +99,6 @@ export async function lookUpShareGroup(
   const error = outcome.ok ? described?.error : outcome
   if (error === undefined) return described?.type === 'share' ? 'accepted' : 'other-type'
   if (error.code === 'GROUP_ID_NOT_FOUND') return 'missing'
-  if (error.code === 'GROUP_AUTHORIZATION_FAILED') return 'accepted'
+  if (error.code.endsWith('_AUTHORIZATION_FAILED')) return 'accepted'
   throw errorOfRejection({ ok: false, ...error })
 }

@@ -32,7 +32,7 @@ interface RetryCall extends JobQuery {
 /** Concurrent and repeated retries of one dead job write one record within this time. */
 const windowMs = 300_000
 
-/** Returns false if the job is in another state by now. */
+/** Returns false if the job is in another state by now, or is dead and another job has its `uniqueId`. */
 export async function retryJob(job: FoundJob, retry: RetryCall): Promise<boolean> {
   const { cluster, scheduled, group, deadline, call, options } = retry
   const { topic } = job
@@ -51,14 +51,18 @@ export async function retryJob(job: FoundJob, retry: RetryCall): Promise<boolean
   const wasInPartition =
     holding !== undefined && (await retryJobs(cluster, group, [span], deadline))
   const name = retryNameOf(recordIdOf(originId, partition, offset), group)
-  if (state === 'dead') await retryDead(job, `${name} ${job.description.finishedAtMs ?? 0}`, retry)
-  if (state === 'dead' || wasInPartition) return true
+  if (state === 'dead') return retryDead(job, `${name} ${job.description.finishedAtMs ?? 0}`, retry)
+  if (wasInPartition) return true
   const retryTopic = options.retryTopic ?? defaultRetryTopic(topic, group)
   const isDelivered = await scheduled.deliverNow({ topic: retryTopic, deduplicationId: name }, call)
   return isDelivered || nextAttemptAtMs <= cluster.ports.clock.wallMs()
 }
 
-async function retryDead(job: LoggedJob, deduplicationId: string, retry: RetryCall): Promise<void> {
+async function retryDead(
+  job: LoggedJob,
+  deduplicationId: string,
+  retry: RetryCall,
+): Promise<boolean> {
   const { cluster, group, id, options } = retry
   const {
     topic,
@@ -95,10 +99,12 @@ async function retryDead(job: LoggedJob, deduplicationId: string, retry: RetryCa
   const send: RequeueCall['writer']['send'] = async (to, record) =>
     producer
       .send(to, {
-        ...record,
-        headers: withJobIdHeader(content.headers, jobId),
         deduplicationId,
         deduplicationWindowMs: windowMs,
+        ...record,
+        ...(record.deduplicationId === undefined && {
+          headers: withJobIdHeader(content.headers, jobId),
+        }),
       })
       .catch(async (cause: unknown) => {
         // A record at the size limit has no space for the header, and a deduplicated one is measured before compression.
@@ -111,7 +117,9 @@ async function retryDead(job: LoggedJob, deduplicationId: string, retry: RetryCa
       { ...content, partition, offset, jobId },
     ])
     if (outcome?.status === 'rejected') throw outcome.reason
+    if (outcome?.value === false) return false
     await from?.markHandled(producer, 'retry', letters)
+    return true
   } finally {
     await producer.close({ timeoutMs: 0 }).catch(() => undefined) // every send was awaited
   }

@@ -2,12 +2,12 @@
 import { lenientTextOf } from '../../../../base/bytes.ts'
 import { nameProblem, shownNumber } from '../../../../core/api/scheduled.ts'
 import { normalPriority, priorityOf } from '../../../../core/ownership/names.ts'
-import { jobIdPlaceholder } from '../../../../core/record/job-id-header.ts'
+import { jobIdPlaceholder, uniqueIdHeader } from '../../../../core/record/job-id-header.ts'
 import { SluiceError } from '../../errors.ts'
 import { checkCount, rejectOption } from '../../handler/options.ts'
 import { callOptionNames } from '../../ignored-arguments.ts'
 import { checkIsObject, checkNames } from '../../option-checks.ts'
-import { dueOf, type JobRecord, jobScope } from '../../producer/scheduled-router.ts'
+import { dueOf, type JobRecord, jobScope, uniqueFields } from '../../producer/scheduled-router.ts'
 import { serde } from '../../serde.ts'
 import { topic, type TopicHandle } from '../../topic-handle.ts'
 import { type JobInfo } from '../admin/job-types.ts'
@@ -159,14 +159,13 @@ export class JobCodec<T> {
       rejectOption(
         `queue ${name} has orderBy, which a transaction cannot combine with uniqueId or deduplicationId: add the job outside the transaction, or without that ID`,
       )
-    // The shortest window makes the broker report whether the job was a duplicate.
     if (uniqueId !== undefined) {
       const problem =
         deduplicationId === undefined
           ? nameProblem('uniqueId', uniqueId)
           : 'a job can have uniqueId or deduplicationId, not both'
       if (problem !== undefined) rejectOption(problem)
-      return { deduplicationId: uniqueId, deduplicationWindowMs: 1, [jobScope]: 'unique' }
+      return { ...uniqueFields(uniqueId), headers: [jobIdPlaceholder, uniqueIdHeader(uniqueId)] }
     }
     if ((definition.deduplicationWindowMs ?? options.delayMs ?? options.deliverAtMs) === undefined)
       rejectOption(

@@ -205,34 +205,69 @@ test('an ordered job that expires during its backoff frees its key', async () =>
   expect([on.seen, await on.stateOf(job)]).toEqual([['fails', 'next'], 'dead'])
 })
 
-test('purged jobs are cancelled in lookups, lists and counts, through a restart and a second purge', async () => {
-  await using on = await startQueue()
-  const queue = await on.client.jobs<string>('mails')
-  const worker = queue.work(
-    ({ value }) => {
-      if (value !== 'done') throw new RetryAfterError(value === 'long' ? hourMs : 50_000)
-    },
-    { concurrency: 5 },
-  )
-  const first = await queue.addMany(['short', 'done', 'long'])
-  await on.cluster.advance(5000)
-  await worker.close()
-  const purged = [...first.toSpliced(1, 1), ...(await queue.addMany(numbers(3)))]
-  await queue.purge()
+test('jobs whose statuses are evicted in a backoff stay counted, listed and unique until they end', async () => {
+  await using on = await startQueue({
+    settings: { 'share.coordinator.job.status.max.bytes': 65_536 },
+  })
+  const queue = await on.client.jobs<string>('mails', { partitions: 2 })
+  const values = numbers(450).map((one) => (Number(one) % 3 === 2 ? one : `fails ${one}`))
+  const failing = values.filter((value) => value.startsWith('fails'))
+  const add = async (some: readonly string[]) => queue.addMany(some, (uniqueId) => ({ uniqueId }))
+  const work = async () => {
+    await using _worker = queue.work(failsOnceFor(hourMs), { concurrency: 20 })
+    await on.cluster.advance(8000)
+  }
+  const [first] = await add(values)
+  await work()
   await on.cluster.kill(1)
   await on.cluster.start(1)
-  purged.push(await queue.add('later'))
-  await queue.purge()
-  await queue.add('kept')
-  for (const { id } of purged)
-    await expect(on.queues.waitForResult('mails', id, { group: 'mails' })).rejects.toMatchObject({
-      code: 'JOB_CANCELLED',
-    })
-  expect((await queue.list('cancelled')).map(({ id }) => id).sort()).toEqual(
-    purged.map(({ id }) => id).sort(),
-  )
-  expect(await queue.counts()).toMatchObject({ cancelled: 6, waiting: 1, retrying: 0 })
+  for (const ms of [0, 15 * dayMs]) {
+    await on.cluster.advance(ms)
+    expect((await queue.counts()).retrying).toBe(300)
+    const listed = await queue.list('retrying', { countMax: 1000 })
+    expect(listed).toHaveLength(300)
+    expect((await add(failing)).filter(({ isDuplicate }) => !isDuplicate)).toEqual([])
+  }
+  expect(await first?.cancel()).toEqual({ isCancelled: true, state: 'retrying' })
+  expect(await queue.counts()).toMatchObject({ retrying: 299, cancelled: 1 })
+  await work()
+  expect((await queue.counts()).retrying).toBe(0)
+  expect((await add(failing)).filter(({ isDuplicate }) => isDuplicate)).toEqual([])
 })
+
+test.each(['client.jobs', 'admin.queues'])(
+  'jobs that %s has purged are cancelled in lookups, lists and counts, through a restart and a second purge',
+  async (api) => {
+    await using on = await startQueue()
+    const queue = await on.client.jobs<string>('mails')
+    const worker = queue.work(
+      ({ value }) => {
+        if (value !== 'done') throw new RetryAfterError(value === 'long' ? hourMs : 50_000)
+      },
+      { concurrency: 5 },
+    )
+    const purge = async () =>
+      api === 'client.jobs' ? queue.purge() : on.queues.purge('mails', { group: 'mails' })
+    const first = await queue.addMany(['short', 'done', 'long'])
+    await on.cluster.advance(5000)
+    await worker.close()
+    const purged = [...first.toSpliced(1, 1), ...(await queue.addMany(numbers(3)))]
+    await purge()
+    await on.cluster.kill(1)
+    await on.cluster.start(1)
+    purged.push(await queue.add('later'))
+    await purge()
+    await queue.add('kept')
+    for (const { id } of purged)
+      await expect(on.queues.waitForResult('mails', id, { group: 'mails' })).rejects.toMatchObject({
+        code: 'JOB_CANCELLED',
+      })
+    expect((await queue.list('cancelled')).map(({ id }) => id).sort()).toEqual(
+      purged.map(({ id }) => id).sort(),
+    )
+    expect(await queue.counts()).toMatchObject({ cancelled: 6, waiting: 1, retrying: 0 })
+  },
+)
 
 test.each(['new', 'declared again after its group was deleted'])(
   'retention.ms spares the jobs of a queue that has had no worker and is %s',
@@ -249,3 +284,14 @@ test.each(['new', 'declared again after its group was deleted'])(
     expect(await queue.list('waiting')).toHaveLength(2)
   },
 )
+
+test('in a steady stream of single jobs, completions share the writes of later locks', async () => {
+  await using on = await startQueue()
+  const queue = await on.client.jobs('mails')
+  queue.work(() => undefined, { concurrency: 10 })
+  await on.cluster.advance(2000)
+  for (const value of numbers(50)) await Promise.all([queue.add(value), on.sleep(10)])
+  await on.cluster.waitUntil(async () => (await queue.counts()).completed === 50)
+  const [end] = await on.admin.listOffsets('__share_group_state', { type: 'latest' })
+  expect(end?.offset).toBeLessThan(70)
+})

@@ -156,21 +156,94 @@ test('a dead job that is retried during a pause waits, and holds its uniqueId ag
   await until(queue, job.id, 'dead')
 })
 
-test('transaction markers and aborted jobs are not counted', async () => {
-  const queue = await client.jobs<string>('atomic', { partitions: 2 })
+test.each(['by ID', 'as a dead letter'])(
+  'a dead job is retried %s only while its uniqueId is free',
+  async (how) => {
+    const queue = await client.jobs<string>(how.replaceAll(' ', '-'), {
+      retry,
+      priorities,
+      partitions: 2,
+    })
+    await using _worker = work(queue)
+    const dead = await queue.add('dead', { uniqueId: 'a', priority: 'high' })
+    const revive = async () =>
+      how === 'by ID'
+        ? (await dead.retry()).isRetried
+        : (await client.admin.deadLetters.retry(`${queue.name}.dead`)).count === 1
+    for (const [value, state, delayMs] of [
+      ['running', 'running'],
+      ['retrying later', 'retrying'],
+      ['x', 'scheduled', 60_000],
+    ] as const) {
+      await until(queue, dead.id, 'dead')
+      const newer = await queue.add(value, { uniqueId: 'a', delayMs })
+      await until(queue, newer.id, state)
+      expect([await revive(), await dead.state()]).toEqual([false, 'dead'])
+      await newer.cancel()
+      await queue.pause()
+      expect(await Promise.all([revive(), revive()])).toContain(true)
+      expect(await queue.add('x', { uniqueId: 'a' })).toMatchObject({
+        id: dead.id,
+        isDuplicate: true,
+      })
+      expect(await queue.counts()).toMatchObject({ waiting: 1, dead: 0 })
+      await queue.resume()
+    }
+  },
+)
+
+test('an undeliverable job that is retried takes its uniqueId again, or yields to the job that has it', async () => {
+  const queue = await client.jobs<string>('undeliverable')
+  const limit = async (bytes: number) =>
+    client.admin.alterConfig(
+      { type: 'topic', name: queue.name },
+      { 'max.message.bytes': String(bytes) },
+    )
+  const dead = await queue.addMany(
+    ['a', 'b'].map((id) => id.repeat(5000)),
+    ([uniqueId]) => ({ uniqueId, delayMs: 2000 }),
+  )
+  await limit(2000)
+  for (const { id } of dead) await until(queue, id, 'dead')
+  await limit(100_000)
+  await queue.add('newer', { uniqueId: 'a' })
+  for (const job of dead) await job.retry()
+  for (const { id } of dead) await until(queue, id, 'waiting')
+  expect((await queue.add('newer', { uniqueId: 'b' })).id).toBe(dead[1]?.id)
+  expect(await queue.counts()).toMatchObject({ waiting: 2, dead: 0 })
+})
+
+test('transaction markers and aborted jobs are neither counted nor in the way of a list, however old', async () => {
+  const queue = await client.jobs<string>('atomic')
   const producer = client.producer({ transactionalId: 'atomic' })
+  const many = (length: number) => Array.from({ length }, () => 'x')
+  const commit = async () =>
+    producer.transaction(async (transaction) => queue.add('x', { transaction }))
   const aborted = producer.transaction(async (transaction) => {
-    await queue.addMany(['x', 'y'], { transaction })
+    await queue.addMany(many(2500), { transaction })
+    await commitLater()
     throw new Error('abort')
   })
+  async function commitLater() {
+    await client
+      .producer({ transactionalId: 'later' })
+      .transaction(async (transaction) => queue.add('x', { transaction }))
+    await queue.counts() // What it finds in an open transaction is not final.
+  }
   await expect(aborted).rejects.toThrow('abort')
-  for (const value of 'abc')
-    await producer.transaction(async (transaction) => queue.add(value, { transaction }))
+  await commit()
+  await queue.addMany(many(2500))
   await cluster.advance(500)
-  expect(await queue.counts()).toMatchObject({ waiting: 3, completed: 0 })
-  await using _worker = work(queue)
-  await cluster.waitUntil(async () => (await queue.list('completed')).length === 3)
-  expect(await queue.counts()).toMatchObject({ waiting: 0, completed: 3 })
+  expect(await queue.counts()).toMatchObject({ waiting: 2502, completed: 0 })
+  expect(await queue.list('waiting')).toHaveLength(100)
+  const worker = work(queue)
+  await cluster.advance(5000)
+  await worker.close()
+  await commit()
+  await cluster.advance(500)
+  expect(await queue.counts()).toMatchObject({ waiting: 1, completed: 2502 })
+  expect(await queue.purge()).toBe(1)
+  expect(await queue.counts()).toMatchObject({ waiting: 0, cancelled: 1 })
 })
 
 test('the ID of a discarded or replaced job leads to the surviving one in another level', async () => {

@@ -6,7 +6,8 @@ import { expect, onTestFailed, test } from 'vitest'
 import { present } from '../../../../../src/base/assert.ts'
 import { type Random, seededRandom } from '../../../../../src/base/random.ts'
 import { RetryAfterError } from '../../../../../src/engine/client/handler/retry-after.ts'
-import { group, jobs } from './jobs.ts'
+import { jobs } from './jobs.ts'
+import { drivers, longMs, type QueueDriver, topics } from './option-drivers.ts'
 import {
   backlogCount,
   expectCommonPromises,
@@ -16,17 +17,14 @@ import {
   type OptionName,
   optionNames,
   prefetchMs,
-  priorities,
   promises,
 } from './option-model.ts'
-import { high, once, type QueueFixture, startQueue } from './queue-fixture.ts'
+import { type QueueFixture, startQueue } from './queue-fixture.ts'
 
 const [firstSeed = 0, lastSeed = firstSeed] = (process.env['QUEUE_SEEDS'] ?? '0-7')
   .split('-')
   .map(Number)
-const topics = { normal: jobs, high }
-/** Long enough for the retry topic, and longer than the retention. */
-const longMs = 600_000
+const unfinished = ['scheduled', 'waiting', 'running', 'retrying']
 const operations = [
   'send',
   'send',
@@ -45,7 +43,8 @@ function pick<T>(random: Random, items: readonly T[]): T {
 }
 
 class Run {
-  readonly history: History = { jobs: [], attempts: [], pauses: [], deadLetters: [] }
+  readonly history: History
+  readonly #queue: QueueDriver
   readonly #on: QueueFixture
   readonly #options: readonly OptionName[]
   readonly #random: Random
@@ -53,7 +52,14 @@ class Run {
   #partitionCount = 3
   #down: number | undefined
 
-  constructor(on: QueueFixture, options: readonly OptionName[], random: Random) {
+  constructor(
+    on: QueueFixture,
+    options: readonly OptionName[],
+    random: Random,
+    { queue, history }: { queue: QueueDriver; history: History },
+  ) {
+    this.history = history
+    this.#queue = queue
     this.#on = on
     this.#options = options
     this.#random = random
@@ -63,12 +69,6 @@ class Run {
   /** Works off a backlog without faults, which shows the weights and the turns. */
   async begin(): Promise<void> {
     const on = this.#on
-    await on.admin.alterConfig({ type: 'group', name: 'g' }, { 'sluice.share.key.strict': 'true' })
-    await on.queues.setLimits('g', {
-      ...(this.#has('order') && { keyConcurrency: 1 }),
-      ...(this.#has('concurrency') && { concurrency: limits.concurrency }),
-      ...(this.#has('rateLimit') && { rateLimit: limits.rateLimit }),
-    })
     for (const level of this.#levels()) {
       await on.admin.alterConfig(
         { type: 'topic', name: topics[level].name },
@@ -81,26 +81,46 @@ class Run {
           plan: 'succeeds',
         }),
       )
-      await this.#write(on.producer, backlog)
+      await this.#write(backlog)
     }
-    const options = {
-      concurrency: 2,
-      results: this.#has('results'),
-      deadLetter: 'jobs.dead',
-      retry: { attempts: 5, backoff: { initialMs: longMs, maxMs: longMs } },
-    }
-    for (let count = 0; count < 2; count++)
-      on.work(async (record) => this.#handle(record), options, {
-        lockMs: 15_000,
-        ...(this.#has('priorities') && { priorities }),
-      })
-    await on.untilSeen(this.history.jobs.length)
+    for (let count = 0; count < 2; count++) await this.#queue.work(async (job) => this.#handle(job))
+    const { attempts, jobs: sent } = this.history
+    await on.cluster.waitUntil(() => attempts.length >= sent.length, { timeoutMs: 120_000 })
+  }
+
+  /** A duplicate must name a job that was unfinished just before. */
+  async #sendUnique(): Promise<void> {
+    const random = this.#random
+    const job = this.#add({
+      key: pick(random, ['a', 'u']),
+      level: pick(random, this.#levels()),
+      plan: pick(random, ['succeeds', 'fails-briefly', 'fails-for-long', 'dies', 'dies'] as const),
+      uniqueId: pick(random, ['u', 'v']),
+      ...(this.#has('delay') && random.chance(0.2) && { delayMs: 4000 }),
+    })
+    const holders = await this.#rivalsOf(job)
+    await this.#write([job])
+    if (job.exclusion === 'duplicate') expect(holders).toEqual([job.id])
+    else job.acceptedAtMs = [this.#nowMs()]
+  }
+
+  async #rivalsOf(job: ModelJob): Promise<readonly string[]> {
+    const ids: string[] = []
+    for (const { id, uniqueId } of job.uniqueId === undefined ? [] : this.#accepted())
+      if (
+        id !== undefined &&
+        uniqueId === job.uniqueId &&
+        unfinished.includes((await this.#queue.get(id))?.state ?? '')
+      )
+        ids.push(id)
+    return ids
   }
 
   async send(): Promise<void> {
     const [on, random] = [this.#on, this.#random]
     const draws = (option: OptionName, chance: number): boolean =>
       this.#has(option) && random.chance(chance)
+    if (this.#has('uniqueId')) for (let count = 0; count < 2; count++) await this.#sendUnique()
     const batch = Array.from({ length: 5 }, () =>
       this.#add({
         key: pick(random, ['a', 'b', 'c']),
@@ -122,18 +142,20 @@ class Run {
     const duplicates = batch
       .filter((job) => job.deduplicationId !== undefined)
       .map((job) => this.#add({ ...job, exclusion: 'duplicate' }))
-    if (!draws('transactions', 0.5)) return this.#write(on.producer, [...batch, ...duplicates])
+    if (!draws('transactions', 0.5)) return this.#write([...batch, ...duplicates])
     const abort = random.chance(0.3) ? new Error('abort') : undefined
     await this.#transactional
       .transaction(async (tx) => {
-        await this.#write(tx, [...batch, ...duplicates])
+        await this.#write([...batch, ...duplicates], tx)
         if (abort !== undefined) throw abort
       })
       .catch((cause: unknown) => {
-        if (cause !== abort) throw cause
+        const isRejectedByName =
+          this.#has('order') && duplicates.length > 0 && /orderBy.*transaction/.test(String(cause))
+        if (cause !== abort && !isRejectedByName) throw cause
         for (const job of batch) job.exclusion = 'aborted'
       })
-    if (abort !== undefined) return
+    if (batch[0]?.exclusion === 'aborted') return
     const isWarned = on.warnings.some((one) => one.startsWith('deduplicationId in a transaction'))
     for (const job of batch.filter(
       (one) => one.deduplicationId !== undefined && one.delayMs === undefined,
@@ -141,23 +163,21 @@ class Run {
       job.isUnordered = isWarned
       // The other producer is another sender, whose jobs have no order relative to these.
       await on.cluster.waitUntil(
-        async () => (await on.stateOf({ id: job.id ?? '' })) !== 'scheduled',
+        async () => (await this.#queue.get(job.id ?? ''))?.state !== 'scheduled',
       )
     }
   }
 
   /** A cancelled job with a deduplication ID is sent again, and must then run. */
   async cancel(): Promise<void> {
-    const { job } = (await this.#find(['scheduled', 'waiting', 'running', 'retrying'])) ?? {}
+    const { job } = (await this.#find(unfinished)) ?? {}
     if (job?.id === undefined) return
-    const { isCancelled, state } = await this.#on.queues.cancelJob(jobs, job.id, group)
+    const { isCancelled, state } = await this.#queue.cancel(job.id)
     if (!isCancelled) return
     job.cancelledAtMs = this.#nowMs() + (state === 'running' ? prefetchMs : 0)
     const { key, level, deduplicationId } = job
     if (deduplicationId !== undefined && job.isRevived !== true)
-      await this.#write(this.#on.producer, [
-        this.#add({ key, level, deduplicationId, plan: 'succeeds' }),
-      ])
+      await this.#write([this.#add({ key, level, deduplicationId, plan: 'succeeds' })])
   }
 
   async retry(): Promise<void> {
@@ -169,22 +189,26 @@ class Run {
     )
       return
     Object.assign(job, state === 'dead' ? { isRevived: true } : { notBeforeMs: 0 })
-    const { isRetried } = await this.#on.queues.retryJob(jobs, job.id, group)
-    if (state === 'dead') expect(isRetried).toBe(true)
+    const rivals = await this.#rivalsOf(job)
+    const { isRetried } = await this.#queue.retry(job.id)
+    if (state !== 'dead') return
+    expect(isRetried || rivals.length > 0, 'only a rival keeps a job dead').toBe(true)
+    job.isRevived = isRetried
+    if (isRetried) job.acceptedAtMs?.push(this.#nowMs())
   }
 
   async purge(): Promise<void> {
     if (this.#random.chance(0.7)) return
-    const level = pick(this.#random, this.#levels())
-    await this.#on.queues.purge(topics[level], { ...group, scheduled: true })
-    for (const job of this.history.jobs) if (job.level === level) job.purgedAtMs ??= this.#nowMs()
+    const levels = await this.#queue.purge(pick(this.#random, this.#levels()))
+    for (const job of this.history.jobs)
+      if (levels.includes(job.level)) job.purgedAtMs ??= this.#nowMs()
   }
 
   /** Pauses or resumes. */
   async pause(): Promise<void> {
     const current = this.history.pauses.find(({ toMs }) => toMs === Infinity)
     if (current !== undefined) current.toMs = this.#nowMs()
-    await this.#on.queues[current === undefined ? 'pause' : 'resume']('g')
+    await this.#queue[current === undefined ? 'pause' : 'resume']()
     if (current === undefined) this.history.pauses.push({ fromMs: this.#nowMs(), toMs: Infinity })
   }
 
@@ -208,26 +232,24 @@ class Run {
 
   /** Looks up each job until it has ended. Retention deletes finished jobs meanwhile. */
   async end(): Promise<void> {
-    const { cluster, queues, admin } = this.#on
+    const { cluster, admin } = this.#on
     await this.#restart()
     if (this.history.pauses.at(-1)?.toMs === Infinity) await this.pause()
     let open = this.#accepted()
     for (let round = 0; open.length > 0 && round < 20; round++) {
       await Promise.all(
         open.map(async (job) => {
-          job.info = await queues.getJob(jobs, job.id ?? '', group)
+          job.info = await this.#queue.get(job.id ?? '')
         }),
       )
-      open = open.filter(({ info }) =>
-        ['scheduled', 'waiting', 'running', 'retrying'].includes(info?.state ?? ''),
-      )
+      open = open.filter(({ info }) => unfinished.includes(info?.state ?? ''))
       await cluster.advance(1.1 * longMs)
     }
     const { records } = await admin.deadLetters.list('jobs.dead')
     this.history.deadLetters = records.map(({ value }) => Number(new TextDecoder().decode(value)))
   }
 
-  async #handle({ value, timestampMs }: { value: string; timestampMs: number }): Promise<number> {
+  async #handle({ value, timestampMs }: { value: unknown; timestampMs: number }): Promise<number> {
     const job = present(this.history.jobs[Number(value)], 'a sent job')
     const { plan, isRevived = false } = job
     const hasFailed = this.history.attempts.some((one) => one.job === job)
@@ -248,33 +270,29 @@ class Run {
   }
 
   async #write(
-    sender: Pick<QueueFixture['producer'], 'send'>,
     batch: readonly ModelJob[],
+    transaction?: Parameters<QueueDriver['add']>[1],
   ): Promise<void> {
-    await Promise.all(
-      batch.map(async (job) => {
-        const { key, level, number, deduplicationId, delayMs, ttlMs } = job
-        job.notBeforeMs = this.#nowMs() + (delayMs ?? 0)
-        const record = {
-          key,
-          value: String(number),
-          delayMs,
-          ttlMs,
-          ...(deduplicationId !== undefined && once(deduplicationId)),
-        }
-        job.id = (await sender.send(topics[level], record)).id
-      }),
-    )
+    for (const job of batch) job.notBeforeMs = this.#nowMs() + (job.delayMs ?? 0)
+    const added = await this.#queue.add(batch, transaction)
+    for (const [index, job] of batch.entries()) {
+      const { id, isDuplicate } = present(added[index], 'an added job')
+      job.id = id
+      if (job.uniqueId !== undefined && isDuplicate === true) job.exclusion = 'duplicate'
+    }
   }
 
   /** Picks a recent job in one of these states. Every ID must work. */
   async #find(states: readonly string[]): Promise<{ job: ModelJob; state: string } | undefined> {
     const found = await Promise.all(
       this.#accepted()
-        .slice(-10)
+        .filter(
+          (job, at, all) =>
+            at >= all.length - 10 || (job.uniqueId !== undefined && job.plan === 'dies'),
+        )
         .map(async (job) => {
           const state = present(
-            await this.#on.stateOf({ id: job.id ?? '' }),
+            (await this.#queue.get(job.id ?? ''))?.state,
             `job ${JSON.stringify(job)}`,
           )
           return states.includes(state) ? [{ job, state }] : []
@@ -314,23 +332,28 @@ class Run {
   }
 }
 
-/** Every fourth seed has all options. */
+/** Every fourth seed has all options, and the APIs take turns of four seeds. */
 const cases = Array.from({ length: lastSeed - firstSeed + 1 }, (_, index) => {
   const seed = firstSeed + index
   const random = seededRandom(seed)
-  const options = optionNames.filter(() => seed % 4 === 0 || random.chance(0.5))
-  return [seed, options.join(', '), options, random] as const
+  const api = seed % 8 < 4 ? 'client.queue' : 'client.jobs'
+  const options = optionNames
+    .filter((name) => name !== 'uniqueId' || api === 'client.jobs')
+    .filter(() => seed % 4 === 0 || random.chance(0.5))
+  return [seed, `${api} with ${options.join(', ')}`, { api, options, random }] as const
 })
 
 test.each(cases)(
   'every chosen option keeps its promise, seed %i: %s',
-  async (seed, _, options, random) => {
+  async (seed, _, { api, options, random }) => {
     const settings = {
       'log.retention.check.interval.ms': 60_000,
       'scheduled.topic.num.partitions': 3,
     }
     await using on = await startQueue({ brokers: 3, partitions: 3, seed, settings })
-    const run = new Run(on, options, random)
+    const history: History = { jobs: [], attempts: [], pauses: [], deadLetters: [] }
+    const queue = await drivers[api](on, (option) => options.includes(option), history)
+    const run = new Run(on, options, random, { queue, history })
     const steps: string[] = []
     onTestFailed(() => {
       const sent = run.history.jobs

@@ -16,6 +16,7 @@ export const optionNames = [
   'ttl',
   'results',
   'transactions',
+  'uniqueId',
 ] as const
 export type OptionName = (typeof optionNames)[number]
 
@@ -33,9 +34,12 @@ export interface ModelJob {
   readonly level: keyof typeof priorities
   readonly plan: 'succeeds' | 'fails-briefly' | 'fails-for-long' | 'dies'
   readonly deduplicationId?: string
+  readonly uniqueId?: string
   readonly delayMs?: number
   readonly ttlMs?: number
   id?: string
+  /** When the add, and then a retry of the dead job, was accepted. Only for a unique job. */
+  acceptedAtMs?: number[]
   notBeforeMs?: number
   /** Why the job must never run. */
   exclusion?: 'duplicate' | 'aborted'
@@ -46,7 +50,7 @@ export interface ModelJob {
   cancelledAtMs?: number
   purgedAtMs?: number
   /** The lookup at the end. */
-  info?: JobInfo | undefined
+  info?: Pick<JobInfo, 'state' | 'result'> | undefined
 }
 
 export interface Attempt {
@@ -118,6 +122,22 @@ export const promises: Readonly<Record<OptionName, (history: History) => void>> 
   },
   deduplication: (history) => {
     expectNone(history, 'no duplicate runs', ({ job }) => job.exclusion === 'duplicate')
+  },
+  uniqueId: (history) => {
+    expectNone(history, 'no duplicate runs', ({ job }) => job.exclusion === 'duplicate')
+    expectNone(
+      history,
+      'no job is accepted while another with its ID has an attempt ahead',
+      ({ job, isRevived, startMs }) => {
+        const sinceMs = job.acceptedAtMs?.[Number(isRevived)] ?? Infinity
+        if ((job.cancelledAtMs ?? job.purgedAtMs) !== undefined) return false
+        return history.jobs
+          .filter((other) => other !== job && other.uniqueId === job.uniqueId)
+          .some(({ acceptedAtMs = [] }) =>
+            acceptedAtMs.some((atMs) => sinceMs < atMs && atMs < startMs),
+          )
+      },
+    )
   },
   delay: (history) => {
     expectNone(history, 'no job runs early', ({ job, startMs }) => startMs < (job.notBeforeMs ?? 0))
