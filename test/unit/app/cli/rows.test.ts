@@ -73,6 +73,39 @@ test.each<[string, RegExp, Options?]>([
   expect(await read(file, options)).toEqual([expect.stringMatching(message)])
 })
 
+const tables = [
+  'id,item\n1,tea\n2,cake',
+  'Kunde,Betrag\nAnn,3.50\nBo,',
+  'Name,City\nAnn,Oslo\nBo,Rome',
+  'First name,Last name\nAnn,Lee\nBo,Ek',
+  'author,book\nAnn Lee,Tea\nBo Ek,Cake',
+  'Who,Contact\nAnn,ann@example.com',
+]
+
+test.each(['Sales report,2026-06-01', 'Acme,North', 'Shop:,Acme\nPrinted:,today\n,'])(
+  'the title %j, which fills every column, is rejected with the option that skips it',
+  async (title) => {
+    const skipLines = String(title.split('\n').length)
+    for (const table of tables) {
+      const file = `${title}\n${table}`
+      expect(await read(file), file).toEqual([
+        expect.stringMatching(`^Line 1 .*title.*If so, add --skip-lines ${skipLines}`),
+      ])
+      expect(await read(file, { skipLines })).toEqual(await read(table))
+    }
+  },
+)
+
+test.each<[string, Options?]>([
+  ['who,score\nAnn,n/a\nBo,3'],
+  ['Region,2025,2026\nNorth,1,2\nSouth,3,4'],
+  ['Who,Says\nAnn,yes\nBo,no'],
+  ['who,score\nAnn,absent\nBo,3', { skipLines: '0' }],
+  ['who,score\nAnn,absent\nBo,3', { keyField: ['who'] }],
+])('the first line of %j with %j is the header', async (file, options) => {
+  expect(await read(file, options)).toHaveLength(2)
+})
+
 test.each([
   ['1,2,3', 'line 5: the row has 3 cells', 3],
   ['1', 'line 5: the row has 1 cell', 3],
@@ -107,7 +140,7 @@ test.each<[string, Options, string]>([
   expect(await read(`a;b\n${cell};x`, options)).toEqual([expect.stringContaining(text)])
 })
 
-test.each(['1,tea\n2,cake', 'Sales, May\nid,item'])(
+test.each(['1,tea\n2,cake', 'Sales, May\nwho,what'])(
   'a doubtful header causes a warning: %j',
   async (file) => {
     const input = new RowInput({ format: 'csv' })

@@ -7,12 +7,16 @@ import { repeated } from '../../../../base/repeated.ts'
 import { quoted } from '../../../../core/schema/limits.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import { CsvParser, type CsvRow } from './csv-parser.ts'
+import { headerBelowTitle } from './csv-title.ts'
 
 export interface CsvSettings {
   readonly delimiter: string | undefined
   /** Set if the file has no header. */
   readonly columns: readonly string[] | undefined
-  readonly skippedLineCount: number
+  /** If it is set, even to 0, the next line is the header whatever its content. */
+  readonly skippedLineCount: number | undefined
+  /** The columns that options refer to. A line that has them all is the header. */
+  readonly usedNames: readonly string[]
   readonly keepCr: boolean
 }
 
@@ -52,7 +56,7 @@ export function csvError(file: string, line: number, problem: string): CommandEr
 
 export async function layoutOf(
   sample: CsvSample,
-  { delimiter, columns }: CsvSettings,
+  { delimiter, columns, skippedLineCount, usedNames }: CsvSettings,
 ): Promise<CsvLayout> {
   const readings = await Promise.all(
     (delimiter === undefined ? delimiters : [delimiter]).map(async (one) =>
@@ -75,7 +79,13 @@ export async function layoutOf(
     return { delimiter: chosen, names: columns ?? [], headerLine: 0 }
   if (!header.isUtf8) throw fail(notUtf8)
   const names = header.cells.map((name) => name.trim())
-  const problem = titleProblem(names, best, readings) ?? nameProblem(names, rows)
+  const isConfirmed =
+    skippedLineCount !== undefined ||
+    (usedNames.length > 0 && usedNames.every((name) => names.includes(name)))
+  const problem =
+    titleProblem(names, best, readings) ??
+    (isConfirmed ? undefined : fullTitleProblem(header, rows)) ??
+    nameProblem(names, rows)
   if (problem !== undefined) throw fail(problem)
   return {
     delimiter: chosen,
@@ -133,6 +143,12 @@ function titleProblem(
     below.toSorted((a, b) => a.line - b.line).find(({ cells }) => filledCount(cells) === widest) ??
     {}
   return `the header has ${counted(nameCount, 'name')}, which the lines below do not match. If this is a title and the header is line ${line}, add --skip-lines ${line - 1}. Otherwise correct the file, or name its --delimiter`
+}
+
+function fullTitleProblem(first: CsvRow, rows: readonly CsvRow[]): string | undefined {
+  const line = headerBelowTitle(rows)?.line
+  if (line === undefined) return undefined
+  return `this looks like a title, because line ${line} looks like the header. If so, add --skip-lines ${line - 1}. If line ${first.line} is the header, add --skip-lines ${first.line - 1}`
 }
 
 function isTableBelowTitle({ rows: [, header, ...rest] }: Reading): boolean {

@@ -32,7 +32,7 @@ export async function openCsv(
     const result = await iterator.next()
     return result.done === true ? undefined : result.value
   }
-  const { declared, ...sample } = await sampleOf(next, file, settings.skippedLineCount)
+  const { declared, ...sample } = await sampleOf(next, file, settings.skippedLineCount ?? 0)
   const layout = await layoutOf(sample, { ...settings, delimiter: settings.delimiter ?? declared })
   async function* rows(): AsyncGenerator<NamedRow> {
     const parser = new CsvParser(layout.delimiter, sample.line, settings.keepCr)

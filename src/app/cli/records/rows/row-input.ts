@@ -51,16 +51,20 @@ export class RowInput {
 
   /** Throws for invalid options, before any input is read. */
   constructor(options: RowInputOptions) {
-    const { type = [], skipLines = '0', keepCr = false } = options
+    const { type = [], keyField = [], timestampField = [], skipLines, keepCr = false } = options
     if (options.timestampUnit !== undefined && options.timestampField === undefined)
       throw new CommandError('USAGE', '--timestamp-unit needs --timestamp-field.')
     this.#options = options
     this.#types = new Map(type.map(parseType))
-    const skippedLineCount = parseInteger(skipLines, { what: '--skip-lines', min: 0 })
+    const skippedLineCount =
+      skipLines === undefined
+        ? undefined
+        : parseInteger(skipLines, { what: '--skip-lines', min: 0 })
     this.#csv = {
       delimiter: delimiterOf(options),
       columns: columnsOf(options),
       skippedLineCount,
+      usedNames: [keyField, timestampField, ...this.#types.keys()].flat(),
       keepCr,
     }
   }
@@ -81,11 +85,9 @@ export class RowInput {
   }
 
   async *#readCsv(chunks: AsyncIterable<Uint8Array>, file: string): AsyncGenerator<LineRecord> {
-    const { keyField = [], timestampField = [], decimalSeparator, nullMarker } = this.#options
+    const { decimalSeparator, nullMarker } = this.#options
     const { names, headerLine, delimiter, warning, rows } = await openCsv(chunks, file, this.#csv)
-    const missing = [keyField, timestampField, ...this.#types.keys()]
-      .flat()
-      .find((name) => !names.includes(name))
+    const missing = this.#csv.usedNames.find((name) => !names.includes(name))
     if (missing !== undefined && names.length > 0)
       throw csvError(
         file,
