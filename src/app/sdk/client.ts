@@ -26,6 +26,10 @@ import { type Admin } from '../../engine/client/admin/admin.ts'
 import { ClusterClient, type ClientOptions } from '../../engine/client/client.ts'
 import { type ClientPorts, type ClusterView } from '../../engine/client/cluster/cluster-view.ts'
 import { type Consumer, type ConsumerOptions } from '../../engine/client/consumer/consumer.ts'
+import {
+  FailurePolicy,
+  type FailurePolicyOptions,
+} from '../../engine/client/consumer/failure-policy.ts'
 import { type GroupConsumer } from '../../engine/client/group/group-consumer.ts'
 import { type GroupConsumerOptions } from '../../engine/client/group/group-options.ts'
 import { checkIsObject } from '../../engine/client/option-checks.ts'
@@ -92,6 +96,7 @@ export class Client {
   /** Administers topics, configuration, offsets, the cluster and its metadata quorum. */
   readonly admin: Admin
   readonly #client: ClusterClient
+  readonly #log: Telemetry['log']
 
   /**
    * Throws `INVALID_ARGUMENT` if the bootstrap list is invalid. `ports` is for the testkit, whose clusters use a
@@ -107,6 +112,7 @@ export class Client {
       throw new SluiceError('INVALID_ARGUMENT', message)
     }
     const telemetry = telemetryOf(logger)
+    this.#log = telemetry.log
     const hostOptions = {
       ...clientOptions,
       forceGarbageCollection,
@@ -177,6 +183,18 @@ export class Client {
   ): Queue<K, V> {
     keepFreedMemory()
     return this.#client.queue(jobs, options)
+  }
+
+  /** Returns the failure policy of `consumer.run` for use in your own loop. Throws `INVALID_ARGUMENT` for an invalid option. */
+  failurePolicy<K = Uint8Array, V = Uint8Array | undefined>(
+    options: FailurePolicyOptions<K, V>,
+  ): FailurePolicy<K, V> {
+    return new FailurePolicy(this.#client.connection(), options)
+  }
+
+  /** Lets a library write to this client's `logger`. Without one, the `reason` field of a warning becomes a process warning. */
+  log(level: LogLevel, event: string, fields: Readonly<Record<string, unknown>> = {}): void {
+    this.#log(level, event, fields)
   }
 
   /** The connections shared by all parts of this client and by `StreamsApp`. */

@@ -91,6 +91,12 @@ export {
   type FailureAction,
   type HandledRecord,
 } from '../../engine/client/handler/options.ts'
+export {
+  type FailurePolicy,
+  type FailurePolicyOptions,
+} from '../../engine/client/consumer/failure-policy.ts'
+export { classifyError, type ErrorClass } from '../../engine/client/handler/error-classification.ts'
+export { partitionOfKey } from '../../core/client/murmur2.ts'
 export { RetryAfterError } from '../../engine/client/handler/retry-after.ts'
 export {
   type MirrorAdmin,
@@ -220,6 +226,7 @@ export {
   serde,
 } from './serde.ts'
 export { type AvroValue, type JsonSchemaValue } from './schema-types.ts'
+export { type WriterSchema } from '../../engine/ports/schema-codec.ts'
 export { type RegistryOptions } from '../../engine/client/schemas/schema-serde.ts'
 export {
   type NewSchema,
@@ -228,6 +235,7 @@ export {
 } from '../../engine/client/schemas/schema-admin.ts'
 export {
   type CompatibilityLevel,
+  type SchemaImport,
   type SchemaReference,
   type SchemaSettings,
   type SchemaText,

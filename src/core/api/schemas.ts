@@ -85,8 +85,17 @@ const schemaText = shape({
  */
 export type SchemaText = Value<typeof schemaText>
 
-const schemaImport = shape({ name: text, text })
-/** The name and text of a referenced schema. */
+const schemaImport = shape({
+  /** The name by which it is referenced. */
+  name: text,
+  /** The schema. */
+  text,
+})
+/**
+ * The name and text of a referenced schema.
+ *
+ * @interface
+ */
 export type SchemaImport = Value<typeof schemaImport>
 
 const subjectVersion = shape({

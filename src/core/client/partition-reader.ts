@@ -66,6 +66,8 @@ export class PartitionReader {
   highWatermark: Offset | undefined
   /** The last stable offset in the latest response. `committed` isolation reads only below it. */
   lastStableOffset: Offset | undefined
+  /** Offsets in and between the accepted batches whose records were compacted or aborted. */
+  removedCount = 0
   #position: Offset | undefined
   #fetchOffset: Offset | undefined
   #stored: (StoredBatch | undefined)[] = []
@@ -192,6 +194,7 @@ export class PartitionReader {
       nextOffset: next,
       compression: compression(run, at),
     })
+    this.removedCount += next - Math.min(base, expected) - recordCount(run, at)
     this.#bufferedBytes += length
     this.#fetchOffset = next
     return undefined

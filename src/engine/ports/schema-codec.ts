@@ -15,7 +15,9 @@ export interface SchemaFile {
  * descriptor.
  */
 export interface WriterSchema {
+  /** The schema itself. */
   readonly schema: SchemaText
+  /** The schemas that it references, directly or indirectly. */
   readonly imports: readonly SchemaImport[]
 }
 

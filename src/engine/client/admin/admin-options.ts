@@ -37,6 +37,7 @@ const reads: Readonly<Record<string, Signature>> = {
   'schemas.list': [0, 'subject', 'withDeleted'],
   'schemas.version': [1, 'version'],
   'schemas.get': [1],
+  'schemas.resolve': [1],
   'schemas.lookUp': [2, 'normalize'],
   'schemas.check': [2],
 }

@@ -238,6 +238,14 @@ export class Consumer {
     return this.#reader(topicPartition).position
   }
 
+  /**
+   * Returns how many records were missing from the batches fetched so far, because they were compacted or aborted.
+   * Unlike a gap between offsets, a transaction marker does not count.
+   */
+  removedCount(topicPartition: PartitionRef): number {
+    return this.#reader(topicPartition).removedCount
+  }
+
   /** Returns the lag between the position and the last known end offset, or undefined before the first fetch response. */
   lag(topicPartition: PartitionRef): number | undefined {
     const { highWatermark, position } = this.#reader(topicPartition)

@@ -6,6 +6,8 @@ import { isError } from '../../../base/builtin-types.ts'
 import { SluiceError, type SluiceErrorCode } from '../errors.ts'
 
 /**
+ * What an error affects.
+ *
  * - `record`: specific to the record. Another record may succeed.
  * - `fatal`: would affect every record until the program, its ACLs or the cluster are changed.
  * - `transient`: ends without intervention, like a cluster outage.
@@ -34,7 +36,7 @@ const known: Readonly<Partial<Record<SluiceErrorCode, ErrorClass>>> = {
 /** A chain of causes may be a cycle. */
 const causeCountMax = 10
 
-/** Also recognizes a `SluiceError` that the handler has wrapped as the `cause` of another error. */
+/** Classifies an error as `consumer.run` does. It also recognizes a `SluiceError` that is the `cause` of another error. */
 export function classifyError(error: unknown): ErrorClass {
   const cause = sluiceCauseOf(error)
   if (cause === undefined) return 'record'

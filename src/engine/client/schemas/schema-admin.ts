@@ -14,6 +14,7 @@ import {
   schemaTypes,
   type SubjectVersion,
 } from '../../../core/api/schemas.ts'
+import { type WriterSchema } from '../../ports/schema-codec.ts'
 import { requestAnyBroker } from '../cluster/request-any-broker.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
 import { SluiceError } from '../errors.ts'
@@ -142,6 +143,13 @@ export class SchemaAdmin {
   async get(id: number, options: CallOptions = {}): Promise<SchemaText> {
     const request = { id: checkedNumber('an id', id, 0), asDescriptors: false }
     return (await this.#request('get-schema', request, options)).schema
+  }
+
+  /** Returns a schema by ID with all that it references, as a decoder needs it. `SCHEMA_NOT_FOUND`, `INVALID_SCHEMA`. */
+  async resolve(id: number, options: CallOptions = {}): Promise<WriterSchema> {
+    const request = { id: checkedNumber('an id', id, 0), asDescriptors: true }
+    const { schema, imports } = await this.#request('get-schema', request, options)
+    return { schema, imports }
   }
 
   /**

@@ -34,7 +34,7 @@ const readsOf = (name: string, jobId: string): Readonly<Record<string, readonly 
   'queues.getJob': [[name, jobId, group], [name, '0-0', group]], 'queues.listJobs': [[name, { ...group, state: 'waiting' }]],
   'queues.countJobs': [[name, group]],
   'queues.waitForResult': [[name, jobId, { ...group, timeoutMs: 30_000 }]],
-  'schemas.describe': [[]], 'schemas.list': [[]], 'schemas.version': [[name]], 'schemas.get': [[1]],
+  'schemas.describe': [[]], 'schemas.list': [[]], 'schemas.version': [[name]], 'schemas.get': [[1]], 'schemas.resolve': [[1]],
   'schemas.lookUp': [[name, schema]], 'schemas.check': [[name, schema]], 'tables.list': [[]], 'tables.describe': [[name]],
 })
 
