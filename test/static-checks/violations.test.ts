@@ -29,6 +29,8 @@ const violations: Readonly<Record<string, string>> = {
     '/** Injected. */\n/** Injected. */\nexport const startedAtMs = Date.now()\n',
   'src/engine/broker/injected-layer.ts':
     "/** Injected. */\nexport { target as injected } from '../client/injected-target.ts'\n",
+  'src/app/postgres/injected-internals.ts':
+    "/** Injected. */\nexport { target } from '../../engine/client/injected-target.ts'\nexport const injected = (client: { connection: () => number }): number => client.connection()\n",
   'src/engine/client/injected-target.ts': '/** Injected. */\nexport const target = 1\n',
   'src/engine/broker/injected-promise.ts':
     '/** Injected. */\nconst work = async (): Promise<void> => Promise.resolve()\n/** Injected. */\nexport function start(): void {\n  work()\n}\n',
@@ -94,6 +96,11 @@ test('the core cannot import node:fs', () => {
 
 test('the core cannot read the clock', () => {
   expect(linted('injected-clock.ts')).toContain('no-restricted-properties')
+})
+
+test('a connector cannot use the internals of the SDK', () => {
+  expect(outputs.get('layers')).toMatch(/only through the public SDK: .*injected-internals\.ts/)
+  expect(linted('injected-internals.ts')).toContain('no-restricted-properties')
 })
 
 test('the broker cannot import the client', () => {

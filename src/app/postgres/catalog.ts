@@ -21,17 +21,26 @@ interface TypeInfo {
   readonly baseType: string | undefined
 }
 
+/** The `labels` of the type `t`. Types below OID 16384 are built in, and never change. */
+const labelsSql = `
+  CASE WHEN t.oid < 16384 THEN '{}' ELSE ARRAY(WITH RECURSIVE used (id) AS (SELECT t.oid
+      UNION SELECT part FROM used JOIN pg_type u ON u.oid = id, LATERAL (SELECT u.typelem UNION ALL SELECT u.typbasetype
+        UNION ALL SELECT f.atttypid FROM pg_attribute f WHERE f.attrelid = u.typrelid
+        UNION ALL SELECT rngsubtype FROM pg_range WHERE u.oid IN (rngtypid, rngmultitypid)) parts (part) WHERE part >= 16384)
+    SELECT e.oid || ' ' || enumlabel FROM used JOIN pg_enum e ON enumtypid = id
+    UNION ALL SELECT id || ' ' || ARRAY(SELECT f.attnum FROM pg_attribute f WHERE f.attrelid = u.typrelid AND NOT f.attisdropped ORDER BY 1)::text
+      FROM used JOIN pg_type u ON u.oid = id AND u.typtype = 'c' ORDER BY 1) END`
+
 /** It takes no lock on the table, so it never waits for DDL. */
 const tableSql = `
   SELECT c.oid AS id, nspname AS schema, relname AS name, quote_ident(nspname) || '.' || quote_ident(relname) AS "sqlName",
-    relkind IN ('r', 'p') AS "isTable", relkind = 'p' AS "isPartitioned",
+    relkind IN ('r', 'p') AS "isTable", relkind = 'p' AS "isPartitioned", relnatts AS "columnNumberMax",
     ARRAY(SELECT json_build_object('name', attname, 'number', attnum, 'typeId', atttypid::int8,
         'type', format_type(atttypid, atttypmod), 'hasDefault', atthasdef OR attidentity <> '' OR typdefault IS NOT NULL,
         'hasMissingValue', EXISTS (SELECT FROM pg_attribute leaf
           WHERE leaf.attrelid = ANY("leafIds") AND leaf.attname = a.attname AND leaf.atthasmissing),
         'isAlwaysIdentity', attidentity = 'a', 'version', a.xmin,
-        'labels', ARRAY(SELECT e.oid || ' ' || enumlabel FROM pg_enum e
-          WHERE enumtypid IN (t.oid, t.typelem, t.typbasetype) ORDER BY e.oid))
+        'labels', ${labelsSql})
       FROM pg_attribute a JOIN pg_type t ON t.oid = atttypid
       WHERE attrelid = c.oid AND attnum > 0 AND attgenerated = '' ORDER BY attnum) AS columns,
     ARRAY(SELECT attname::text FROM pg_attribute WHERE attrelid = c.oid AND attgenerated <> '') AS "generatedColumns",
@@ -42,11 +51,11 @@ const tableSql = `
     leaves.*
   FROM unnest($1::text[]) WITH ORDINALITY given (name, position)
     LEFT JOIN pg_class c ON c.oid = to_regclass(given.name) LEFT JOIN pg_namespace n ON n.oid = relnamespace,
-    LATERAL (WITH RECURSIVE tree AS (SELECT c.oid, c.relkind, c.relfilenode, '' AS path
-        UNION ALL SELECT child.oid, child.relkind, child.relfilenode, path || ' ' || pg_inherits.xmin
+    LATERAL (WITH RECURSIVE tree AS (SELECT c.oid, c.relkind, c.relfilenode, c.relpersistence, '' AS path
+        UNION ALL SELECT child.oid, child.relkind, child.relfilenode, child.relpersistence, path || ' ' || pg_inherits.xmin
         FROM tree JOIN pg_inherits ON inhparent = tree.oid AND tree.relkind = 'p' JOIN pg_class child ON child.oid = inhrelid)
       SELECT coalesce(array_agg(oid ORDER BY oid), '{}') AS "leafIds", coalesce(array_agg(relfilenode ORDER BY oid), '{}') AS "fileIds",
-        coalesce(array_agg(oid || path ORDER BY oid), '{}') AS attachments
+        coalesce(array_agg(oid || path || CASE relpersistence WHEN 'p' THEN '' ELSE ' unlogged' END ORDER BY oid), '{}') AS attachments
       FROM tree WHERE relkind <> 'p') leaves
   ORDER BY given.position`
 

@@ -2,12 +2,12 @@
  * The life cycle that sources and sinks share. An instance connects, waits for the connector's advisory lock, and runs
  * one session. After a transient error it discards the session and starts over from the stored position.
  */
-import { SluiceError, type SluiceErrorCode } from '../../engine/client/errors.ts'
-import { classifyError } from '../../engine/client/handler/error-classification.ts'
+import { systemClock } from '../../edge/system/system-clock.ts'
+import { systemEntropy } from '../../edge/system/system-entropy.ts'
 import { Backoff } from '../../engine/runtime/backoff.ts'
 import { Lifecycle } from '../../engine/runtime/lifecycle.ts'
 import { sleep } from '../../engine/runtime/sleep.ts'
-import { type Client } from '../sdk/client.ts'
+import { classifyError, type Client, SluiceError, type SluiceErrorCode } from '../sdk/index.ts'
 import { Database } from './database.ts'
 import { type ConnectorOptions } from './options.ts'
 import { StatusReporter } from './status-reporter.ts'
@@ -33,6 +33,7 @@ interface Connector<Options> {
   readonly run: (session: Session<Options>) => Promise<void>
 }
 
+export const clock = systemClock()
 export const pollIntervalMs = 2000
 const standbyIntervalMs = 500
 const retryBackoff = { initialMs: 200, maxMs: 5000 }
@@ -58,9 +59,8 @@ export async function runConnector<Options extends ConnectorOptions>(
   connector: Connector<Options>,
 ): Promise<void> {
   const { name, signal } = connector.options
-  const { clock, entropy, telemetry } = client.connection().ports
   const status = new StatusReporter(client, connector.kind, connector.options)
-  const backoff = new Backoff(retryBackoff, entropy)
+  const backoff = new Backoff(retryBackoff, systemEntropy())
   const isStopped = (): boolean => signal?.aborted === true || status.isClientClosed
   let loggedReason = ''
   try {
@@ -74,7 +74,7 @@ export async function runConnector<Options extends ConnectorOptions>(
       }
       if (clock.nowMs() - startedAtMs > retryBackoff.maxMs) backoff.reset()
       if (error.message !== loggedReason || backoff.failureCount === 0)
-        telemetry.log('warn', 'connector-retrying', { name, reason: error.message })
+        client.log('warn', 'connector-retrying', { name, reason: error.message })
       loggedReason = error.message
       await status.enter('retrying', error.message)
       await sleep(clock, backoff.nextMs(), signal)
@@ -91,8 +91,7 @@ async function runSession<Options extends ConnectorOptions>(
   { kind, options, run }: Connector<Options>,
   status: StatusReporter,
 ): Promise<unknown> {
-  const { clock, telemetry } = client.connection().ports
-  const lifecycle = new Lifecycle(telemetry)
+  const lifecycle = new Lifecycle({ log: client.log.bind(client) })
   const ending = new AbortController()
   const { signal } = ending
   const fail = (error: unknown): void => {

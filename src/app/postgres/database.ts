@@ -1,7 +1,8 @@
 /** One connection to PostgreSQL, and the only module that loads the driver. Its errors never contain the URL. */
+/* eslint-disable no-restricted-properties -- this `connection` is the driver's, not the SDK's */
 import { Client, type ClientConfig } from 'pg'
 import { quoteName } from '../../core/postgres/sink-statements.ts'
-import { SluiceError } from '../../engine/client/errors.ts'
+import { SluiceError } from '../sdk/index.ts'
 import { databaseError } from './errors.ts'
 import { type DatabaseOptions } from './options.ts'
 

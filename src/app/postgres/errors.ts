@@ -1,6 +1,6 @@
 /** The errors of the connectors. `DATABASE_UNAVAILABLE` is retried, and `CONNECTOR_FAILED` needs an operator. */
 import { commandLine } from '../../base/command-line.ts'
-import { SluiceError } from '../../engine/client/errors.ts'
+import { SluiceError } from '../sdk/index.ts'
 
 export function connectorError(message: string, cause?: unknown): SluiceError {
   return new SluiceError('CONNECTOR_FAILED', message, { cause })

@@ -1,13 +1,13 @@
 /** The entry point `sluice/postgres`: connectors between PostgreSQL tables and topics. */
 import { connectorTopic } from '../../core/ownership/names.ts'
-import { checkFailureOptions } from '../../engine/client/handler/options.ts'
-import type { Client } from '../sdk/client.ts'
+import type { Client } from '../sdk/index.ts'
 import { isTransient, runConnector } from './connector.ts'
 import { connectorError } from './errors.ts'
 import {
   checkName,
   checkSinkOptions,
   checkSourceOptions,
+  failureOptionsOf,
   type PostgresSinkOptions,
   type PostgresSourceOptions,
 } from './options.ts'
@@ -51,7 +51,7 @@ export async function runPostgresSource(
  */
 export async function runPostgresSink(client: Client, options: PostgresSinkOptions): Promise<void> {
   checkSinkOptions(options)
-  checkFailureOptions(options, client.connection().ignored)
+  client.failurePolicy(failureOptionsOf(options)) // rejects invalid options before the first connection
   await runConnector(client, { kind: 'sink', options, run: runSink })
 }
 

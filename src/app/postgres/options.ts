@@ -1,10 +1,12 @@
 /** The public options of the connectors, and their validation. */
 import { isConnectorName } from '../../core/ownership/names.ts'
 import { type ChangeFormat } from '../../core/postgres/change-records.ts'
-import { type RunOptions } from '../../engine/client/group/run-options.ts'
-import { checkCount, rejectOption } from '../../engine/client/handler/options.ts'
-import { checkFields } from '../../engine/client/option-checks.ts'
-import { type NamedTopic, nameOf } from '../../engine/client/topic-handle.ts'
+import {
+  type FailurePolicyOptions,
+  type NamedTopic,
+  type RunOptions,
+  SluiceError,
+} from '../sdk/index.ts'
 import { type ConnectorStatus } from './status.ts'
 
 /** Identifies a connector and its database. */
@@ -60,6 +62,7 @@ export interface PostgresSinkOptions
 }
 
 const namesMax = 1000
+const failureNames = ['retry', 'deadLetter', 'onFailure', 'onAttemptFailed']
 const connectorNames = ['format', 'signal', 'onStatus']
 
 export function checkName(name: unknown): void {
@@ -75,7 +78,11 @@ export function checkDatabaseOptions(
   options: DatabaseOptions,
   others: readonly string[] = [],
 ): void {
-  checkFields(owner, options, ['name', 'database', 'password', ...others])
+  const known = ['name', 'database', 'password', ...others]
+  if (Object(options) !== options) rejectOption(`${owner} takes an object with ${known.join(', ')}`)
+  for (const [name, value] of Object.entries(options))
+    if (value !== undefined && !known.includes(name))
+      rejectOption(`${owner} has no option ${name}, valid options: ${known.join(', ')}`)
   checkName(options.name)
   if (
     !/^postgres(ql)?:\/\/[^/]*(\/[^@?]*)?(\?.*)?$/.test(options.database) ||
@@ -100,7 +107,6 @@ export function checkSourceOptions(options: PostgresSourceOptions): void {
 }
 
 export function checkSinkOptions(options: PostgresSinkOptions): void {
-  const failureNames = ['retry', 'deadLetter', 'onFailure', 'onAttemptFailed']
   const ownNames = ['topic', 'table', 'mode', 'key', 'createTable', 'ignoreUnknownFields']
   checkDatabaseOptions('runPostgresSink', options, [
     ...connectorNames,
@@ -124,6 +130,25 @@ export function checkSinkOptions(options: PostgresSinkOptions): void {
     rejectOption(`the dead-letter topic is ${topic}, which this sink reads. Use another topic`)
 }
 
+export function failureOptionsOf(options: PostgresSinkOptions): FailurePolicyOptions {
+  const given = Object.entries(options).filter(([name]) => failureNames.includes(name))
+  return { ...Object.fromEntries(given), name: options.name }
+}
+
+export function nameOf(topic: NamedTopic): string {
+  const name: unknown = typeof topic === 'string' ? topic : Reflect.get(Object(topic), 'name')
+  return isName(name) ? name : rejectOption('a topic must be a name or a topic handle')
+}
+
+function rejectOption(message: string): never {
+  throw new SluiceError('INVALID_ARGUMENT', message)
+}
+
+function checkCount(name: string, count: number | undefined): void {
+  if (count !== undefined && !(Number.isSafeInteger(count) && count >= 1))
+    rejectOption(`${name} is ${count}, it must be a positive integer`)
+}
+
 function checkChoice(name: string, value: unknown, choices: readonly (string | boolean)[]): void {
   if (value !== undefined && !choices.some((choice) => choice === value))
     rejectOption(`${name} is ${JSON.stringify(value)}, it must be ${choices.join(' or ')}`)
@@ -134,6 +159,6 @@ function checkList(name: string, list: unknown): void {
     rejectOption(`${name} must be a list of 1 to ${namesMax} names`)
 }
 
-function isName(name: unknown): boolean {
+function isName(name: unknown): name is string {
   return typeof name === 'string' && name !== ''
 }

@@ -1,8 +1,7 @@
 /** Removes a connector. The state topic goes last, so `doctor` reports a source for as long as its slot exists. */
 import { commandLine } from '../../base/command-line.ts'
 import { connectorKinds, connectorOfTopic, connectorTopic } from '../../core/ownership/names.ts'
-import { SluiceError } from '../../engine/client/errors.ts'
-import { type Client } from '../sdk/client.ts'
+import { type Client, SluiceError } from '../sdk/index.ts'
 import { lockKeySql } from './connector.ts'
 import { Database } from './database.ts'
 import { connectorError, insufficientPrivilege, sqlStateOf } from './errors.ts'
@@ -77,6 +76,6 @@ async function dropPublication(client: Client, database: Database, name: string)
   } catch (error) {
     if (!(error instanceof SluiceError) || sqlStateOf(error) !== insufficientPrivilege) throw error
     const reason = `The publication of source ${name} belongs to another user. As an administrator, run: ${sql}`
-    client.connection().ports.telemetry.log('warn', 'connector-advice', { name, reason })
+    client.log('warn', 'connector-advice', { name, reason })
   }
 }

@@ -2,7 +2,7 @@
  * The layout of a connector's state topic. Each entry is one JSON value in a dedicated partition, so that it is found at
  * the partition's end, and so that an open transaction does not hide the status.
  */
-import { type ProducerRecord } from '../../engine/client/records.ts'
+import { type ProducerRecord } from '../sdk/index.ts'
 import { connectorError } from './errors.ts'
 import { type TopicReader } from './topic-reader.ts'
 

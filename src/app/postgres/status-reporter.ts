@@ -1,8 +1,7 @@
 /** Tracks the status of one instance, and publishes it. A failed report never stops the connector. */
 import { commandLine } from '../../base/command-line.ts'
 import { connectorTopic, connectorTopicConfigs } from '../../core/ownership/names.ts'
-import { type Producer } from '../../engine/client/producer/producer.ts'
-import { type Client } from '../sdk/client.ts'
+import { type Client, type Producer } from '../sdk/index.ts'
 import { connectorError } from './errors.ts'
 import { type ConnectorOptions } from './options.ts'
 import { entryRecord, stateEntries } from './state-topic.ts'

@@ -1,11 +1,6 @@
 /** Reads back the committed records of a connector's own topics. */
 import { setTimeout as delay } from 'node:timers/promises'
-import {
-  type ConsumedRecord,
-  type RecordBatch,
-} from '../../engine/client/consumer/consumed-record.ts'
-import { SluiceError } from '../../engine/client/errors.ts'
-import { type Client } from '../sdk/client.ts'
+import { type Client, type ConsumedRecord, type RecordBatch, SluiceError } from '../sdk/index.ts'
 
 export type RawRecord = ConsumedRecord<Uint8Array, Uint8Array | undefined>
 export type ReadingClient = Pick<Client, 'admin' | 'consumer'>

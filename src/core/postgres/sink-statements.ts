@@ -91,6 +91,33 @@ export function planUpserts(
   return starts.flatMap((start, at) => planRounds(table, key, rows.slice(start, starts[at + 1])))
 }
 
+/** Like `planUpserts`, but no write overtakes another. A trigger or a cascading delete makes their order matter. */
+export function planOrderedUpserts(
+  table: Table,
+  key: readonly string[],
+  rows: readonly RowWrite[],
+): readonly Statement[] {
+  const ids = new Set<string>()
+  let runIndex = 0
+  let runShape = ''
+  const runs = groupBy(rows, (row) => {
+    const id = idOf(row, key)
+    const shape = [row.isDelete, ...row.cells.keys()].join('\0')
+    if (shape !== runShape || ids.has(id)) {
+      runIndex += 1
+      runShape = shape
+      ids.clear()
+    }
+    ids.add(id)
+    return runIndex
+  })
+  return [...runs.values()].flatMap((run) => planRounds(table, key, run))
+}
+
+function idOf({ cells }: RowWrite, key: readonly string[]): string {
+  return key.map((name) => cells.get(name)).join('\0')
+}
+
 /**
  * One statement cannot change a row twice, so the Nth write of each key goes into the Nth round. No write is dropped in
  * favor of a later one: constraints and triggers then see the same records, whatever the batch size.
@@ -101,12 +128,14 @@ function planRounds(
   rows: readonly RowWrite[],
 ): readonly Statement[] {
   const counts = new Map<string, number>()
-  const rounds = groupBy(rows, ({ cells }) => {
-    const id = key.map((name) => cells.get(name)).join('\0')
+  const rounds = groupBy(rows, (row) => {
+    const id = idOf(row, key)
     const round = counts.get(id) ?? 0
     counts.set(id, round + 1)
     return round
   })
+  // The rows of a table that inherits from this one are not the sink's.
+  const relation = table.leafIds.includes(table.id) ? `ONLY ${table.sqlName}` : table.sqlName
   const keyList = key.map(quoteName).join()
   const updatable = table.columns.filter(
     ({ name, isAlwaysIdentity }) => !key.includes(name) && !isAlwaysIdentity,
@@ -116,7 +145,7 @@ function planRounds(
     const deletes = statementsOf(
       round.filter(({ isDelete }) => isDelete),
       key,
-      (tuples) => `DELETE FROM ${table.sqlName} WHERE (${keyList}) IN (${tuples})`,
+      (tuples) => `DELETE FROM ${relation} WHERE (${keyList}) IN (${tuples})`,
     )
     const shapes = groupBy(
       round.filter(({ isDelete }) => !isDelete),

@@ -14,7 +14,7 @@ export interface Column {
   readonly isAlwaysIdentity: boolean
   /** The ID of the transaction that last altered it. */
   readonly version: string
-  /** The ID and the text of each value of its enum type. */
+  /** Each enum value and each composite type's attributes, at any depth of its type. They determine a value's text. */
   readonly labels?: readonly string[]
 }
 
@@ -26,13 +26,15 @@ export interface Table {
   readonly sqlName: string
   /** Without generated columns, which are neither replicated nor written. */
   readonly columns: readonly Column[]
+  /** The highest `number`, including those of generated and dropped columns. */
+  readonly columnNumberMax?: number
   /** The primary key, or else the replica identity index. Empty if it has neither. */
   readonly key: readonly string[]
   /** The relations that hold the rows: the table itself, or its partitions. */
   readonly leafIds: readonly number[]
   /** The file of each of `leafIds`, which a rewrite replaces. */
   readonly fileIds: readonly number[]
-  /** Each of `leafIds` with the transactions that attached it. Changes of a detached partition are not published. */
+  /** Each of `leafIds` with the transactions that attached it, and `unlogged` if it is. Changes of a detached or unlogged partition are not published. */
   readonly attachments?: readonly string[]
 }
 
@@ -44,6 +46,8 @@ export interface CapturedTable extends Table {
   readonly partitionCount: number
   /** Identifies the table's entry in the publication, and changes if the table was ever removed from it. */
   readonly membershipId: number
+  /** The columns that were dropped since the snapshot. Records in the topic still have them. */
+  readonly droppedNames?: readonly string[]
   /** Rows have changed without a replicated change, so the table needs another snapshot. */
   readonly isStale: boolean
   /** For each partition, where a repeated snapshot starts. Keys without a later record still need their tombstones. */
@@ -73,6 +77,11 @@ export function hasOtherKey(before: Table, now: Table): boolean {
   )
 }
 
+/** The fields that the records of a table may have. */
+export function fieldNamesOf({ columns, droppedNames = [] }: CapturedTable): readonly string[] {
+  return [...droppedNames, ...columns.map(({ name }) => name)]
+}
+
 function isAnyGone(before: readonly string[] = [], now: readonly string[] = []): boolean {
   const kept = new Set(now)
   return before.some((one) => !kept.has(one))
@@ -80,16 +89,23 @@ function isAnyGone(before: readonly string[] = [], now: readonly string[] = []):
 
 /** Whether DDL has changed existing rows, for which PostgreSQL replicates nothing. */
 export function hasRewrittenRows(
-  before: Table,
+  before: CapturedTable,
   now: Table,
   filledLeafIds: readonly number[],
 ): boolean {
   const hasNewFiles = before.fileIds.every((id) => !now.fileIds.includes(id))
+  const numberMax = before.columnNumberMax ?? before.columns.at(-1)?.number ?? 0
+  const added = now.columns.filter(({ number }) => number > numberMax)
+  // An earlier number was that of a generated column, which keeps its values after `DROP EXPRESSION`. A skipped
+  // number was that of a column that came and went, and may have left values in the topic under the same name.
+  const isUnused = (column: Column): boolean =>
+    added[column.number - numberMax - 1] === column &&
+    before.droppedNames?.includes(column.name) !== true
   const isRewritten = (column: Column): boolean => {
     const old = before.columns.find(
       ({ number, name }) => number === column.number || name === column.name,
     )
-    if (old === undefined) return column.hasMissingValue || hasNewFiles
+    if (old === undefined) return column.hasMissingValue || hasNewFiles || !isUnused(column)
     // `ALTER … TYPE … USING` can change the values and keep the type. `VACUUM FULL` alters no column.
     if (hasNewFiles && old.version !== column.version) return true
     return (

@@ -30,23 +30,25 @@ interface Servers {
 }
 
 /** Returns the function that creates a test's database from SQL. */
-export function usePipelines(nodeCount = 1): (sql: string) => Promise<Pipeline> {
+export function usePipelines(
+  nodeCount = 1,
+): (sql: string, databaseOptions?: string) => Promise<Pipeline> {
   let servers: Servers
   let count = 0
   beforeAll(async () => {
     const [postgres, running] = await Promise.all([
       startTemporaryPostgres(),
-      startTemporaryCluster({ nodeCount, set: [longFetchTimeout] }),
+      startTemporaryCluster({ nodeCount, set: [longFetchTimeout, 'log.cleaner.backoff.ms=500'] }),
     ])
     servers = { postgres, running }
   })
   afterAll(async () =>
     Promise.all([servers.postgres.stop(), servers.running[Symbol.asyncDispose]()]),
   )
-  return async (sql) => {
+  return async (sql, databaseOptions = '') => {
     const name = `db${++count}`
     await servers.postgres.execute(
-      `SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE NOT active; CREATE DATABASE ${name}`,
+      `SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE NOT active; CREATE DATABASE ${name} ${databaseOptions}`,
     )
     const pipeline = new Pipeline(servers, name)
     await pipeline.sql(sql)

@@ -51,6 +51,15 @@ describe.runIf(isInterop)('the PostgreSQL sink', () => {
     )
   })
 
+  test('deletes no row of a table that inherits from its own', async () => {
+    const db = await create(
+      'CREATE TABLE copy (id int PRIMARY KEY); CREATE TABLE heir () INHERITS (copy); INSERT INTO heir VALUES (1)',
+    )
+    await send(db, [['1', '{}'], ['1'], ['2', '{}']])
+    db.sink()
+    await db.expectEqual('(VALUES (1), (2))')
+  })
+
   test('stops instead of rounding the values of a column that the source has widened', async () => {
     const db =
       await create(`CREATE TABLE t (id int PRIMARY KEY, n numeric(5,2), d date, s timestamp(0), r real);
@@ -213,6 +222,46 @@ describe.runIf(isInterop)('the PostgreSQL sink', () => {
     }
     db.sink(options)
     await db.expectEqual('(SELECT 1, 3)')
+  })
+
+  test('stops if compaction has removed an unread tombstone, but not for a long pause alone', async () => {
+    const db = await create(
+      'CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0), (2, 0)',
+    )
+    const { admin } = db.client
+    const name = db.topicOf('t')
+    const config = { 'cleanup.policy': 'compact', 'delete.retention.ms': '1', 'segment.ms': '50' }
+    await admin.createTopic(name, {
+      partitions: 1,
+      config: { ...config, 'min.cleanable.dirty.ratio': '0', 'min.compaction.lag.ms': '3600000' },
+    })
+    await db.source().reach('running')
+    for (const older of [
+      'ALTER TABLE sluice_offsets DROP complete_at_ms, DROP delete_retention_ms',
+      '',
+    ]) {
+      await db.sql('UPDATE t SET n = n + 1')
+      const sink = db.sink()
+      await db.expectEqual()
+      await sink.stop()
+      await db.sql(older)
+    }
+    await db.sql('DELETE FROM t WHERE id = 1')
+    await admin.alterConfig({ type: 'topic', name }, { 'min.compaction.lag.ms': '0' })
+    await expect
+      .poll(async () => {
+        await db.sql('UPDATE t SET n = n + 1')
+        return Object.keys(await db.history())
+      }, polling)
+      .toEqual(['{"id":2}'])
+    // Neither a restart nor a longer retention brings the tombstone back.
+    await db.sink({ onFailure: () => 'skip' }).reach('failed')
+    await admin.alterConfig({ type: 'topic', name }, { 'delete.retention.ms': '3600000' })
+    const error = await (await db.sink().reach('failed')).ended
+    expect(error).toContain('may keep deleted rows')
+    await db.sql(remedyOf(error))
+    db.sink()
+    await db.expectEqual()
   })
 
   test('stops if its topic lost unread records or was recreated', async () => {

@@ -102,6 +102,42 @@ describe.runIf(isInterop)('the PostgreSQL source', () => {
     expect((await db.history())['{"id":1}']).toHaveLength(3)
   })
 
+  const addFilled = 'ALTER TABLE t ADD x int; UPDATE t SET x = id;'
+  const addPair = `CREATE TYPE mood AS ENUM ('ok'); CREATE TYPE pair AS (n int, m mood[]); ALTER TABLE t ADD x pair; UPDATE t SET x = '(1,{ok})'`
+  test.each([
+    [
+      ['ALTER TABLE t ALTER x DROP EXPRESSION'],
+      'ALTER TABLE t ADD x int GENERATED ALWAYS AS (2 * id) STORED',
+    ],
+    [['ALTER TABLE t DROP x', 'ALTER TABLE t ADD x int'], addFilled],
+    [[`${addFilled} ALTER TABLE t DROP x; ALTER TABLE t ADD x int`], ''],
+    [['ALTER TABLE t ADD y int; UPDATE t SET y = id; ALTER TABLE t RENAME y TO x'], ''],
+    [['ALTER TYPE pair ADD ATTRIBUTE s text'], addPair],
+    [['ALTER TYPE pair DROP ATTRIBUTE n'], addPair],
+    [["ALTER TYPE mood RENAME VALUE 'ok' TO 'fine'"], addPair],
+  ])('writes the rows again after %j', async (steps, setup) => {
+    const db = await create(table + setup)
+    for (const sql of steps) {
+      await (await db.source().reach('running')).stop()
+      await db.sql(sql)
+    }
+    await db.sql('INSERT INTO t SELECT generate_series(10, 20)')
+    db.source()
+    db.sink()
+    await db.expectEqual('(SELECT id, x FROM t)', '(SELECT id, x FROM copy)')
+  })
+
+  test('stops at an unlogged partition, and copies its rows once it is logged', async () => {
+    const db = await create('CREATE TABLE t (id int PRIMARY KEY) PARTITION BY LIST (id)')
+    const source = await db.source().reach('running')
+    await db.sql('CREATE UNLOGGED TABLE rest PARTITION OF t DEFAULT')
+    await source.reach('failed')
+    await db.sql(`INSERT INTO t VALUES (1); ${(await source.ended).split('run: ').at(-1)}`)
+    db.source()
+    db.sink()
+    await db.expectEqual()
+  })
+
   test('keeps its slot when a similar name is removed', async () => {
     const db = await create(table)
     await db.source({ name: 'shop-eu' }).reach('running')
@@ -136,6 +172,7 @@ describe.runIf(isInterop)('the PostgreSQL source', () => {
   const dropSlot = "SELECT pg_drop_replication_slot('SLOT')"
   test.each([
     ['no longer exists', [dropSlot]],
+    ['CREATE PUBLICATION', [dropSlot, 'DROP PUBLICATION SLOT']],
     ['is ahead', [dropSlot, "SELECT pg_create_logical_replication_slot('SLOT', 'pgoutput')"]],
     [
       'max_slot_wal_keep_size',
@@ -161,12 +198,17 @@ describe.runIf(isInterop)('the PostgreSQL source', () => {
       await db.expectEqual()
       for (const sql of statements) await db.sql(sql.replace('SLOT', `sluice_${db.name}`))
       await db.sql('DELETE FROM t WHERE id < 5; UPDATE t SET n = 1')
-      expect(await db.source().ended).toMatch(
-        new RegExp(`${message}.*sluice connector resnapshot ${db.name}$`),
-      )
-      await resnapshotSource(db.client, db.name)
-      db.source()
+      const error = await db.source().ended
+      expect(error).toMatch(new RegExp(`${message}.*sluice connector resnapshot ${db.name}$`))
+      if (error.includes('replication slot')) await db.sql(/this SQL: (.*;)/.exec(error)?.[1] ?? '')
+      else await resnapshotSource(db.client, db.name)
+      const source = db.source()
       await db.expectEqual()
+      await source.stop()
+      await expect
+        .poll(async () => db.sql(dropSlot.replace('SLOT', `sluice_${db.name}`)), polling)
+        .toHaveLength(1)
+      expect(await db.source().ended).toContain('no longer exists')
     },
   )
 

@@ -1,4 +1,6 @@
 /** The table `sluice_offsets`, in the schema of a sink's table. Its rows change in the same transaction as that table's. */
+import { commandLine } from '../../../base/command-line.ts'
+import { type Completeness } from '../../../core/postgres/tombstone-guard.ts'
 import { type Database } from '../database.ts'
 import { connectorError, insufficientPrivilege, withRemedy } from '../errors.ts'
 
@@ -14,6 +16,14 @@ interface Owner {
 const columns =
   'connector text, partition integer, next_offset bigint NOT NULL, topic text NOT NULL, topic_id text NOT NULL, target text NOT NULL, PRIMARY KEY (connector, partition)'
 
+/** The first version of the table lacks these. */
+const addedColumns =
+  "ADD IF NOT EXISTS complete_at_ms bigint NOT NULL DEFAULT 0, ADD IF NOT EXISTS delete_retention_ms float8 NOT NULL DEFAULT 'Infinity'"
+
+interface OffsetRow extends Completeness {
+  readonly nextOffset: number
+}
+
 export class OffsetTable {
   /** The SQL that makes the sink read its topic from the beginning. */
   readonly resetSql: string
@@ -28,8 +38,8 @@ export class OffsetTable {
     this.resetSql = `DELETE FROM ${this.#table} WHERE connector = '${owner.name}';`
   }
 
-  /** Returns the next offset of each partition. Offsets do not outlive the rows that they stand for. */
-  async load(hasTarget: boolean): Promise<Map<number, number>> {
+  /** Returns the row of each partition. Offsets do not outlive the rows that they stand for. */
+  async load(hasTarget: boolean): Promise<ReadonlyMap<number, OffsetRow>> {
     const { name, topic, topicId, target } = this.#owner
     await this.#create()
     if (!hasTarget)
@@ -38,8 +48,9 @@ export class OffsetTable {
         target,
       ])
     const rows = await this.#query<
-      Record<'next_offset' | 'topic' | 'topic_id' | 'target', string> & {
+      Record<'next_offset' | 'complete_at_ms' | 'topic' | 'topic_id' | 'target', string> & {
         readonly partition: number
+        readonly delete_retention_ms: number
       }
     >(`SELECT * FROM ${this.#table} WHERE connector = $1`, [name])
     for (const row of rows) {
@@ -49,7 +60,16 @@ export class OffsetTable {
         )
       if (row.topic_id !== topicId) throw this.recreatedError()
     }
-    return new Map(rows.map((row) => [row.partition, Number(row.next_offset)]))
+    return new Map(
+      rows.map((row) => [
+        row.partition,
+        {
+          nextOffset: Number(row.next_offset),
+          atMs: Number(row.complete_at_ms),
+          retentionMs: row.delete_retention_ms,
+        },
+      ]),
+    )
   }
 
   recreatedError(): Error {
@@ -59,11 +79,20 @@ export class OffsetTable {
     )
   }
 
-  async store(partition: number, nextOffset: number): Promise<void> {
+  missedDeletesError(partition: number, { atMs, retentionMs }: Completeness): Error {
+    const { topic, target } = this.#owner
+    const raise = commandLine('config set topic', [topic, 'delete.retention.ms=MS'])
+    return connectorError(
+      `${target} may keep deleted rows: the sink last caught up with ${topic}-${partition} at ${new Date(atMs).toISOString()}, and unread records are gone, which can include tombstones after ${retentionMs} ms. Keep them for longer than the sink is stopped or behind (${raise}). To fill the table again from the topic, run: TRUNCATE ${target}; ${this.resetSql}`,
+    )
+  }
+
+  async store(partition: number, { nextOffset, atMs, retentionMs }: OffsetRow): Promise<void> {
     const { name, topic, topicId, target } = this.#owner
     await this.#query(
-      `INSERT INTO ${this.#table} VALUES ($1, $2, $3, $4, $5, $6) ON CONFLICT (connector, partition) DO UPDATE SET next_offset = $3`,
-      [name, partition, nextOffset, topic, topicId, target],
+      `INSERT INTO ${this.#table} VALUES ($1, $2, $3, $4, $5, $6, $7, $8)
+      ON CONFLICT (connector, partition) DO UPDATE SET next_offset = $3, complete_at_ms = $7, delete_retention_ms = $8`,
+      [name, partition, nextOffset, topic, topicId, target, atMs, retentionMs],
     )
   }
 
@@ -73,12 +102,10 @@ export class OffsetTable {
   }
 
   async #create(): Promise<void> {
-    if (
-      (await this.#database.query('SELECT WHERE to_regclass($1) IS NULL', [this.#table])).length ===
-      0
-    )
-      return
-    const create = `CREATE TABLE IF NOT EXISTS ${this.#table} (${columns});`
+    const sql =
+      "SELECT FROM pg_attribute WHERE attrelid = to_regclass($1) AND attname = 'complete_at_ms'"
+    if ((await this.#database.query(sql, [this.#table])).length > 0) return
+    const create = `CREATE TABLE IF NOT EXISTS ${this.#table} (${columns}); ALTER TABLE ${this.#table} ${addedColumns};`
     // `IF NOT EXISTS` alone fails when two sinks start at once.
     const created = this.#database.query(
       `SELECT pg_advisory_xact_lock(hashtextextended('sluice_offsets', 0)); ${create}`,

@@ -6,10 +6,7 @@ import { jsonFields, jsonItems, jsonString } from '../../../core/postgres/json-p
 import { jsonNullsHeader } from '../../../core/postgres/values.ts'
 import { schemaIdAt } from '../../../core/schema/wire-format.ts'
 import { recordJson, type RecordJson } from '../../../edge/schema/record-json.ts'
-import { SluiceError } from '../../../engine/client/errors.ts'
-import { type HandledRecord } from '../../../engine/client/handler/options.ts'
-import { schemaCacheOf } from '../../../engine/client/schemas/schema-cache.ts'
-import { type Client } from '../../sdk/client.ts'
+import { type Client, type HandledRecord, SluiceError, type WriterSchema } from '../../sdk/index.ts'
 import { stringOf } from '../topic-reader.ts'
 import { schemaColumnsOf } from './schema-columns.ts'
 
@@ -33,6 +30,8 @@ interface Decoded {
 
 const noTypes: ReadonlyMap<string, string> = new Map()
 const lookupTimeoutMs = 15_000
+/** With these, the bytes may only happen to start like a schema ID. */
+const noSchemaCodes = ['SCHEMA_REGISTRY_OFF', 'SCHEMA_NOT_FOUND', 'INVALID_SCHEMA']
 
 /** An error that is specific to one record, and so follows the failure policy. */
 export function misfit(message: string, cause?: unknown): SluiceError {
@@ -42,6 +41,7 @@ export function misfit(message: string, cause?: unknown): SluiceError {
 export class RecordDecoder {
   readonly #client: Client
   readonly #format: ChangeFormat
+  readonly #schemas = new RecentMap<number, WriterSchema>(1000)
   readonly #converters = new RecentMap<number, RecordJson>(1000)
   readonly #types = new RecentMap<string, ReadonlyMap<string, string>>(1000)
 
@@ -112,9 +112,12 @@ export class RecordDecoder {
 
   async #decode(bytes: Uint8Array, side: 'key' | 'value'): Promise<Decoded> {
     const id = schemaIdAt(bytes)
-    if (id !== undefined) await this.#loadSchema(id)
+    const known =
+      id === undefined
+        ? undefined
+        : { id, writer: this.#schemas.get(id) ?? (await this.#loadSchema(id)) }
     try {
-      if (id !== undefined) return this.#decodeWithSchema(bytes, id)
+      if (known !== undefined) return this.#decodeWithSchema(bytes, known.id, known.writer)
       const text = textOf(bytes)
       if (side === 'value') JSON.parse(text)
       else if (!/^[{"]/.test(text) || !isJson(text)) return decodedOf(JSON.stringify(text), noTypes)
@@ -128,22 +131,20 @@ export class RecordDecoder {
   }
 
   /** An unavailable registry is not the fault of a record. */
-  async #loadSchema(id: number): Promise<void> {
-    const cluster = this.#client.connection()
+  async #loadSchema(id: number): Promise<WriterSchema> {
     if (id <= 0) throw misfit('the record is neither JSON nor in a format of the schema registry')
     try {
-      await schemaCacheOf(cluster).load(id, { atMs: cluster.ports.clock.nowMs() + lookupTimeoutMs })
+      const writer = await this.#client.admin.schemas.resolve(id, { timeoutMs: lookupTimeoutMs })
+      this.#schemas.set(id, writer)
+      return writer
     } catch (error) {
-      // Without a registry, the bytes only happen to start like a schema ID.
-      throw error instanceof SluiceError && error.code === 'SCHEMA_REGISTRY_OFF'
+      throw error instanceof SluiceError && noSchemaCodes.includes(error.code)
         ? misfit(`the record is not JSON, and has no schema: ${error.message}`)
         : error
     }
   }
 
-  #decodeWithSchema(bytes: Uint8Array, id: number): Decoded {
-    const writer = schemaCacheOf(this.#client.connection()).get(id)
-    if (typeof writer !== 'object') throw new Error(writer)
+  #decodeWithSchema(bytes: Uint8Array, id: number, writer: WriterSchema): Decoded {
     const converter = this.#converters.get(id) ?? recordJson(id, writer, { logicalTypes: true })
     this.#converters.set(id, converter)
     const { json, message } = converter.read(bytes)

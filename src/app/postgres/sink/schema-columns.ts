@@ -6,7 +6,7 @@ import { isObject, type Json, parseJson, stringsOf } from '../../../core/schema/
 import { StepBudget } from '../../../core/schema/limits.ts'
 import { scalarNames } from '../../../core/schema/protobuf/file.ts'
 import { messageIn, writerFile } from '../../../edge/schema/protobuf-library.ts'
-import { type WriterSchema } from '../../../engine/ports/schema-codec.ts'
+import { type WriterSchema } from '../../sdk/index.ts'
 
 const timestamptz = 'timestamp with time zone'
 

@@ -3,17 +3,11 @@
  * batch that fails is halved until one record remains, which then follows the failure policy of `consumer.run`.
  */
 import { setImmediate } from 'node:timers/promises'
-import { ConsumedRecord } from '../../../engine/client/consumer/consumed-record.ts'
-import { type Consumer } from '../../../engine/client/consumer/consumer.ts'
-import { SluiceError } from '../../../engine/client/errors.ts'
-import { RecordProcessor } from '../../../engine/client/group/record-processor.ts'
-import { FailureHandler, positionOf } from '../../../engine/client/handler/failure-handler.ts'
-import { consumerPolicy } from '../../../engine/client/handler/retry-policy.ts'
-import { type Producer } from '../../../engine/client/producer/producer.ts'
-import { nameOf } from '../../../engine/client/topic-handle.ts'
+import { type Completeness, TombstoneGuard } from '../../../core/postgres/tombstone-guard.ts'
+import { type Consumer, type FailurePolicy, type Producer, SluiceError } from '../../sdk/index.ts'
 import { isTransient, type Session } from '../connector.ts'
 import { connectorError, sqlStateOf } from '../errors.ts'
-import { type PostgresSinkOptions } from '../options.ts'
+import { failureOptionsOf, nameOf, type PostgresSinkOptions } from '../options.ts'
 import { type RawRecord, TopicReader } from '../topic-reader.ts'
 import { OffsetTable } from './offset-table.ts'
 import { misfit, type SinkRecord } from './record-decoder.ts'
@@ -38,16 +32,50 @@ export async function runSink(session: Session<PostgresSinkOptions>): Promise<vo
     topic,
     topicId,
   })
-  const stored = await offsets.load(target.exists)
+  const rows = await offsets.load(target.exists)
+  const stored = new Map([...rows].map(([partition, { nextOffset }]) => [partition, nextOffset]))
+  const guard = new TombstoneGuard(await observeRetention(session), rows)
   await status.register()
   await status.enter('running')
   const consumer = client.consumer({ outOfRange: 'fail', bufferBytesMax: 8_388_608 })
   const producer = client.producer()
   try {
-    await new Sink(session, { topic, topicId, target, offsets, stored, consumer, producer }).run()
+    await new Sink(session, {
+      topic,
+      topicId,
+      target,
+      offsets,
+      stored,
+      guard,
+      consumer,
+      producer,
+    }).run()
   } finally {
     await consumer.close()
     await producer.close({ timeoutMs: 0 }).catch(() => undefined)
+  }
+}
+
+/** The mode `insert` applies no deletes, so it cannot miss one. */
+async function observeRetention({
+  client,
+  options,
+  signal,
+}: Session<PostgresSinkOptions>): Promise<Completeness> {
+  const atMs = Date.now()
+  if (options.mode === 'insert') return { atMs, retentionMs: Infinity }
+  const entries = await client.admin
+    .describeConfig({ type: 'topic', name: nameOf(options.topic) }, { signal })
+    .catch((cause: unknown) => {
+      // One broker may lag behind the creation of the topic. The next session finds out whether it was deleted.
+      const isUnknown = cause instanceof SluiceError && cause.code === 'UNKNOWN_TOPIC_OR_PARTITION'
+      throw isUnknown ? new SluiceError('NOT_READY', cause.message, { isRetriable: true }) : cause
+    })
+  const config = new Map(entries.map(({ key, value }) => [key, value]))
+  const isCompacted = config.get('cleanup.policy')?.includes('compact') === true
+  return {
+    atMs,
+    retentionMs: isCompacted ? Number(config.get('delete.retention.ms') ?? 0) : Infinity,
   }
 }
 
@@ -58,6 +86,7 @@ interface SinkParts {
   readonly offsets: OffsetTable
   /** The committed rows of `offsets`. */
   readonly stored: Map<number, number>
+  readonly guard: TombstoneGuard
   readonly consumer: Consumer
   /** Writes dead-letter records. */
   readonly producer: Producer
@@ -67,29 +96,17 @@ class Sink {
   readonly #session: Session<PostgresSinkOptions>
   readonly #parts: SinkParts
   readonly #reader: TopicReader
-  readonly #processor: RecordProcessor<Uint8Array, Uint8Array | undefined>
+  readonly #policy: FailurePolicy<Uint8Array, Uint8Array | undefined>
   /** The partition whose consumer position is ahead of the table. */
   #writingPartition: number | undefined
   #advancing: Promise<void> | undefined
 
   constructor(session: Session<PostgresSinkOptions>, parts: SinkParts) {
     const { client, options, signal } = session
-    const cluster = client.connection()
     this.#session = session
     this.#parts = parts
     this.#reader = new TopicReader(client, parts.topic, signal)
-    this.#processor = new RecordProcessor({
-      ports: cluster.ports,
-      handler: async (record) => this.#attempt(record),
-      failures: new FailureHandler({
-        cluster,
-        group: options.name,
-        options,
-        policy: consumerPolicy(options),
-        isStopping: () => signal.aborted,
-      }),
-      producer: () => parts.producer,
-    })
+    this.#policy = client.failurePolicy({ ...failureOptionsOf(options), signal })
   }
 
   async run(): Promise<void> {
@@ -106,6 +123,7 @@ class Sink {
         const records = [...batch]
         if ((records[0]?.offset ?? Infinity) < (stored.get(batch.partition) ?? 0))
           throw offsets.recreatedError()
+        this.#checkTombstones(batch.partition)
         await this.#advancing
         await this.#write(records)
         this.#writingPartition = undefined
@@ -113,6 +131,12 @@ class Sink {
     } catch (error) {
       throw error instanceof SluiceError ? await this.#withAdvice(error) : error
     }
+  }
+
+  #checkTombstones(partition: number): void {
+    const { topic, consumer, guard, offsets } = this.#parts
+    if (!guard.accept(partition, consumer.removedCount({ topic, partition }), Date.now()))
+      throw offsets.missedDeletesError(partition, guard.completenessOf(partition))
   }
 
   async #write(records: readonly RawRecord[]): Promise<void> {
@@ -133,16 +157,16 @@ class Sink {
     const { signal, status } = this.#session
     const { partition, offset } = record
     let lastReason = ''
-    await this.#processor.process(ConsumedRecord.copyOf(record), {
-      signals: { ending: signal, stopping: signal },
-      restore: () => ConsumedRecord.copyOf(record),
-      schedule: async (work) => work(),
-      failed: (_, { reason }) => (lastReason = reason),
-    })
+    const handler = async (copy: SinkRecord): Promise<void> =>
+      this.#attempt(copy).catch((error: unknown) => {
+        lastReason = error instanceof Error ? error.message : String(error)
+        throw error
+      })
+    await this.#policy.run(record, handler, this.#parts.producer)
     signal.throwIfAborted()
     if (this.#parts.stored.get(partition) === offset + 1) return
     await this.#commit([], partition, offset + 1)
-    status.rejected(`${positionOf(record)}: ${lastReason}`)
+    status.rejected(`${record.topic}-${partition} at offset ${offset}: ${lastReason}`)
   }
 
   /** An error that would affect every record ends the session, so the failure policy never discards a record for it. */
@@ -171,12 +195,13 @@ class Sink {
     nextOffset: number,
   ): Promise<void> {
     const { database, status } = this.#session
-    const { target, offsets, stored } = this.#parts
+    const { target, offsets, stored, guard } = this.#parts
+    const completeness = guard.completenessOf(partition)
     const { definition } = target
     try {
       await database.query('BEGIN')
       await target.write(records)
-      await offsets.store(partition, nextOffset)
+      await offsets.store(partition, { ...completeness, nextOffset })
       await database.query('COMMIT')
     } catch (error) {
       if (isTransient(error)) throw error
@@ -188,15 +213,17 @@ class Sink {
       throw error
     }
     stored.set(partition, nextOffset)
+    guard.markStored(partition, completeness)
     status.wrote(records.length)
   }
 
   /** The consumer's position also passes transaction markers and aborted records. */
   async #measure(): Promise<void> {
     const { client, signal, status } = this.#session
-    const { topic, topicId, consumer, stored, offsets } = this.#parts
+    const { topic, topicId, consumer, stored, offsets, guard } = this.#parts
     if ((await client.admin.describeTopic(topic, { signal })).id !== topicId)
       throw offsets.recreatedError()
+    const now = await observeRetention(this.#session)
     const [starts, ends] = await Promise.all([
       this.#reader.offsets('earliest'),
       this.#reader.offsets('latest'),
@@ -212,14 +239,20 @@ class Sink {
     )
     const sumOf = (all: readonly number[]): number => all.reduce((sum, one) => sum + one, 0)
     status.measured(sumOf(positions), sumOf(ends))
+    // The consumer has delivered all before these positions, but may have passed removed records.
+    for (const partition of read.keys()) if (stored.has(partition)) this.#checkTombstones(partition)
+    guard.observe(now, ends, positions)
     if (this.#writingPartition === undefined) await (this.#advancing = this.#advance(read))
   }
 
   /** Otherwise, retention that deletes a trailing marker would look like the loss of a record. */
   async #advance(read: ReadonlyMap<number, number | undefined>): Promise<void> {
-    for (const [partition, position = 0] of read)
-      if (position > (this.#parts.stored.get(partition) ?? Infinity))
+    const { stored, guard } = this.#parts
+    for (const [partition, position = 0] of read) {
+      const offset = stored.get(partition) ?? Infinity
+      if (position > offset || (position === offset && guard.needsStoring(partition)))
         await this.#commit([], partition, position)
+    }
   }
 
   async #withAdvice(error: SluiceError): Promise<SluiceError> {
@@ -241,7 +274,7 @@ class Sink {
     )
     if (lost.length === 0) return error
     return connectorError(
-      `${problem}. The table may lack records that the topic no longer has. To continue with the oldest that remain, run: ${offsets.partitionResetSql(lost)}`,
+      `${problem}. The table may lack the writes and deletes that the topic no longer has. To continue with the oldest that remain, run: ${offsets.partitionResetSql(lost)}`,
       error,
     )
   }

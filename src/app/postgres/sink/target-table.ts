@@ -6,18 +6,19 @@ import {
   inferredTypeOf,
   mayRound,
   planInserts,
+  planOrderedUpserts,
   planUpserts,
   portableType,
   quoteName,
   type RowWrite,
+  type Statement,
 } from '../../../core/postgres/sink-statements.ts'
-import { type Column } from '../../../core/postgres/tables.ts'
+import { type Column, type Table } from '../../../core/postgres/tables.ts'
 import { postgresTextOf } from '../../../core/postgres/values.ts'
-import { nameOf } from '../../../engine/client/topic-handle.ts'
 import { Catalog, type DescribedTable } from '../catalog.ts'
 import { type Session } from '../connector.ts'
 import { connectorError, insufficientPrivilege, withRemedy } from '../errors.ts'
-import { type PostgresSinkOptions } from '../options.ts'
+import { nameOf, type PostgresSinkOptions } from '../options.ts'
 import { readCapture } from '../source/source-log.ts'
 import { TopicReader } from '../topic-reader.ts'
 import { type DecodedRow, misfit, RecordDecoder, type SinkRecord } from './record-decoder.ts'
@@ -131,12 +132,24 @@ export class TargetTable {
     const grant = `GRANT ${isInsert ? 'INSERT' : 'SELECT, INSERT, UPDATE, DELETE'} ON ${this.sqlName} TO ${database.role};`
     const index = `CREATE UNIQUE INDEX ON ${this.sqlName} (${key.map(quoteName).join(', ')});`
     const run = async (): Promise<void> => {
-      for (const { text, values } of isInsert
-        ? planInserts(table, writes)
-        : planUpserts(table, key, writes))
+      for (const { text, values } of await this.#plan(table, key, writes))
         await database.query(text, values)
     }
     await withRemedy(insufficientPrivilege, grant, withRemedy('42P10', index, run())) // no index for ON CONFLICT
+  }
+
+  /** A trigger, which a foreign key also is, can be added at any time without causing a `reload`. */
+  async #plan(
+    table: Table,
+    key: readonly string[],
+    writes: readonly RowWrite[],
+  ): Promise<readonly Statement[]> {
+    const { database, options } = this.#session
+    if (options.mode === 'insert') return planInserts(table, writes)
+    const sql = 'SELECT FROM pg_trigger WHERE tgrelid = ANY($1) LIMIT 1'
+    const isOrdered =
+      writes.length > 1 && (await database.query(sql, [[table.id, ...table.leafIds]])).length > 0
+    return (isOrdered ? planOrderedUpserts : planUpserts)(table, key, writes)
   }
 
   #writeOf({ isDelete, fields, jsonNulls }: DecodedRow): RowWrite {

@@ -4,14 +4,15 @@ import { commandLine } from '../../../base/command-line.ts'
 import { changeTopic, changeTopicConfigs } from '../../../core/ownership/names.ts'
 import {
   type CapturedTable,
+  fieldNamesOf,
   hasOtherKey,
   hasRewrittenRows,
   type Table,
 } from '../../../core/postgres/tables.ts'
-import { SluiceError } from '../../../engine/client/errors.ts'
+import { SluiceError } from '../../sdk/index.ts'
 import { connectorError, deleteTopicStep, resnapshotError } from '../errors.ts'
 import { TopicReader } from '../topic-reader.ts'
-import { describeTables, membershipsOf } from './publication.ts'
+import { checkTables, describeTables, membershipsOf } from './publication.ts'
 import { type SourceLog } from './source-log.ts'
 import { type SourceSession } from './source-session.ts'
 
@@ -22,7 +23,8 @@ export async function refreshTables(session: SourceSession, log: SourceLog): Pro
   const { name } = session.options
   const memberships = await membershipsOf(session)
   const tables: CapturedTable[] = []
-  for (const { table } of await describeTables(session)) {
+  const described = await describeTables(session)
+  for (const { table } of described) {
     const { sqlName } = table
     const old = capture.tables.find((one) => one.sqlName === sqlName)
     if (old === undefined) continue
@@ -46,13 +48,22 @@ export async function refreshTables(session: SourceSession, log: SourceLog): Pro
       )
     // The stream may still have changes of a partition that is gone.
     const leafIds = [...new Set([...old.leafIds, ...table.leafIds])]
-    tables.push({ ...old, ...table, leafIds, isStale })
+    const names = new Set(table.columns.map((column) => column.name))
+    const droppedNames = fieldNamesOf(old).filter((one) => !names.has(one))
+    tables.push({ ...old, ...table, leafIds, droppedNames, isStale })
   }
   for (const { id, sqlName, topic } of capture.tables)
     if (tables.every((table) => table.id !== id))
       session.advise(`Source ${name} no longer captures ${sqlName}. Its topic ${topic} remains.`)
   if (!isDeepStrictEqual(tables, capture.tables))
     await log.commit({ capture: { ...capture, tables } })
+  // PostgreSQL keeps a published table logged, but not its partitions. The stored state causes a snapshot after the fix.
+  await checkTables(
+    session,
+    described.filter(
+      ({ table }) => table.attachments?.some((one) => one.endsWith('unlogged')) === true,
+    ),
+  )
 }
 
 async function filledNewLeaves(
@@ -129,6 +140,7 @@ export async function prepareTopics(
       topic,
       topicId,
       membershipId: memberships.get(table.id) ?? 0,
+      droppedNames: [],
       isStale: false,
     }
     const old = log.capture?.tables.find((one) => one.topic === topic)

@@ -3,7 +3,6 @@
  * reused buffers, so a backlog creates no long-lived objects.
  */
 import { CopyDataReader } from '../../../core/postgres/pgoutput.ts'
-import { type SluiceError, sluiceErrorOf } from '../../../engine/client/errors.ts'
 import { Notifier, type WaitOptions } from '../../../engine/runtime/notifier.ts'
 import { type Database } from '../database.ts'
 
@@ -15,7 +14,7 @@ export class CopyStream {
   #filling = Buffer.allocUnsafe(2 * bufferedBytesMax)
   #taken = Buffer.allocUnsafe(2 * bufferedBytesMax)
   #length = 0
-  #end: 'complete' | SluiceError | undefined
+  #end: 'complete' | { readonly cause: unknown } | undefined
 
   static open(database: Database, statement: string): CopyStream {
     const stream = new CopyStream(database)
@@ -24,7 +23,7 @@ export class CopyStream {
         stream.#finish('complete')
       },
       (cause: unknown) => {
-        stream.#finish(sluiceErrorOf(cause, 'reading from PostgreSQL'))
+        stream.#finish({ cause })
       },
     )
     return stream
@@ -37,7 +36,7 @@ export class CopyStream {
   /** Returns what has arrived, which is valid until the next call. Returns undefined at the end, or after the timeout. */
   async take(wait: WaitOptions = {}): Promise<CopyDataReader | undefined> {
     if (this.#length === 0 && this.#end === undefined) await this.#changed.wait(wait)
-    if (typeof this.#end === 'object') throw this.#end
+    if (typeof this.#end === 'object') throw this.#end.cause
     if (this.#length === 0) return undefined
     const bytes = this.#filling
     const reader = new CopyDataReader(bytes.subarray(0, this.#length), (from, to) =>
@@ -60,7 +59,7 @@ export class CopyStream {
     this.#changed.notify()
   }
 
-  #finish(end: 'complete' | SluiceError): void {
+  #finish(end: 'complete' | { readonly cause: unknown }): void {
     this.#end = end
     this.#changed.notify()
   }

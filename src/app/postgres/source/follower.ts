@@ -17,9 +17,9 @@ import {
   type RowChange,
   standbyStatus,
 } from '../../../core/postgres/pgoutput.ts'
-import { type CapturedTable, keySignatureOf } from '../../../core/postgres/tables.ts'
-import { SluiceError } from '../../../engine/client/errors.ts'
-import { pollIntervalMs } from '../connector.ts'
+import { type CapturedTable, fieldNamesOf, keySignatureOf } from '../../../core/postgres/tables.ts'
+import { SluiceError } from '../../sdk/index.ts'
+import { clock, pollIntervalMs } from '../connector.ts'
 import { deleteTopicStep, resnapshotError, sqlStateOf } from '../errors.ts'
 import { TopicReader } from '../topic-reader.ts'
 import { checkTopics, refreshTables } from './captured-tables.ts'
@@ -84,7 +84,6 @@ export class Follower {
   }
 
   async #follow(stream: CopyStream): Promise<void> {
-    const { clock } = this.#session.client.connection().ports
     let checkedAtMs = clock.nowMs()
     while (
       this.#untilLsn === undefined ? !this.#tables.some(({ isStale }) => isStale) : !this.#isAtEnd()
@@ -181,6 +180,10 @@ export class Follower {
     if (columns.some(({ name }) => !known.has(name))) await refreshTables(this.#session, this.#log)
     const table = find()
     if (table === undefined) return
+    // A column was added and then renamed or dropped, all since the catalog was last read.
+    const fields = new Set(fieldNamesOf(table))
+    if (table.key.length > 0 && !table.isStale && columns.some(({ name }) => !fields.has(name)))
+      await this.#log.updateTable(table.id, { isStale: true })
     const encoded: EncodedColumn[] = []
     for (const column of columns)
       encoded.push({ ...column, form: await this.#session.catalog.formOf(column.typeId) })

@@ -1,8 +1,9 @@
 /** Checks that the server can replicate, and manages a source's replication slot. */
 import { present } from '../../../base/assert.ts'
+import { commandLine } from '../../../base/command-line.ts'
 import { formatLsn, type Lsn, parseLsn } from '../../../core/postgres/pgoutput.ts'
 import { Database } from '../database.ts'
-import { connectorError, insufficientPrivilege, resnapshotError, withRemedy } from '../errors.ts'
+import { connectorError, insufficientPrivilege, withRemedy } from '../errors.ts'
 import { type SourceSession } from './source-session.ts'
 
 interface Slot {
@@ -67,30 +68,55 @@ export async function findSlot(database: Database, slot: string): Promise<Slot |
 }
 
 /** Throws unless the slot has every change from `lsn` on. PostgreSQL itself would silently start later. */
-export async function checkSlot(
-  { database, slot, options }: SourceSession,
+export async function checkSlot(session: SourceSession, lsn: Lsn): Promise<void> {
+  const { slot, options } = session
+  const problem = await slotProblemOf(session, lsn)
+  if (problem === undefined) return
+  const create =
+    (await publicationCommentOf(session)) === undefined ? `CREATE PUBLICATION ${slot}; ` : ''
+  const sql = `${create}COMMENT ON PUBLICATION ${slot} IS '${snapshotRequestOf(lsn)}';`
+  throw connectorError(
+    `the replication slot ${slot} ${problem}. To continue with a new slot and a new snapshot, start the source again after this SQL: ${sql} Or after this command: ${commandLine('connector resnapshot', [options.name])}`,
+  )
+}
+
+async function slotProblemOf(
+  { database, slot }: SourceSession,
   lsn: Lsn,
-): Promise<void> {
+): Promise<string | undefined> {
   const found = await findSlot(database, slot)
-  const lost = (problem: string, first?: string): Error =>
-    resnapshotError(options.name, `the replication slot ${slot} ${problem}`, first)
+  const position = formatLsn(lsn)
   if (found?.isInThisDatabase !== true)
-    throw lost(
-      `no longer exists, so the changes after ${formatLsn(lsn)} cannot be read. A slot that is created with SQL would not have them either`,
-    )
+    return `no longer exists, so the changes after ${position} cannot be read`
   if (found.isLost === true)
-    throw lost(
-      'is lost, because PostgreSQL has removed WAL that it needs',
-      'To prevent that, run: ALTER SYSTEM SET max_slot_wal_keep_size = -1; SELECT pg_reload_conf();',
-    )
+    return 'is lost, because PostgreSQL has removed WAL that it needs (to prevent that: ALTER SYSTEM SET max_slot_wal_keep_size = -1; SELECT pg_reload_conf();)'
   if (found.confirmedLsn === null || parseLsn(found.confirmedLsn) > lsn)
-    throw lost(
-      `is ahead of the source's position ${formatLsn(lsn)}: it was recreated or read by another client, or the topics were restored`,
-    )
-  if ((await walEndOf(database)) < lsn)
-    throw lost(
-      `is in a database that was restored to before the source's position ${formatLsn(lsn)}`,
-    )
+    return `is ahead of the source's position ${position}: it was recreated or read by another client, or the topics were restored`
+  return (await walEndOf(database)) < lsn
+    ? `is in a database that was restored to before the source's position ${position}`
+    : undefined
+}
+
+/** It names the position, so it does not apply to a later loss. A recreated slot alone is no consent to skip changes. */
+function snapshotRequestOf(lsn: Lsn): string {
+  return `resnapshot after ${formatLsn(lsn)}`
+}
+
+/** Whether an operator has run the SQL that `checkSlot` names. */
+export async function isSnapshotRequested(session: SourceSession, lsn: Lsn): Promise<boolean> {
+  return (await publicationCommentOf(session)) === snapshotRequestOf(lsn)
+}
+
+/** Undefined without a publication. */
+async function publicationCommentOf({
+  database,
+  slot,
+}: SourceSession): Promise<string | null | undefined> {
+  const [row] = await database.query<{ readonly comment: string | null }>(
+    "SELECT obj_description(oid, 'pg_publication') AS comment FROM pg_publication WHERE pubname = $1",
+    [slot],
+  )
+  return row?.comment
 }
 
 /** Disconnects a former instance. The caller holds the connector's lock. */

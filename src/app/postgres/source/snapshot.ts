@@ -13,7 +13,7 @@ import {
 } from '../../../core/postgres/change-records.ts'
 import { type Lsn, parseLsn } from '../../../core/postgres/pgoutput.ts'
 import { quoteName } from '../../../core/postgres/sink-statements.ts'
-import { SluiceError } from '../../../engine/client/errors.ts'
+import { SluiceError } from '../../sdk/index.ts'
 import { type DescribedTable } from '../catalog.ts'
 import { type Database } from '../database.ts'
 import { connectorError, withRemedy } from '../errors.ts'

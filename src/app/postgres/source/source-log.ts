@@ -4,16 +4,13 @@
  */
 import { assert, present } from '../../../base/assert.ts'
 import { groupBy } from '../../../base/group-by.ts'
-import { partitionOfKey } from '../../../core/client/murmur2.ts'
 import { connectorTopic } from '../../../core/ownership/names.ts'
 import { type Position } from '../../../core/postgres/change-batcher.ts'
 import { type ChangeFormat, type ChangeRecord } from '../../../core/postgres/change-records.ts'
 import { formatLsn, parseLsn } from '../../../core/postgres/pgoutput.ts'
 import { type CapturedTable } from '../../../core/postgres/tables.ts'
 import { jsonNullsHeader } from '../../../core/postgres/values.ts'
-import { type Producer } from '../../../engine/client/producer/producer.ts'
-import { type ProducerRecord } from '../../../engine/client/records.ts'
-import { type Client } from '../../sdk/client.ts'
+import { type Client, partitionOfKey, type Producer, type ProducerRecord } from '../../sdk/index.ts'
 import { entryRecord, readEntry } from '../state-topic.ts'
 import { TopicReader } from '../topic-reader.ts'
 

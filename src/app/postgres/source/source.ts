@@ -1,7 +1,7 @@
 /** One session of a source: checks the database against the stored state, takes the snapshots that are due, and follows the slot. */
 import { present } from '../../../base/assert.ts'
 import { changeTopic } from '../../../core/ownership/names.ts'
-import { SluiceError } from '../../../engine/client/errors.ts'
+import { SluiceError } from '../../sdk/index.ts'
 import { Catalog, type DescribedTable } from '../catalog.ts'
 import { type Session } from '../connector.ts'
 import { connectorError, resnapshotError } from '../errors.ts'
@@ -9,7 +9,15 @@ import { type PostgresSourceOptions } from '../options.ts'
 import { checkTopics, refreshTables } from './captured-tables.ts'
 import { Follower } from './follower.ts'
 import { checkTables, describeTables, publish } from './publication.ts'
-import { checkServer, checkSlot, databaseIdOf, findSlot, slotNameOf, walEndOf } from './slot.ts'
+import {
+  checkServer,
+  checkSlot,
+  databaseIdOf,
+  findSlot,
+  isSnapshotRequested,
+  slotNameOf,
+  walEndOf,
+} from './slot.ts'
 import { snapshotTimeoutMsOf, takeSnapshot } from './snapshot.ts'
 import { SourceLog } from './source-log.ts'
 import { type SourceSession } from './source-session.ts'
@@ -58,7 +66,6 @@ export async function runSource(base: Session<PostgresSourceOptions>): Promise<v
 
 function sourceSessionOf(session: Session<PostgresSourceOptions>): SourceSession {
   const { name, format = 'row' } = session.options
-  const { telemetry } = session.client.connection().ports
   const logged = new Set<string>()
   return {
     ...session,
@@ -66,7 +73,7 @@ function sourceSessionOf(session: Session<PostgresSourceOptions>): SourceSession
     context: { format, connector: name, database: session.database.name, wallMs: Date.now },
     slot: slotNameOf(name),
     advise: (reason) => {
-      if (!logged.has(reason)) telemetry.log('warn', 'connector-advice', { name, reason })
+      if (!logged.has(reason)) session.client.log('warn', 'connector-advice', { name, reason })
       logged.add(reason)
     },
   }
@@ -88,6 +95,8 @@ function checkTopicNames(name: string, tables: readonly DescribedTable[]): void 
 /** Returns the tables that need a snapshot. */
 async function prepare(session: SourceSession, log: SourceLog): Promise<readonly DescribedTable[]> {
   await claimDatabase(session, log)
+  if (log.position !== undefined && (await isSnapshotRequested(session, log.position.lsn)))
+    await log.commit({ position: null })
   const { position } = log
   if (position !== undefined) await checkSlot(session, position.lsn)
   await refreshTables(session, log)

@@ -4,13 +4,13 @@
  */
 import { crc32c } from '../../../base/crc32c.ts'
 import { groupBy } from '../../../base/group-by.ts'
-import { partitionOfKey } from '../../../core/client/murmur2.ts'
 import {
   ChangeEncoder,
   type ChangeRecord,
   type Origin,
 } from '../../../core/postgres/change-records.ts'
 import { type CapturedTable } from '../../../core/postgres/tables.ts'
+import { partitionOfKey } from '../../sdk/index.ts'
 import { deleteTopicStep, resnapshotError } from '../errors.ts'
 import { type RawRecord, stringOf, TopicReader } from '../topic-reader.ts'
 import { type SourceLog } from './source-log.ts'
