@@ -72,8 +72,8 @@ export function bullmq(roundCount: number, names: readonly string[]): Suite {
           const result = await runJobs({
             ...present(targets[side], side),
             ...timing,
-            // At 500 jobs/s, V8 needs this long to optimize the code of either side.
-            ...(work === 'paced' && !isQuick && { warmUpSeconds: 10 }),
+            // At 500 jobs/s, V8 compiles for about 25 s, and on two cores that delays the jobs.
+            ...(work === 'paced' && !isQuick && { warmUpSeconds: 30 }),
             work,
             name: `jobs-${index}-${round.size}`,
           })
