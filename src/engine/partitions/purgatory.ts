@@ -62,6 +62,8 @@ interface WatchList {
 
 /** How long a former leader waits to learn the outcome of its last appends. */
 const unsureMsMax = 1000
+/** Rounding up to a slot could double a shorter wait. A Kafka consumer that seeks must wait for its fetch to expire. */
+const exactWaitMsMax = 50
 
 export class Purgatory {
   readonly #clock: Clock
@@ -123,7 +125,11 @@ export class Purgatory {
       remove()
       operation.onExpiration()
     }
-    const timer = this.#wheel.at(operation.deadlineAtMs, expire)
+    const { deadlineAtMs } = operation
+    const timer =
+      deadlineAtMs - this.#clock.nowMs() < exactWaitMsMax
+        ? this.#wheel.exactlyAt(deadlineAtMs, expire)
+        : this.#wheel.at(deadlineAtMs, expire)
     operation.signal?.addEventListener('abort', expire)
     for (const { key } of partitions) this.#watch(key, watcher)
   }

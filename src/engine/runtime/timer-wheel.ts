@@ -25,7 +25,11 @@ export class TimerWheel {
 
   /** Runs `work` once, at or just after the monotonic time `deadlineAtMs`, and never synchronously. */
   at(deadlineAtMs: number, work: () => void): WheelEntry {
-    const slot = Math.ceil(deadlineAtMs / this.#slotMs)
+    return this.exactlyAt(Math.ceil(deadlineAtMs / this.#slotMs) * this.#slotMs, work)
+  }
+
+  /** Like `at`, without rounding up. A slot is identified by its time, so this usually adds one. */
+  exactlyAt(slot: number, work: () => void): WheelEntry {
     let callbacks = this.#slots.get(slot)
     if (callbacks === undefined) {
       callbacks = new InFlight()
@@ -56,7 +60,7 @@ export class TimerWheel {
     this.#armed?.timer.cancel()
     this.#armed = undefined
     if (next === undefined) return
-    const delayMs = Math.max(0, next * this.#slotMs - this.#clock.nowMs())
+    const delayMs = Math.max(0, next - this.#clock.nowMs())
     this.#armed = {
       slot: next,
       timer: this.#clock.after(delayMs, () => {
@@ -69,7 +73,7 @@ export class TimerWheel {
     this.#armed = undefined
     const nowMs = this.#clock.nowMs()
     for (let slot = this.#order.peek(); slot !== undefined; slot = this.#order.peek()) {
-      if (slot * this.#slotMs > nowMs) break
+      if (slot > nowMs) break
       this.#order.pop()
       const callbacks = this.#slots.get(slot)
       this.#slots.delete(slot)

@@ -26,3 +26,21 @@ test('delayed fetches do not use up the capacity for delayed produces', () => {
   expect(purgatory.hasCapacity('look')).toBe(false)
   expect(purgatory.hasCapacity('append')).toBe(true)
 })
+
+test('a short wait expires at its deadline, not at the end of its slot', () => {
+  const delaysMs: number[] = []
+  const after: Clock['after'] = (ms, work) => {
+    delaysMs.push(ms)
+    return clock.after(ms, work)
+  }
+  const wheel = new TimerWheel({ clock: { ...clock, after }, slotMs: 10 })
+  const purgatory = new Purgatory({ clock, wheel, countMax: 2 })
+  for (const deadlineAtMs of [501, 11])
+    purgatory.delay({
+      partitions: [],
+      deadlineAtMs,
+      tryComplete: () => false,
+      onExpiration: () => undefined,
+    })
+  expect(delaysMs).toEqual([510, 11])
+})
