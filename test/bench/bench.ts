@@ -52,6 +52,7 @@ import { schemas } from './suites/schemas.ts'
 import { work } from './suites/work.ts'
 import { degraded, degradedCases } from './degraded/suite.ts'
 import { everydayCases } from './same-client/everyday.ts'
+import { warmUpMinutesDefault } from './kafka/warm-up.ts'
 import { terabyte } from './suites/terabyte.ts'
 import { aged } from './suites/with-kafka/aged.ts'
 import { everyday } from './suites/with-kafka/everyday.ts'
@@ -109,6 +110,7 @@ const kafkaSuites: Readonly<Record<string, Suite>> = {
         name in everydayCases ? name : usage(`unknown case ${name}`),
       ),
       roundCount: positiveNumber(values.pairs, values.quick ? 1 : 3),
+      minutes: positiveNumber(values.minutes, warmUpMinutesDefault),
     })(options),
   aged: aged(
     (values.gigabytes ?? (values.quick ? '0.1' : '2,20'))
@@ -212,7 +214,7 @@ const help = `npm run bench -- [suite…] [options]
   --case NAME        with --against: run only this case (repeatable): ${cases.map(({ name }) => name).join(', ')}
   --pairs N          with --against: pairs of runs per case (default 3; quick 1)
   --seconds S        with --against: length of a measured run (default 8; quick 2)
-  --minutes M        length of each part of endurance (default 10), and of the healthy case of degraded (default 1)
+  --minutes M        length of each part of endurance (default 10), and of the healthy case of degraded (default 1); limit on the warm-up of everyday (default ${warmUpMinutesDefault})
   --partitions N     partitions in the large suite (default 5000)
   --groups N         groups in the large suite (default 5000)
   --gigabytes N,N    the stored sizes at which the aged suite measures (default 2,20)

@@ -75,12 +75,17 @@ public class Workload {
       options.forEach((key, value) -> { if (key.startsWith("topic:")) configs.put(key.substring(6), value); });
       admin.createTopics(List.of(new NewTopic(options.get("topic"), number("partitions", 6), (short) number("replicas", 3)).configs(configs))).all().get();
     }
-    Thread.sleep(500 + number("partitions", 6) * 8);
-    return "{}";
+    // Only a leader that has created its log responds.
+    for (long start = System.nanoTime(); System.nanoTime() - start < 60e9; Thread.sleep(100))
+      try (var consumer = consumer()) {
+        if (consumer.endOffsets(consumer.assignment()).size() == number("partitions", 6)) return "{}";
+      }
+    throw new TimeoutException("create");
   }
 
   static KafkaConsumer<byte[], byte[]> consumer() {
     var settings = settings();
+    settings.put("allow.auto.create.topics", false);
     settings.put("isolation.level", options.containsKey("transaction") ? "read_committed" : "read_uncommitted");
     if (options.containsKey("replay")) settings.put("fetch.max.wait.ms", 10); // A seek waits for the fetch in flight.
     var consumer = new KafkaConsumer<>(settings, new ByteArrayDeserializer(), new ByteArrayDeserializer());

@@ -4,7 +4,7 @@ import { type Row } from '../row.ts'
 import { type KafkaServer } from './java.ts'
 
 const warmPercentMax = 5
-const limitMs = 45 * 60_000
+export const warmUpMinutesDefault = 45
 
 /** Measures from its construction on. */
 export class CompilerMeter {
@@ -30,13 +30,14 @@ export class CompilerMeter {
   }
 }
 
-/** Repeats a round of load at least `roundCountMin` times, and until the server is warm or the time is up. */
+/** Repeats a round of load until the server is warm and `roundCountMin` is reached. No round starts after `minutes`. */
 export async function warmUpJvm(
   server: KafkaServer,
   roundCountMin: number,
   load: (round: number) => Promise<void>,
+  minutes = warmUpMinutesDefault,
 ): Promise<void> {
-  const limitAtMs = performance.now() + limitMs
+  const limitAtMs = performance.now() + minutes * 60_000
   for (let round = 1; performance.now() < limitAtMs; round++) {
     const meter = new CompilerMeter(server)
     await load(round)

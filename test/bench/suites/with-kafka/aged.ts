@@ -50,12 +50,15 @@ async function measure(
   const rows: Row[] = []
   for (const [index, size] of gigabytes.entries()) {
     const add = (name: string, value: number, unit: string): void => {
+      process.stderr.write(`  ${size} GB: ${name}: ${value.toFixed(2)} ${unit}\n`)
       rows.push({ name: `${size} GB: ${name}`, value, unit, isLowerBetter: unit !== 'MB/s' })
     }
     const recordCount = Math.round((size - (gigabytes[index - 1] ?? 0)) * 1e6)
     const before = writtenBytes()
+    const startMs = performance.now()
     for (let left = recordCount; left > 0; left -= 1e6)
       await load(`topic=kept count=${Math.min(left, 1e6)}`)
+    add('fill', recordCount / (performance.now() - startMs), 'MB/s')
     add('disk writes of the fill', (writtenBytes() - before) / recordCount / 1000, 'bytes/byte')
     await afterSync(async () => evict(directory))
     const readsBefore = await diskReads(directory)

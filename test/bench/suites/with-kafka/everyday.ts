@@ -24,6 +24,8 @@ interface EverydayOptions {
   /** None selects all cases. */
   readonly names: readonly string[]
   readonly roundCount: number
+  /** The limit on the warm-up of all cases together. */
+  readonly minutes: number
 }
 
 interface Plan extends EverydayOptions {
@@ -42,18 +44,28 @@ export function everyday(options: EverydayOptions): Suite {
       (name) => names.length === 0 || needed.has(name),
     )
     const plain = selected.filter((name) => name !== 'tls')
+    const planOf = (some: readonly string[]): Plan => ({
+      ...options,
+      isQuick,
+      names: some,
+      minutes: (options.minutes * some.length) / selected.length,
+    })
     const rows: Row[] = []
     if (plain.length > 0) {
       await using pair = await startClusterPair(
         3,
         release && startReleasedServer.bind(undefined, release),
       )
-      rows.push(...(await compare(pair, { ...options, isQuick, names: plain })))
+      rows.push(...(await compare(pair, planOf(plain))))
     }
     if (selected.includes('tls') && release === undefined)
-      rows.push(...(await compareWithTls({ ...options, isQuick, names: ['tls'] })))
+      rows.push(...(await compareWithTls(planOf(['tls']))))
     return rows
   }
+}
+
+function quickWords(name: string): string {
+  return name === 'backlog' ? 'backlog=20000' : 'seconds=1'
 }
 
 function topicOf(name: string): string {
@@ -88,21 +100,29 @@ async function compareWithTls(plan: Plan): Promise<readonly Row[]> {
 
 async function compare(
   { ours, theirs }: ClusterPair,
-  { names, roundCount, isQuick }: Plan,
+  { names, roundCount, isQuick, minutes }: Plan,
   clientWords = '',
 ): Promise<readonly Row[]> {
   await using client = await startWorkloadClient()
   const run = async (server: KafkaServer, name: string, more = ''): Promise<WorkloadResult> =>
     afterSync(async () =>
-      client.run(server, `topic=${name} ${everydayCases[name] ?? ''} ${clientWords} ${more}`),
+      client.run(
+        server,
+        `topic=${name} ${everydayCases[name] ?? ''} ${clientWords} ${more} ${isQuick ? quickWords(name) : ''}`,
+      ),
     )
   for (const name of new Set(names.map(topicOf)))
     for (const server of [ours, theirs]) await run(server, name, `create=1 ${retention}`)
   if (!isQuick)
-    await warmUpJvm(theirs, sluiceWarmUpRoundCount, async (round) => {
-      for (const server of round <= sluiceWarmUpRoundCount ? [ours, theirs] : [theirs])
-        for (const name of names) await run(server, name)
-    })
+    await warmUpJvm(
+      theirs,
+      sluiceWarmUpRoundCount,
+      async (round) => {
+        for (const server of round <= sluiceWarmUpRoundCount ? [ours, theirs] : [theirs])
+          for (const name of names) await run(server, name)
+      },
+      minutes,
+    )
   const rows: Row[] = []
   for (const name of names) {
     const compiler = new CompilerMeter(theirs)
@@ -113,6 +133,7 @@ async function compare(
           ? { ours: await run(ours, name), theirs: await run(theirs, name) }
           : { theirs: await run(theirs, name), ours: await run(ours, name) },
       )
+    process.stderr.write(`  ${name}: ${JSON.stringify(rounds)}\n`)
     rows.push(...rowsOf(name, rounds), ...compiler.rows(name))
   }
   return rows
