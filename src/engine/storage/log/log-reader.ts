@@ -18,7 +18,14 @@ import { extentBytesMax } from './placement.ts'
 import { Prefetcher } from './prefetcher.ts'
 import { ExtentCache } from './extent-cache.ts'
 import { ReadCache, type ReadRange } from './read-cache.ts'
-import { sliceRun, maxOffset, matchesRun, minOffset, bodiesAreValid } from './run.ts'
+import {
+  type BatchSlice,
+  sliceRun,
+  maxOffset,
+  matchesRun,
+  minOffset,
+  bodiesAreValid,
+} from './run.ts'
 import { type TableDeps } from '../table/segment-table.ts'
 
 /** Enough for several 1 MiB responses, even if the extents are small. */
@@ -100,9 +107,8 @@ export class LogReader {
     const slices = [...read.slices]
     let { nextOffset, bytes } = read
     while (bytes < query.bytesMax && query.verifiesBodies !== true) {
-      const recent = this.#readCache.find(log, nextOffset)
       const bound = { upTo: diskEndOf(log, query), bytesMax: query.bytesMax - bytes }
-      const more = recent && sliceRun(recent.bytes, nextOffset, { ...bound, atLeastOne: false })
+      const more = this.#readCache.slice(log, nextOffset, { ...bound, atLeastOne: false })
       if (more === undefined || more.slice.length === 0) break
       retainSlice(more.slice)
       slices.push(more.slice)
@@ -127,10 +133,9 @@ export class LogReader {
       const end = diskEndOf(log, query)
       if (log.isCorruptAt(query.from)) throw corruptionFault(log, query.from)
       const { from, verifiesBodies = false } = query
-      const recent = verifiesBodies ? undefined : this.#readCache.find(log, from)
-      const cached = recent && sliceRead(recent.bytes, query, end)
-      // A compacted extent may end with an offset gap after its last batch. The next batch is then in another extent.
-      if (cached !== undefined && cached.slices.length > 0) return cached
+      const bound = { upTo: end, bytesMax: query.bytesMax, atLeastOne: true }
+      const cached = verifiesBodies ? undefined : this.#readCache.slice(log, from, bound)
+      if (cached !== undefined) return readOf(cached)
       // For a sequential reader, read a full 1 MiB however small its requests are. The next ones then hit the cache.
       const bytesMax = this.#readCache.hasRangeEndingAt(log, from) ? extentBytesMax : query.bytesMax
       const extents = await this.#extentsFor(log, { from, bytesMax })
@@ -373,9 +378,12 @@ function lengthOf(extents: readonly Extent[]): number {
 
 function sliceRead(bytes: Uint8Array, { from, bytesMax }: LogQuery, upTo: Offset): LogRead {
   const found = sliceRun(bytes, from, { upTo, bytesMax, atLeastOne: true })
-  if (found === undefined) return emptyRead(from)
-  retainSlice(found.slice)
-  return { slices: [found.slice], nextOffset: found.next, bytes: found.slice.length }
+  return found === undefined ? emptyRead(from) : readOf(found)
+}
+
+function readOf({ slice, next }: BatchSlice): LogRead {
+  retainSlice(slice)
+  return { slices: [slice], nextOffset: next, bytes: slice.length }
 }
 
 function emptyRead(from: Offset): LogRead {

@@ -49,6 +49,8 @@ import { type ChunkPool, LogTail, type TailEntry } from './tail.ts'
  */
 export type LogPhase = 'replaying' | 'open' | 'draining' | 'exclusive' | 'dropped'
 
+const entriesPerGather = 32
+
 export interface LogDeps {
   readonly row: LogRow
   readonly table: LogTable
@@ -255,7 +257,7 @@ class MutableLogState {
       addToSegment(sum, run)
     }
     for (const extent of this.#placed) if (extent.first >= end) add(extent, extent.segmentId)
-    for (const run of this.tail.runsFrom(this.placedEnd)) add(run)
+    for (const run of this.tail.totalsFrom(this.placedEnd)) add(run)
     return sums
   }
 
@@ -305,6 +307,8 @@ class MutableLogState {
   hold(held: HeldEntry): void {
     this.#held.push(held)
     this.heldBytes += held.bytes
+    if (this.#held.length % entriesPerGather === 0 && !this.#isRarelyRead)
+      this.tail.gather(this.#held.slice(-entriesPerGather).map(({ entry }) => entry))
   }
 
   /**

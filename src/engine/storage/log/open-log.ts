@@ -16,7 +16,7 @@ import { type TruncationEntry } from '../journal/journal-group.ts'
 import { type JournalGeneration } from '../journal/journal-ring.ts'
 import { type FlushMode, type LogPolicy } from '../log-policy.ts'
 import { type AppendListener, isBehind } from '../log-query.ts'
-import { type TableDeps } from '../table/segment-table.ts'
+import { dropRowsMax, type TableDeps } from '../table/segment-table.ts'
 import { type ExtentRewriter } from '../maintenance/extent-rewriter.ts'
 import { type Checkpointer } from '../maintenance/checkpointer.ts'
 import { type LogReader } from './log-reader.ts'
@@ -80,7 +80,10 @@ export class OpenLog {
   /** Drops the log. The drop is durable when this resolves, and the rows and files are removed later. */
   async drop(): Promise<void> {
     await this.#runExclusive(async () => {
+      const isLarge = this.#isLarge()
+      if (isLarge) await this.#changeFlush('ack')
       const { number } = await this.#commit.commitTruncation(this.state, { kind: 'drop' })
+      if (isLarge) await this.#dropSealedSegments()
       this.#dropTable(number)
       // In this mode the journal entry is not synced yet, so make the drop durable through the table.
       if (this.state.row.flush === 'interval') await this.deps.table.flush()
@@ -157,6 +160,7 @@ export class OpenLog {
   ): Promise<void> {
     const { state } = this
     await this.deps.table.flush()
+    if (truncation.kind === 'drop' && this.#isLarge()) await this.#dropSealedSegments()
     if (truncation.kind === 'drop') this.#dropTable(group)
     else if (truncation.kind === 'restart') this.replayRestart(truncation.offset, group)
     else {
@@ -326,6 +330,21 @@ export class OpenLog {
       settledThrough: group,
       holds: this.#takeHeld(),
     })
+  }
+
+  #isLarge(): boolean {
+    return this.state.table.extentCount > dropRowsMax
+  }
+
+  /**
+   * Removes most rows of a dropped log in small table batches, because `#dropTable` loads all that remain. The journal
+   * must have synced the drop, or a power loss would bring back a log that lacks its first records.
+   */
+  async #dropSealedSegments(): Promise<void> {
+    const { state } = this
+    state.moveStart(state.table.segmentBaseBefore(state.table.end))
+    this.#dropBelowStart()
+    await this.deps.table.flush()
   }
 
   #dropTable(group: number): void {

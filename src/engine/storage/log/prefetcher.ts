@@ -176,7 +176,7 @@ export class Prefetcher {
 
   /** A reader that follows another one closely needs no window, because it finds its batches in the cache. */
   #isInMemory(log: LogState, at: Offset): boolean {
-    if (this.#cache.find(log, at) !== undefined) return true
+    if (this.#cache.has(log, at)) return true
     return this.#windows.some(
       (window) =>
         window.log === log && window.ranges.some(({ first, next }) => first <= at && at < next),

@@ -7,6 +7,7 @@ import { present } from '../../../base/assert.ts'
 import { releaseSlice } from '../../../base/buffer-refcount.ts'
 import { type Offset } from '../../../base/id.ts'
 import { type LogState } from './log-state.ts'
+import { type BatchSlice, indexRun, type RunBoundary, type SliceLimit, sliceRun } from './run.ts'
 
 /** The bytes of contiguous extents of one log, as read from disk. */
 export interface ReadRange {
@@ -19,10 +20,15 @@ interface CachedRange extends ReadRange {
   readonly log: LogState
   readonly layout: number
   readonly damaged: LogState['damaged']
+  /** Built by the first read from the cache. */
+  index: readonly RunBoundary[] | undefined
 }
 
 /** Enough for eight readers of 1 MiB each. A single larger range is still cached. */
-const cachedBytesMax = 8_388_608
+const cachedBytesMin = 8 * 1024 * 1024
+/** Each range raises the limit by this much, because a consumer of many partitions is within an extent of each. */
+const bytesPerRange = 64 * 1024
+const cachedBytesMax = 2 * cachedBytesMin
 /** Every read scans the ranges of its log, and scanning thousands of small ones is slower than the disk. */
 const rangesPerLogMax = 64
 const rangeCountMax = 2048
@@ -35,8 +41,17 @@ export class ReadCache {
   readonly #buffers = new Map<ArrayBufferLike, number>()
   #cachedBytes = 0
 
-  /** Returns the cached range that contains `from`. */
-  find(log: LogState, from: Offset): ReadRange | undefined {
+  has(log: LogState, at: Offset): boolean {
+    return this.#find(log, at) !== undefined
+  }
+
+  /** Applies `sliceRun` to the cached range that contains `from`. */
+  slice(log: LogState, from: Offset, limit: SliceLimit): BatchSlice | undefined {
+    const range = this.#find(log, from)
+    return range && sliceRun(range.bytes, from, limit, (range.index ??= indexRun(range.bytes)))
+  }
+
+  #find(log: LogState, from: Offset): CachedRange | undefined {
     const found = this.#byLog.get(log)?.findLast(({ first, next }) => first <= from && from < next)
     if (found === undefined) return undefined
     if (found.layout === log.layout && found.damaged === log.damaged) {
@@ -56,7 +71,7 @@ export class ReadCache {
   /** Takes ownership of a range, and evicts the least recently used ranges if necessary. */
   put(log: LogState, { first, next, bytes }: ReadRange): void {
     const { layout, damaged } = log
-    const range = { first, next, bytes, log, layout, damaged }
+    const range = { first, next, bytes, log, layout, damaged, index: undefined }
     const ofLog = this.#byLog.get(log) ?? []
     this.#byLog.set(log, ofLog)
     ofLog.push(range)
@@ -66,7 +81,8 @@ export class ReadCache {
     if (count === 0) this.#cachedBytes += bytes.buffer.byteLength
     if (ofLog.length > rangesPerLogMax) this.#evict(present(ofLog[0], 'a range to drop'))
     for (const oldest of this.#ranges) {
-      const fits = this.#ranges.size <= rangeCountMax && this.#cachedBytes <= cachedBytesMax
+      const bytesMax = Math.min(cachedBytesMin + this.#ranges.size * bytesPerRange, cachedBytesMax)
+      const fits = this.#ranges.size <= rangeCountMax && this.#cachedBytes <= bytesMax
       if (fits || oldest === range) return
       this.#evict(oldest)
     }

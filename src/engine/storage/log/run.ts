@@ -146,10 +146,33 @@ export function matchesRun(bytes: Uint8Array, run: RunSummary, verifiesBodies: b
 }
 
 /** Returns the byte position of the batch that contains `target`, or the run's length if the run ends before it. */
-export function indexOfBatch(bytes: Uint8Array, target: Offset): number {
-  let at = 0
+export function indexOfBatch(bytes: Uint8Array, target: Offset, startAt = 0): number {
+  let at = startAt
   while (at < bytes.length && nextOffset(bytes, at) <= target) at += batchLengthAt(bytes, at)
   return at
+}
+
+/** A batch boundary: the batches before `position` end at offset `next`. */
+export interface RunBoundary {
+  readonly position: number
+  readonly next: Offset
+}
+
+/** The default of Kafka's `index.interval.bytes`. */
+const indexIntervalBytes = 4096
+
+/** Builds a sparse index, with which `sliceRun` skips most batch headers. Each of those is a cache miss. */
+export function indexRun(bytes: Uint8Array): readonly RunBoundary[] {
+  const index: RunBoundary[] = []
+  for (let at = 0, indexedAt = 0; at < bytes.length;) {
+    const position = at + batchLengthAt(bytes, at)
+    if (position - indexedAt >= indexIntervalBytes || position === bytes.length) {
+      index.push({ position, next: nextOffset(bytes, at) })
+      indexedAt = position
+    }
+    at = position
+  }
+  return index
 }
 
 /** The limits at which `sliceRun` stops. */
@@ -174,10 +197,15 @@ export function sliceRun(
   bytes: Uint8Array,
   from: Offset,
   limit: SliceLimit,
+  index?: readonly RunBoundary[],
 ): BatchSlice | undefined {
-  const start = indexOfBatch(bytes, from)
-  let end = start
-  let next: Offset | undefined
+  const start = indexOfBatch(bytes, from, index?.findLast(({ next }) => next <= from)?.position)
+  const known = index?.findLast(
+    ({ position, next }) =>
+      position > start && next <= limit.upTo && position - start <= limit.bytesMax,
+  )
+  let end = known?.position ?? start
+  let next = known?.next
   while (end < bytes.length) {
     const batchNext = nextOffset(bytes, end)
     const batchEnd = end + batchLengthAt(bytes, end)

@@ -6,12 +6,14 @@
  * Small appends are copied out of the network frame that they arrived in, because a view would keep the entire 1 MiB
  * frame alive. They are packed into chunks in arrival order regardless of their log, so that ten thousand logs do not
  * hold a chunk each. A chunk that a reader has seen is never recycled, and is left to the garbage collector.
+ * A replay would pay a cache miss for each such append, so consecutive ones of a log are later *gathered* in one buffer.
  *
  * A large append keeps its frame, and releases it on eviction (`base/buffer-refcount.ts`). Each read retains it too.
  */
-import { present } from '../../../base/assert.ts'
+import { assert, present } from '../../../base/assert.ts'
 import { releaseSlice, retainSlice } from '../../../base/buffer-refcount.ts'
 import { type Offset } from '../../../base/id.ts'
+import { type Writable } from '../../../base/writable.ts'
 import { type CacheMode } from '../../ports/file-store.ts'
 import { type CommitProgress, type LogQuery, type LogRead } from '../log-query.ts'
 import {
@@ -61,6 +63,8 @@ export interface TailEntry {
   run: RunSummary
   bytes: Uint8Array
   chunk: Chunk | undefined
+  /** The number of entries from this one to the end of its gathered buffer, or 0 if it is not gathered. */
+  gatheredCount: number
   /** True once the entry is truncated or evicted. */
   isGone: boolean
   /** The buffer that the cache accounts for this entry. Neighbouring entries may share it. */
@@ -113,6 +117,8 @@ export class LogTail {
   #entries: TailEntry[] = []
   #headIndex = 0
   #progress: CommitProgress | undefined
+  /** The last result of `totalsFrom`, which the next call extends. */
+  #totals: Writable<RunSummary> | undefined
 
   constructor(pool: ChunkPool) {
     this.#pool = pool
@@ -134,6 +140,7 @@ export class LogTail {
       run,
       bytes,
       chunk: undefined,
+      gatheredCount: 0,
       isGone: false,
       cached: undefined,
       cachedAtMs: 0,
@@ -158,6 +165,28 @@ export class LogTail {
     return entry.bytes === bytes ? undefined : bytes
   }
 
+  /** Moves consecutive entries from their chunks to one buffer, if all are small. No write may use their bytes. */
+  gather(entries: readonly (TailEntry | undefined)[]): void {
+    if (!entries.every(isGatherable)) return
+    const buffer = new Uint8Array(entries.reduce((sum, { run }) => sum + run.length, 0))
+    let at = 0
+    let next = entries[0]?.run.first
+    for (const [index, entry] of entries.entries()) {
+      const { bytes, chunk, run, cached } = entry
+      assert(
+        run.first === next && cached === undefined,
+        'gathered entries are not consecutive held ones',
+      )
+      buffer.set(bytes, at)
+      entry.bytes = buffer.subarray(at, at + bytes.length)
+      entry.chunk = undefined
+      entry.gatheredCount = entries.length - index
+      this.#pool.release(present(chunk, 'the chunk of a small entry'))
+      at += bytes.length
+      next = run.next
+    }
+  }
+
   /** Reads batches from memory. Returns undefined if the tail does not contain `query.from`. */
   read(query: LogQuery, upTo: Offset, atLeastOne = true): LogRead | undefined {
     let index = this.#indexOf(query.from)
@@ -173,8 +202,7 @@ export class LogTail {
         bytesMax: query.bytesMax - bytes,
         atLeastOne: atLeastOne && bytes === 0,
       }
-      const mayPack = this.#entries.length - index >= packing.entriesMin && next <= entry.run.first
-      const packed = mayPack ? pack(this.#entries, index, limit) : undefined
+      const packed = next <= entry.run.first ? joinEntries(this.#entries, index, limit) : undefined
       if (packed !== undefined) index += packed.entryCount - 1
       const part = packed ?? sliceEntry(entry, next, limit)
       if (part === undefined) break
@@ -188,11 +216,28 @@ export class LogTail {
     return { slices, nextOffset: next, bytes }
   }
 
-  /** Yields the runs at or after `offset`, which must be the start of an append or the log end offset. */
-  *runsFrom(offset: Offset): IterableIterator<RunSummary> {
-    const from = this.#indexOf(offset)
-    for (let at = from < 0 ? this.#entries.length : from; at < this.#entries.length; at++)
-      yield present(this.#entries[at], 'an entry of the tail').run
+  /**
+   * Returns the run at `offset`, which must be the start of an append or the log end offset, and one that sums up the
+   * offsets, sizes and timestamps of all later runs.
+   */
+  totalsFrom(offset: Offset): readonly RunSummary[] {
+    const head = this.find(offset)?.run
+    if (head === undefined) return []
+    const totals =
+      this.#totals?.first === head.next
+        ? this.#totals
+        : { ...head, first: head.next, length: 0, maxTimestampMs: -1 }
+    this.#totals = totals
+    for (
+      let at = this.#indexOf(totals.next), run;
+      (run = this.#entries[at]?.run) !== undefined;
+      at++
+    ) {
+      totals.next = run.next
+      totals.length += run.length
+      totals.maxTimestampMs = Math.max(totals.maxTimestampMs, run.maxTimestampMs)
+    }
+    return [head, totals]
   }
 
   /** Returns the entry that contains `offset`, if it is in memory. */
@@ -202,6 +247,7 @@ export class LogTail {
 
   /** Drops everything at or after `end`, which must be a batch boundary. */
   truncateTo(end: Offset): void {
+    this.#totals = undefined
     let last = this.#entries.length - 1
     for (; last >= this.#headIndex; last--) {
       const entry = this.#entries[last]
@@ -256,6 +302,7 @@ export class LogTail {
     this.#entries = []
     this.#headIndex = 0
     this.#progress = undefined
+    this.#totals = undefined
   }
 
   #indexOf(offset: Offset): number {
@@ -341,15 +388,45 @@ function sliceEntry(entry: TailEntry, from: Offset, limit: SliceLimit): BatchSli
   return fitsEntirely ? { slice: bytes, next: run.next } : sliceRun(bytes, from, limit)
 }
 
+function isGatherable(entry: TailEntry | undefined): entry is TailEntry {
+  return entry?.chunk !== undefined && !entry.isGone && entry.run.length <= packing.entryBytesMax
+}
+
+interface JoinedEntries extends BatchSlice {
+  readonly entryCount: number
+}
+
+/** Returns several whole entries from `index` on as one slice, if they are small and within the limits. */
+function joinEntries(
+  entries: readonly TailEntry[],
+  index: number,
+  limit: SliceLimit,
+): JoinedEntries | undefined {
+  const { bytes, gatheredCount: entryCount } = present(entries[index], 'an entry of the tail')
+  if (entryCount === 0)
+    return entries.length - index < packing.entriesMin ? undefined : pack(entries, index, limit)
+  const last = entries[index + entryCount - 1]
+  // A truncation may have removed or replaced the last one.
+  if (last?.bytes.buffer !== bytes.buffer) return undefined
+  const length = last.bytes.byteOffset + last.bytes.length - bytes.byteOffset
+  if (last.run.next > limit.upTo || length > limit.bytesMax) return undefined
+  return {
+    slice: new Uint8Array(bytes.buffer, bytes.byteOffset, length),
+    next: last.run.next,
+    entryCount,
+  }
+}
+
 /** Copies the small entries from `index` on that are within the limits. Returns undefined if they are few. */
 function pack(
   entries: readonly TailEntry[],
   index: number,
   { upTo, bytesMax }: SliceLimit,
-): (BatchSlice & { readonly entryCount: number }) | undefined {
+): JoinedEntries | undefined {
   let end = index
   let length = 0
-  for (let run; (run = entries[end]?.run) !== undefined; end++) {
+  for (let entry; (entry = entries[end]) !== undefined && entry.gatheredCount === 0; end++) {
+    const { run } = entry
     if (run.length > packing.entryBytesMax || run.next > upTo || length + run.length > bytesMax)
       break
     length += run.length

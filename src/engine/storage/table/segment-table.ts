@@ -100,7 +100,7 @@ const batchChangesMax = 512
 const numberRowsKept = 16_384
 
 /** A batch with more deletions would block the event loop. */
-const dropRowsMax = 2048
+export const dropRowsMax = 2048
 /** The number of rows processed between checks of whether to yield to the event loop. */
 const pauseRowCount = 256
 

@@ -1,0 +1,42 @@
+/** Tests the drop of a log that has more rows than one table batch should remove. */
+import { expect, test } from 'vitest'
+import { present } from '../../../../../src/base/assert.ts'
+import { rangeOfKind } from '../../../../../src/engine/storage/table/keys.ts'
+import { appendTo, createLog } from '../../../../../src/sim/storage/storage-fixture.ts'
+import { withFixture } from '../../../../sim/crash-matrix.ts'
+
+const rowCount = 4500
+
+test.each(['ack', 'interval'] as const)(
+  'with flush=%s, a large log is dropped in small batches, and stays dropped if power is lost after the first',
+  async (mode) => {
+    await withFixture(mode, async (world) => {
+      const directory = await world.open()
+      const log = await createLog(directory, 0, mode, 16_384)
+      // An extent has one leader epoch.
+      for (let at = 0; at < rowCount; at += 100)
+        await Promise.all(
+          Array.from({ length: 100 }, async (_, index) =>
+            appendTo(log, 'x', { epoch: at + index + 1, bytes: 10 }),
+          ),
+        )
+      await log.roll()
+      const { store } = present(directory.copyOf(log), 'the log').deps.table
+      const batch = store.batch.bind(store)
+      const operationCount = await new Promise<number>((resolve, reject) => {
+        const watched: typeof batch = async (operations, options) => {
+          await batch(operations, options)
+          if (operations.length > 1000) resolve(operations.length)
+        }
+        Object.assign(store, { batch: watched })
+        directory.dropLog(log.topicId, log.partition).catch(reject)
+      })
+      world.powerOff()
+      expect(operationCount).toBeLessThan(rowCount / 2)
+      const reopened = await world.open()
+      expect(reopened.logs()).toEqual([])
+      const { table } = present(reopened.copyOf(await createLog(reopened, 1)), 'a log').deps
+      expect(await table.store.scan(rangeOfKind('extent'), 1)).toEqual([])
+    })
+  },
+)
