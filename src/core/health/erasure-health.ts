@@ -5,7 +5,7 @@ import { dutyReport } from './duty-report.ts'
 export interface ErasureState {
   readonly brokerId: number
   readonly delayMs: number
-  /** The time since the start of the last complete pass, or of the broker. */
+  /** The time since the start of the last complete pass. Until a pass has run, it counts from the broker's start. */
   readonly ageMs: number
   /** Estimates the deleted bytes in the broker's files. */
   readonly unerasedBytes: () => number

@@ -21,7 +21,7 @@ interface ErasureDeps extends BrokerDeps {
   readonly sweepJobs: () => Promise<void>
 }
 
-/** The longest pause after the broker's start, which does not know when the last pass ran, and after a failed pass. */
+/** The longest pause after the broker's start, after a failed pass, and for strays. */
 const shortPauseMs = 600_000
 /** Lets the deletions of other leaders arrive, whose passes were requested at the same time. */
 const replicationMs = 1000
@@ -42,15 +42,17 @@ export class ErasureManager {
   #problems: readonly ErasureProblem[] = []
   /** When the last complete pass started. */
   #erasedAtMs: number
-  /** A periodic pass keeps strays until then, so that an operator can save them after a loss of metadata. */
+  /** A pass keeps strays until then, so that an operator can save them after a loss of metadata. */
   readonly #straysDueAtMs: number
 
   constructor(deps: ErasureDeps) {
     this.#deps = deps
-    this.#erasedAtMs = deps.ports.clock.nowMs()
+    const { clock } = deps.ports
+    const storedMs = deps.directories.all().flatMap((each) => each.eraser().loadErasedAt() ?? [])
+    this.#erasedAtMs = clock.nowMs() - Math.max(0, clock.wallMs() - Math.min(...storedMs))
     const { settings } = deps.nodeConfig
     this.#straysDueAtMs =
-      this.#erasedAtMs +
+      clock.nowMs() +
       Math.min(settings['file.delete.delay.ms'], settings['log.erasure.delay.ms'] / 2)
   }
 
@@ -88,7 +90,14 @@ export class ErasureManager {
     const passes = this.#passes
     const intervalMs = this.state().delayMs / 2
     const retryMs = Math.min(intervalMs / 2, shortPauseMs)
-    for (let dueAtMs = clock.nowMs() + retryMs; !signal.aborted;) {
+    const { registrationState, directories } = this.#deps
+    let dueAtMs = Math.min(clock.nowMs() + retryMs, this.#erasedAtMs + intervalMs)
+    if (dueAtMs <= clock.nowMs())
+      await registrationState.changed.until(() => registrationState.isServing(), {
+        signal,
+        timeout: { clock, ms: catchUpMs },
+      })
+    while (!signal.aborted) {
       const isRequested = passes.requested > passes.started
       const startMs = clock.nowMs()
       if (!isRequested && startMs < dueAtMs) {
@@ -116,6 +125,8 @@ export class ErasureManager {
           reason: problem.message,
           problemCount: problems.length,
         })
+      const erasedAtWallMs = Math.round(clock.wallMs() - this.state().ageMs)
+      for (const each of directories.all()) each.eraser().saveErasedAt(erasedAtWallMs)
       dueAtMs = problem === undefined ? startMs + intervalMs : clock.nowMs() + retryMs
     }
   }
@@ -124,7 +135,7 @@ export class ErasureManager {
     const { ports, directories, cleaner, schedules, sweepJobs } = this.#deps
     await sweepJobs()
     if (isRequested) await sleep(ports.clock, replicationMs, signal)
-    const unapplied = await this.#applyDeletions(isRequested, signal)
+    const unapplied = await this.#applyDeletions(signal)
     const lagging = isRequested ? this.#laggingReplicas() : []
     const uncompacted = await cleaner.compactNow(
       isRequested ? () => 'all' : periodicScopeOf,
@@ -146,12 +157,12 @@ export class ErasureManager {
     return [...messages.map((message) => ({ message })), ...lagging, ...uncompacted]
   }
 
-  /** Drops the logs of all topics that the controller has deleted so far. Returns why some may remain. */
-  async #applyDeletions(isRequested: boolean, signal: AbortSignal): Promise<readonly string[]> {
+  /** Drops all logs that the controller has deleted or reassigned so far. Returns why some may remain. */
+  async #applyDeletions(signal: AbortSignal): Promise<readonly string[]> {
     const { ports, metadata, directories, replicas, schedules, registrationState } = this.#deps
     const deadlineAtMs = ports.clock.nowMs() + catchUpMs
-    const until = async (isDone: () => boolean): Promise<boolean> => {
-      while (!isDone() && !signal.aborted && ports.clock.nowMs() < deadlineAtMs)
+    const until = async (isDone: () => boolean, limitAtMs = deadlineAtMs): Promise<boolean> => {
+      while (!isDone() && !signal.aborted && ports.clock.nowMs() < limitAtMs)
         await sleep(ports.clock, pollMs, signal)
       return isDone()
     }
@@ -163,22 +174,35 @@ export class ErasureManager {
           registrationState.isServing() && metadata.current().offset >= quorum.value.highWatermark,
       ))
     if (!isCurrent) return ['the broker has not caught up with an active controller']
-    const areStraysDue = isRequested || ports.clock.nowMs() >= this.#straysDueAtMs
-    // Dropping a log waits until its directory accepts writes, and the other directories must not wait for that.
-    if (areStraysDue && directories.all().every((each) => each.state() !== 'full'))
-      await replicas.removeStrays(0, signal).catch((cause: unknown) => {
-        if (!(cause instanceof StorageFault)) throw cause
-      })
-    await schedules.removeStrays(directories.paths())
     const areDropped = (): boolean =>
       directories
         .all()
         .every(
           (each) =>
             each.state() === 'offline' ||
-            each.copies().every(({ state }) => metadata.current().topics.has(state.topicId)),
+            each.copies().every(({ state }) => this.#isAssigned(state)),
         )
-    return (await until(areDropped)) ? [] : ['the log of a deleted topic is not dropped yet']
+    if (this.#straysDueAtMs - ports.clock.nowMs() <= shortPauseMs)
+      await until(
+        () => areDropped() && !directories.all().some((each) => each.hasStrays()),
+        this.#straysDueAtMs,
+      )
+    const areStraysDue = ports.clock.nowMs() >= this.#straysDueAtMs
+    // Dropping a log waits until its directory accepts writes, and the other directories must not wait for that.
+    if (areStraysDue && directories.all().every((each) => each.state() !== 'full'))
+      await replicas.removeStrays(0, signal).catch((cause: unknown) => {
+        if (!(cause instanceof StorageFault)) throw cause
+      })
+    await schedules.removeStrays(directories.paths())
+    if (await until(areDropped, ports.clock.nowMs() + catchUpMs)) return []
+    const advice = areStraysDue ? '' : ': after a start, it is kept for file.delete.delay.ms'
+    return [`the log of a deleted or reassigned partition is not dropped yet${advice}`]
+  }
+
+  #isAssigned({ topicId, partition }: Pick<HostedPartition, 'topicId' | 'partition'>): boolean {
+    const { metadata, identity } = this.#deps
+    const registration = metadata.current().topics.get(topicId)?.partitions[partition]
+    return registration?.replicas.includes(identity.nodeId) === true
   }
 
   #laggingReplicas(): readonly ErasureProblem[] {

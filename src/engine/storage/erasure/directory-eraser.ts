@@ -16,6 +16,9 @@ import { type GroupCommit } from '../journal/group-commit.ts'
 import { type IntervalFlush } from '../journal/interval-flush.ts'
 import { type LogState } from '../log/log-state.ts'
 import { type OpenLog, type OpenLogDeps } from '../log/open-log.ts'
+import { idKey } from '../table/keys.ts'
+import { put } from '../table/log-table.ts'
+import { decodeErasureRow, erasureRow } from '../table/rows.ts'
 import { type BatchTrimmer, erasePrefix } from './log-prefix.ts'
 import { type ByteRange, type ZeroingDeps, zeroRanges } from './zero-ranges.ts'
 
@@ -50,6 +53,24 @@ export class DirectoryEraser {
     const { shared, removal, openLogs } = this.#deps
     const prefixBytes = openLogs().reduce((sum, { state }) => sum + prefixBytesOf(state), 0)
     return shared.unerasedBytes() + removal.dueBytes + prefixBytes
+  }
+
+  /** Returns the wall-clock time that `saveErasedAt` stored, unless it is missing or unreadable. */
+  loadErasedAt(): number | undefined {
+    const key = idKey('erasure', 0)
+    try {
+      const value = this.#deps.table.store.getNow(key)
+      return value && decodeErasureRow({ key, value })
+    } catch (cause) {
+      if (cause instanceof StorageFault) return undefined
+      throw cause
+    }
+  }
+
+  /** Stores when the broker's last complete pass started, so that a restart does not hide that erasure is overdue. */
+  saveErasedAt(wallMs: number): void {
+    const { guard, table } = this.#deps
+    if (guard.isWritable()) table.enqueue({ rows: [put(erasureRow(wallMs))] })
   }
 
   /** Runs one pass, and returns why records may remain. A log or file that fails does not stop the others. */

@@ -5,6 +5,8 @@ import { StorageFault } from '../../ports/fault.ts'
 import { type File, writeAt } from '../../ports/file-store.ts'
 import { type Throttle } from '../../runtime/throttle.ts'
 import { segmentHeaderBytes } from '../files/segment-files.ts'
+import { put, remove } from '../table/log-table.ts'
+import { zeroingRow } from '../table/rows.ts'
 import { type TableDeps } from '../table/segment-table.ts'
 
 export interface ZeroingDeps extends TableDeps {
@@ -28,13 +30,18 @@ export async function zeroRanges(
   fileId: number,
   ranges: readonly ByteRange[],
 ): Promise<void> {
-  const { fileStore, files, mark } = deps
+  const { fileStore, files, mark, table } = deps
   if (ranges.every(({ from, to }) => from >= to)) return
   if (deps.hasLostRows)
     throw new StorageFault(
       'corrupt',
       `the segment table of ${deps.path} has lost rows, so no bytes are overwritten: restart the broker once its files are no longer needed to recover records`,
     )
+  // After a failed sync, the page cache shows zeros that the disk lacks, and no later sync writes them.
+  const row = zeroingRow(fileId)
+  const wasInterrupted = (await table.store.get(row.key)) !== undefined
+  table.enqueue({ rows: [put(row)] })
+  await table.flush()
   // If LevelDB loses the batch that removed the rows, recovery must notice.
   await mark.write()
   // A cached handle would be reused by the file's writer, which may need O_DSYNC.
@@ -45,7 +52,8 @@ export async function zeroRanges(
       throw cause
     })
   try {
-    if (file !== undefined) await overwrite(deps, file, ranges)
+    if (file !== undefined) await overwrite(deps, file, ranges, wasInterrupted)
+    table.enqueue({ rows: [remove(row)] })
   } finally {
     await file?.close()
   }
@@ -55,6 +63,7 @@ async function overwrite(
   { guard, throttle, lifecycle }: ZeroingDeps,
   file: File,
   ranges: readonly ByteRange[],
+  rewritesZeros: boolean,
 ): Promise<void> {
   let unsyncedBytes = 0
   for (const { from, to } of ranges)
@@ -63,7 +72,7 @@ async function overwrite(
       const bytes = await file.read(at, Math.min(stepBytes, to - at))
       await throttle.take(bytes.length, lifecycle.signal)
       guard.assertWritable()
-      const { first, end } = nonZeroPart(bytes)
+      const { first, end } = rewritesZeros ? { first: 0, end: bytes.length } : nonZeroPart(bytes)
       if (first < end) {
         const zeros = new Uint8Array(end - first)
         await guard.run(async () => writeAt(file, at + first, [zeros]))
@@ -74,7 +83,6 @@ async function overwrite(
       unsyncedBytes = 0
       await guard.run(async () => file.sync())
     }
-  // Also without a write, because a killed process may have left its zeros in the page cache.
   await guard.run(async () => file.sync())
 }
 

@@ -6,6 +6,7 @@
  *     b  batch number      row count and checksum of a table batch, written by every batch
  *     c  0                 the scrubber's cursor
  *     d  file ID           an obsolete segment file that awaits deletion
+ *     e  0                 when the last complete erasure pass started
  *     f  file ID           the live and written bytes of a shared file
  *     h  file ID, batch    the extents that a table batch added to a shared file
  *     l  log ID            a log in this directory
@@ -15,6 +16,7 @@
  *     s  log ID, file ID   a segment of a log
  *     t  log ID            the tail row: a log's offset range and checkpoint progress
  *     x  log ID, offset    an extent, keyed by its *last* offset so that one seek finds any offset
+ *     z  file ID           present while erasure's zeros in that file may not be durable
  */
 import { int64At, setInt32, setInt64, uint32At } from '../../../base/big-endian.ts'
 import { offset, type Offset } from '../../../base/id.ts'
@@ -24,6 +26,7 @@ const prefixes = {
   batch: 'b'.charCodeAt(0),
   scrub: 'c'.charCodeAt(0),
   obsolete: 'd'.charCodeAt(0),
+  erasure: 'e'.charCodeAt(0),
   shared: 'f'.charCodeAt(0),
   contents: 'h'.charCodeAt(0),
   log: 'l'.charCodeAt(0),
@@ -33,6 +36,7 @@ const prefixes = {
   segment: 's'.charCodeAt(0),
   tail: 't'.charCodeAt(0),
   extent: 'x'.charCodeAt(0),
+  zeroing: 'z'.charCodeAt(0),
 } as const
 
 export type RowKind = keyof typeof prefixes
@@ -52,7 +56,7 @@ export function batchNumberOf(key: Uint8Array): number {
 
 /** Returns the key of a row that a single log ID or file ID identifies. Directory-wide rows use ID 0. */
 export function idKey(
-  kind: 'log' | 'tail' | 'obsolete' | 'shared' | 'scrub' | 'missing',
+  kind: 'log' | 'tail' | 'obsolete' | 'shared' | 'scrub' | 'missing' | 'erasure' | 'zeroing',
   id: number,
 ): Uint8Array {
   const key = new Uint8Array(5)

@@ -347,6 +347,18 @@ export function missingLogsRow(): KeyValueEntry {
   return withChecksum(idKey('missing', 0), new ByteWriter(8).uint8(formatNumber))
 }
 
+export function zeroingRow(fileId: number): KeyValueEntry {
+  return withChecksum(idKey('zeroing', fileId), new ByteWriter(8).uint8(formatNumber))
+}
+
+export function erasureRow(wallMs: number): KeyValueEntry {
+  return withChecksum(idKey('erasure', 0), new ByteWriter(16).uint8(formatNumber).int64(wallMs))
+}
+
+export function decodeErasureRow(entry: KeyValueEntry): number | undefined {
+  return decodeChecked(entry, (reader) => reader.int64())
+}
+
 /** True if an obsolete-file row passes its CRC check. With a corrupt key, the wrong file would be deleted. */
 export function isObsoleteFileRow(entry: KeyValueEntry): boolean {
   return decodeChecked(entry, () => true) === true

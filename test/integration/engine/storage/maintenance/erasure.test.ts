@@ -320,3 +320,22 @@ test('a truncation inside the extent that erasure is trimming keeps the records 
     expect(after).toEqual(before.subarray(0, (before.length / 7) * 4))
   })
 })
+
+test('zeros whose sync failed are written again, although the page cache has them', async () => {
+  await withFixture('failed sync', async (world) => {
+    const kept = await dropBesideKept(world)
+    const directory = await world.open()
+    world.machine.disk.faults.inject({
+      on: 'sync',
+      code: 'io',
+      afterCount: 0,
+      pathPrefix: `${world.path}/segments/`,
+    })
+    expect(await eraseWholeBatches(directory)).not.toEqual([])
+    world.kill()
+    expect(await eraseWholeBatches(await world.open())).toEqual([])
+    world.powerOff()
+    expect(isOnDisk(world, 'secret')).toBe(false)
+    await expectIntact(world, [kept])
+  })
+})
