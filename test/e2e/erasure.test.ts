@@ -118,6 +118,7 @@ test('the documented steps erase the copies in tiered storage, restore points an
     `remote.log.storage.url=file://${store}`,
     'remote.log.upload.interval.ms=200',
     'remote.log.manager.task.interval.ms=200',
+    'file.delete.delay.ms=500',
     'backup.topics=.*',
     'backup.interval.ms=500',
     'group.initial.rebalance.delay.ms=0',
