@@ -100,8 +100,11 @@ test.each<[string, Options?]>([
   ['who,score\nAnn,n/a\nBo,3'],
   ['Region,2025,2026\nNorth,1,2\nSouth,3,4'],
   ['Who,Says\nAnn,yes\nBo,no'],
-  ['who,score\nAnn,absent\nBo,3', { skipLines: '0' }],
-  ['who,score\nAnn,absent\nBo,3', { keyField: ['who'] }],
+  ['city,zip\nLondon,SW1A\nOslo,0150'],
+  ['user,channel\nann,email\nbo,web'],
+  ['Customer,Channel\nAnn,web\nBo,phone'],
+  ['Who,Score\nAnn,absent\nBo,3', { skipLines: '0' }],
+  ['Who,Score\nAnn,absent\nBo,3', { keyField: ['Who'] }],
 ])('the first line of %j with %j is the header', async (file, options) => {
   expect(await read(file, options)).toHaveLength(2)
 })
@@ -140,7 +143,7 @@ test.each<[string, Options, string]>([
   expect(await read(`a;b\n${cell};x`, options)).toEqual([expect.stringContaining(text)])
 })
 
-test.each(['1,tea\n2,cake', 'Sales, May\nwho,what'])(
+test.each(['1,tea\n2,cake', 'Sales, May\nwho,what', 'sales,may\nid,item\n1,tea'])(
   'a doubtful header causes a warning: %j',
   async (file) => {
     const input = new RowInput({ format: 'csv' })

@@ -7,7 +7,7 @@ import { repeated } from '../../../../base/repeated.ts'
 import { quoted } from '../../../../core/schema/limits.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import { CsvParser, type CsvRow } from './csv-parser.ts'
-import { headerBelowTitle } from './csv-title.ts'
+import { areIdentifiers, headerBelowTitle } from './csv-title.ts'
 
 export interface CsvSettings {
   readonly delimiter: string | undefined
@@ -82,25 +82,31 @@ export async function layoutOf(
   const isConfirmed =
     skippedLineCount !== undefined ||
     (usedNames.length > 0 && usedNames.every((name) => names.includes(name)))
+  const doubt = isConfirmed ? undefined : fullTitleProblem(header, rows)
   const problem =
     titleProblem(names, best, readings) ??
-    (isConfirmed ? undefined : fullTitleProblem(header, rows)) ??
+    (areIdentifiers(names) ? undefined : doubt) ??
     nameProblem(names, rows)
   if (problem !== undefined) throw fail(problem)
   return {
     delimiter: chosen,
     names,
     headerLine: header.line,
-    warning: warningOf(header, sample.file),
+    warning: warningOf(header, sample.file, doubt),
   }
 }
 
-function warningOf({ line, cells }: CsvRow, file: string): string | undefined {
-  const start = `Line ${line} of ${file} was used as the header, but has`
+function warningOf(
+  { line, cells }: CsvRow,
+  file: string,
+  doubt: string | undefined,
+): string | undefined {
+  const start = `Line ${line} of ${file} was used as the header, but`
+  if (doubt !== undefined) return `${start} ${doubt}.`
   if (cells.some((name) => /^[-+]?\d[\d\s.,:/TZ-]*$/.test(name)))
-    return `${start} a number or date. For a file without a header use --columns, and for a title --skip-lines.`
+    return `${start} has a number or date. For a file without a header use --columns, and for a title --skip-lines.`
   if (!cells.slice(1).some((name) => /^ +\S/.test(name))) return undefined
-  return `${start} a space after a delimiter. Cells keep such spaces. If the line is a title, use --skip-lines.`
+  return `${start} has a space after a delimiter. Cells keep such spaces. If the line is a title, use --skip-lines.`
 }
 
 async function readingOf(

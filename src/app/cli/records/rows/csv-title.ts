@@ -1,6 +1,6 @@
 /**
  * Recognizes a title that has a cell for every column, so that only its content distinguishes it from a header. These
- * signs can be wrong, so they never skip a line: the caller stops, and the user decides.
+ * signs can be wrong, so they never skip a line: the caller stops or warns, and the user decides.
  */
 import { type CsvRow } from './csv-parser.ts'
 
@@ -34,6 +34,11 @@ export function headerBelowTitle(rows: readonly CsvRow[]): CsvRow | undefined {
   return at < 0 ? undefined : rows[at + 1]
 }
 
+/** Programs write such headers, and people rarely write such titles. */
+export function areIdentifiers(cells: readonly string[]): boolean {
+  return cells.every((cell) => cell === '' || identifier.test(cell))
+}
+
 interface Surroundings {
   readonly first: readonly string[]
   readonly below: readonly (readonly string[])[]
@@ -49,8 +54,9 @@ function isHeader(cells: readonly string[], { first, below, isInTitle }: Surroun
   const commonCount = (row: readonly string[]): number =>
     row.filter((cell) => commonName.test(cell)).length
   const othersMax = Math.max(...[first, ...below.slice(0, 20)].map(commonCount))
-  if (commonCount(names) > othersMax && commonCount(names) >= Math.min(2, names.length / 2))
-    return true
+  // One such word, as in `Bo,email`, is ordinary data.
+  const commonCountMin = isInTitle ? Math.min(2, names.length / 2) : 2
+  if (commonCount(names) > othersMax && commonCount(names) >= commonCountMin) return true
   if (!isInTitle || commonCount(first) > commonCount(names) + 1) return false
   const differsFromColumn = (isValue: (cell: string) => boolean): boolean =>
     cells.some((cell, at) => {
@@ -58,11 +64,7 @@ function isHeader(cells: readonly string[], { first, below, isInTitle }: Surroun
       return !isValue(cell) && values.length > 0 && values.every(isValue)
     })
   if (differsFromColumn((cell) => typedValue.test(cell))) return true
-  if (
-    first.every((cell) => cell === '' || identifier.test(cell)) ||
-    names.some((cell) => typedValue.test(cell))
-  )
-    return false
+  if (areIdentifiers(first) || names.some((cell) => typedValue.test(cell))) return false
   if (commonCount(first) <= commonCount(names) && first.some((cell) => titleText.test(cell)))
     return true
   return (
