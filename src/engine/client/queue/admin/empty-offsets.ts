@@ -34,6 +34,8 @@ const probeBytes = 8 * 1024 * 1024
 export class EmptyOffsets {
   readonly #cluster: ClusterView
   readonly #blocks = new RecentMap<string, Block>(cachedBlocks)
+  /** The topics in which any partition has shown an empty offset. */
+  readonly #transactional = new RecentMap<TopicId, true>(cachedBlocks)
 
   constructor(cluster: ClusterView) {
     this.#cluster = cluster
@@ -49,9 +51,13 @@ export class EmptyOffsets {
     cluster.use(level.topic, 'inspect')
     try {
       await awaitTopic(cluster, level.topic, level.deadline)
-      return await mapBounded(readConcurrency, partitions, async (bounds) =>
-        this.#markPartition(level, bounds, { untilMs, share }),
-      )
+      const markAll = async (budgetBytes: number): Promise<readonly JobBounds[]> =>
+        mapBounded(readConcurrency, partitions, async (bounds) =>
+          this.#markPartition(level, bounds, { untilMs, share, budgetBytes }),
+        )
+      const isTransactional = (): boolean => this.#transactional.get(level.topicId) === true
+      if (!isTransactional()) await markAll(share * probeBytes)
+      return isTransactional() ? await markAll(Infinity) : partitions
     } finally {
       cluster.release(level.topic, 'inspect')
     }
@@ -60,23 +66,22 @@ export class EmptyOffsets {
   async #markPartition(
     { topic, topicId, deadline }: Level,
     bounds: JobBounds,
-    { untilMs, share }: { readonly untilMs: number; readonly share: number },
+    { untilMs, share, budgetBytes }: Readonly<Record<'untilMs' | 'share' | 'budgetBytes', number>>,
   ): Promise<JobBounds> {
     const { partition, startOffset, endOffset } = bounds
     const floor = Math.max(startOffset, endOffset - 8 * Math.floor(share * emptyBitsBytesMax))
     let bits: Uint8Array | undefined
-    let leftBytes = share * probeBytes
-    for (let end: number = endOffset; end > floor && (bits !== undefined || leftBytes > 0);) {
+    let leftBytes = budgetBytes
+    for (let end: number = endOffset; end > floor && leftBytes > 0;) {
       const base = Math.floor((end - 1) / blockLength) * blockLength
       const key = `${topicId} ${partition} ${base}`
       const known = this.#blocks.get(key) ?? { end: base, bytes: 0, empty: [] }
-      const bytesMax = bits === undefined && known.empty.length === 0 ? leftBytes : Infinity
       const query = {
         topic,
         partition,
         from: Math.max(known.end, startOffset),
         end,
-        bytesMax,
+        bytesMax: leftBytes,
         untilMs,
       }
       const read = await readEmptyOffsets(this.#cluster, query, deadline)
@@ -91,6 +96,17 @@ export class EmptyOffsets {
         const index = endOffset - 1 - base - at
         bits ??= new Uint8Array(Math.ceil((endOffset - floor) / 8))
         bits[index >> 3] = (bits[index >> 3] ?? 0) | (1 << (index & 7))
+      }
+      if (bits !== undefined) this.#transactional.set(topicId, true)
+      else if (read.bytes >= leftBytes) {
+        // Large jobs have used up the budget at the start of the block, so its newest offsets are still unread.
+        const from = Math.max(read.stableEnd, end - Math.max(1, read.stableEnd - query.from))
+        const tail = await readEmptyOffsets(
+          this.#cluster,
+          { ...query, from, bytesMax: 2 * leftBytes },
+          deadline,
+        )
+        if (tail.empty.length > 0) this.#transactional.set(topicId, true)
       }
       leftBytes -= bytes
       end = base
