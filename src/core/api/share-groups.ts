@@ -167,6 +167,9 @@ export type SharePriority = Value<typeof sharePriority>
 const keyLock = shape({ offset, hash: count })
 export type KeyLock = Value<typeof keyLock>
 
+/** How long acknowledgements that hold up no job may wait to share the write of an acquisition. */
+export const acceptLingerMs = 20
+
 export const shareFetch = {
   /**
    * Applies the acknowledgements, then waits for records. The broker responds once both the acknowledgements and the
@@ -175,6 +178,7 @@ export const shareFetch = {
   request: shape({
     groupId: text,
     memberId: text,
+    /** The wait for records. If a worker only acknowledges, it limits `acceptLingerMs` instead. */
     waitMsMax: count,
     bytesMax: count,
     /** With 0, the request only acknowledges. */

@@ -47,8 +47,6 @@ interface Unclaimed {
 const permitWaitMs = 1000
 /** How long a save waits for the reads of an ordered group. */
 const readWaitMs = 50
-/** How long acknowledgements that hold up no job wait to share the write of an acquisition. */
-const acceptLingerMs = 20
 
 export class LeaderShareGroup {
   /** The number of requests in flight. The group is dropped once it has no requests and no share-partitions. */
@@ -131,11 +129,11 @@ export class LeaderShareGroup {
   }
 
   /** Applies changes and waits, without saving them. The caller must then save those that no other request has. */
-  async linger(change: () => void): Promise<void> {
+  async linger(ms: number, change: () => void): Promise<void> {
     const { ports, background } = this.#deps
     this.#lingeringCount += 1
     change()
-    await sleep(ports.clock, acceptLingerMs, background.signal)
+    await sleep(ports.clock, ms, background.signal)
     this.#lingeringCount -= 1
     for (const share of this.#shares.values()) this.#startBackgroundWork(share)
   }

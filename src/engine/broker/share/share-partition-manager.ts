@@ -20,6 +20,7 @@ import {
   type ShareFetchRequest,
   type ShareFetchResponse,
   isAdministrative,
+  acceptLingerMs,
 } from '../../../core/api/share-groups.ts'
 import { type GroupConfig } from '../../../core/config/settings/group-settings.ts'
 import { type OrderedShare } from '../../../core/health/queue-health.ts'
@@ -163,7 +164,8 @@ export class SharePartitionManager {
     const acknowledgeAll = (): void => {
       for (const item of partitionCalls) acknowledge(item, call, group.config())
     }
-    if (mayLinger(request, partitionCalls)) await group.linger(acknowledgeAll)
+    if (mayLinger(request, partitionCalls))
+      await group.linger(Math.min(request.waitMsMax, acceptLingerMs), acknowledgeAll)
     else acknowledgeAll()
     const leaving = request.isLeaving === true ? group.shares() : []
     for (const share of leaving) {
@@ -315,9 +317,10 @@ function partitionCallOf(
 
 /**
  * Whether a worker only completes a few jobs, for which no other job and no caller of `result` waits. A separate write
- * would delay the next job's start. The worker batches its next acknowledgements until it has the response.
+ * would delay the next job's start. The worker must allow the wait, which would pace one that awaits each response.
  */
 function mayLinger(request: ShareFetchRequest, items: readonly PartitionCall[]): boolean {
+  if (request.waitMsMax === 0) return false
   if (request.worker === undefined || request.recordCountMax > 0 || items.length === 0) return false
   return items.every(
     ({ share, entry: { acknowledgements: acks } }) =>

@@ -19,7 +19,7 @@ import {
 } from '../admin/job-types.ts'
 import { type ChangedSchedule, type Schedule } from '../schedules/schedule-admin.ts'
 import { type QueueOptions, type ResultContext } from '../worker/queue-options.ts'
-import { type Queue } from '../worker/queue.ts'
+import { allowsLinger, type Queue } from '../worker/queue.ts'
 import { AddedJob } from './added-job.ts'
 import { JobCodec } from './job-codec.ts'
 import {
@@ -148,11 +148,13 @@ export class JobQueue<T = unknown, R = unknown> {
       stopTimeoutMs,
       stuckAfterMs,
     })
+    const internal = { [allowsLinger]: true }
     // Without `results`, `reportProgress` logs a warning that names the option.
     const done = queue.run(
       (record, context): unknown => handler(codec.runningJobOf(record), context as ResultContext),
       {
         ...own,
+        ...internal,
         ...runOptionsOf(definition),
         deadLetter: deadJobsTopic(group),
         ...(onAttemptFailed && {

@@ -53,6 +53,7 @@ export interface QueueRunDeps<K, V> {
   readonly member: ShareMember
   readonly admission: Admission
   readonly concurrency: number
+  readonly lingerMs: number
   /** Aborted when no more handlers may start: by the caller, or by this class after a failure. */
   readonly ending: AbortController
 }
@@ -123,6 +124,7 @@ export class QueueRun<K, V> {
         cluster,
         topics,
         level,
+        lingerMs: deps.lingerMs,
         onFetched: levels.length > 1 ? pollAll : undefined,
         member: {
           groupId,

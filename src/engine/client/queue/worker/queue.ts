@@ -23,6 +23,10 @@ import { type QueueLevel, QueueRun } from './queue-run.ts'
 import { QueueTopics } from './queue-topics.ts'
 import { ShareMember } from './share-member.ts'
 import { ConsumerSchemas } from '../../schemas/consumer-schemas.ts'
+import { acceptLingerMs } from '../../../../core/api/share-groups.ts'
+
+/** A run option of `client.jobs`, whose callers await only jobs with a result. `waitForResult` can await any job. */
+export const allowsLinger = Symbol('allowsLinger')
 
 /**
  * Processes a topic as a worker in a share group (KIP-932). Each record is delivered at least once, to one worker at a
@@ -169,7 +173,8 @@ export class Queue<K, V> {
       member = new ShareMember(cluster, group, names)
       await member.heartbeat(signal)
       const { concurrency = 1 } = options
-      const parts = { cluster, levels, member, admission, concurrency, ending }
+      const lingerMs = allowsLinger in options ? acceptLingerMs : 0
+      const parts = { lingerMs, cluster, levels, member, admission, concurrency, ending }
       await new QueueRun({ ...parts, options: this.#options }).run()
     } catch (cause) {
       // The run was stopped before the first record, which is a normal stop.

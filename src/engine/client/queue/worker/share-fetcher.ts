@@ -43,6 +43,8 @@ export interface ShareFetcherDeps<K, V> {
   readonly member: Pick<ShareFetchRequest, 'groupId' | 'memberId' | 'worker'>
   /** The index of the priority level that these topics belong to. */
   readonly level: number
+  /** How long a leader may hold back completions. */
+  readonly lingerMs: number
   /** Set if the run has other levels. Called after each fetch, which may have ended this level's turn. */
   readonly onFetched: (() => void) | undefined
   /** How many more records the worker can take now. */
@@ -405,7 +407,7 @@ export class ShareFetcher<K, V> {
       return { partition, acks, span: this.#tracing.acknowledging(partition.source, acks) }
     })
     const partitions = sent.map(({ partition, acks }) => entryOf(partition, acks))
-    const spec = { partitions, recordCountMax: 0, waitMsMax: 0 }
+    const spec = { partitions, recordCountMax: 0, waitMsMax: this.#deps.lingerMs }
     const outcome = await this.#request(leader, spec, { timeoutMs: responseTimeoutMs, signal })
     const responses = byKey(outcome)
     for (const { partition, span } of sent)

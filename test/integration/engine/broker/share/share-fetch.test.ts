@@ -291,3 +291,22 @@ test.each([
     client.admin.alterConfig({ type: 'group', name: 'g' }, { [key]: value }),
   ).rejects.toThrow(message)
 })
+
+const worker = { lockMs: 30_000, isolation: 'committed' } as const
+
+test.each<[string, boolean, FetchOptions, Record<string, string>]>([
+  ['a worker that allows a wait', true, { worker }, {}],
+  ['a worker that allows no wait', false, { worker, waitMsMax: 0 }, {}],
+  ['a Kafka share consumer', false, {}, {}],
+  ['an ordered queue', false, { worker }, { 'sluice.share.key.concurrency': '1' }],
+  ['a limited queue', false, { worker }, { 'sluice.share.concurrency': '1' }],
+])('an accept of %s lingers: %s', async (...[, lingers, options, config]) => {
+  await using cluster = await startCluster(1)
+  await using client = cluster.client()
+  const fetch = await prepare(cluster, client, { config })
+  await cluster.waitUntil(async () => (await fetch('ann', options)).got.length > 0)
+  const { clock } = client.connection().ports
+  const sinceMs = clock.nowMs()
+  await fetch('ann', { ...options, ...ack('accept', 0) })
+  expect(clock.nowMs() - sinceMs >= 20).toBe(lingers)
+})

@@ -308,3 +308,57 @@ test('concurrent senders get one unique job at a time, across failovers and week
       await three.waitForIsr(topic, 3)
   }
 })
+
+test('large jobs hide neither the newest marker nor the older ones of another partition', async () => {
+  const queue = await client.jobs<string>('large', { partitions: 32 })
+  const plain = client.producer({ compression: 'none' })
+  const atomic = client.producer({ transactionalId: 'large' })
+  const fill = async (partition: number, length: number, bytes: number) =>
+    plain.sendMany(
+      'large',
+      Array.from({ length }, () => ({ partition, value: '1'.repeat(bytes) })),
+    )
+  const commit = async (partition: number) =>
+    atomic.transaction(async (one) => one.send('large', { partition, value: '1' }))
+  await commit(1)
+  for (let partition = 0; partition < 32; partition++) await fill(partition, 1, 1)
+  await fill(1, 4100, 1)
+  for (let count = 0; count < 20; count++) await fill(count % 2, 1, 100_000)
+  await commit(0)
+  await cluster.advance(500)
+  expect(await queue.counts()).toMatchObject({ waiting: 2 + 32 + 4100 + 20 })
+})
+
+test.each([
+  ['one handler', {}],
+  ['one key', { orderBy: () => 'a' }],
+  ['awaited results', { results: true }],
+])('lingering completions do not pace %s', async (name, options) => {
+  const queue = await client.jobs<number>(name.replace(' ', '-'), options)
+  const { clock } = client.connection().ports
+  const startsMs: number[] = []
+  await using _worker = queue.work(() => startsMs.push(clock.nowMs()), { concurrency: 1 })
+  for (let count = 0; count <= 20; count++) {
+    const job = await queue.add(count)
+    if ('results' in options) await job.result()
+  }
+  await cluster.waitUntil(() => startsMs.length > 20)
+  expect((Math.max(...startsMs) - Math.min(...startsMs)) / 20).toBeLessThan(15)
+})
+
+test('lingering completions do not pace a caller that awaits jobs without results', async () => {
+  await client.admin.createTopic('await', { partitions: 1 })
+  const [group, producer] = [{ group: 'waiters' }, client.producer({ lingerMs: 0 })]
+  const queue = client.queue('await', group)
+  const running = queue.run(() => undefined)
+  await cluster.advance(2000)
+  const { clock } = client.connection().ports
+  const sinceMs = clock.nowMs()
+  for (let count = 0; count < 20; count++) {
+    const { id } = await producer.send('await', { value: 'x' })
+    await client.admin.queues.waitForResult('await', id, group)
+  }
+  const jobMs = (clock.nowMs() - sinceMs) / 20
+  await Promise.all([queue.close(), running])
+  expect(jobMs).toBeLessThan(15)
+})
