@@ -28,6 +28,8 @@ const timeGaps = {
     'it may forward any timestamp, so the windows and joins after it may drop records, or close only when newer records reach their task. For a processor, set delayMsMax, which is 0 if it keeps the timestamps',
   'second-timestamp':
     'another source reads its topic with another timestamp function, which decides the order among topics, so a join may see the table rows of another time. Pass the same function to both, or send this source through repartition()',
+  'unordered-updates':
+    'its updates depend on the backlog, because its task reads its own output. Its final rows do not, but a later window, suppress or join uses the updates. Use a stream-table join instead: left.toStream().selectKey(…).join(right, …)',
 } as const
 
 export type TimeGap = keyof typeof timeGaps

@@ -43,6 +43,8 @@ export interface NodeTime {
   readonly table?: GraphNode
   /** True in a table-table join and in `suppress` with a time limit, whose updates depend on the order of their input. */
   readonly needsOrder?: boolean
+  /** True in a foreign-key join, which skips an update if its left row has changed again in the meantime. */
+  readonly skipsUpdates?: boolean
 }
 
 export interface GraphNode {

@@ -21,7 +21,7 @@ import {
 import { type BytesRecord, type OutputRecord } from './record.ts'
 import { type Rows, RowTooLargeError } from './stores/rows.ts'
 import { type Store, type StoreSpec } from './stores/store.ts'
-import { type SecondaryTime } from './time/secondary-time.ts'
+import { type TopicTime } from './time/topic-time.ts'
 import { type TaskClock } from './time/task-clock.ts'
 import { toOperatorError, toRecordError, TopologyError } from './topology-error.ts'
 import { type Subtopology } from './topology.ts'
@@ -108,7 +108,7 @@ export class Task {
    * Returns a record's event time, or -1 if it has none that may move a watermark: the time is too far ahead, or the
    * timestamp extractor fails or has no value to read.
    */
-  eventTimeOf(topic: string, record: BytesRecord, nowMs: number, time?: SecondaryTime): number {
+  eventTimeOf(topic: string, record: BytesRecord, nowMs: number, time?: TopicTime): number {
     this.#updateWallClock(nowMs)
     const timeOf = time === undefined ? this.#timestampExtractors.get(topic) : time.timeOf
     const timestampMs = timeOf?.(record) ?? record.timestampMs

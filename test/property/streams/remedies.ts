@@ -28,4 +28,5 @@ export const remedies: Readonly<Record<TimeGap, Query>> = {
   'chosen-topic': windowOf(step('routed')(rekeyed)),
   'unknown-delay': windowOf(shift(windowOf(shift(rekeyed)))),
   'second-timestamp': beside(lookup(repartition(a), b), windowOf(rekey({ ...a, time: 'later' }))),
+  'unordered-updates': windowOf(lookup(rekeyed, b)),
 }

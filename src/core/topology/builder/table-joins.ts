@@ -186,6 +186,7 @@ function foreignKeyJoin(
   const node = graph.add(tableSource(rows, key), {
     name,
     parents: [resolveNode],
+    time: { skipsUpdates: true },
     stores: () => storesOf(rows),
   })
   const { topics } = left

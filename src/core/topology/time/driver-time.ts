@@ -5,7 +5,7 @@
 import { planStages } from '../async/stages.ts'
 import { type GraphNode } from '../graph.ts'
 import { type Topology } from '../topology.ts'
-import { type SecondaryTime } from './secondary-time.ts'
+import { type TopicTime } from './topic-time.ts'
 import { TaskClock } from './task-clock.ts'
 import { TimePlan } from './time-plan.ts'
 import { WriterLimit } from './writer-limit.ts'
@@ -16,7 +16,7 @@ interface Input {
   readonly writtenMs: () => number
   readonly limit: WriterLimit | undefined
   readonly domain: readonly string[]
-  readonly secondaryTimes: readonly SecondaryTime[]
+  readonly secondaryTimes: readonly TopicTime[]
   readMs: number
 }
 
@@ -65,7 +65,7 @@ export class DriverTime {
   }
 
   /** Fires the timers that are due before a record with this stamp. */
-  advance(topic: string, stampMs: number, eventTimeOf: (time: SecondaryTime) => number): void {
+  advance(topic: string, stampMs: number, eventTimeOf: (time: TopicTime) => number): void {
     for (const time of this.#inputs.get(topic)?.secondaryTimes ?? [])
       this.clock.input(time.name).targetMs = this.stamp(time.name, () => eventTimeOf(time))
     this.#advanceTo(topic, stampMs)

@@ -12,6 +12,8 @@ export interface OrderedInput extends Progress {
   readonly head: object | undefined
   /** True for a partition of a user's topic that has been processed to its end, idle or not (KIP-695). */
   readonly isAtEnd: boolean
+  /** See `SourceWatermark.mayCatchUp`. */
+  readonly mayCatchUp: boolean
   /** True while the input is too far ahead of its topic's other partitions. */
   readonly isLeading: boolean
 }
@@ -59,5 +61,6 @@ export class InputOrder<T extends OrderedInput> {
 function passableMs(input: OrderedInput, wait: Wait): number {
   if (input.head !== undefined) return input.watermarkMs - 1
   if (wait === 'watermark') return Math.min(input.throughMs, input.watermarkMs)
+  if (wait === 'lookup' && input.mayCatchUp) return input.throughMs
   return input.isAtEnd ? Infinity : input.throughMs
 }

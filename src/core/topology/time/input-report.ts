@@ -3,6 +3,7 @@
  * other processes follow them, and tools display them. Older versions ignore them. Numbers are in base 36.
  *
  * - `t=WATERMARK,READ,AGED,WRITER,FLAGS`: an `InputReport`. `t1=`, `t2=` and so on are those of secondary times.
+ * - `i=`: says which time each of those reports belongs to (`committed-times.ts`).
  * - `s=END,BACK,BACK...`: a `MergePosition`, with each writer's offset as its distance from `END`.
  * - `w=STAMP,WRITER,OFFSET`: its `cut`.
  * - `c=STAMP,OFFSET`: its `ties`. Without `w=`, all lower stamps have been processed too.
@@ -11,7 +12,6 @@
  */
 import { entryOf, hashOf } from '../offset-metadata.ts'
 import { type Progress } from './progress-header.ts'
-import { type SecondaryTime } from './secondary-time.ts'
 import { type SourceState } from './source-watermark.ts'
 import { type MergePosition } from './writer-merge.ts'
 
@@ -36,24 +36,30 @@ export interface InputReport extends SourceState {
   readonly isWaiting?: boolean
 }
 
-export function encodeReport(report: InputReport, time?: SecondaryTime): string {
+export function encodeReport(report: InputReport, timeNumber: number): string {
   const { watermarkMs, readMs, agedMs, slowestWriter, isIdle, lacksProgress, isStalled } = report
   const flags =
     Number(isIdle) +
     2 * Number(lacksProgress) +
     4 * Number(isStalled) +
     (report.isWaiting === true ? 8 : 0)
-  return `t${time?.number ?? ''}=${encodeNumbers([watermarkMs, readMs, agedMs, slowestWriter, flags])}`
+  return (
+    reportPrefix(timeNumber) + encodeNumbers([watermarkMs, readMs, agedMs, slowestWriter, flags])
+  )
 }
 
-export function decodeReport(metadata: string, time?: SecondaryTime): InputReport | undefined {
+export function decodeReport(metadata: string, timeNumber = 0): InputReport | undefined {
   const [watermarkMs = -1, readMs = -1, agedMs = -1, slowestWriter = -1, flags] = decodeNumbers(
-    entryOf(metadata, `t${time?.number ?? ''}=`),
+    entryOf(metadata, reportPrefix(timeNumber)),
   )
   if (flags === undefined) return undefined
   const has = (flag: number): boolean => (flags & flag) !== 0
   const state = { isIdle: has(1), lacksProgress: has(2), isStalled: has(4), isWaiting: has(8) }
   return { watermarkMs, readMs, agedMs, slowestWriter, ...state }
+}
+
+function reportPrefix(timeNumber: number): string {
+  return timeNumber === 0 ? 't=' : `t${timeNumber}=`
 }
 
 /** Returns no entry if the committed offset alone describes the position. */

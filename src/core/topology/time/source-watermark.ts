@@ -46,16 +46,35 @@ export class SourceWatermark implements SourceState {
   #agedOffset = -1
   #quiet: { readonly offset: number; readonly sinceMs: number } | undefined
   #isAtEnd = false
+  readonly #isOwnOutput: boolean
+  #observedAtMs: number | undefined
+  /** When a record last raised the watermark, and when the last record was read. */
+  #raisedAtMs: number | undefined
+  #readAtMs: number | undefined
 
-  constructor(idleMs: number, committedMs: number) {
+  constructor(idleMs: number, committedMs: number, isOwnOutput: boolean) {
+    this.#isOwnOutput = isOwnOutput
     this.#idleMs = idleMs
     this.readMs = committedMs
     this.agedMs = committedMs
   }
 
+  /**
+   * True if the end of the log does not let other inputs pass, because the producer may be about to reach their time. A
+   * time that stays constant while records arrive would block them indefinitely, and so would the topology's own output.
+   */
+  get mayCatchUp(): boolean {
+    if (this.isIdle || this.#isOwnOutput) return false
+    return (this.#readAtMs ?? -Infinity) - (this.#raisedAtMs ?? 0) < this.#idleMs
+  }
+
   /** Accounts for a record and returns its stamp. */
   read(timeMs: number): number {
-    if (timeMs > this.readMs) this.readMs = timeMs
+    this.#readAtMs = this.#observedAtMs
+    if (timeMs > this.readMs) {
+      this.readMs = timeMs
+      this.#raisedAtMs = this.#observedAtMs
+    }
     this.isIdle = false
     this.throughMs = this.readMs - 1
     return this.readMs
@@ -63,6 +82,8 @@ export class SourceWatermark implements SourceState {
 
   observe(seen: SourceObservation): void {
     const { nowMs, readOffset, atEndMs } = seen
+    this.#observedAtMs = nowMs
+    this.#raisedAtMs ??= nowMs
     this.#age(seen)
     this.#isAtEnd = atEndMs !== undefined && nowMs - atEndMs <= confirmationAgeMsMax
     // After an outage, producers get the whole timeout to deliver what they could not send.
@@ -85,7 +106,7 @@ export class SourceWatermark implements SourceState {
     }
     this.throughMs = this.isIdle ? this.readMs : this.readMs - 1
     // Until the watermark has caught up with its domain, timers may still emit records with older stamps.
-    if (this.#isAtEnd && this.readMs >= domain.agedMs)
+    if (this.#isAtEnd && !this.mayCatchUp && this.readMs >= domain.agedMs)
       this.throughMs = Math.max(this.throughMs, related.agedMs)
   }
 

@@ -5,13 +5,15 @@
 import { type TimeGap } from '../discards.ts'
 import { type GraphNode } from '../graph.ts'
 import { type Subtopology, type Topology } from '../topology.ts'
-import { type SecondaryTime, secondaryTimes } from './secondary-time.ts'
+import { CommittedTimes, timeIdentity } from './committed-times.ts'
+import { type TopicTime, topicTimes } from './topic-time.ts'
 
 /**
  * How an input waits for another. `order`: until the other has no older record. `watermark`: until the other cannot get
- * an older record, because both feed one repartition topic, whose stamps must not decrease.
+ * an older record, because both feed one repartition topic, whose stamps must not decrease. `lookup`: like `order`, but
+ * the end of a user's topic is not enough while its producer may be catching up.
  */
-export type Wait = 'none' | 'order' | 'watermark'
+export type Wait = 'none' | 'order' | 'lookup' | 'watermark'
 
 interface Gap {
   readonly node: GraphNode
@@ -27,7 +29,7 @@ export class TimePlan {
   readonly #sinks = new Map<string, GraphNode>()
   /** The sink nodes of each intermediate topic: a user's topic that the topology writes and reads, and waits for. */
   readonly #intermediates = new Map<string, readonly GraphNode[]>()
-  readonly #secondaryTimes: readonly SecondaryTime[]
+  readonly #secondaryTimes: readonly TopicTime[]
   readonly #timed: ReadonlySet<Subtopology>
   readonly #delaysMs = new Map<GraphNode, number>()
   /** Sets of source topics whose records meet, and so must measure the same time. */
@@ -44,7 +46,7 @@ export class TimePlan {
         this.#sinks.set(role.topic, node)
     }
     this.#secondaryTimes = topology.subtopologies.flatMap(({ nodes, sourceTopics }) =>
-      sourceTopics.flatMap((topic) => secondaryTimes(nodes, topic)),
+      sourceTopics.flatMap((topic) => topicTimes(nodes, topic).slice(1)),
     )
     const lookedUp = topicsOf(this.#originsOf(lookupSidesOf(topology.nodes)))
     for (const part of topology.subtopologies)
@@ -131,12 +133,33 @@ export class TimePlan {
     return this.#timesAt(this.upstreamOf(node))
   }
 
-  secondaryTimesOf(topic: string): readonly SecondaryTime[] {
+  secondaryTimesOf(topic: string): readonly TopicTime[] {
     return this.#secondaryTimes.filter((time) => time.topic === topic)
   }
 
-  secondaryTimeOf(source: GraphNode): SecondaryTime | undefined {
+  secondaryTimeOf(source: GraphNode): TopicTime | undefined {
     return this.#secondaryTimes.find(({ sources }) => sources.includes(source))
+  }
+
+  committedTimesOf(topic: string): CommittedTimes {
+    const nodes = this.#topology.subtopologies.flatMap((part) => part.nodes)
+    const stamped = [...this.#timed].flatMap((part) => [...this.stampedSinks(part)])
+    const nextOf = ({ role: own, children }: GraphNode): readonly GraphNode[] =>
+      own.type === 'sink'
+        ? nodes.filter(({ role }) => role.type === 'source' && role.topic === own.topic)
+        : children
+    const times = this.#sinks.has(topic) ? [] : topicTimes(nodes, topic)
+    return new CommittedTimes(
+      times.map(({ timestamp, sources }) => {
+        const downstream = reachable(sources, nextOf)
+        const topics = stamped.flatMap(([name, sink]) => (downstream.has(sink) ? name : []))
+        return timeIdentity(timestamp, [...downstream], topics)
+      }),
+    )
+  }
+
+  isOwnOutput(topic: string): boolean {
+    return this.#sinksOf(topic).length > 0
   }
 
   /** Returns the time by which an input's lead is limited. Inputs that wait for each other could deadlock in any but the primary one. */
@@ -206,7 +229,12 @@ export class TimePlan {
     if (early.includes(topic) && (this.#isFeedback(part, other) || !early.includes(other)))
       return 'none'
     const shared = Array.from(this.stampedSinks(part).values(), (sink) => this.timesOf(sink))
-    return shared.some((all) => all.includes(topic) && all.includes(other)) ? 'watermark' : 'order'
+    if (shared.some((all) => all.includes(topic) && all.includes(other))) return 'watermark'
+    const looksUp = (stream: string, table: string): boolean =>
+      this.#lookupsOf(part).some(
+        ({ streams, tables }) => streams.includes(stream) && tables.includes(table),
+      )
+    return looksUp(topic, other) || looksUp(other, topic) ? 'lookup' : 'order'
   }
 
   /** Returns the gaps that open when a sink chooses this topic for a record. */
@@ -234,7 +262,9 @@ export class TimePlan {
     const unordered = this.#unorderedJoins()
     const causeAt = (node: GraphNode): TimeGap | undefined => {
       const { role, time } = node
-      if (unordered.includes(node)) return 'own-repartition'
+      if (time.skipsUpdates === true) return 'unordered-updates'
+      if (unordered.includes(node))
+        return time.table === undefined ? 'unordered-updates' : 'own-repartition'
       if (misordered.includes(node)) return 'second-timestamp'
       if (time.delayMs === Infinity && beforeTimers.has(node)) return 'unknown-delay'
       if (role.type !== 'source' || this.#sinks.has(role.topic)) return undefined
@@ -250,13 +280,16 @@ export class TimePlan {
     })
   }
 
-  /** Returns the stream-table joins whose two sides cannot wait for each other. */
+  /** Returns the stream-table and table-table joins whose two sides cannot wait for each other. */
   #unorderedJoins(): readonly GraphNode[] {
     return [...this.#timed].flatMap((part) => {
       const isUnordered = (one: string, other: string): boolean =>
         one !== other &&
         [this.waitOf(part, one, other), this.waitOf(part, other, one)].includes('none')
-      return this.#lookupsOf(part).flatMap(({ node, streams, tables }) =>
+      const tableJoins = part.nodes
+        .filter(({ time }) => time.needsOrder === true && time.hasTimers !== true)
+        .map((node) => ({ node, streams: this.inputsOf(node), tables: this.inputsOf(node) }))
+      return [...this.#lookupsOf(part), ...tableJoins].flatMap(({ node, streams, tables }) =>
         streams.some((stream) => tables.some((table) => isUnordered(stream, table))) ? [node] : [],
       )
     })

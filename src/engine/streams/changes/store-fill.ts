@@ -13,7 +13,9 @@ import { type BytesRecord, noHeaders } from '../../../core/topology/record.ts'
 import { type Rows } from '../../../core/topology/stores/rows.ts'
 import { type StoreSpec } from '../../../core/topology/stores/store.ts'
 import { Task } from '../../../core/topology/task.ts'
-import { decodeReport, encodeReport } from '../../../core/topology/time/input-report.ts'
+import { type CommittedTimes, isTimeEntry } from '../../../core/topology/time/committed-times.ts'
+import { type TopicTime, topicTimes } from '../../../core/topology/time/topic-time.ts'
+import { TimePlan } from '../../../core/topology/time/time-plan.ts'
 import { cancelled } from '../../client/cluster/deadline.ts'
 import { causeChainOf } from '../../client/handler/error-classification.ts'
 import { StorageFault } from '../../ports/fault.ts'
@@ -59,7 +61,9 @@ export class StoreFill {
   readonly #turns: TimeSlicer
   #task: Task | undefined
   #uncommittedCount = 0
-  #eventTimeMs = -1
+  /** The highest event time of the replayed records, by each time of the topic. */
+  readonly #replayed: readonly { readonly time: TopicTime; ms: number }[]
+  readonly #committedTimes: CommittedTimes
 
   constructor(deps: FillDeps) {
     const { app, group, context, planned } = deps
@@ -71,6 +75,11 @@ export class StoreFill {
     this.#source = new TaskSource(deps.topic, planned.partition, context)
     this.#source.partition.phase = 'reading'
     this.#turns = new TimeSlicer(context.clock)
+    this.#replayed = topicTimes(planned.part.nodes, deps.topic.name).map((time) => ({
+      time,
+      ms: -1,
+    }))
+    this.#committedTimes = new TimePlan(app.topology).committedTimesOf(deps.topic.name)
   }
 
   /** Throws `TransactionUndone` if it must resume from its last commit. */
@@ -139,7 +148,11 @@ export class StoreFill {
     }
     for await (const records of readRange(app.client.connection(), range, signal))
       for (const record of records) {
-        this.#process(bytesRecordOf(record), record)
+        const bytes = bytesRecordOf(record)
+        const nowMs = this.#context.wallMs()
+        for (const each of this.#replayed)
+          each.ms = Math.max(each.ms, this.#task.eventTimeOf(topic.name, bytes, nowMs, each.time))
+        this.#process(bytes, record)
         await this.#advanceTo(record.offset + 1)
       }
   }
@@ -156,9 +169,6 @@ export class StoreFill {
           collector.add({ ...record, topic })
         },
         rows: (store) => this.#rowsOf(store),
-        onEventTime: (timeMs) => {
-          this.#eventTimeMs = Math.max(this.#eventTimeMs, timeMs)
-        },
         rowsMax,
         continuesAfterError,
         globals,
@@ -215,22 +225,21 @@ export class StoreFill {
     await state.save()
   }
 
-  /** Keeps the task's other metadata. A topology that did not use time gets the watermark that closes the filled windows. */
+  /** Keeps the task's other metadata. A time that is new, or was not used, gets the watermark that closes the filled windows. */
   #entries(): readonly string[] {
     const { metadata } = this.#deps.committed
     const entries = metadata.split(' ').filter((entry) => entry.includes('='))
-    const ms = this.#eventTimeMs
-    if (ms <= (decodeReport(metadata)?.watermarkMs ?? -1)) return entries
-    const report = encodeReport({
-      watermarkMs: ms,
-      readMs: ms,
-      agedMs: ms,
-      slowestWriter: -1,
-      isIdle: false,
-      lacksProgress: false,
-      isStalled: false,
+    if (this.#replayed.every(({ ms }) => ms < 0)) return entries
+    const reports = this.#replayed.map(({ time, ms }) => {
+      const report = this.#committedTimes.decode(metadata, time.number)
+      if (report !== undefined && report.watermarkMs >= ms) return report
+      const flags = { isIdle: false, lacksProgress: false, isStalled: false }
+      return { watermarkMs: ms, readMs: ms, agedMs: ms, slowestWriter: -1, ...flags }
     })
-    return [...entries.filter((entry) => !entry.startsWith('t=')), report]
+    return [
+      ...entries.filter((entry) => !isTimeEntry(entry)),
+      ...this.#committedTimes.encode(reports),
+    ]
   }
 
   #rowsOf(store: StoreSpec): Rows {

@@ -12,7 +12,7 @@ import {
 import { type OutputRecord } from '../../../core/topology/record.ts'
 import { RowSerializationError, RowTooLargeError } from '../../../core/topology/stores/rows.ts'
 import { Task } from '../../../core/topology/task.ts'
-import { type SecondaryTime } from '../../../core/topology/time/secondary-time.ts'
+import { type TopicTime } from '../../../core/topology/time/topic-time.ts'
 import { SluiceError } from '../../client/errors.ts'
 import { type GroupPartition } from '../../client/group/group-partition.ts'
 import { StorageFault } from '../../ports/fault.ts'
@@ -86,7 +86,7 @@ export class StreamTask {
     this.#latestMs = context.wallMs()
     const topics = time.plan?.tablesFirst(subtopology, planned.topics) ?? planned.topics
     this.#sources = topics.map((topic) => new TaskSource(topic, partition, context))
-    const eventTimeOf = ({ source, bytes }: NextRecord, time?: SecondaryTime): number =>
+    const eventTimeOf = ({ source, bytes }: NextRecord, time?: TopicTime): number =>
       this.task.eventTimeOf(source.topic.name, bytes, context.wallMs(), time)
     const hooks = { eventTimeOf, onError: this.#handleTimerFailure.bind(this) }
     const watermarks =

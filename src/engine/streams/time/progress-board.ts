@@ -5,12 +5,9 @@
  */
 import { present } from '../../../base/assert.ts'
 import { type FetchedOffset } from '../../../core/api/group-offsets.ts'
-import {
-  decodeProgress,
-  decodeReport,
-  type InputReport,
-} from '../../../core/topology/time/input-report.ts'
-import { type SecondaryTime } from '../../../core/topology/time/secondary-time.ts'
+import { type CommittedTimes } from '../../../core/topology/time/committed-times.ts'
+import { decodeProgress, type InputReport } from '../../../core/topology/time/input-report.ts'
+import { type TopicTime } from '../../../core/topology/time/topic-time.ts'
 import { type SourceSummary } from '../../../core/topology/time/source-watermark.ts'
 import { type TimePlan } from '../../../core/topology/time/time-plan.ts'
 import { type WritersProgress } from '../../../core/topology/time/writer-limit.ts'
@@ -24,7 +21,8 @@ type TimeOptions = Required<Pick<StreamsOptions, 'idlePartitionMs' | 'whenIdle' 
 interface TopicProgress {
   readonly topic: TaskTopic
   /** Undefined for the topic's primary time. */
-  readonly time: SecondaryTime | undefined
+  readonly time: TopicTime | undefined
+  readonly committedTimes: CommittedTimes
   /** By partition. Undefined until the partition's task has reported. */
   readonly reports: (InputReport | undefined)[]
   readonly local: Map<number, () => InputReport>
@@ -95,7 +93,15 @@ export class ProgressBoard {
             related: plan.relatedTo(name),
             followsFastest: plan.followsFastest(name),
           }
-          this.#topics.set(name, { topic, time, reports, local: new Map(), ...peers })
+          const committedTimes = plan.committedTimesOf(topic.name)
+          this.#topics.set(name, {
+            topic,
+            time,
+            committedTimes,
+            reports,
+            local: new Map(),
+            ...peers,
+          })
         }
     }
     this.refresh()
@@ -140,10 +146,11 @@ export class ProgressBoard {
   learn(offsets: readonly FetchedOffset[]): void {
     for (const [name, each] of this.#intermediates)
       each.progress = committedProgress(name, each.tasks, offsets)
-    for (const { topic, time, local, reports } of this.#topics.values())
+    for (const { topic, time, committedTimes, local, reports } of this.#topics.values())
       for (const { topicId, partition, committed } of offsets) {
         if (topicId !== topic.id || committed === undefined || local.has(partition)) continue
-        if (partition < reports.length) reports[partition] = decodeReport(committed.metadata, time)
+        if (partition < reports.length)
+          reports[partition] = committedTimes.decode(committed.metadata, time?.number)
       }
   }
 

@@ -34,6 +34,7 @@ export class RepartitionInput implements TimedInput {
   readonly source: TaskSource
   readonly clock: ClockInput
   readonly isAtEnd = false
+  readonly mayCatchUp = true
   readonly secondaryTimes: TimedInput['secondaryTimes'] = []
   isLeading = false
   head: WaitingRecord | undefined

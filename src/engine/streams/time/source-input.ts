@@ -73,6 +73,10 @@ export class SourceInput implements TimedInput {
     return this.#writers === undefined && this.#isDrained()
   }
 
+  get mayCatchUp(): boolean {
+    return this.#time.mayCatchUp
+  }
+
   /** Accounts for a record's event time, and returns its stamp. */
   stamp(timeMs: number): number {
     return this.#time.stamp(timeMs)

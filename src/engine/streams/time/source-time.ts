@@ -1,7 +1,7 @@
 /** One time of a partition of a user's topic: the primary one or a secondary one. `SourceInput` says what has been read. */
-import { decodeReport, type InputReport } from '../../../core/topology/time/input-report.ts'
+import { type InputReport } from '../../../core/topology/time/input-report.ts'
 import { type Progress } from '../../../core/topology/time/progress-header.ts'
-import { type SecondaryTime } from '../../../core/topology/time/secondary-time.ts'
+import { type TopicTime } from '../../../core/topology/time/topic-time.ts'
 import {
   type SourceObservation,
   SourceWatermark,
@@ -21,24 +21,26 @@ interface SourcePartition {
 
 export class SourceTime implements Progress {
   readonly name: string
-  readonly secondary: SecondaryTime | undefined
+  readonly secondary: TopicTime | undefined
   readonly #partition: SourcePartition
   readonly #board: ProgressBoard
   readonly #watermark: SourceWatermark
   readonly #limit: WriterLimit | undefined
 
-  constructor(partition: SourcePartition, board: ProgressBoard, secondary?: SecondaryTime) {
+  constructor(partition: SourcePartition, board: ProgressBoard, secondary?: TopicTime) {
     const { topic, metadata } = partition.source
     this.name = (secondary ?? topic).name
     this.secondary = secondary
     this.#partition = partition
     this.#board = board
-    const { watermarkMs = -1, readMs = -1 } = decodeReport(metadata, secondary) ?? {}
+    const { watermarkMs = -1, readMs = -1 } =
+      board.topicOf(topic.name).committedTimes.decode(metadata, secondary?.number) ?? {}
     const delayMs = board.plan.writerDelayMs(topic.name)
     this.#limit = delayMs === undefined ? undefined : new WriterLimit(delayMs, watermarkMs)
     this.#watermark = new SourceWatermark(
       board.options.idlePartitionMs,
       delayMs === undefined ? watermarkMs : readMs,
+      board.plan.isOwnOutput(topic.name),
     )
   }
 
@@ -51,6 +53,10 @@ export class SourceTime implements Progress {
     if (!this.#partition.isDrained()) return this.watermarkMs - 1
     const writersMs = this.#partition.writers?.reached.throughMs ?? Infinity
     return Math.max(this.watermarkMs - 1, Math.min(this.#watermark.throughMs, writersMs))
+  }
+
+  get mayCatchUp(): boolean {
+    return this.#watermark.mayCatchUp
   }
 
   /** Accounts for a record's event time, and returns its stamp. */

@@ -6,10 +6,10 @@ import { present } from '../../../base/assert.ts'
 import { planStages } from '../../../core/topology/async/stages.ts'
 import { type GraphNode } from '../../../core/topology/graph.ts'
 import { InputOrder } from '../../../core/topology/time/input-order.ts'
-import { encodeProgress, encodeReport } from '../../../core/topology/time/input-report.ts'
+import { encodeProgress } from '../../../core/topology/time/input-report.ts'
 import { LeadLimit } from '../../../core/topology/time/lead-limit.ts'
 import { type Progress } from '../../../core/topology/time/progress-header.ts'
-import { type SecondaryTime } from '../../../core/topology/time/secondary-time.ts'
+import { type TopicTime } from '../../../core/topology/time/topic-time.ts'
 import { TaskClock } from '../../../core/topology/time/task-clock.ts'
 import { type PlannedTask } from '../plan/task-plan.ts'
 import { type RecordCollector } from '../producer/record-collector.ts'
@@ -33,7 +33,7 @@ import { type TimedInput } from './timed-input.ts'
 const localLeadBytesMax = 256 * 1024
 
 interface TaskHooks {
-  readonly eventTimeOf: (next: NextRecord, time?: SecondaryTime) => number
+  readonly eventTimeOf: (next: NextRecord, time?: TopicTime) => number
   /** Handles the error of a timer. Throws if the task must stop. */
   readonly onError: (error: unknown) => void
 }
@@ -225,18 +225,10 @@ export class WatermarkInputs implements TaskInputs {
       const stampMs = Math.min(...stamps.map((stamp) => stamp()))
       return encodeProgress(name, sinkProgress(stampMs, this.#progressOf(times)))
     })
-    const secondary = input.secondaryTimes.map((time) =>
-      encodeReport(time.report(), time.secondary),
-    )
-    return {
-      offset,
-      entries: [
-        ...entries,
-        ...written,
-        ...secondary,
-        encodeReport({ ...input.report(), isWaiting }),
-      ],
-    }
+    const secondary = input.secondaryTimes.map((time) => time.report())
+    const { committedTimes } = this.#board.topicOf(source.topic.name)
+    const reports = committedTimes.encode([{ ...input.report(), isWaiting }, ...secondary])
+    return { offset, entries: [...entries, ...written, ...reports] }
   }
 
   #progressOf(times: readonly string[]): readonly Progress[] {

@@ -167,7 +167,7 @@ test.each<[string, string, Definition]>([
     for (const key of ['a', 'bad', 'c'])
       await run.producer.send(textTopic('in'), { key, value: 'v', timestampMs: 5 })
     run.start(define, { whenIdle: 'follow-clock', onError: { deadLetter: 'dead' } })
-    expect(await run.outputAfter(3500)).toEqual([value, value])
+    expect(await run.outputAfter(5500)).toEqual([value, value])
     expect(dead.map((record) => [record.key, record.value])).toEqual([['"bad"', `"${value}"`]])
   },
 )

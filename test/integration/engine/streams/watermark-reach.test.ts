@@ -158,6 +158,26 @@ test.each<[string, Definition]>([
       through(stream('in'), stream).toTable().suppress({ store: 'held', untilMs: 1 }).toStream(),
   ],
   [
+    'unordered-updates',
+    ({ stream }) => {
+      const rows = stream('in').toTable({ store: 'rows' })
+      const byValue = { store: 'joined', value: text.value, foreignKey: (row: string) => row }
+      return counted(rows.join(rows, (row) => row, byValue).toStream())
+    },
+  ],
+  [
+    'unordered-updates',
+    ({ stream }) => {
+      const other = rekeyed(stream('in')).toTable({ store: 'other' })
+      return counted(
+        stream('in')
+          .toTable({ store: 'rows' })
+          .join(other, (row) => row)
+          .toStream(),
+      )
+    },
+  ],
+  [
     'own-repartition',
     ({ stream }) =>
       stream('in').join(rekeyed(stream('in')).toTable({ store: 'rows' }), (value) => value),

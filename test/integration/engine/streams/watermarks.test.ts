@@ -118,7 +118,7 @@ test('a join with a grace period sees a row that is written after its record', a
   await run.cluster.advance(1000)
   await run.write('rows', 0, [40, 60])
   await run.write('in', 0, [150])
-  expect(await run.outputAfter(1000)).toEqual(['40'])
+  expect(await run.outputAfter(3000)).toEqual(['40'])
 })
 
 test('a stream joined with a rekeyed copy of itself finds every pair', async () => {

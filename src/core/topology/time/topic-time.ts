@@ -5,35 +5,30 @@
 import { type GraphNode } from '../graph.ts'
 import { type BytesRecord } from '../record.ts'
 
-export interface SecondaryTime {
+export interface TopicTime {
   /** Takes the place of a topic name in clocks and domains. */
   readonly name: string
   readonly topic: string
-  /** Identifies the time in the topic's committed offsets. The first is 1. */
+  /** The position among the topic's times, which may differ in another version of the topology. */
   readonly number: number
   readonly sources: readonly GraphNode[]
+  /** The user's function behind `timeOf`. */
+  readonly timestamp: unknown
   /** Undefined for the record timestamp. */
   readonly timeOf: ((record: BytesRecord) => number) | undefined
 }
 
-export function secondaryTimes(
-  nodes: readonly GraphNode[],
-  topic: string,
-): readonly SecondaryTime[] {
+/** Returns the times of a topic by number, beginning with the primary one. */
+export function topicTimes(nodes: readonly GraphNode[], topic: string): readonly TopicTime[] {
   const all = nodes.flatMap((node) =>
     node.role.type === 'source' && node.role.topic === topic ? { node, ...node.role } : [],
   )
-  const functions = new Set(all.map(({ timestamp }) => timestamp))
-  functions.delete(all.findLast(({ timeOf }) => timeOf !== undefined)?.timestamp)
-  return Array.from(functions, (timestamp, at) => {
+  const primary = all.findLast(({ timeOf }) => timeOf !== undefined)?.timestamp
+  const functions = new Set([primary, ...all.map(({ timestamp }) => timestamp)])
+  return Array.from(functions, (timestamp, number) => {
     const own = all.filter((source) => source.timestamp === timestamp)
     const sources = own.map(({ node }) => node)
-    return {
-      name: `${topic} ${at + 1}`,
-      topic,
-      number: at + 1,
-      sources,
-      timeOf: own.at(-1)?.timeOf,
-    }
+    const name = number === 0 ? topic : `${topic} ${number}`
+    return { name, topic, number, sources, timestamp, timeOf: own.at(-1)?.timeOf }
   })
 }
