@@ -28,7 +28,9 @@ export interface ProducerMaintenanceDeps {
   readonly directoryChanged: Notifier
 }
 
-const snapshotEveryMs = 1000
+const roundMs = 1000
+/** In rounds. A snapshot only shortens the replay after a crash, and each is a write to the index. */
+const snapshotEvery = 5
 const expireEvery = 10
 const warnEveryMs = 600_000
 /** Each pause lasts a turn of a busy event loop, and eviction must keep up with the appends of those turns. */
@@ -70,7 +72,7 @@ export class ProducerMaintenance {
   async run(signal: AbortSignal): Promise<void> {
     for (let round = 1; !signal.aborted; round++) {
       // A reopened directory may contain records whose writes appeared to fail.
-      const timeout = { clock: longTermOf(this.#deps.ports.clock), ms: snapshotEveryMs }
+      const timeout = { clock: longTermOf(this.#deps.ports.clock), ms: roundMs }
       await this.#deps.directoryChanged.wait({ signal, timeout })
       let producerCount = 0
       const large: HostedPartition[] = []
@@ -83,7 +85,7 @@ export class ProducerMaintenance {
         producerCount += hosted.producers.count()
         this.#countEvictions(hosted)
         if (hosted.producers.isLarge()) large.push(hosted)
-        else hosted.producers.maybeSave()
+        else if ((round + hosted.partition) % snapshotEvery === 0) hosted.producers.maybeSave()
         this.load(hosted)
       }
       await sweep(this.#deps.hosted(), maintain, { clock: timeout.clock, signal })
