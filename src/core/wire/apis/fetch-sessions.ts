@@ -13,6 +13,7 @@ type FetchedTopic = FetchMessage['topics'][number]
 
 /** A partition that the consumer is fetching. */
 export interface SessionPartition {
+  readonly key: string
   readonly topic: string
   readonly topicId: string
   readonly request: FetchedTopic['partitions'][number]
@@ -54,11 +55,8 @@ export class FetchSessions {
     if (sessionEpoch > 0) return this.#continueSession(request)
     if (sessionId === onlySessionId || sessionEpoch === 0) this.#session = undefined
     // As in Kafka, the last entry for a partition wins. Otherwise the response would repeat its records for each entry.
-    const partitions = new Map(
-      request.topics
-        .flatMap(sessionPartitionsOf)
-        .map((entry) => [keyOf(entry, entry.request.partition), entry]),
-    )
+    const partitions = new Map<string, SessionPartition>()
+    addPartitions(partitions, request.topics)
     const requested = [...partitions.values()]
     if (sessionEpoch < 0 || requested.length === 0 || requested.length > partitionCountMax) {
       return { sessionId: 0, isIncremental: false, partitions: requested }
@@ -68,8 +66,7 @@ export class FetchSessions {
   }
 
   /** Moves a partition whose records were just sent to the end, so that the next response serves the others first. */
-  markSent(requested: SessionPartition): void {
-    const key = keyOf(requested, requested.request.partition)
+  markSent({ key }: SessionPartition): void {
     const partitions = this.#session?.partitions
     const known = partitions?.get(key)
     if (known === undefined) return
@@ -90,11 +87,7 @@ export class FetchSessions {
     for (const topic of forgottenTopicsData) {
       for (const partition of topic.partitions) session.partitions.delete(keyOf(topic, partition))
     }
-    for (const requested of topics.flatMap(sessionPartitionsOf)) {
-      const key = keyOf(requested, requested.request.partition)
-      const { reported } = session.partitions.get(key) ?? requested
-      session.partitions.set(key, { ...requested, reported })
-    }
+    addPartitions(session.partitions, topics)
     if (session.partitions.size > partitionCountMax) {
       this.#session = undefined
       return sessionNotFound
@@ -103,17 +96,13 @@ export class FetchSessions {
   }
 }
 
-function sessionPartitionsOf({
-  topic,
-  topicId,
-  partitions,
-}: FetchedTopic): readonly SessionPartition[] {
-  return partitions.map((request) => ({
-    topic,
-    topicId,
-    request,
-    reported: { highWatermark: -1, logStartOffset: -1 },
-  }))
+function addPartitions(to: Map<string, SessionPartition>, topics: readonly FetchedTopic[]): void {
+  for (const named of topics)
+    for (const request of named.partitions) {
+      const key = keyOf(named, request.partition)
+      const reported = to.get(key)?.reported ?? { highWatermark: -1, logStartOffset: -1 }
+      to.set(key, { key, topic: named.topic, topicId: named.topicId, request, reported })
+    }
 }
 
 function keyOf(

@@ -2,6 +2,7 @@
 import { epoch, offset } from '../../../base/id.ts'
 import { type ErrorCode, type ItemError } from '../../api/error-code.ts'
 import { type PartitionFetch, type PartitionFetched } from '../../api/fetch.ts'
+import { PartitionMap } from '../../replica/partition-map.ts'
 import { type Read, type Written } from '../schema.ts'
 import { fetchApi } from '../schemas/log.ts'
 import { checkDivergence, type DivergingEpoch, type EpochCheck } from './fetch-divergence.ts'
@@ -76,9 +77,8 @@ interface PartitionResult {
 
 function read(call: FetchCall, planned: readonly PartitionResult[]): Step<KafkaFetchResponse> {
   const { request, context, session } = call
-  const entries = planned.flatMap(({ entry, divergingEpoch }) =>
-    entry && !divergingEpoch ? [entry] : [],
-  )
+  const entries: PartitionFetch[] = []
+  for (const { entry, divergingEpoch } of planned) if (entry && !divergingEpoch) entries.push(entry)
   const hasErrors = entries.length < planned.length
   return {
     operation: 'fetch',
@@ -95,14 +95,13 @@ function read(call: FetchCall, planned: readonly PartitionResult[]): Step<KafkaF
     timeoutMs: Math.max(0, request.maxWaitMs) + 30_000,
     next: (outcome) => {
       const error = topLevelErrorOf(outcome)
-      const fetched = new Map(
-        outcome.ok ? outcome.value.partitions.map((update) => [keyOf(update), update]) : [],
-      )
+      const fetched = new PartitionMap<PartitionFetched>()
+      if (outcome.ok) for (const update of outcome.value.partitions) fetched.set(update, update)
       const results = planned.map((result): PartitionResult => {
         const { requested, entry } = result
         if (entry === undefined) return result
         if (error !== undefined) return { requested, response: failedRead(requested, error) }
-        const update = fetched.get(keyOf(entry))
+        const update = fetched.get(entry)
         if (update === undefined) return result
         if (update.records.length > 0) context.sessions.markSent(requested)
         return { requested, response: responseOf(requested, update, call) }
@@ -182,7 +181,7 @@ function respond(
         ...hints.hintFor({ name: topic, topicId }, partitionIndex, errorCode),
       }
     }
-    const key = topic + topicId
+    const key = context.version < topicIdsFrom ? topic : topicId
     const group = topics.get(key)
     if (group === undefined) topics.set(key, { topic, topicId, partitions: [response] })
     else group.partitions.push(response)
@@ -225,10 +224,6 @@ function entryOf(
     ...(request.currentLeaderEpoch >= 0 && { leaderEpoch: epoch(request.currentLeaderEpoch) }),
     ...(session.isIncremental && { knownStartOffset: reported.logStartOffset }),
   }
-}
-
-function keyOf({ topicId, partition }: Pick<PartitionFetch, 'topicId' | 'partition'>): string {
-  return `${partition}/${topicId}`
 }
 
 /** The errors that Kafka finds before it reads a log. Its response then has an empty list of aborted transactions. */
