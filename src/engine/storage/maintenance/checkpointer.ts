@@ -25,6 +25,8 @@ import { type StorageSettings } from '../storage-settings.ts'
 const roundBytesMax = 3 * 1024 * 1024
 /** More logs in one round would block the event loop. */
 const roundLogsMax = 256
+/** So would more appends. A round of the smallest ones would otherwise have 45,000. */
+const roundEntriesMax = 4096
 /**
  * A log that writes directly is not checkpointed until the journal holds 16 × `checkpointBytes` of it, because its next
  * direct write will absorb those bytes.
@@ -124,7 +126,7 @@ export class Checkpointer {
     for (const { log } of written) {
       if (!isCheckpointDue(log, this.#uncheckpointedBytes, this.#deps.settings)) continue
       const isQueued = this.#queue.has(log)
-      mustWake ||= !isQueued || mayFillRound || holdsQuarterSegment(log)
+      mustWake ||= !isQueued || mayFillRound || fillsRound(log)
       if (!isQueued) this.#enqueue(log)
     }
     if (mustWake) this.#wake()
@@ -155,10 +157,10 @@ export class Checkpointer {
     if (this.#hasRound()) this.#due.notify()
   }
 
-  /** True if a checkpoint is urgent, there is enough data for a round, or one log holds a quarter of a segment. */
+  /** True if a checkpoint is urgent, or if there is enough data for a round. */
   #hasRound(): boolean {
     if (this.#isUrgent) return true
-    for (const log of this.#queue) if (holdsQuarterSegment(log)) return true
+    for (const log of this.#queue) if (fillsRound(log)) return true
     const { cached, uncached } = this.#queuedBytes()
     const { checkpointBytes, checkpointRoundFactor } = this.#deps.settings
     return Math.max(cached, uncached) >= checkpointRoundFactor * checkpointBytes
@@ -296,6 +298,11 @@ function isCheckpointDue(
   return heldBytes >= extentBytesMin || log.held.length >= manyEntries || holdsQuarterSegment(log)
 }
 
+/** Whether a log is worth a round without any other. */
+function fillsRound(log: LogState): boolean {
+  return log.held.length >= roundEntriesMax || holdsQuarterSegment(log)
+}
+
 function holdsQuarterSegment({ heldBytes, policy }: LogState): boolean {
   return heldBytes >= policy.segmentBytes / 4
 }
@@ -304,8 +311,11 @@ function holdsQuarterSegment({ heldBytes, policy }: LogState): boolean {
 function roundOf(logs: Iterable<LogState>): readonly LogState[] {
   const round: LogState[] = []
   let bytes = 0
+  let entryCount = 0
   for (const log of logs) {
-    if (round.length >= roundLogsMax || bytes >= roundBytesMax) break
+    if (round.length >= roundLogsMax || bytes >= roundBytesMax || entryCount >= roundEntriesMax)
+      break
+    entryCount += log.held.length
     round.push(log)
     bytes += log.heldBytes
   }
