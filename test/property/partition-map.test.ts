@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { partitionIndex, topicId, partitionKey } from '../../src/base/id.ts'
-import { PartitionMap } from '../../src/core/replica/partition-map.ts'
+import { PartitionMap } from '../../src/base/partition-map.ts'
 
 const anyStep = fc.record({
   action: fc.constantFrom('set', 'set', 'set', 'delete', 'delete', 'clear'),

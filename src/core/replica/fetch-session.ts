@@ -12,7 +12,7 @@
 import { type BrokerEpoch, type NodeId, type PartitionIndex, type TopicId } from '../../base/id.ts'
 import { LinkedQueue, QueueLink } from '../../base/linked-queue.ts'
 import { type ReplicaFetchRequest, type ReplicaPosition } from '../api/replica-fetch.ts'
-import { PartitionMap } from './partition-map.ts'
+import { PartitionMap } from '../../base/partition-map.ts'
 
 /** Identifies a partition, like Kafka's TopicIdPartition. */
 export interface PartitionId {

@@ -7,7 +7,7 @@ import { offset, type Epoch, type NodeId } from '../../base/id.ts'
 import { type LeaderlessLog } from '../../core/api/broker-heartbeat.ts'
 import { type PartitionRegistration } from '../../core/metadata/image/image.ts'
 import { type PartitionId } from '../../core/replica/fetch-session.ts'
-import { PartitionMap } from '../../core/replica/partition-map.ts'
+import { PartitionMap } from '../../base/partition-map.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
 import { type ReplicaCheckpoints } from './replica-checkpoints.ts'
 

@@ -1,7 +1,7 @@
 /** The registry of the partitions that this broker hosts. Only `engine/broker/replica-manager.ts` adds and removes entries. */
 import { type TopicId } from '../../base/id.ts'
 import { type PartitionId } from '../../core/replica/fetch-session.ts'
-import { PartitionMap } from '../../core/replica/partition-map.ts'
+import { PartitionMap } from '../../base/partition-map.ts'
 import { Notifier } from '../runtime/notifier.ts'
 import { type HostedPartition } from './hosted-partition.ts'
 

@@ -2,7 +2,7 @@
 import { epoch, offset } from '../../../base/id.ts'
 import { type ErrorCode, type ItemError } from '../../api/error-code.ts'
 import { type PartitionFetch, type PartitionFetched } from '../../api/fetch.ts'
-import { PartitionMap } from '../../replica/partition-map.ts'
+import { PartitionMap } from '../../../base/partition-map.ts'
 import { type Read, type Written } from '../schema.ts'
 import { fetchApi } from '../schemas/log.ts'
 import { checkDivergence, type DivergingEpoch, type EpochCheck } from './fetch-divergence.ts'

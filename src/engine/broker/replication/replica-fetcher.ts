@@ -16,7 +16,7 @@ import {
   type ReplicaPosition,
 } from '../../../core/api/replica-fetch.ts'
 import { FollowerSession, type PartitionId } from '../../../core/replica/fetch-session.ts'
-import { PartitionMap } from '../../../core/replica/partition-map.ts'
+import { PartitionMap } from '../../../base/partition-map.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
 import { TransportFault } from '../../ports/fault.ts'
 import { type Ports } from '../../ports/ports.ts'

@@ -10,7 +10,7 @@ import {
   type ObjectStoreState,
 } from '../../../../core/api/log-directories.ts'
 import { type PartitionId } from '../../../../core/replica/fetch-session.ts'
-import { PartitionMap } from '../../../../core/replica/partition-map.ts'
+import { PartitionMap } from '../../../../base/partition-map.ts'
 import { isRemoteStorageEnabled } from '../../../../core/tiered/policy.ts'
 import { isStoreRequired } from '../../../../core/config/effective-config.ts'
 import { type LogDirectory } from '../../../storage/log-directory.ts'

@@ -2,7 +2,7 @@
  * A map keyed by topic ID and partition index. With 100,000 partitions, a lookup by a concatenated string key costs
  * several cache misses. Here the keys of one topic are integers that are stored together, and no string is built.
  */
-import { type PartitionIndex, type TopicId } from '../../base/id.ts'
+import { type PartitionIndex, type TopicId } from './id.ts'
 
 interface Key {
   readonly topicId: TopicId
