@@ -48,10 +48,17 @@ async function measure(
   await load('create=1 topic=kept partitions=200')
   await load(`create=1 topic=expiring partitions=50 ${expiring}`)
   const rows: Row[] = []
+  let cpuMax: number | undefined
   for (const [index, size] of gigabytes.entries()) {
-    const add = (name: string, value: number, unit: string): void => {
+    const add = (name: string, value: number, unit: string, atMost?: number): void => {
       process.stderr.write(`  ${size} GB: ${name}: ${value.toFixed(2)} ${unit}\n`)
-      rows.push({ name: `${size} GB: ${name}`, value, unit, isLowerBetter: unit !== 'MB/s' })
+      rows.push({
+        name: `${size} GB: ${name}`,
+        value,
+        unit,
+        isLowerBetter: unit !== 'MB/s',
+        ...(atMost !== undefined && { atMost }),
+      })
     }
     const recordCount = Math.round((size - (gigabytes[index - 1] ?? 0)) * 1e6)
     const before = writtenBytes()
@@ -59,7 +66,12 @@ async function measure(
     for (let left = recordCount; left > 0; left -= 1e6)
       await load(`topic=kept count=${Math.min(left, 1e6)}`)
     add('fill', recordCount / (performance.now() - startMs), 'MB/s')
-    add('disk writes of the fill', (writtenBytes() - before) / recordCount / 1000, 'bytes/byte')
+    add(
+      'disk writes of the fill',
+      (writtenBytes() - before) / recordCount / 1000,
+      'bytes/byte',
+      1.4,
+    )
     await afterSync(async () => evict(directory))
     const readsBefore = await diskReads(directory)
     const { records, rate } = await load('topic=kept replay=100000000 assigned=10 seconds=0')
@@ -68,14 +80,13 @@ async function measure(
       'disk reads of that',
       ((await diskReads(directory)) - readsBefore) / (records / 1000),
       'per MB',
+      5,
     )
     await load(`${atRetention} seconds=${seconds / 2}`)
-    add(
-      'broker CPU at a retention limit',
-      (await load(`${atRetention} seconds=${seconds}`)).cpu,
-      'µs/record',
-    )
-    add('memory', residentMiB(pid), 'MiB')
+    const { cpu } = await load(`${atRetention} seconds=${seconds}`)
+    add('broker CPU at a retention limit', cpu, 'µs/record', cpuMax)
+    cpuMax ??= 1.1 * cpu
+    add('memory', residentMiB(pid), 'MiB', 429)
   }
   return rows
 }
