@@ -82,9 +82,15 @@ export class OpenLog {
     await this.#runExclusive(async () => {
       const isLarge = this.#isLarge()
       if (isLarge) await this.#changeFlush('ack')
-      const { number } = await this.#commit.commitTruncation(this.state, { kind: 'drop' })
-      if (isLarge) await this.#dropSealedSegments()
-      this.#dropTable(number)
+      // A close must wait, or its checkpoint would retire the journal entry before the table has the drop.
+      this.state.beginOperation()
+      try {
+        const { number } = await this.#commit.commitTruncation(this.state, { kind: 'drop' })
+        if (isLarge) await this.#dropSealedSegments()
+        this.#dropTable(number)
+      } finally {
+        this.state.endOperation()
+      }
       // In this mode the journal entry is not synced yet, so make the drop durable through the table.
       if (this.state.row.flush === 'interval') await this.deps.table.flush()
     })

@@ -7,9 +7,13 @@ import { withFixture } from '../../../../sim/crash-matrix.ts'
 
 const rowCount = 4500
 
-test.each(['ack', 'interval'] as const)(
-  'with flush=%s, a large log is dropped in small batches, and stays dropped if power is lost after the first',
-  async (mode) => {
+test.each([
+  ['ack', 'power is lost'],
+  ['interval', 'power is lost'],
+  ['ack', 'the directory is closed'],
+] as const)(
+  'with flush=%s, a large log is dropped in small batches, and stays dropped if %s after the first',
+  async (mode, event) => {
     await withFixture(mode, async (world) => {
       const directory = await world.open()
       const log = await createLog(directory, 0, mode, 16_384)
@@ -31,10 +35,11 @@ test.each(['ack', 'interval'] as const)(
         Object.assign(store, { batch: watched })
         directory.dropLog(log.topicId, log.partition).catch(reject)
       })
+      if (event === 'the directory is closed') await directory.close()
       world.powerOff()
       expect(operationCount).toBeLessThan(rowCount / 2)
       const reopened = await world.open()
-      expect(reopened.logs()).toEqual([])
+      expect(reopened.logs().map((each) => each.startOffset())).toEqual([])
       const { table } = present(reopened.copyOf(await createLog(reopened, 1)), 'a log').deps
       expect(await table.store.scan(rangeOfKind('extent'), 1)).toEqual([])
     })
