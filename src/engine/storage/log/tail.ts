@@ -41,6 +41,8 @@ export const viewFractionMin = 1 / 8
  */
 const agelessFraction = 1 / 8
 const cachedMsMax = 250
+/** An entry takes about 400 bytes of heap however small it is, and every full garbage collection visits it. */
+const cachedEntriesMax = 32_768
 
 const emptyBytes = new Uint8Array(0)
 
@@ -360,6 +362,7 @@ export class TailCache {
 
   #mustEvict(nowMs: number): boolean {
     const oldest = this.#entries[this.#headIndex]
+    if (this.#entries.length - this.#headIndex > cachedEntriesMax) return true
     if (oldest === undefined || this.#bytes <= this.#bytesMax * agelessFraction) return false
     if (this.#bytes > this.#bytesMax) return true
     return nowMs - oldest.cachedAtMs > cachedMsMax && !oldest.tail.isUncommitted(oldest)

@@ -111,3 +111,13 @@ test('eviction subtracts the original size of a frame that is already freed', ()
   })
   expect(entries.filter(({ isGone }) => !isGone)).toEqual(entries.slice(-3))
 })
+
+test('the cache limits the number of its batches, however small they are', () => {
+  const tail = new LogTail(new ChunkPool())
+  const cache = new TailCache(1e9)
+  const bytes = batchAt(0)
+  const run = runOf([bytes])
+  for (let at = 0; at < 40_000; at++)
+    cache.add(tail.push({ ...run, first: at, next: at + 1 }, bytes), 'cached', 0)
+  expect([5000, 10_000].map((at) => tail.find(offset(at)) !== undefined)).toEqual([false, true])
+})
