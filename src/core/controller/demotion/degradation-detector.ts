@@ -16,7 +16,7 @@ import {
   isSuspicious,
 } from './comparison.ts'
 import { automaticRecord, demotedBrokers, demotedElsewhere } from './demote.ts'
-import { diagnose, type Diagnosis, historyLength, isRecovering } from './diagnosis.ts'
+import { diagnose, type Diagnosis, historyLength, isRecovering, stallFactor } from './diagnosis.ts'
 import { type DemotionPolicy } from './policy.ts'
 
 export type FenceReason = 'session-timeout' | 'crash-evidence'
@@ -32,8 +32,9 @@ interface Observation {
 
 /** An older report is not used. A broker that is silent is left to its session timeout. */
 const reportAgeMsMax = 2000
-/** How long the brokers are measured closely after a suspicious report. */
+/** How long the brokers are measured closely: after a stall that may repeat, and after any other suspicious report. */
 const compareMs = 30_000
+const briefCompareMs = 4000
 const fencingWindowMs = 60_000
 /** A broker is flapping after two session timeouts or three crashes. */
 const fencingWeights = { 'session-timeout': 3, 'crash-evidence': 2 }
@@ -62,8 +63,14 @@ export class DegradationDetector {
       const { latest } = observation
       const merged = latest?.isCompared === false ? withPeaksOf(latest.report, report) : report
       observation.latest = { report: merged, atMs: nowMs, isCompared: false }
-      if (isAutomatic(broker) || isSuspicious(report, thresholds))
+      // Close measurements tell a starved process from a busy one, so a mere delay does not prolong them.
+      const evidence =
+        nowMs < this.#compareUntilMs ? { ...report, delayMs: report.stallMs } : report
+      const stall = { ...thresholds, latencyMs: stallFactor * thresholds.latencyMs }
+      if (isAutomatic(broker) || isSuspicious(report, stall))
         this.#compareUntilMs = nowMs + compareMs
+      else if (isSuspicious(evidence, thresholds))
+        this.#compareUntilMs = Math.max(this.#compareUntilMs, nowMs + briefCompareMs)
       const slowLinks = report.links.filter((link) => isSlowLink(link, thresholds))
       if (broker.demotion?.cause === 'slow-link' || slowLinks.length > 0)
         this.#transfersUntilMs = nowMs + compareMs

@@ -26,7 +26,7 @@ const relapseLength = 3
 /** A degraded broker is at least this many times slower than its peers. */
 const outlierFactor = 4
 /** A stall is at least this many times the threshold. */
-const stallFactor = 5
+export const stallFactor = 5
 /** Repeated stalls add up to at least this, not counting the longest. */
 const repeatedMsMin = 2000
 const hungMsMin = 3000
