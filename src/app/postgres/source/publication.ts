@@ -82,7 +82,7 @@ function problemOf(
     ]
   if (!facts.isLogged)
     return [
-      `the table ${name} is unlogged, so its changes are not in the WAL. If it became so while this source was stopped, the source also needs sluice connector resnapshot`,
+      `the table ${name} is unlogged, so its changes are not in the WAL. If it became so while this source was stopped, the source also needs a resnapshot`,
       `ALTER TABLE ${name} SET LOGGED`,
     ]
   if (deferrableKey !== null)
