@@ -24,6 +24,7 @@ export const otherLimits: Readonly<Record<string, readonly string[]>> = {
   caches: [
     'core/coordinator/share/evicted-backoffs.ts#backoffRangesMax',
     'core/coordinator/share/purged-ranges.ts#rangesMax',
+    'engine/storage/log/tail.ts#cachedEntriesMax',
     'engine/storage/log/extent-cache.ts#cachedExtentsMax',
     'engine/storage/log/read-cache.ts#rangesPerLogMax',
     'app/postgres/status-reporter.ts#samplesMax',
