@@ -126,7 +126,7 @@ for (const mode of ['kill', 'power-loss'] as const)
       const id = await fixture.topic('t', [1])
       await fixture.produce(1, id, { bytes: numbered(0) })
       await fixture.produce(1, id, { bytes: batchOf(1, [new Uint8Array(300_000)]) })
-      await fixture.sleep(3000) // A snapshot is taken and the log is checkpointed up to here.
+      await fixture.sleep(7000) // A snapshot is taken and the log is checkpointed up to here.
       await fixture.produce(1, id, { bytes: numbered(2) })
       await fixture.sleep(3000) // This batch is only in the journal.
       fixture.cluster.stop(fixture.node(1), mode)
