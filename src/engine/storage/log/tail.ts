@@ -11,7 +11,7 @@
  * A large append keeps its frame, and releases it on eviction (`base/buffer-refcount.ts`). Each read retains it too.
  */
 import { assert, present } from '../../../base/assert.ts'
-import { releaseSlice, retainSlice } from '../../../base/buffer-refcount.ts'
+import { freeBuffer, releaseSlice, retainSlice } from '../../../base/buffer-refcount.ts'
 import { type Offset } from '../../../base/id.ts'
 import { type Writable } from '../../../base/writable.ts'
 import { type CacheMode } from '../../ports/file-store.ts'
@@ -110,6 +110,7 @@ export class ChunkPool {
   #recycle(chunk: Chunk): void {
     if (chunk.entryCount > 0 || chunk.isShared || chunk === this.#chunk) return
     if (this.#free.length < freeChunksMax) this.#free.push(chunk.bytes)
+    else freeBuffer(chunk.bytes.buffer)
   }
 }
 

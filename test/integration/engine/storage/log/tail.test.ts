@@ -121,3 +121,14 @@ test('the cache limits the number of its batches, however small they are', () =>
     cache.add(tail.push({ ...run, first: at, next: at + 1 }, bytes), 'cached', 0)
   expect([5000, 10_000].map((at) => tail.find(offset(at)) !== undefined)).toEqual([false, true])
 })
+
+test('chunks that do not fit into the pool are freed, unless a reader has seen them', () => {
+  const pool = new ChunkPool()
+  const chunks = Array.from({ length: 100 }, () => pool.copy(new Uint8Array(200_000)).chunk)
+  const seen = chunks.slice(80, 90)
+  for (const chunk of seen) chunk.isShared = true
+  for (const chunk of chunks) pool.release(chunk)
+  const freed = chunks.filter(({ bytes }) => bytes.length === 0)
+  expect(freed).toHaveLength(25)
+  expect(seen.some((chunk) => freed.includes(chunk))).toBe(false)
+})
