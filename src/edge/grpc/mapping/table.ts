@@ -70,6 +70,8 @@ const customMappings: Partial<Mappings> = {
   'write-transaction-markers': mapShapes('write-transaction-markers', {
     streamMethod: 'StreamWriteTransactionMarkers',
   }),
+  'probe-broker': mapShapes('probe-broker', { streamMethod: 'StreamProbeBroker' }),
+  'report-health': mapShapes('report-health', { streamMethod: 'StreamReportHealth' }),
   metadata: mapShapes('metadata', { method: 'DescribeMetadata' }),
 }
 

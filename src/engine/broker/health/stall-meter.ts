@@ -1,7 +1,7 @@
 /** Measures how late this process's timers fire, and tells a process that does not get to run from one that is busy. */
 import { type HealthReport } from '../../../core/api/demotion.ts'
 import { type Ports } from '../../ports/ports.ts'
-import { sleep } from '../../runtime/sleep.ts'
+import { offAbort, onAbort } from '../../runtime/on-abort.ts'
 
 type StallSample = Pick<HealthReport, 'delayMs' | 'stallMs'>
 
@@ -24,13 +24,29 @@ export class StallMeter {
     const { clock, cpuMs } = this.#ports
     const stepMs = isClose ? closeStepMs : ms
     const endAtMs = clock.nowMs() + ms - closeStepMs
-    while (!signal.aborted && clock.nowMs() < endAtMs) {
-      const dueAtMs = clock.nowMs() + stepMs
-      const cpuBeforeMs = cpuMs?.() ?? 0
-      await sleep(clock, stepMs, signal)
-      const delayMs = clock.nowMs() - dueAtMs
-      this.add({ delayMs, stallMs: delayMs - cpuFactor * ((cpuMs?.() ?? 0) - cpuBeforeMs) })
-    }
+    if (signal.aborted) return
+    // A loop around `sleep` would create a promise, an abort listener and a timer list for each step.
+    await new Promise<void>((resolve) => {
+      let sinceMs = clock.nowMs()
+      let cpuSinceMs = cpuMs?.() ?? 0
+      const step = (): void => {
+        const nowMs = clock.nowMs()
+        const cpuNowMs = cpuMs?.() ?? 0
+        const delayMs = nowMs - (sinceMs + stepMs)
+        this.add({ delayMs, stallMs: delayMs - cpuFactor * (cpuNowMs - cpuSinceMs) })
+        sinceMs = nowMs
+        cpuSinceMs = cpuNowMs
+        if (nowMs < endAtMs) timer = clock.after(stepMs, step)
+        else finish()
+      }
+      const finish = (): void => {
+        timer.cancel()
+        offAbort(signal, finish)
+        resolve()
+      }
+      let timer = clock.after(stepMs, step)
+      onAbort(signal, finish)
+    })
   }
 
   add({ delayMs, stallMs }: StallSample): void {
