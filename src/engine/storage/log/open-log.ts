@@ -21,7 +21,7 @@ import { type ExtentRewriter } from '../maintenance/extent-rewriter.ts'
 import { type Checkpointer } from '../maintenance/checkpointer.ts'
 import { type LogReader } from './log-reader.ts'
 import { type LogState, logName } from './log-state.ts'
-import { sliceRun, runOf, type RunSummary } from './run.ts'
+import { maxOffset, sliceRun, runOf, type RunSummary } from './run.ts'
 import { type TailEntry } from './tail.ts'
 
 export interface OpenLogDeps extends TableDeps {
@@ -318,6 +318,11 @@ export class OpenLog {
 
   async #restart(offset: Offset): Promise<void> {
     const { state } = this
+    // `#restartTable` loads all rows that remain. These records are below the new start, so a crash may leave them deleted.
+    if (offset > state.end && this.#isLarge())
+      await this.#checkpointAndStartAt(
+        maxOffset(state.start, state.table.segmentBaseBefore(state.table.end)),
+      )
     // A restart below the start offset means that the replica lost its records there, and the later ones are useless.
     // The mark is kept as evidence.
     if (offset >= state.start) await this.#lowerMark(state.start)
