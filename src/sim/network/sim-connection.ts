@@ -9,7 +9,6 @@ import { type ApiName, type Apis } from '../../core/api/apis.ts'
 import { type Outcome, reject } from '../../core/api/error-code.ts'
 import { rejectUnservedApi } from '../../core/api/unserved-api.ts'
 import { type HelloAnswer } from '../../core/api/hello.ts'
-import { anonymous } from '../../core/api/request-context.ts'
 import { TransportFault, type TransportFaultCode } from '../../engine/ports/fault.ts'
 import { serveRequest } from '../../engine/ports/pending-response.ts'
 import {
@@ -20,6 +19,7 @@ import {
 } from '../../engine/ports/transport.ts'
 import { type OrderedStream, type SimLinks } from './sim-links.ts'
 import { messageCopy } from './sim-message.ts'
+import { SimRequestContext } from './sim-request-context.ts'
 import { type SimProcess } from '../runtime/sim-process.ts'
 
 /** A listener that is bound to a port. */
@@ -270,22 +270,13 @@ export class SimConnection {
     const { api, id } = message
     const controller = new AbortController()
     this.#serving.set(id, controller)
-    const hello = this.#target.hello
-    const context = {
-      // The simulated network has no authentication: a client with the ID `User:ann` is treated as that principal.
-      principal: hello.clientId.startsWith('User:') ? hello.clientId : anonymous,
+    const context = new SimRequestContext({
+      hello: this.#target.hello,
       listener: server.options.endpoint.listener,
-      clientId: hello.clientId,
       peer: this.#clientHost,
       deadlineAtMs: server.process.scheduler.nowMs() + message.timeoutMs,
-      signal: controller.signal,
-      connection: this.#serverEnd.signal,
-      ...(hello.broker && { broker: hello.broker }),
-    }
-    // A real context creates these on first access, so a spread does not copy them.
-    Object.defineProperties(context, {
-      signal: { enumerable: false },
-      connection: { enumerable: false },
+      request: controller,
+      connection: this.#serverEnd,
     })
     const onOutcome = (outcome: Outcome<unknown>): void => {
       try {
