@@ -4,6 +4,8 @@ export interface Stage {
   readonly name: string
   /** The first command that runs it: `./scripts/test`, `./scripts/test --all` or `npm run release:check`. */
   readonly tier: 'fast' | 'all' | 'release'
+  /** Limits a plain `./scripts/test` to these paths. `--all` and `--stage` run the whole stage. */
+  readonly fastPaths?: readonly string[]
   /** CPU-bound stages run at the lowest priority, beside those that depend on real time. */
   readonly isBackground?: true
   /** What the host must have, or else tests are skipped. */
@@ -21,7 +23,12 @@ const history = 'the full git history'
 export const stages: readonly Stage[] = [
   { name: 'static', tier: 'fast', isBackground: true },
   { name: 'checks', tier: 'all', isBackground: true },
-  { name: 'computing', tier: 'fast', isBackground: true },
+  {
+    name: 'computing',
+    tier: 'fast',
+    fastPaths: ['test/unit/', 'test/golden/', 'test/sim/cluster-seeds'],
+    isBackground: true,
+  },
   { name: 'chaos', tier: 'all', needs: 'a Docker engine' },
   { name: 'upgrade', tier: 'all', needs: history },
   { name: 'formats', tier: 'all', needs: history },
@@ -42,12 +49,19 @@ export const stages: readonly Stage[] = [
   {
     name: 'quick',
     tier: 'fast',
+    fastPaths: ['test/unit/', 'test/contract/'],
     needs: 'Linux with root, direct I/O and systemd-analyze',
     deferred: /^test\/integration\/app\/doctor\/.*promtool/,
   },
   { name: 'failover', tier: 'fast' },
   { name: 'work', tier: 'all' },
   { name: 'long', tier: 'release', needs: history },
+  {
+    name: 'repeats',
+    tier: 'release',
+    select: ['test/property/kafka-requests', 'test/unit/edge/grpc/mapping/mapping'],
+    env: { RUNS_PER_API: '200' },
+  },
   {
     name: 'interop',
     tier: 'release',

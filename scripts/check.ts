@@ -3,6 +3,7 @@
  * skipped test fails. The last line is `N passed, N failed`, with each static check counted as one. Failures are repeated just above it.
  */
 import { spawn } from 'node:child_process'
+import { randomUUID } from 'node:crypto'
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -35,6 +36,7 @@ const tsc = [tool('typescript-7/bin/tsc'), '--singleThreaded', '-p']
 
 // The linter and the compiler are Go programs, which by default collect garbage whenever their heap doubles.
 process.env['GOGC'] ??= '400'
+process.env['CHECK_RUN_ID'] = randomUUID()
 
 const steps: readonly Step[] = [
   {
@@ -84,7 +86,7 @@ async function main(): Promise<void> {
 
 function selectStages(args: readonly string[]): readonly Stage[] {
   if (args.includes('--static')) return selectStages(['--stage', 'static'])
-  if (args.length === 0) return stages.filter(({ tier }) => tier === 'fast')
+  if (args.length === 0) return stages.filter(({ tier }) => tier === 'fast').map(fastPartOf)
   if (args.join() === '--all') return stages.filter(({ tier }) => tier !== 'release')
   const names = new Set(args.slice(1).join().split(','))
   const named = stages.filter(({ name }) => names.has(name))
@@ -92,6 +94,11 @@ function selectStages(args: readonly string[]): readonly Stage[] {
   const known = stages.map(({ name }) => name).join(', ')
   console.error(`Cannot run '${args.join(' ')}'. Pass --all, or --stage with any of: ${known}.`)
   return process.exit(2)
+}
+
+function fastPartOf(stage: Stage): Stage {
+  const { name, fastPaths } = stage
+  return fastPaths === undefined ? stage : { ...stage, select: [`--project=${name}`, ...fastPaths] }
 }
 
 async function runInTurn(lane: readonly Stage[], mode: RunMode): Promise<StageResult[]> {
@@ -124,7 +131,8 @@ async function runAll(all: readonly Step[]): Promise<Outcome> {
 
 async function runStep(step: Step): Promise<Outcome> {
   const startedAtMs = performance.now()
-  const { status, output } = await run(step.command, 'background')
+  // Like the compiler, the linter would check the shared types again on each thread.
+  const { status, output } = await run(step.command, 'background', { GOMAXPROCS: '1' })
   const seconds = ((performance.now() - startedAtMs) / 1000).toFixed(1)
   process.stdout.write(`${status === 0 ? '✓' : '✗'} ${step.name} (${seconds} s)\n`)
   if (status === 0) return { ...noOutcome, passed: 1 }

@@ -11,6 +11,7 @@
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config'
+import { computingFlags } from './tuning/node-flags.ts'
 
 // Workers share this compile cache, which halves the time to load the sources.
 process.env['NODE_COMPILE_CACHE'] ??= join(tmpdir(), 'node-compile-cache')
@@ -62,19 +63,17 @@ const computingOptions = {
   execArgv: [
     // Clients warn about records that are too old for their topic, and these tests produce many of them.
     '--disable-warning=SluiceWarning',
-    // Both cores are busy, so V8's background threads take their time from other tests. Collect garbage rarely and on
-    // the main thread, keep compiled code, and optimise only the hottest functions.
-    '--min-semi-space-size=32',
-    '--initial-old-space-size=512',
-    '--external-memory-accounted-in-global-limit',
-    '--single-threaded-gc',
-    '--no-flush-bytecode',
-    '--invocation-count-for-maglev=1000',
-    '--invocation-count-for-turbofan=20000',
+    ...computingFlags,
   ],
 }
 
 const bundled = 'test/processes/bundled.ts'
+
+/** The other projects, which apply load or count work, run nodes with the product's compiler flags. */
+const functionalOptions = {
+  globalSetup: bundled,
+  env: { TEMPORARY_NODE_PRELOAD: join(root, 'test/tuning/late-optimizer.cjs') },
+}
 
 function project(
   name: string,
@@ -89,6 +88,8 @@ function project(
       maxWorkers: 3,
       isolate: false,
       restoreMocks: true,
+      // Watch mode needs the import graph, which this hides from Vitest.
+      setupFiles: process.argv.includes('run') ? ['test/tuning/fast-resolve.ts'] : [],
       testTimeout: 480_000,
       hookTimeout: 120_000,
       // Node loads sources and tests natively. Vitest's loader, which only mocks need, looks up each imported name on
@@ -118,12 +119,12 @@ export default defineConfig({
       project('formats', 2, { globalSetup: bundled, include: [formats], maxWorkers: 1 }),
       project('clients', 3, { globalSetup: bundled, include: clients, maxWorkers: 2 }),
       project('processes', 3, {
-        globalSetup: bundled,
+        ...functionalOptions,
         include: ['test/{e2e,interop}/**/*.test.ts'],
         exclude: [alone, workCounts, upgrade, withBrowser, formats, ...clients],
         maxWorkers: 2,
       }),
-      project('browser', 4, { globalSetup: bundled, include: [withBrowser] }),
+      project('browser', 4, { ...functionalOptions, include: [withBrowser] }),
       project('crash', 4, { include: ['test/crash/**/*.test.ts'] }),
       project('quick', 4, {
         include: ['test/{unit,integration,contract,capacity}/**/*.test.ts'],

@@ -9,6 +9,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Client } from '../../src/app/sdk/index.ts'
 import { TestCluster } from '../../src/app/testkit/index.ts'
 import { openKafkaSource } from '../processes/kafka-source.ts'
+import { fastResolveFlag } from '../tuning/node-flags.ts'
 
 const entry = (name: string): string =>
   new URL(`../../src/app/${name}/index.ts`, import.meta.url).href
@@ -169,7 +170,7 @@ test.concurrent.each(Object.entries(programs))('%s', async (call, lines) => {
     console.log('came')
     process.exit()`,
   )
-  const program = spawn(process.execPath, [file], {
+  const program = spawn(process.execPath, [fastResolveFlag, file], {
     stdio: ['ignore', 'pipe', 'pipe'],
     timeout: 60_000,
     killSignal: 'SIGKILL',

@@ -2,6 +2,7 @@
  * Builds the bundled `sluice` command, as it ships in the package. Bundled commands and nodes start in half the time
  * that the sources need.
  */
+import { existsSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 
 const root = new URL('../../', import.meta.url)
@@ -20,7 +21,12 @@ export async function setup(): Promise<void> {
 }
 
 async function bundleSources(): Promise<void> {
+  // The stages of one run of `scripts/check.ts` share a bundle. Any other build removes the marker.
+  const runId = process.env['CHECK_RUN_ID']
+  const marker = runId === undefined ? undefined : new URL(`dist/app/.run-${runId}`, root)
+  if (marker !== undefined && existsSync(marker)) return
   const path = new URL('scripts/entry/bundle.js', root).href
   const { bundle } = (await import(path)) as { readonly bundle: () => Promise<void> }
   await bundle()
+  if (marker !== undefined) writeFileSync(marker, '')
 }

@@ -37,6 +37,12 @@ export interface TemporaryCluster {
   readonly [Symbol.asyncDispose]: () => Promise<void>
 }
 
+/** Applies the preload of the Vitest project, if it has one. */
+function preloadEnv(): Record<string, string> {
+  const { TEMPORARY_NODE_PRELOAD: path, NODE_OPTIONS: others = '' } = process.env
+  return path === undefined ? {} : { NODE_OPTIONS: `--require=${JSON.stringify(path)} ${others}` }
+}
+
 /** Starts the cluster and waits until every node is ready. */
 export async function startTemporaryCluster(
   options: TemporaryClusterOptions = {},
@@ -49,7 +55,8 @@ export async function startTemporaryCluster(
     await rm(parent, { recursive: true, force: true })
   }
   try {
-    const { nodeCount = 3, isSplit = false, set = [], env = {} } = options
+    const { nodeCount = 3, isSplit = false, set = [] } = options
+    const env = { ...preloadEnv(), ...options.env }
     const args = ['cluster', 'up', '--dir', dir, '--nodes', String(nodeCount), '--ports', 'auto']
     if (isSplit) args.push('--split-roles')
     const settings = set.flatMap((one) => ['--set', one])

@@ -20,6 +20,7 @@ import { systemPasswords } from '../../src/edge/system/security/system-passwords
 import { type Field, type Fields, type ScalarName } from '../../src/core/wire/schema.ts'
 import { WireWriter } from '../../src/core/wire/writer.ts'
 import { completeAll } from '../unit/core/wire/run-plan.ts'
+import { runsPerApi } from '../tuning/run-count.ts'
 
 const known = topicId('B'.repeat(22))
 const names = fc.constantFrom('orders', 'nowhere', '', '__consumer_offsets', '../x', 'é\u0000')
@@ -119,7 +120,7 @@ test.each(kafkaApis.map((api) => [api.schema.name, api] as const))(
         if (!('response' in step)) return
         codecOf(schema, schema.response, version).write(new WireWriter(), step.response as object)
       }),
-      { numRuns: 200 },
+      runsPerApi,
     )
   },
 )
@@ -221,7 +222,7 @@ test.each(kafkaApis.map((api) => [api.schema.name, api] as const))(
           }
         },
       ),
-      { numRuns: 200 },
+      runsPerApi,
     )
   },
 )

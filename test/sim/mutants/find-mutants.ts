@@ -6,6 +6,7 @@ import { spawn } from 'node:child_process'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { mapBounded } from '../../../src/engine/runtime/semaphore.ts'
+import { computingFlags, fastResolveFlag } from '../../tuning/node-flags.ts'
 import { type Mutant } from './mutant.ts'
 
 /**
@@ -71,7 +72,7 @@ export async function findMutants(
 
 function seedsOf({ scenario, seedCountMax, firstSeed = 1 }: Seeds): readonly string[] {
   const range = ['--seeds', String(seedCountMax), '--first-seed', String(firstSeed)]
-  return ['scripts/sim.ts', '--scenario', scenario, ...range]
+  return [...computingFlags, fastResolveFlag, 'scripts/sim.ts', '--scenario', scenario, ...range]
 }
 
 function testsOf(file: string): readonly string[] {

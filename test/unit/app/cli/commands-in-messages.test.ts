@@ -30,6 +30,8 @@ function textOf(node: ts.Expression): string | undefined {
  * Returns the strings of a source file, except command names and help texts, where commands are mixed with other text.
  */
 function messagesIn(path: string): readonly string[] {
+  const code = readFileSync(path, 'utf8')
+  if (!code.includes('sluice')) return []
   const found: string[] = []
   const visit = (node: ts.Node): void => {
     if (ts.isPropertyAssignment(node) && node.name.getText(source) === 'what') return
@@ -37,7 +39,7 @@ function messagesIn(path: string): readonly string[] {
     if (text === undefined) ts.forEachChild(node, visit)
     else if (!/\nExamples?:|\nTo replace/.test(text)) found.push(text)
   }
-  const source = ts.createSourceFile(path, readFileSync(path, 'utf8'), ts.ScriptTarget.Latest, true)
+  const source = ts.createSourceFile(path, code, ts.ScriptTarget.Latest, true)
   visit(source)
   return found
 }

@@ -18,6 +18,7 @@ import { type Mapping } from '../../../../../src/edge/grpc/mapping/mapping.ts'
 import { messageCodec } from '../../../../../src/edge/grpc/mapping/message-codec.ts'
 import { definitionsOf } from '../../../../../src/edge/grpc/proto.ts'
 import { arbitraries, hello } from '../arbitraries.ts'
+import { runsPerApi } from '../../../../tuning/run-count.ts'
 
 const runs = { numRuns: 200 }
 
@@ -211,7 +212,7 @@ function expectRoundTrip<A extends ApiName>(api: A): void {
     fc.property(request, (value) => {
       expectSame(mapping.readRequest(bytesOf(mapping.writeRequest, value)), value)
     }),
-    runs,
+    runsPerApi,
   )
   fc.assert(
     fc.property(response, (value) => {
@@ -220,7 +221,7 @@ function expectRoundTrip<A extends ApiName>(api: A): void {
         value,
       )
     }),
-    runs,
+    runsPerApi,
   )
 }
 
