@@ -24,6 +24,8 @@ export const otherLimits: Readonly<Record<string, readonly string[]>> = {
   caches: [
     'core/coordinator/share/evicted-backoffs.ts#backoffRangesMax',
     'core/coordinator/share/purged-ranges.ts#rangesMax',
+    'core/replica/share/record-index.ts#cachedChunksMax',
+    'core/replica/share/record-index.ts#cachedRunsMax',
     'engine/storage/log/tail.ts#cachedEntriesMax',
     'engine/storage/log/extent-cache.ts#cachedExtentsMax',
     'engine/storage/log/read-cache.ts#rangesPerLogMax',

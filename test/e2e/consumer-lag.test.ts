@@ -143,6 +143,9 @@ test('every interface counts a share group’s unfinished jobs, delayed jobs and
   await expect
     .poll(figures, { timeout: 30_000, interval: 250 })
     .toEqual({ cli: expected, sdk: expected, api: expected, metrics: expected })
+  await expect
+    .poll(async () => samplesOf('sluice_share_group_waiting_jobs', 'resize'), { timeout: 30_000 })
+    .toEqual([{ topic: 'jobs', count: 3 }])
   expect(await api.call('GET /groups')).toContainEqual(
     expect.objectContaining({ group: 'resize', lag: 3, scheduled }),
   )

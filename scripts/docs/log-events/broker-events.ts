@@ -163,7 +163,7 @@ export const groupsEvents: LogEvents = {
     'Fix what `message` names, such as a missing ACL or too few brokers.',
   ),
   'unfinished-jobs-deleted': warn(
-    '`retention.bytes` deletes `count` jobs that a queue has not finished.',
+    '`retention.bytes` deletes `count` jobs that a queue has not finished. Unless `isExact` is true, that is an upper limit.',
     'Raise `retention.bytes`, and send those jobs again.',
   ),
   'job-statuses-evicted': warn(

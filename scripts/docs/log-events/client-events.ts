@@ -113,6 +113,10 @@ export const handlersEvents: LogEvents = {
     'A job queue runs with other limits or a newer definition than this process declares.',
     'Finish the deployment, or compare the options with `sluice queue limits`.',
   ),
+  'purge-count-approximate': warn(
+    'A queue was purged, but the `count` that `purge` has returned is only an upper limit.',
+    'If you need the exact number, pass a longer `timeoutMs` to later purges.',
+  ),
   'retry-topic-shared': warn(
     'The retry topic has jobs of another queue, which this worker leaves to that queue.',
     'Give each queue its own `retry.topic`.',

@@ -26,7 +26,7 @@ export async function blockerOf(
     if ((await groups.describe(group)).members.length === 0) return 'The queue has no workers.'
     if (
       concurrency !== undefined &&
-      (await queues.countJobs(topic, { group })).running >= concurrency
+      (await queues.countJobs(topic, { group, exact: ['running'] })).running >= concurrency
     )
       return `The queue has reached its concurrency of ${concurrency}.`
     const limit =

@@ -203,6 +203,7 @@ export {
   type CancelJobOptions,
   type CancelledJob,
   type GetJobOptions,
+  type JobCountOptions,
   type JobCounts,
   type JobInfo,
   type JobListOptions,

@@ -66,7 +66,13 @@ function StateTabs({ queue: { topic, group }, state, jobKey }: Selection): VNode
           aria-current={each === state ? 'page' : undefined}
         >
           {each.charAt(0).toUpperCase() + each.slice(1)}
-          {counts && <span class="dim"> {count(counts[each])}</span>}
+          {counts && (
+            <span class="dim">
+              {' '}
+              {counts.approximate?.includes(each) === true && '≤'}
+              {count(counts[each])}
+            </span>
+          )}
         </a>
       ))}
     </nav>

@@ -132,7 +132,10 @@ function ShareGroups(): VNode {
     const failed = own.find(({ counts }) => counts === null)
     if (own.length === 0 || failed !== undefined)
       return <span title={failed?.problem ?? ''}>–</span>
-    return count(own.reduce((sum, { counts }) => sum + (counts?.[state] ?? 0), 0))
+    const total = count(own.reduce((sum, { counts }) => sum + (counts?.[state] ?? 0), 0))
+    return own.some(({ counts }) => counts?.approximate?.includes(state) === true)
+      ? `≤${total}`
+      : total
   }
   return (
     <Loaded result={useQuery('GET /groups')}>

@@ -77,6 +77,7 @@ import {
   shareGroupHeartbeat,
   readShareBacklogs,
 } from './share-groups.ts'
+import { countRecords } from './count-records.ts'
 import { describeJobs } from './jobs.ts'
 import { streamsGroupHeartbeat } from './streams-groups.ts'
 import {
@@ -124,6 +125,7 @@ export const apis = {
   'reset-share-state': resetShareState,
   'describe-jobs': describeJobs,
   'read-jobs': describeJobs,
+  'count-records': countRecords,
   'read-share-backlogs': readShareBacklogs,
   'add-partitions-to-transaction': addPartitionsToTransaction,
   'add-offsets-to-transaction': addOffsetsToTransaction,

@@ -107,7 +107,7 @@ const jobDescription = shape({
 })
 export type JobDescription = Value<typeof jobDescription>
 
-/** Offsets without a job, such as transaction markers, count as jobs unless the request names them. */
+/** Offsets without a job, such as transaction markers, may count as jobs except in the response's `exactStates`. */
 const offsetCounts = shape({
   waiting: count,
   running: count,
@@ -122,17 +122,28 @@ export type OffsetCounts = Value<typeof offsetCounts>
 export const jobRange = shape({ partition, first: offset, last: offset })
 export type JobRange = Value<typeof jobRange>
 
-/** The most that the partitions of one listing use for `emptyBits`. */
-export const emptyBitsBytesMax = 512 * 1024
-
-const jobBounds = shape({
-  partition,
-  startOffset: offset,
-  endOffset: offset,
-  /** Bit N, from the lowest of the first byte, is set if the offset `endOffset - 1 - N` holds no job. */
-  emptyBits: optional(copiedBytes),
-})
+const jobBounds = shape({ partition, startOffset: offset, endOffset: offset })
 export type JobBounds = Value<typeof jobBounds>
+
+const jobListing = shape({
+  state: jobState,
+  countMax: count,
+  partitions: nonEmptyList(jobBounds),
+  /** Also counts the offsets in every state. With `exactStates`, it only counts. */
+  wantsCounts: optional(trueOrAbsent),
+  /** The states whose offsets the partition leaders should check. A list supports `listedByLeaders`. */
+  exactStates: nonEmptyList(jobState),
+  /** Leaves the counts of all states but `waiting` incomplete, which is cheaper. */
+  isWaitingOnly: optional(trueOrAbsent),
+})
+export type JobListing = Value<typeof jobListing>
+
+/** The states that can have any number of offsets without a job. */
+export const listedByLeaders: readonly StoredJobState[] = ['waiting', 'completed', 'cancelled']
+
+/** The offsets of a partition that are in a state if they hold a job. `ranges` is from `packRanges`. */
+const inferredJobs = shape({ partition, state: jobState, ranges: copiedBytes })
+export type InferredJobs = Value<typeof inferredJobs>
 
 /** Both the request of a client, which any broker takes, and its forwarded form, `read-jobs`. */
 export const describeJobs = {
@@ -143,20 +154,20 @@ export const describeJobs = {
     /** Also requests `unfinished`, for the jobs of these partitions below these offsets. */
     unfinishedBefore: nonEmptyList(shape({ partition, offset })),
     /** Lists the jobs in one state instead, between these offsets of each partition. */
-    listing: optional(
-      shape({
-        state: jobState,
-        countMax: count,
-        partitions: nonEmptyList(jobBounds),
-        /** Also counts the offsets in every state, except those in `jobs`. */
-        wantsCounts: optional(trueOrAbsent),
-      }),
-    ),
+    listing: optional(jobListing),
   }),
   /** For `jobs`, the results of a non-empty prefix. The caller sends another request for the rest. */
   response: shape({
     jobs: list(jobDescription),
     counts: optional(offsetCounts),
+    /** Those of the listing's `exactStates` that were checked completely. */
+    exactStates: nonEmptyList(jobState),
+    /** A repeated request continues the check of the others. A list has no jobs until then. */
+    isPending: optional(trueOrAbsent),
+    /** The offsets that the check has removed from `counts`. */
+    emptyCount: optional(count),
+    /** From the share coordinator, for `exactStates`: the offsets to check. `jobs` then omits them. */
+    inferred: optional(shape({ entries: list(inferredJobs) })),
     unfinished: nonEmptyList(jobRange),
     /** The topic's partition count when the group started to read it, if that is known. */
     firstPartitionCount: optional(count),
@@ -164,6 +175,25 @@ export const describeJobs = {
 }
 export type DescribeJobsRequest = Value<typeof describeJobs.request>
 export type DescribeJobsResponse = Value<typeof describeJobs.response>
+
+/** The request for the exact number of waiting jobs. */
+export function waitingCountRequest(
+  queue: Pick<DescribeJobsRequest, 'groupId' | 'topicId'>,
+  partitions: readonly JobBounds[],
+): DescribeJobsRequest {
+  return {
+    ...queue,
+    jobs: [],
+    listing: {
+      state: 'waiting',
+      countMax: 0,
+      partitions,
+      wantsCounts: true,
+      exactStates: ['waiting'],
+      isWaitingOnly: true,
+    },
+  }
+}
 
 /** What a report takes in a request, with an allowance for its small fields. */
 export function reportBytes({ failure, progress, result, resultError }: JobReport): number {

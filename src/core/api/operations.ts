@@ -88,6 +88,7 @@ const operations = {
   'save-share-state': { service: 'Queues', handledBy: 'partition-leader' },
   'reset-share-state': { service: 'Queues', handledBy: 'partition-leader' },
   'read-jobs': { service: 'Queues', handledBy: 'partition-leader', isRead: true },
+  'count-records': { service: 'Queues', handledBy: 'partition-leader', isRead: true },
   'read-share-backlogs': { service: 'Queues', handledBy: 'partition-leader', isRead: true },
 
   'add-partitions-to-transaction': {

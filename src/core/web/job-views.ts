@@ -7,6 +7,7 @@ import {
   flag,
   integer,
   type Json,
+  list,
   nullable,
   object,
   text,
@@ -62,15 +63,23 @@ export type JobView = Json<typeof jobView>
 
 export const queueSelector = object({ group })
 
-export const jobCountsView = object({
-  scheduled: integer,
-  waiting: integer,
-  running: integer,
-  retrying: integer,
-  completed: integer,
-  dead: integer,
-  cancelled: integer,
-})
+export const jobCountsView = object(
+  {
+    scheduled: integer,
+    waiting: integer,
+    running: integer,
+    retrying: integer,
+    completed: integer,
+    dead: integer,
+    cancelled: integer,
+  },
+  {
+    approximate: described(
+      'The states whose counts are only upper limits. Absent if all are exact.',
+      list(jobState),
+    ),
+  },
+)
 
 export const queueCountsView = object({
   topic: text,

@@ -54,6 +54,7 @@ import { ReplicaFetchSessions } from './replication/replica-fetch-sessions.ts'
 import { ReplicaManager } from './replica-manager.ts'
 import { RegistrationState } from './registration-state.ts'
 import { type SchemaRegistry } from '../schemas/schema-registry.ts'
+import { RecordCounter } from './share/counts/record-counter.ts'
 import { JobRetention } from './share/job-retention.ts'
 import { alterCluster, createSchedules, createSchemaRegistry, createTiers } from './wiring.ts'
 import { featureWritePolicies } from './write-policy-wiring.ts'
@@ -148,6 +149,7 @@ interface BaseDeps {
 /** The components that serve the partitions that this broker leads. */
 interface LeaderDeps {
   readonly jobRetention: JobRetention
+  readonly recordCounter: RecordCounter
   readonly isr: AlterPartitionManager
   readonly storage: StorageFailureHandler
   readonly producerMaintenance: ProducerMaintenance
@@ -356,8 +358,9 @@ function createLeaderDeps({ settings }: BrokerOptions, base: BaseDeps): LeaderDe
     hasFollowerReads: hasFollowerReads(base.nodeConfig.settings),
   })
   announcer.setFollowers(sessions)
-  const jobRetention = new JobRetention(base)
-  return { isr, storage, producerMaintenance, appender, sessions, jobRetention }
+  const recordCounter = new RecordCounter({ ...base, storage })
+  const jobRetention = new JobRetention(base, recordCounter)
+  return { isr, storage, producerMaintenance, appender, sessions, jobRetention, recordCounter }
 }
 
 function createReplicationDeps(

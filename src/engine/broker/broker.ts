@@ -25,6 +25,7 @@ import { BrokerLifecycle, type RegistrationRejected } from './broker-lifecycle.t
 import { createBrokerDeps, type BrokerDeps, type BrokerOptions } from './broker-deps.ts'
 import { isUpToDateImage } from './broker-identity.ts'
 import { detectFollowerCrashes } from './replication/follower-crash-detector.ts'
+import { waitingJobs } from './share/counts/waiting-jobs.ts'
 import { groupPositions, type GroupPosition } from './group-positions.ts'
 import { dispatch } from './handlers/dispatch.ts'
 import { type HandlerDeps } from './handlers/handler-deps.ts'
@@ -217,6 +218,11 @@ export class Broker {
     return groupPositions(this.#deps, this.#deps.groups)
   }
 
+  /** The waiting jobs of the share groups among `positions`. */
+  async waitingJobs(positions: readonly GroupPosition[]): ReturnType<typeof waitingJobs> {
+    return waitingJobs(this.#deps, positions)
+  }
+
   /** Metrics for the partitions of `__scheduled` that this broker leads. */
   scheduleMetrics(): readonly Metric[] {
     return this.#deps.schedules.metrics()
@@ -375,7 +381,7 @@ export class Broker {
         ports: this.#options.ports,
         time,
         intervalMs: this.#options.settings['log.retention.check.interval.ms'],
-        prepare: async () => this.#deps.jobRetention.backlogs.refresh(),
+        prepare: async () => this.#deps.jobRetention.prepare(),
         plan: this.#deps.jobRetention.plan,
         hosted: () => partitions.all(),
         limitRemoval: (hosted, limit) => this.#deps.tableHolds.limit(hosted, limit),

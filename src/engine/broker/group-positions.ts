@@ -29,6 +29,7 @@ export interface GroupPosition {
   readonly topic: string
   readonly partition: PartitionIndex
   readonly committed: number
+  readonly isShare?: boolean
   /** Absent if the partition's leader did not respond. For a share group, the number of unprocessed records. */
   readonly lag?: number
   /** The offsets that were deleted before the group consumed them. Absent if the partition's leader did not respond. */
@@ -93,6 +94,7 @@ async function sharePositions(
           topicId,
           partition,
           committed: startOffset,
+          isShare: true,
           ...(lag !== undefined && { lag }),
         }
       },

@@ -165,7 +165,13 @@ export class ClusterClient {
     const declared = await new QueueDeclarer(cluster, admin, declaration).declare()
     // A job must not wait for a batch to fill. The jobs of one turn of the event loop still share one.
     const producer = (): Producer => (this.#jobProducer ??= this.producer({ lingerMs: 0 }))
-    return new JobQueue({ admin, producer, queue: this.queue.bind(this) }, declared, options)
+    const deps = {
+      admin,
+      producer,
+      queue: this.queue.bind(this),
+      telemetry: cluster.ports.telemetry,
+    }
+    return new JobQueue(deps, declared, options)
   }
 
   /** The shared cluster view, on which Streams applications also run. */

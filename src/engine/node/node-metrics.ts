@@ -112,12 +112,13 @@ export async function brokerMetrics(
     ...broker.clientStateMetrics(),
     ...broker.backupMetrics(),
     ...(await healthMetrics(broker)),
-    ...groupMetrics(await broker.groupPositions()),
+    ...(await groupMetrics(broker)),
   ]
 }
 
 /** Uses the metric names of `kafka_exporter`, which is commonly run beside Kafka for these metrics. */
-function groupMetrics(positions: readonly GroupPosition[]): readonly Metric[] {
+async function groupMetrics(broker: Broker): Promise<readonly Metric[]> {
+  const positions = await broker.groupPositions()
   const samplesOf = (valueOf: (position: GroupPosition) => number | undefined): readonly Sample[] =>
     positions.flatMap((position) => {
       const { group: consumergroup, topic, partition } = position
@@ -130,6 +131,7 @@ function groupMetrics(positions: readonly GroupPosition[]): readonly Metric[] {
     if (value !== undefined)
       scheduled.set(`${topic} ${consumergroup}`, { labels: { consumergroup, topic }, value })
   return [
+    metric('sluice_share_group_waiting_jobs', await broker.waitingJobs(positions)),
     metric('sluice_share_group_scheduled_records', [...scheduled.values()]),
     metric(
       'kafka_consumergroup_lag',

@@ -93,6 +93,8 @@ export class HostedPartition {
    * needs.
    */
   compaction: Promise<unknown> | undefined
+  /** The compactions that have ended. One that failed may have removed records too. */
+  compactionCount = 0
   /**
    * The directory whose future log is known to be valid: since its creation, this log has not been truncated and has
    * kept its tombstones.

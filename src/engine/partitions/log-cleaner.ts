@@ -293,6 +293,8 @@ export class LogCleaner {
       if (!signal.aborted)
         ports.telemetry.log('warn', 'log-not-compacted', { topic, partition, cause })
       return false
+    } finally {
+      hosted.compactionCount += 1
     }
   }
 

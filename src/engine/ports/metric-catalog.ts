@@ -199,6 +199,11 @@ export const metricCatalog = {
     'consumergroup',
     'topic',
   ),
+  sluice_share_group_waiting_jobs: gauge(
+    'Jobs that have had no attempt. Unlike kafka_consumergroup_lag, it omits transaction markers and aborted, uncommitted and compacted records. Absent until it is exact. Exported by the group coordinator.',
+    'consumergroup',
+    'topic',
+  ),
   sluice_share_group_blocked_records: gauge(
     'Records within the lookahead that wait for earlier records of their key, in a share group that is ordered by key. Exported by the partition leader.',
     'consumergroup',
@@ -206,7 +211,7 @@ export const metricCatalog = {
     'partition',
   ),
   sluice_share_group_jobs_deleted_total: counter(
-    'Unfinished jobs that retention.bytes has deleted, once for each share group. As in the lag, transaction markers count. Exported by the partition leader.',
+    'Unfinished jobs that retention.bytes has deleted, once for each share group. It is an upper limit if the log event unfinished-jobs-deleted says so. Exported by the partition leader.',
     'topic',
   ),
   sluice_share_group_job_statuses_evicted_total: counter(

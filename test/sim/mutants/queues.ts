@@ -161,8 +161,9 @@ export const queueMutants: readonly Mutant[] = [
     ...retries,
     name: 'retries: a purge leaves the retries that are already due',
     file: 'src/engine/client/queue/admin/queue-admin.ts',
-    find: 'retryCount += await this.#skip(retryTopic, ends, { ...plan, dryRun })',
-    replacement: '',
+    find: 'await this.#skip(retryTopic, ends, { ...plan, dryRun })',
+    replacement: '{ count: 0, isExact: true }',
+    stagedIn: 'test/integration/engine/client/queue/purge.test.ts',
   },
   {
     name: 'a late move to the retry topic ends a later delivery',

@@ -27,12 +27,13 @@ export const jobHandlers = {
       .filter(({ shared }) => shared !== null)
     return countQueues(access.client(), groups, {
       signal: AbortSignal.timeout(countTimeoutMs),
+      timeoutMs: countTimeoutMs / 2,
     })
   },
 
   'GET /topics/{topic}/jobs/counts': async ({ access, name: topic, input: { group } }) => {
     await requireQueue(access, topic, group)
-    return access.client().admin.queues.countJobs(topic, { group })
+    return access.client().admin.queues.countJobs(topic, { group, timeoutMs: countTimeoutMs })
   },
 
   'GET /topics/{topic}/jobs': async ({

@@ -50,6 +50,7 @@ export const guards: { readonly [A in ApiName]: Guard<A> } = {
   'reset-share-state': isNode,
   'describe-jobs': shareGroups.describeJobs,
   'read-jobs': isNode,
+  'count-records': isNode,
   'read-share-backlogs': isNode,
 
   'add-partitions-to-transaction': transactions.addPartitions,

@@ -4,6 +4,7 @@
  */
 import { groupBy } from '../../../base/group-by.ts'
 import { offset, type Offset, type TopicId, partitionKey } from '../../../base/id.ts'
+import { appendRange, type OffsetRange, packRanges } from '../../api/count-records.ts'
 import {
   type DescribeJobsRequest,
   jobCountMax,
@@ -15,11 +16,13 @@ import {
   jobRetentionMsMax,
   successorsMax,
   type JobBounds,
+  type InferredJobs,
+  type JobListing,
 } from '../../api/jobs.ts'
 import { type PartitionId } from '../../replica/fetch-session.ts'
 import { decodeShare, type SavedRange, type SavedShare } from '../../replica/share/saved-share.ts'
 import { rangesWithin, rangesWithout, rangeWith } from './evicted-backoffs.ts'
-import { type JobPosition, type JobSpan, type JobStatus, noBytes } from './job-records.ts'
+import { type JobPosition, type JobSpan, type JobStatus, type StatusRecord } from './job-records.ts'
 import { type JobTable, isPinned, hasMoved } from './job-table.ts'
 import { type StoredRecord } from './share-state-machine.ts'
 
@@ -30,7 +33,6 @@ export interface JobSource {
   readonly statesOf: (groupId: string) => ReadonlyMap<string, StoredRecord>
 }
 
-type Listing = NonNullable<DescribeJobsRequest['listing']>
 type Progress = Omit<JobDescription, 'partition' | 'offset' | 'originId'>
 
 const responseBytesMax = 4 * 1024 * 1024
@@ -52,8 +54,16 @@ export class JobReader {
   }
 
   respond(request: DescribeJobsRequest): DescribeJobsResponse {
-    const counts = request.listing?.wantsCounts && this.#count(request, request.listing)
-    return { jobs: this.read(request), ...(counts && { counts }) }
+    const { topicId, listing } = request
+    const jobs = this.read(request)
+    if (listing === undefined || (listing.wantsCounts ?? listing.exactStates) === undefined)
+      return { jobs }
+    const { counts, entries } = this.#count(topicId, listing)
+    return {
+      jobs,
+      ...(listing.wantsCounts && { counts }),
+      ...(listing.exactStates && { inferred: { entries } }),
+    }
   }
 
   /** Leaves `originId` to the caller, who has the metadata. */
@@ -236,64 +246,85 @@ export class JobReader {
    * window, so one offset stands for all up to the next edge.
    */
   #count(
-    { topicId, jobs: excluded }: DescribeJobsRequest,
-    { partitions = [] }: Listing,
-  ): OffsetCounts {
+    topicId: TopicId,
+    { partitions = [], exactStates = [], isWaitingOnly }: JobListing,
+  ): { readonly counts: OffsetCounts; readonly entries: readonly InferredJobs[] } {
+    const entries: InferredJobs[] = []
     const counts = { waiting: 0, running: 0, retrying: 0, completed: 0, dead: 0, cancelled: 0 }
-    const withStatus = this.#offsetsWithStatus(topicId)
+    const statuses = this.#statusesOf(topicId)
     for (const [partition, bounds] of new Map(partitions.map((one) => [one.partition, one]))) {
       const id = { topicId, partition }
       const { open = [], endOffset: cursor = 0 } = this.shareOf(id) ?? {}
       const {
+        generation,
         knownFrom = 0,
         purgedEnd = 0,
         purged = [],
         backoffs,
       } = this.#source.jobs.windowOf(this.#groupId, id) ?? {}
-      const stored = new Set(withStatus.get(partition))
+      const floor = isWaitingOnly === true ? (open[0]?.first ?? cursor) : 0
+      // A queue with results has tens of thousands of finished statuses, which are too many to describe.
+      const finished: number[] = []
+      const stored = new Set<number>()
+      for (const { offset: at, status } of statuses.get(partition) ?? []) {
+        if (at < floor) continue
+        const { outcome } = status
+        const isValid = status.generation === generation && status.expiresAtMs > this.#wallMs
+        if (isValid && outcome !== 'unfinished' && outcome !== 'retried') {
+          counts[outcome] += 1
+          finished.push(at)
+        } else stored.add(at)
+      }
+      const inferred = new Map(
+        exactStates.map((state): [StoredJobState, OffsetRange[]] => [state, []]),
+      )
       const edges = [bounds.startOffset, bounds.endOffset, cursor, knownFrom, purgedEnd]
       for (const { first, last } of [...open, ...purged, ...(backoffs?.ranges ?? [])])
         edges.push(first, last + 1)
       for (const at of stored) edges.push(at, at + 1)
-      let from = 0
-      for (const to of Float64Array.from(edges).sort()) {
-        const isListed =
-          from < to &&
-          (from >= bounds.startOffset ||
-            stored.has(from) ||
-            rangeWith(backoffs?.ranges ?? [], from) !== undefined)
-        const { state } = isListed
-          ? this.#describe({ topicId, partition, offset: offset(from) })
+      const describe = (at: number): Progress =>
+        at >= floor &&
+        (at >= bounds.startOffset ||
+          stored.has(at) ||
+          rangeWith(backoffs?.ranges ?? [], at) !== undefined)
+          ? this.#describe({ topicId, partition, offset: offset(at) })
           : unknown
-        if (state !== 'unknown') counts[state] += to - from - emptyCount(bounds, from, to)
-        from = to
-      }
+      let job = unknown
+      forEachPart(edges, finished, (from, to, isAfterEdge) => {
+        if (isAfterEdge) job = describe(from)
+        if (job.state !== 'unknown') counts[job.state] += to - from
+        const ranges = job.isInferred && inferred.get(job.state)
+        if (ranges !== undefined) appendRange(ranges, from, to)
+      })
+      for (const [state, ranges] of inferred)
+        if (ranges.length > 0) entries.push({ partition, state, ranges: packRanges(ranges) })
     }
-    for (const position of excluded.slice(0, jobCountMax)) {
-      const { state, isInferred } = this.#describe({ topicId, ...position })
-      if (state !== 'unknown' && isInferred === true && counts[state] > 0) counts[state] -= 1
-    }
-    return counts
+    return { counts, entries }
   }
 
   /** By partition. */
-  #offsetsWithStatus(topicId: TopicId): ReadonlyMap<number, readonly number[]> {
-    const withStatus = new Map<number, number[]>()
-    for (const one of this.#source.jobs.groups.get(this.#groupId)?.statuses.values() ?? []) {
-      if (one.topicId !== topicId) continue
-      const offsets = withStatus.get(one.partition) ?? []
-      offsets.push(one.offset)
-      withStatus.set(one.partition, offsets)
-    }
-    return withStatus
+  #statusesOf(topicId: TopicId): ReadonlyMap<number, readonly Required<StatusRecord>[]> {
+    const all = [...(this.#source.jobs.groups.get(this.#groupId)?.statuses.values() ?? [])]
+    return groupBy(
+      all.filter((one) => one.topicId === topicId),
+      ({ partition }) => partition,
+    )
   }
 
   /** Takes the partitions' jobs in turn: unfinished ones from the oldest on, finished ones from the newest. */
-  #list(topicId: TopicId, { state, countMax, partitions = [] }: Listing): readonly JobPosition[] {
-    const withStatus = this.#offsetsWithStatus(topicId)
+  #list(topicId: TopicId, listing: JobListing): readonly JobPosition[] {
+    const { countMax, partitions = [] } = listing
+    if (countMax === 0) return []
+    const statuses = this.#statusesOf(topicId)
     const distinct = new Map(partitions.map((bounds) => [bounds.partition, bounds]))
+    const mayBeListed = ({ status }: Required<StatusRecord>): boolean =>
+      status.outcome !== 'completed' || listing.state === 'completed'
     let sources = Array.from(distinct.values(), (bounds) =>
-      this.#jobsIn(state, { topicId, ...bounds }, withStatus.get(bounds.partition) ?? []),
+      this.#jobsIn(
+        listing,
+        { topicId, ...bounds },
+        (statuses.get(bounds.partition) ?? []).filter(mayBeListed).map((one) => one.offset),
+      ),
     )
     const found: JobPosition[] = []
     const wantedCount = Math.min(countMax, jobCountMax)
@@ -306,21 +337,37 @@ export class JobReader {
   }
 
   *#jobsIn(
-    state: StoredJobState,
+    { state, exactStates }: JobListing,
     bounds: JobBounds & PartitionId,
     withStatus: readonly number[],
   ): Generator<JobPosition, void> {
     const { topicId, partition } = bounds
     const seen = new Set<Offset>()
     let leftCount = withStatus.length + candidatesPerListing
-    for (const at of this.#candidates(state, bounds, withStatus)) {
-      if (emptyCount(bounds, at, at + 1) > 0) continue
+    const omitsInferred = exactStates !== undefined
+    const candidates = omitsInferred
+      ? this.#storedCandidates(state, bounds, withStatus)
+      : this.#candidates(state, bounds, withStatus)
+    for (const at of candidates) {
       if (leftCount-- === 0) return
       const position = { topicId, partition, offset: offset(at) }
-      if (seen.has(position.offset) || this.#describe(position).state !== state) continue
+      const job = seen.has(position.offset) ? undefined : this.#describe(position)
+      if (job?.state !== state || (omitsInferred && job.isInferred === true)) continue
       seen.add(position.offset)
       yield position
     }
+  }
+
+  /** For a listing whose inferred jobs the partition leaders select. */
+  *#storedCandidates(
+    state: StoredJobState,
+    bounds: JobBounds & PartitionId,
+    withStatus: readonly number[],
+  ): Generator<number, void> {
+    if (state === 'completed') yield* Float64Array.from(withStatus).sort().reverse()
+    if (state !== 'cancelled') return
+    yield* withStatus.toReversed()
+    yield* this.#evictedOffsets(bounds, true)
   }
 
   /** Yields few offsets beyond those in the state, because open ranges and gaps between them can hold millions. */
@@ -370,17 +417,23 @@ export class JobReader {
   }
 }
 
-/** How many of the offsets from `from` up to `to` hold no job. */
-function emptyCount(
-  { emptyBits = noBytes, endOffset }: JobBounds,
-  from: number,
-  to: number,
-): number {
-  const end = Math.min(endOffset - from, 8 * emptyBits.length)
-  let count = 0
-  for (let index = Math.max(0, endOffset - to); index < end; index++)
-    count += ((emptyBits[index >> 3] ?? 0) >> (index & 7)) & 1
-  return count
+/** Visits the offsets below the last edge in ascending ranges, which end at each edge and omit the `excluded` offsets. */
+function forEachPart(
+  edges: readonly number[],
+  excluded: readonly number[],
+  visit: (from: number, to: number, isAfterEdge: boolean) => void,
+): void {
+  const holes = Float64Array.from(excluded).sort()
+  let [from, index] = [0, 0]
+  for (const edge of Float64Array.from(edges).sort())
+    for (let isAfterEdge = true; from < edge;) {
+      const to = Math.min(edge, holes[index] ?? Infinity)
+      if (from < to) {
+        visit(from, to, isAfterEdge)
+        isAfterEdge = false
+      } else index += 1
+      from = Math.max(to, from + 1)
+    }
 }
 
 function progressOf({ phase, deliveryCount, waitMs }: SavedRange, share: SavedShare): Progress {

@@ -1,4 +1,5 @@
 /** What a size limit means for the unfinished jobs of a share-partition. */
+import { type OffsetRange } from '../../api/count-records.ts'
 import { type ShareBacklog } from '../../api/share-groups.ts'
 import { type RetainedSegment } from '../retention-plan.ts'
 import { decodeShare, initialShare } from './saved-share.ts'
@@ -19,15 +20,14 @@ export function isNearSizeLimit(
   return retentionBytes >= 0 && total > warningRatio * retentionBytes
 }
 
-/** The number of unfinished offsets from `start` up to `end`. */
+/** The unfinished offsets from `start` up to `end`. */
 export function unfinishedBetween(
   { state, startOffset }: ShareBacklog,
   start: number,
   end: number,
-): number {
+): readonly OffsetRange[] {
   const saved = state === undefined ? initialShare(startOffset) : decodeShare(state)
-  return [...saved.open, { first: saved.endOffset, last: Infinity }].reduce(
-    (sum, { first, last }) => sum + Math.max(0, Math.min(last + 1, end) - Math.max(first, start)),
-    0,
-  )
+  return [...saved.open, { first: saved.endOffset, last: Infinity }]
+    .map(({ first, last }) => ({ from: Math.max(first, start), to: Math.min(last + 1, end) }))
+    .filter(({ from, to }) => from < to)
 }

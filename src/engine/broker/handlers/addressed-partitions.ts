@@ -63,6 +63,7 @@ const addressed: { readonly [A in HeldApi]: Addressed<A> | undefined } = {
   'save-share-state': undefined,
   'reset-share-state': undefined,
   'read-jobs': undefined,
+  'count-records': undefined,
   'read-share-backlogs': undefined,
 }
 const addressedBy: { readonly [A in ApiName]?: Addressed<A> | undefined } = addressed

@@ -100,6 +100,7 @@ const handlers: { readonly [A in BrokerApi]: Handler<A> } = {
   'describe-jobs': describeJobs,
   'read-jobs': async ({ shares }, request, context) =>
     shares.coordinator.readJobs(request, context),
+  'count-records': async ({ recordCounter }, request) => recordCounter.handle(request),
   'read-share-backlogs': async ({ shares }, request, context) =>
     shares.coordinator.readBacklogs(request, context),
   'add-partitions-to-transaction': transactionHandler('add-partitions-to-transaction'),

@@ -1,13 +1,18 @@
-/** Handles `describe-jobs` on any broker, by forwarding it to the group's share coordinator. */
+/** Handles `describe-jobs` on any broker, by forwarding it to the group's share coordinator and, for a listing, to the partition leaders. */
 import { type Outcome, reject } from '../../../core/api/error-code.ts'
 import {
   type DescribeJobsRequest,
   type DescribeJobsResponse,
-  emptyBitsBytesMax,
+  listedByLeaders,
 } from '../../../core/api/jobs.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
-import { jobStatusLevel, requireLevel } from '../../../core/metadata/features.ts'
+import {
+  jobStatusLevel,
+  requireLevel,
+  supportsJobLifecycle,
+} from '../../../core/metadata/features.ts'
 import { type BrokerDeps } from '../broker-deps.ts'
+import { verifyCounts, verifyList } from './counts/verify-jobs.ts'
 import { originIdOf } from './origin-cache.ts'
 import { callShareCoordinator } from './share-storage.ts'
 import { JobReader } from '../../../core/coordinator/share/job-reader.ts'
@@ -26,19 +31,50 @@ export async function describeJobs(
   if (unsupported !== undefined) return unsupported
   if (!image.topics.has(topicId))
     return reject('UNKNOWN_TOPIC_ID', `There is no topic with the ID ${topicId}.`)
-  const bounds = request.listing?.partitions ?? []
-  if (bounds.reduce((sum, one) => sum + (one.emptyBits?.length ?? 0), 0) > emptyBitsBytesMax)
-    return reject(
-      'INVALID_REQUEST',
-      `The empty_bits of a listing may have ${emptyBitsBytesMax} bytes in total.`,
-    )
-  const outcome = await readJobs(deps, request, context)
+  const outcome = await readVerified(deps, request, context)
   if (!outcome.ok) return outcome
   const jobs = outcome.value.jobs.map((job) => ({
     ...job,
     originId: originIdOf(image, { topicId, ...job }) ?? '',
   }))
   return { ok: true, value: { ...outcome.value, jobs } }
+}
+
+async function readVerified(
+  deps: BrokerDeps,
+  request: DescribeJobsRequest,
+  context: RequestContext,
+): Promise<Outcome<DescribeJobsResponse>> {
+  if (request.listing?.exactStates === undefined) return readJobs(deps, request, context)
+  const { topicId } = request
+  const image = deps.metadata.current()
+  const { exactStates, ...plain } = request.listing
+  const { wantsCounts = false, state, countMax, partitions = [] } = plain
+  const unverified = { ...request, listing: plain }
+  if (
+    !supportsJobLifecycle(image) ||
+    !(wantsCounts || (countMax > 0 && listedByLeaders.includes(state)))
+  )
+    return readJobs(deps, unverified, context)
+  const missing = partitions.find(
+    ({ partition }) => image.topics.get(topicId)?.partitions[partition] === undefined,
+  )
+  if (missing !== undefined)
+    return reject(
+      'UNKNOWN_TOPIC_OR_PARTITION',
+      `The topic with the ID ${topicId} has no partition ${missing.partition}.`,
+    )
+  const listing = { ...plain, exactStates: wantsCounts ? [...new Set(exactStates)] : [state] }
+  const outcome = await readJobs(deps, { ...request, listing }, context)
+  // An older share coordinator ignores `exactStates`.
+  if (!outcome.ok || outcome.value.inferred === undefined) return outcome
+  const { inferred, counts, jobs, ...rest } = outcome.value
+  const call = { topicId, listing, inferred: inferred.entries, deadlineAtMs: context.deadlineAtMs }
+  const verified = await (counts ? verifyCounts(deps, call, counts) : verifyList(deps, call, jobs))
+  const hasFailed = !wantsCounts && (verified.exactStates ?? verified.isPending) === undefined
+  return hasFailed
+    ? readJobs(deps, unverified, context)
+    : { ok: true, value: { ...rest, ...verified } }
 }
 
 /** A cluster that has had no share group has no state, and a read must not create the topic for it. */

@@ -2,6 +2,7 @@
  * Applies retention to the partitions that this broker leads, with regard to the unfinished jobs of queues.
  * `retention.ms` spares them. `retention.bytes` protects the disk and does not, so it is reported before and after.
  */
+import { type OffsetRange } from '../../../core/api/count-records.ts'
 import { shareStateTopic } from '../../../core/api/internal-topics.ts'
 import { type ShareBacklog } from '../../../core/api/share-groups.ts'
 import { type Symptom } from '../../../core/health/duty-report.ts'
@@ -16,6 +17,7 @@ import { type PlanRetention } from '../../partitions/log-retention.ts'
 import { type Metric, metric } from '../../ports/telemetry.ts'
 import { longTermOf } from '../../runtime/skipped-time.ts'
 import { sleep } from '../../runtime/sleep.ts'
+import { type RecordCounter } from './counts/record-counter.ts'
 import { type BacklogDeps, ShareBacklogs } from './share-backlogs.ts'
 
 /** What the last retention check of a partition found. */
@@ -32,18 +34,31 @@ interface Checked {
 const watchMs = 10_000
 /** How long a deletion stays in the health report. */
 const reportMs = 3_600_000
+/** How long the reading of endangered jobs may delay a retention check. */
+const loadMs = 2000
 
 export class JobRetention {
   readonly backlogs: ShareBacklogs
   readonly #deps: BacklogDeps
+  readonly #counter: RecordCounter
   readonly #checked = new WeakMap<HostedPartition, Checked>()
   /** By topic name. */
-  readonly #deleted = new Map<string, { readonly count: number; readonly atMs: number }>()
+  readonly #deleted = new Map<
+    string,
+    { readonly count: number; readonly isExact: boolean; readonly atMs: number }
+  >()
   #nearLimit: readonly HostedPartition[] = []
 
-  constructor(deps: BacklogDeps) {
+  constructor(deps: BacklogDeps, counter: RecordCounter) {
+    this.#counter = counter
     this.#deps = deps
     this.backlogs = new ShareBacklogs(deps)
+  }
+
+  /** Updates what `plan` knows. */
+  async prepare(): Promise<void> {
+    await this.backlogs.refresh()
+    await this.#load(this.#endangered(this.backlogs.sizeLimited))
   }
 
   /** Like `planRetention`. The caller deletes the records below the result. */
@@ -83,9 +98,8 @@ export class JobRetention {
         if (!topicIds.has(topic)) this.#deleted.delete(topic)
       const large = [...partitions.all()].filter((hosted) => this.#isNearLimit(hosted, 0))
       if (large.length > 0) await this.backlogs.refresh()
-      this.#nearLimit = large.filter((hosted) =>
-        this.#isNearLimit(hosted, startOf(this.backlogs.retained(hosted))),
-      )
+      this.#nearLimit = this.#endangered(large)
+      await this.#load(this.#nearLimit)
     }
   }
 
@@ -105,10 +119,10 @@ export class JobRetention {
       })),
       ...[...this.#deleted]
         .filter(([, { atMs }]) => nowMs - atMs < reportMs)
-        .map(([topic, { count }]) => ({
+        .map(([topic, { count, isExact }]) => ({
           condition: 'jobs-deleted' as const,
           topic,
-          detail: `${count} since this broker started`,
+          detail: `${isExact ? '' : 'at most '}${count} since this broker started`,
         })),
     ]
   }
@@ -121,28 +135,54 @@ export class JobRetention {
     return samples.length === 0 ? [] : [metric('sluice_share_group_jobs_deleted_total', samples)]
   }
 
+  #endangered(partitions: readonly HostedPartition[]): readonly HostedPartition[] {
+    return partitions.filter((hosted) =>
+      this.#isNearLimit(hosted, startOf(this.backlogs.retained(hosted))),
+    )
+  }
+
+  /** Jobs cannot be counted after their deletion, which ends at a segment. */
+  async #load(endangered: readonly HostedPartition[]): Promise<void> {
+    const untilMs = this.#deps.ports.clock.nowMs() + loadMs
+    for (const hosted of endangered) {
+      if (!isDeleting(hosted)) continue
+      const start = startOf(this.backlogs.retained(hosted))
+      const ranges = this.#segmentsOf(hosted)
+        .filter(({ next }) => next > start)
+        .map(({ base, next }) => ({ from: Math.max(base, start), to: next }))
+      await this.#counter.load(hosted, ranges, untilMs)
+    }
+  }
+
   #isNearLimit(hosted: HostedPartition, start: number): boolean {
     const limitBytes = hosted.config()['retention.bytes']
-    if (limitBytes < 0 || !isDeleting(hosted)) return false
+    return (
+      limitBytes >= 0 &&
+      isDeleting(hosted) &&
+      isNearSizeLimit(this.#segmentsOf(hosted), start, limitBytes)
+    )
+  }
+
+  #segmentsOf(hosted: HostedPartition): readonly RetainedSegment[] {
     const local = hosted.log.segments()
     const remote = this.#checked
       .get(hosted)
       ?.remote.filter(({ next }) => next <= (local[0]?.base ?? Infinity))
-    return isNearSizeLimit([...(remote ?? []), ...local], start, limitBytes)
+    return [...(remote ?? []), ...local]
   }
 
-  #noteDeleted(
-    { topicName: topic, partition }: HostedPartition,
-    groupId: string,
-    count: number,
-  ): void {
+  #noteDeleted(hosted: HostedPartition, groupId: string, ranges: readonly OffsetRange[]): void {
+    if (ranges.length === 0) return
+    const { topicName: topic, partition } = hosted
+    const { count, isExact } = this.#counter.countCached(hosted, ranges)
     if (count === 0) return
     const { clock, telemetry } = this.#deps.ports
     this.#deleted.set(topic, {
       count: count + (this.#deleted.get(topic)?.count ?? 0),
+      isExact: isExact && this.#deleted.get(topic)?.isExact !== false,
       atMs: longTermOf(clock).nowMs(),
     })
-    telemetry.log('warn', 'unfinished-jobs-deleted', { groupId, topic, partition, count })
+    telemetry.log('warn', 'unfinished-jobs-deleted', { groupId, topic, partition, count, isExact })
   }
 }
 

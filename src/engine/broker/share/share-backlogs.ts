@@ -13,6 +13,7 @@ import { type NodeConfigContext } from '../../../core/config/effective-config.ts
 import { groupConfig } from '../../../core/config/settings/group-settings.ts'
 import { supportsJobLifecycle } from '../../../core/metadata/features.ts'
 import { type PartitionId } from '../../../core/replica/fetch-session.ts'
+import { type HostedPartition } from '../../partitions/hosted-partition.ts'
 import { type Partitions } from '../../partitions/partitions.ts'
 import { type Ports } from '../../ports/ports.ts'
 import { type MetadataPublisher } from '../../quorum/metadata-publisher.ts'
@@ -30,6 +31,8 @@ export interface BacklogDeps {
 const timeoutMs = 2000
 
 export class ShareBacklogs {
+  /** The partitions that had a `retention.bytes` at the last refresh. */
+  sizeLimited: readonly HostedPartition[] = []
   readonly #deps: BacklogDeps
   /** The last response of each partition of `__share_group_state`, with the topics that it details. */
   readonly #byShard = new Map<number, ReadShareBacklogsResponse & { readonly topics: string }>()
@@ -107,6 +110,7 @@ export class ShareBacklogs {
     const limited = [...partitions.all()].filter(
       (hosted) => hosted.config()['retention.bytes'] >= 0,
     )
+    this.sizeLimited = limited
     const detailedTopics = Array.from(new Set(limited.map((one) => one.topicId)), (topicId) => ({
       topicId,
     }))

@@ -1,7 +1,11 @@
 /** Prints the job counts of queues, for `sluice job counts`, `queue list` and `group describe`. */
 import { type QueueCountsView } from '../../../../core/web/job-views.ts'
 import { type GroupDetail } from '../../../../engine/client/admin/group-admin.ts'
-import { jobStates } from '../../../../engine/client/queue/admin/job-types.ts'
+import {
+  type JobCounts,
+  type JobState,
+  jobStates,
+} from '../../../../engine/client/queue/admin/job-types.ts'
 import { topicsOf } from '../../../../engine/client/queue/admin/retry-ownership.ts'
 import { countQueues } from '../../../operations/queue-counts.ts'
 import { type Client } from '../../../sdk/client.ts'
@@ -49,22 +53,31 @@ export async function printCounts(shell: Shell, queues: readonly QueueCountsView
     rows: queues.map(({ topic, group, counts }) => [
       topic,
       group,
-      ...jobStates.map((state) => String(counts?.[state] ?? '-')),
+      ...jobStates.map((state) => (counts === null ? '-' : countText(counts, state))),
     ]),
   })
   noteCounts(
     shell,
     queues.filter(({ counts }) => counts === null),
   )
+  if (queues.some(({ counts }) => counts?.approximate !== undefined))
+    shell.note(
+      'A count with <= may include transaction markers and aborted or compacted jobs. Repeat the command to continue the count. If it stays, run: sluice doctor',
+    )
 }
 
 export function noteCounts(shell: Shell, queues: readonly QueueCountsView[]): void {
   for (const { topic, counts, problem } of queues) {
-    const text = counts && jobStates.map((state) => `${counts[state]} ${state}`).join(', ')
+    const text =
+      counts && jobStates.map((state) => `${countText(counts, state)} ${state}`).join(', ')
     shell.note(
       text === null
         ? `The jobs in ${topic} cannot be counted: ${problem}`
         : `Jobs in ${topic}: ${text}.`,
     )
   }
+}
+
+function countText(counts: JobCounts, state: JobState): string {
+  return `${counts.approximate?.includes(state) === true ? '<=' : ''}${counts[state]}`
 }

@@ -50,9 +50,19 @@ async function purge(topic: string, flags: PurgeFlags, command: Command): Promis
     if (!isConfirmed) throw new CommandError('FAILED', 'Nothing was discarded.')
     return queues.purge(topic, { ...selection, snapshot: planned.snapshot })
   })
-  const { jobCount, retryCount, scheduledCount, otherTopics } = purged
+  const { jobCount, retryCount, scheduledCount, otherTopics, isApproximate } = purged
   shell.printResult(
-    { topic, group, dryRun, scheduled, jobCount, retryCount, scheduledCount, otherTopics },
+    {
+      topic,
+      group,
+      dryRun,
+      scheduled,
+      jobCount,
+      retryCount,
+      scheduledCount,
+      otherTopics,
+      ...(isApproximate && { isApproximate }),
+    },
     `${dryRun ? 'Would discard' : 'Discarded'} ${selectionText(topic, flags, purged)}.`,
   )
   if (!scheduled && scheduledCount > 0) {
@@ -74,9 +84,9 @@ async function purge(topic: string, flags: PurgeFlags, command: Command): Promis
 function selectionText(
   topic: string,
   { group, scheduled }: PurgeFlags,
-  { jobCount, retryCount, scheduledCount }: PurgedQueue,
+  { jobCount, retryCount, scheduledCount, isApproximate }: PurgedQueue,
 ): string {
-  const own = `${counted(jobCount + retryCount, 'job')} of group ${group} in ${topic} (${retryCount} in a long backoff)`
+  const own = `${isApproximate === true ? 'at most ' : ''}${counted(jobCount + retryCount, 'job')} of group ${group} in ${topic} (${retryCount} in a long backoff)`
   if (scheduled !== true) return own
   return `${own}, and ${counted(scheduledCount, 'scheduled record')} for every group`
 }

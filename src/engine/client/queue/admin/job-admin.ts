@@ -24,6 +24,7 @@ import {
   type JobOptions,
   type JobState,
   type GetJobOptions,
+  type JobCountOptions,
   type JobCounts,
   type RetriedJob,
   type RetryJobOptions,
@@ -67,9 +68,9 @@ export class JobAdmin {
     return this.#lister.list({ topic: nameOf(topic), group: options.group, deadline }, options)
   }
 
-  async count(topic: NamedTopic, options: JobOptions): Promise<JobCounts> {
-    const deadline = this.#deadlineOf('countJobs', options, [])
-    return this.#lister.count({ topic: nameOf(topic), group: options.group, deadline })
+  async count(topic: NamedTopic, options: JobOptions & JobCountOptions): Promise<JobCounts> {
+    const deadline = this.#deadlineOf('countJobs', options, ['exact'])
+    return this.#lister.count({ topic: nameOf(topic), group: options.group, deadline }, options)
   }
 
   async cancel(topic: NamedTopic, id: string, options: CancelJobOptions): Promise<CancelledJob> {

@@ -8,23 +8,31 @@ import { offset, partitionIndex, type TopicId } from '../../../../base/id.ts'
 import {
   type JobDescription,
   type DescribeJobsRequest,
-  type DescribeJobsResponse,
   type JobBounds,
   jobCountMax,
-  type OffsetCounts,
+  type JobListing,
   type StoredJobState,
 } from '../../../../core/api/jobs.ts'
 import { recordIdOf } from '../../../../core/record/record-id.ts'
 import { mapBounded } from '../../../runtime/semaphore.ts'
+import { sleep } from '../../../runtime/sleep.ts'
+import { checkDeadline } from '../../cluster/deadline.ts'
 import { requestAnyBroker } from '../../cluster/request-any-broker.ts'
 import { awaitTopic } from '../../cluster/topic-lookup.ts'
 import { SluiceError } from '../../errors.ts'
 import { rejectOption } from '../../handler/options.ts'
 import { type GroupAdminDeps } from '../../admin/group-admin.ts'
-import { EmptyOffsets } from './empty-offsets.ts'
+import { pendingPauseMs, requestUntilExact } from './exact-counts.ts'
 import { type JobFinder, type JobQuery } from './job-finder.ts'
 import { type JobPreview, readPreviews } from './job-records.ts'
-import { type JobInfo, type JobListOptions, jobStates, type JobCounts } from './job-types.ts'
+import {
+  type JobInfo,
+  type JobListOptions,
+  jobStates,
+  type JobCounts,
+  type JobCountOptions,
+  type JobState,
+} from './job-types.ts'
 import { type ScheduledClient } from '../schedules/scheduled-admin.ts'
 import { scheduleIdOf } from '../../../../core/api/scheduled.ts'
 
@@ -35,16 +43,16 @@ type LevelQuery = QueueQuery & { readonly topicId: TopicId }
 
 const listedCountMax = 1000
 const readConcurrencyMax = 8
+/** The states that an offset without a job can appear to have. */
+const inferredStates = ['waiting', 'running', 'completed', 'cancelled'] as const
 
 export class JobLister {
   readonly #deps: JobAdminDeps
   readonly #finder: JobFinder
-  readonly #empty: EmptyOffsets
 
   constructor(deps: JobAdminDeps, finder: JobFinder) {
     this.#deps = deps
     this.#finder = finder
-    this.#empty = new EmptyOffsets(deps.cluster)
   }
 
   /** Takes the levels' jobs in turn, so that a long level does not hide the others. */
@@ -74,7 +82,11 @@ export class JobLister {
       .map(({ job }) => job)
   }
 
-  async count(query: QueueQuery): Promise<JobCounts> {
+  async count(query: QueueQuery, { exact = jobStates }: JobCountOptions): Promise<JobCounts> {
+    if (!isStateList(exact))
+      rejectOption(
+        `exact is ${JSON.stringify(exact)}, it must be an array with any of ${jobStates.join(', ')}`,
+      )
     const sums = {
       scheduled: 0,
       waiting: 0,
@@ -86,16 +98,39 @@ export class JobLister {
     }
     // A job that becomes due meanwhile is then counted twice instead of not at all.
     const delayed = await this.#deps.scheduled.counts(this.#finder.callOf(query.deadline))
-    for await (const { name: topic, id: topicId } of this.#finder.topicsOf(query)) {
-      const { waitingCount = 0, deadCount = 0 } = delayed.find((one) => one.topic === topic) ?? {}
-      const counts = {
-        ...(await this.#countLogged({ ...query, topic, topicId })),
-        scheduled: waitingCount,
-      }
-      for (const state of jobStates) sums[state] += counts[state]
+    const levels: LevelQuery[] = []
+    for await (const { name: topic, id: topicId } of this.#finder.topicsOf(query))
+      levels.push({ ...query, topic, topicId })
+    const exactStates = inferredStates.filter((state) => exact.includes(state))
+    const listing = {
+      state: 'waiting',
+      countMax: 0,
+      wantsCounts: true,
+      ...(exactStates.length > 0 && { exactStates }),
+    } as const
+    const inexact = new Set<JobState>()
+    await mapBounded(readConcurrencyMax, levels, async (level) => {
+      const { counts, exactStates: verified = [] } = await requestUntilExact(
+        this.#deps.cluster,
+        async () => this.#requestFor(level, listing),
+        query.deadline,
+      )
+      if (counts === undefined)
+        throw new SluiceError(
+          'UNSUPPORTED_VERSION',
+          'a broker is too old to count jobs: upgrade all nodes',
+        )
+      const { waitingCount = 0, deadCount = 0 } =
+        delayed.find((one) => one.topic === level.topic) ?? {}
+      for (const state of jobStates)
+        sums[state] += state === 'scheduled' ? waitingCount : counts[state]
       sums.dead += deadCount
-    }
-    return sums
+      for (const state of inferredStates)
+        if (counts[state] > 0 && !verified.includes(state)) inexact.add(state)
+    })
+    return inexact.size === 0
+      ? sums
+      : { ...sums, approximate: jobStates.filter((state) => inexact.has(state)) }
   }
 
   /** Adds the previews, and omits the positions that hold no job. */
@@ -137,16 +172,32 @@ export class JobLister {
     state: StoredJobState,
     countMax: number,
   ): Promise<readonly JobInfo[]> {
-    let partitions = await this.#boundsOf(level)
-    // Some offsets may turn out to be transaction markers or aborted records.
-    for (let count = countMax; ; count = Math.min(4 * count, jobCountMax)) {
-      const { jobs } = await this.#request(level, {
-        jobs: [],
-        listing: { state, countMax: count, partitions },
+    const { cluster } = this.#deps
+    const { topic, deadline } = level
+    // Unless the leaders have checked them, some offsets may turn out to hold no job.
+    for (let count = countMax; ;) {
+      const request = await this.#requestFor(level, {
+        state,
+        countMax: count,
+        exactStates: [state],
+        ...(state === 'waiting' && { isWaitingOnly: true }),
       })
-      const infos = await this.infosOf(level.topic, jobs, level)
+      const { jobs, isPending = false } = await requestAnyBroker(
+        cluster,
+        'describe-jobs',
+        request,
+        { deadline },
+      )
+      if (isPending) {
+        await sleep(cluster.ports.clock, pendingPauseMs, deadline.signal)
+        checkDeadline(cluster.ports.clock, deadline, {
+          what: `finding the ${state} jobs in ${topic}`,
+        })
+        continue
+      }
+      const infos = await this.infosOf(topic, jobs, level)
       if (infos.length >= countMax || jobs.length < count || count === jobCountMax) return infos
-      if (count === countMax) partitions = await this.#empty.mark(level, partitions)
+      count = Math.min(4 * count, jobCountMax)
     }
   }
 
@@ -172,17 +223,6 @@ export class JobLister {
       })
   }
 
-  async #countLogged(level: LevelQuery): Promise<OffsetCounts> {
-    const partitions = await this.#empty.mark(level, await this.#boundsOf(level))
-    const listing = { state: 'waiting', countMax: 0, partitions, wantsCounts: true } as const
-    const { counts } = await this.#request(level, { jobs: [], listing })
-    if (counts !== undefined) return counts
-    throw new SluiceError(
-      'UNSUPPORTED_VERSION',
-      'a broker is too old to count jobs: upgrade all nodes',
-    )
-  }
-
   async #boundsOf({ topic, deadline }: LevelQuery): Promise<readonly JobBounds[]> {
     const call = this.#finder.callOf(deadline)
     const [starts, ends] = await Promise.all([
@@ -196,17 +236,19 @@ export class JobLister {
     }))
   }
 
-  async #request(
-    { group: groupId, topicId, deadline }: LevelQuery,
-    request: Pick<DescribeJobsRequest, 'jobs' | 'listing'>,
-  ): Promise<DescribeJobsResponse> {
-    return requestAnyBroker(
-      this.#deps.cluster,
-      'describe-jobs',
-      { groupId, topicId, ...request },
-      { deadline },
-    )
+  async #requestFor(level: LevelQuery, listing: JobListing): Promise<DescribeJobsRequest> {
+    const partitions = await this.#boundsOf(level)
+    return {
+      groupId: level.group,
+      topicId: level.topicId,
+      jobs: [],
+      listing: { ...listing, partitions },
+    }
   }
+}
+
+function isStateList(given: unknown): boolean {
+  return Array.isArray(given) && given.every((one) => jobStates.some((state) => state === one))
 }
 
 export function loggedInfo(

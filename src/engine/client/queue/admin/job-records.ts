@@ -2,13 +2,7 @@
 import { offset } from '../../../../base/id.ts'
 import { type Outcome, reject } from '../../../../core/api/error-code.ts'
 import { type Isolation, type PartitionFetched } from '../../../../core/api/fetch.ts'
-import {
-  forEachBatch,
-  lastOffset,
-  baseOffset,
-  isControl,
-  recordCount,
-} from '../../../../core/record/batch-header.ts'
+import { forEachBatch, lastOffset } from '../../../../core/record/batch-header.ts'
 import { keepAlive } from '../../../runtime/background.ts'
 import { sleep } from '../../../runtime/sleep.ts'
 import { type ClusterView } from '../../cluster/cluster-view.ts'
@@ -88,53 +82,6 @@ export async function readPreviews(
     wanted = wanted.slice(reached.length)
   }
   return previews
-}
-
-/**
- * Finds the transaction markers and aborted records from `from` up to `end`. It stops at `untilMs`, or after `bytesMax`
- * without a find. The result is final below `stableEnd`. It decodes only batch headers. The caller must `use` the topic.
- */
-export async function readEmptyOffsets(
-  cluster: ClusterView,
-  {
-    end,
-    untilMs,
-    bytesMax,
-    ...query
-  }: Omit<FetchQuery, 'isolation'> & { readonly end: number; readonly untilMs: number },
-  deadline: Deadline,
-): Promise<{
-  readonly empty: readonly number[]
-  readonly stableEnd: number
-  readonly bytes: number
-}> {
-  const empty: number[] = []
-  let [from, stableEnd, bytes] = [query.from, query.from, 0]
-  const scan = (slice: Uint8Array): void => {
-    bytes += slice.length
-    forEachBatch(slice, (at) => {
-      const next = Math.min(end, lastOffset(slice, at) + 1)
-      const isEmpty = isControl(slice, at) || recordCount(slice, at) === 0
-      const emptyEnd = Math.min(end, isEmpty ? next : baseOffset(slice, at))
-      while (from < emptyEnd) empty.push(from++)
-      from = next
-    })
-  }
-  const wantsMore = (): boolean =>
-    from < end && (bytes < bytesMax || empty.length > 0) && cluster.ports.clock.nowMs() < untilMs
-  // An open transaction hides the markers of later ones from the first read.
-  for (const isolation of ['committed', 'uncommitted'] as const)
-    while (wantsMore()) {
-      const fetched = await fetchAt(
-        cluster,
-        { ...query, from, bytesMax: fetchBytesMax, isolation },
-        deadline,
-      )
-      if (fetched === undefined || fetched.records.length === 0) break
-      fetched.records.forEach(scan)
-      if (isolation === 'committed') stableEnd = from
-    }
-  return { empty, stableEnd, bytes }
 }
 
 async function previewsIn(

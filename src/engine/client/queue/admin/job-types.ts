@@ -64,7 +64,19 @@ export interface JobOptions extends CallOptions {
 }
 
 /** The number of a queue's jobs in each state. A finished job counts while its status is kept. */
-export type JobCounts = Readonly<Record<JobState, number>>
+export type JobCounts = Readonly<Record<JobState, number>> & {
+  /**
+   * The states whose counts are only upper limits, because they may include transaction markers and aborted or compacted
+   * jobs. Absent if all counts are exact.
+   */
+  readonly approximate?: readonly JobState[]
+}
+
+/** Options of a count of jobs. */
+export interface JobCountOptions extends CallOptions {
+  /** The states to count exactly. Without `completed`, the brokers need not read the queue's history. Default: all. */
+  readonly exact?: readonly JobState[] | undefined
+}
 
 /** Options of `queues.getJob`. */
 export interface GetJobOptions extends JobOptions {

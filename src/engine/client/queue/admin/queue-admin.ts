@@ -29,6 +29,7 @@ import {
   type JobListOptions,
   type JobOptions,
   type GetJobOptions,
+  type JobCountOptions,
   type JobCounts,
   type RetriedJob,
   type RetryJobOptions,
@@ -40,6 +41,7 @@ import {
   type QueueLimitChanges,
   readLimits,
 } from './queue-limit-configs.ts'
+import { countEmptyLag } from './exact-counts.ts'
 import { warnIfTopicName } from './require-share-group.ts'
 import { requireOwnRetries, topicsOf } from './retry-ownership.ts'
 import { type ScheduledClient } from '../schedules/scheduled-admin.ts'
@@ -66,6 +68,8 @@ export interface PurgedQueue {
   readonly jobCount: number
   /** Jobs that were discarded in a longer backoff, or in the retry topic. */
   readonly retryCount: number
+  /** Set if these two counts are only upper limits, like an `approximate` count of `countJobs`. */
+  readonly isApproximate?: true
   /** Records scheduled for the queue's topic. They were cancelled with `scheduled`, and are otherwise still pending. */
   readonly scheduledCount: number
   /** Other topics of the group, which were not purged. If one is this queue's retry topic, pass it as `retryTopic`. */
@@ -133,7 +137,7 @@ export class QueueAdmin {
   }
 
   /** Counts the jobs in each state, in all priority levels of `topic`. */
-  async countJobs(topic: NamedTopic, options: JobOptions): Promise<JobCounts> {
+  async countJobs(topic: NamedTopic, options: JobOptions & JobCountOptions): Promise<JobCounts> {
     return this.#jobs.count(topic, options)
   }
 
@@ -190,23 +194,32 @@ export class QueueAdmin {
       dryRun ? pendingOf(name) : this.#cancelScheduled(name, plan)
     const unfinished = dryRun ? [] : await this.#unfinished(plan)
     // This comes first, so that workers add no more retries, and because an older cluster may reject it.
-    const jobCount = await this.#skip(topic, snapshot.ends, { ...plan, dryRun })
+    const own = await this.#skip(topic, snapshot.ends, { ...plan, dryRun })
     if (unfinished.length > 0)
       await this.#deps.scheduledClient.releaseWindows(
         { topic, soleGroupId: group.group },
         unfinished,
         call,
       )
-    let retryCount = 0
+    let [retryCount, isExact] = [0, own.isExact]
     if (retryTopic !== undefined) {
       retryCount = await cancel(retryTopic)
       // A retry that became due before it could be cancelled is in the retry topic by now.
       const ends = await this.#offsets(retryTopic, 'latest', call)
-      retryCount += await this.#skip(retryTopic, ends, { ...plan, dryRun })
+      const due = await this.#skip(retryTopic, ends, { ...plan, dryRun })
+      retryCount += due.count
+      isExact &&= due.isExact
     }
     const scheduledCount = scheduled ? await cancel(topic) : pendingOf(topic)
     const otherTopics = topicsOf(group).filter((name) => name !== topic && name !== retryTopic)
-    return { jobCount, retryCount, scheduledCount, otherTopics, snapshot: formatSnapshot(snapshot) }
+    return {
+      jobCount: own.count,
+      retryCount,
+      scheduledCount,
+      otherTopics,
+      snapshot: formatSnapshot(snapshot),
+      ...(!isExact && { isApproximate: true }),
+    }
   }
 
   /**
@@ -313,7 +326,7 @@ export class QueueAdmin {
     topic: string,
     ends: readonly number[],
     { group, call, dryRun, keepFinished }: PurgePlan & { readonly dryRun: boolean },
-  ): Promise<number> {
+  ): Promise<{ readonly count: number; readonly isExact: boolean }> {
     const starts = await this.#offsets(topic, 'earliest', call)
     let count = 0
     const resets = ends.map((end, partition) => {
@@ -323,7 +336,11 @@ export class QueueAdmin {
       count += Math.max(0, end - (known ? known.end - known.lag : (starts[partition] ?? 0)))
       return Math.max(end, known?.committed ?? 0)
     })
-    if (dryRun) return count
+    const lag = { topic, groupId: group.group, starts, ends }
+    const { emptyCount = 0, isExact = true } =
+      count === 0 ? {} : await countEmptyLag(this.#deps.cluster, lag, this.#deadline(call))
+    const skipped = { count: Math.max(0, count - emptyCount), isExact }
+    if (dryRun) return skipped
     try {
       if (keepFinished) await this.#discard({ topic, ends, group: group.group, call })
       else
@@ -336,7 +353,7 @@ export class QueueAdmin {
       if (!(cause instanceof SluiceError) || cause.code !== 'NON_EMPTY_GROUP') throw cause
       await this.#discard({ topic, ends, group: group.group, call }, cause)
     }
-    return count
+    return skipped
   }
 
   /** Skips the records under running workers. A cluster that cannot do that is left with `refusal`. */

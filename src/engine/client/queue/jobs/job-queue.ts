@@ -1,6 +1,7 @@
 /** Implements `client.jobs`. It holds no job state: each method calls the producer, a worker or the admin client. */
 import { queueDefaults } from '../../../../core/config/client-defaults.ts'
 import { deadJobsTopic, queueOf } from '../../../../core/ownership/names.ts'
+import { type Telemetry } from '../../../ports/telemetry.ts'
 import { mapBounded } from '../../../runtime/semaphore.ts'
 import { type Admin } from '../../admin/admin.ts'
 import { rejectOption } from '../../handler/options.ts'
@@ -11,6 +12,7 @@ import { type CallOptions, type ProducerRecord, type SendResult } from '../../re
 import { type TopicHandle } from '../../topic-handle.ts'
 import {
   type CancelledJob,
+  type JobCountOptions,
   type JobCounts,
   type JobListOptions,
   type JobOptions,
@@ -36,6 +38,7 @@ import { runOptionsOf } from './queue-definition.ts'
 
 interface JobQueueDeps {
   readonly admin: Admin
+  readonly telemetry: Pick<Telemetry, 'log'>
   /** The producer that all job queues of a client share. */
   readonly producer: () => Producer
   readonly queue: <V>(topic: TopicHandle<string, V>, options: QueueOptions) => Queue<string, V>
@@ -242,8 +245,9 @@ export class JobQueue<T = unknown, R = unknown> {
   }
 
   /** Counts the jobs in each state. */
-  async counts(options: CallOptions = {}): Promise<JobCounts> {
-    return this.#deps.admin.queues.countJobs(this.name, this.#inGroup('counts', options))
+  async counts(options: JobCountOptions = {}): Promise<JobCounts> {
+    checkSelector('counts', options, ['exact'])
+    return this.#deps.admin.queues.countJobs(this.name, { ...options, group: this.name })
   }
 
   /**
@@ -293,10 +297,19 @@ export class JobQueue<T = unknown, R = unknown> {
   async purge(options: CallOptions = {}): Promise<number> {
     const { admin } = this.#deps
     const selection = { ...this.#inGroup('purge', options), scheduled: true, keepFinished: true }
-    const { scheduled, waiting, running, retrying } = await this.counts(options)
+    const {
+      scheduled,
+      waiting,
+      running,
+      retrying,
+      approximate = [],
+    } = await this.counts({ ...options, exact: ['waiting', 'running'] })
     for (const { name } of await admin.listTopics(options))
       if (this.#isLevel(name)) await admin.queues.purge(name, selection)
-    return scheduled + waiting + running + retrying
+    const count = scheduled + waiting + running + retrying
+    if (approximate.includes('waiting') || approximate.includes('running'))
+      this.#deps.telemetry.log('warn', 'purge-count-approximate', { group: this.name, count })
+    return count
   }
 
   // oxlint-disable-next-line typescript/promise-function-async -- `async` would add promises to every job

@@ -2,10 +2,20 @@
 import { type JobQueue, type Transaction } from '../../../../../src/app/sdk/index.ts'
 import { warningsTo } from '../start-cluster.ts'
 import { group, jobs } from './jobs.ts'
-import { type History, limits, type ModelJob, type OptionName, priorities } from './option-model.ts'
+import {
+  attemptCount,
+  type History,
+  limits,
+  type ModelJob,
+  type OptionName,
+  priorities,
+} from './option-model.ts'
 import { high, once, type QueueFixture } from './queue-fixture.ts'
 
-export interface QueueDriver extends Pick<JobQueue, 'cancel' | 'retry' | 'pause' | 'resume'> {
+export interface QueueDriver extends Pick<
+  JobQueue,
+  'cancel' | 'retry' | 'pause' | 'resume' | 'counts'
+> {
   readonly add: (
     batch: readonly ModelJob[],
     transaction?: Transaction,
@@ -23,7 +33,7 @@ type Has = (option: OptionName) => boolean
 export const topics = { normal: jobs, high }
 /** Long enough for the retry topic, and longer than the retention. */
 export const longMs = 600_000
-const retry = { attempts: 5, backoff: { initialMs: longMs, maxMs: longMs } }
+const retry = { attempts: attemptCount, backoff: { initialMs: longMs, maxMs: longMs } }
 const lockMs = 15_000
 
 export const drivers = { 'client.queue': lowerLevelDriver, 'client.jobs': jobQueueDriver }
@@ -56,6 +66,7 @@ async function lowerLevelDriver(on: QueueFixture, has: Has): Promise<QueueDriver
     work: (handle) =>
       on.work(handle, options, { lockMs, ...(has('priorities') && { priorities }) }),
     get: async (id) => queues.getJob(jobs, id, group),
+    counts: async () => queues.countJobs(jobs, group),
     cancel: async (id) => queues.cancelJob(jobs, id, group),
     retry: async (id) => queues.retryJob(jobs, id, group),
     pause: async () => queues.pause('g'),
@@ -93,6 +104,7 @@ async function jobQueueDriver(on: QueueFixture, has: Has, history: History): Pro
       })
     },
     get: queue.get.bind(queue),
+    counts: queue.counts.bind(queue),
     cancel: queue.cancel.bind(queue),
     retry: queue.retry.bind(queue),
     pause: queue.pause.bind(queue),

@@ -11,6 +11,7 @@ import { drivers, longMs, type QueueDriver, topics } from './option-drivers.ts'
 import {
   backlogCount,
   expectCommonPromises,
+  expectCounts,
   type History,
   limits,
   type ModelJob,
@@ -24,6 +25,8 @@ import { type QueueFixture, startQueue } from './queue-fixture.ts'
 const [firstSeed = 0, lastSeed = firstSeed] = (process.env['QUEUE_SEEDS'] ?? '0-7')
   .split('-')
   .map(Number)
+/** Longer than a short delay, and than a failover with the jobs that were running. */
+const restMs = 8000
 const unfinished = ['scheduled', 'waiting', 'running', 'retrying']
 const operations = [
   'send',
@@ -174,6 +177,7 @@ class Run {
     if (job?.id === undefined) return
     const { isCancelled, state } = await this.#queue.cancel(job.id)
     if (!isCancelled) return
+    job.wasScheduled = state === 'scheduled'
     job.cancelledAtMs = this.#nowMs() + (state === 'running' ? prefetchMs : 0)
     const { key, level, deduplicationId } = job
     if (deduplicationId !== undefined && job.isRevived !== true)
@@ -210,6 +214,29 @@ class Run {
     if (current !== undefined) current.toMs = this.#nowMs()
     await this.#queue[current === undefined ? 'pause' : 'resume']()
     if (current === undefined) this.history.pauses.push({ fromMs: this.#nowMs(), toMs: Infinity })
+  }
+
+  /** Brings the queue to rest and counts it, also during a transaction that is then aborted. */
+  async count(): Promise<void> {
+    const wasPaused = this.history.pauses.at(-1)?.toMs === Infinity
+    if (!wasPaused) await this.pause()
+    await this.#on.cluster.advance(restMs)
+    const check = async (): Promise<void> => {
+      expectCounts(this.history, await this.#queue.counts(), this.#nowMs())
+    }
+    if (this.#has('transactions')) {
+      const aborted = this.#transactional.transaction(async (tx) => {
+        await this.#write(
+          [this.#add({ key: 'a', level: 'normal', plan: 'succeeds', exclusion: 'aborted' })],
+          tx,
+        )
+        await check()
+        throw new Error('abort')
+      })
+      await expect(aborted).rejects.toThrow(/^abort$/)
+    }
+    await check()
+    if (!wasPaused) await this.pause()
   }
 
   /** Either the order holds afterwards, or the call is rejected by the option's name. */
@@ -367,6 +394,7 @@ test.each(cases)(
       steps.push(`${operation} after ${run.history.jobs.length} jobs`)
       await run[operation]()
       await on.cluster.advance(pick(random, [0, 100, 1000]))
+      if (step % 15 === 14) await run.count()
     }
     await run.end()
     expectCommonPromises(run.history)

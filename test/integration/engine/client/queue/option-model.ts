@@ -4,7 +4,12 @@
  */
 import { expect } from 'vitest'
 import { groupBy } from '../../../../../src/base/group-by.ts'
-import { type JobInfo } from '../../../../../src/engine/client/queue/admin/job-types.ts'
+import {
+  type JobCounts,
+  type JobInfo,
+  type JobState,
+  jobStates,
+} from '../../../../../src/engine/client/queue/admin/job-types.ts'
 
 export const optionNames = [
   'order',
@@ -21,6 +26,7 @@ export const optionNames = [
 export type OptionName = (typeof optionNames)[number]
 
 export const limits = { concurrency: 3, rateLimit: { max: 10, intervalMs: 500 }, ttlMs: 2500 }
+export const attemptCount = 5
 export const priorities = { high: 9, normal: 1 }
 /** The jobs of each level that are queued before the first start. The last one has a separate key. */
 export const backlogCount = 24
@@ -48,6 +54,8 @@ export interface ModelJob {
   /** Set when a retry of the dead job begins. It then succeeds, at the end of its key. */
   isRevived?: boolean
   cancelledAtMs?: number
+  /** The job was cancelled before it had reached its topic. */
+  wasScheduled?: boolean
   purgedAtMs?: number
   /** The lookup at the end. */
   info?: Pick<JobInfo, 'state' | 'result'> | undefined
@@ -158,6 +166,42 @@ export const promises: Readonly<Record<OptionName, (history: History) => void>> 
   transactions: (history) => {
     expectNone(history, 'no aborted job runs', ({ job }) => job.exclusion === 'aborted')
   },
+}
+
+/** The states that a job can have in a queue that is at rest. Undefined stands for a job that is not counted. */
+function possibleStates(
+  { attempts }: History,
+  job: ModelJob,
+  nowMs: number,
+): readonly (JobState | undefined)[] {
+  if (job.exclusion !== undefined) return [undefined]
+  if (job.cancelledAtMs !== undefined)
+    return job.wasScheduled === true ? [undefined] : ['cancelled']
+  const own = attempts.filter(
+    (one) => one.job === job && one.isRevived === (job.isRevived ?? false),
+  )
+  const unstarted = (job.notBeforeMs ?? 0) > nowMs ? 'scheduled' : 'waiting'
+  const failed = own.length >= attemptCount ? 'dead' : 'retrying'
+  const started = own.some(({ succeeds }) => succeeds) ? 'completed' : failed
+  const state = own.length === 0 ? unstarted : started
+  const states: readonly JobState[] =
+    job.ttlMs !== undefined && (state === 'waiting' || state === 'retrying')
+      ? [state, 'dead']
+      : [state]
+  if (job.purgedAtMs === undefined) return states
+  // A purge also forgets the completed jobs without a status.
+  return [...states.filter((one) => one === 'completed' || one === 'dead'), 'cancelled', undefined]
+}
+
+/** Each count is one exact number, unless a purge or a time to live leaves the state of a job open. */
+export function expectCounts(history: History, counts: JobCounts, nowMs: number): void {
+  const possible = history.jobs.map((job) => [...new Set(possibleStates(history, job, nowMs))])
+  const nearest = jobStates.map((state) => {
+    const candidates = possible.filter((states) => states.includes(state))
+    const certainCount = candidates.filter((states) => states.length === 1).length
+    return [state, Math.max(certainCount, Math.min(counts[state], candidates.length))]
+  })
+  expect(counts, 'the counts').toEqual(Object.fromEntries(nearest))
 }
 
 /** What holds with any options. No worker crashes, so no job succeeds twice. */

@@ -1,0 +1,76 @@
+/** Counts the waiting jobs of the share groups that this broker coordinates, for a metrics scrape. */
+import { groupBy } from '../../../../base/group-by.ts'
+import { offset, partitionIndex, partitionKey } from '../../../../base/id.ts'
+import { waitingCountRequest } from '../../../../core/api/jobs.ts'
+import { localNodePrincipal } from '../../../../core/api/request-context.ts'
+import { defaultRetryTopic } from '../../../../core/ownership/names.ts'
+import { type Sample } from '../../../ports/telemetry.ts'
+import { mapBounded } from '../../../runtime/semaphore.ts'
+import { type BrokerDeps } from '../../broker-deps.ts'
+import { fetchOffsetBounds, type GroupPosition } from '../../group-positions.ts'
+import { describeJobs } from '../describe-jobs.ts'
+
+const timeoutMs = 2000
+const concurrency = 16
+
+/** Omits the topics whose count is not exact in time. */
+export async function waitingJobs(
+  deps: BrokerDeps,
+  positions: readonly GroupPosition[],
+): Promise<readonly Sample[]> {
+  const { clock } = deps.ports
+  const deadlineAtMs = clock.nowMs() + timeoutMs
+  const context = {
+    principal: localNodePrincipal,
+    listener: '',
+    clientId: '',
+    peer: '',
+    deadlineAtMs,
+  }
+  const image = deps.metadata.current()
+  const shared = groupBy(
+    positions.filter(({ isShare }) => isShare === true),
+    ({ group }) => group,
+  )
+  const levels = [...shared].flatMap(([groupId, own]) => {
+    const read = new Set(own.map(({ topic }) => topic))
+    // The jobs in a retry topic have had an attempt.
+    const retryTopics = new Set(Array.from(read, (topic) => defaultRetryTopic(topic, groupId)))
+    return [...read].flatMap((topic) => {
+      const topicId = image.topicIds.get(topic)
+      if (topicId === undefined || retryTopics.has(topic)) return []
+      const ids = Array.from(image.topics.get(topicId)?.partitions ?? [], (_, at) => ({
+        topicId,
+        partition: partitionIndex(at),
+      }))
+      return { groupId, topic, topicId, ids }
+    })
+  })
+  const ends = await fetchOffsetBounds(
+    deps,
+    levels.flatMap(({ ids }) => ids),
+  )
+  const samples = await mapBounded(
+    concurrency,
+    levels,
+    async ({ groupId, topic, topicId, ids }) => {
+      // The leaders report deleted offsets as empty.
+      const bounds = ids.flatMap((id) => {
+        const endOffset = ends.get(partitionKey(id))
+        return endOffset === undefined
+          ? []
+          : { partition: id.partition, startOffset: offset(0), endOffset }
+      })
+      if (bounds.length < ids.length || clock.nowMs() >= deadlineAtMs) return []
+      const outcome = await describeJobs(
+        deps,
+        waitingCountRequest({ groupId, topicId }, bounds),
+        context,
+      )
+      const value =
+        outcome.ok && outcome.value.exactStates ? outcome.value.counts?.waiting : undefined
+      return value === undefined ? [] : [{ labels: { consumergroup: groupId, topic }, value }]
+    },
+  )
+  return samples.flat()
+}
