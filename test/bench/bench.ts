@@ -97,6 +97,7 @@ const bullmqSuite: Suite = async (options) =>
 const kafkaSuites: Readonly<Record<string, Suite>> = {
   'kafka-tools': async (options) =>
     kafkaTools({
+      minutes: positiveNumber(values.minutes, warmUpMinutesDefault),
       release: optionalRelease(),
       names: values.case.map((name) =>
         workloadNames.includes(name) ? name : usage(`unknown case ${name}`),
@@ -214,7 +215,7 @@ const help = `npm run bench -- [suite…] [options]
   --case NAME        with --against: run only this case (repeatable): ${cases.map(({ name }) => name).join(', ')}
   --pairs N          with --against: pairs of runs per case (default 3; quick 1)
   --seconds S        with --against: length of a measured run (default 8; quick 2)
-  --minutes M        length of each part of endurance (default 10), and of the healthy case of degraded (default 1); limit on the warm-up of everyday (default ${warmUpMinutesDefault})
+  --minutes M        length of each part of endurance (default 10), and of the healthy case of degraded (default 1); limit on the warm-up of kafka-tools and everyday (default ${warmUpMinutesDefault})
   --partitions N     partitions in the large suite (default 5000)
   --groups N         groups in the large suite (default 5000)
   --gigabytes N,N    the stored sizes at which the aged suite measures (default 2,20)

@@ -21,6 +21,8 @@ export interface KafkaToolsOptions {
   /** The names of the workloads to run, or none for all. */
   readonly names: readonly string[]
   readonly roundCount: number
+  /** The limit on the warm-up. */
+  readonly minutes: number
 }
 
 /**
@@ -30,7 +32,7 @@ const warmUpRoundCount = 12
 /** The default delay of 3 s is longer than a consumer's pass, and a broker's idle work during it would count. */
 const settings = ['group.initial.rebalance.delay.ms=0']
 
-export function kafkaTools({ release, names, roundCount }: KafkaToolsOptions): Suite {
+export function kafkaTools({ release, names, roundCount, minutes }: KafkaToolsOptions): Suite {
   return async ({ isQuick }) => {
     const selected = workloads
       .filter(({ name }) => names.length === 0 || names.includes(name))
@@ -41,7 +43,7 @@ export function kafkaTools({ release, names, roundCount }: KafkaToolsOptions): S
       settings,
     )
     await using tools = await JavaTools.start()
-    if (!isQuick) await warmUp(pair, tools)
+    if (!isQuick) await warmUp(pair, tools, minutes)
     const rows: Row[] = []
     for (const workload of selected) {
       const rounds: Round[] = []
@@ -76,18 +78,23 @@ function scaled(workload: Workload, share: number): Workload {
  * Repeats shorter runs of the Java workloads on both clusters in turns, and prints how their CPU time falls. It does not
  * depend on the selected workloads, because one alone would leave Kafka's code cold.
  */
-async function warmUp(pair: ClusterPair, tools: JavaTools): Promise<void> {
+async function warmUp(pair: ClusterPair, tools: JavaTools, minutes: number): Promise<void> {
   const warming = workloads.filter(({ warmsUp }) => warmsUp === true)
-  await warmUpJvm(pair.theirs, warmUpRoundCount, async (round) => {
-    for (const side of sides) {
-      // The geometric mean gives each workload the same weight.
-      let cost = 1
-      for (const workload of warming)
-        cost *= (await measure(pair[side], scaled(workload, 0.4), tools)).cpuSecondsPerGB
-      cost **= 1 / warming.length
-      process.stderr.write(`  warm-up ${round}, ${side}: ${cost.toFixed(1)} CPU s/GB\n`)
-    }
-  })
+  await warmUpJvm(
+    pair.theirs,
+    warmUpRoundCount,
+    async (round) => {
+      for (const side of sides) {
+        // The geometric mean gives each workload the same weight.
+        let cost = 1
+        for (const workload of warming)
+          cost *= (await measure(pair[side], scaled(workload, 0.4), tools)).cpuSecondsPerGB
+        cost **= 1 / warming.length
+        process.stderr.write(`  warm-up ${round}, ${side}: ${cost.toFixed(1)} CPU s/GB\n`)
+      }
+    },
+    minutes,
+  )
 }
 
 /** The target for the baseline's CPU time divided by Sluice's. */
