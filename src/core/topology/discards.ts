@@ -12,12 +12,10 @@ const entryBytesMin = 700
 const overflowName = 'other.operators'
 const overflowBytesMax = 100
 
-/** The places in a topology that watermarks do not fully cross (`TimePlan.gaps`). */
+/** The places in a topology that watermarks do not fully cross. `TimePlan.gaps` has those that are known at startup. */
 const timeGaps = {
-  'own-repartition':
-    'it may miss table rows or see them early, because its task also writes a repartition topic that the join depends on. Send the stream through repartition(), and join it with a table that nothing else uses: rows.repartition(…).toTable(…)',
   'intermediate-topic':
-    'it reads a topic that this topology also writes, whose records are not in event-time order. After a backlog, records may be late, see other table rows or be suppressed differently. Keep writing the topic, but continue from repartition() instead of reading it',
+    'it has written a record out of event-time order to a topic that this topology reads again. The topic cannot carry its position, so a backlog can change what joins and suppress make of it. Keep writing the topic, but continue from repartition() instead of reading it',
   'reread-timestamp':
     'it reads a topic that this topology also writes, with a timestamp function. If that returns a time before the record timestamp, a backlog can make records late. Remove the function, and set the time before writing: in the first source, or in a processor with delayMsMax',
   'topic-cycle':
@@ -25,14 +23,20 @@ const timeGaps = {
   'chosen-topic':
     'it reads a topic that a function in to() has chosen, so it does not wait for that writer, and a backlog can make records late. Separate those records with split(), and pass the topic itself to to()',
   'unknown-delay':
-    'it may forward any timestamp, so the windows and joins after it may drop records, or close only when newer records reach their task. For a processor, set delayMsMax, which is 0 if it keeps the timestamps',
-  'second-timestamp':
-    'another source reads its topic with another timestamp function, which decides the order among topics, so a join may see the table rows of another time. Pass the same function to both, or send this source through repartition()',
-  'unordered-updates':
-    'its updates depend on the backlog, because its task reads its own output. Its final rows do not, but a later window, suppress or join uses the updates. Use a stream-table join instead: left.toStream().selectKey(…).join(right, …)',
+    'its timestamps do not follow the watermark, so windows and joins from here on use stream time. They may drop records, or close only when newer records reach their task. Set delayMsMax on the processor that buffers records or changes their timestamps',
+  'unstorable-record':
+    'a record could not wait for its turn, so a backlog can change the results. It contains a class instance and has no serde. Pass serdes to the operator that produces it',
+  'late-row':
+    'a table row arrived after a newer record had looked up its key. To make the stream wait for the table, send it through repartition() and raise idlePartitionMs. For rows that are out of order, use historyMs and graceMs',
+  'equal-times':
+    'more than 50,000 of its records have the same time, so those of different partitions are processed in arrival order. If their order matters, give them distinct timestamps',
 } as const
 
 export type TimeGap = keyof typeof timeGaps
+
+export function isTimeGap(cause: string | null): cause is TimeGap {
+  return Object.hasOwn(timeGaps, cause ?? '')
+}
 
 /** The recognized causes of missing results, each with its explanation and remedy. */
 export const missCauses = {
@@ -93,8 +97,7 @@ export class Discards {
   setGaps(
     gaps: readonly { readonly node: { readonly name: string }; readonly cause: TimeGap }[],
   ): void {
-    for (const counts of this.#operators.values())
-      if (Object.hasOwn(timeGaps, counts.cause ?? '')) counts.cause = null
+    for (const counts of this.#operators.values()) if (isTimeGap(counts.cause)) counts.cause = null
     for (const { node, cause } of gaps) this.of(node.name).cause = cause
   }
 

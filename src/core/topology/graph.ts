@@ -37,14 +37,20 @@ export interface NodeTime {
   readonly hasTimers?: boolean
   /** How far event time may have passed a record's timestamp when the operator forwards it. Default: 0. */
   readonly delayMs?: number
-  /** The parents of all sides of a join or cogroup, which share one watermark. */
+  /** The parents of all sides of a join or cogroup, which share this array and one watermark. */
   readonly sides?: readonly GraphNode[]
   /** The table in which a stream-table join looks up rows. */
   readonly table?: GraphNode
   /** True in a table-table join and in `suppress` with a time limit, whose updates depend on the order of their input. */
   readonly needsOrder?: boolean
-  /** True in a foreign-key join, which skips an update if its left row has changed again in the meantime. */
-  readonly skipsUpdates?: boolean
+  /** The table in which a node of a table-table or foreign-key join looks up rows. */
+  readonly reads?: GraphNode
+  /** True in a foreign-key join, where a row's next update may have an earlier timestamp. */
+  readonly mayGoBack?: boolean
+  /** True in a processor that has not declared its delay. */
+  readonly mayRetime?: boolean
+  /** True in a sink whose records are still partitioned by their keys, so that each key has one writer. */
+  readonly keepsKeys?: boolean
 }
 
 export interface GraphNode {
@@ -53,6 +59,8 @@ export interface GraphNode {
   readonly kind?: string | undefined
   /** Present if the node emits the changes of a table. `store` returns the store that materializes it. */
   table?: { readonly store: () => StoreSpec | undefined }
+  /** The serdes of the stream or table that the node emits, as far as they are known. */
+  serdes?: { readonly key: object | undefined; readonly value: object | undefined }
   readonly role: NodeRole
   readonly operator: AnyOperator
   readonly children: GraphNode[]

@@ -6,6 +6,7 @@
 import { type MissCause } from './discards.ts'
 import { type OutputRecord, type StreamRecord } from './record.ts'
 import { type Store, type StoreSpec } from './stores/store.ts'
+import { type PastRows } from './stores/undo-log.ts'
 
 export type RecordHandler<K, V> = (record: StreamRecord<K, V>) => void
 
@@ -32,7 +33,7 @@ export interface Punctuation {
 
 /** An operator's event time. */
 export interface Watermark {
-  /** The time that all of the operator's inputs have reached. */
+  /** The time that all of the operator's inputs have reached, by which its state expires. Timers may be ahead of it (`TimeFallback`). */
   readonly nowMs: () => number
   /** The time that the current record's source partition had reached, which decides whether the record is late. */
   readonly ofRecordMs: () => number
@@ -55,6 +56,8 @@ export interface JoinMisses {
   /** Takes back the count of a record that has found a match since. */
   readonly retract: () => void
   readonly explain: (cause: MissCause) => void
+  /** The latest explanation, which may be from before a restart. */
+  readonly cause: () => MissCause | null
 }
 
 /**
@@ -71,6 +74,10 @@ export interface OperatorContext<K, V> {
   /** Writes a record to a topic. */
   readonly emit: (record: OutputRecord) => void
   readonly open: <S extends Store>(spec: StoreSpec<S>) => S
+  /** Returns the writes to a table's store that this operator must not see yet. Undefined if it sees all. */
+  readonly pastOf: (spec: StoreSpec) => PastRows | undefined
+  /** Runs a function that forwards a record with another timestamp than that of the operator's input. */
+  readonly retime: (forward: () => void) => void
   readonly time: TaskTime
   /** If undefined, the operator uses stream time: the highest timestamp that it has received. */
   readonly watermark: Watermark | undefined
@@ -89,7 +96,7 @@ export interface OperatorContext<K, V> {
   readonly partition: number
   /** False if no operator consumes the records that this one forwards. */
   readonly hasChildren: boolean
-  /** True if the task continues after a failed record. A failed update must then leave its row unchanged. */
+  /** True if a row must stay unchanged until it is replaced: the task continues after a failed update, or keeps an undo. */
   readonly isForgiving: boolean
   /** True if record caching is on: tables buffer their changes and emit the last one per key at the commit. */
   readonly isCaching: boolean

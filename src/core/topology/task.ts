@@ -25,6 +25,8 @@ import { type TopicTime } from './time/topic-time.ts'
 import { type TaskClock } from './time/task-clock.ts'
 import { toOperatorError, toRecordError, TopologyError } from './topology-error.ts'
 import { type Subtopology } from './topology.ts'
+import { TaskBuffers } from './reorder/task-buffers.ts'
+import { retimedStampMs } from './time/clock-input.ts'
 
 const keyLengthShown = 100
 /** How far an event time may be ahead of the wall clock. Equal to the default limit that topics put on timestamps. */
@@ -52,8 +54,12 @@ export interface TaskOptions {
   readonly globals?: Task | undefined
   /** The source of watermarks. Without it, operators use stream time. */
   readonly clock?: TaskClock | undefined
+  /** Without `clock`, a clock that has no inputs. It releases what watermarks have left in the reorder buffers. */
+  readonly drainingClock?: TaskClock | undefined
   /** Called with a record's `eventTimeOf` before its operators run. This spares the runtime a second deserialization. */
   readonly onEventTime?: ((timeMs: number) => void) | undefined
+  /** While this is false, reorder buffers keep their due records. */
+  readonly hasCapacity?: () => boolean
   /** Required if a node is asynchronous. */
   readonly queues?: StageQueues | undefined
 }
@@ -67,6 +73,8 @@ interface Schedule extends Punctuation {
 type AnyHandler = RecordHandler<unknown, unknown>
 
 export class Task {
+  /** Undefined if the task has no reorder buffer. */
+  readonly buffers: TaskBuffers | undefined
   readonly #options: TaskOptions
   readonly #sources = new Map<string, AnyHandler[]>()
   readonly #timestampExtractors = new Map<string, (record: BytesRecord) => number>()
@@ -83,6 +91,15 @@ export class Task {
   constructor(options: TaskOptions, nowMs: number) {
     this.#options = options
     this.#time.nowMs = nowMs
+    const clock = options.clock ?? options.drainingClock
+    if (clock !== undefined && clock.bufferPlans.length > 0)
+      this.buffers = new TaskBuffers(clock.bufferPlans, {
+        open: (spec) => this.#open(spec),
+        clockOf: (node) => this.#clockOf(node) ?? clock,
+        missesOf: options.missesOf,
+        hasCapacity: options.hasCapacity ?? (() => true),
+        isTooFarAhead: (timestampMs) => this.#isTooFarAhead(timestampMs),
+      })
     // Children are initialized before their parents, but must commit after them.
     for (const node of options.subtopology.nodes) this.#handlerOf(node)
     this.#commitCallbacks.reverse()
@@ -176,9 +193,9 @@ export class Task {
     return this.#options.globals?.store(name)
   }
 
-  #open(spec: StoreSpec): Store {
+  #open<S extends Store>(spec: StoreSpec<S>): S {
     const opened = this.#stores.get(spec) ?? this.#options.globals?.openedStore(spec)
-    if (opened !== undefined) return opened
+    if (opened !== undefined) return opened as S // this same spec opened the store
     const { rows, rowsMax } = this.#options
     const store = spec.open({ rows: rows(spec), rowsMax })
     this.#stores.set(spec, store)
@@ -194,10 +211,11 @@ export class Task {
     const known = this.#handlers.get(node)
     if (known !== undefined) return known
     const children = node.children.map((child) => {
-      const handler = this.#handlerOf(child)
+      const own = this.#handlerOf(child)
+      const handler = this.buffers?.connect(node, child, own) ?? own
       return this.#options.queues?.connect(node, child, handler) ?? handler
     })
-    const run = startOperator(node, this.#contextOf(node, children))
+    const run = this.#start(node, this.#contextOf(node, children))
     const process: AnyHandler = (record) => {
       try {
         run(record)
@@ -219,15 +237,32 @@ export class Task {
     return process
   }
 
+  #start(node: GraphNode, context: OperatorContext<unknown, unknown>): AnyHandler {
+    if (context.watermark === undefined) return startOperator(node, context)
+    const fallback = this.#clockOf(node)?.fallbackOf(node, context.misses)
+    return (
+      fallback?.run(context.watermark, (watermark) =>
+        startOperator(node, { ...context, watermark }),
+      ) ?? startOperator(node, context)
+    )
+  }
+
+  #clockOf(node: GraphNode): TaskClock | undefined {
+    const { clock, queues } = this.#options
+    return clock?.ofStage(queues?.stages.stageOf(node) ?? 0)
+  }
+
   #contextOf(node: GraphNode, children: readonly AnyHandler[]): OperatorContext<unknown, unknown> {
     const names = new Map(node.children.map((child, at) => [child.name, children[at]]))
-    const { clock, onEventTime, queues } = this.#options
+    const { onEventTime, queues } = this.#options
+    const clock = this.#clockOf(node)
     const stage = queues?.stages.stageOf(node) ?? 0
     const stageTime = queues?.timeOf(stage)
     if (stage > 0 && node.kind === 'process') this.#processorStages.add(stage)
-    const timers = node.time.hasTimers === true ? clock?.ofStage(stage) : undefined
+    const timers = node.time.hasTimers === true ? clock : undefined
+    const forward = forwardToAll(children)
     return {
-      forward: timers?.guard(node, forwardToAll(children)) ?? forwardToAll(children),
+      forward: timers?.guard(node, forward) ?? this.buffers?.sorting(node, forward) ?? forward,
       watermark: timers?.watermarkOf(node),
       forwardTo: (name, record) => {
         const child = names.get(name)
@@ -238,7 +273,9 @@ export class Task {
         child(record)
       },
       emit: this.#options.emit,
-      open: (spec) => this.#open(spec) as ReturnType<typeof spec.open>, // this same spec opened the store
+      open: (spec) => this.#open(spec),
+      pastOf: (spec) => this.buffers?.pastOf(node, spec),
+      retime: retimerOf(node.time.mayRetime === true ? clock : undefined),
       time: stageTime === undefined ? this.#time : timeOfStage(this.#time, stageTime),
       advance: (timestampMs, isEventTime) => {
         onEventTime?.(isEventTime && !this.#isTooFarAhead(timestampMs) ? timestampMs : -1)
@@ -255,7 +292,9 @@ export class Task {
       isTooFarAhead: (timestampMs) => this.#isTooFarAhead(timestampMs),
       partition: this.#options.partition,
       hasChildren: children.length > 0,
-      isForgiving: this.#options.continuesAfterError,
+      isForgiving:
+        this.#options.continuesAfterError ||
+        node.stores().some((spec) => this.buffers?.isDelayed(spec) === true),
       isCaching: this.#options.isCaching,
       onCommit: (call) => {
         this.#commitCallbacks.push(call)
@@ -313,6 +352,19 @@ export class Task {
       const missedCount = Math.floor((nowMs - schedule.nextMs) / schedule.everyMs)
       schedule.nextMs += (missedCount + 1) * schedule.everyMs
       schedule.call(nowMs)
+    }
+  }
+}
+
+/** Returns `OperatorContext.retime`. Without a clock, the record is not marked. */
+function retimerOf(clock: { stampMs: number } = { stampMs: -1 }): (forward: () => void) => void {
+  return (forward) => {
+    const { stampMs } = clock
+    clock.stampMs = retimedStampMs
+    try {
+      forward()
+    } finally {
+      clock.stampMs = stampMs
     }
   }
 }

@@ -16,12 +16,13 @@ import {
 import { MemoryRows } from '../../core/topology/stores/rows.ts'
 import { type StoreRow, type StoreSpec } from '../../core/topology/stores/store.ts'
 import { Task, type TaskOptions } from '../../core/topology/task.ts'
-import { DriverTime } from '../../core/topology/time/driver-time.ts'
+import { type DriverStamp, DriverTime } from '../../core/topology/time/driver-time.ts'
 import { TopologyError } from '../../core/topology/topology-error.ts'
 import { type Topology } from '../../core/topology/topology.ts'
 import { CallPool, checkRetryOptions } from './async/call-pool.ts'
 import { driverHost } from './async/driver-host.ts'
 import { TaskCalls } from './async/task-calls.ts'
+import { TimePlan } from '../../core/topology/time/time-plan.ts'
 
 /** The year 2100, so that a test can use any event time although its wall clock starts at 0. */
 const presentMs = 4_102_444_800_000
@@ -87,7 +88,7 @@ interface Queue {
   readonly records: {
     readonly record: BytesRecord
     readonly path: TopicPath
-    readonly stampMs: number
+    readonly stamp: DriverStamp
   }[]
 }
 
@@ -103,10 +104,11 @@ export class TopologyTestDriver {
   readonly #topology: Topology
   readonly #rows = new Map<string, MemoryRows>()
   readonly #task: Task
-  /** Undefined with stream time, and if no operator has timers. */
+  /** Undefined with stream time, and if no operator has timers or a reorder buffer. */
   readonly #time: DriverTime | undefined
   /** True with watermarks, and if a call could change the order in which records reach a join. */
   readonly #isOrdered: boolean
+  readonly #mayOvertake: boolean
   readonly #followsClock: boolean
   #followedMs = -1
   readonly #host = driverHost(() => this.#nowMs)
@@ -119,7 +121,7 @@ export class TopologyTestDriver {
   /** The topics with queued records, ordered by the stamp and timestamp of their first record. */
   readonly #nonEmptyQueues = new Heap<Queue>(isBefore)
   /** Output for topics that the topology also reads. It is queued after the current record has been processed. */
-  #feedback: { readonly record: OutputRecord; readonly stampMs: number }[] = []
+  #feedback: { readonly record: OutputRecord; readonly stamp: DriverStamp }[] = []
   /** With `#isOrdered`, piped records wait here until they cannot overtake the previous one. */
   readonly #piped: { readonly topic: string; readonly record: BytesRecord }[] = []
   #unread: OutputRecord[] = []
@@ -154,9 +156,13 @@ export class TopologyTestDriver {
     nodes.sort((one, other) => (order.get(one) ?? 0) - (order.get(other) ?? 0))
     checkRetryOptions(topology)
     this.#pool = new CallPool(topology, this.#host)
+    const plan = new TimePlan(topology)
     const isTimed =
-      options.time !== 'stream-time' && nodes.some(({ time }) => time.hasTimers === true)
-    this.#time = isTimed ? new DriverTime(topology, nodes) : undefined
+      options.time !== 'stream-time' &&
+      (plan.reorder.buffers.length > 0 || nodes.some(({ time }) => time.hasTimers === true))
+    this.#time = isTimed ? new DriverTime(topology, plan, nodes) : undefined
+    this.#mayOvertake =
+      subtopologies.length > 1 || [...this.#sources].some((topic) => plan.isOwnOutput(topic))
     this.#followsClock = options.whenIdle === 'follow-clock'
     const clock = this.#time?.clock
     this.#calls = TaskCalls.of(nodes, this.#pool, clock)
@@ -296,11 +302,13 @@ export class TopologyTestDriver {
     this.#loopedCount = 0
   }
 
-  #stampOf(topic: string, record: BytesRecord): number {
-    return this.#time?.stamp(topic, () => this.#task.eventTimeOf(topic, record, this.#nowMs)) ?? -1
+  #stampOf(topic: string, record: BytesRecord): DriverStamp {
+    const stampMs =
+      this.#time?.stamp(topic, () => this.#task.eventTimeOf(topic, record, this.#nowMs)) ?? -1
+    return { stampMs, isRetimed: this.#time?.isRetimed(topic) === true }
   }
 
-  #send(topic: string, record: BytesRecord, stampMs = this.#stampOf(topic, record)): void {
+  #send(topic: string, record: BytesRecord, stamp = this.#stampOf(topic, record)): void {
     const isGlobal = this.#isGlobal(topic)
     if (isGlobal && this.#globals !== undefined) {
       this.#globals.process(topic, record, this.#nowMs)
@@ -320,7 +328,7 @@ export class TopologyTestDriver {
     // A path that is longer than the number of topics has visited one of them twice.
     if (path.length > this.#sources.size && ++this.#loopedCount > this.#loopedCountMax)
       throw infiniteLoopError(path, this.#loopedCountMax)
-    queue.records.push({ record, path, stampMs })
+    queue.records.push({ record, path, stamp })
     if (queue.records.length === 1) this.#nonEmptyQueues.push(queue)
   }
 
@@ -334,7 +342,7 @@ export class TopologyTestDriver {
       }
       const [first] = queue.records
       if (first !== undefined)
-        this.#time?.advance(queue.topic, first.stampMs, (time) =>
+        this.#time?.advance(queue.topic, first.stamp, (time) =>
           this.#task.eventTimeOf(queue.topic, first.record, this.#nowMs, time),
         )
       this.#nonEmptyQueues.pop()
@@ -355,7 +363,7 @@ export class TopologyTestDriver {
       return true
     }
     // A record must not overtake one that awaits a call on its way to a repartition topic.
-    if (this.#topology.subtopologies.length > 1 && (this.#calls?.queues.size ?? 0) > 0) return false
+    if (this.#mayOvertake && (this.#calls?.queues.size ?? 0) > 0) return false
     const piped = this.#piped.shift()
     if (piped === undefined) return false
     this.#resetLoopDetection()
@@ -367,16 +375,17 @@ export class TopologyTestDriver {
   #finishStep(): void {
     this.#calls?.queues.advance()
     this.#task.commit()
+    this.#task.buffers?.purge()
     const records = this.#feedback
     this.#feedback = []
-    for (const { record, stampMs } of records) this.#send(record.topic, record, stampMs)
+    for (const { record, stamp } of records) this.#send(record.topic, record, stamp)
   }
 
   #collectOutput(record: OutputRecord): void {
     const { topic } = record
     if (!this.#internal.has(topic)) this.#unread.push(record)
     if (this.#isGlobal(topic) || this.#sources.has(topic))
-      this.#feedback.push({ record, stampMs: this.#stampOf(topic, record) })
+      this.#feedback.push({ record, stamp: this.#stampOf(topic, record) })
   }
 
   #isGlobal(topic: string): boolean {
@@ -392,7 +401,7 @@ export class TopologyTestDriver {
 
 function isBefore({ records: [one] }: Queue, { records: [other] }: Queue): boolean {
   if (one === undefined || other === undefined) return one !== undefined
-  if (one.stampMs !== other.stampMs) return one.stampMs < other.stampMs
+  if (one.stamp.stampMs !== other.stamp.stampMs) return one.stamp.stampMs < other.stamp.stampMs
   return one.record.timestampMs < other.record.timestampMs
 }
 

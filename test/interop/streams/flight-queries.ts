@@ -39,7 +39,10 @@ function write(name: string, table: Streams.KTable<Streams.Windowed<string>, num
 
 if (work !== 'queries') {
   const all = departures.repartition({ name: 'all' })
-  const listed = work === 'branches' ? builder.stream(input) : all
+  // The join gets a reorder buffer, which older versions do not have.
+  const arrivals = () => all.groupBy(({ destination }) => destination).count({ store: 'arrivals' })
+  const listed =
+    work === 'branches' ? builder.stream(input) : all.leftJoin(arrivals(), (flight) => flight)
   listed.map(({ id }) => ['ids', `${id}`]).to(results)
   // The grace period covers the whole input, so that older versions drop nothing.
   write(

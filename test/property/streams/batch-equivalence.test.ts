@@ -18,15 +18,19 @@ import {
   withLoop,
   withSecondTime,
 } from './random-query.ts'
-import { remedies } from './remedies.ts'
+import { randomShape, shapes } from './shapes.ts'
 
 const [first = 1, last = first] = (process.env['QUERY_SEEDS'] ?? '1-8').split('-').map(Number)
 const seeds = Array.from({ length: last - first + 1 }, (_, at) => first + at)
-const remedyList = Object.entries(remedies)
-const remedyCases = seeds.flatMap((seed) => {
-  const [cause, query] = remedyList[seed % remedyList.length] ?? []
-  return query === undefined ? [] : { seed, cause, query }
+const randomShapeCase = (seed: number) => ({
+  shape: 'a random shape',
+  query: randomShape(seededRandom(seed)),
+  seed,
 })
+const shapeCases = [
+  ...Object.entries(shapes).map(([shape, query], at) => ({ shape, query, seed: first + at })),
+  ...[...seeds.filter((seed) => seed > 6), 9111].map(randomShapeCase), // 9111 uses a store before and after a call
+]
 
 // 52053 has a lookup beside a later time.
 test.each([...new Set([...seeds, 52_053])])(
@@ -46,15 +50,15 @@ test.each([...new Set([...seeds, 52_053])])(
   },
 )
 
-test.each(remedyCases)(
-  'the remedy for $cause gives the result of a batch computation, and ends the warning: seed $seed',
+test.each(shapeCases)(
+  '$shape gives the result of a batch computation, without a warning: seed $seed',
   async ({ seed, query }) => {
     const random = seededRandom(seed)
     const warnings = await compareOnCluster(
       caseOf(query, random),
       seed,
       random,
-      2 + random.below(2),
+      2 + random.below(3),
     )
     expect(warnings.join()).not.toContain('streams-watermarks')
   },
@@ -156,23 +160,35 @@ test.each([...new Set([...seeds, 7130, 7158])])(
       const random = seededRandom(seed)
       const tree = randomCase(random, true)
       const drawn = group % 4 === 0 ? { ...tree, query: withSecondTime(tree.query, random) } : tree
-      const driver = new TopologyTestDriver(
-        topologyOf(drawn, seed % 4 === 0 ? async () => Promise.resolve() : undefined),
-        { whenIdle: 'follow-clock' },
-      )
-      const rows = [...drawn.input].flatMap(([name, own]) => own.map((row) => ({ name, ...row })))
-      rows.sort((one, other) => Number(one.value.slice(1)) - Number(other.value.slice(1)))
-      for (const { name, key, value, timeMs } of rows)
-        driver.pipe(textTopic(name), { key, value, timestampMs: timeMs })
-      await driver.settle()
-      driver.advanceWallClock(endMs)
-      await driver.settle()
-      const found = driver
-        .read(textTopic('out'))
-        .map((record) => ({ ...record, timeMs: record.timestampMs }))
-      expect(linesOf(found), JSON.stringify(drawn)).toEqual(
-        linesOf(batchResult(drawn.query, drawn.input)),
-      )
+      await compareInDriver(drawn, seed)
     }
   },
 )
+
+// 9209 has a foreign-key join of a table join, and 9236 a call before its task's own repartition topic.
+test.each([...shapeCases, ...[9209, 9236].map(randomShapeCase)])(
+  'the test driver gives the result of a batch computation for $shape: seed $seed',
+  async ({ seed, query }) => {
+    await compareInDriver(caseOf(query, seededRandom(seed)), seed)
+  },
+)
+
+async function compareInDriver(drawn: QueryCase, seed: number): Promise<void> {
+  const driver = new TopologyTestDriver(
+    topologyOf(drawn, seed % 4 === 0 ? async () => Promise.resolve() : undefined),
+    { whenIdle: 'follow-clock' },
+  )
+  const rows = [...drawn.input].flatMap(([name, own]) => own.map((row) => ({ name, ...row })))
+  rows.sort((one, other) => Number(one.value.slice(1)) - Number(other.value.slice(1)))
+  for (const { name, key, value, timeMs } of rows)
+    driver.pipe(textTopic(name), { key, value, timestampMs: timeMs })
+  await driver.settle()
+  driver.advanceWallClock(endMs)
+  await driver.settle()
+  const found = driver
+    .read(textTopic('out'))
+    .map((record) => ({ ...record, timeMs: record.timestampMs }))
+  expect(linesOf(found), JSON.stringify(drawn)).toEqual(
+    linesOf(batchResult(drawn.query, drawn.input)),
+  )
+}

@@ -7,6 +7,7 @@ import {
   eventTimes,
   isKept,
   type JoinQuery,
+  type LookupQuery,
   newKeyOf,
   type Query,
   type QueryCase,
@@ -35,6 +36,10 @@ export function batchResult(query: Query, input: QueryCase['input']): readonly R
       return rows.map((row) => ({ ...row, timeMs: row.timeMs - (digest(row.value) % shiftMsMax) }))
     case 'filter':
       return rows.filter(({ value }) => isKept(query.name, value))
+    case 'process':
+      return rows.filter(({ timeMs }) => timeMs % 5 !== 1)
+    case 'foreign':
+      return foreignUpdates(query, rows, others)
     case 'rekey':
       return rows.map((row) => ({ ...row, key: newKeyOf(query.name, row.value) }))
     case 'running':
@@ -69,6 +74,29 @@ export function batchResult(query: Query, input: QueryCase['input']): readonly R
         ...others.map((row) => ({ ...row, value: `other ${row.value}` })),
       ]).flatMap((own) => windowSums(query, own))
   }
+}
+
+/** Each change of a left row, and each change of the right row that it refers to at that time. Deletions are omitted. */
+function foreignUpdates(
+  { name, kind }: LookupQuery,
+  lefts: readonly Row[],
+  rights: readonly Row[],
+): readonly Row[] {
+  const ofLeft = lefts.flatMap((left) => {
+    const right = rights.findLast(
+      ({ key, timeMs }) => key === newKeyOf(name, left.value) && timeMs <= left.timeMs,
+    )
+    return right === undefined && kind === 'join'
+      ? []
+      : { ...left, value: `${left.value}+${right?.value ?? ''}` }
+  })
+  const ofRight = rights.flatMap(({ key, value, timeMs }) =>
+    byKey(lefts.filter((left) => left.timeMs < timeMs))
+      .flatMap((versions) => versions.slice(-1))
+      .filter((left) => newKeyOf(name, left.value) === key)
+      .map((left) => ({ key: left.key, value: `${left.value}+${value}`, timeMs })),
+  )
+  return [...ofLeft, ...ofRight]
 }
 
 function byKey(rows: readonly Row[]): readonly (readonly Row[])[] {

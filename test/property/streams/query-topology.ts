@@ -1,5 +1,5 @@
 /** Builds a random query with the library. Its result goes to the topic `out`. */
-import { type KStream } from '../../../src/core/topology/builder/dsl.ts'
+import { type KStream, type KTable } from '../../../src/core/topology/builder/dsl.ts'
 import { StreamsBuilder } from '../../../src/core/topology/builder/streams-builder.ts'
 import { windows } from '../../../src/core/topology/builder/windows.ts'
 import { type Topology } from '../../../src/core/topology/topology.ts'
@@ -35,6 +35,17 @@ export function topologyOf(
     const stream = built.get(query) ?? add(query)
     built.set(query, stream)
     return stream
+  }
+  const tables = new Map<Query, KTable<string, string>>()
+  /** Operators share the table of a query. That of a table join has no store. */
+  const tableOf = (query: Query): KTable<string, string> => {
+    const table =
+      tables.get(query) ??
+      (query.type === 'tables'
+        ? tableOf(query.from)[query.kind as 'outerJoin'](tableOf(query.other), pair, text)
+        : build(query).toTable({ store: `${query.name}-table` }))
+    tables.set(query, table)
+    return table
   }
   const add = (query: Query): Texts => {
     const stream = buildOperator(query)
@@ -83,13 +94,26 @@ export function topologyOf(
       case 'beside':
         from.to(textTopic('out'))
         return build(query.other)
-      case 'tables': {
-        const left = from.toTable({ store: `${name}-a` })
-        return left[query.kind as 'outerJoin'](
-          build(query.other).toTable({ store: `${name}-b` }),
-          pair,
-          text,
-        ).toStream()
+      case 'process':
+        return from.process(
+          ({ forward }) =>
+            (record) => {
+              if (record.timestampMs % 5 !== 1) forward(record)
+            },
+          { key: serde.string, ...text },
+        )
+      case 'tables':
+        return tableOf(query).toStream()
+      case 'foreign': {
+        const left = tableOf(query.from)
+        const options = {
+          store: name,
+          foreignKey: (value: string) => newKeyOf(name, value),
+          ...text,
+        }
+        return left[query.kind as 'leftJoin'](tableOf(query.other), pair, options)
+          .toStream()
+          .filter((value) => value !== undefined)
       }
       case 'limit':
         return from
@@ -108,14 +132,10 @@ export function topologyOf(
           )
           .toStream()
       case 'lookup':
-        return from[query.kind as 'leftJoin'](
-          build(query.other).toTable({ store: `${name}-rows` }),
-          pair,
-          {
-            name,
-            ...text,
-          },
-        )
+        return from[query.kind as 'leftJoin'](tableOf(query.other), pair, {
+          name,
+          ...text,
+        })
       case 'join': {
         const { kind, other, beforeMs, afterMs } = query
         return from[kind as 'outerJoin'](build(other), pair, {

@@ -32,9 +32,9 @@ export interface JoinQuery {
   readonly afterMs: number
 }
 
-/** A stream-table join with the table of `other`. */
+/** A stream-table join with the table of `other`, or the updates of a foreign-key join with it. */
 export interface LookupQuery {
-  readonly type: 'lookup'
+  readonly type: 'lookup' | 'foreign'
   readonly from: Query
   readonly other: Query
   readonly name: string
@@ -52,6 +52,8 @@ export type Query =
     }
   /** `shift` is a processor that moves timestamps back. `routed` is `through`, beside a sink that chooses its topic. */
   | { readonly type: 'shift' | 'routed'; readonly from: Query; readonly name: string }
+  /** A processor without `delayMsMax` that drops some records, and forwards the others unchanged. */
+  | { readonly type: 'process'; readonly from: Query; readonly name: string }
   /** `beside` must be the root. It writes both queries to the output without connecting them. */
   | {
       readonly type: 'merge' | 'beside'
@@ -178,8 +180,7 @@ export function randomCase(random: Random, hasUserTopics: boolean, recordCount =
 /** Joins or merges a query with a rekeyed part of itself. Tasks then write several repartition topics, or read their own output. */
 export function withLoop(from: Query, random: Random): Query {
   let part = from
-  // A lookup inside a loop has no defined order.
-  while ('from' in part && !orderedTypes.includes(part.type) && random.chance(0.6)) part = part.from
+  while ('from' in part && random.chance(0.6)) part = part.from
   const rekeyed = { type: 'rekey', name: 'again', from: part } as const
   const through = { type: 'through', name: 'back', from: rekeyed } as const
   const again = random.fork('topic').chance(0.4) ? through : rekeyed
@@ -205,9 +206,7 @@ export function windowOf(from: Query): Query {
 /** Adds windows over one of the query's topics, by another time. */
 export function withSecondTime(query: Query, random: Random): Query {
   const time = random.chance(0.5) ? 'slower' : 'later'
-  // The last timestamp function orders a task's topics, so a query that depends on that order must have it.
-  const isLast =
-    orderedTypes.some((type) => JSON.stringify(query).includes(type)) || random.chance(0.3)
+  const isLast = random.chance(0.3)
   const other = structuredClone(query)
   let source = other
   while ('from' in source) source = source.from
@@ -217,9 +216,9 @@ export function withSecondTime(query: Query, random: Random): Query {
   return { type: 'beside', name: 'all', from, other }
 }
 
-/** Ordered records in the topics `a` and `b`, as far as the query reads them. */
+/** Ordered records in the topics `a` to `c`, as far as the query reads them. */
 export function caseOf(query: Query, random: Random): QueryCase {
-  const names = ['a', 'b'].filter((name) => JSON.stringify(query).includes(`"${name}"`))
+  const names = ['a', 'b', 'c'].filter((name) => JSON.stringify(query).includes(`"${name}"`))
   const input = new Map(names.map((name): [string, Row[]] => [name, []]))
   for (let index = 0; index < 120; index++) {
     const row = {

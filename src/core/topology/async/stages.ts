@@ -17,7 +17,10 @@ export function planStages(nodes: readonly GraphNode[]): Stages {
   const sharing = (node: GraphNode): readonly GraphNode[] =>
     nodes.filter((other) => other.stores().some((store) => node.stores().includes(store)))
   const shared = assignStages(nodes, callCount, sharing)
-  const stages = shared ?? assignStages(nodes, callCount, () => [])
+  // A join must at least know how far its other input has advanced.
+  const joining = (node: GraphNode): readonly GraphNode[] =>
+    nodes.filter(({ time }) => [time.table, time.reads, ...(time.sides ?? [])].includes(node))
+  const stages = shared ?? assignStages(nodes, callCount, joining)
   const stageOf = (node: GraphNode): number => stages?.get(node) ?? 0
   return { stageOf, count: 1 + Math.max(...nodes.map(stageOf)), isSerial: shared === undefined }
 }

@@ -75,13 +75,14 @@ export function aggregateInputs<K, A, O extends AggregateOptions<A>>(
     window === undefined
       ? unwindowedAggregation(store, key, value)
       : windowedAggregation(name, { ...options, window, store }, key, value)
+  const sides = streams.map((stream) => stream.node)
   const nodes = inputs.map(({ aggregation, functions }, at) =>
     graph.add(spec.operator(aggregation, isShared ? at : undefined), {
       name: isShared ? `${name}-${at + 1}` : name,
       parents: [(streams[at] as KStreamPlan<K, unknown>).node], // there is one stream per input
       stores: () => [spec.store],
       functions,
-      time: { ...spec.time, sides: streams.map((stream) => stream.node) },
+      time: { ...spec.time, sides },
     }),
   )
   const mergeInputs: Operator<unknown, Change<A>, unknown, Change<A>> = (context) =>
@@ -217,10 +218,11 @@ function windowPlan<K, A>(
     isVersioned: false,
     view: () => ({
       stores: () => [spec],
-      open: ({ open }) => {
+      open: ({ open, pastOf }) => {
         const store = open(spec)
+        const past = pastOf(spec)
         const get = ({ key, startMs, endMs }: Windowed<K>) => {
-          const row = store.get(key, isSession ? endMs : startMs)
+          const row = store.get(key, isSession ? endMs : startMs, past)
           if (row === undefined || (isSession && row.secondaryMs !== startMs)) return undefined
           const value = copyWith(storeSpec.value, row.value)
           return { value, timestampMs: isSession ? endMs : row.secondaryMs }

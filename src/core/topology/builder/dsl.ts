@@ -227,9 +227,10 @@ export interface KStream<K, V> {
     options?: NewSerdes<Present<K2>, V2> & {
       readonly stores?: readonly Pick<StoreHandle<never, never>, 'name'>[]
       /**
-       * How far the timestamp of a forwarded record may be behind the processor's input, in ms. Pass
-       * 0 if it forwards records at once with their own timestamps. Default: unknown, so later windows
-       * and joins advance only with the records that reach them, instead of with the watermark.
+       * How far the timestamp of a forwarded record may be behind the processor's input, in ms. Later
+       * windows and joins wait this much longer. By default, they do not wait, and switch to stream time
+       * if the processor forwards another timestamp than that of its input. With `Infinity`, they
+       * use stream time from the start.
        */
       readonly delayMsMax?: number
     },

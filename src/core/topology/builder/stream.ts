@@ -243,6 +243,7 @@ export class Stream<K, V> implements KStream<K, V> {
       },
       parents: [node],
       functions: isDynamic ? [topic] : [],
+      time: { keepsKeys: !this.#plan.isRekeyed },
     })
   }
 

@@ -28,8 +28,12 @@ import { Stream } from './stream.ts'
 import { Table } from './table.ts'
 
 const dsl: DslFactory = {
-  stream: (plan) => new Stream(dsl, plan),
+  stream: (plan) => {
+    plan.node.serdes = plan
+    return new Stream(dsl, plan)
+  },
   table: (plan) => {
+    plan.node.serdes = plan
     plan.node.table = plan.rows
     return new Table(dsl, plan)
   },

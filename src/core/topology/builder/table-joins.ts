@@ -83,11 +83,13 @@ function primaryKeyJoin(
         )
   const rows = joinedPlan(one, other, joiner, store)
   const functions = [joiner]
+  const sides = [left.node, right.node]
   const parents = [
     graph.add(joinTable(one, other, joiner, rows), {
       name: `${name}-left`,
       parents: [left.node],
       stores: () => other.view.stores(),
+      time: { sides, reads: right.node },
       functions,
     }),
     graph.add(
@@ -97,7 +99,13 @@ function primaryKeyJoin(
         (value, rightValue, rowKey) => joiner(rightValue, value, rowKey),
         rows,
       ),
-      { name: `${name}-right`, parents: [right.node], stores: () => one.view.stores(), functions },
+      {
+        name: `${name}-right`,
+        parents: [right.node],
+        stores: () => one.view.stores(),
+        time: { sides, reads: left.node },
+        functions,
+      },
     ),
   ]
   const node = graph.add(joinedTable(rows, key), {
@@ -150,19 +158,19 @@ function foreignKeyJoin(
     parents: [left.node],
     functions,
   })
-  addInternalSink(left, subscriptionTopic, {
-    operator: name,
-    parents: [subscribeNode],
-    isResponse: false,
-  })
+  addInternalSink(left, subscriptionTopic, { operator: name, parents: [subscribeNode] })
+  const subscriptionSource = addInternalSource(graph, subscriptionTopic)
+  const sides = [subscriptionSource, right.node]
   const respondNode = graph.add(receiveSubscriptions(subscriptionSpec, rightView), {
     name: `${name}-answer`,
-    parents: [addInternalSource(graph, subscriptionTopic)],
+    parents: [subscriptionSource],
+    time: { sides, reads: right.node },
     stores: () => [subscriptionSpec, ...rightView.stores()],
   })
   const rightChangeNode = graph.add(propagateRightChanges(subscriptionSpec, right.rows), {
     name: `${name}-answer-all`,
     parents: [right.node],
+    time: { sides },
     stores: () => [subscriptionSpec],
   })
   const answers = internalName(store, 'answers')
@@ -172,6 +180,7 @@ function foreignKeyJoin(
   const resolveNode = graph.add(resolveResponses(config, leftView, joiner), {
     name: `${name}-resolve`,
     parents: [addInternalSource(graph, responseTopic)],
+    time: { reads: left.node },
     stores: leftView.stores,
   })
   graph.coPartitions.push({ operator: name, topics: [subscriptionTopic.name, ...right.topics] })
@@ -186,12 +195,11 @@ function foreignKeyJoin(
   const node = graph.add(tableSource(rows, key), {
     name,
     parents: [resolveNode],
-    time: { skipsUpdates: true },
+    time: { mayGoBack: true },
     stores: () => storesOf(rows),
   })
-  const { topics } = left
-  const table = { type: 'table', graph, node, key, value: joined, topics, rows } as const
-  return { ...table, closesAfterMs: left.closesAfterMs }
+  const { topics, closesAfterMs } = left
+  return { type: 'table', graph, node, key, value: joined, topics, rows, closesAfterMs }
 }
 
 /**
@@ -204,10 +212,10 @@ function addInternalSink(
   from: {
     readonly operator: string
     readonly parents: readonly Plan['node'][]
-    readonly isResponse: boolean
+    readonly isResponse?: boolean
   },
 ): void {
-  const { operator, parents, isResponse } = from
+  const { operator, parents, isResponse = false } = from
   const name = `${topic.name}-sink`
   graph.addInternalTopic({ name: topic.name, partitionCount: undefined }, operator)
   const partitionOf = isResponse

@@ -10,6 +10,7 @@ import {
   type TopologyChange,
 } from './input-changes.ts'
 import { pathsFrom } from './lineage.ts'
+import { bufferChanges } from './buffer-changes.ts'
 
 /** The result of `compareTopologies`. */
 export interface TopologyComparison {
@@ -34,14 +35,18 @@ export function compareTopologies(previous: Topology, next: Topology): TopologyC
       'compareTopologies takes two topologies: pass the results of builder.build()',
     )
   const [before, after] = [new Dataflow(previous), new Dataflow(next)]
+  const replayed: string[] = []
   const changes = distinctChanges([
     ...storageChanges(before, after),
     ...before.inputs.flatMap((input) => {
       if (before.isInternal(input) && !after.isInternal(input))
         return removedRepartitionChange(input)
       const lineage = { paths: pathsFrom(before, input), retiredIds: [], isComplete: true }
-      return planInputChanges(after, { input, lineage, accepted: [] }).changes
+      const planned = planInputChanges(after, { input, lineage, accepted: [] })
+      if (planned.replayed.size > 0) replayed.push(input)
+      return planned.changes
     }),
+    ...bufferChanges(previous, after, replayed),
   ])
   const isCompatible = changes.every(({ action }) => action !== 'refuse')
   const needsDrain = changes.some(({ action }) => action === 'drain')

@@ -27,7 +27,7 @@ export interface TopologyChange {
   /**
    * What the new version does when it starts. `fill`: it computes the new store from earlier records. `warn`: it keeps
    * the store, so the change applies only to later records. `drain`: it starts only if the previous version has processed
-   * all of a repartition topic. `refuse`: it does not start.
+   * all of a repartition topic or reorder buffer. `refuse`: it does not start.
    */
   readonly action: 'fill' | 'warn' | 'drain' | 'refuse'
   /** Describes the change. */

@@ -4,7 +4,12 @@
  */
 import { copyOf } from '../../../base/deep-copy.ts'
 import { type NodeTime } from '../graph.ts'
-import { type Operator, type Punctuation, type TaskTime } from '../operator.ts'
+import {
+  type Operator,
+  type OperatorContext,
+  type Punctuation,
+  type TaskTime,
+} from '../operator.ts'
 import { noHeaders, type RecordHeader, type StreamRecord } from '../record.ts'
 import { type KeyValueStore } from '../stores/key-value-store.ts'
 import { type StoreSpec } from '../stores/store.ts'
@@ -84,6 +89,8 @@ export function process<K, V, K2, V2>(
     let timestampMs = 0
     let headers = noHeaders
     let isRunning = true
+    let isPunctuating = false
+    const send = senderOf(context)
     const forward = (record: Forwarded<K2, V2>, child?: string): void => {
       checkForward(name, record, isRunning)
       const forwardedMs = record.timestampMs ?? timestampMs
@@ -100,8 +107,7 @@ export function process<K, V, K2, V2>(
         timestampMs: forwardedMs,
         headers: record.headers === undefined ? headers : copyOf(record.headers),
       }
-      if (child === undefined) context.forward(output)
-      else context.forwardTo(child, output)
+      send(output, child, isPunctuating || forwardedMs !== timestampMs)
     }
     const run: (record: StreamRecord<K, V>) => unknown = processor({
       forward,
@@ -116,6 +122,7 @@ export function process<K, V, K2, V2>(
           const punctuate: (nowMs: number) => unknown = call // it may return a promise despite its type
           timestampMs = nowMs
           headers = noHeaders
+          isPunctuating = true
           isRunning = true
           try {
             requireSync(punctuate(nowMs))
@@ -129,14 +136,11 @@ export function process<K, V, K2, V2>(
       partition: context.partition,
     })
     isRunning = false
-    if (typeof run !== 'function') {
-      throw new TopologyError(
-        `${name} did not return a record handler: a processor is (context) => (record) => …`,
-      )
-    }
+    checkHandler(name, run)
     return (record) => {
       timestampMs = record.timestampMs
       headers = record.headers
+      isPunctuating = false
       isRunning = true
       try {
         requireSync(run({ ...record, headers: copyOf(headers) }))
@@ -147,8 +151,28 @@ export function process<K, V, K2, V2>(
   }
 }
 
+function senderOf<K, V>({ forward, forwardTo, retime }: OperatorContext<K, V>) {
+  return function send(
+    record: StreamRecord<K, V>,
+    child: string | undefined,
+    isRetimed: boolean,
+  ): void {
+    if (isRetimed) retime(send.bind(undefined, record, child, false))
+    else if (child === undefined) forward(record)
+    else forwardTo(child, record)
+  }
+}
+
+function checkHandler(name: string, handler: unknown): void {
+  if (typeof handler === 'function') return
+  throw new TopologyError(
+    `${name} did not return a record handler: a processor is (context) => (record) => …`,
+  )
+}
+
 /** Validates a processor's `delayMsMax`. */
-export function processorTime(name: string, delayMs = Infinity): NodeTime {
+export function processorTime(name: string, delayMs: number | undefined): NodeTime {
+  if (delayMs === undefined) return { mayRetime: true }
   if (delayMs === Infinity || (Number.isSafeInteger(delayMs) && delayMs >= 0)) return { delayMs }
   throw new TopologyError(
     `${name} has delayMsMax ${String(delayMs)}: pass an integer of at least 0, in milliseconds`,

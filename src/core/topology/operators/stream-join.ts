@@ -149,7 +149,7 @@ export function joinStreams<K, V, VO, V2>(
         dueMs: () =>
           Math.min(own.firstUnmatchedMs + afterMs, other.firstUnmatchedMs + beforeMs) + graceMs + 1,
         fire: (streamTimeMs) => {
-          advance(streamTimeMs)
+          advance(Math.min(streamTimeMs, watermark.nowMs()))
           emitUnmatched(context, side, { own, other, streamTimeMs }, noHeaders)
         },
       })

@@ -39,7 +39,7 @@ export function joinStreamTable<K, V, KT, VT, V2>(
       const rowKey = join.keyOf(value, key)
       const row =
         rowKey === undefined ? undefined : getAsOf ? getAsOf(rowKey, timestampMs) : get(rowKey)
-      onLookup(rowKey, timestampMs, row !== undefined)
+      onLookup(rowKey, timestampMs, row)
       if (row === undefined && !join.isLeft) return
       forwardJoined(requireSync(join.joiner(value, row?.value, copyOf(key))))
       function forwardJoined(joined: V2): void {

@@ -21,7 +21,7 @@ export interface ValueGetter<K, V> {
   readonly getAsOf: ((key: K, timeMs: number) => ValueAndTimestamp<V> | undefined) | undefined
 }
 
-type StoreOpener = Pick<OperatorContext<unknown, unknown>, 'open'>
+type StoreOpener = Pick<OperatorContext<unknown, unknown>, 'open' | 'pastOf'>
 
 /** Gives another operator access to a table's rows. That operator must be connected to `stores`. */
 export interface ValueGetterSupplier<K, V> {
@@ -82,12 +82,13 @@ export function materializablePlan<K, V>(options: {
 function storeView<K, V>(rows: TableStoreSpec<K, V>): ValueGetterSupplier<K, V> {
   return {
     stores: () => [rows],
-    open: ({ open }) => {
+    open: ({ open, pastOf }) => {
       const store = open(rows)
+      const past = pastOf(rows)
       const isVersioned = store instanceof VersionedStore
       return {
-        get: (key) => store.read(key),
-        getAsOf: isVersioned ? (key, timeMs) => store.readAsOf(key, timeMs) : undefined,
+        get: (key) => store.read(key, past),
+        getAsOf: isVersioned ? (key, timeMs) => store.readAsOf(key, timeMs, past) : undefined,
       }
     },
   }

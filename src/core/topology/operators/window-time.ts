@@ -25,7 +25,7 @@ export function windowTime<K, A>(
   const input = isFinal ? 0 : config.input // final results need one stream time for all inputs
   if (watermark === undefined) {
     return {
-      advance: (timestampMs) => store.rows.advance(timestampMs, input),
+      advance: (timestampMs) => store.advanceStreamTime(timestampMs, input),
       emitClosed: (timeMs, headers) => {
         if (isFinal) sendFinal(timeMs - afterMs, headers)
       },
@@ -35,7 +35,9 @@ export function windowTime<K, A>(
     watermark.setTimer({
       dueMs: () => store.firstOpenMs + afterMs,
       fire: (timeMs) => {
-        store.rows.advance(timeMs, input)
+        const nowMs = Math.min(timeMs, watermark.nowMs())
+        store.rows.advance(nowMs, input)
+        if (nowMs < timeMs) store.allowReopening(timeMs - afterMs)
         sendFinal(timeMs - afterMs, noHeaders)
       },
     })

@@ -37,8 +37,14 @@ export function timeSortKey(timeMs: number): string {
   const high = Math.floor(timeMs / 2 ** 32)
   const low = timeMs >>> 0
   return String.fromCharCode(
-    ...[high >>> 24, (high >>> 16) & 255, (high >>> 8) & 255, high & 255],
-    ...[low >>> 24, (low >>> 16) & 255, (low >>> 8) & 255, low & 255],
+    high >>> 24,
+    (high >>> 16) & 255,
+    (high >>> 8) & 255,
+    high & 255,
+    low >>> 24,
+    (low >>> 16) & 255,
+    (low >>> 8) & 255,
+    low & 255,
   )
 }
 

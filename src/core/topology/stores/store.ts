@@ -4,6 +4,7 @@
  */
 import { type Serde } from '../../../base/serde.ts'
 import { type StoreBacking } from './time-rows.ts'
+import { type UndoLog } from './undo-log.ts'
 
 /** A state store row, as returned by a query. */
 export interface StoreRow {
@@ -16,6 +17,8 @@ export interface StoreRow {
 }
 
 export interface Store {
+  /** Present in the stores of tables. @internal */
+  readonly undoLog?: UndoLog
   /** Writes the cached changes to the underlying rows. The task calls this on commit. */
   readonly flush: () => void
   /** Deserializes the entries in one stored row. Scans use this to read the rows directly. */

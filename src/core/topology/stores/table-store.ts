@@ -7,9 +7,11 @@ import { int64At, setInt64 } from '../../../base/big-endian.ts'
 import { type Serde } from '../../../base/serde.ts'
 import { type ValueAndTimestamp } from '../record.ts'
 import { storeFormat } from './store-format.ts'
-import { RowCache, type RowCodec } from './row-cache.ts'
+import { bytesOf, RowCache, type RowCodec } from './row-cache.ts'
 import { storeSerdes, type StoreRow, type StoreSpec } from './store.ts'
 import { type StoreBacking } from './time-rows.ts'
+import { type PastRows, UndoLog } from './undo-log.ts'
+import { textFromBytes } from './sort-key.ts'
 
 /** A cached row, which `put` updates in place. */
 interface MemoryRow<V> {
@@ -18,6 +20,7 @@ interface MemoryRow<V> {
 }
 
 export class TableStore<K, V> {
+  readonly undoLog = new UndoLog()
   readonly #key: Serde<K>
   readonly #value: Serde<V>
   readonly #codec: RowCodec<ValueAndTimestamp<V>>
@@ -36,12 +39,15 @@ export class TableStore<K, V> {
   }
 
   /** Returns a copy of the row. */
-  read(key: K): ValueAndTimestamp<V> | undefined {
+  read(key: K, past?: PastRows): ValueAndTimestamp<V> | undefined {
+    const undo = past?.find(this.#idOf(key))
+    if (undo !== undefined) return undo.row && this.#copied(this.#codec.read(undo.row))
     return this.#copied(this.#cache.get(key))
   }
 
   /** Sets the row. `undefined` deletes it. */
   put(key: K, value: V | undefined, timestampMs: number): void {
+    if (this.undoLog.isUsed) this.#logUndo(key)
     if (value === undefined) {
       this.#cache.put(key, undefined)
       return
@@ -64,6 +70,17 @@ export class TableStore<K, V> {
 
   readRow(key: Uint8Array, value: Uint8Array): readonly StoreRow[] {
     return [{ key: this.#key.deserialize(key), ...this.#codec.read(value) }]
+  }
+
+  #logUndo(key: K): void {
+    this.undoLog.add(() => {
+      const row = this.#cache.peek(key)
+      return { rowId: this.#idOf(key), row: row && this.#codec.write(row) }
+    })
+  }
+
+  #idOf(key: K): string {
+    return textFromBytes(bytesOf(this.#key, key))
   }
 
   #copied(row: ValueAndTimestamp<V> | undefined): ValueAndTimestamp<V> | undefined {

@@ -9,6 +9,7 @@ import { type Serde } from '../../../base/serde.ts'
 import { bytesFromText, timeOfSortKey, timeSortKey, textFromBytes } from './sort-key.ts'
 import { RowCache, type RowCodec } from './row-cache.ts'
 import { type Rows } from './rows.ts'
+import { type UndoLog } from './undo-log.ts'
 
 /** Entries are ordered by `timeMs`. The meaning of `secondaryMs` depends on the store. */
 export interface TimeEntry<V> {
@@ -34,6 +35,8 @@ interface Bucket<K, V> {
 // These two keys sort before the keys of every bucket.
 const streamTimeKey = new Uint8Array(1)
 const newestBucketKey = new Uint8Array(2)
+/** Holds `UndoLog.readerMs` unless that is Infinity. */
+const readerTimeKey = new Uint8Array(3)
 
 export class TimeRows<K, V> {
   readonly #backing: StoreBacking
@@ -54,6 +57,7 @@ export class TimeRows<K, V> {
   /** The stream time of each input of the store's operator. */
   readonly #streamTimesMs: number[]
   #hasNewerTime = false
+  readonly #undoLog: UndoLog | undefined
 
   constructor(
     backing: StoreBacking,
@@ -68,10 +72,12 @@ export class TimeRows<K, V> {
       readonly movesEntries?: boolean
       /** Called before a full cache flushes its dirty rows between two commits. */
       readonly beforeEviction?: () => void
+      readonly undoLog?: UndoLog
     },
   ) {
     this.#backing = backing
     this.#key = config.key
+    this.#undoLog = config.undoLog
     this.#codec = entriesCodec(config.value)
     this.#bucketMs = Math.max(1, config.bucketMs)
     this.#movesEntries = config.movesEntries ?? false
@@ -203,8 +209,12 @@ export class TimeRows<K, V> {
     if (this.#rowCount > this.#backing.rowsMax) this.#evictOldBuckets()
     if (!this.#hasNewerTime) return
     this.#hasNewerTime = false
+    const { rows } = this.#backing
+    const readerMs = this.#undoLog?.readerMs ?? Infinity
+    if (readerMs < Infinity) rows.put(readerTimeKey, bytesFromText(timeSortKey(readerMs + 1)))
+    else if (rows.get(readerTimeKey) !== undefined) rows.put(readerTimeKey, undefined)
     const text = this.#streamTimesMs.map((timeMs) => timeSortKey(timeMs + 1)).join('')
-    this.#backing.rows.putLast(streamTimeKey, bytesFromText(text))
+    rows.putLast(streamTimeKey, bytesFromText(text))
   }
 
   /** Deserializes a stored row for interactive queries. Returns undefined for the store's own metadata rows. */
@@ -324,7 +334,10 @@ export function expiredBucketDropper(rows: Rows, bucketLifeMs: number): () => vo
   return () => {
     const clock = rows.get(streamTimeKey)
     if (clock === undefined) return
-    const oldMs = Math.max(...timesOf(textFromBytes(clock))) - bucketLifeMs
+    const [readerMs = Infinity] = timesOf(
+      textFromBytes(rows.get(readerTimeKey) ?? new Uint8Array(0)),
+    )
+    const oldMs = Math.min(Math.max(...timesOf(textFromBytes(clock))), readerMs) - bucketLifeMs
     if (oldMs <= droppedMs + bucketLifeMs / 8) return
     rows.deleteRange(bytesFromText(timeSortKey(0)), bytesFromText(timeSortKey(oldMs)))
     droppedMs = oldMs

@@ -6,14 +6,17 @@ import { copyWith, defensiveSerde } from '../../../base/deep-copy.ts'
 import { type Serde } from '../../../base/serde.ts'
 import { type ValueAndTimestamp } from '../record.ts'
 import { storeFormat } from './store-format.ts'
-import { RowCache, type RowCodec } from './row-cache.ts'
+import { bytesOf, RowCache, type RowCodec } from './row-cache.ts'
 import { storeSerdes, type StoreRow, type StoreSpec } from './store.ts'
 import { timestampedCodec } from './table-store.ts'
 import { TimeRows, type StoreBacking } from './time-rows.ts'
+import { type PastRows, UndoLog } from './undo-log.ts'
+import { textFromBytes } from './sort-key.ts'
 
 const latestPrefix = new Uint8Array([2])
 
 export class VersionedStore<K, V> {
+  readonly undoLog = new UndoLog()
   readonly #key: Serde<K>
   readonly #value: Serde<V>
   readonly #historyMs: number
@@ -34,30 +37,42 @@ export class VersionedStore<K, V> {
       key: config.key,
       codec: this.#codec,
     })
-    this.#history = new TimeRows(open, { key: config.key, value, bucketMs: bucketMsOf(config) })
+    this.#history = new TimeRows(open, {
+      key: config.key,
+      value,
+      bucketMs: bucketMsOf(config),
+      undoLog: this.undoLog,
+    })
   }
 
   /** Returns a copy of the latest version. */
-  read(key: K): ValueAndTimestamp<V> | undefined {
-    return this.#copied(existing(this.#latest.get(key)))
+  read(key: K, past?: PastRows): ValueAndTimestamp<V> | undefined {
+    return this.#copied(existing(this.#getLatest(key, past)))
   }
 
   /**
    * Returns a copy of the version that was valid at `timeMs`. Outside the history retention, only the latest is found.
    */
-  readAsOf(key: K, timeMs: number): ValueAndTimestamp<V> | undefined {
-    return this.#copied(this.#getAsOf(key, timeMs))
+  readAsOf(key: K, timeMs: number, past?: PastRows): ValueAndTimestamp<V> | undefined {
+    return this.#copied(this.#getAsOf(key, timeMs, past))
   }
 
   #copied(row: ValueAndTimestamp<V> | undefined): ValueAndTimestamp<V> | undefined {
     return row && { value: copyWith(this.#value, row.value), timestampMs: row.timestampMs }
   }
 
-  #getAsOf(key: K, timeMs: number): ValueAndTimestamp<V> | undefined {
-    const latest = this.#latest.get(key)
+  #getLatest(key: K, past?: PastRows): ValueAndTimestamp<V | undefined> | undefined {
+    const undo = past?.find(this.#idOf(key))
+    return undo === undefined ? this.#latest.get(key) : undo.row && this.#codec.read(undo.row)
+  }
+
+  #getAsOf(key: K, timeMs: number, past?: PastRows): ValueAndTimestamp<V> | undefined {
+    const latest = this.#getLatest(key, past)
     if (latest !== undefined && latest.timestampMs <= timeMs) return existing(latest)
-    if (latest === undefined || timeMs < this.#history.streamTimeMs() - this.#historyMs)
-      return undefined
+    const nowMs = Math.min(this.#history.streamTimeMs(), past?.timeMs() ?? Infinity)
+    if (latest === undefined || timeMs < nowMs - this.#historyMs) return undefined
+    const undo = past?.find(this.#idOf(key), timeMs)
+    if (undo !== undefined) return existing(undo.row && this.#codec.read(undo.row))
     const version = this.#history.range(key, timeMs + 1, latest.timestampMs)[0]
     if (version === undefined || version.secondaryMs > timeMs || version.value === undefined) {
       return undefined
@@ -71,8 +86,9 @@ export class VersionedStore<K, V> {
    */
   put(key: K, value: V | undefined, timestampMs: number): 'latest' | 'older' | 'expired' {
     if (timestampMs < this.#history.streamTimeMs() - this.#historyMs) return 'expired'
-    this.#history.advance(timestampMs)
-    this.#history.dropBefore(this.#history.streamTimeMs() - this.#historyMs)
+    if (this.undoLog.isUsed) this.#logUndo(key, timestampMs)
+    const nowMs = Math.min(this.#history.advance(timestampMs), this.undoLog.readerMs)
+    this.#history.dropBefore(nowMs - this.#historyMs)
     const latest = this.#latest.get(key)
     if (latest === undefined || latest.timestampMs <= timestampMs) {
       if (latest !== undefined && latest.timestampMs < timestampMs) {
@@ -98,6 +114,28 @@ export class VersionedStore<K, V> {
     }
     this.#history.put(key, { timeMs: endMs, secondaryMs: timestampMs, value })
     return 'older'
+  }
+
+  #logUndo(key: K, fromMs: number): void {
+    this.undoLog.add(() => {
+      const rowId = this.#idOf(key)
+      const latest = this.#latest.get(key)
+      if (latest === undefined || latest.timestampMs <= fromMs)
+        return { rowId, row: latest && this.#codec.write(latest), fromMs }
+      const [next] = this.#history.range(key, fromMs + 1, latest.timestampMs)
+      const { secondaryMs: startMs = latest.timestampMs, timeMs: endMs } = next ?? {}
+      const row = this.#getAsOf(key, fromMs)
+      return {
+        rowId,
+        row: row && this.#codec.write(row),
+        fromMs,
+        toMs: startMs > fromMs ? startMs : endMs,
+      }
+    })
+  }
+
+  #idOf(key: K): string {
+    return textFromBytes(bytesOf(this.#key, key))
   }
 
   find(key: K): readonly StoreRow[] {

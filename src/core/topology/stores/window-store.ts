@@ -12,6 +12,8 @@ import { OrderedRows } from './ordered-rows.ts'
 import { bytesOf } from './row-cache.ts'
 import { storeSerdes, type StoreRow, type StoreSpec, type TimeRange } from './store.ts'
 import { TimeRows, type StoreBacking, type TimeEntry } from './time-rows.ts'
+import { type PastRows, UndoLog } from './undo-log.ts'
+import { timestampedCodec } from './table-store.ts'
 
 export interface WindowStoreConfig<K, V> {
   readonly name: string
@@ -37,6 +39,7 @@ interface OpenWindow<K> {
 }
 
 const generationKey = new Uint8Array([2])
+const reopenableKey = new Uint8Array([2, 0])
 
 export class WindowStore<K, V> {
   /**
@@ -44,6 +47,7 @@ export class WindowStore<K, V> {
    * the end and `secondaryMs` is the start.
    */
   readonly rows: TimeRows<K, V>
+  readonly undoLog = new UndoLog()
   readonly #config: WindowStoreConfig<K, V>
   /** The index of open windows, ordered by time and then by arrival, so that new entries are appended to a page. */
   readonly #openWindows: OrderedRows<OpenWindow<K>> | undefined
@@ -61,11 +65,17 @@ export class WindowStore<K, V> {
   #newestMs = -1
   /** Windows may be ahead of the watermark. They must not make open ones expire. */
   #watermarkMs = Infinity
+  /** The windows up to this time were emitted ahead of stream time. */
+  #reopenableMs = -1
+  #storedReopenableMs = -1
+  readonly #backing: StoreBacking['rows']
 
   constructor(open: StoreBacking, config: WindowStoreConfig<K, V>) {
     this.#config = config
+    this.#backing = open.rows
     this.rows = new TimeRows(open, {
       ...config,
+      undoLog: this.undoLog,
       movesEntries: config.sizeMs === undefined,
       beforeEviction: () => this.#openWindows?.flush(),
     })
@@ -74,6 +84,9 @@ export class WindowStore<K, V> {
     const last = open.rows.get(generationKey)
     this.#generation = timeSortKey(last === undefined ? 0 : timeOfSortKey(textFromBytes(last)) + 1)
     open.rows.put(generationKey, bytesFromText(this.#generation))
+    const reopenable = open.rows.get(reopenableKey)
+    if (reopenable !== undefined) this.#reopenableMs = timeOfSortKey(textFromBytes(reopenable))
+    this.#storedReopenableMs = this.#reopenableMs
   }
 
   /** A lower bound on the time of the windows that `takeClosed` has yet to return. */
@@ -88,7 +101,23 @@ export class WindowStore<K, V> {
     return this.rows.advance(watermarkMs, input)
   }
 
-  get(key: K, timeMs: number): TimeEntry<V> | undefined {
+  /** Like `advanceWatermark`, for an operator that has no watermark, or no longer uses it. */
+  advanceStreamTime(timestampMs: number, input: number | undefined): number {
+    this.#watermarkMs = Infinity
+    return this.rows.advance(timestampMs, input)
+  }
+
+  /** If stream time updates one of the windows up to this time, its final result is emitted again. */
+  allowReopening(toMs: number): void {
+    this.#reopenableMs = Math.max(this.#reopenableMs, toMs)
+  }
+
+  get(key: K, timeMs: number, past?: PastRows): TimeEntry<V> | undefined {
+    const undo = past?.find(this.#idOf(key, timeMs))
+    if (undo !== undefined) {
+      const row = undo.row && timestampedCodec(this.#config.value).read(undo.row)
+      return row && { timeMs, secondaryMs: row.timestampMs, value: row.value }
+    }
     return timeMs <= this.#expiredMs ? undefined : this.rows.get(key, timeMs)
   }
 
@@ -98,6 +127,9 @@ export class WindowStore<K, V> {
 
   /** Sets a window's value. `undefined` deletes the window. */
   put(key: K, timeMs: number, value: V | undefined, secondaryMs: number): void {
+    if (this.undoLog.isUsed) this.#logUndo(key, timeMs)
+    if (timeMs <= this.#reopenableMs && this.#watermarkMs === Infinity)
+      this.trackOpen(key, timeMs, 0)
     if (timeMs > this.#newestMs) {
       this.#newestMs = timeMs
       this.rows.dropBefore(this.#expiredMs + 1)
@@ -152,6 +184,9 @@ export class WindowStore<K, V> {
   }
 
   flush(): void {
+    if (this.#reopenableMs > this.#storedReopenableMs)
+      this.#backing.put(reopenableKey, bytesFromText(timeSortKey(this.#reopenableMs)))
+    this.#storedReopenableMs = this.#reopenableMs
     for (const sortKey of this.#closed) this.#openWindows?.delete(sortKey)
     this.#closed.clear()
     this.#openWindows?.flush()
@@ -170,6 +205,21 @@ export class WindowStore<K, V> {
       .map((entry) => this.#toStoreRow(row.key, entry))
   }
 
+  #logUndo(key: K, timeMs: number): void {
+    this.undoLog.add(() => {
+      const entry = this.get(key, timeMs)
+      const row = entry && { value: entry.value, timestampMs: entry.secondaryMs }
+      return {
+        rowId: this.#idOf(key, timeMs),
+        row: row && timestampedCodec(this.#config.value).write(row),
+      }
+    })
+  }
+
+  #idOf(key: K, timeMs: number): string {
+    return timeSortKey(timeMs) + textFromBytes(bytesOf(this.#config.key, key))
+  }
+
   #toStoreRow(key: K, entry: TimeEntry<V>): StoreRow & { readonly key: Windowed<K> } {
     const { sizeMs } = this.#config
     const timestampMs = sizeMs === undefined ? undefined : entry.secondaryMs
@@ -178,7 +228,10 @@ export class WindowStore<K, V> {
   }
 
   get #expiredMs(): number {
-    return Math.min(this.#newestMs, this.#watermarkMs) - this.#config.retentionMs
+    return (
+      Math.min(this.#newestMs, this.#watermarkMs, this.undoLog.readerMs - 1) -
+      this.#config.retentionMs
+    )
   }
 }
 

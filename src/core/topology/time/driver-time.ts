@@ -7,17 +7,26 @@ import { type GraphNode } from '../graph.ts'
 import { type Topology } from '../topology.ts'
 import { type TopicTime } from './topic-time.ts'
 import { TaskClock } from './task-clock.ts'
-import { TimePlan } from './time-plan.ts'
-import { WriterLimit } from './writer-limit.ts'
+import { type TimePlan } from './time-plan.ts'
+import { type WriterLimit } from './writer-limit.ts'
+import { nothingPassableMs, retimedStampMs } from './clock-input.ts'
 
 interface Input {
   readonly isRepartition: boolean
   /** The stamp of the next record that the topology writes to the topic. */
   readonly writtenMs: () => number
+  readonly isRetimed: () => boolean
+  /** The `ClockInput.passableMs` while no record is queued. */
+  readonly passableMs: () => number
   readonly limit: WriterLimit | undefined
   readonly domain: readonly string[]
   readonly secondaryTimes: readonly TopicTime[]
   readMs: number
+}
+
+export interface DriverStamp {
+  readonly stampMs: number
+  readonly isRetimed: boolean
 }
 
 export class DriverTime {
@@ -25,8 +34,7 @@ export class DriverTime {
   /** Intermediate topics come last, because they follow other topics only when their writers have nothing left. */
   readonly #inputs: ReadonlyMap<string, Input>
 
-  constructor(topology: Topology, nodes: readonly GraphNode[]) {
-    const plan = new TimePlan(topology)
+  constructor(topology: Topology, plan: TimePlan, nodes: readonly GraphNode[]) {
     const topics = topology.subtopologies.flatMap(({ sourceTopics }) => sourceTopics)
     const { stageOf } = planStages(nodes)
     this.clock = new TaskClock(plan, { nodes, topics }, (error) => {
@@ -37,14 +45,19 @@ export class DriverTime {
       ...plan.secondaryTimesOf(topic),
     ])
     const inputs = times.map(({ topic, name }): [string, Input] => {
-      const stamps = nodes
+      const writers = nodes
         .filter(({ role }) => role.type === 'sink' && role.topic === topic)
-        .map((sink) => this.clock.ofStage(stageOf(sink)).stampsOf(sink))
-      const delayMs = plan.writerDelayMs(topic)
+        .map((sink) => ({ sink, clock: this.clock.ofStage(stageOf(sink)) }))
+      const stamps = writers.map(({ sink, clock }) => clock.stampsOf(sink))
+      const isRepartition = topology.internalTopics.some((each) => each.name === topic)
+      const limit = plan.newWriterLimit(topic, -1)
+      const awaited = isRepartition || limit !== undefined ? writers : []
       const input = {
-        isRepartition: topology.internalTopics.some((each) => each.name === topic),
+        isRepartition,
         writtenMs: () => Math.min(...stamps.map((stamp) => stamp())),
-        limit: delayMs === undefined ? undefined : new WriterLimit(delayMs, -1),
+        isRetimed: () => isRepartition && writers[0]?.clock.stampMs === retimedStampMs,
+        passableMs: () => Math.min(...awaited.map(({ sink, clock }) => clock.passableMsAt(sink))),
+        limit,
         domain: plan.domainOf(name),
         secondaryTimes: plan.secondaryTimesOf(name),
         readMs: -1,
@@ -64,11 +77,22 @@ export class DriverTime {
     return input.limit?.apply(input.readMs) ?? input.readMs
   }
 
+  /** True if the record that is being written to a topic is a retimed one. */
+  isRetimed(topic: string): boolean {
+    return this.#inputs.get(topic)?.isRetimed() === true
+  }
+
   /** Fires the timers that are due before a record with this stamp. */
-  advance(topic: string, stampMs: number, eventTimeOf: (time: TopicTime) => number): void {
+  advance(
+    topic: string,
+    { stampMs, isRetimed }: DriverStamp,
+    eventTimeOf: (time: TopicTime) => number,
+  ): void {
+    for (const name of this.#inputs.keys()) this.clock.input(name).passableMs = nothingPassableMs
     for (const time of this.#inputs.get(topic)?.secondaryTimes ?? [])
       this.clock.input(time.name).targetMs = this.stamp(time.name, () => eventTimeOf(time))
     this.#advanceTo(topic, stampMs)
+    if (isRetimed) this.clock.stampMs = retimedStampMs
   }
 
   #advanceTo(topic: string, stampMs: number): void {
@@ -84,6 +108,17 @@ export class DriverTime {
       const ms = input.isRepartition ? input.writtenMs() : this.#followDomain(input, wallMs)
       if (ms <= this.clock.input(topic).ms) continue
       this.#advanceTo(topic, ms)
+      return true
+    }
+    return this.clock.bufferPlans.length > 0 && this.#releaseBuffers()
+  }
+
+  #releaseBuffers(): boolean {
+    for (const [topic, { passableMs }] of this.#inputs) {
+      const input = this.clock.input(topic)
+      if (passableMs() <= input.passableMs) continue
+      input.passableMs = passableMs()
+      this.clock.advance()
       return true
     }
     return false

@@ -3,7 +3,7 @@
  * first, and the earlier input wins a tie. An input without a record makes the others wait, as `TimePlan.waitOf` says.
  */
 import { type Progress } from './progress-header.ts'
-import { type ClockInput } from './task-clock.ts'
+import { type ClockInput } from './clock-input.ts'
 import { type Wait } from './time-plan.ts'
 
 export interface OrderedInput extends Progress {
@@ -54,6 +54,18 @@ export class InputOrder<T extends OrderedInput> {
       nextMs = watermarkMs
     }
     return next
+  }
+
+  /** Sets `ClockInput.passableMs`. Call it after `next`. */
+  publishPassable(): void {
+    for (const { input } of this.#entries) {
+      const { clock, watermarkMs } = input
+      // A clock that is behind its input has timers to come.
+      clock.passableMs = Math.min(
+        passableMs(input, 'lookup'),
+        clock.targetMs < watermarkMs ? clock.targetMs : Infinity,
+      )
+    }
   }
 }
 

@@ -3,7 +3,7 @@
  * coordinator reports. A member without a suffix runs a release up to 2724cf4e, and would read markers as records.
  */
 
-/** `markers` means watermarks in a topology that sends them through a repartition topic. */
+/** `markers` means watermarks in a topology that sends them through a repartition topic, or has a reorder buffer. */
 export type MemberTime = 'stream-time' | 'watermarks' | 'markers'
 
 export const memberIdSuffixes = { 'stream-time': '.s', watermarks: '.w', markers: '.m' } as const

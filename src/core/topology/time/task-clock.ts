@@ -5,15 +5,16 @@
  */
 import { assert, present } from '../../../base/assert.ts'
 import { type GraphNode } from '../graph.ts'
-import { type RecordHandler, type Timer, type Watermark } from '../operator.ts'
+import { type JoinMisses, type RecordHandler, type Timer, type Watermark } from '../operator.ts'
 import { toOperatorError, toRecordError } from '../topology-error.ts'
 import { type TimePlan } from './time-plan.ts'
+import { type ClockInput, lowestMs, lowestPassableMs, nothingPassableMs } from './clock-input.ts'
+import { TimeFallback } from './time-fallback.ts'
+import { type BufferPlan } from '../reorder/reorder-plan.ts'
 
-/** The time of an input. */
-export interface ClockInput {
-  ms: number
-  /** Where `advance` moves `ms`. */
-  targetMs: number
+/** See `ReorderBuffer`. */
+interface ClockedBuffer {
+  readonly next: () => { readonly tryRelease: () => boolean } | undefined
 }
 
 interface NodeTimer {
@@ -24,12 +25,17 @@ interface NodeTimer {
 }
 
 export class TaskClock {
-  /** The stamp of the record being processed, or -1. */
+  /** The stamp of the record being processed, `retimedStampMs`, or -1. */
   stampMs = -1
+  /** True if the last `advance` has left due entries in a reorder buffer, because too many calls were in progress. */
+  hasDueEntries = false
+  readonly bufferPlans: readonly BufferPlan[]
+  readonly #buffers: ClockedBuffer[] = []
+  readonly #fallbacks = new Map<object, TimeFallback>()
   readonly #plan: TimePlan
   readonly #topics: ReadonlyMap<string, ClockInput>
   readonly #inputs: ClockInput[]
-  readonly #nodes: ReadonlyMap<GraphNode, ClockInput[]>
+  readonly #nodes: ReadonlyMap<GraphNode, readonly ClockInput[]>
   readonly #timers: NodeTimer[] = []
   readonly #onError: (error: unknown) => void
   /** The clock of the next stage, if the task has asynchronous operators. */
@@ -45,14 +51,22 @@ export class TaskClock {
     this.#plan = plan
     this.#onError = onError
     const secondary = task.topics.flatMap((topic) => plan.secondaryTimesOf(topic))
-    const names = [...task.topics, ...secondary.map(({ name }) => name)]
-    this.#topics = new Map(names.map((name) => [name, { ms: -1, targetMs: -1 }]))
+    this.bufferPlans = plan.reorder.buffersAt(task.nodes)
+    const lanes = this.bufferPlans.flatMap((buffer) => buffer.lanes.map(({ clock }) => clock))
+    const names = [...task.topics, ...secondary.map(({ name }) => name), ...lanes]
+    this.#topics = new Map(
+      names.map((name) => [
+        name,
+        { ms: -1, targetMs: -1, passableMs: nothingPassableMs, ofLane: undefined },
+      ]),
+    )
     this.#inputs = [...this.#topics.values()]
-    const inputsOf = (node: GraphNode): ClockInput[] =>
-      plan.timesOf(node).flatMap((topic) => this.#topics.get(topic) ?? [])
-    this.#nodes = new Map(task.nodes.map((node) => [node, inputsOf(node)]))
+    this.#nodes = new Map(
+      task.nodes.map((node) => [node, this.inputs(plan.reorder.clocksOf(node))]),
+    )
   }
 
+  /** True while a timer fires, or a reorder buffer releases an entry. */
   get isFiring(): boolean {
     return this.#isFiring
   }
@@ -65,18 +79,51 @@ export class TaskClock {
     return this.#next.ofStage(stage - 1)
   }
 
+  /** Returns the time of each input and, if the task has reorder buffers, then the `passableMs` of each. */
   inputTimesMs(): readonly number[] {
-    return this.#inputs.map(({ ms }) => ms)
+    const timesMs = this.#inputs.map(({ ms }) => ms)
+    if (this.bufferPlans.length === 0) return timesMs
+    for (const input of this.#inputs)
+      timesMs.push(Math.min(lowestPassableMs([input]), this.#isFiring ? input.ms - 1 : Infinity))
+    return timesMs
   }
 
   /** Advances to the `inputTimesMs` that the previous stage has or once had. */
   follow(timesMs: readonly number[]): void {
-    for (const [at, input] of this.#inputs.entries()) input.targetMs = timesMs[at] ?? -1
+    for (const [at, input] of this.#inputs.entries()) {
+      if (input.ofLane !== undefined) continue
+      input.targetMs = timesMs[at] ?? -1
+      input.passableMs = timesMs[this.#inputs.length + at] ?? nothingPassableMs
+    }
     this.advance()
   }
 
   input(topic: string): ClockInput {
     return present(this.#topics.get(topic), `the clock of ${topic}`)
+  }
+
+  /** Omits the topics of which the task has no partition. */
+  inputs(names: readonly string[]): readonly ClockInput[] {
+    return names.flatMap((name) => this.#topics.get(name) ?? [])
+  }
+
+  /** Upstream buffers must be added first. */
+  addBuffer(buffer: ClockedBuffer): void {
+    this.#buffers.push(buffer)
+  }
+
+  /** Returns the highest stamp that is certain to precede the records that reorder buffers have yet to pass to a node. */
+  passableMsAt(node: GraphNode): number {
+    return this.bufferPlans.length === 0 ? Infinity : lowestPassableMs(this.#inputsOf(node))
+  }
+
+  /** Returns undefined if the node can rely on its watermark. */
+  fallbackOf(node: GraphNode, misses: JoinMisses | undefined): TimeFallback | undefined {
+    if (!this.#plan.mayBeRetimed(node)) return undefined
+    const operator = node.time.sides ?? node
+    const fallback = this.#fallbacks.get(operator) ?? new TimeFallback(this, misses)
+    this.#fallbacks.set(operator, fallback)
+    return fallback
   }
 
   /** Returns a function that gives the stamp for a node's output. */
@@ -104,11 +151,12 @@ export class TaskClock {
 
   /** Wraps the handler of a source that has a secondary time, so that its records are late only by that time. */
   stamping<K, V>(source: GraphNode, handler: RecordHandler<K, V>): RecordHandler<K, V> {
-    if (this.#plan.secondaryTimeOf(source) === undefined) return handler
-    const ownMs = this.stampsOf(source)
+    const time = this.#plan.secondaryTimeOf(source)
+    if (time === undefined) return handler
+    const own = this.inputs([time.name])
     return (record) => {
       const primaryMs = this.stampMs
-      this.stampMs = ownMs()
+      this.stampMs = lowestMs(own)
       handler(record)
       this.stampMs = primaryMs
     }
@@ -126,10 +174,38 @@ export class TaskClock {
     }
   }
 
-  /** Moves every input to its target, and fires the timers on the way. */
+  /** Moves every input to its target, and fires the timers and releases the buffered entries on the way. */
   advance(): void {
     assert(!this.#isFiring, 'a timer advances its own clock')
     this.stampMs = -1
+    this.#reachTargets()
+    this.hasDueEntries = false
+    for (const buffer of this.#buffers) {
+      for (let lane = buffer.next(); lane !== undefined; lane = buffer.next()) {
+        this.#reachTargets()
+        this.hasDueEntries ||= !lane.tryRelease()
+        if (this.hasDueEntries) break
+      }
+      this.#reachTargets()
+    }
+  }
+
+  /** Passes on a record of this node that has waited in a reorder buffer. It fails like the result of a timer. */
+  release(node: GraphNode, stampMs: number, forward: () => void): void {
+    const [outerMs, wasFiring] = [this.stampMs, this.#isFiring]
+    this.stampMs = stampMs
+    this.#isFiring = true
+    try {
+      forward()
+    } catch (error) {
+      this.#onError(toOperatorError(node.name, 'process', error))
+    } finally {
+      this.stampMs = outerMs
+      this.#isFiring = wasFiring
+    }
+  }
+
+  #reachTargets(): void {
     for (let next = this.#nextDue(); next !== undefined; next = this.#nextDue()) this.#fire(next)
     this.#moveTo(Infinity)
   }
@@ -168,12 +244,6 @@ export class TaskClock {
   #inputsOf(node: GraphNode): readonly ClockInput[] {
     return present(this.#nodes.get(node), `the clock of ${node.name}`)
   }
-}
-
-function lowestMs(inputs: readonly ClockInput[]): number {
-  let ms = Infinity
-  for (const input of inputs) if (input.ms < ms) ms = input.ms
-  return ms
 }
 
 function reaches(inputs: readonly ClockInput[], ms: number): boolean {

@@ -7,6 +7,9 @@ import { type GraphNode } from '../graph.ts'
 import { type Subtopology, type Topology } from '../topology.ts'
 import { CommittedTimes, timeIdentity } from './committed-times.ts'
 import { type TopicTime, topicTimes } from './topic-time.ts'
+import { listOf, reachable, TimeGraph, timersOf, topicsOf } from './time-graph.ts'
+import { ReorderPlan } from '../reorder/reorder-plan.ts'
+import { WriterLimit } from './writer-limit.ts'
 
 /**
  * How an input waits for another. `order`: until the other has no older record. `watermark`: until the other cannot get
@@ -23,24 +26,27 @@ interface Gap {
 export class TimePlan {
   /** The nodes at which watermarks lose some of their guarantee. */
   readonly gaps: readonly Gap[]
+  readonly reorder: ReorderPlan
   readonly #topology: Topology
-  readonly #parents = new Map<GraphNode, GraphNode[]>()
+  readonly #graph: TimeGraph
+  readonly #ordered: ReadonlySet<GraphNode>
   /** The sink node of each repartition topic. */
   readonly #sinks = new Map<string, GraphNode>()
   /** The sink nodes of each intermediate topic: a user's topic that the topology writes and reads, and waits for. */
   readonly #intermediates = new Map<string, readonly GraphNode[]>()
   readonly #secondaryTimes: readonly TopicTime[]
   readonly #timed: ReadonlySet<Subtopology>
+  readonly #earlyInputs = new Map<Subtopology, readonly string[]>()
   readonly #delaysMs = new Map<GraphNode, number>()
   /** Sets of source topics whose records meet, and so must measure the same time. */
   readonly #domains: readonly (readonly string[])[]
 
   constructor(topology: Topology) {
     this.#topology = topology
+    this.#graph = new TimeGraph(topology.nodes)
+    this.#ordered = this.#graph.orderedNodes()
     const internal = new Set(topology.internalTopics.map(({ name }) => name))
     for (const node of topology.nodes) {
-      for (const child of node.children)
-        this.#parents.set(child, [...(this.#parents.get(child) ?? []), node])
       const { role } = node
       if (role.type === 'sink' && role.topic !== undefined && internal.has(role.topic))
         this.#sinks.set(role.topic, node)
@@ -48,21 +54,17 @@ export class TimePlan {
     this.#secondaryTimes = topology.subtopologies.flatMap(({ nodes, sourceTopics }) =>
       sourceTopics.flatMap((topic) => topicTimes(nodes, topic).slice(1)),
     )
-    const lookedUp = topicsOf(this.#originsOf(lookupSidesOf(topology.nodes)))
-    for (const part of topology.subtopologies)
-      for (const topic of part.sourceTopics) {
-        const writers = internal.has(topic) ? [] : this.#allWritersOf([topic])
-        const upstream = reachable(writers, (each) => this.#allWritersOf(each.sourceTopics))
-        // A task does not wait for its own output, so a lookup would no longer wait for the topic's existing records.
-        if (upstream.has(part) && (lookedUp.includes(topic) || this.#isCyclic(topic))) continue
-        if (writers.length > 0) this.#intermediates.set(topic, this.#sinksOf(topic))
-      }
+    for (const topic of topology.subtopologies.flatMap(({ sourceTopics }) => sourceTopics)) {
+      const sinks = internal.has(topic) ? [] : this.#graph.sinksOf(topic)
+      if (sinks.length > 0 && !this.#graph.isCyclic(topic)) this.#intermediates.set(topic, sinks)
+    }
     const isWritten = (topic: string): boolean =>
       internal.has(topic) || this.#intermediates.has(topic)
     const users = topology.subtopologies.filter(({ nodes, sourceTopics }) =>
       nodes.some(
         (node) =>
           node.time.hasTimers === true ||
+          this.#ordersSecondaryTime(node) ||
           (node.time.table !== undefined && sourceTopics.some(isWritten)) ||
           (node.time.needsOrder === true && this.inputsOf(node).some(isWritten)),
       ),
@@ -79,6 +81,16 @@ export class TimePlan {
       ),
     )
     this.gaps = this.#findGaps()
+    const timed = [...this.#timed]
+    this.reorder = new ReorderPlan(this.#graph, {
+      ordered: new Set(
+        timed.flatMap(({ nodes }) => nodes.filter((node) => this.#ordered.has(node))),
+      ),
+      stampedSinks: timed.flatMap((part) => [...this.stampedSinks(part).values()]),
+      timesOf: (source) => this.timesOf(source),
+      isSorted: (topic) => this.isSorted(topic),
+      areOrdered: (one, other) => this.#areOrdered(one, other),
+    })
   }
 
   /** True if the subtopology uses time, or is upstream of one that does. */
@@ -104,33 +116,56 @@ export class TimePlan {
     )
   }
 
-  /**
-   * If the writers' watermark limits that of a topic, returns how long they may hold a record back. A topic that feeds a
-   * lookup has no limit, because lower stamps would move its records ahead of the other side.
-   */
-  writerDelayMs(topic: string): number | undefined {
-    const sinks = this.#intermediates.get(topic)
-    if (sinks === undefined) return undefined
-    const sides = lookupSidesOf(this.#topology.nodes)
-    if (topicsOf(reachable(sides, (node) => this.#feedersOf(node))).includes(topic))
-      return undefined
-    const ms = Math.max(...sinks.map((sink) => this.delayMsBefore(sink)))
+  /** True for an intermediate topic whose readers sort its records by timestamp. */
+  isSorted(topic: string): boolean {
+    return this.#intermediates.has(topic) && topicsOf(this.#ordered).includes(topic)
+  }
+
+  /** Returns how long the writers of an intermediate topic may hold a record back. */
+  writerDelayMs(topic: string): number {
+    const ms = Math.max(
+      0,
+      ...(this.#intermediates.get(topic) ?? []).map((sink) => this.delayMsBefore(sink)),
+    )
     return ms === Infinity ? 0 : ms // an unknown delay is a gap, but fewer records are late with a limit
   }
 
-  /** Returns the node, and the nodes of its task that determine its watermark. */
-  upstreamOf(node: GraphNode): ReadonlySet<GraphNode> {
-    return reachable([node], (each) => this.#parentsOf(each))
+  /** Returns undefined unless the topic is an intermediate one. */
+  newWriterLimit(topic: string, committedMs: number): WriterLimit | undefined {
+    if (!this.#intermediates.has(topic)) return undefined
+    return new WriterLimit(
+      { delayMs: this.writerDelayMs(topic), isSorted: this.isSorted(topic) },
+      committedMs,
+    )
+  }
+
+  /**
+   * Returns how far an input must have passed the oldest entry of a reorder buffer, before it can pause without keeping that
+   * entry waiting. There is no such distance between different times of one topic.
+   */
+  bufferLeadMs(): number {
+    if (this.#secondaryTimes.length > 0) return Infinity
+    return [...this.#intermediates.keys()].reduce(
+      (sum, topic) => sum + this.writerDelayMs(topic),
+      1,
+    )
+  }
+
+  /** True if the node's records may come from a processor that has not declared its delay. */
+  mayBeRetimed(node: GraphNode): boolean {
+    return [...reachable([node], (each) => this.#feedersOf(each))].some(
+      ({ time }) => time.mayRetime === true,
+    )
   }
 
   /** Returns the input topics that determine a node's watermark. */
   inputsOf(node: GraphNode): readonly string[] {
-    return topicsOf(this.upstreamOf(node))
+    return topicsOf(this.#graph.upstreamOf([node]))
   }
 
   /** Like `inputsOf`, but a secondary time takes the place of its topic. */
   timesOf(node: GraphNode): readonly string[] {
-    return this.#timesAt(this.upstreamOf(node))
+    return this.#timesAt(this.#graph.upstreamOf([node]))
   }
 
   secondaryTimesOf(topic: string): readonly TopicTime[] {
@@ -159,7 +194,7 @@ export class TimePlan {
   }
 
   isOwnOutput(topic: string): boolean {
-    return this.#sinksOf(topic).length > 0
+    return this.#graph.sinksOf(topic).length > 0
   }
 
   /** Returns the time by which an input's lead is limited. Inputs that wait for each other could deadlock in any but the primary one. */
@@ -172,8 +207,8 @@ export class TimePlan {
   delayMsBefore(node: GraphNode): number {
     let ms = this.#delaysMs.get(node)
     if (ms !== undefined) return ms
-    const writerMs = node.role.type === 'source' ? this.writerDelayMs(node.role.topic) : undefined
-    ms = writerMs ?? 0
+    const { role } = node
+    ms = role.type === 'source' && !this.isSorted(role.topic) ? this.writerDelayMs(role.topic) : 0
     for (const feeder of this.#feedersOf(node))
       ms = Math.max(ms, this.delayMsBefore(feeder) + (feeder.time.delayMs ?? 0))
     this.#delaysMs.set(node, ms)
@@ -224,7 +259,8 @@ export class TimePlan {
 
   waitOf(part: Subtopology, topic: string, other: string): Wait {
     if (topic === other) return 'none'
-    const early = this.#inputsBeforeLoop(part)
+    const early = this.#earlyInputs.get(part) ?? this.#inputsBeforeLoop(part)
+    this.#earlyInputs.set(part, early)
     // The other inputs wait for the loop's output, so the loop cannot wait for them either.
     if (early.includes(topic) && (this.#isFeedback(part, other) || !early.includes(other)))
       return 'none'
@@ -239,60 +275,61 @@ export class TimePlan {
 
   /** Returns the gaps that open when a sink chooses this topic for a record. */
   gapsOfChoice(topic: string): readonly Gap[] {
-    const { nodes } = this.#topology
-    return [...this.#originsOf([...timersOf(nodes), ...lookupSidesOf(nodes)])]
+    return [...this.#beforeTimedOperators()]
       .filter(({ role }) => role.type === 'source' && role.topic === topic)
       .map((node) => ({ node, cause: 'chosen-topic' }))
   }
 
+  #beforeTimedOperators(): ReadonlySet<GraphNode> {
+    return this.#graph.originsOf(
+      this.#topology.nodes.filter(
+        ({ time }) => time.hasTimers === true || time.table !== undefined,
+      ),
+    )
+  }
+
   #findGaps(): readonly Gap[] {
-    const { nodes } = this.#topology
-    const timers = timersOf(nodes)
-    const beforeTimers = this.#originsOf(timers.flatMap((node) => this.#parentsOf(node)))
-    const limits = timers.filter(({ time }) => time.needsOrder === true)
-    const beforeOrdered = this.#originsOf([...lookupSidesOf(nodes), ...limits])
-    const misordered = [...beforeOrdered].flatMap((node) => {
-      const upstream = new Set(
-        [node, ...listOf(node.time.table)].flatMap((side) => [...this.upstreamOf(side)]),
-      )
-      return topicsOf(upstream).length > 1
-        ? [...upstream].filter((each) => this.secondaryTimeOf(each) !== undefined)
-        : []
-    })
-    const unordered = this.#unorderedJoins()
+    const timers = timersOf(this.#topology.nodes)
+    const beforeTimers = this.#graph.originsOf(
+      timers.flatMap((node) => this.#graph.parentsOf(node)),
+    )
     const causeAt = (node: GraphNode): TimeGap | undefined => {
       const { role, time } = node
-      if (time.skipsUpdates === true) return 'unordered-updates'
-      if (unordered.includes(node))
-        return time.table === undefined ? 'unordered-updates' : 'own-repartition'
-      if (misordered.includes(node)) return 'second-timestamp'
       if (time.delayMs === Infinity && beforeTimers.has(node)) return 'unknown-delay'
       if (role.type !== 'source' || this.#sinks.has(role.topic)) return undefined
-      if (this.#sinksOf(role.topic).length === 0) return undefined
-      if (this.#isCyclic(role.topic)) return 'topic-cycle'
-      if (beforeOrdered.has(node) || this.writerDelayMs(role.topic) === undefined)
-        return 'intermediate-topic'
+      if (!this.isOwnOutput(role.topic)) return undefined
+      if (this.#graph.isCyclic(role.topic)) return 'topic-cycle'
       return role.timeOf === undefined ? undefined : 'reread-timestamp'
     }
-    return nodes.flatMap((node) => {
-      const cause = beforeTimers.has(node) || beforeOrdered.has(node) ? causeAt(node) : undefined
+    return [...this.#beforeTimedOperators()].flatMap((node) => {
+      const cause = causeAt(node)
       return cause === undefined ? [] : { node, cause }
     })
   }
 
-  /** Returns the stream-table and table-table joins whose two sides cannot wait for each other. */
-  #unorderedJoins(): readonly GraphNode[] {
-    return [...this.#timed].flatMap((part) => {
-      const isUnordered = (one: string, other: string): boolean =>
-        one !== other &&
-        [this.waitOf(part, one, other), this.waitOf(part, other, one)].includes('none')
-      const tableJoins = part.nodes
-        .filter(({ time }) => time.needsOrder === true && time.hasTimers !== true)
-        .map((node) => ({ node, streams: this.inputsOf(node), tables: this.inputsOf(node) }))
-      return [...this.#lookupsOf(part), ...tableJoins].flatMap(({ node, streams, tables }) =>
-        streams.some((stream) => tables.some((table) => isUnordered(stream, table))) ? [node] : [],
-      )
-    })
+  /** True if the node must order a secondary time against another topic. */
+  #ordersSecondaryTime(node: GraphNode): boolean {
+    if (!this.#ordered.has(node)) return false
+    const upstream = this.#graph.upstreamOf([node, ...listOf(node.time.table)])
+    return (
+      topicsOf(upstream).length > 1 &&
+      [...upstream].some((each) => this.secondaryTimeOf(each) !== undefined)
+    )
+  }
+
+  /** The times of one topic share the order of its offsets. */
+  #areOrdered(one: string, other: string): boolean {
+    const topicOf = (time: string): string =>
+      this.#secondaryTimes.find(({ name }) => name === time)?.topic ?? time
+    if (topicOf(one) === topicOf(other)) return true
+    const part = this.#topology.subtopologies.find(
+      ({ sourceTopics }) => sourceTopics.includes(one) && sourceTopics.includes(other),
+    )
+    return (
+      part !== undefined &&
+      this.waitOf(part, one, other) !== 'none' &&
+      this.waitOf(part, other, one) !== 'none'
+    )
   }
 
   /** True if an input of the subtopology depends on the subtopology's own output. */
@@ -311,7 +348,7 @@ export class TimePlan {
     )
     if (loops.length === 0) return []
     const feeding = topicsOf(
-      reachable(loops, (node) => [...this.#parentsOf(node), ...listOf(node.time.table)]),
+      reachable(loops, (node) => [...this.#graph.parentsOf(node), ...listOf(node.time.table)]),
     )
     const sharing = part.stores.map((store) =>
       part.nodes.filter((node) => node.stores().includes(store)),
@@ -326,52 +363,26 @@ export class TimePlan {
   #lookupsOf({ nodes }: Subtopology) {
     return nodes.flatMap((node) =>
       listOf(node.time.table).map((table) => {
-        return { node, streams: this.inputsOf(node), tables: this.inputsOf(table) }
+        return { streams: this.inputsOf(node), tables: this.inputsOf(table) }
       }),
     )
   }
 
-  #parentsOf(node: GraphNode): readonly GraphNode[] {
-    return node.time.sides ?? this.#parents.get(node) ?? []
-  }
-
-  /** Like `#parentsOf`, but continues through repartition topics. */
+  /** Like `TimeGraph.parentsOf`, but continues through repartition topics. */
   #feedersOf(node: GraphNode): readonly GraphNode[] {
     const { role } = node
-    return role.type === 'source' ? listOf(this.#sinks.get(role.topic)) : this.#parentsOf(node)
+    return role.type === 'source'
+      ? listOf(this.#sinks.get(role.topic))
+      : this.#graph.parentsOf(node)
   }
 
   #writersOf({ sourceTopics }: Pick<Subtopology, 'sourceTopics'>): readonly Subtopology[] {
-    return this.#allWritersOf(
-      sourceTopics.filter((topic) => this.#sinks.has(topic) || this.#intermediates.has(topic)),
+    const topics = sourceTopics.filter(
+      (topic) => this.#sinks.has(topic) || this.#intermediates.has(topic),
     )
-  }
-
-  #allWritersOf(topics: readonly string[]): readonly Subtopology[] {
     return this.#topology.subtopologies.filter(({ sinkTopics }) =>
       sinkTopics.some((topic) => topics.includes(topic)),
     )
-  }
-
-  #sinksOf(topic: string): readonly GraphNode[] {
-    return this.#topology.nodes.filter(({ role }) => role.type === 'sink' && role.topic === topic)
-  }
-
-  /** Returns these nodes and all whose records reach them, through any topic. */
-  #originsOf(nodes: readonly GraphNode[]): ReadonlySet<GraphNode> {
-    return reachable(nodes, (node) =>
-      node.role.type === 'source' ? this.#sinksOf(node.role.topic) : this.#parentsOf(node),
-    )
-  }
-
-  /** True if the records that the topology writes to a topic depend on those that it reads from it. */
-  #isCyclic(topic: string): boolean {
-    const origins = reachable(this.#sinksOf(topic), (node) =>
-      node.role.type === 'source'
-        ? this.#sinksOf(node.role.topic)
-        : [...this.#parentsOf(node), ...listOf(node.time.table)],
-    )
-    return topicsOf(origins).includes(topic)
   }
 
   #timesAt(nodes: ReadonlySet<GraphNode>): readonly string[] {
@@ -382,29 +393,6 @@ export class TimePlan {
   }
 }
 
-function reachable<T>(from: readonly T[], next: (item: T) => readonly T[]): ReadonlySet<T> {
-  const found = new Set(from)
-  for (const item of found) for (const other of next(item)) found.add(other)
-  return found
-}
-
 function connected(topic: string, groups: readonly (readonly string[])[]): readonly string[] {
   return [...reachable([topic], (each) => groups.filter((group) => group.includes(each)).flat())]
-}
-
-function topicsOf(nodes: ReadonlySet<GraphNode>): readonly string[] {
-  return [...new Set([...nodes].flatMap(({ role }) => (role.type === 'source' ? role.topic : [])))]
-}
-
-function timersOf(nodes: readonly GraphNode[]): readonly GraphNode[] {
-  return nodes.filter(({ time }) => time.hasTimers === true)
-}
-
-/** Returns the stream-table joins and their tables. */
-function lookupSidesOf(nodes: readonly GraphNode[]): readonly GraphNode[] {
-  return nodes.flatMap((node) => (node.time.table === undefined ? [] : [node, node.time.table]))
-}
-
-function listOf(node: GraphNode | undefined): readonly GraphNode[] {
-  return node === undefined ? [] : [node]
 }

@@ -1,6 +1,6 @@
 /**
- * The watermark of a partition of an intermediate topic. A user's topic carries no stamps or markers, so its records are
- * not sorted. Its watermark instead stays at or below that of the tasks that write it, and none of their records is late.
+ * The watermark of a partition of an intermediate topic. A user's topic carries no stamps or markers, so its watermark
+ * instead stays at or below that of the tasks that write it, and none of their records is late.
  */
 import { type Progress } from './progress-header.ts'
 
@@ -10,12 +10,18 @@ export interface WritersProgress extends Progress {
 }
 
 export class WriterLimit {
+  /** The writers' delay, if the operators subtract it from the watermark. */
   readonly #delayMs: number
+  /** The writers' delay, if it is subtracted here, because sorted records have their timestamps as stamps. */
+  readonly #sortDelayMs: number
   #limitMs: number
 
-  /** `delayMs` is `TimePlan.writerDelayMs`. */
-  constructor(delayMs: number, committedMs: number) {
-    this.#delayMs = delayMs
+  constructor(
+    { delayMs, isSorted }: { readonly delayMs: number; readonly isSorted: boolean },
+    committedMs: number,
+  ) {
+    this.#delayMs = isSorted ? 0 : delayMs
+    this.#sortDelayMs = isSorted ? delayMs : 0
     this.#limitMs = committedMs
   }
 
@@ -23,7 +29,15 @@ export class WriterLimit {
   raise({ watermarkMs, throughMs, highestMs }: WritersProgress, agedMs: number): void {
     // A time beyond all writers comes from another producer or topic, which writers without a backlog must not hold back.
     const otherMs = Math.min(throughMs, agedMs)
-    this.#limitMs = Math.max(this.#limitMs, otherMs > highestMs ? otherMs : watermarkMs)
+    this.#limitMs = Math.max(
+      this.#limitMs,
+      (otherMs > highestMs ? otherMs : watermarkMs) - this.#sortDelayMs,
+    )
+  }
+
+  /** Returns the limit of `Progress.throughMs`. Nothing waits for the open windows of idle writers. */
+  throughMsOf({ throughMs, highestMs }: WritersProgress): number {
+    return throughMs >= highestMs ? throughMs : throughMs - this.#sortDelayMs
   }
 
   /** Returns the watermark, given the highest event time read. The operators subtract the delay again. */

@@ -17,6 +17,7 @@ import { decodePosition } from '../../../core/topology/time/input-report.ts'
 import { TopologyError } from '../../../core/topology/topology-error.ts'
 import { type Admin } from '../../client/admin/admin.ts'
 import { startOf } from '../state/changelog-checks.ts'
+import { heldRecordChanges } from '../../../core/topology/changes/buffer-changes.ts'
 
 export interface ChangeDeps {
   readonly flow: Dataflow
@@ -45,9 +46,14 @@ export async function changesAt(
     listsChangelog(committed, changelogTopic(applicationId, store)) === false
   const lineage = decodeLineage(committed.metadata)
   const planned = planInputChanges(flow, { input, lineage, accepted, isNewStore })
+  const held = heldRecordChanges(flow, committed.metadata, planned.replayed.size > 0 ? [input] : [])
   return {
     ...planned,
-    changes: [...planned.changes, ...(await lostHistory(input, committed, planned, deps))],
+    changes: [
+      ...planned.changes,
+      ...held.filter(({ name }) => !accepted.includes(name)),
+      ...(await lostHistory(input, committed, planned, deps)),
+    ],
   }
 }
 

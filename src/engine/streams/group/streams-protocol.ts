@@ -177,10 +177,13 @@ export function topologySpec(
         ? [{ ...topic, ...(partitionCount !== undefined && { partitionCount }) }]
         : []
     }),
-    changelogTopics: subtopology.stores.map((store) => ({
-      name: changelogTopic(applicationId, store),
-      configs: changelogConfig(store),
-    })),
+    changelogTopics: Array.from(
+      tasks.find(({ part }) => part === subtopology)?.changelogs.keys() ?? subtopology.stores,
+      (store) => ({
+        name: changelogTopic(applicationId, store),
+        configs: changelogConfig(store),
+      }),
+    ),
     copartitionGroups: topology.coPartitions
       .filter(({ topics }) => topics.every((name) => subtopology.sourceTopics.includes(name)))
       .map(({ topics }) => ({ topics: topics.map(fullNameOf), patterns: [] })),

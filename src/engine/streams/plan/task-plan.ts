@@ -7,6 +7,7 @@ import { type ClusterView } from '../../client/cluster/cluster-view.ts'
 import { type Deadline } from '../../client/cluster/deadline.ts'
 import { type AppSchemas } from './app-schemas.ts'
 import { type TopicLimits } from './topic-limits.ts'
+import { type TimePlan } from '../../../core/topology/time/time-plan.ts'
 
 /** A topic, with its name in the topology (`name`) and in the cluster (`fullName`). */
 export interface TaskTopic {
@@ -30,6 +31,8 @@ export interface PlannedTask {
 
 /** All tasks of an application. Other modules identify a task by its index in `tasks`. */
 export interface TaskPlan {
+  /** Also with stream time, whose tasks must empty the reorder buffers. */
+  readonly time: TimePlan
   readonly tasks: readonly PlannedTask[]
   /**
    * A topic with one partition per task, which carries that task's interactive queries. In a consumer group, the member

@@ -22,6 +22,7 @@ import { checkTopologyChanges } from '../changes/startup-check.ts'
 import { fetchLimits } from './topic-limits.ts'
 import { ChangelogTopicCheck } from '../state/changelog-checks.ts'
 import { type PlannedTask, type PlanDeps, type TaskPlan, type TaskTopic } from './task-plan.ts'
+import { TimePlan } from '../../../core/topology/time/time-plan.ts'
 
 /** Changelogs retain windows for a day longer than stores do, because an application may be stopped for a while. */
 const extraRetentionMs = 86_400_000
@@ -61,14 +62,15 @@ export async function planTasks(topology: Topology, deps: PlanDeps): Promise<Tas
   const topicsOf = (subtopology: Subtopology): readonly TaskTopic[] =>
     subtopology.sourceTopics.flatMap((name) => found.get(name) ?? [])
   const check = await ChangelogTopicCheck.load(subtopologies.flatMap(topicsOf), deps)
+  const time = new TimePlan(topology)
   const tasks: PlannedTask[] = []
   for (const subtopology of subtopologies) {
     const topics = topicsOf(subtopology)
     const taskCount = Math.max(...topics.map(({ partitionCount }) => partitionCount))
     const changelogs = new Map<StoreSpec, TaskTopic>()
-    for (const store of subtopology.stores) {
+    const buffers = time.reorder.buffersAt(subtopology.nodes).map(({ store }) => store)
+    for (const store of [...subtopology.stores, ...buffers])
       changelogs.set(store, await ensureChangelog(store, taskCount, check, deps))
-    }
     for (let partition = 0; partition < taskCount; partition++) {
       const own = topics.filter(({ partitionCount }) => partition < partitionCount)
       tasks.push({
@@ -99,7 +101,7 @@ export async function planTasks(topology: Topology, deps: PlanDeps): Promise<Tas
     }),
   )
   const globalTopics = globals ? topicsOf(globals) : []
-  return { tasks, tasksTopic: ofTasks, globalTopics, fullNameOf, limits }
+  return { tasks, tasksTopic: ofTasks, globalTopics, fullNameOf, limits, time }
 }
 
 /**

@@ -57,12 +57,13 @@ export class ChangelogProgress {
   changelogOf(store: StoreSpec): Changelog {
     const progress = present(this.#stores.get(store), `the changelog of ${store.name}`)
     const topic = progress.topic.fullName
+    const { part, changelogs } = this.#planned
     return {
       topic,
       partition: this.#planned.partition,
       recordBytesMax: this.#limits.get(topic)?.recordBytesMax,
       headers: changelogHeaders(store),
-      stage: changelogStages(this.#planned.part).get(store) ?? 0,
+      stage: changelogStages(part, changelogs.size > part.stores.length).get(store) ?? 0,
       onRow: () => {
         progress.uncommittedRowCount += 1
       },

@@ -33,6 +33,8 @@ import { type PlannedTask } from '../plan/task-plan.ts'
 import { checkLimits, type TopicLimits } from '../plan/topic-limits.ts'
 import { type TaskState } from '../state/task-state.ts'
 import { TransactionUndone } from '../producer/transactional-writer.ts'
+import { encodeHoldingStores } from '../../../core/topology/changes/buffer-changes.ts'
+import { TaskClock } from '../../../core/topology/time/task-clock.ts'
 
 /**
  * A step ends after reading or writing this many records, so that they are still in the CPU cache when they are sent.
@@ -50,6 +52,7 @@ export class StreamTask {
   readonly #inputs: TaskInputs
   /** The same as `#inputs`, if the task uses watermarks. */
   readonly #watermarks: WatermarkInputs | undefined
+  readonly #drainingClock: TaskClock | undefined
   readonly #sinks = new Map<string, SinkTopic>()
   readonly #progress: ChangelogProgress
   readonly #flushesEachRecord: boolean
@@ -88,12 +91,19 @@ export class StreamTask {
     this.#sources = topics.map((topic) => new TaskSource(topic, partition, context))
     const eventTimeOf = ({ source, bytes }: NextRecord, time?: TopicTime): number =>
       this.task.eventTimeOf(source.topic.name, bytes, context.wallMs(), time)
-    const hooks = { eventTimeOf, onError: this.#handleTimerFailure.bind(this) }
+    const onError = this.#handleTimerFailure.bind(this)
+    const hooks = { eventTimeOf, onError, onGap: this.#discards.explain.bind(this.#discards) }
     const watermarks =
       time.board?.plan.isTimed(subtopology) === true
         ? new WatermarkInputs(planned, this.#sources, time.board, hooks)
         : undefined
     this.#watermarks = watermarks
+    if (watermarks === undefined)
+      this.#drainingClock = new TaskClock(
+        context.plan.time,
+        { nodes: subtopology.nodes, topics: [] },
+        onError,
+      )
     this.#inputs = watermarks ?? new StreamTimeInputs(this.#sources, eventTimeOf)
     this.calls = TaskCalls.of(subtopology.nodes, context.calls, watermarks?.clock)
     this.task = new Task(
@@ -112,7 +122,9 @@ export class StreamTask {
         globals,
         missesOf: (operator) => this.#discards.missesOf(operator),
         clock: watermarks?.clock,
+        drainingClock: this.#drainingClock,
         queues: this.calls?.queues,
+        hasCapacity: () => watermarks === undefined || this.calls?.hasCapacity() !== false,
         onEventTime: watermarks?.onEventTime.bind(watermarks),
       },
       context.wallMs(),
@@ -140,9 +152,8 @@ export class StreamTask {
     }
     if (record.isChosen === true && !sink.wasChosen) {
       sink.wasChosen = true
-      const gaps = time.plan?.gapsOfChoice(record.topic) ?? []
-      for (const { node, cause } of gaps) this.#discards.counts.of(node.name).cause = cause
-      time.warnOfGaps(gaps)
+      for (const { node, cause } of time.plan?.gapsOfChoice(record.topic) ?? [])
+        this.#discards.explain(node.name, cause)
     }
     const { key, value, timestampMs, partition } = record
     const headers = sink.progress?.stamp(record) ?? record.headers
@@ -164,6 +175,7 @@ export class StreamTask {
     assert(this.#flushedCount === this.#recordCount, 'offsets are committed ahead of their stores')
     this.#committedCount = this.#recordCount
     await this.state.save(ends)
+    this.task.buffers?.purge()
   }
 
   /** Whether a completed commit covers every processed record. */
@@ -178,12 +190,9 @@ export class StreamTask {
 
   /** Starts fetching from the committed offsets, or from the earliest offset where there is none. */
   start(offsets: readonly InputOffset[]): void {
-    for (const source of this.#sources) {
+    for (const source of this.#sources)
       source.start(offsets.find(({ topicId }) => topicId === source.topic.id))
-      this.#discards.counts.addCommitted(source.metadata)
-    }
-    const { gaps = [] } = this.#context.time.plan ?? {}
-    this.#discards.counts.setGaps(gaps.filter(({ node }) => this.planned.part.nodes.includes(node)))
+    this.#discards.start(this.#sources.map(({ metadata }) => metadata))
     this.#inputs.start()
   }
 
@@ -204,13 +213,14 @@ export class StreamTask {
       return (reader.highWatermark ?? 0) - (reader.position ?? 0)
     })
     const { waitingCount = 0, watermarkMs = -1 } = this.#watermarks ?? {}
+    const heldCount = this.#awaitedCount + (this.task.buffers?.recordCount ?? 0)
     return {
       task: this.planned.id,
       state: 'running',
       recordCount: this.#recordCount,
       droppedCount: this.task.droppedCount,
       failedCount: this.#failedCount,
-      lag: lags.reduce((sum, lag) => sum + Math.max(0, lag), waitingCount + this.#awaitedCount),
+      lag: lags.reduce((sum, lag) => sum + Math.max(0, lag), waitingCount + heldCount),
       ...(watermarkMs >= 0 && { watermarkMs }),
     }
   }
@@ -227,6 +237,7 @@ export class StreamTask {
   isReady(): boolean {
     if (this.calls?.queues.isReady === true) return true
     if (this.calls?.hasCapacity() === false) return false
+    if (this.#watermarks?.clock.hasDueEntries === true) return true
     return this.#inputs.hasNext() || this.#sources.some(({ input }) => input.needsRefill())
   }
 
@@ -238,7 +249,8 @@ export class StreamTask {
     const nowMs = this.#context.wallMs()
     this.#latestMs = Math.max(this.#latestMs, nowMs)
     const tracer = this.#context.diagnostics?.tracer()
-    this.#watermarks?.update(this.#context.clock.nowMs())
+    this.#watermarks?.update(this.#context.clock.nowMs(), this.task.buffers)
+    this.#drainingClock?.advance()
     let next: NextRecord | undefined
     for (let count = 0; count < stepRecordCountMax; count++) {
       next = this.calls?.hasCapacity() === false ? undefined : this.#inputs.next()
@@ -358,10 +370,13 @@ export class StreamTask {
     this.#flushedCount = this.#recordCount
     this.markProgress()
     this.#progress.commit()
+    const holding = encodeHoldingStores(this.task.buffers?.holdingStores() ?? [])
     const commits = this.#sources.flatMap((source) => {
       const { offset, entries } = this.#inputs.positionOf(source)
       const stores = this.#progress.metadataFor(source.topic)
-      return offset === undefined ? [] : { source, offset, entries, stores }
+      return offset === undefined
+        ? []
+        : { source, offset, entries: [...new Set([...entries, ...holding])], stores }
     })
     const counts = this.#discards.counts.entries(
       commits.map(({ stores, entries }) => freeBytesAfter(withEntries(stores, entries))),
@@ -428,6 +443,6 @@ function causesOf(error: unknown): readonly unknown[] {
 interface SinkTopic {
   readonly topic: string
   readonly limits: TopicLimits | undefined
-  readonly progress: ProgressWriter | undefined
+  readonly progress: Pick<ProgressWriter, 'stamp'> | undefined
   wasChosen: boolean
 }

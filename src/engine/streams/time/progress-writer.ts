@@ -4,6 +4,7 @@ import { waitingOverheadBytes } from '../../../core/topology/time/lead-limit.ts'
 import {
   markerHeaders,
   type Progress,
+  retimedHeaders,
   stamperOf,
 } from '../../../core/topology/time/progress-header.ts'
 import { type RecordCollector } from '../producer/record-collector.ts'
@@ -12,20 +13,29 @@ import { type ProgressBoard } from './progress-board.ts'
 /** The interval at which an unchanged marker is repeated for a reader that asks for it. */
 const repeatIntervalMs = 1000
 
+/** The time of the records that reach a sink node. */
+export interface SinkTime {
+  readonly name: string
+  readonly stampMs: () => number
+  /** See `TaskClock.passableMsAt`. */
+  readonly passableMs: () => number
+  readonly isRetimed: () => boolean
+}
+
 export class ProgressWriter {
   /** The memory that all records so far would take while they wait downstream. */
   writtenBytes = 0
   readonly #topic: string
   readonly #writer: number
-  readonly #stampMs: () => number
+  readonly #sink: SinkTime
   readonly #stamp: ReturnType<typeof stamperOf>
   readonly #board: ProgressBoard
   #sent: (Progress & { readonly bytes: number; readonly atMs: number }) | undefined
 
-  constructor(topic: string, writer: number, stampMs: () => number, board: ProgressBoard) {
+  constructor(topic: string, writer: number, sink: SinkTime, board: ProgressBoard) {
     this.#topic = topic
     this.#writer = writer
-    this.#stampMs = stampMs
+    this.#sink = sink
     this.#stamp = stamperOf(writer)
     this.#board = board
   }
@@ -33,12 +43,14 @@ export class ProgressWriter {
   /** Returns the headers with which to write a record. */
   stamp({ key, value, headers, timestampMs }: OutputRecord): readonly RecordHeader[] {
     this.writtenBytes += (key?.length ?? 0) + (value?.length ?? 0) + waitingOverheadBytes
-    return this.#stamp(headers, timestampMs, this.#stampMs())
+    const stampMs = this.#sink.stampMs()
+    if (this.#sink.isRetimed()) return [...headers, ...retimedHeaders(this.#writer, stampMs)]
+    return this.#stamp(headers, timestampMs, stampMs)
   }
 
   /** Sends markers if anything has changed. `inputs` are those whose records reach this topic. */
   mark(inputs: readonly Progress[], collector: RecordCollector, nowMs: number): void {
-    const { watermarkMs, throughMs } = sinkProgress(this.#stampMs(), inputs)
+    const { watermarkMs, throughMs } = sinkProgress([this.#sink], inputs)
     const sent = this.#sent
     const bytes = this.writtenBytes
     const isSame =
@@ -55,14 +67,17 @@ export class ProgressWriter {
 }
 
 /**
- * Returns the progress of a sink, given the stamp of its next record and the inputs whose records reach it. A task has no
+ * Returns the progress of a topic's sinks, given the inputs whose records reach them. A task has no
  * such input if their topics have fewer partitions than its others.
  */
-export function sinkProgress(watermarkMs: number, inputs: readonly Progress[]): Progress {
+export function sinkProgress(sinks: readonly SinkTime[], inputs: readonly Progress[]): Progress {
   if (inputs.length === 0)
     return { watermarkMs: Number.MAX_SAFE_INTEGER, throughMs: Number.MAX_SAFE_INTEGER }
+  const watermarkMs = Math.min(...sinks.map((sink) => sink.stampMs()))
   // A clock that is behind its inputs has timers or held records to come.
   const isHeld = watermarkMs < Math.min(...inputs.map((input) => input.watermarkMs))
-  const throughMs = isHeld ? -Infinity : Math.min(...inputs.map((input) => input.throughMs))
+  const throughMs = isHeld
+    ? -Infinity
+    : Math.min(...inputs.map((input) => input.throughMs), ...sinks.map((sink) => sink.passableMs()))
   return { watermarkMs, throughMs: Math.max(watermarkMs - 1, throughMs) }
 }

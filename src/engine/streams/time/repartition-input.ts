@@ -11,6 +11,7 @@ import {
   markersEntry,
 } from '../../../core/topology/time/input-report.ts'
 import {
+  isRetimed,
   markedProgress,
   progressValueOf,
   soleWriterAt,
@@ -18,7 +19,7 @@ import {
   withoutProgress,
   writerOf,
 } from '../../../core/topology/time/progress-header.ts'
-import { type ClockInput } from '../../../core/topology/time/task-clock.ts'
+import { type ClockInput } from '../../../core/topology/time/clock-input.ts'
 import {
   isProcessed,
   type MergePosition,
@@ -74,6 +75,10 @@ export class RepartitionInput implements TimedInput {
 
   get waitingCount(): number {
     return this.#merge.count + Number((this.#unstamped ?? this.#overdue) !== undefined)
+  }
+
+  get hasUnorderedTies(): boolean {
+    return this.#merge.hasUnorderedTies
   }
 
   fill(): void {
@@ -172,7 +177,15 @@ export class RepartitionInput implements TimedInput {
       const headers = withoutProgress(all)
       if (isProcessed(this.#resumed, writer, { stampMs, offset }))
         this.#merge.skip(writer, { stampMs, offset }, this.#resumed)
-      else this.#enqueue(writer, { record, headers, offset, stampMs, next: undefined })
+      else
+        this.#enqueue(writer, {
+          record,
+          headers,
+          offset,
+          stampMs,
+          next: undefined,
+          isRetimed: isRetimed(value),
+        })
     }
   }
 }

@@ -6,7 +6,7 @@ import {
   type SourceObservation,
   SourceWatermark,
 } from '../../../core/topology/time/source-watermark.ts'
-import { WriterLimit } from '../../../core/topology/time/writer-limit.ts'
+import { type WriterLimit } from '../../../core/topology/time/writer-limit.ts'
 import { type TaskSource } from '../tasks/task-inputs.ts'
 import { type IntermediateProgress } from './intermediate-progress.ts'
 import { type ProgressBoard } from './progress-board.ts'
@@ -35,11 +35,10 @@ export class SourceTime implements Progress {
     this.#board = board
     const { watermarkMs = -1, readMs = -1 } =
       board.topicOf(topic.name).committedTimes.decode(metadata, secondary?.number) ?? {}
-    const delayMs = board.plan.writerDelayMs(topic.name)
-    this.#limit = delayMs === undefined ? undefined : new WriterLimit(delayMs, watermarkMs)
+    this.#limit = board.plan.newWriterLimit(topic.name, watermarkMs)
     this.#watermark = new SourceWatermark(
       board.options.idlePartitionMs,
-      delayMs === undefined ? watermarkMs : readMs,
+      this.#limit === undefined ? watermarkMs : readMs,
       board.plan.isOwnOutput(topic.name),
     )
   }
@@ -51,7 +50,8 @@ export class SourceTime implements Progress {
 
   get throughMs(): number {
     if (!this.#partition.isDrained()) return this.watermarkMs - 1
-    const writersMs = this.#partition.writers?.reached.throughMs ?? Infinity
+    const { writers } = this.#partition
+    const writersMs = (writers && this.#limit?.throughMsOf(writers.reached)) ?? Infinity
     return Math.max(this.watermarkMs - 1, Math.min(this.#watermark.throughMs, writersMs))
   }
 

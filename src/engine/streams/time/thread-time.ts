@@ -4,9 +4,9 @@
  */
 import { type DescribedMember } from '../../../core/api/consumer-groups.ts'
 import { type FetchedOffset } from '../../../core/api/group-offsets.ts'
-import { missCauses } from '../../../core/topology/discards.ts'
+import { missCauses, type TimeGap } from '../../../core/topology/discards.ts'
 import { memberIdSuffixes, memberTimeOf } from '../../../core/topology/time/member-time.ts'
-import { TimePlan } from '../../../core/topology/time/time-plan.ts'
+import { type TimePlan } from '../../../core/topology/time/time-plan.ts'
 import { type Topology } from '../../../core/topology/topology.ts'
 import { type ClientPorts, type ClusterView } from '../../client/cluster/cluster-view.ts'
 import { sleep } from '../../runtime/sleep.ts'
@@ -42,7 +42,7 @@ export class ThreadTime {
   ) {
     const { ports } = cluster
     const { topology, options } = app
-    const plan = options.time === 'watermarks' ? new TimePlan(topology) : undefined
+    const plan = options.time === 'watermarks' ? app.plan.time : undefined
     const isTimed = plan !== undefined && topology.subtopologies.some((part) => plan.isTimed(part))
     this.plan = plan
     this.#ports = ports
@@ -60,7 +60,9 @@ export class ThreadTime {
   }
 
   /** Logs each gap once, however many tasks find it. */
-  warnOfGaps(gaps: TimePlan['gaps']): void {
+  warnOfGaps(
+    gaps: readonly { readonly node: { readonly name: string }; readonly cause: TimeGap }[],
+  ): void {
     for (const { node, cause } of gaps) {
       const fields = { operator: node.name, reason: `${node.name}: ${missCauses[cause]}` }
       if (this.#loggedReasons.has(fields.reason)) continue
@@ -71,7 +73,8 @@ export class ThreadTime {
 
   get memberIdSuffix(): string {
     if (this.#board === undefined) return memberIdSuffixes['stream-time']
-    return memberIdSuffixes[this.#writerCount > 0 ? 'markers' : 'watermarks']
+    const excludesOlder = this.#writerCount > 0 || this.#board.plan.reorder.buffers.length > 0
+    return memberIdSuffixes[excludesOlder ? 'markers' : 'watermarks']
   }
 
   /** Undefined while the tasks use stream time. */

@@ -21,10 +21,13 @@ import {
   type TaskSource,
 } from '../tasks/task-inputs.ts'
 import { type ProgressBoard } from './progress-board.ts'
-import { ProgressWriter, sinkProgress } from './progress-writer.ts'
+import { ProgressWriter, sinkProgress, type SinkTime } from './progress-writer.ts'
 import { RepartitionInput } from './repartition-input.ts'
 import { SourceInput } from './source-input.ts'
 import { type TimedInput } from './timed-input.ts'
+import { type TimeGap } from '../../../core/topology/discards.ts'
+import { type TaskBuffers } from '../../../core/topology/reorder/task-buffers.ts'
+import { retimedStampMs } from '../../../core/topology/time/clock-input.ts'
 
 /**
  * How far a task may lead the slowest backlog in its own thread, where waiting costs no round trip. Its records then
@@ -36,6 +39,7 @@ interface TaskHooks {
   readonly eventTimeOf: (next: NextRecord, time?: TopicTime) => number
   /** Handles the error of a timer. Throws if the task must stop. */
   readonly onError: (error: unknown) => void
+  readonly onGap: (operator: string, cause: TimeGap) => void
 }
 
 export class WatermarkInputs implements TaskInputs {
@@ -53,10 +57,10 @@ export class WatermarkInputs implements TaskInputs {
       readonly times: readonly string[]
     }
   >()
-  /** By intermediate topic: the stamps of its sinks, and the times of the records that reach them. */
+  /** By intermediate topic: its sinks, and the times of the records that reach them. */
   readonly #intermediates = new Map<
     string,
-    { readonly stamps: readonly (() => number)[]; readonly times: readonly string[] }
+    { readonly sinks: readonly SinkTime[]; readonly times: readonly string[] }
   >()
   readonly #localLead = new LeadLimit()
   /** True while the direct input is beyond either limit on its lead. */
@@ -83,15 +87,22 @@ export class WatermarkInputs implements TaskInputs {
     this.#hooks = hooks
     const topics = sources.map(({ topic }) => topic.name)
     this.clock = new TaskClock(plan, { nodes: part.nodes, topics }, hooks.onError)
-    const stampsOf = (sink: GraphNode): (() => number) =>
-      this.clock.ofStage(planStages(part.nodes).stageOf(sink)).stampsOf(sink)
+    const timeOf = (sink: GraphNode): SinkTime => {
+      const clock = this.clock.ofStage(planStages(part.nodes).stageOf(sink))
+      return {
+        name: sink.name,
+        stampMs: clock.stampsOf(sink),
+        passableMs: () => clock.passableMsAt(sink),
+        isRetimed: () => clock.stampMs === retimedStampMs,
+      }
+    }
     for (const [name, sinks] of plan.intermediateSinks(part))
       this.#intermediates.set(name, {
-        stamps: sinks.map(stampsOf),
+        sinks: sinks.map(timeOf),
         times: sinks.flatMap((sink) => plan.timesOf(sink)),
       })
     for (const [name, sink] of plan.stampedSinks(part)) {
-      const writer = new ProgressWriter(name, partition, stampsOf(sink), board)
+      const writer = new ProgressWriter(name, partition, timeOf(sink), board)
       this.#sinks.set(name, { writer, topics: plan.inputsOf(sink), times: plan.timesOf(sink) })
     }
   }
@@ -105,9 +116,21 @@ export class WatermarkInputs implements TaskInputs {
     return Math.min(...this.#inputs.map(({ watermarkMs }) => watermarkMs))
   }
 
-  /** Returns undefined if the topic's records have no stamps. */
-  writerOf(topic: string): ProgressWriter | undefined {
-    return this.#sinks.get(topic)?.writer
+  /** Returns undefined if no watermark crosses the topic. An intermediate topic gets no stamps, so a record that needs one is reported. */
+  writerOf(topic: string): Pick<ProgressWriter, 'stamp'> | undefined {
+    const sinks = this.#intermediates.get(topic)?.sinks
+    if (sinks === undefined) return this.#sinks.get(topic)?.writer
+    const { plan } = this.#board
+    const delayMs = plan.isSorted(topic) ? plan.writerDelayMs(topic) : Infinity
+    const { name } = present(sinks[0], `a sink of ${topic}`)
+    return {
+      stamp: ({ timestampMs, headers }) => {
+        if (sinks.some((sink) => sink.isRetimed())) this.#hooks.onGap(name, 'unknown-delay')
+        else if (sinks.every((sink) => timestampMs < sink.stampMs() - delayMs))
+          this.#hooks.onGap(name, 'intermediate-topic')
+        return headers
+      },
+    }
   }
 
   start(): void {
@@ -139,7 +162,8 @@ export class WatermarkInputs implements TaskInputs {
     )
     const [first] = this.#inputs
     const hasOneSource = part.nodes.filter(({ role }) => role.type === 'source').length === 1
-    if (hasOneSource && first instanceof SourceInput) this.#direct = first
+    if (hasOneSource && this.clock.bufferPlans.length === 0 && first instanceof SourceInput)
+      this.#direct = first
   }
 
   close(): void {
@@ -149,11 +173,17 @@ export class WatermarkInputs implements TaskInputs {
   }
 
   /** Applies the passage of time and the progress of other tasks. Call it before each step. */
-  update(nowMs: number): void {
+  update(nowMs: number, buffers: TaskBuffers | undefined): void {
     const board = this.#board
+    const pausesAfterMs =
+      buffers === undefined
+        ? Infinity
+        : buffers.fullSinceMs(board.waitingBytesMax) + board.plan.bufferLeadMs()
     for (const [input, { lead, time }] of this.#leads) {
       const { name } = input.source.topic
       if (input instanceof SourceInput) input.observe(nowMs)
+      if (input instanceof RepartitionInput && input.hasUnorderedTies)
+        this.#hooks.onGap(`${name}-source`, 'equal-times')
       for (const each of input.secondaryTimes)
         this.clock.input(each.name).targetMs = each.watermarkMs
       let bytes = 0
@@ -161,7 +191,8 @@ export class WatermarkInputs implements TaskInputs {
         if (topics.includes(name)) bytes += writer.writtenBytes
       const own = { watermarkMs: this.clock.input(time).ms, bytes }
       const { slowestMs, backlogMs } = board.summaryOf(time)
-      input.isLeading = lead.isExceeded(own, slowestMs, board.waitingBytesMax)
+      input.isLeading =
+        lead.isExceeded(own, slowestMs, board.waitingBytesMax) || input.clock.ms > pausesAfterMs
       if (input === this.#direct)
         this.#isAhead =
           this.#localLead.isExceeded(own, backlogMs, localLeadBytesMax) || input.isLeading
@@ -185,18 +216,18 @@ export class WatermarkInputs implements TaskInputs {
     }
     const input = this.#choose()
     this.#chosen = input
-    this.clock.advance()
+    this.#advance()
     if (input?.head === undefined) return undefined
-    const { record, headers, stampMs } = input.head
+    const { record, headers, stampMs, isRetimed } = input.head
     const next = { source: input.source, record, bytes: bytesRecordOf(record, headers) }
     if (input.secondaryTimes.length > 0) {
       for (const time of input.secondaryTimes)
         this.clock.input(time.name).targetMs = time.stamp(
           this.#hooks.eventTimeOf(next, time.secondary),
         )
-      this.clock.advance()
+      this.#advance()
     }
-    this.clock.stampMs = stampMs
+    this.clock.stampMs = isRetimed === true ? retimedStampMs : stampMs
     return next
   }
 
@@ -221,10 +252,9 @@ export class WatermarkInputs implements TaskInputs {
     const input = present(this.#inputs[this.#sources.indexOf(source)], source.topic.name)
     const { offset, entries } = input.position()
     const isWaiting = source.input.reader.isBlocked && (input.waitingCount > 0 || input.isLeading)
-    const written = Array.from(this.#intermediates, ([name, { stamps, times }]) => {
-      const stampMs = Math.min(...stamps.map((stamp) => stamp()))
-      return encodeProgress(name, sinkProgress(stampMs, this.#progressOf(times)))
-    })
+    const written = Array.from(this.#intermediates, ([name, { sinks, times }]) =>
+      encodeProgress(name, sinkProgress(sinks, this.#progressOf(times))),
+    )
     const secondary = input.secondaryTimes.map((time) => time.report())
     const { committedTimes } = this.#board.topicOf(source.topic.name)
     const reports = committedTimes.encode([{ ...input.report(), isWaiting }, ...secondary])
@@ -236,6 +266,16 @@ export class WatermarkInputs implements TaskInputs {
       ...(times.includes(input.source.topic.name) ? [input] : []),
       ...input.secondaryTimes.filter(({ name }) => times.includes(name)),
     ])
+  }
+
+  #advance(): void {
+    if (this.clock.bufferPlans.length > 0) {
+      this.#order.publishPassable()
+      for (const input of this.#inputs)
+        for (const { name, mayCatchUp, throughMs } of input.secondaryTimes)
+          this.clock.input(name).passableMs = input.isAtEnd && !mayCatchUp ? Infinity : throughMs
+    }
+    this.clock.advance()
   }
 
   #advanceTo({ clock }: SourceInput, ms: number): void {

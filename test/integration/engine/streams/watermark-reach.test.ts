@@ -122,20 +122,17 @@ test.each([
 })
 
 test.each<[string, Definition]>([
-  ['unknown-delay', ({ stream }) => counted(stream('in').process(({ forward }) => forward, text))],
   [
-    'second-timestamp',
-    ({ stream, builder }) =>
-      stream('in')
-        .join(builder.table(textTopic('middle')), (value) => value)
-        .merge(builder.stream(textTopic('in'), { timestamp: Number })),
+    'unknown-delay',
+    ({ stream }) =>
+      counted(stream('in').process(({ forward }) => forward, { ...text, delayMsMax: Infinity })),
   ],
   [
     'unknown-delay',
     ({ stream, builder }) => {
       builder
         .addSource('source', textTopic('in'))
-        .addProcessor('copy', ({ forward }) => forward, { from: 'source' })
+        .addProcessor('copy', ({ forward }) => forward, { from: 'source', delayMsMax: Infinity })
         .addSink('sink', textTopic('middle'), { from: 'copy' })
       return counted(stream('middle'))
     },
@@ -147,40 +144,6 @@ test.each<[string, Definition]>([
       counted(
         through(stream('in'), (name) => builder.stream(textTopic(name), { timestamp: Number })),
       ),
-  ],
-  [
-    'intermediate-topic',
-    ({ stream }) => stream('in').join(through(stream('in'), stream).toTable(), (value) => value),
-  ],
-  [
-    'intermediate-topic',
-    ({ stream }) =>
-      through(stream('in'), stream).toTable().suppress({ store: 'held', untilMs: 1 }).toStream(),
-  ],
-  [
-    'unordered-updates',
-    ({ stream }) => {
-      const rows = stream('in').toTable({ store: 'rows' })
-      const byValue = { store: 'joined', value: text.value, foreignKey: (row: string) => row }
-      return counted(rows.join(rows, (row) => row, byValue).toStream())
-    },
-  ],
-  [
-    'unordered-updates',
-    ({ stream }) => {
-      const other = rekeyed(stream('in')).toTable({ store: 'other' })
-      return counted(
-        stream('in')
-          .toTable({ store: 'rows' })
-          .join(other, (row) => row)
-          .toStream(),
-      )
-    },
-  ],
-  [
-    'own-repartition',
-    ({ stream }) =>
-      stream('in').join(rekeyed(stream('in')).toTable({ store: 'rows' }), (value) => value),
   ],
 ])('the gap %s is logged and shown until it no longer applies', async (cause, define) => {
   await using run = await scenario({ in: 1, middle: 1 })

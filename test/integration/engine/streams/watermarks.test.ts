@@ -3,6 +3,8 @@ import { expect, test } from 'vitest'
 import { serde } from '../../../../src/engine/client/serde.ts'
 import { textTopic } from '../../../property/streams/query-topology.ts'
 import { counted, type Definition, rekeyed, rekeyedCount, scenario, times } from './scenario.ts'
+import { utf8 } from '../../../../src/base/bytes.ts'
+import { partitionOfKey } from '../../../../src/core/client/murmur2.ts'
 
 test('a record is late only by the time of its own partition', async () => {
   await using run = await scenario({ in: 3 })
@@ -140,19 +142,20 @@ test('a stream joined with a rekeyed copy of itself finds every pair', async () 
 })
 
 test.each([false, true])(
-  'a lookup in a table from the same source warns unless both sides are repartitioned: %s',
+  'a lookup in a table from the same source sees the row of its time: stream repartitioned %s',
   async (isRepartitioned) => {
     await using run = await scenario({ in: 2 })
-    await run.write('in', 0, [1, 3])
-    await run.write('in', 1, [2, 4])
+    const ofKey = partitionOfKey(utf8('k'), 2)
+    await run.write('in', 1 - ofKey, [1, 3])
+    await run.write('in', ofKey, [2, 4])
     const { warnings } = run.start(({ stream }) => {
       const { odd, otherwise } = stream('in').split({ odd: (value) => Number(value) % 2 === 1 })
       const from = isRepartitioned ? otherwise.repartition({ name: 'even' }) : otherwise
       return from.join(rekeyed(odd).toTable({ store: 'rows' }), (value, row) => value + row)
     })
     const output = await run.outputAfter(4000)
-    expect(warnings.join().includes('streams-watermarks-interrupted')).toBe(!isRepartitioned)
-    if (isRepartitioned) expect(output).toEqual(['21', '43'])
+    expect(warnings.join()).not.toContain('streams-watermarks-interrupted')
+    expect(output).toEqual(['21', '43'])
   },
 )
 

@@ -1,0 +1,180 @@
+/** Operators in a task that reads its own output. `test/property/streams` compares more shapes with a batch computation. */
+import { expect, test } from 'vitest'
+import { windows } from '../../../../src/core/topology/builder/windows.ts'
+import { serde } from '../../../../src/engine/client/serde.ts'
+import { textTopic } from '../../../property/streams/query-topology.ts'
+import { type Definition, rekeyed, scenario, type Texts, times } from './scenario.ts'
+import { sleep } from '../../../../src/engine/runtime/sleep.ts'
+
+const text = { key: serde.string, value: serde.string }
+const ownCounts = (from: Texts) => rekeyed(from).groupByKey().count({ store: 'counts' })
+const withOwnCount: Definition = ({ stream }) => {
+  const all = stream('in')
+  return all.leftJoin(ownCounts(all), (value, count) => `${value}:${count}`)
+}
+/** An empty partition then holds everything back. */
+const neverIdle = { idlePartitionMs: 600_000 }
+
+test.each(['watermarks', 'stream-time'] as const)(
+  'waiting records survive a kill, and are joined once with %s',
+  async (time) => {
+    await using run = await scenario({ in: 2 })
+    await run.producer.sendMany(
+      textTopic('in'),
+      [10, 20].map((timestampMs) => ({ key: 'k', value: 'v', timestampMs })),
+    )
+    const first = run.start(withOwnCount, neverIdle)
+    expect(await run.outputAfter(2000)).toEqual([])
+    first.kill()
+    const expected = time === 'watermarks' ? ['v:1', 'v:2'] : ['v:undefined', 'v:undefined']
+    for (const ms of [7000, 1500]) {
+      const { app } = run.start(withOwnCount, { time })
+      expect(await run.outputAfter(ms)).toEqual(expected)
+      await app.close()
+    }
+  },
+)
+
+test('a full buffer pauses its input, and a topology without it is refused', async () => {
+  await using run = await scenario({ in: 1 })
+  await run.write('in', 0, times(1000))
+  const define: Definition = ({ stream }) => {
+    const all = stream('in')
+    const counts = ownCounts(all.filter(() => false))
+    // The stream waits for the aggregate's next commit.
+    return all.leftJoin(counts, (value) => value)
+  }
+  const options = { guarantee: 'exactly-once', cachedBytesMax: 20_000, ...neverIdle } as const
+  const first = run.start(define, options)
+  let lagMax = 0
+  await run.cluster.waitUntil(() => {
+    lagMax = Math.max(lagMax, (first.tasks()[0]?.recordCount ?? 0) - run.output.length)
+    return run.output.length === 999
+  })
+  expect(lagMax).toBeLessThan(600)
+  await first.app.close()
+  const second = run.start(({ stream }) =>
+    ownCounts(stream('in').filter(() => false))
+      .toStream()
+      .mapValues(String),
+  )
+  await run.cluster.advance(1000)
+  expect(second.tasks).toThrow(/reorder buffer reorder-\w+ is no longer used/)
+})
+
+test('a versioned table keeps the versions that a later lookup needs, across a restart', async () => {
+  await using run = await scenario({ in: 1, rows: 1 })
+  await run.write('rows', 0, [100, 120, 200, 105, 5000, 9000])
+  await run.write('in', 0, [130, 110, 210, 110, 9500])
+  const define: Definition = ({ stream, builder }) => {
+    const rows = builder.table(textTopic('rows'), { store: 'rows', historyMs: 150 })
+    const first = stream('in').leftJoin(rows, (_, row = '') => row, text)
+    return rekeyed(first).leftJoin(rows, (value, row) => `${value}=${row}`, { name: 'again' })
+  }
+  const { app } = run.start(define, { guarantee: 'exactly-once', commitIntervalMs: 5000 })
+  expect(await run.outputAfter(1500)).toEqual([])
+  await app.close()
+  run.start(define)
+  expect(await run.outputAfter(4000)).toEqual([
+    '120=120',
+    '100=100',
+    '200=200',
+    '105=105',
+    '9000=9000',
+  ])
+})
+
+test('a windowed table is joined as of each update, beyond its retention', async () => {
+  await using run = await scenario({ in: 1 })
+  await run.write('in', 0, [10, 20, 5000])
+  run.start(({ stream }) => {
+    const count = (from: Texts, store: string) =>
+      from
+        .groupByKey()
+        .windowedBy(windows.tumbling({ sizeMs: 100, graceMs: 0 }))
+        .count({ store, retentionMs: 100 })
+    return count(stream('in'), 'own')
+      .join(count(rekeyed(stream('in')), 'all'), (own, all) => `${own}/${all}`)
+      .toStream((_, { key }) => key)
+  })
+  expect(await run.outputAfter(4000)).toEqual(['1/1', '2/1', '2/2', '1/1'])
+})
+
+test('chained table joins retract exactly what they have emitted, at equal times', async () => {
+  await using run = await scenario({ in: 1 })
+  for (const value of ['1', '2', '3']) await run.write('in', 0, [10], value)
+  run.start(({ stream }) => {
+    const all = stream('in')
+    const concat = (one: string, other: string): string => one + other
+    const joined = all.toTable({ store: 'a' }).join(rekeyed(all).toTable({ store: 'b' }), concat)
+    return rekeyed(all)
+      .toTable({ store: 'c' })
+      .join(joined, concat)
+      .groupBy((value) => [value, value], text)
+      .count({ store: 'counts' })
+      .toStream()
+      .mapValues((count, key) => `${key}=${count}`)
+  })
+  expect(await run.outputAfter(4000)).toEqual(['331=1', '331=0', '332=1', '332=0', '333=1'])
+})
+
+test.each([true, false])('a class instance waits only if it has a serde: %s', async (hasSerde) => {
+  await using run = await scenario({ in: 1 })
+  await run.write('in', 0, [10])
+  const value = {
+    serialize: ({ source }: RegExp) => serde.string.serialize(source),
+    deserialize: (bytes?: Uint8Array) => new RegExp(serde.string.deserialize(bytes)),
+  }
+  const { warnings } = run.start(({ stream }) =>
+    stream('in')
+      .mapValues((source) => new RegExp(source), hasSerde ? { value } : {})
+      .leftJoin(ownCounts(stream('in')), ({ source }, count = 0) => `${source}:${count}`),
+  )
+  expect(await run.outputAfter(4000)).toEqual([hasSerde ? '10:1' : '10:0'])
+  expect(warnings.join().includes('has no serde')).toBe(!hasSerde)
+})
+
+test('a table keeps the offset order of a key with one writer, and the disorder is reported', async () => {
+  await using run = await scenario({ in: 1, rows: 1, middle: 1 })
+  await run.write('rows', 0, [20, 10])
+  await run.write('in', 0, [30])
+  run.start(({ stream, builder }) => {
+    stream('rows').to(textTopic('middle'))
+    return stream('in').join(builder.table(textTopic('middle')), (_, row) => row)
+  })
+  expect(await run.outputAfter(6000)).toEqual(['10'])
+  expect((await run.status()).operators).toMatchObject([{ cause: 'intermediate-topic' }])
+})
+
+test('a record that is larger than a changelog record waits across a restart', async () => {
+  await using run = await scenario({ in: 1 })
+  await run.write('in', 0, [10])
+  const define: Definition = ({ stream }) =>
+    stream('in')
+      .mapValues((value) => value.repeat(600_000))
+      .leftJoin(ownCounts(stream('in')), ({ length }, count) => `${length}:${count}`)
+  const { app } = run.start(define)
+  expect(await run.outputAfter(1000)).toEqual([])
+  await app.close()
+  run.start(define)
+  expect(await run.outputAfter(4000)).toEqual(['1200000:1'])
+})
+
+test('a commit does not wait for the calls of all records that a buffer can release', async () => {
+  await using run = await scenario({ in: 1 })
+  await run.write(
+    'in',
+    0,
+    times(100).map(() => 10),
+  )
+  const { clock } = run.client.connection().ports
+  run.start(
+    (dsl) =>
+      withOwnCount(dsl).filterAsync(async () => sleep(clock, 50).then(() => true), {
+        concurrency: 1,
+      }),
+    { guarantee: 'exactly-once' },
+  )
+  expect((await run.outputAfter(6000)).length).toBeGreaterThan(20)
+  expect(await run.outputAfter(4000)).toHaveLength(100)
+})

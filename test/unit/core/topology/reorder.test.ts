@@ -1,0 +1,70 @@
+/** The stored parts of a reorder buffer: its name, its records and its queues. */
+import fc from 'fast-check'
+import { expect, test } from 'vitest'
+import { present } from '../../../../src/base/assert.ts'
+import { Graph } from '../../../../src/core/topology/graph.ts'
+import { passThrough } from '../../../../src/core/topology/operators/stateless.ts'
+import { HeldRecordCodec } from '../../../../src/core/topology/reorder/held-record.ts'
+import { ReorderStore } from '../../../../src/core/topology/reorder/reorder-store.ts'
+import { MemoryRows } from '../../../../src/core/topology/stores/rows.ts'
+import { TimePlan } from '../../../../src/core/topology/time/time-plan.ts'
+import { topologyOf } from '../../../property/streams/query-topology.ts'
+import { shapes } from '../../../property/streams/shapes.ts'
+
+test('the names of the stores stay the same in every release', () => {
+  const names = Object.values(shapes).map((query) => {
+    const { buffers } = new TimePlan(topologyOf({ query, graceMs: 0 })).reorder
+    return buffers.map(({ store }) => store.name).join(' ')
+  })
+  expect(names).toMatchInlineSnapshot(`
+    [
+      "reorder-1wx8au4",
+      "reorder-r2quhw",
+      "",
+      "reorder-x7imy reorder-km7741",
+      "reorder-tsu5g1 reorder-1rzgcpb",
+      "reorder-1jyynte reorder-1tj4ika",
+      "reorder-1jyynte",
+      "reorder-1vqtl5b",
+      "",
+      "",
+      "",
+      "",
+    ]
+  `)
+})
+
+test('plain data needs no serde', () => {
+  const codec = new HeldRecordCodec(new Graph().add(passThrough(), { name: 'node' }))
+  const data = fc.anything({ withBigInt: true, withDate: true, withMap: true, withSet: true })
+  fc.assert(
+    fc.property(data, fc.option(fc.uint8Array(), { nil: undefined }), (value, bytes) => {
+      const record = { key: bytes, value, timestampMs: 5, headers: [{ name: 'h', value: bytes }] }
+      expect(codec.decode(present(codec.encode(record), 'the bytes'))).toEqual(record)
+    }),
+  )
+})
+
+test('a removed entry survives a crash until its cursor is stored, and is deleted after that', () => {
+  const rows = new MemoryRows()
+  const open = () => {
+    const store = new ReorderStore({ rows, rowsMax: 0 })
+    return { store, queue: store.queueOf(0) }
+  }
+  const first = open()
+  for (let stampMs = 0; stampMs < 200; stampMs++)
+    first.queue.add({ store: 'rows', rowId: 'k', row: undefined, stampMs, watermarkMs: stampMs })
+  first.store.flush()
+  for (const isCursorStored of [false, true]) {
+    const { store, queue } = open()
+    expect([...queue.storedEntries()]).toHaveLength(200)
+    rows.putLast = isCursorStored ? rows.put.bind(rows) : () => undefined
+    while (queue.head !== undefined) queue.shift()
+    store.flush()
+  }
+  const last = open()
+  expect(last.queue.head).toBeUndefined()
+  last.queue.purge()
+  last.store.flush()
+  expect([...rows.pageKeys()]).toEqual([])
+})
