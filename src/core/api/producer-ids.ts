@@ -11,6 +11,7 @@ import {
   producerId,
   shape,
   text,
+  trueOrAbsent,
   type Value,
 } from './shape.ts'
 
@@ -54,6 +55,8 @@ export const initProducerId = {
     producerEpoch,
     /** How long the transactional ID may stay unused. Only in the response to a request with `incarnationId`. */
     expirationMs: optional(count),
+    /** The request's `current` had expired, so a newer instance may have had the transactional ID meanwhile. */
+    hadExpired: optional(trueOrAbsent),
   }),
 }
 export type InitProducerIdRequest = Value<typeof initProducerId.request>

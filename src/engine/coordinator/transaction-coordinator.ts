@@ -16,6 +16,7 @@ import { type AddPartitionsToTransactionRequest } from '../../core/api/transacti
 import { type Settings } from '../../core/config/settings.ts'
 import { coordinatorPartition } from '../../core/coordinator/coordinator-partition.ts'
 import { transactionCodec } from '../../core/coordinator/transaction/transaction-codec.ts'
+import { hasExpired } from '../../core/coordinator/transaction/fencing.ts'
 import { isEnding, type TransactionRecord } from '../../core/coordinator/transaction/transaction.ts'
 import {
   TransactionStateMachine,
@@ -213,15 +214,19 @@ export class TransactionCoordinator {
     if (!newProducerId.ok) return newProducerId
     const requested = { ...request, newProducerId: newProducerId.value }
     await this.#completer.waitForPipeline(transactionalId, context.deadlineAtMs)
+    let expired: Pick<InitProducerIdResponse, 'hadExpired'> = {}
     const outcome = await this.#execute(transactionalId, context, (machine, nowMs) => {
-      const isNew = machine.last(transactionalId) === undefined
+      const known = machine.last(transactionalId)
+      if (request.current !== undefined && hasExpired(request.current, known))
+        expired = { hadExpired: true }
+      const isNew = known === undefined
       const bytes = entryBytes.transactionalId + transactionalId.length
       const rejection = isNew ? this.budget.admit(context, { isNew, bytes }) : undefined
       return rejection ?? machine.decideInit(requested, nowMs)
     })
     if (!outcome.ok) return outcome
     const expirationMs = this.#options.settings['transactional.id.expiration.ms']
-    const expiry = request.incarnationId === undefined ? {} : { expirationMs }
+    const expiry = request.incarnationId === undefined ? {} : { expirationMs, ...expired }
     if (outcome.value !== 'aborting') return { ok: true, value: { ...outcome.value, ...expiry } }
     const client = `${context.clientId} at ${context.peer}`
     this.#recordAbort(

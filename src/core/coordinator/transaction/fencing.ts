@@ -24,6 +24,22 @@ export function isCurrentInstance(from: ProducerIdentity, known: Transaction): b
   return oldest.producerEpoch < from.producerEpoch && from.producerEpoch < known.producerEpoch
 }
 
+/**
+ * Whether the identity with which a producer resumes had expired. A retry finds the new producer ID of its first attempt,
+ * which names no predecessor, unlike the replacement of an ID whose epochs are exhausted.
+ */
+export function hasExpired(
+  { producerId }: ProducerIdentity,
+  known: Transaction | undefined,
+): boolean {
+  if (known === undefined) return true
+  return (
+    known.producerEpoch === 0 &&
+    known.producerId !== producerId &&
+    known.previousProducerId !== producerId
+  )
+}
+
 /** Whether the coordinator aborted the last transaction without a request from its producer. */
 export function isAbortedByCoordinator({ state, hasNewEpoch, raisesEpoch }: Transaction): boolean {
   return (state === 'prepare-abort' || state === 'complete-abort') && hasNewEpoch && !raisesEpoch

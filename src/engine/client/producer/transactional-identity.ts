@@ -119,8 +119,9 @@ export class TransactionalIdentity {
     return init({ ...current, producerEpoch: current.producerEpoch + 1 })
   }
 
-  /** A coordinator that still knows the producer replaces its ID only when its epochs are exhausted. */
-  #hadExpired({ producerId }: ProducerIdentity): boolean {
+  #hadExpired({ producerId, hadExpired }: InitProducerIdResponse): boolean {
+    if (hadExpired === true) return true
+    // A coordinator of release 0.4.0 or earlier does not report it, but replaces a known ID only when its epochs are exhausted.
     const current = this.#current
     return (
       current !== undefined &&

@@ -2,7 +2,15 @@
 import { describe, expect, test } from 'vitest'
 import { type Client } from '../../../../../src/app/sdk/client.ts'
 import { type TestCluster } from '../../../../../src/app/testkit/index.ts'
+import { present } from '../../../../../src/base/assert.ts'
+import { epoch } from '../../../../../src/base/id.ts'
 import { reject } from '../../../../../src/core/api/error-code.ts'
+import {
+  producerEpochMax,
+  transactionalProducerIdMin,
+} from '../../../../../src/core/api/producer-ids.ts'
+import { transactionCodec } from '../../../../../src/core/coordinator/transaction/transaction-codec.ts'
+import { encodeBatch } from '../../../../../src/core/record/batch-writer.ts'
 import { StreamsBuilder } from '../../../../../src/core/topology/builder/streams-builder.ts'
 import { type SluiceError } from '../../../../../src/engine/client/errors.ts'
 import { serde } from '../../../../../src/engine/client/serde.ts'
@@ -298,3 +306,84 @@ test('a producer recovers from an abort at a coordinator of release 0.1.0, which
   await producer.transaction(async (tx) => tx.send(output, { key: 'k', value: 'kept' }))
   expect(await valuesOf(client, output.name)).toEqual(['kept'])
 })
+
+/** Stores the transactional ID with this epoch, as if it had run that many transactions. */
+async function skipToEpoch(cluster: TestCluster, producerEpoch: number): Promise<void> {
+  await using producer = cluster.client().producer(options)
+  await producer.transaction(async (tx) => tx.send(input, { key: 'k', value: 'first' }))
+  await cluster.advance(1000)
+  const { nodes, clock } = cluster.parts().cluster
+  const hosted = [...(nodes[0]?.node?.internals().hosted() ?? [])]
+  const { log } = present(
+    hosted.find(({ topicName }) => topicName === '__transaction_state'),
+    'the log of the coordinator',
+  )
+  const identity = { producerId: 2 * transactionalProducerIdMin, producerEpoch }
+  const timestampMs = Math.floor(clock.wallMs())
+  const record = transactionCodec.encode({
+    transactionalId: options.transactionalId,
+    value: {
+      ...identity,
+      previousProducerId: -1,
+      nextProducerId: -1,
+      timeoutMs: transactionTimeoutMs,
+      state: 'empty',
+      topics: [],
+      startedAtMs: -1,
+      updatedAtMs: timestampMs,
+      raisesEpoch: false,
+      hasNewEpoch: false,
+      resumableFrom: identity,
+    },
+  })
+  const records = [{ ...record, timestampMs }]
+  await Promise.all([
+    log.append(encodeBatch({ records, baseOffset: log.endOffset(), leaderEpoch: epoch(0) })),
+    cluster.advance(100),
+  ])
+  await cluster.kill(1)
+  await cluster.start(1)
+}
+
+test.each(
+  [3, 4, 9].flatMap((leftCount) =>
+    [false, true].flatMap((expires) =>
+      [0, 1].map((lostCount) => ({ leftCount, expires, lostCount })),
+    ),
+  ),
+)(
+  'a producer in its last epochs is fenced only if its ID has expired: %j',
+  async ({ leftCount, expires, lostCount }) => {
+    await using cluster = await startWithTopics(1)
+    await skipToEpoch(cluster, producerEpochMax - leftCount)
+    let isCutOff = false
+    let requestCount = 0
+    await using client = interceptedClient(cluster, async (api, forward) => {
+      if (api !== 'init-producer-id') return forward()
+      const outcome = isCutOff ? undefined : await forward()
+      if (outcome === undefined || requestCount++ % 2 < lostCount)
+        throw new TransportFault('timeout', 'no response')
+      return outcome
+    })
+    const old = client.producer(options)
+    const write = async (producer: typeof old) =>
+      producer.transaction(async (tx) => tx.send(output, { key: 'k', value: 'v' }))
+    await write(old)
+    if (expires) {
+      isCutOff = true
+      await using successor = cluster.client().producer(options)
+      await write(successor)
+    }
+    await cluster.advance(3 * expirationMs)
+    isCutOff = false
+    if (expires)
+      await expect(write(old)).rejects.toMatchObject({
+        code: 'PRODUCER_FENCED',
+        isRetriable: false,
+      })
+    else {
+      await write(old)
+      expect((await client.admin.transactions.describe('copier')).producerEpoch).toBeLessThan(100)
+    }
+  },
+)
