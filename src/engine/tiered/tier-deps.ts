@@ -26,6 +26,8 @@ export interface TierBrokerDeps {
   readonly image: () => MetadataImage
   readonly hosted: () => Iterable<HostedPartition>
   readonly limitRemoval: LimitRemoval
+  /** Updates what `planRetention` knows of unfinished jobs. */
+  readonly prepareRetention: () => Promise<void>
   readonly planRetention: PlanRetention
   /** False while this broker is fenced, in which case other brokers lead its partitions. */
   readonly isServing: () => boolean

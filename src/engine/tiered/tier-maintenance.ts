@@ -81,10 +81,12 @@ export class TierMaintenance {
     const { manifests, partition, time } = this.#deps
     if (policy.mode === 'emptying') return this.#empty(leader)
     this.#nothingToEmptyFor = undefined
+    const nowMs = this.#deps.ports.clock.nowMs()
+    if (nowMs >= this.#retentionAtMs) await this.#deps.prepareRetention()
     const limits = JSON.stringify(policy.total)
     const wasKnown = manifests.current() !== undefined
     let manifest = await this.#change(leader, (found) =>
-      this.#applyRetention(withTopic(found, manifests.topicSpec(leader)), leader, policy),
+      this.#applyRetention(withTopic(found, manifests.topicSpec(leader)), leader, policy, nowMs),
     )
     this.#isStartMarkDue ||= !wasKnown || this.#retained?.limits !== limits
     this.#retained = { limits, start: manifest.start }
@@ -156,9 +158,13 @@ export class TierMaintenance {
   /**
    * Applies `retention.ms` and `retention.bytes` to the manifest, and drops the preserved manifests that have expired.
    */
-  #applyRetention(manifest: Manifest, leader: Leader, { total }: TierPolicy): Manifest {
+  #applyRetention(
+    manifest: Manifest,
+    leader: Leader,
+    { total }: TierPolicy,
+    nowMs: number,
+  ): Manifest {
     const { partition: hosted, ports, time, nodeConfig, image } = this.#deps
-    const nowMs = ports.clock.nowMs()
     const hasGoneBack = manifest.start < (this.#retained?.start ?? 0)
     if (nowMs < this.#retentionAtMs && !hasGoneBack) return manifest
     this.#retentionAtMs = nowMs + nodeConfig.settings['log.retention.check.interval.ms']

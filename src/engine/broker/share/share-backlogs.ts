@@ -1,6 +1,6 @@
 /**
- * This broker's copy of where the unfinished jobs of all share groups begin. Groups only advance, unless an operator
- * resets them, so an outdated copy keeps too much and never too little.
+ * This broker's copy of where the unfinished jobs of all share groups begin. An outdated copy lacks the newest
+ * groups, so retention refreshes it first, and deletes nothing by age while a share coordinator does not respond.
  */
 import { groupBy } from '../../../base/group-by.ts'
 import { type NodeId, offset, partitionIndex, type TopicId } from '../../../base/id.ts'
@@ -40,14 +40,15 @@ export class ShareBacklogs {
   #byTopic = new Map<TopicId, Map<string, Map<number, ShareBacklog>>>()
   readonly #reads = new Coalescer(async () => this.#readAll())
   #isBlocked = false
+  #isOutdated = false
 
   constructor(deps: BacklogDeps) {
     this.#deps = deps
   }
 
-  /** False until every share coordinator has responded once. */
+  /** Whether every share coordinator responded to the last refresh. */
   get isComplete(): boolean {
-    return this.#byShard.size >= this.#shards().length
+    return !this.#isOutdated && this.#byShard.size >= this.#shards().length
   }
 
   /** Whether the last refresh left the copy incomplete. Before the first one, an incomplete copy is no fault. */
@@ -126,12 +127,13 @@ export class ShareBacklogs {
         () => call,
         limits,
       )
-      return read?.ok === true && read.value.revision !== knownRevision
-        ? [{ index, ...read.value }]
-        : []
+      if (read?.ok !== true) return undefined
+      return read.value.revision === knownRevision ? [] : [{ index, ...read.value }]
     })
     // Both maps change together, so that `isComplete` never precedes the backlogs.
-    const changed = (await Promise.all(reads)).flat()
+    const responses = await Promise.all(reads)
+    this.#isOutdated = responses.includes(undefined)
+    const changed = responses.flatMap((response) => response ?? [])
     if (changed.length === 0) return
     for (const { index, ...response } of changed) this.#byShard.set(index, { ...response, topics })
     const all = [...this.#byShard.values()].flatMap(({ backlogs }) => backlogs)
