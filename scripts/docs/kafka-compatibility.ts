@@ -229,7 +229,7 @@ function ignoredSettings(brokerKeys: readonly string[]): readonly string[] {
   )
   return [
     '### Ignored broker settings',
-    'These are accepted but have no effect. A node logs the ones in its file when it starts (`settings-remark`), and those that a client sets at run time (`configs-ignored`). Check them before you migrate.',
+    'These are accepted but have no effect. A node logs the ones in its file when it starts ([`configuration-warning`](log-events.md#configuration-warning)), and those that a client sets at run time (`configs-ignored`). Check them before you migrate.',
     ...areas.flatMap(([area, own]) => [`#### ${area}`, tableOf(brokerKeys, own)]),
     '#### Tuning of Kafka’s internals',
     'These need no replacement.',

@@ -33,7 +33,7 @@ export interface LookupLimits {
 }
 
 const widthMax = 2
-/** Never reached, because each connection has one request at a time. */
+/** A request has one lookup at a time, and the listeners' item budget limits the requests in flight. */
 const waitingCountMax = 1_000_000
 /** About a millisecond of work. */
 const recordsPerTurn = 10_000

@@ -1,6 +1,6 @@
 /**
  * The port for an ordered key-value store with atomic, optionally synced batches. `edge/leveldb` implements it with
- * LevelDB, and `sim/sim-key-value-store` models LevelDB and its failures. Keys sort as unsigned bytes.
+ * LevelDB, and `sim/disk/sim-key-value-store.ts` models LevelDB and its failures. Keys sort as unsigned bytes.
  *
  * Any call may reject with `StorageFault`. A failed batch may still be present after the store is reopened.
  */

@@ -1,7 +1,9 @@
 /** The check behind the reference of log events. `npm run docs -- --check` applies it to the source. */
+import { globSync, readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { info, type LogEvents, warn } from '../../../scripts/docs/log-events/entry.ts'
 import { aliasProblems, catalogProblems } from '../../../scripts/docs/log-events/page.ts'
+import { standardEventNames } from '../../../src/engine/ports/log-event-names.ts'
 
 const full = { 'disk-full': warn('The disk is full.', 'Free some space.') }
 
@@ -37,4 +39,15 @@ test.each([
 ])('the standard name of %s is %s: %j', (name, standard, expected) => {
   const catalog = { ...full, 'disk-low': info('The disk is filling.') }
   expect(aliasProblems(catalog, new Map([[name, standard]]))).toEqual(expected)
+})
+
+test('no page names an event only by its deprecated name', () => {
+  const docs = new URL('../../../docs/', import.meta.url)
+  const found = globSync('**/*.md', { cwd: docs }).flatMap((page) => {
+    const text = readFileSync(new URL(page, docs), 'utf8')
+    return [...standardEventNames]
+      .filter(([name, standard]) => text.includes(`\`${name}\``) && !text.includes(standard))
+      .map(([name, standard]) => `${page}: replace ${name} with ${standard}`)
+  })
+  expect(found).toEqual([])
 })

@@ -1,4 +1,4 @@
-/** Settings of Iceberg tables. `core/iceberg/table-policy.ts` interprets them for a topic. */
+/** Settings of Iceberg tables. `core/iceberg/table/table-policy.ts` interprets them for a topic. */
 import { choice, int, text } from '../define.ts'
 import { formats } from '../formats.ts'
 
