@@ -4,6 +4,7 @@ import { clockMutants } from './clocks.ts'
 import { controllerMutants } from './controller.ts'
 import { followerReadMutants } from './follower-reads.ts'
 import { groupMutants } from './groups.ts'
+import { guaranteeMutants } from './guarantees.ts'
 import { idempotenceMutants } from './idempotence.ts'
 import { pipeliningMutants } from './pipelining.ts'
 import { scheduledMutants } from './scheduled.ts'
@@ -28,8 +29,7 @@ import { transactionMutants } from './transactions.ts'
 import { voterMutants } from './voters.ts'
 import { leakMutants } from './leaks.ts'
 
-/** In execution order. */
-export const mutants: readonly Mutant[] = [
+const componentMutants: readonly Mutant[] = [
   ...raftMutants,
   ...voterMutants,
   ...snapshotMutants,
@@ -57,4 +57,10 @@ export const mutants: readonly Mutant[] = [
   ...scenarioMutants,
   ...assertionMutants,
   ...leakMutants,
+]
+
+/** In execution order. */
+export const mutants: readonly Mutant[] = [
+  ...componentMutants,
+  ...guaranteeMutants(componentMutants),
 ]

@@ -53,8 +53,8 @@ export async function findMutants(
     return cached
   }
   return mapBounded(childrenMax, mutants, async (mutant) => {
-    const { stagedIn } = mutant
-    const args = stagedIn === undefined ? seedsOf(mutant) : testsOf(stagedIn)
+    const { stagedIn, testNamePattern } = mutant
+    const args = stagedIn === undefined ? seedsOf(mutant) : testsOf(stagedIn, testNamePattern)
     const { status, lastLine: evidence } = await run(args, mutant)
     const seed = /seed (\d+) violates/.exec(evidence)?.[1]
     const isFound = status === 1 && (seed !== undefined || /^Tests +\d+ failed/.test(evidence))
@@ -75,8 +75,8 @@ function seedsOf({ scenario, seedCountMax, firstSeed = 1 }: Seeds): readonly str
   return [...computingFlags, fastResolveFlag, 'scripts/sim.ts', '--scenario', scenario, ...range]
 }
 
-function testsOf(file: string): readonly string[] {
-  const options = ['--config', 'test/vitest.config.ts', '--bail', '1']
+function testsOf(file: string, namePattern = '.'): readonly string[] {
+  const options = ['--config', 'test/vitest.config.ts', '--bail', '1', '-t', namePattern]
   return ['node_modules/vitest/vitest.mjs', 'run', ...options, file]
 }
 

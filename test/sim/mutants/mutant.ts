@@ -25,6 +25,8 @@ export interface Mutant {
    * are run in that case, so changes to the simulated histories cannot hide the mutant.
    */
   readonly stagedIn?: string
+  /** A regular expression for the tests of `stagedIn` that may detect the mutant. Default: all. */
+  readonly testNamePattern?: string
   /** Marks the one mutant of a scenario that CI runs. The first few seeds must detect it. */
   readonly inGate?: true
 }

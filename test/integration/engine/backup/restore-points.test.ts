@@ -215,3 +215,18 @@ test('invalid backup configs are rejected with advice', async () => {
     expect(fixture.keys(`${seriesId}/head.json`)).toHaveLength(1)
   })
 })
+
+test('a restore point has every write that was acknowledged before the previous one was published', async () => {
+  await withTieredCluster(3, async (fixture) => {
+    await fixture.admin.createTopic('t', { partitions: 3 })
+    await enableBackups(fixture)
+    const written: Record<string, string> = {}
+    for (const round of [1, 2, 3]) {
+      for (const key of ['a', 'b', 'c', 'd', 'e'].map((name) => `${name}${round}`)) {
+        await put(fixture, key, 'v')
+        written[key] = 'v'
+      }
+      expect(await stateOf(await nextPoint(fixture))).toEqual(written)
+    }
+  })
+})

@@ -83,3 +83,19 @@ test('a node whose peers run an older release trusts its host, until upgraded pe
   await follower.send(request, plainFetch)
   expect(errorsMs(leader, follower)).toEqual([0, 0])
 })
+
+test.each([2, 3, 4].flatMap((hostCount) => [1, 2].map((wrongId) => ({ hostCount, wrongId }))))(
+  'no node confirms a time that is more than 2 minutes off: %j',
+  async ({ hostCount, wrongId }) => {
+    for (const aheadMs of [119_000, 121_000, 239_000, dayMs].flatMap((ms) => [ms, -ms])) {
+      const { node, fetch, errorsMs } = world()
+      const nodes = Array.from({ length: hostCount }, (_, at) =>
+        node(at + 1, at + 1 === wrongId ? aheadMs : 0),
+      )
+      await fetch(nodes[0], nodes.slice(1))
+      const confirmed = errorsMs(...nodes).filter((error) => error !== 'unconfirmed')
+      expect(confirmed.filter((errorMs) => Math.abs(errorMs) > 120_000)).toEqual([])
+      if (hostCount > 2) expect(confirmed).toHaveLength(hostCount)
+    }
+  },
+)

@@ -1,5 +1,7 @@
-/** Tests the erasure passes of a broker that has restarted. */
+/** Tests when a broker's erasure passes run, also after a restart. */
 import { expect, test } from 'vitest'
+import { type ClusterNode } from '../../../../../src/sim/sim-cluster.ts'
+import { onCluster } from '../../client/cluster-fixture.ts'
 import { type BrokerFixture, withBrokers } from '../broker-fixture.ts'
 
 async function erase(fixture: BrokerFixture, nodeId: number): Promise<readonly string[]> {
@@ -58,3 +60,62 @@ test.each([
     )
   },
 )
+
+/** Returns what follows `SECRET-` anywhere in a node's files. */
+function secretsOn({ machine: { disk } }: ClusterNode): readonly string[] {
+  const found = disk.filePaths().flatMap((path) => {
+    const entry = disk.find(path)
+    if (entry?.type !== 'file') return []
+    return (
+      Buffer.from(entry.inode.read(0, entry.inode.size))
+        .toString('latin1')
+        .match(/(?<=SECRET-)[a-z]+(?=!)/g) ?? []
+    )
+  })
+  return [...new Set(found)].toSorted()
+}
+
+test('removed records leave every file of every replica within log.erasure.delay.ms', async () => {
+  const delayMs = 20_000
+  const settings = {
+    'log.erasure.delay.ms': String(delayMs),
+    'log.retention.check.interval.ms': '500',
+    'log.cleaner.backoff.ms': '500',
+    'log.dir.ballast.bytes': '0',
+  }
+  const topics = {
+    compacted: { 'cleanup.policy': 'compact', 'max.compaction.lag.ms': '1000' },
+    dropped: {},
+    expired: {},
+    kept: {},
+    truncated: {},
+  }
+  const partitions = [0, 1]
+  await onCluster(
+    3,
+    async ({ cluster, newClient, sleep }) => {
+      const client = newClient()
+      const { admin } = client
+      const producer = client.producer()
+      for (const [name, config] of Object.entries(topics)) {
+        await admin.createTopic(name, { partitions: partitions.length, config })
+        for (const partition of partitions)
+          await producer.send(name, { partition, key: 'k', value: `SECRET-${name}!` })
+      }
+      // The first pass comes early, so it says nothing about the interval.
+      await sleep(delayMs / 3)
+      for (const node of cluster.nodes) expect(secretsOn(node)).toEqual(Object.keys(topics))
+      for (const partition of partitions)
+        await producer.send('compacted', { partition, key: 'k', value: 'newer' })
+      await admin.deleteTopic('dropped')
+      await admin.alterConfig({ type: 'topic', name: 'expired' }, { 'retention.ms': '1' })
+      await admin.deleteRecords(
+        'truncated',
+        partitions.map((partition) => ({ partition, before: 1 })),
+      )
+      await sleep(delayMs)
+      for (const node of cluster.nodes) expect(secretsOn(node)).toEqual(['kept'])
+    },
+    { settings, wallSkewMsMax: 0 },
+  )
+})

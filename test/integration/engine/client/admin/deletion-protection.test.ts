@@ -52,3 +52,21 @@ test('a restore gives a protected topic the cleanup policy that it inherited, an
   })
   await expect(admin.deleteTopic('orders')).rejects.toThrow('is protected')
 })
+
+test('a protected topic cannot be deleted, truncated or given a shorter retention', async () => {
+  await using cluster = await startCluster(1)
+  const client = cluster.client()
+  const { admin } = client
+  await admin.createTopic('orders', { partitions: 3, config })
+  for (const partition of [0, 1, 2])
+    await client.producer().send('orders', { partition, value: 'v' })
+  for (const request of [
+    async () => admin.deleteRecords('orders', [{ partition: 2, before: 1 }]),
+    async () => admin.alterConfig(orders, { 'retention.ms': '1', [protectionKey]: 'false' }),
+    async () => admin.alterConfig(orders, { 'retention.bytes': '0' }),
+    async () => admin.alterConfig(orders, { 'cleanup.policy': 'compact' }),
+    async () => admin.alterConfig({ type: 'cluster', name: '' }, { 'log.retention.ms': '1' }),
+    async () => admin.deleteTopic('orders'),
+  ])
+    await expect(request(), String(request)).rejects.toMatchObject({ code: 'POLICY_VIOLATION' })
+})

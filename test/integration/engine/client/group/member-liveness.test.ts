@@ -261,3 +261,13 @@ async function switchTopic(firstOf: (consumer: GroupConsumer) => Promise<unknown
   await committing
   expect(await next).toMatchObject({ topic: 'b', offset: 0 })
 }
+
+test('a member that is cut off loses its partitions without revoking them', async () => {
+  await withTwoMembers(async ({ cluster, network, other, events }) => {
+    await network.disconnect()
+    await cluster.waitUntil(() => other.assignment().length === 4)
+    network.heal()
+    await cluster.waitUntil(() => events.includes('assigned'))
+    expect(events).toEqual(['lost', 'assigned'])
+  })
+})

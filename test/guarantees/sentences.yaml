@@ -1,0 +1,940 @@
+# The sentences of docs/concepts/guarantees.md, in order, with the tests that fail if they do not hold.
+# sentences.ts describes the fields, and test/unit/guarantees.test.ts checks that the list is current.
+# npm run sim -- --mutants --name guarantee: injects each mutant, and checks that its test fails.
+
+- sentence: 'An acknowledged record is synced to disk on every in-sync replica, and on at least min.insync.replicas replicas, under these conditions:'
+  tests:
+    - file: integration/engine/node/durability
+      title: by default, an acknowledged record is on every disk, although disk %i is slow
+      mutant: acks=all is acknowledged before the high watermark has passed the append
+    - file: integration/engine/node/durability
+      title: by default, an acknowledged record is on every disk, although disk %i is slow
+      mutant: a journal group is acknowledged before it is durable
+    - file: integration/engine/broker/produce
+      title: below min.insync.replicas, acks=all is rejected and acks=1 is appended but not committed
+      mutant:
+        - engine/broker/handlers/produce-append.ts
+        - acks !== 'all' || leader.hasEnoughInSync()
+        - 'true'
+    - file: crash/crash-cycles
+      title: no acknowledged record is lost or changed by six ${power}
+
+- sentence: acks=all | Yes, in the SDK | With acks 0 or 1, a leader failover can lose the record.
+  tests:
+    - file: integration/engine/node/durability
+      title: by default, an acknowledged record is on every disk, although disk %i is slow
+      mutant:
+        - core/config/client-defaults.ts
+        - "acks: 'all'"
+        - 'acks: 1'
+    - file: integration/engine/broker/replication/replication
+      title: a partitioned leader truncates its uncommitted records when it returns
+
+- sentence: flush=ack | Yes | With flush=interval, a sync starts within log.flush.interval.ms (1 s).
+  tests:
+    - file: integration/engine/node/durability
+      title: by default, an acknowledged record is on every disk, although disk %i is slow
+      mutant:
+        - core/config/settings/log-settings.ts
+        - "'ack',\n    ['ack'"
+        - "'interval',\n    ['ack'"
+    - file: integration/engine/node/durability
+      title: with %j, a record is on every disk after a second
+      mutant:
+        - engine/storage/journal/interval-flush.ts
+        - 'ms: settings.flushIntervalMs'
+        - 'ms: 2 * settings.flushIntervalMs'
+
+- sentence: A power loss on all replicas can lose acknowledged records.
+  tests:
+    - file: integration/engine/node/durability
+      title: with %j, an acknowledgement does not wait for a sync
+
+- sentence: Kafka's flush.messages with any value but 1 means flush=interval.
+  tests:
+    - file: integration/engine/node/durability
+      title: with %j, an acknowledgement does not wait for a sync
+      mutant:
+        - core/config/kafka-names.ts
+        - Number(value) === 1 ?
+        - Number(value) <= 2 ?
+
+- sentence: min.insync.replicas of 2 or more | 2 for a replication factor of 3 or more, otherwise 1 | With 1, the loss of one disk can lose acknowledged records.
+  tests:
+    - file: unit/core/controller/topics
+      title: min ISR defaults to 2 for three or more replicas, otherwise 1, and never exceeds the replica count
+      mutant:
+        - core/config/effective-config.ts
+        - 'topic.replicaCount >= 3 ? 2 : 1'
+        - '1'
+
+- sentence: The record then survives as long as one of those replicas does, until retention, compaction or a deletion removes it.
+  tests:
+    - file: integration/engine/node/disk-loss
+      title: an unclean election by ${trigger} does not pick a replaced disk while the survivor is down
+      mutant: 'recovery: a replica on a replaced disk wins while the survivor is down'
+    - file: integration/engine/node/disk-rollback
+      title: after a power loss of all nodes, the cluster recovers without node %i
+    - file: sim/cluster-seeds
+      title: cluster seeds lose no record, preserve order and converge after healing
+
+- sentence: An unclean leader election can lose it if the elected replica lacks it, whether an operator forces one or unclean.leader.election.enable (default false) allows it.
+  tests:
+    - file: integration/engine/node/disk-rollback
+      title: waits after a crash, names the replica, and continues on request
+      mutant:
+        - core/config/settings/replication-settings.ts
+        - "false,\n    'Whether a replica outside the ISR"
+        - "true,\n    'Whether a replica outside the ISR"
+    - file: integration/engine/node/disk-rollback
+      title: does not wait with unclean.leader.election.enable
+    - file: integration/engine/node/disk-loss
+      title: a forced election discards the log of an offline replica
+
+- sentence: sluice doctor --no-loss reports settings that permit loss.
+  tests:
+    - file: unit/app/doctor/check-no-loss
+      title: '%s fails exactly one check, which says what to change'
+      mutant:
+        - app/doctor/check-no-loss.ts
+        - uncleanElection, flush,
+        - uncleanElection,
+
+- sentence: A write that was not acknowledged may or may not be stored.
+  tests:
+    - file: integration/engine/client/delivery
+      title: a send whose %s is lost has an unknown outcome, and sending it again stores %j
+
+- sentence: A failed file operation can fail requests and take a log directory offline.
+  tests:
+    - file: integration/engine/broker/replication/replication
+      title: a failed write ends leadership and reports an unknown outcome
+
+- sentence: With flush=ack it loses no acknowledged record, even if it hits every replica; see File systems.
+  tests:
+    - file: sim/storage-file-errors
+      title: after $code on $on and a $ending, every log is complete and clean
+      mutant: recovery discards the acknowledged groups above the commit mark
+    - file: sim/storage-file-errors
+      title: what recovery keeps after a sync in $part/ failed with $code survives a power loss
+      mutant: recovery does not rewrite a journal group whose sync may have failed
+    - file: crash/kth-fault
+      title: storage survives a %s fault at the k-th operation on real files and LevelDB
+
+- sentence: With flush=interval, a failed sync can lose the same records as a power loss.
+  tests:
+    - file: sim/storage-file-errors
+      title: if the pages of a sync that failed with %s are evicted, a flush=interval log reports its loss
+
+- sentence: A copy of a stopped node's log directory has what the directory had at that time.
+  tests:
+    - file: crash/crash-cycles
+      title: logs stay correct through failed calls, wrong clocks and earlier copies
+
+- sentence: A copy that is taken while the node writes can lack any records or be rejected, but never has wrong ones.
+  tests:
+    - file: crash/crash-cycles
+      title: logs stay correct through failed calls, wrong clocks and earlier copies
+    - file: unit/app/corrupt-directory
+      title: swapped segment files are detected, and neither log serves the records of the other
+      mutant:
+        - engine/storage/log/run.ts
+        - if (headersCrc !== run.headersCrc ||
+        - return true; if (
+    - file: unit/app/corrupt-journal
+      title: a stale copy of the journal is detected, and every log is reported unclean
+
+- sentence: On macOS, each sync ends with F_FULLFSYNC, which flushes the drive's cache.
+  tests:
+    - file: unit/edge/system/durable-writes
+      title: on macOS, each durable write ends with a sync
+      mutant:
+        - edge/system/files/system-file-store.ts
+        - hasDurableOpen = process.platform === 'linux'
+        - hasDurableOpen = true
+    - file: unit/edge/leveldb/level-stores
+      title: on %s, two synced batches add %d full syncs
+      mutant:
+        - edge/leveldb/level-stores.ts
+        - process.platform === 'darwin'
+        - 'false'
+
+- sentence: Power loss is not tested on macOS.
+  noPromise: It states a limit.
+
+- sentence: Use Linux in production.
+  noPromise: It is advice.
+
+- sentence: A node whose log directories are restored from an older copy costs no record that another in-sync replica has, because elections wait rather than trust that node alone.
+  tests:
+    - file: integration/engine/node/disk-rollback
+      title: nothing is lost if the nodes start in the order %s
+      mutant: 'rollback: an ELR member leads although its log is in doubt'
+
+- sentence: "For a restored metadata directory, this needs controller.quorum.restart.wait.ms=-1 or that the other controllers return in time: the quorum's wait is limited by default."
+  tests:
+    - file: integration/engine/node/disk-rollback
+      title: nothing is lost if the nodes start in the order %s
+      case: '/metadata'
+      mutant: 'rollback: a rolled-back voter and a lagging one elect a leader'
+    - file: integration/engine/node/disk-rollback
+      title: loses nothing while the quorum waits
+    - file: integration/engine/node/disk-rollback
+      title: with an unlimited wait, a voter that was cut off does not elect a leader with a restored one
+
+- sentence: If it ends too early, or if several disks are restored, an intact node keeps what it knew to be committed and raises an alarm.
+  tests:
+    - file: integration/engine/node/disk-rollback
+      title: a follower keeps committed records that its leader lacks, also after a restart, until broker %i is chosen
+      mutant: 'rollback: a follower truncates committed records'
+    - file: integration/engine/node/disk-rollback
+      title: stops the intact node after the wait, instead of %s
+
+- sentence: A Streams state directory that returns to an older copy is caught up or replaced.
+  tests:
+    - file: integration/app/sdk/stale-state-directory
+      title: 'the $copy copy is caught up or replaced: $role, $guarantee'
+      case: torn
+      mutant:
+        - engine/streams/state/numbered-batches.ts
+        - first === 0 && entries.length === 2
+        - 'true'
+
+- sentence: On two or more hosts, one node's wrong clock makes nothing expire or become due more than 2 minutes early.
+  tests:
+    - file: integration/engine/node/wrong-clock
+      title: nothing ends early or stays when a node starts a month ahead %s
+      mutant: a node that starts with a wrong clock uses it
+    - file: integration/engine/node/wrong-clock
+      title: two nodes that start %i ms apart keep serving and end nothing early, until a third decides
+    - file: unit/engine/quorum/cluster-clock
+      title: 'no node confirms a time that is more than 2 minutes off: %j'
+      mutant:
+        - core/clock/clock-poll.ts
+        - skewMsMax = 120_000
+        - skewMsMax = 130_000
+
+- sentence: The exception is what a host whose clock is behind accepts while it runs alone.
+  noPromise: It states a limit.
+
+- sentence: A store that has lost a table, a tiered topic or a series of restore points is not taken for a new one.
+  tests:
+    - file: integration/engine/node/missing-store
+      title: an %s store is reported by %s nodes, and nothing is lost when the real one returns
+      case: series
+      mutant:
+        - engine/backup/series-mark.ts
+        - nextSequence(head.points) > taken
+        - 'true'
+    - file: integration/engine/node/missing-store
+      title: an %s store is reported by %s nodes, and nothing is lost when the real one returns
+      case: table
+      mutant:
+        - engine/iceberg/owned-table.ts
+        - return this.#create(policy, mark)
+        - return this.#create(policy, undefined)
+    - file: integration/engine/tiered/leaders
+      title: nothing is reset or swept in a store that lacks %s
+
+- sentence: It is refilled from the cluster where that is possible, and otherwise the feature fails until an operator decides.
+  tests:
+    - file: integration/engine/node/missing-store
+      title: an older table is filled again if the topic has its records, and keeps the files that had become garbage
+      mutant:
+        - engine/iceberg/owned-table.ts
+        - found !== undefined && found === this.#owned
+        - this.#owned !== undefined
+    - file: integration/engine/node/missing-store
+      title: an operator can accept an %s store
+
+- sentence: The cluster rejects requests that would delete a protected topic or its records, or shorten its retention.
+  tests:
+    - file: integration/engine/client/admin/deletion-protection
+      title: a protected topic cannot be deleted, truncated or given a shorter retention
+      mutant:
+        - core/controller/topics/delete-and-grow.ts
+        - rejectIfProtected(name, view.image.configs.get(topicResource(name)))
+        - undefined
+    - file: integration/engine/client/admin/deletion-protection
+      title: a protected topic cannot be deleted, truncated or given a shorter retention
+      mutant:
+        - engine/broker/handlers/admin/delete-records.ts
+        - rejectIfProtected(hosted.topicName, overrides,
+        - rejectIfProtected(hosted.topicName, {},
+    - file: integration/engine/client/admin/deletion-protection
+      title: a protected topic cannot be deleted, truncated or given a shorter retention
+      mutant:
+        - core/controller/config/protection.ts
+        - '!affectsRetention(edit)'
+        - 'true'
+    - file: e2e/deletion-guards
+      title: no path deletes a protected topic or its records, or lifts the protection by omitting it
+
+- sentence: An admin read or a dry run of the SDK, the CLI or the HTTP API creates no topic, however long it takes.
+  tests:
+    - file: integration/engine/client/admin/reads-create-nothing
+      title: no read or dry run of %s changes the metadata
+      mutant:
+        - core/client/topic-uses.ts
+        - return produce > 0 ||
+        - return true ||
+    - file: e2e/reads-create-nothing
+      title: no command or endpoint that reads creates the topic, group or coordinator that it asks about
+
+- sentence: A record that retention, compaction, DeleteRecords or a topic deletion removed leaves every file of every running replica within log.erasure.delay.ms, or the broker reports that erasure is overdue.
+  tests:
+    - file: integration/engine/broker/storage/erasure
+      title: removed records leave every file of every replica within log.erasure.delay.ms
+      mutant:
+        - engine/broker/erasure-manager.ts
+        - '? startMs + intervalMs :'
+        - '? startMs + 3 * intervalMs :'
+    - file: integration/app/doctor/duties
+      title: 'is reported: $name'
+      case: erasure
+      mutant:
+        - core/health/erasure-health.ts
+        - ageMs > delayMs
+        - 'false'
+    - file: e2e/erasure
+      title: the command erases on every replica, keeps the other records, and names a broker that is down
+
+- sentence: All consumers see the records of a partition in the same order.
+  tests:
+    - file: integration/engine/broker/replication/replication
+      title: a partitioned leader truncates its uncommitted records when it returns
+      mutant: the leader serves a follower whose last epoch diverges from its own history
+    - file: integration/engine/client/delivery
+      title: each key keeps its partition and its order, without duplicates, through retries and the loss of node %i
+    - file: sim/cluster-seeds
+      title: cluster seeds lose no record, preserve order and converge after healing
+
+- sentence: An idempotent producer's records keep their send order within a partition, and its internal retries create no duplicates.
+  tests:
+    - file: integration/engine/client/delivery
+      title: each key keeps its partition and its order, without duplicates, through retries and the loss of node %i
+      mutant: a duplicate batch is appended again
+    - file: integration/engine/client/delivery
+      title: each key keeps its partition and its order, without duplicates, through retries and the loss of node %i
+      mutant: an out-of-order sequence number is accepted
+
+- sentence: Records with the same key go to the same partition while the partition count is unchanged.
+  tests:
+    - file: integration/engine/client/delivery
+      title: each key keeps its partition and its order, without duplicates, through retries and the loss of node %i
+      mutant:
+        - engine/client/producer/encode-record.ts
+        - partitionOfKey(key, partitionCount)
+        - undefined
+
+- sentence: There is no order across partitions.
+  noPromise: It states a limit.
+
+- sentence: "If an application sends a record again after an error with outcome: 'unknown', the record may be stored twice."
+  tests:
+    - file: integration/engine/client/delivery
+      title: a send whose %s is lost has an unknown outcome, and sending it again stores %j
+
+- sentence: A retry is recognized while the partition remembers its producer.
+  tests:
+    - file: integration/engine/broker/idempotence
+      title: a new leader detects duplicates of the previous leader’s appends
+      mutant: a follower does not track the producers of replicated batches, so failover loses their state
+    - file: integration/engine/broker/idempotence
+      title: after a ${mode}, producer state is rebuilt from the snapshot and the log
+
+- sentence: Beyond the limits of producer state, every replica first evicts the producers of a client that keeps creating them.
+  tests:
+    - file: integration/engine/broker/idempotence
+      title: a flood of producers stays within the budget, and another client’s only batch is still deduplicated after a failover
+      mutant:
+        - engine/broker/handlers/init-producer-id.ts
+        - deps.clients.churnsProducers(context)
+        - 'false'
+
+- sentence: Tiered storage has another exception.
+  noPromise: It introduces the next sentences.
+
+- sentence: A replica that starts at the local start offset loads the state of earlier producers from the object store.
+  tests:
+    - file: integration/engine/tiered/leaders
+      title: a new replica copies only local records, and knows the producers of remote records when it leads
+      mutant:
+        - engine/tiered/tier-maintenance.ts
+        - if (!producers.mayBeIncomplete()) return
+        - return
+
+- sentence: If it becomes leader before it has done so, it cannot recognize a retry of a batch that is only in the store.
+  noPromise: It states a limit.
+
+- sentence: Keep local.retention.ms and local.retention.bytes large enough to cover the producers' delivery timeout.
+  noPromise: It is advice.
+
+- sentence: Writes to a partition resume after a leader failure if a majority of the controllers is running, an in-sync or eligible leader replica is alive, and, for acks=all, at least min.insync.replicas replicas are in sync.
+  tests:
+    - file: integration/engine/client/delivery
+      title: no leader is elected without a controller majority, and writes resume with one
+      mutant:
+        - core/controller/cluster/fence-unresponsive.ts
+        - broker?.epoch === brokerEpoch && !broker.isFenced
+        - 'false'
+    - file: integration/engine/node/disk-rollback
+      title: has a leader again after a controlled shutdown
+    - file: sim/cluster-seeds
+      title: cluster seeds lose no record, preserve order and converge after healing
+
+- sentence: With the defaults, a three-node cluster tolerates the loss of one node.
+  tests:
+    - file: integration/engine/client/delivery
+      title: each key keeps its partition and its order, without duplicates, through retries and the loss of node %i
+      mutant:
+        - core/config/effective-config.ts
+        - '>= 3 ? 2 : 1'
+        - '>= 3 ? 3 : 1'
+
+- sentence: Without a controller majority no leader is elected; see Recover a lost quorum.
+  tests:
+    - file: integration/engine/client/delivery
+      title: no leader is elected without a controller majority, and writes resume with one
+    - file: property/raft
+      title: the high watermark is the greatest offset synced by a majority, once it covers a record of the current epoch
+      mutant: the high watermark treats half of the voters as a majority
+    - file: sim/raft-seeds
+      title: '60 seeds of the Raft core violate no quorum invariant'
+
+- sentence: If no in-sync replica is left and the eligible ones have crashed, two of them, or all replicas, must be running.
+  tests:
+    - file: integration/engine/node/disk-rollback
+      title: of three brokers whose sessions expire together, any two recover without broker %i
+      mutant:
+        - core/controller/election/eligible.ts
+        - members.length > 1
+        - members.length > 2
+    - file: integration/engine/node/disk-rollback
+      title: waits after a crash, names the replica, and continues on request
+      mutant:
+        - core/controller/election/eligible.ts
+        - members.length > 1
+        - members.length > 0
+
+- sentence: One broker that is much slower than its peers, or whose disk is full, is demoted, from metadata.version 9.
+  tests:
+    - file: integration/engine/broker/demotion
+      title: 'a slow follower delays each write unless it is above the threshold at level 9: %j'
+      mutant:
+        - core/controller/demotion/policy.ts
+        - supportsDemotion(image) &&
+        - ''
+    - file: sim/degraded
+      title: 'writes and commits keep their bounds with $degradation (controller: $isController)'
+      case: low-disk
+      mutant:
+        - core/controller/demotion/diagnosis.ts
+        - report.fullDirectory !== undefined && havePeersSpace
+        - 'false'
+    - file: e2e/degraded-broker
+      title: a broker with a hung disk is demoted and named, and an operator can do the same
+
+- sentence: Writes and offset commits then resume within 15 s, and their p99 is back under twice the healthy one within 30 s.
+  tests:
+    - file: sim/degraded
+      title: 'writes and commits keep their bounds with $degradation (controller: $isController)'
+      case: slow-disk
+      mutant:
+        - core/controller/demotion/policy.ts
+        - supportsDemotion(image) &&
+        - false &&
+    - file: sim/degraded
+      title: without demotion, a hung disk violates the first bound, and a slow disk the second
+
+- sentence: A broker below the thresholds stays, and adds its latency to each write.
+  tests:
+    - file: integration/engine/broker/demotion
+      title: 'a slow follower delays each write unless it is above the threshold at level 9: %j'
+      mutant:
+        - core/controller/demotion/policy.ts
+        - dynamicSetting(image, nodeConfig, 'broker.demotion.latency.ms')
+        - '10'
+
+- sentence: So does a broker that a partition needs for min.insync.replicas.
+  tests:
+    - file: integration/engine/broker/demotion
+      title: a demoted broker keeps only what no other replica can take, and rejoins when another broker fails
+      mutant:
+        - core/controller/demotion/demote.ts
+        - isr.length > minIsr
+        - isr.length > 1
+
+- sentence: 'Without transactions, delivery is at least once: the SDK commits an offset only when all earlier records of the partition are done.'
+  tests:
+    - file: integration/engine/client/group/group-run
+      title: commits do not pass a record that is still being handled
+      mutant: the SDK commits records that were delivered but not yet processed
+    - file: sim/groups
+      title: consumer groups read every record and never share a partition, despite member churn and faults
+
+- sentence: A delayed commit of an SDK consumer never undoes its later commit, also after a coordinator failover.
+  tests:
+    - file: integration/engine/coordinator/late-requests
+      title: after a coordinator failover, a late commit does not undo $what
+      mutant: a stale commit is applied after a newer one
+
+- sentence: Commits of Kafka clients and operators carry no sequence number, and apply in the order of arrival.
+  tests:
+    - file: unit/core/coordinator/forward-only-commits
+      title: a late forward-only commit succeeds without effect, while a plain commit may rewind
+      mutant:
+        - core/coordinator/group/offsets.ts
+        - request.onlyForward === true && isBehind
+        - isBehind
+
+- sentence: A member that fails loses its partitions without revoking them.
+  tests:
+    - file: integration/engine/client/group/member-liveness
+      title: a member that is cut off loses its partitions without revoking them
+      mutant:
+        - engine/client/group/group-session.ts
+        - this.#emit('lost',
+        - this.#emit('revoked',
+
+- sentence: The offsets of a group without members expire.
+  tests:
+    - file: integration/engine/client/group/offset-expiry
+      title: offsets expire some time after the last member leaves, and never while the group has members
+      mutant:
+        - core/coordinator/group/offsets.ts
+        - if (group?.type === 'share') return decided([], { expiredCount
+        - if (true) return decided([], { expiredCount
+
+- sentence: The records and offsets of a transaction take effect together or not at all.
+  tests:
+    - file: integration/engine/client/producer/producer-fencing
+      title: '$steps, at $at'
+      case: "[ 'operator abort' ]"
+      mutant: the offsets of an aborted transaction take effect
+    - file: integration/engine/client/delivery
+      title: the records and offsets of a transaction take effect together, and a consumer sees only committed records by default
+      mutant: read_committed consumers receive records of aborted transactions
+    - file: sim/transactions
+      title: under faults, transactions are atomic and a group copies each record exactly once
+
+- sentence: 'Each input record affects the output once if:'
+  tests:
+    - file: integration/engine/client/producer/transactions
+      title: consume-transform-produce processes each record exactly once despite aborts
+      mutant: a consumer does not rewind to the records of a failed transaction
+    - file: sim/transactions
+      title: under faults, transactions are atomic and a group copies each record exactly once
+
+- sentence: the output and the input offsets are in the same transaction;
+  tests:
+    - file: integration/engine/client/producer/transactions
+      title: rebalances in the middle of transactions cause no duplicates
+
+- sentence: consumers of the output use read_committed, which is the default of the SDK's consumers;
+  tests:
+    - file: integration/engine/client/delivery
+      title: the records and offsets of a transaction take effect together, and a consumer sees only committed records by default
+      mutant:
+        - core/config/client-defaults.ts
+        - "isolation: 'committed',\n  outOfRange"
+        - "isolation: 'uncommitted',\n  outOfRange"
+
+- sentence: the durability conditions hold for the topics, __transaction_state and __consumer_offsets.
+  tests:
+    - file: sim/transactions
+      title: under faults, transactions are atomic and a group copies each record exactly once
+
+- sentence: Side effects outside Sluice can repeat.
+  noPromise: It states a limit.
+
+- sentence: If a transaction marker may lie in a corrupt range that no replica can supply, read_committed consumers get an error from the start of that transaction to the end of the range.
+  tests:
+    - file: integration/engine/broker/storage/corrupt-markers
+      title: a corrupt leader that $who serves the records after the corruption, but no aborted ones
+      mutant: 'skipped marker: a re-elected leader serves the records of its transaction'
+
+- sentence: Later records stay readable.
+  tests:
+    - file: integration/engine/broker/storage/corrupt-markers
+      title: a transaction with a corrupt marker does not block read_committed consumers after it
+      mutant: 'skipped marker: its transaction stays open'
+
+- sentence: With watermarks, a record that is within its grace period in its own input partition is not dropped as late, unless that partition was idle.
+  tests:
+    - file: integration/engine/streams/watermarks
+      title: a record is late only by the time of its own partition
+      mutant:
+        - engine/streams/time/thread-time.ts
+        - "obstacle === undefined ? 'watermarks' : 'stream-time'"
+        - "'stream-time'"
+    - file: integration/engine/streams/watermarks
+      title: a burst that reaches idle partitions one after another loses nothing
+      mutant: 'watermarks: an idle partition follows records that have just arrived'
+
+- sentence: With exactly-once, the results of windows and stream joins do not depend on the partition count, the instances, crashes or the backlog.
+  tests:
+    - file: property/streams/batch-equivalence
+      title: query %i gives the result of a batch computation
+      mutant: 'watermarks: an operator ignores how long upstream windows hold their results'
+    - file: sim/streams
+      title: under faults, windows and joins equal a batch computation over the same input
+
+- sentence: Time and Joins list the exceptions.
+  tests:
+    - file: property/streams/batch-equivalence
+      title: '$shape gives the result of a batch computation, without a warning: seed $seed'
+
+- sentence: With at-least-once, a record may be counted twice after a crash.
+  noPromise: It states a limit.
+
+- sentence: Records of an added partition are not late, unless their windows had closed before it was created.
+  tests:
+    - file: integration/engine/streams/added-partitions
+      title: the first records of an added partition are not late after %s
+      mutant: 'watermarks: progress is used without a check for added partitions'
+
+- sentence: Asynchronous operators keep the order of their input, and exactly-once holds for their output.
+  tests:
+    - file: unit/core/topology/async-operators
+      title: '%s gives the same records when it awaits'
+      mutant:
+        - core/topology/async/stage-queues.ts
+        - else stage.last.next = entry
+        - else { entry.next = stage.first; stage.first = entry; this.#size++; return entry }
+    - file: integration/engine/streams/async-operators
+      title: 'each result is written once when a process with calls in progress is $end: $guarantee'
+      mutant: a transaction omits the offsets of the records that it processed
+
+- sentence: A new store is filled from earlier records, or the application does not start.
+  tests:
+    - file: integration/engine/streams/topology-changes
+      title: a table that is %s is filled, and no output is repeated
+      mutant:
+        - engine/streams/changes/task-starter.ts
+        - during.fill.step >= steps.length
+        - 'true'
+    - file: integration/engine/streams/topology-changes
+      title: a count is not filled from a topic that is compacted or has lost records
+      mutant:
+        - engine/streams/changes/offset-changes.ts
+        - refused.length === 0
+        - 'true'
+    - file: property/streams/topology-edits
+      title: an edited topology is refused, or gives the result of the whole input
+
+- sentence: Edits inside functions are not detected.
+  tests:
+    - file: integration/engine/streams/topology-changes
+      title: an edit inside a function is not detected, and applies to later records
+
+- sentence: Once a newer producer instance has initialized a transactional ID, no older instance can commit or get the ID back.
+  tests:
+    - file: integration/engine/client/producer/producer-fencing
+      title: '$steps, at $at'
+      case: newer instance
+      mutant: a fenced producer takes its transactional ID back
+    - file: unit/core/wire/producer-fencing
+      title: a newer instance fences permanently after $steps
+
+- sentence: A producer recovers from a transaction timeout, an operator's abort and a lost response.
+  tests:
+    - file: integration/engine/client/producer/producer-fencing
+      title: '$steps, at $at'
+      case: timeout
+      mutant:
+        - core/coordinator/transaction/transaction-state-machine.ts
+        - '!isCurrentInstance(current, known)'
+        - '!isSameProducer(current, known)'
+
+- sentence: The coordinator forgets an ID that was unused for transactional.id.expiration.ms, and then cannot distinguish an old instance from the newest.
+  tests:
+    - file: integration/engine/client/producer/producer-fencing
+      title: '$steps, at $at'
+      case: expiry
+
+- sentence: Every SDK producer that had the ID is fenced, as in Kafka's Java client.
+  tests:
+    - file: integration/engine/client/producer/producer-fencing
+      title: '$steps, at $at'
+      case: expiry
+      mutant:
+        - engine/client/producer/transactional-identity.ts
+        - this.#hadExpired(outcome.value)
+        - 'false'
+    - file: integration/engine/client/producer/producer-fencing
+      title: 'a producer in its last epochs is fenced only if its ID has expired: %j'
+      mutant:
+        - engine/client/producer/transactional-identity.ts
+        - hadExpired === true
+        - 'false'
+
+- sentence: Streams continues with a new producer, because no other instance can have its ID.
+  tests:
+    - file: integration/engine/client/producer/producer-fencing
+      title: '$steps, at $at'
+      case: Streams [ 'expiry' ]
+      mutant:
+        - engine/streams/producer/transactional-writer.ts
+        - isFencedByExpiry(failure)
+        - 'false'
+
+- sentence: An open producer renews its ID, so it does not expire while the producer is idle.
+  tests:
+    - file: integration/engine/client/producer/producer-fencing
+      title: with an expiry of $expiryMs ms, an idle producer keeps its ID, and the one that it replaced stays fenced
+      mutant:
+        - engine/client/producer/transaction.ts
+        - if (!this.#isRunning) this.#renewal ??= this.#renew()
+        - ''
+
+- sentence: Older releases have weaker fencing.
+  noPromise: It states a limit.
+
+- sentence: A queue's options hold together, through cancellations, retries, purges, pauses and broker failures.
+  tests:
+    - file: integration/engine/client/queue/option-model
+      title: 'every chosen option keeps its promise, seed %i: %s'
+      mutant: 'options: deduplicated records overtake each other'
+
+- sentence: A combination that cannot hold is rejected, or causes a warning that names it.
+  tests:
+    - file: integration/engine/client/queue/combined-delivery
+      title: deduplicated records whose order cannot be kept cause a warning that names the options
+      mutant:
+        - engine/client/producer/key-sequencer.ts
+        - last.id === id ||
+        - true ||
+    - file: integration/engine/client/queue/combined-delivery
+      title: adding partitions under ordered jobs warns, is rejected for a strict group, and a retried job follows its key
+    - file: integration/engine/client/queue/combined-delivery
+      title: a call without the expected effect says so
+
+- sentence: Once client.jobs has created a queue's group, or a worker has fetched for it, retention.ms deletes none of its unfinished jobs, from metadata.version 9 and unless the group opts out.
+  tests:
+    - file: integration/engine/client/queue/job-lifecycle
+      title: retention.ms spares the jobs of a queue that has had no worker and is %s
+      mutant: 'options: retention deletes unfinished jobs'
+    - file: integration/engine/client/queue/job-lifecycle
+      title: 'jobs and their IDs outlast retention.ms and a restart, and then expire: %j'
+    - file: integration/engine/client/queue/job-lifecycle
+      title: 'a group can let its jobs expire: %j'
+    - file: integration/engine/client/queue/new-queue-retention
+      title: retention.ms spares the jobs of a new queue whose share coordinator fails
+      mutant:
+        - engine/broker/share/share-backlogs.ts
+        - responses.includes(undefined)
+        - 'false'
+    - file: integration/engine/client/queue/new-queue-retention
+      title: retention.ms spares the jobs of a new queue on a tiered topic
+      mutant:
+        - engine/tiered/tier-maintenance.ts
+        - await this.#deps.prepareRetention()
+        - void 0
+
+- sentence: retention.bytes can, which is reported before and after.
+  tests:
+    - file: integration/app/doctor/duties
+      title: 'is reported: $name'
+      case: near-size-limit
+      mutant:
+        - engine/broker/share/job-retention.ts
+        - limitBytes >= 0 &&
+        - false &&
+    - file: integration/app/doctor/duties
+      title: 'is reported: $name'
+      case: jobs-deleted
+      mutant:
+        - engine/broker/share/job-retention.ts
+        - if (count === 0) return
+        - return
+
+- sentence: A job is delivered at least once.
+  tests:
+    - file: integration/engine/broker/share/share-fetch
+      title: an expired lock passes the record to the next member, and the first member’s acknowledgement is too late
+      mutant: a record whose acquisition lock expires is treated as complete
+    - file: sim/queues
+      title: a share group loses no record and redelivers no finished one, despite worker churn and faults
+
+- sentence: It can run again until its completion is confirmed, and a job that a worker returns uses no attempt.
+  tests:
+    - file: integration/engine/client/queue/queue
+      title: records that a worker releases unstarted use no attempt, however often it is redeployed
+      mutant:
+        - core/replica/share/share-partition.ts
+        - "case 'return':\n        return this.#undoDelivery(inFlight)"
+        - "case 'return': return this.#fail(inFlight, 0, rules)"
+    - file: integration/engine/client/queue/queue
+      title: the records of a disconnected worker are released within seconds, and that uses an attempt
+
+- sentence: A job ends as completed, dead or cancelled, unless its record is deleted first, or an operator resets or deletes its group.
+  tests:
+    - file: integration/engine/client/queue/job-status
+      title: a job reports each state with its attempts and last error, and is listed under it
+    - file: integration/engine/client/handler/every-runner
+      title: a dead-letter record keeps the code, causes and stack, but drops the stack before its content
+      mutant: a worker rejects a record without dead-lettering it
+    - file: sim/queues
+      title: a cancelled job gets no further attempt, and every job reports what happened to it
+
+- sentence: A purge cancels it.
+  tests:
+    - file: integration/engine/client/queue/job-lifecycle
+      title: jobs that %s has purged are cancelled in lookups, lists and counts, through a restart and a second purge
+      mutant:
+        - core/coordinator/share/purged-ranges.ts
+        - '{ first: before.endOffset, last: Infinity },'
+        - ''
+
+- sentence: A dead-letter record lacks the job's content only if that does not fit.
+  tests:
+    - file: integration/engine/client/handler/every-runner
+      title: a dead-letter record keeps the code, causes and stack, but drops the stack before its content
+      mutant:
+        - engine/client/handler/failure-handler.ts
+        - "stack === undefined ? 'content' : 'stack'"
+        - "'content'"
+    - file: integration/engine/client/queue/ownership
+      title: a dead-letter record without content is kept, not retried, once its topic is %s
+
+- sentence: A job counts toward a limit while its worker holds the lock.
+  tests:
+    - file: integration/engine/client/queue/limits
+      title: concurrency %i is reached and not exceeded, and no partition starves
+      mutant: 'limits: stored locks do not count toward the concurrency'
+    - file: sim/queues
+      title: order per key and the limits of a group hold despite worker churn and faults
+
+- sentence: A cancellation prevents every attempt that has not been delivered yet.
+  tests:
+    - file: integration/engine/client/queue/job-status
+      title: a job that is cancelled in any unfinished state gets no further attempt, and a running one is aborted
+      mutant: 'jobs: a job that was cancelled in a long backoff runs when its retry is due'
+    - file: sim/queues
+      title: a cancelled job gets no further attempt, and every job reports what happened to it
+
+- sentence: A scheduled record is delivered once, unless it is cancelled, aborted, replaced or deduplicated.
+  tests:
+    - file: integration/engine/schedule/delivery
+      title: records scheduled in a transaction arrive only if it commits, and an open transaction delays no others
+      mutant: scheduled records of an aborted transaction are delivered
+    - file: integration/engine/schedule/delivery
+      title: a cancelled record never arrives, and a delivered record cannot be cancelled
+    - file: integration/engine/schedule/deduplication
+      title: an ID keeps or replaces the pending record, cancels it, and is free again afterwards
+    - file: integration/engine/schedule/delivery
+      title: after a leader failover, the new leader delivers each record once, within 3 s
+    - file: sim/scheduled
+      title: under faults, scheduled records are delivered once and not early, unless they were cancelled
+
+- sentence: Retrying its dead-letter record can deliver it again.
+  tests:
+    - file: integration/engine/schedule/in-doubt
+      title: an in-doubt record cannot be cancelled or delivered now, and only the dead-letter calls change it
+
+- sentence: So can an outage during its delivery that outlasts producer.id.expiration.ms.
+  noPromise: It states a limit.
+
+- sentence: Failures and open transactions can delay a scheduled record, and a clock change can move it either way.
+  tests:
+    - file: integration/engine/schedule/delivery
+      title: a leaderless target partition delays only its own records
+    - file: integration/engine/schedule/delivery
+      title: a forward clock jump triggers deliverAtMs only if the jump persists
+
+- sentence: Only records with deliverAtMs that are sent outside a transaction and not changed afterwards keep their order.
+  tests:
+    - file: integration/engine/schedule/delivery
+      title: sendMany accepts immediate and scheduled records together, and thousands with one due time arrive in order
+      mutant:
+        - engine/schedule/deliver.ts
+        - 'records: entries.map('
+        - 'records: entries.toReversed().map('
+    - file: integration/engine/schedule/delivery
+      title: on an idle cluster, records arrive in due order, each within 100 ms of its due time
+
+- sentence: A schedule skips an occurrence only after a clock change, or as its pause, limits and policies require.
+  tests:
+    - file: integration/engine/schedule/schedules
+      title: a schedule waits for its deleted topic, then produces the first missed occurrence and those within catchUpMs
+      mutant: a schedule skips the occurrences that it missed during a failover
+    - file: integration/engine/schedule/schedules
+      title: each occurrence has exactly one record across a failover
+
+- sentence: A restore point has every write to its topics that was acknowledged with acks=all before the previous one was published.
+  tests:
+    - file: integration/engine/backup/restore-points
+      title: a restore point has every write that was acknowledged before the previous one was published
+      mutant:
+        - engine/backup/broker-cut.ts
+        - each.end = each.leader.highWatermark()
+        - each.end = Math.max(each.start, each.leader.highWatermark() - 1)
+    - file: sim/backup
+      title: under faults, every restore point is consistent, and the applications resume from a restored one
+
+- sentence: A partial restore point lacks the topics that were unavailable, and names them.
+  tests:
+    - file: integration/engine/backup/partial-points
+      title: a partition without a leader leaves out only what would be inconsistent without it
+      mutant: 'partial restore point: a unit is split'
+
+- sentence: A restored tiered topic has the committed records that were uploaded and not deleted.
+  tests:
+    - file: integration/engine/backup/restore
+      title: an empty cluster gets records, configs and committed offsets capped at the backup’s end, and treats no new record as a duplicate
+      mutant:
+        - engine/restore/restore.ts
+        - 'finalStart: start,'
+        - 'finalStart: offset(0),'
+    - file: integration/engine/backup/restore
+      title: aborted records stay hidden, and a transaction that is incomplete in the backup is aborted
+
+- sentence: A mirror has the records that its source still had, and stops if the source's history changes.
+  tests:
+    - file: integration/engine/mirror/copying
+      title: every replica has the batches of %s at the same offsets, with their gaps, timestamps, codec and transactions
+    - file: integration/engine/mirror/copying
+      title: a source that %s stops the partition with that reason, also under a new leader, until it is restarted
+      mutant: a mirror continues although the source has lost the end of its log
+    - file: sim/mirror
+      title: under source and cluster faults, a mirror has each record once or has stopped
+
+- sentence: Only an immediate promotion can lack the last changes.
+  tests:
+    - file: integration/engine/mirror/promotion
+      title: a promotion waits for open transactions, active producers and pending transactional offsets
+    - file: integration/engine/mirror/late-changes
+      title: changes %s the cutover, with %s, are copied or reported
+      mutant: a promotion ignores the topic configuration from the final source scan
+
+- sentence: A read_committed consumer receives each change of a PostgreSQL source once, in order per key.
+  tests:
+    - file: e2e/postgres
+      title: every value reaches the target exactly and once through a failover, and the connectors are reported and removed
+    - file: interop/postgres/kills
+      title: under pgbench and random kills, the targets equal the sources, and each change arrives once and in order
+
+- sentence: A source whose slot lacks changes stops.
+  tests:
+    - file: interop/postgres/source
+      title: stops with "%s" instead of missing changes, and a new snapshot repairs the target
+
+- sentence: A PostgreSQL sink applies each record once, because it commits its offsets with its rows.
+  tests:
+    - file: interop/postgres/kills
+      title: under pgbench and random kills, the targets equal the sources, and each change arrives once and in order
+
+- sentence: A crash can repeat a dead-letter record.
+  noPromise: It states a limit.
+
+- sentence: A sink that may have missed a tombstone stops.
+  tests:
+    - file: unit/core/postgres/tombstone-guard
+      title: a restart after %s
+      mutant:
+        - core/postgres/tombstone-guard.ts
+        - removedCount > state.removedCount
+        - 'false'
+    - file: interop/postgres/sink
+      title: stops if compaction has removed an unread tombstone, but not for a long pause alone
