@@ -45,6 +45,7 @@ test('the budget evicts runs before counts, and a log without gaps takes one chu
   expect(dense.count({ from: 1, to: 299 })).toEqual({ count: 298, next: 299 })
   expect(sparse.count({ from: 0, to: 6 })).toEqual({ count: 4, next: 6 })
   expect(sparse.count({ from: 1, to: 6 })).toEqual({ count: 0, next: 1 })
+  expect(sparse.unreadCount({ from: 1, to: 10 })).toBe(4)
   add(sparse, 6, [0, 2])
   expect(dense.count({ from: 1, to: 299 })).toEqual({ count: 0, next: 1 })
 })

@@ -3,7 +3,7 @@ import { queuesAmong } from '../../core/ownership/names.ts'
 import { type QueueCountsView } from '../../core/web/job-views.ts'
 import { missingPermissions } from '../../engine/client/cluster/permissions.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
-import { type CallOptions } from '../../engine/client/records.ts'
+import { type JobCountOptions } from '../../engine/client/queue/admin/job-types.ts'
 import { mapBounded } from '../../engine/runtime/semaphore.ts'
 import { type Client } from '../sdk/client.ts'
 
@@ -13,7 +13,7 @@ const concurrencyMax = 4
 export async function countQueues(
   client: Pick<Client, 'admin' | 'connection'>,
   groups: readonly { readonly group: string; readonly topics: readonly string[] }[],
-  call: CallOptions = {},
+  call: JobCountOptions = {},
 ): Promise<readonly QueueCountsView[]> {
   const queues = groups.flatMap(({ group, topics }) =>
     queuesAmong(topics, group).map((topic) => ({ topic, group })),

@@ -9,9 +9,11 @@ import {
   enumOf,
   flag,
   list,
+  optional,
   partition,
   shape,
   topicId,
+  trueOrAbsent,
   type Value,
 } from './shape.ts'
 
@@ -28,11 +30,13 @@ const recordQuery = shape({
   /** Above 0, selects this many records instead of counting. */
   selectCount: count,
   selectsNewest: flag,
+  /** A count fails instead of reading tiered data, or much of the log. */
+  isQuick: optional(trueOrAbsent),
 })
 export type RecordQuery = Value<typeof recordQuery>
 
 const recordResult = shape({
-  /** A repeated request continues a `pending` query. A `failed` one has met records that cannot be read. */
+  /** A repeated request continues a `pending` query. A `failed` one has met records that it cannot or may not read. */
   status: enumOf(['exact', 'pending', 'failed'], 'failed'),
   /** The offsets that were found to hold no committed record. */
   emptyCount: count,

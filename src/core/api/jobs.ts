@@ -135,6 +135,8 @@ const jobListing = shape({
   exactStates: nonEmptyList(jobState),
   /** Leaves the counts of all states but `waiting` incomplete, which is cheaper. */
   isWaitingOnly: optional(trueOrAbsent),
+  /** Leaves a count unchecked if a leader would have to read tiered data, or much of its log. */
+  isQuick: optional(trueOrAbsent),
 })
 export type JobListing = Value<typeof jobListing>
 
@@ -176,22 +178,15 @@ export const describeJobs = {
 export type DescribeJobsRequest = Value<typeof describeJobs.request>
 export type DescribeJobsResponse = Value<typeof describeJobs.response>
 
-/** The request for the exact number of waiting jobs. */
-export function waitingCountRequest(
+/** The request that checks the offsets of a group's lag, and skips the finished jobs before them. */
+export function lagCountRequest(
   queue: Pick<DescribeJobsRequest, 'groupId' | 'topicId'>,
-  partitions: readonly JobBounds[],
+  listing: Pick<JobListing, 'partitions' | 'exactStates' | 'isQuick'>,
 ): DescribeJobsRequest {
   return {
     ...queue,
     jobs: [],
-    listing: {
-      state: 'waiting',
-      countMax: 0,
-      partitions,
-      wantsCounts: true,
-      exactStates: ['waiting'],
-      isWaitingOnly: true,
-    },
+    listing: { state: 'waiting', countMax: 0, wantsCounts: true, isWaitingOnly: true, ...listing },
   }
 }
 

@@ -200,7 +200,7 @@ export const metricCatalog = {
     'topic',
   ),
   sluice_share_group_waiting_jobs: gauge(
-    'Jobs that have had no attempt. Unlike kafka_consumergroup_lag, it omits transaction markers and aborted, uncommitted and compacted records. Absent until it is exact. Exported by the group coordinator.',
+    'Jobs that have had no attempt. Unlike kafka_consumergroup_lag, it omits transaction markers and aborted, uncommitted and compacted records. Absent unless it is exact, as for a large or tiered backlog after a leader change, so alert on the lag. Exported by the group coordinator.',
     'consumergroup',
     'topic',
   ),

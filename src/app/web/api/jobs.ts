@@ -28,12 +28,15 @@ export const jobHandlers = {
     return countQueues(access.client(), groups, {
       signal: AbortSignal.timeout(countTimeoutMs),
       timeoutMs: countTimeoutMs / 2,
+      quick: true,
     })
   },
 
   'GET /topics/{topic}/jobs/counts': async ({ access, name: topic, input: { group } }) => {
     await requireQueue(access, topic, group)
-    return access.client().admin.queues.countJobs(topic, { group, timeoutMs: countTimeoutMs })
+    return access
+      .client()
+      .admin.queues.countJobs(topic, { group, timeoutMs: countTimeoutMs, quick: true })
   },
 
   'GET /topics/{topic}/jobs': async ({

@@ -193,7 +193,12 @@ export class JobReader {
     if (share === undefined) return { ...waiting, isUnread: true }
     if (position.offset >= share.endOffset) return waiting
     const range = this.#rangeAt(position)
-    if (range !== undefined) return { ...progressOf(range, share), ...contentsOf(status) }
+    // A member also acquires the gaps of a compacted batch, and may crash before it has acknowledged them.
+    if (range !== undefined)
+      return {
+        ...progressOf(range, share),
+        ...(status ? contentsOf(status) : { isInferred: true }),
+      }
     if (this.#isPurged(position, status))
       return status === undefined
         ? { state: 'cancelled', attempts: 0, isInferred: true }

@@ -103,6 +103,17 @@ export class RecordIndex {
     return { count, next }
   }
 
+  /** The number of offsets in a range that no chunk covers. */
+  unreadCount({ from, to }: OffsetRange): number {
+    if (from >= to) return 0
+    let count = to - from
+    for (let at = this.#firstAfter(from); ; at++) {
+      const chunk = this.#chunks[at]
+      if (chunk === undefined || chunk.from >= to) return count
+      count -= Math.min(to, chunk.to) - Math.max(from, chunk.from)
+    }
+  }
+
   /** Adds a read up to the next known chunk. It replaces the chunk in which it begins. */
   add({ from, to, runs, bytes, open }: ScannedRange): void {
     assert(from < to, 'a read without progress')

@@ -45,6 +45,7 @@ interface Pass {
   readonly cache: Cache
   readonly untilMs: number
   readonly slicer: TimeSlicer
+  readonly readsTiered: boolean
   status: RecordResult['status']
 }
 
@@ -53,6 +54,8 @@ const pollMs = 10
 const markerWaitMs = 100
 const readMsMax = 5000
 const queryBytesMax = 1024 * 1024
+/** A quick count is polled, so a limit on time alone would let it read a log of any size. */
+const quickBytesMax = 256 * 1024 * 1024
 
 export class RecordCounter {
   readonly #deps: CounterDeps
@@ -89,7 +92,10 @@ export class RecordCounter {
         const cache = this.#cacheOf(found[at])
         return cache === undefined
           ? bareResult('pending')
-          : this.#run({ cache, untilMs, slicer, status: 'exact' }, query)
+          : this.#run(
+              { cache, untilMs, slicer, readsTiered: query.isQuick !== true, status: 'exact' },
+              query,
+            )
       })
       return { ok: true, value: { results } }
     } catch (cause) {
@@ -98,7 +104,7 @@ export class RecordCounter {
     }
   }
 
-  /** Reads what `countCached` needs for these ranges, until `untilMs`. */
+  /** Reads what `countCached` needs for the local part of these ranges, until `untilMs`. */
   async load(
     hosted: HostedPartition,
     ranges: readonly OffsetRange[],
@@ -110,9 +116,11 @@ export class RecordCounter {
       cache,
       untilMs,
       slicer: new TimeSlicer(this.#deps.ports.clock),
+      readsTiered: false,
       status: 'exact',
     }
-    for (const range of ranges) await this.#count(pass, range)
+    for (const { from, to } of ranges)
+      await this.#count(pass, { from: Math.max(from, hosted.log.startOffset()), to })
   }
 
   /** Counts without reading. Offsets that are unknown, or that may still be committed, make it an upper limit. */
@@ -154,6 +162,8 @@ export class RecordCounter {
       const selected = packRanges(await this.#select(pass, ranges, query))
       return { ...bareResult(pass.status), selected }
     }
+    if (query.isQuick === true && unreadBytes(pass.cache, ranges) > quickBytesMax)
+      pass.status = 'failed'
     let emptyCount = 0
     for (const range of ranges)
       emptyCount += range.to - range.from - (await this.#count(pass, range))
@@ -206,7 +216,7 @@ export class RecordCounter {
   }
 
   /** Returns `exact` if the count can continue. */
-  async #read({ cache, untilMs }: Pass, range: OffsetRange): Promise<Pass['status']> {
+  async #read({ cache, untilMs, readsTiered }: Pass, range: OffsetRange): Promise<Pass['status']> {
     const { ports, background } = this.#deps
     const { hosted, index } = cache
     const isValid = (): boolean =>
@@ -216,6 +226,7 @@ export class RecordCounter {
       await cache.reading
       return 'exact'
     }
+    if (!readsTiered && range.from < hosted.log.startOffset()) return 'failed'
     const reading = this.#reads.run(async () =>
       isValid() ? scanRecords(this.#deps, hosted, range) : 'pending',
     )
@@ -257,6 +268,18 @@ export class RecordCounter {
       ? `${leader.registration().leaderEpoch} ${producers.generation()} ${hosted.compactionCount}`
       : undefined
   }
+}
+
+/** Estimates what a count would read of the local log, from the average size of its offsets. */
+function unreadBytes({ hosted, index }: Cache, ranges: readonly OffsetRange[]): number {
+  const [start, end] = [hosted.log.startOffset(), hosted.state.highWatermark()]
+  let unreadCount = 0
+  for (const { from, to } of ranges)
+    unreadCount += index.unreadCount({ from: Math.max(from, start), to: Math.min(to, end) })
+  if (unreadCount === 0) return 0
+  const segments = hosted.log.segments()
+  const logBytes = segments.reduce((sum, { bytes }) => sum + bytes, 0)
+  return (unreadCount * logBytes) / (end - (segments[0]?.base ?? start))
 }
 
 /** The first offsets of the open transactions. */

@@ -44,7 +44,7 @@ export async function verifyCounts(
   const results = await queryLeaders(
     deps,
     { ...call, inferred },
-    { selectCount: 0, selectsNewest: false },
+    { selectCount: 0, selectsNewest: false, ...(call.listing.isQuick && { isQuick: true }) },
   )
   const counts = { ...upperLimits }
   const exact = new Set(call.listing.exactStates)
@@ -124,7 +124,7 @@ function* jobsOf(
 async function queryLeaders(
   { metadata, leaderCalls, ports }: BrokerDeps,
   { topicId, inferred, deadlineAtMs }: Verification,
-  selection: Pick<RecordQuery, 'selectCount' | 'selectsNewest'>,
+  selection: Omit<RecordQuery, 'partition' | 'ranges'>,
 ): Promise<ReadonlyMap<InferredJobs, RecordResult>> {
   const waitMsMax = Math.ceil(
     Math.max(1, Math.min(readMsMax, (deadlineAtMs - ports.clock.nowMs()) / 4)),

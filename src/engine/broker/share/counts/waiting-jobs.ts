@@ -1,7 +1,7 @@
 /** Counts the waiting jobs of the share groups that this broker coordinates, for a metrics scrape. */
 import { groupBy } from '../../../../base/group-by.ts'
 import { offset, partitionIndex, partitionKey } from '../../../../base/id.ts'
-import { waitingCountRequest } from '../../../../core/api/jobs.ts'
+import { lagCountRequest } from '../../../../core/api/jobs.ts'
 import { localNodePrincipal } from '../../../../core/api/request-context.ts'
 import { defaultRetryTopic } from '../../../../core/ownership/names.ts'
 import { type Sample } from '../../../ports/telemetry.ts'
@@ -13,7 +13,7 @@ import { describeJobs } from '../describe-jobs.ts'
 const timeoutMs = 2000
 const concurrency = 16
 
-/** Omits the topics whose count is not exact in time. */
+/** Omits the topics whose quick count is not exact in time. */
 export async function waitingJobs(
   deps: BrokerDeps,
   positions: readonly GroupPosition[],
@@ -32,13 +32,17 @@ export async function waitingJobs(
     positions.filter(({ isShare }) => isShare === true),
     ({ group }) => group,
   )
+  // Waiting again for a leader that has not responded would use up the time of all other topics.
+  const unavailable = new Set(
+    positions.flatMap(({ topic, missedCount }) => (missedCount === undefined ? topic : [])),
+  )
   const levels = [...shared].flatMap(([groupId, own]) => {
     const read = new Set(own.map(({ topic }) => topic))
     // The jobs in a retry topic have had an attempt.
     const retryTopics = new Set(Array.from(read, (topic) => defaultRetryTopic(topic, groupId)))
     return [...read].flatMap((topic) => {
       const topicId = image.topicIds.get(topic)
-      if (topicId === undefined || retryTopics.has(topic)) return []
+      if (topicId === undefined || retryTopics.has(topic) || unavailable.has(topic)) return []
       const ids = Array.from(image.topics.get(topicId)?.partitions ?? [], (_, at) => ({
         topicId,
         partition: partitionIndex(at),
@@ -64,7 +68,10 @@ export async function waitingJobs(
       if (bounds.length < ids.length || clock.nowMs() >= deadlineAtMs) return []
       const outcome = await describeJobs(
         deps,
-        waitingCountRequest({ groupId, topicId }, bounds),
+        lagCountRequest(
+          { groupId, topicId },
+          { partitions: bounds, exactStates: ['waiting'], isQuick: true },
+        ),
         context,
       )
       const value =

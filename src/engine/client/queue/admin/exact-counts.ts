@@ -3,7 +3,7 @@ import { offset, partitionIndex } from '../../../../base/id.ts'
 import {
   type DescribeJobsRequest,
   type DescribeJobsResponse,
-  waitingCountRequest,
+  lagCountRequest,
 } from '../../../../core/api/jobs.ts'
 import { sleep } from '../../../runtime/sleep.ts'
 import { type ClusterView } from '../../cluster/cluster-view.ts'
@@ -12,6 +12,7 @@ import { existingTopic, requestAnyBroker } from '../../cluster/request-any-broke
 import { isLookupUnavailable } from './job-lookups.ts'
 
 export const pendingPauseMs = 50
+const lagStates = ['waiting', 'running', 'retrying'] as const
 
 /** Repeats a request for at most half of the remaining time, and returns the last response. */
 export async function requestUntilExact(
@@ -53,10 +54,14 @@ export async function countEmptyLag(
         ? undefined
         : await requestUntilExact(
             cluster,
-            () => waitingCountRequest({ groupId, topicId }, bounds),
+            () =>
+              lagCountRequest({ groupId, topicId }, { partitions: bounds, exactStates: lagStates }),
             deadline,
           )
-    return { emptyCount: response?.emptyCount ?? 0, isExact: response?.exactStates !== undefined }
+    return {
+      emptyCount: response?.emptyCount ?? 0,
+      isExact: response?.exactStates?.length === lagStates.length,
+    }
   } catch (cause) {
     if (isLookupUnavailable(cause)) return { emptyCount: 0, isExact: false }
     throw cause

@@ -69,7 +69,7 @@ export class JobAdmin {
   }
 
   async count(topic: NamedTopic, options: JobOptions & JobCountOptions): Promise<JobCounts> {
-    const deadline = this.#deadlineOf('countJobs', options, ['exact'])
+    const deadline = this.#deadlineOf('countJobs', options, ['exact', 'quick'])
     return this.#lister.count({ topic: nameOf(topic), group: options.group, deadline }, options)
   }
 

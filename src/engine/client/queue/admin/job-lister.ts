@@ -44,7 +44,7 @@ type LevelQuery = QueueQuery & { readonly topicId: TopicId }
 const listedCountMax = 1000
 const readConcurrencyMax = 8
 /** The states that an offset without a job can appear to have. */
-const inferredStates = ['waiting', 'running', 'completed', 'cancelled'] as const
+const inferredStates = jobStates.filter((state) => state !== 'scheduled')
 
 export class JobLister {
   readonly #deps: JobAdminDeps
@@ -82,11 +82,16 @@ export class JobLister {
       .map(({ job }) => job)
   }
 
-  async count(query: QueueQuery, { exact = jobStates }: JobCountOptions): Promise<JobCounts> {
+  async count(
+    query: QueueQuery,
+    { exact = jobStates, quick = false }: JobCountOptions,
+  ): Promise<JobCounts> {
     if (!isStateList(exact))
       rejectOption(
         `exact is ${JSON.stringify(exact)}, it must be an array with any of ${jobStates.join(', ')}`,
       )
+    if (typeof (quick as unknown) !== 'boolean')
+      rejectOption(`quick is ${JSON.stringify(quick)}, it must be true or false`)
     const sums = {
       scheduled: 0,
       waiting: 0,
@@ -107,6 +112,7 @@ export class JobLister {
       countMax: 0,
       wantsCounts: true,
       ...(exactStates.length > 0 && { exactStates }),
+      ...(quick && { isQuick: quick }),
     } as const
     const inexact = new Set<JobState>()
     await mapBounded(readConcurrencyMax, levels, async (level) => {

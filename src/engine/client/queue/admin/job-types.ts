@@ -76,6 +76,11 @@ export type JobCounts = Readonly<Record<JobState, number>> & {
 export interface JobCountOptions extends CallOptions {
   /** The states to count exactly. Without `completed`, the brokers need not read the queue's history. Default: all. */
   readonly exact?: readonly JobState[] | undefined
+  /**
+   * For polling: leaves a state approximate if a broker would have to read tiered data, or more than about 256 MiB of a
+   * partition. Default `false`.
+   */
+  readonly quick?: boolean | undefined
 }
 
 /** Options of `queues.getJob`. */

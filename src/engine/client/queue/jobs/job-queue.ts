@@ -246,7 +246,7 @@ export class JobQueue<T = unknown, R = unknown> {
 
   /** Counts the jobs in each state. */
   async counts(options: JobCountOptions = {}): Promise<JobCounts> {
-    checkSelector('counts', options, ['exact'])
+    checkSelector('counts', options, ['exact', 'quick'])
     return this.#deps.admin.queues.countJobs(this.name, { ...options, group: this.name })
   }
 
@@ -297,17 +297,18 @@ export class JobQueue<T = unknown, R = unknown> {
   async purge(options: CallOptions = {}): Promise<number> {
     const { admin } = this.#deps
     const selection = { ...this.#inGroup('purge', options), scheduled: true, keepFinished: true }
+    const exact = ['waiting', 'running', 'retrying'] as const
     const {
       scheduled,
       waiting,
       running,
       retrying,
       approximate = [],
-    } = await this.counts({ ...options, exact: ['waiting', 'running'] })
+    } = await this.counts({ ...options, exact })
     for (const { name } of await admin.listTopics(options))
       if (this.#isLevel(name)) await admin.queues.purge(name, selection)
     const count = scheduled + waiting + running + retrying
-    if (approximate.includes('waiting') || approximate.includes('running'))
+    if (exact.some((state) => approximate.includes(state)))
       this.#deps.telemetry.log('warn', 'purge-count-approximate', { group: this.name, count })
     return count
   }

@@ -2,6 +2,7 @@
 import { expect, test } from 'vitest'
 import { type Transaction } from '../../../../../src/app/sdk/index.ts'
 import { present } from '../../../../../src/base/assert.ts'
+import { reject } from '../../../../../src/core/api/error-code.ts'
 import { StorageFault } from '../../../../../src/engine/ports/fault.ts'
 import { storeSettings } from '../../tiered/tiered-fixture.ts'
 import { interceptedClient, warningsTo } from '../start-cluster.ts'
@@ -9,6 +10,7 @@ import { group, jobs, numbers } from './jobs.ts'
 import { type QueueFixture, startQueue } from './queue-fixture.ts'
 
 const topic = { type: 'topic', name: 'jobs' } as const
+const quick = { ...group, quick: true }
 const none = {
   scheduled: 0,
   waiting: 0,
@@ -69,7 +71,10 @@ async function interleave(on: QueueFixture, whileOpen?: () => Promise<void>): Pr
   await expect(aborted).rejects.toThrow(/^abort$/)
 }
 
-async function keysIn(on: QueueFixture, state: 'waiting' | 'completed'): Promise<string> {
+async function keysIn(
+  on: QueueFixture,
+  state: 'waiting' | 'retrying' | 'completed',
+): Promise<string> {
   const listed = await on.queues.listJobs(jobs, { ...group, state })
   return listed.map(({ key }) => new TextDecoder().decode(key)).join('')
 }
@@ -80,6 +85,21 @@ async function metricOf(on: QueueFixture): Promise<readonly number[]> {
   )
   await on.cluster.advance(2000)
   return (await scrapes).flat().map(({ value }) => value)
+}
+
+/** A worker acquires all jobs, and its locks expire before it has acknowledged anything. */
+async function crashWhileHolding(on: QueueFixture): Promise<void> {
+  let hasCrashed = false
+  await using client = interceptedClient(on.cluster, async (api, forward) => {
+    if (api === 'share-fetch' && hasCrashed) return reject('BROKER_NOT_AVAILABLE', 'crashed')
+    const outcome = await forward()
+    hasCrashed ||= api === 'share-fetch' && JSON.stringify(outcome).includes('deliveryCount')
+    return outcome
+  })
+  const queue = client.queue(jobs, { ...group, lockMs: 2000, stopTimeoutMs: 10 })
+  const running = queue.run(() => undefined, { concurrency: 100 })
+  await on.cluster.advance(10_000)
+  await Promise.allSettled([queue.close(), running])
 }
 
 /** Each job's key is one letter. */
@@ -117,7 +137,7 @@ test('counts, lists, a purge and the metric agree through transactions, a failov
 })
 
 test.each(['none', 'gzip'] as const)(
-  'compaction within a batch lowers the counts, compression %s',
+  'compaction within a batch lowers the counts, also after a worker has crashed, compression %s',
   async (compression) => {
     await using on = await startIdle()
     await interleave(on)
@@ -132,10 +152,14 @@ test.each(['none', 'gzip'] as const)(
     await on.cluster.waitUntil(() => logsOf(on).every((log) => log.cleanedTo() >= 14))
     await on.cluster.advance(1000)
     await expectWaiting(on, 'bbccxxyyaazzee')
+    await crashWhileHolding(on)
+    expect(await on.queues.countJobs(jobs, group)).toEqual({ ...none, retrying: 14 })
+    expect(await keysIn(on, 'retrying')).toBe('bbccxxyyaazzee')
+    expect(await on.queues.purge(jobs, { ...group, dryRun: true })).toMatchObject({ jobCount: 14 })
   },
 )
 
-test('jobs that only the object store has are counted', async () => {
+test('jobs that only the object store has are counted, but not for a scrape or a poll', async () => {
   await using on = await startIdle()
   await on.admin.alterConfig(topic, {
     'remote.storage.enable': 'true',
@@ -146,7 +170,73 @@ test('jobs that only the object store has are counted', async () => {
     timeoutMs: 120_000,
   })
   await send(on.producer, ['d'])
+  expect(await metricOf(on)).toEqual([])
+  expect(await on.queues.countJobs(jobs, quick)).toMatchObject({ approximate: ['waiting'] })
   await expectWaiting(on, 'aabbccdd')
+  expect(await on.queues.countJobs(jobs, quick)).toEqual({ ...none, waiting: 8 })
+})
+
+test('a scrape or a poll does not read a long log, but continues a count of it', async () => {
+  await using on = await startIdle()
+  await interleave(on)
+  for (const log of logsOf(on)) {
+    const segments = log.segments.bind(log)
+    log.segments = () => segments().map((segment) => ({ ...segment, bytes: 2 ** 30 }))
+  }
+  expect(await metricOf(on)).toEqual([])
+  expect(await on.queues.countJobs(jobs, quick)).toEqual({
+    ...none,
+    waiting: 18,
+    approximate: ['waiting'],
+  })
+  await expectWaiting(on, 'aabbcc')
+  await send(on.producer, ['d'])
+  expect(await metricOf(on)).toEqual([8])
+  await expect(on.queues.countJobs(jobs, { ...group, quick: 1 as never })).rejects.toThrow(
+    /quick is 1/,
+  )
+})
+
+test('a leader that hangs does not remove the metric of other queues', async () => {
+  await using on = await startIdle({
+    brokers: 3,
+    partitions: 3,
+    settings: {
+      'offsets.topic.num.partitions': 1,
+      'share.coordinator.state.topic.replication.factor': 1,
+    },
+  })
+  const coordinators = [
+    await on.cluster.leaderOf('__consumer_offsets', 0),
+    await on.cluster.leaderOf('__share_group_state', 0),
+  ]
+  const hung = present(
+    [1, 2, 3].find((id) => !coordinators.includes(id)),
+    'a third broker',
+  )
+  const healthy: string[] = []
+  for (const name of ['a', 'b', 'c']) {
+    await (await on.client.jobs(name, { partitions: 1 })).add(name)
+    if ((await on.cluster.leaderOf(name, 0)) !== hung) healthy.push(name)
+  }
+  const scraped = await Promise.all(
+    brokersOf(on).map(async (broker) => ({ broker, positions: await broker.groupPositions() })),
+  )
+  const { broker, positions } = present(
+    scraped.find((one) => one.positions.length > 0),
+    'the coordinator',
+  )
+  on.cluster.pause(hung)
+  // These are the positions of a scrape during the hang, without the time that it would give the failover.
+  const scrape = broker.waitingJobs(
+    positions.map(({ missedCount = 0, ...one }) =>
+      healthy.includes(one.topic) ? { ...one, missedCount } : one,
+    ),
+  )
+  await on.cluster.advance(3000)
+  on.cluster.resume(hung)
+  expect(healthy).not.toEqual([])
+  expect((await scrape).map(({ value }) => value)).toEqual(healthy.map(() => 1))
 })
 
 test('retention.bytes reports only the jobs that it deletes', async () => {
@@ -163,6 +253,30 @@ test('retention.bytes reports only the jobs that it deletes', async () => {
     { count: 3, isExact: true },
   ])
   await expectWaiting(on, '')
+})
+
+test('retention.bytes does not download tiered jobs to count them', async () => {
+  const events: object[] = []
+  await using on = await startIdle({
+    logger: warningsTo((fields) => 'isExact' in fields && events.push(fields)),
+  })
+  await on.admin.alterConfig(topic, {
+    'remote.storage.enable': 'true',
+    'local.retention.ms': '100',
+  })
+  await send(on.producer, numbers(10))
+  const bytes = present(logsOf(on)[0]?.segments()[0], 'a segment').bytes
+  await on.cluster.waitUntil(() => logsOf(on).every((log) => log.startOffset() === 10), {
+    timeoutMs: 120_000,
+  })
+  await on.admin.alterConfig(topic, { 'retention.bytes': String(bytes + 1) })
+  await on.cluster.advance(30_000)
+  await on.admin.alterConfig(topic, { 'retention.bytes': '0' })
+  await on.cluster.waitUntil(() => events.length === 2, { timeoutMs: 120_000 })
+  expect(events).toMatchObject([
+    { count: 10, isExact: false },
+    { count: 10, isExact: false },
+  ])
 })
 
 test('an unfinished count is a marked upper limit, later ones continue it, and polling reads nothing again', async () => {
