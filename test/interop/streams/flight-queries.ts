@@ -38,7 +38,7 @@ function write(name: string, table: Streams.KTable<Streams.Windowed<string>, num
 }
 
 if (work !== 'queries') {
-  const all = departures.repartition({ name: 'all' })
+  const all = departures.repartition({ name: 'all', partitions: 6 })
   // The join gets a reorder buffer, which older versions do not have.
   const arrivals = () => all.groupBy(({ destination }) => destination).count({ store: 'arrivals' })
   const listed =

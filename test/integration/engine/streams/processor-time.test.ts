@@ -50,8 +50,8 @@ test('a buffered record corrects its window, which uses stream time from then on
 
 test('a buffered record finds its match after the watermark has passed both', async () => {
   await using run = await scenario({ in: 1, other: 1 })
-  await run.write('other', 0, [10])
-  await run.write('in', 0, [12], 'hold')
+  await run.write('other', 0, [10, 600])
+  await run.write('in', 0, [8], 'hold')
   await run.write('in', 0, [500], 'flush')
   run.start(({ stream }) =>
     stream('other').leftJoin(buffering(stream('in')), (_, other = 'none') => other, {

@@ -1,4 +1,4 @@
-/** The stored parts of a reorder buffer: its name, its records and its queues. */
+/** The stored parts of a reorder buffer: its name, its records and its queues. Also the cases in which it gives up the order. */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
@@ -10,6 +10,12 @@ import { MemoryRows } from '../../../../src/core/topology/stores/rows.ts'
 import { TimePlan } from '../../../../src/core/topology/time/time-plan.ts'
 import { topologyOf } from '../../../property/streams/query-topology.ts'
 import { shapes } from '../../../property/streams/shapes.ts'
+import { utf8 } from '../../../../src/base/bytes.ts'
+import { crc32c } from '../../../../src/base/crc32c.ts'
+import { responseSerde } from '../../../../src/core/topology/operators/foreign-key-join.ts'
+import { Task } from '../../../../src/core/topology/task.ts'
+import { TaskClock } from '../../../../src/core/topology/time/task-clock.ts'
+import { serde } from '../../../../src/engine/client/serde.ts'
 
 test('the names of the stores stay the same in every release', () => {
   const names = Object.values(shapes).map((query) => {
@@ -68,3 +74,44 @@ test('a removed entry survives a crash until its cursor is stored, and is delete
   last.store.flush()
   expect([...rows.pageKeys()]).toEqual([])
 })
+
+test.each(['has no stamp', 'follows a crash that kept only the buffer'])(
+  'a foreign-key join keeps a response that %s',
+  (how) => {
+    const query = present(shapes['windows over a foreign-key join'], 'the shape')
+    const topology = topologyOf({ query, graceMs: 0 })
+    const subtopology = present(topology.subtopologies[0], 'the left side')
+    const bufferRows = new MemoryRows()
+    const start = () => {
+      const inputs = { nodes: subtopology.nodes, topics: subtopology.sourceTopics }
+      const clock = new TaskClock(new TimePlan(topology), inputs, (error) => {
+        throw error
+      })
+      const rows = ({ name }: { readonly name: string }) =>
+        name.startsWith('reorder-') ? bufferRows : new MemoryRows()
+      const options = { partition: 0, rowsMax: 0, isCaching: false, continuesAfterError: false }
+      const task = new Task({ ...options, subtopology, clock, rows, emit: () => undefined }, 0)
+      const read = (topic: string, key: string, stampMs: number, value = utf8('left')): void => {
+        Object.assign(clock.input(topic), { targetMs: stampMs, passableMs: stampMs - 1 })
+        clock.advance()
+        clock.stampMs = stampMs
+        task.process(topic, { key: utf8(key), value, timestampMs: 10, headers: [] }, 0)
+      }
+      read('a', 'k', 10)
+      read('a', 'other', 30)
+      return { task, read }
+    }
+    if (how !== 'has no stamp') start().task.commit()
+    const { task, read } = start()
+    const response = { partition: 0, valueHash: crc32c(utf8('left')), value: 'right' }
+    read(
+      'a-foreign-answers',
+      'k',
+      how === 'has no stamp' ? -1 : 10,
+      responseSerde(serde.string).serialize(response),
+    )
+    expect(task.store('a-foreign')?.find?.('k' as never, { fromMs: 0, toMs: 0 })).toMatchObject([
+      { value: 'left+right' },
+    ])
+  },
+)
