@@ -264,6 +264,26 @@ describe.runIf(isInterop)('the PostgreSQL sink', () => {
     await db.expectEqual()
   })
 
+  test('keeps no row whose offset it could not store, and so inserts each record once', async () => {
+    const db = await create('CREATE TABLE copy (n int)')
+    await db.client.admin.createTopic(db.topicOf('t'), { partitions: 3 })
+    const write = async (first: number): Promise<void> => {
+      await using producer = db.client.producer()
+      for (const partition of [0, 1, 2])
+        await producer.send(db.topicOf('t'), { partition, value: `{"n":${first + partition}}` })
+    }
+    await write(1)
+    const first = db.sink({ mode: 'insert' })
+    await db.expectEqual('(SELECT generate_series(1, 3))')
+    await db.sql('ALTER TABLE sluice_offsets ADD CONSTRAINT stuck CHECK (next_offset < 2)')
+    await write(4)
+    expect(await first.ended).toContain('stuck')
+    expect(await db.sql('SELECT n FROM copy ORDER BY n')).toEqual([[1], [2], [3]])
+    await db.sql('ALTER TABLE sluice_offsets DROP CONSTRAINT stuck')
+    db.sink({ mode: 'insert' })
+    await db.expectEqual('(SELECT generate_series(1, 6))')
+  })
+
   test('stops if its topic lost unread records or was recreated', async () => {
     const db = await create('CREATE TABLE copy (id int PRIMARY KEY)')
     await send(db, [['1', '{}']])
