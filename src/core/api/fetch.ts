@@ -45,6 +45,8 @@ export const partitionFetch = shape({
   isSuspect: optional(trueOrAbsent),
   /** The leader must serve this partition itself, because the consumer has just failed to read from a follower. */
   isLeaderOnly: optional(trueOrAbsent),
+  /** Filters the transactions that have been aborted so far, also with uncommitted isolation. */
+  hidesAborted: optional(trueOrAbsent),
   /** The log start offset that the consumer knows, or -1. If it is outdated, the partition is reported without records. */
   knownStartOffset: kafkaOnly(integer),
 })

@@ -71,10 +71,11 @@ function writePartitionFetch(writer: ProtobufWriter, entry: PartitionFetch): voi
   writer.int(5, entry.bytesMax)
   if (entry.isSuspect === true) writer.int(6, 1)
   if (entry.isLeaderOnly === true) writer.int(7, 1)
+  if (entry.hidesAborted === true) writer.int(8, 1)
 }
 
 function readPartitionFetch(reader: ProtobufReader): PartitionFetch {
-  const ints = intFieldsUpTo(7)
+  const ints = intFieldsUpTo(8)
   let id: TopicId | undefined
   for (let field; (field = reader.next(ints)) !== 0;) if (field === 1) id = reader.topicId()
   const entry: Writable<PartitionFetch> = {
@@ -86,6 +87,7 @@ function readPartitionFetch(reader: ProtobufReader): PartitionFetch {
   if (ints[4] !== undefined) entry.leaderEpoch = readEpoch(ints[4])
   if ((ints[6] ?? 0) !== 0) entry.isSuspect = true
   if ((ints[7] ?? 0) !== 0) entry.isLeaderOnly = true
+  if ((ints[8] ?? 0) !== 0) entry.hidesAborted = true
   return entry
 }
 

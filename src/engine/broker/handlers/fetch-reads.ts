@@ -174,7 +174,8 @@ function planRead(
       entry.knownStartOffset !== undefined && entry.knownStartOffset !== hosted.firstOffset()
     return isHeldBack || hasMoved ? { entry, hosted } : undefined
   }
-  if (request.isolation === 'uncommitted') return { entry, hosted, upTo }
+  if (request.isolation === 'uncommitted' && entry.hidesAborted !== true)
+    return { entry, hosted, upTo }
   const undecided = hosted.producers.firstUndecidedFrom(entry.fetchOffset)
   if (undecided === entry.fetchOffset)
     return { entry, hosted, error: undecidedError(deps, hosted, undecided) }

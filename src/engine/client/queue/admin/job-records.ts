@@ -125,7 +125,12 @@ async function fetchAt(
       onFault: 'BROKER_NOT_AVAILABLE',
       send: async (leader, queries) => {
         const partitions = queries.map(({ topicIdPartition }) => {
-          return { ...topicIdPartition, fetchOffset: offset(from), bytesMax }
+          return {
+            ...topicIdPartition,
+            fetchOffset: offset(from),
+            bytesMax,
+            hidesAborted: true,
+          } as const
         })
         const request = { waitMsMax: 0, bytesMin: 0, bytesMax, isolation, partitions }
         const timeoutMs = Math.min(attemptMs, remainingMs(cluster.ports.clock, deadline))

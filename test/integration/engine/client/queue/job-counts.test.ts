@@ -326,3 +326,23 @@ test('a state is approximate if it was not requested as exact, or if the broker 
   })
   expect(await client.admin.queues.countJobs(jobs, group)).toEqual(offsets)
 })
+
+test('an aborted job does not exist, also behind an open transaction', async () => {
+  await using on = await startIdle()
+  const add = async (to: Pick<Transaction, 'send'>): Promise<string> =>
+    (await to.send(jobs, { partition: 1, key: 'k', value: 'v' })).id
+  await on.client.producer({ transactionalId: 'outer' }).transaction(async (outer) => {
+    const ids = [await add(outer)]
+    const aborted = on.client.producer({ transactionalId: 'inner' }).transaction(async (inner) => {
+      ids.push(await add(inner))
+      throw new Error('abort')
+    })
+    await expect(aborted).rejects.toThrow(/^abort$/)
+    await on.cluster.advance(100)
+    ids.push(await add(on.producer))
+    const found = await Promise.all(ids.map(async (id) => on.queues.getJob(jobs, id, group)))
+    expect(found.map((job) => job?.state)).toEqual(['waiting', undefined, 'waiting'])
+    expect(await on.queues.cancelJob(jobs, ids[1], group)).toEqual({ isCancelled: false })
+  })
+  expect(await on.queues.countJobs(jobs, group)).toEqual({ ...none, waiting: 2 })
+})

@@ -90,6 +90,7 @@ test('the hand-written codec agrees with proto-loader: fetch request', () => {
       ...('leaderEpoch' in entry && { _leaderEpoch: 'leaderEpoch' }),
       ...('isSuspect' in entry && { _isSuspect: 'isSuspect' }),
       ...('isLeaderOnly' in entry && { _isLeaderOnly: 'isLeaderOnly' }),
+      ...('hidesAborted' in entry && { _hidesAborted: 'hidesAborted' }),
     })),
   }))
 })
