@@ -25,7 +25,7 @@ const timeGaps = {
   'unknown-delay':
     'its timestamps do not follow the watermark, so windows and joins from here on use stream time. They may drop records, or close only when newer records reach their task. Set delayMsMax on the processor that buffers records or changes their timestamps',
   'unstorable-record':
-    'a record could not wait for its turn, so a backlog can change the results. It contains a class instance and has no serde. Pass serdes to the operator that produces it',
+    'a record could not wait for its turn, so a backlog can change the results. It contains a class instance and has no serde that restores it. Use plain data, or pass such a serde to the operator that produces it',
   'late-row':
     'a table row arrived after a newer record had looked up its key. To make the stream wait for the table, send it through repartition() and raise idlePartitionMs. For rows that are out of order, use historyMs and graceMs',
   'equal-times':

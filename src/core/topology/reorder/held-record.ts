@@ -1,8 +1,16 @@
 /**
  * Serializes a record that waits between two operators, where it need not have serdes. Plain data becomes JSON, in which
  * every array starts with a type tag. Only a key or value that contains a class instance needs its serde.
+ * The next operator must get the same value whether or not the record has waited.
  */
-import { builtinNameOf, isBytes, isMap, isPlainObject, isSet } from '../../../base/builtin-types.ts'
+import {
+  builtinNameOf,
+  isBytes,
+  isDate,
+  isMap,
+  isPlainObject,
+  isSet,
+} from '../../../base/builtin-types.ts'
 import { textOf, utf8 } from '../../../base/bytes.ts'
 import { defensiveSerde } from '../../../base/deep-copy.ts'
 import { type Serde } from '../../../base/serde.ts'
@@ -17,6 +25,10 @@ type Stored = readonly [unknown, unknown, number, readonly (readonly [string, st
 /** Deeper data is assumed to be cyclic. */
 const depthMax = 100
 const notPlain = new TypeError('the value is not plain data')
+/** This layer has no Node.js types. Only a runtime that has the class can have stored one of its instances. */
+const runtime = globalThis as {
+  readonly Buffer?: { readonly from: (bytes: Uint8Array) => unknown }
+}
 
 export class HeldRecordCodec {
   readonly #isChange: boolean
@@ -76,9 +88,35 @@ function fieldOf(value: unknown, serde: Serde<unknown> | undefined): unknown {
     return tagged(value, 0)
   } catch (error) {
     const bytes = serde?.serialize(value)
-    if (bytes === undefined) throw error
+    if (bytes === undefined || !isRestored(value, serde?.deserialize(bytes), 0)) throw error
     return ['serde', textFromBytes(bytes)]
   }
+}
+
+/** True if `copy` has the classes and fields of `value`. A serde may be meant only for output, as JSON is for an instance. */
+function isRestored(value: unknown, copy: unknown, depth: number): boolean {
+  if (Object.is(value, copy)) return true
+  if (!isObject(value) || !isObject(copy))
+    return typeof value === 'function' && typeof copy === 'function'
+  if (depth > depthMax || classOf(value) !== classOf(copy)) return false
+  if (isBytes(value)) return isBytes(copy) && textFromBytes(value) === textFromBytes(copy)
+  const [fields, copied] = [contentOf(value), contentOf(copy)]
+  return Reflect.ownKeys({ ...fields }).every((name) =>
+    isRestored(Reflect.get(fields, name), Reflect.get(copied, name), depth + 1),
+  )
+}
+
+function isObject(value: unknown): value is object {
+  return typeof value === 'object' && value !== null
+}
+
+function classOf(value: object): string {
+  return isPlainObject(value) ? 'Object' : value.constructor.name
+}
+
+function contentOf(value: object): object {
+  if (isMap(value) || isSet(value)) return Array.from<unknown>(value)
+  return isDate(value) ? [value.getTime()] : value
 }
 
 function tagged(value: unknown, depth: number): unknown {
@@ -92,11 +130,14 @@ function tagged(value: unknown, depth: number): unknown {
 }
 
 function taggedObject(value: object, tag: (item: unknown) => unknown): unknown {
-  if (Array.isArray(value)) return ['array', Array.from(value, tag)]
+  if (Object.getOwnPropertySymbols(value).length > 0) throw notPlain
   if (isPlainObject(value)) return mapFields(value, tag)
-  // A subclass, such as `Buffer`, would lose its methods.
+  if (isBytes(value) && classOf(value) === 'Buffer') return ['Buffer', textFromBytes(value)]
+  // Any other subclass would lose its methods.
   const name = builtinNameOf(value)
-  if (value.constructor.name !== name) throw notPlain
+  if (classOf(value) !== name) throw notPlain
+  if (Array.isArray(value) && Object.keys(value).length <= value.length)
+    return ['array', Array.from(value, tag)]
   if (isBytes(value)) return ['bytes', textFromBytes(value)]
   if (isMap(value) || isSet(value)) return [name, Array.from<unknown, unknown>(value, tag)]
   if (name === 'Date') return [name, String(Number(value))]
@@ -122,6 +163,7 @@ const parsers: Readonly<Record<string, (text: string) => unknown>> = {
   bigint: BigInt,
   number: Number,
   bytes: bytesFromText,
+  Buffer: (text) => runtime.Buffer?.from(bytesFromText(text)),
   Date: (text) => new Date(Number(text)),
 }
 

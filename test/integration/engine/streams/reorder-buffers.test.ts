@@ -1,5 +1,6 @@
 /** Operators in a task that reads its own output. `test/property/streams` compares more shapes with a batch computation. */
 import { expect, test } from 'vitest'
+import { type Serde } from '../../../../src/base/serde.ts'
 import { windows } from '../../../../src/core/topology/builder/windows.ts'
 import { serde } from '../../../../src/engine/client/serde.ts'
 import { textTopic } from '../../../property/streams/query-topology.ts'
@@ -132,6 +133,36 @@ test.each([true, false])('a class instance waits only if it has a serde: %s', as
   )
   expect(await run.outputAfter(4000)).toEqual([hasSerde ? '10:1' : '10:0'])
   expect(warnings.join().includes('has no serde')).toBe(!hasSerde)
+})
+
+class Price {
+  readonly cents = 250
+  toString(): string {
+    return `$${this.cents / 100}`
+  }
+}
+const tag = Symbol('tag')
+
+function held<V>(value: V, show: (value: V) => unknown, valueSerde?: Serde<V>): Definition {
+  return ({ stream }) =>
+    stream('in')
+      .mapValues(() => value, valueSerde && { value: valueSerde })
+      .leftJoin(ownCounts(stream('in')), (own, count = 0) => `${String(show(own))}:${count}`)
+}
+
+test.each([
+  ['a Buffer with serde.bytes', held<Uint8Array>(Buffer.from('ab'), String, serde.bytes), 'ab:1'],
+  ['a Buffer in an object', held({ body: Buffer.from('ab') }, ({ body }) => body), 'ab:1'],
+  ['an instance with serde.json', held(new Price(), String, serde.json()), '$2.5:0'],
+  ['a nested instance with serde.json', held([new Price()], String, serde.json()), '$2.5:0'],
+  ['an array with properties', held({ match: /b/.exec('ab') }, ({ match }) => match?.index), '1:0'],
+  ['a symbol property', held({ [tag]: 'x' }, (value) => value[tag]), 'x:0'],
+])('%s reaches the join unchanged, and warns unless it waits', async (_, define, expected) => {
+  await using run = await scenario({ in: 1 })
+  await run.write('in', 0, [10])
+  const { warnings } = run.start(define)
+  expect(await run.outputAfter(4000)).toEqual([expected])
+  expect(warnings.join().includes('has no serde')).toBe(expected.endsWith(':0'))
 })
 
 test('a table keeps the offset order of a key with one writer, and the disorder is reported', async () => {
