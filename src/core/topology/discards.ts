@@ -28,6 +28,10 @@ const timeGaps = {
     'a record could not wait for its turn, so a backlog can change the results. It contains a class instance and has no serde that restores it. Use plain data, or pass such a serde to the operator that produces it',
   'late-row':
     'a table row arrived after a newer record had looked up its key. To make the stream wait for the table, send it through repartition() and raise idlePartitionMs. For rows that are out of order, use historyMs and graceMs',
+  'newer-row':
+    'an out-of-order record has looked up a row that is newer than itself, so the result can depend on the partition count and the backlog. Read the table with builder.table(topic, { store, historyMs }). For reference data, use { timestamp: () => 0 }',
+  'own-global-table':
+    'it looks up a global table that this topology writes, and does not wait for those rows, so a backlog can change the results. Read the topic with builder.table(), and set the lookup key with selectKey()',
   'equal-times':
     'more than 50,000 of its records have the same time, so those of different partitions are processed in arrival order. If their order matters, give them distinct timestamps',
 } as const

@@ -81,6 +81,8 @@ export interface OperatorContext<K, V> {
   readonly time: TaskTime
   /** If undefined, the operator uses stream time: the highest timestamp that it has received. */
   readonly watermark: Watermark | undefined
+  /** False if watermarks show that the current record was in order at its source, even if an operator has delayed it since. */
+  readonly mayBeOutOfOrder: (timestampMs: number) => boolean
   /** True if the timestamp is implausibly far in the future. One such record would permanently close all windows. */
   readonly isTooFarAhead: (timestampMs: number) => boolean
   /** Advances the task's stream time. Only source nodes call this. See `Task.eventTimeOf` for `isEventTime`. */

@@ -264,6 +264,7 @@ export class Task {
     return {
       forward: timers?.guard(node, forward) ?? this.buffers?.sorting(node, forward) ?? forward,
       watermark: timers?.watermarkOf(node),
+      mayBeOutOfOrder: (timestampMs) => clock?.isOutOfOrder(node, timestampMs) ?? true,
       forwardTo: (name, record) => {
         const child = names.get(name)
         if (child === undefined) {

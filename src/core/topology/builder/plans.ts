@@ -44,6 +44,7 @@ export interface GlobalKTablePlan<K, V> {
   readonly graph: Graph
   readonly view: ValueGetterSupplier<K, V>
   readonly store: StoreSpec
+  readonly topic: string
   readonly key: Serde<unknown>
 }
 

@@ -63,7 +63,7 @@ export function joinStream(
 function withGlobalTable(
   kind: JoinKind,
   stream: Plan,
-  { view, key: rowKey }: GlobalKTablePlan<unknown, unknown>,
+  { view, key: rowKey, topic }: GlobalKTablePlan<unknown, unknown>,
   { joiner, options }: Join,
 ): Plan {
   const name = stream.graph.nameFor(kind, options.name)
@@ -83,9 +83,10 @@ function withGlobalTable(
     isGlobal: true,
   })
   const functions = [joiner, keyOf]
+  const time = { globalTopic: topic }
   return {
     ...stream,
-    node: stream.graph.add(operator, { name, parents: [stream.node], functions }),
+    node: stream.graph.add(operator, { name, parents: [stream.node], functions, time }),
   }
 }
 
@@ -112,7 +113,8 @@ function withTable(
       })
     : stream
   const view = table.rows.view()
-  const lookup = { view, keyOf: (_: unknown, key: unknown) => key, joiner, isLeft }
+  const hasOneInput = new Set([...plan.topics, ...table.topics]).size === 1
+  const lookup = { view, keyOf: (_: unknown, key: unknown) => key, joiner, isLeft, hasOneInput }
   const buffer = options.graceMs === undefined ? undefined : bufferOf(name, plan, table, options)
   const stores = () => [...view.stores(), ...(buffer === undefined ? [] : [buffer.store])]
   const operator = joinStreamTable(lookup, buffer)

@@ -156,7 +156,7 @@ export class StreamsBuilder {
     const stores = (): readonly StoreSpec[] => [store]
     this.#graph.add(tableSource(rows, key), { name, parents: [source], stores })
     const plan = { type: 'global-table', graph: this.#graph, view: rows.view(), store } as const
-    return { plan: { ...plan, key: key as Serde<unknown> } } // joins only use it to check a null key
+    return { plan: { ...plan, topic: topic.name, key: key as Serde<unknown> } } // joins only use it to check a null key
   }
 
   /** Declares a state store for processors. Pass it to `process(…, { stores: [store] })`. */

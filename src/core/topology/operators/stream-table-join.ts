@@ -24,6 +24,8 @@ export interface StreamTableJoin<K, V, KT, VT, V2> {
   readonly joiner: (value: V, row: VT | undefined, key: K) => V2
   readonly isLeft: boolean
   readonly isGlobal?: boolean
+  /** True if both sides come from one topic, whose order then decides which row a record sees. */
+  readonly hasOneInput?: boolean
 }
 
 export function joinStreamTable<K, V, KT, VT, V2>(
@@ -34,12 +36,17 @@ export function joinStreamTable<K, V, KT, VT, V2>(
     const { get, getAsOf } = join.view.open(context)
     const graceBuffer = buffer && context.open(buffer.store)
     const onLookup = lookupMisses(context, join.isGlobal === true ? undefined : get)
+    const isOrderedByTime = join.isGlobal !== true && join.hasOneInput !== true
+    const misses = isOrderedByTime ? context.misses : undefined
     const joinRecord = (record: StreamRecord<K, V>): void => {
       const { key, value, timestampMs, headers } = record
       const rowKey = join.keyOf(value, key)
       const row =
         rowKey === undefined ? undefined : getAsOf ? getAsOf(rowKey, timestampMs) : get(rowKey)
       onLookup(rowKey, timestampMs, row)
+      const isRowNewer = row !== undefined && row.timestampMs > timestampMs
+      if (isRowNewer && misses?.cause() === null && context.mayBeOutOfOrder(timestampMs))
+        misses.explain('newer-row')
       if (row === undefined && !join.isLeft) return
       forwardJoined(requireSync(join.joiner(value, row?.value, copyOf(key))))
       function forwardJoined(joined: V2): void {

@@ -126,6 +126,11 @@ export class TaskClock {
     return fallback
   }
 
+  /** True if the current record is further behind its stamp than the operators before the node can have delayed it. */
+  isOutOfOrder(node: GraphNode, timestampMs: number): boolean {
+    return timestampMs < this.stampMs - this.#plan.delayMsBefore(node)
+  }
+
   /** Returns a function that gives the stamp for a node's output. */
   stampsOf(node: GraphNode): () => number {
     const inputs = this.#inputsOf(node)

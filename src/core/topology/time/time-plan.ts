@@ -80,7 +80,7 @@ export class TimePlan {
         (topic) => !internal.has(topic),
       ),
     )
-    this.gaps = this.#findGaps()
+    this.gaps = [...this.#findGaps(), ...this.#globalGaps((topic) => this.isOwnOutput(topic))]
     const timed = [...this.#timed]
     this.reorder = new ReorderPlan(this.#graph, {
       ordered: new Set(
@@ -275,9 +275,16 @@ export class TimePlan {
 
   /** Returns the gaps that open when a sink chooses this topic for a record. */
   gapsOfChoice(topic: string): readonly Gap[] {
-    return [...this.#beforeTimedOperators()]
+    const sources = [...this.#beforeTimedOperators()]
       .filter(({ role }) => role.type === 'source' && role.topic === topic)
-      .map((node) => ({ node, cause: 'chosen-topic' }))
+      .map((node): Gap => ({ node, cause: 'chosen-topic' }))
+    return [...sources, ...this.#globalGaps((each) => each === topic)]
+  }
+
+  #globalGaps(isWritten: (topic: string) => boolean): readonly Gap[] {
+    return this.#topology.nodes
+      .filter(({ time }) => time.globalTopic !== undefined && isWritten(time.globalTopic))
+      .map((node) => ({ node, cause: 'own-global-table' }))
   }
 
   #beforeTimedOperators(): ReadonlySet<GraphNode> {
