@@ -27,7 +27,7 @@ const timeGaps = {
   'unstorable-record':
     'a record could not wait for its turn, so a backlog can change the results. It contains a class instance and has no serde that restores it. Use plain data, or pass such a serde to the operator that produces it',
   'late-row':
-    'a table row arrived after a newer record had looked up its key. To make the stream wait for the table, send it through repartition() and raise idlePartitionMs. For rows that are out of order, use historyMs and graceMs',
+    'a table row arrived after a newer record had looked up its key. To make the stream wait longer for the table, raise idlePartitionMs. For rows that are out of order, use historyMs and graceMs',
   'newer-row':
     'an out-of-order record has looked up a row that is newer than itself, so the result can depend on the partition count and the backlog. Read the table with builder.table(topic, { store, historyMs }). For reference data, use { timestamp: () => 0 }',
   'own-global-table':

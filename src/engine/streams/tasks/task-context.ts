@@ -24,7 +24,7 @@ export interface TaskContext {
   readonly applicationId: string
   readonly plan: Pick<TaskPlan, 'fullNameOf' | 'limits' | 'schemas' | 'tasks' | 'time'>
   readonly coPartitions: Topology['coPartitions']
-  readonly time: Pick<ThreadTime, 'plan' | 'board' | 'warnOfGaps'>
+  readonly time: Pick<ThreadTime, 'plan' | 'board' | 'idlePartitionMs' | 'warnOfGaps'>
   readonly admin: Admin
   /** True with exactly-once. */
   readonly isTransactional: boolean

@@ -32,7 +32,7 @@ test.each([
     }
     await run.producer.flush()
     const { warnings, app } = run.start(lookup)
-    expect(await run.outputAfter(2000)).toHaveLength(matchCount)
+    expect(await run.outputAfter(4000)).toHaveLength(matchCount)
     expect(warnings.join().includes('join-1 is missing matches')).toBe(cause !== undefined)
     await app.close()
     run.start(lookup) // the counts survive a restart
@@ -115,7 +115,7 @@ test.each([
     }
     for (const round of [1, 2]) {
       await run.write('in', 0, [round])
-      const { app } = run.start(define)
+      const { app } = run.start(define, { idlePartitionMs: 500 })
       await run.cluster.advance(2000)
       await app.close()
       const { operators } = await run.status()

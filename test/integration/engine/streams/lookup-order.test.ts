@@ -52,9 +52,9 @@ test.each([
     await run.write('rows', 0, [5])
     await run.write('in', 0, [20])
     run.start(lookup(''))
-    expect(await run.outputAfter(1500)).toEqual(['5'])
+    expect(await run.outputAfter(3000)).toEqual(['5'])
     await run.write('rows', 0, [rowMs])
-    await run.cluster.advance(1500)
+    await run.cluster.advance(3000)
     expect((await run.status()).operators[0]?.cause ?? null).toBe(cause)
   },
 )
