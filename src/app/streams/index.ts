@@ -15,6 +15,7 @@ export {
   type MaybeStored,
   type Merge,
   type Named,
+  type Ordered,
   type NewSerdes,
   type SessionWindowedKStream,
   type StateStored,

@@ -18,7 +18,7 @@ import { type StoreSpec } from '../stores/store.ts'
 import { tableStore } from '../stores/table-store.ts'
 import { windowStore, type WindowStore } from '../stores/window-store.ts'
 import { TopologyError } from '../topology-error.ts'
-import { type Emit, type DslFactory, type KTable, type WindowStored } from './dsl.ts'
+import { type Emit, type DslFactory, type KTable, type Ordered, type WindowStored } from './dsl.ts'
 import { requireSerde, presenceSerde, addRepartition, type KStreamPlan } from './plans.ts'
 import { type SessionWindow, type TimeWindow } from './windows.ts'
 
@@ -31,7 +31,7 @@ export interface AggregationInput<K, A> {
   readonly functions: readonly unknown[]
 }
 
-interface AggregateOptions<A> extends Partial<WindowStored>, Emit {
+interface AggregateOptions<A> extends Partial<WindowStored>, Emit, Ordered {
   readonly kind: string
   readonly value: Serde<A> | undefined
   readonly window?: TimeWindow | SessionWindow
@@ -82,7 +82,7 @@ export function aggregateInputs<K, A, O extends AggregateOptions<A>>(
       parents: [(streams[at] as KStreamPlan<K, unknown>).node], // there is one stream per input
       stores: () => [spec.store],
       functions,
-      time: { ...spec.time, sides },
+      time: { ...spec.time, sides, needsOrder: options.ordered === true },
     }),
   )
   const mergeInputs: Operator<unknown, Change<A>, unknown, Change<A>> = (context) =>

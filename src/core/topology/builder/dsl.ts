@@ -341,6 +341,15 @@ export interface StateStored<A> extends Stored {
   readonly value: Serde<A>
 }
 
+/** Options of an aggregation whose result depends on the order of its records. */
+export interface Ordered {
+  /**
+   * After a key change, merges the input partitions by event time, and keeps the order within each.
+   * Results then wait for the slowest partition. Ignored with `time: 'stream-time'`. Default: false.
+   */
+  readonly ordered?: boolean
+}
+
 /** Options of a windowed aggregation. */
 export interface WindowStored extends Stored {
   /**
@@ -370,7 +379,7 @@ export interface KGroupedStream<K, V> {
   /** Combines the values of each key with `fn`. The first value is the initial result. */
   reduce(
     fn: (state: Present<V>, value: Present<V>, key: K) => V,
-    options: Stored & { readonly value?: Serde<Present<V>> },
+    options: Stored & Ordered & { readonly value?: Serde<Present<V>> },
   ): KTable<K, Present<V>>
   /**
    * Aggregates the values of each key, starting from `init()`. `fn` returns the new aggregate, or
@@ -379,7 +388,7 @@ export interface KGroupedStream<K, V> {
   aggregate<A>(
     init: () => A,
     fn: (state: A, value: Present<V>, key: K) => A | undefined,
-    options: StateStored<A>,
+    options: StateStored<A> & Ordered,
   ): KTable<K, A>
   /** Groups the records of each key into tumbling, hopping or sliding windows. */
   windowedBy(window: TimeWindow, options?: Emit): WindowedKStream<K, V>
@@ -430,7 +439,7 @@ export interface CogroupedKStream<K, A> {
     fn: (state: A, value: Present<V>, key: K) => A | undefined,
   ): CogroupedKStream<K, A>
   /** Aggregates all of the streams into one table, starting each key from `init()`. */
-  aggregate(init: () => A, options: StateStored<A>): KTable<K, A>
+  aggregate(init: () => A, options: StateStored<A> & Ordered): KTable<K, A>
   /** Groups the records of each key into tumbling, hopping or sliding windows. */
   windowedBy(window: TimeWindow, options?: Emit): WindowedCogroup<K, A, object>
   /** Groups the records of each key into session windows. */
