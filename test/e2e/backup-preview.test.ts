@@ -6,10 +6,11 @@ import { cp, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { afterAll, beforeAll, expect, test } from 'vitest'
+import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { RetryAfterError } from '../../src/app/sdk/index.ts'
 import { TestCluster } from '../../src/app/testkit/index.ts'
 import { sluice } from '../processes/command.ts'
+import { DirectoryStore } from '../../src/edge/object-store/directory-store.ts'
 
 let directory: string
 /** Newest first. */
@@ -193,4 +194,16 @@ test('a dry run fails on a corrupt object and on an active group, as the restore
     status: 1,
     stderr: expect.stringContaining('Group work has members') as unknown,
   })
+})
+
+test('a closed test cluster has no write to its store in flight', async () => {
+  const put = vi.spyOn(DirectoryStore.prototype, 'put')
+  const isWriting = () => put.mock.settledResults.some(({ type }) => type === 'incomplete')
+  const settings = { ...small, 'remote.log.storage.url': urlOf('closed'), 'backup.topics': '.*' }
+  await using cluster = await TestCluster.start({ brokers: 1, settings })
+  const earlierCount = put.mock.calls.length
+  while (put.mock.calls.length === earlierCount) await new Promise(setImmediate)
+  expect(isWriting()).toBe(true)
+  await cluster.close()
+  expect(isWriting()).toBe(false)
 })

@@ -24,7 +24,7 @@ import { progressOf } from '../../sim/runtime/time-skipper.ts'
 import { leaderOf, missingReplicas, unreadyNode } from './wait-conditions.ts'
 import { testClientPorts } from './client-ports.ts'
 import { type RealPorts } from './real-ports.ts'
-import { loadTableEncoder, type NewTableEncoder, storesOnDisk } from './store-ports.ts'
+import { DiskStores, loadTableEncoder, type NewTableEncoder } from './store-ports.ts'
 import type { BackupSource, TestBackup } from './test-backup.ts'
 import { type TestTime } from './test-time.ts'
 import { VirtualTime } from './virtual-time.ts'
@@ -64,6 +64,7 @@ export class TestCluster {
   readonly #realPorts: RealPorts | undefined
   readonly #compressor: Compressor
   readonly #isStoreOnDisk: boolean
+  readonly #diskStores = new DiskStores()
   #hostCount = 0
   #closing: Promise<void> | undefined
 
@@ -87,7 +88,8 @@ export class TestCluster {
       onResponse: () => undefined,
       portsOf: (node, process, simulated) => {
         const clock = time.withSkips({ ...simulated.clock, wallMs: () => time.wallMs() }, process)
-        const store = plan.clock === 'real' && storesOnDisk(simulated)
+        const isAlive = (): boolean => node.machine.process() === process
+        const store = plan.clock === 'real' && this.#diskStores.portsFor(simulated, isAlive)
         const transport = asNodeUser(simulated.transport, node.settings)
         const compressor = this.#compressor
         const tables = newTableEncoder && { tableEncoder: newTableEncoder(compressor) }
@@ -467,6 +469,7 @@ export class TestCluster {
     )
     for (const node of this.#cluster.nodes) if (node.shouldRun) this.#cluster.stop(node, 'kill')
     await this.#realPorts?.closed()
+    await this.#diskStores.settled()
     this.#time.end()
     this.#throwIfFailed()
   }
