@@ -73,7 +73,9 @@ export class RecordCounter {
     queries,
     waitMsMax,
   }: CountRecordsRequest): Promise<Outcome<CountRecordsResponse>> {
-    const { partitions, ports } = this.#deps
+    const { partitions, ports, registrationState } = this.#deps
+    if (!registrationState.isServing())
+      return reject('NOT_LEADER_OR_FOLLOWER', 'This broker is fenced, so it leads no partition.')
     if (
       queries.some(
         ({ ranges, selectCount }) => ranges.length > queryBytesMax || selectCount > jobCountMax,
