@@ -39,6 +39,7 @@ export type WorkKind = keyof typeof workKinds
 /** A broker optimizes a function after about 1,000 calls. */
 const warmUpCounts = { calls: 60, heap: 2000 }
 const windowCount = 3
+const windowCountMax = 8
 const operationsPerWindow = 100
 const idleMs = 1000
 /** An idle cluster makes up to 35,000 calls in that time. A window with far more contains part of a status poll. */
@@ -78,7 +79,10 @@ export class WorkCounter implements AsyncDisposable {
     await pause(deferredMs)
     await this.#endWindow()
     const busy: Window[] = []
-    for (let window = 0; window < windowCount; window++) {
+    // Each broker polls at another time, so on a slow host the first windows may all contain a poll.
+    const needsMore = (): boolean =>
+      busy.length < windowCountMax && busy.every((window) => this.#hasStatusPoll(window))
+    while (busy.length < windowCount || needsMore()) {
       for (let index = 0; index < operationsPerWindow; index++) await operation()
       await pause(deferredMs)
       busy.push(await this.#endWindow())
@@ -96,6 +100,17 @@ export class WorkCounter implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     await this.running[Symbol.asyncDispose]()
     await rm(this.#directory, { recursive: true, force: true })
+  }
+
+  /** A broker uses the admin client only for its status polls. */
+  #hasStatusPoll({ reports }: Window): boolean {
+    return reports.some(({ calls }) =>
+      calls.some(
+        ([url, at, name, count]) =>
+          count > 0 &&
+          this.#describe(`${url} ${at} ${name}`).startsWith('src/engine/client/admin/'),
+      ),
+    )
   }
 
   /** Skips the windows with a burst of work, which would be subtracted as if it continued all the time. */
