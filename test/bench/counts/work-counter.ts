@@ -102,13 +102,12 @@ export class WorkCounter implements AsyncDisposable {
     await rm(this.#directory, { recursive: true, force: true })
   }
 
-  /** A broker uses the admin client only for its status polls. */
   #hasStatusPoll({ reports }: Window): boolean {
     return reports.some(({ calls }) =>
       calls.some(
         ([url, at, name, count]) =>
           count > 0 &&
-          this.#describe(`${url} ${at} ${name}`).startsWith('src/engine/client/admin/'),
+          this.#describe(`${url} ${at} ${name}`).startsWith('src/app/web/status/poll-status.ts'),
       ),
     )
   }
