@@ -33,7 +33,7 @@ export interface BufferPlan {
   readonly nodes: readonly GraphNode[]
   /** The earlier lane wins a tie. */
   readonly lanes: readonly LanePlan[]
-  /** True if the records go on to a repartition topic, whose stamps must not decrease. */
+  /** True if the records continue to a repartition topic, whose stamps must not decrease. */
   readonly feedsRepartition: boolean
   readonly store: StoreSpec<ReorderStore>
 }
@@ -155,7 +155,7 @@ export class ReorderPlan {
 
   /**
    * The name is a stored format. Operators may have generated names, so it derives from topics and stores. If these do not
-   * tell buffers apart, adding or removing one renames them all, and none receives the records of another.
+   * distinguish buffers, adding or removing one renames them all, and none receives the records of another.
    */
   #storeNameOf(placed: Placed): string {
     const identityOf = ({ nodes, lanes }: Placed): string =>
