@@ -16,8 +16,8 @@ const expected: Record<keyof typeof operations, Readonly<Record<string, number>>
   'queue job': { callCount: 11_700, promiseCount: 165, heapKiB: 370 },
 }
 const growthMax = 1.2
-/** Checkpoints and other periodic work add up to this many promises to each request on a slow host. */
-const periodicPromiseCount = 7
+/** On a slow host, a few call sites of periodic work are frequent enough to be counted. */
+const periodicPromiseCount = 4
 
 let counter: WorkCounter
 

@@ -10,7 +10,8 @@ import { isMainThread } from 'node:worker_threads'
 export interface WorkReport {
   /** The URL of the script, the function's position in it, its name and its number of calls. */
   readonly calls: readonly (readonly [string, number, string, number])[]
-  readonly promiseCount: number
+  /** The promises that each call site created. */
+  readonly promises: readonly (readonly [string, number])[]
   /** The bytes that each function allocated, including those of the built-ins that it called. */
   readonly heap: readonly (readonly [string, number])[]
 }
@@ -33,14 +34,17 @@ function count(reportDirectory: string): void {
       includeObjectsCollectedByMinorGC: true,
       includeObjectsCollectedByMajorGC: true,
     })
-  let promiseCount = 0
+  const promises = new Map<string, number>()
   let isSampling = false
   session.connect()
   const countsHeap = process.env['WORK_KIND'] === 'heap'
   if (!countsHeap) {
     post('Profiler.enable')
     post('Profiler.startPreciseCoverage', { callCount: true })
-    promiseHooks.onInit(() => (promiseCount += 1))
+    promiseHooks.onInit(function onInit() {
+      const site = callSiteOf(onInit)
+      promises.set(site, (promises.get(site) ?? 0) + 1)
+    })
   }
   process.on('SIGWINCH', () => {
     const heap = isSampling
@@ -51,20 +55,33 @@ function count(reportDirectory: string): void {
       : (post('Profiler.takePreciseCoverage') as Profiler.TakePreciseCoverageReturnType)
     const bytes = new Map<string, number>()
     if (heap !== undefined) addBytes(bytes, heap.profile.head, '')
-    const report: WorkReport = { calls: callsOf(result), promiseCount, heap: [...bytes] }
+    const report: WorkReport = { calls: callsOf(result), promises: [...promises], heap: [...bytes] }
     const path = `${reportDirectory}/${process.pid}`
     writeFileSync(`${path}.new`, JSON.stringify(report))
     if (!countsHeap) post('Profiler.takePreciseCoverage') // Discards the calls of this report.
     startSampling()
     isSampling = true
-    promiseCount = 0
+    promises.clear()
     renameSync(`${path}.new`, path)
   })
 }
 
+/** Identifies the code that called a hook by its innermost stack frames. */
+function callSiteOf(hook: () => void): string {
+  const outer = Object.getOwnPropertyDescriptors(Error)
+  const trace = { stack: '' }
+  Error.stackTraceLimit = 2
+  Error.prepareStackTrace = (_, frames) =>
+    frames.map((frame) => `${frame.getFunctionName() ?? ''}@${frame.getPosition()}`).join()
+  Error.captureStackTrace(trace, hook)
+  const { stack } = trace
+  Object.defineProperties(Error, outer)
+  return stack
+}
+
 function callsOf(scripts: readonly Profiler.ScriptCoverage[]): WorkReport['calls'] {
   return scripts
-    .filter(({ url }) => url !== import.meta.url && !url.includes('promise_hooks'))
+    .filter(({ url }) => url !== import.meta.url && !/promise_hooks|^node:internal\/errors/.test(url))
     .flatMap(({ url, functions }) =>
       functions.map(
         ({ functionName, ranges: [range] }) =>
@@ -79,6 +96,7 @@ function addBytes(
   caller: string,
 ): void {
   const { url, functionName, lineNumber } = node.callFrame
+  if (url === import.meta.url) return
   const name = url === '' ? caller : `${url.replace(/.*\//, '')}:${lineNumber + 1} ${functionName}`
   bytes.set(name, (bytes.get(name) ?? 0) + node.selfSize)
   for (const child of node.children) addBytes(bytes, child, name)

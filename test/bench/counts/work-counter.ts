@@ -19,6 +19,10 @@ import type { WorkReport } from './count-hook.ts'
 /** The work of one operation, summed over the brokers. */
 export interface Work {
   readonly callCount: number
+  /**
+   * Only of call sites that create one for at least every second operation. Checkpoints and other periodic work create
+   * more promises than a request does, and too irregularly for the idle baseline to cancel them out.
+   */
   readonly promiseCount: number
   readonly heapKiB: number
   /** The calls per operation of each function that runs for at least every second one. */
@@ -162,12 +166,11 @@ export class WorkCounter implements AsyncDisposable {
       calls.map(([url, at, name, count]) => [`${url} ${at} ${name}`, count]),
     )
     const allocations = totalsOf(({ heap }) => heap)
-    const frequent = [...calls].filter(([, count]) => count >= 0.5)
     return {
       callCount: sumOf(calls),
-      promiseCount: sumOf(totalsOf(({ promiseCount }) => [['', promiseCount]])),
+      promiseCount: sumOf(frequentOf(totalsOf(({ promises }) => promises))),
       heapKiB: sumOf(allocations) / 1024,
-      functions: new Map(frequent.map(([key, count]) => [this.#describe(key), count])),
+      functions: new Map(frequentOf(calls).map(([key, count]) => [this.#describe(key), count])),
       allocations,
     }
   }
@@ -188,6 +191,10 @@ function totalOf({ reports }: Window, kind: WorkKind): number {
   return counts.reduce((sum, count) => sum + count, 0)
 }
 
-function sumOf(counts: ReadonlyMap<string, number>): number {
-  return [...counts.values()].reduce((sum, count) => sum + count, 0)
+function frequentOf(counts: ReadonlyMap<string, number>): readonly [string, number][] {
+  return [...counts].filter(([, count]) => count >= 0.5)
+}
+
+function sumOf(counts: Iterable<readonly [string, number]>): number {
+  return [...counts].reduce((sum, [, count]) => sum + count, 0)
 }
