@@ -81,7 +81,9 @@ function callSiteOf(hook: () => void): string {
 
 function callsOf(scripts: readonly Profiler.ScriptCoverage[]): WorkReport['calls'] {
   return scripts
-    .filter(({ url }) => url !== import.meta.url && !/promise_hooks|^node:internal\/errors/.test(url))
+    .filter(
+      ({ url }) => url !== import.meta.url && !/promise_hooks|^node:internal\/errors/.test(url),
+    )
     .flatMap(({ url, functions }) =>
       functions.map(
         ({ functionName, ranges: [range] }) =>

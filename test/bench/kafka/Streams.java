@@ -1,3 +1,4 @@
+import java.lang.management.ManagementFactory;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -23,12 +24,17 @@ import org.apache.kafka.streams.state.BuiltInDslStoreSuppliers;
  */
 public class Streams {
   static final double MEASURED_SHARE = 0.9;
+  /** The JVM is warm once its JIT compiler takes less than this share of the CPU time of a run. */
+  static final double COMPILER_SHARE_MAX = 0.05;
+
+  record Measured(double rate, double cpuMicros, double compilerShare) {}
 
   public static void main(String[] args) throws Exception {
-    measure(args, args[3] + ".warmup");
-    String measured = measure(args, args[3]);
+    for (int run = 0; run < Integer.parseInt(args[5]); run++)
+      if (measure(args, args[3] + "." + run, args[3] + ".warmup").compilerShare < COMPILER_SHARE_MAX) break;
+    Measured measured = measure(args, args[3], args[3]);
     String peak = Files.readAllLines(Path.of("/proc/self/status")).stream().filter(line -> line.startsWith("VmHWM")).findFirst().get();
-    System.out.println(measured + " " + Long.parseLong(peak.replaceAll("\\D", "")) / 1024.0);
+    System.out.println(measured.rate + " " + measured.cpuMicros + " " + Long.parseLong(peak.replaceAll("\\D", "")) / 1024.0 + " " + measured.compilerShare);
   }
 
   static KStream<String, String> resultsOf(String work, StreamsBuilder builder, KStream<String, String> lines, Runnable probe) {
@@ -66,27 +72,33 @@ public class Streams {
     return ProcessHandle.current().info().totalCpuDuration().get().toNanos();
   }
 
-  static String measure(String[] args, String id) throws InterruptedException {
+  static long compilerNanos() {
+    return 1_000_000 * ManagementFactory.getCompilationMXBean().getTotalCompilationTime();
+  }
+
+  static Measured measure(String[] args, String id, String output) throws InterruptedException {
     String work = args[1];
     long lineCount = Long.parseLong(args[2]);
     long total = work.startsWith("count") ? 8 * lineCount : lineCount;
     long measuredCount = Math.round(MEASURED_SHARE * total);
     CountDownLatch done = new CountDownLatch(1);
     // Only the stream thread writes these, and the latch publishes them.
-    var run = new Object() { long readCount, count, nanos, cpuNanos; };
+    var run = new Object() { long readCount, count, nanos, cpuNanos, compilerNanos; };
     StreamsBuilder builder = new StreamsBuilder();
     KStream<String, String> lines = builder.<String, String>stream("lines").peek((key, line) -> {
       if (++run.readCount > 1) return;
       run.cpuNanos = -cpuNanos();
+      run.compilerNanos = -compilerNanos();
       run.nanos = -System.nanoTime();
     });
     resultsOf(work, builder, lines, () -> {
       if (++run.count == measuredCount) {
         run.nanos += System.nanoTime();
         run.cpuNanos += cpuNanos();
+        run.compilerNanos += compilerNanos();
       }
       if (run.count == total) done.countDown();
-    }).to(id);
+    }).to(output);
     Properties options = new Properties();
     options.put(StreamsConfig.BOOTSTRAP_SERVERS_CONFIG, args[0]);
     options.put(StreamsConfig.APPLICATION_ID_CONFIG, id);
@@ -101,6 +113,6 @@ public class Streams {
       done.await();
     }
     double measuredLines = MEASURED_SHARE * lineCount;
-    return 1e9 * measuredLines / run.nanos + " " + run.cpuNanos / 1e3 / measuredLines;
+    return new Measured(1e9 * measuredLines / run.nanos, run.cpuNanos / 1e3 / measuredLines, (double) run.compilerNanos / run.cpuNanos);
   }
 }

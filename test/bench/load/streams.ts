@@ -1,6 +1,6 @@
 /**
- * The `sluice/streams` application of the `streams` suite. It processes the topic `lines` twice, under two application
- * IDs, and prints the measurements of the second, warm run. They span from the first line that is read until 90% of the
+ * The `sluice/streams` application of the `streams` suite. It processes the topic `lines` repeatedly, under new application
+ * IDs, and prints the measurements of the last, warm run. They span from the first line that is read until 90% of the
  * records have reached the last operator. kafka/Streams.java has the same topologies and arguments.
  */
 import { EventEmitter, once } from 'node:events'
@@ -18,7 +18,8 @@ import {
 
 type Lines = KStream<string | undefined, string>
 
-const [bootstrap = '', work = '', lineCountText, applicationId = ''] = process.argv.slice(2)
+const [bootstrap = '', work = '', lineCountText, applicationId = '', , warmUpCountMax = '1'] =
+  process.argv.slice(2)
 const lineCount = Number(lineCountText)
 const total = work === 'count' ? 8 * lineCount : lineCount
 /** The last records of a windowed topology wait until the input is idle, which is no measure of throughput. */
@@ -67,8 +68,8 @@ function sample(): { readonly ms: number; readonly cpuMicros: number } {
   return { ms: performance.now(), cpuMicros: user + system }
 }
 
-/** Returns lines per second and microseconds of CPU time per line. The output topic is named like the application. */
-async function measure(id: string): Promise<readonly number[]> {
+/** Returns lines per second and microseconds of CPU time per line. */
+async function measure(id: string, output: string): Promise<readonly number[]> {
   const events = new EventEmitter()
   const done = once(events, 'done')
   const measuredCount = Math.round(measuredShare * total)
@@ -81,7 +82,7 @@ async function measure(id: string): Promise<readonly number[]> {
   resultsOf(builder, lines, () => {
     if (++count === measuredCount) end = sample()
     if (count === total) events.emit('done')
-  }).to(topic(id, text))
+  }).to(topic(output, text))
   await using client = new Client({ bootstrap })
   await using app = new StreamsApp(client, builder.build(), { applicationId: id })
   await app.start()
@@ -94,8 +95,10 @@ async function measure(id: string): Promise<readonly number[]> {
 }
 
 // The latency of the calls limits their rate, so they need no warm-up.
-if (work !== 'async') await measure(`${applicationId}.warmup`)
-const measured = await measure(applicationId)
+const warmUpCount = work === 'async' ? 0 : Math.min(3, Number(warmUpCountMax))
+for (let run = 0; run < warmUpCount; run++)
+  await measure(`${applicationId}.${run}`, `${applicationId}.warmup`)
+const measured = await measure(applicationId, applicationId)
 // `maxRSS` would include the memory of the parent at the fork.
 const peakKib = Number(/VmHWM:\s*(\d+)/.exec(readFileSync('/proc/self/status', 'utf8'))?.[1])
 process.stdout.write(`${[...measured, peakKib / 1024].join(' ')}\n`)

@@ -15,7 +15,8 @@ import { afterSync, rowOf } from '../../alternate.ts'
 import { countWrongResults, writeInput } from './streams-data.ts'
 
 const program = new URL('../../load/streams.ts', import.meta.url).pathname
-const limitSeconds = 300
+const limitSeconds = 900
+const warmUpCountMax = 20
 const rounds = [
   { work: 'map', name: 'stateless map' },
   { work: 'window', name: 'rekeyed count in one-minute windows' },
@@ -30,7 +31,9 @@ const metrics = [
   { field: 'peakMib', label: 'peak memory', unit: 'MiB', isLowerBetter: true },
 ] as const
 
-type Result = Readonly<Record<(typeof metrics)[number]['field'] | 'wrongCount', number>>
+type Result = Readonly<
+  Record<(typeof metrics)[number]['field'] | 'wrongCount' | 'compilerShare', number>
+>
 
 /** Measures one warm thread on a backlog in six partitions. CPU time and memory are those of the application's process. */
 export async function streams(
@@ -57,20 +60,29 @@ export async function streams(
     const id = `${topology}-${(runCount += 1)}`
     const outputs = [id, `${id}.warmup`]
     for (const topic of outputs) await createTopic(server, topic, { flush: 'interval' })
-    const args = [server.bootstrap, topology, String(lineCount), id, stateDir]
+    const args = [
+      server.bootstrap,
+      topology,
+      String(lineCount),
+      id,
+      stateDir,
+      String(isQuick ? 1 : warmUpCountMax),
+    ]
     const { stdout } = await afterSync(async () =>
       side === 'ours'
         ? run(process.execPath, [program, ...args], { limitSeconds, what: id })
         : javaProgram('Streams', args, limitSeconds),
     )
-    const [rate = NaN, cpuMicros = NaN, peakMib = NaN] = (stdout.trim().split('\n').at(-1) ?? '')
+    const [rate = NaN, cpuMicros = NaN, peakMib = NaN, compilerShare = NaN] = (
+      stdout.trim().split('\n').at(-1) ?? ''
+    )
       .split(' ')
       .map(Number)
     const wrongCount = await countWrongResults(server, id, work, input)
     for (const topic of outputs) await deleteTopic(server, topic)
     const figures = `${rate.toFixed(0)} records/s, ${cpuMicros.toFixed(1)} µs, ${peakMib.toFixed(0)} MiB`
     process.stderr.write(`  ${id}, ${side}: ${figures}, ${wrongCount} wrong\n`)
-    return { rate, cpuMicros, peakMib, wrongCount }
+    return { rate, cpuMicros, peakMib, wrongCount, compilerShare }
   }
   const rows: Row[] = []
   for (const { work, theirWork, name } of rounds.filter((round) => isSelected(round.work))) {
@@ -85,6 +97,8 @@ export async function streams(
       const values = pairs.map(({ ours, theirs }) => ({ ours: ours[field], theirs: theirs[field] }))
       rows.push(rowOf({ ...metric, name: `streams: ${name}, ${label}` }, values))
     }
+    const value = 100 * median(pairs.map(({ theirs }) => theirs.compilerShare))
+    rows.push({ name: `streams: ${name}, the JVM's compile time`, unit: '% of CPU time', value })
     const baseline = median(pairs.map(({ theirs }) => theirs.wrongCount))
     rows.push({
       ...wrongResultsRow(
