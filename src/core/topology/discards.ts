@@ -29,7 +29,7 @@ const timeGaps = {
   'late-row':
     'a table row arrived after a newer record had looked up its key. To make the stream wait longer for the table, raise idlePartitionMs. For rows that are out of order, use historyMs and graceMs',
   'newer-row':
-    'an out-of-order record has looked up a row that is newer than itself, so the result can depend on the partition count and the backlog. Read the table with builder.table(topic, { store, historyMs }). For reference data, use { timestamp: () => 0 }',
+    'an out-of-order record has looked up a row that a newer record may have changed or deleted, so the result can depend on the partition count and the backlog. Read the table with builder.table(topic, { store, historyMs }). For reference data, use { timestamp: () => 0 }',
   'own-global-table':
     'it looks up a global table that this topology writes, and does not wait for those rows, so a backlog can change the results. Read the topic with builder.table(), and set the lookup key with selectKey()',
   'equal-times':

@@ -83,6 +83,8 @@ export interface OperatorContext<K, V> {
   readonly watermark: Watermark | undefined
   /** False if watermarks show that the current record was in order at its source, even if an operator has delayed it since. */
   readonly mayBeOutOfOrder: (timestampMs: number) => boolean
+  /** How long the operators before the table that this one looks up may hold its rows back, in event time. */
+  readonly tableDelayMs: number
   /** True if the timestamp is implausibly far in the future. One such record would permanently close all windows. */
   readonly isTooFarAhead: (timestampMs: number) => boolean
   /** Advances the task's stream time. Only source nodes call this. See `Task.eventTimeOf` for `isEventTime`. */

@@ -265,6 +265,7 @@ export class Task {
       forward: timers?.guard(node, forward) ?? this.buffers?.sorting(node, forward) ?? forward,
       watermark: timers?.watermarkOf(node),
       mayBeOutOfOrder: (timestampMs) => clock?.isOutOfOrder(node, timestampMs) ?? true,
+      tableDelayMs: clock?.tableDelayMsOf(node) ?? 0,
       forwardTo: (name, record) => {
         const child = names.get(name)
         if (child === undefined) {

@@ -12,7 +12,11 @@ const recentCount = 64
 
 /** Returns the function to call after each lookup. `get` is undefined for a global table, which ignores time. */
 export function lookupMisses<K>(
-  { misses, onCommit }: Pick<OperatorContext<never, never>, 'misses' | 'onCommit'>,
+  {
+    misses,
+    onCommit,
+    tableDelayMs,
+  }: Pick<OperatorContext<never, never>, 'misses' | 'onCommit' | 'tableDelayMs'>,
   get: ValueGetter<K, unknown>['get'] | undefined,
 ): (
   key: K | undefined,
@@ -43,7 +47,7 @@ export function lookupMisses<K>(
   return (key, timestampMs, row) => {
     const isFound = row !== undefined
     // A table whose time is always 0 has opted out of event time.
-    if (key !== undefined) recent?.add(key, timestampMs, row?.timestampMs ?? 0)
+    if (key !== undefined) recent?.add(key, timestampMs - tableDelayMs, row?.timestampMs ?? 0)
     balance += isFound ? -1 : 1
     if (isFound) return
     misses.count()

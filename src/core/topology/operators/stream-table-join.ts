@@ -11,6 +11,7 @@ import { storeFormat } from '../stores/store-format.ts'
 import { OrderedRows } from '../stores/ordered-rows.ts'
 import { bytesOf } from '../stores/row-cache.ts'
 import { type StoreSpec } from '../stores/store.ts'
+import { TableStore } from '../stores/table-store.ts'
 import { type StoreBacking } from '../stores/time-rows.ts'
 import { requireSync } from '../topology-error.ts'
 import { lookupMisses } from './lookup-misses.ts'
@@ -38,13 +39,18 @@ export function joinStreamTable<K, V, KT, VT, V2>(
     const onLookup = lookupMisses(context, join.isGlobal === true ? undefined : get)
     const isOrderedByTime = join.isGlobal !== true && join.hasOneInput !== true
     const misses = isOrderedByTime ? context.misses : undefined
+    // A tombstone or a filter hides the newer row from the lookup, but not from the stores.
+    const tables = join.view
+      .stores()
+      .map((spec) => context.open(spec))
+      .filter((store) => store instanceof TableStore)
     const joinRecord = (record: StreamRecord<K, V>): void => {
       const { key, value, timestampMs, headers } = record
       const rowKey = join.keyOf(value, key)
       const row =
         rowKey === undefined ? undefined : getAsOf ? getAsOf(rowKey, timestampMs) : get(rowKey)
       onLookup(rowKey, timestampMs, row)
-      const isRowNewer = row !== undefined && row.timestampMs > timestampMs
+      const isRowNewer = (row?.timestampMs ?? -1) > timestampMs || hasReadAfter(tables, timestampMs)
       if (isRowNewer && misses?.cause() === null && context.mayBeOutOfOrder(timestampMs))
         misses.explain('newer-row')
       if (row === undefined && !join.isLeft) return
@@ -77,6 +83,14 @@ export function joinStreamTable<K, V, KT, VT, V2>(
       graceBuffer.add(record, streamTimeMs - graceMs, joinRecord)
     }
   }
+}
+
+function hasReadAfter(
+  tables: readonly { readonly readMs: number }[],
+  timestampMs: number,
+): boolean {
+  for (const { readMs } of tables) if (readMs > timestampMs) return true
+  return false
 }
 
 function canMatch<K, V, KT, VT, V2>(

@@ -21,6 +21,9 @@ interface MemoryRow<V> {
 
 export class TableStore<K, V> {
   readonly undoLog = new UndoLog()
+  /** The timestamp of the row that `read` last returned. If it found none, that of the newest tombstone of any key. */
+  readMs = -1
+  #deletedMs = -1
   readonly #key: Serde<K>
   readonly #value: Serde<V>
   readonly #codec: RowCodec<ValueAndTimestamp<V>>
@@ -41,14 +44,16 @@ export class TableStore<K, V> {
   /** Returns a copy of the row. */
   read(key: K, past?: PastRows): ValueAndTimestamp<V> | undefined {
     const undo = past?.find(this.#idOf(key))
-    if (undo !== undefined) return undo.row && this.#copied(this.#codec.read(undo.row))
-    return this.#copied(this.#cache.get(key))
+    const row = undo === undefined ? this.#cache.get(key) : undo.row && this.#codec.read(undo.row)
+    this.readMs = row?.timestampMs ?? this.#deletedMs
+    return this.#copied(row)
   }
 
   /** Sets the row. `undefined` deletes it. */
   put(key: K, value: V | undefined, timestampMs: number): void {
     if (this.undoLog.isUsed) this.#logUndo(key)
     if (value === undefined) {
+      this.#deletedMs = Math.max(this.#deletedMs, timestampMs)
       this.#cache.put(key, undefined)
       return
     }

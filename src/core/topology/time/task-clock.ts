@@ -131,6 +131,11 @@ export class TaskClock {
     return timestampMs < this.stampMs - this.#plan.delayMsBefore(node)
   }
 
+  tableDelayMsOf({ time: { table } }: GraphNode): number {
+    const ms = table === undefined ? 0 : this.#plan.delayMsBefore(table) + (table.time.delayMs ?? 0)
+    return ms === Infinity ? 0 : ms
+  }
+
   /** Returns a function that gives the stamp for a node's output. */
   stampsOf(node: GraphNode): () => number {
     const inputs = this.#inputsOf(node)

@@ -64,3 +64,35 @@ test.each<[string, string[], Definition, number[]]>([
   expect(warnings.filter((line) => line.includes('interrupted'))).toHaveLength(causes.length)
   expect((await run.status()).operators.flatMap(({ cause }) => cause ?? [])).toEqual(causes)
 })
+
+test.each([
+  ['deleted', undefined, [30, 15], ['newer-row']],
+  ['filtered out', 'hidden', [30, 15], ['newer-row']],
+  ['deleted', undefined, [30, 25], []],
+])('a row is %s at 20 (%s), so lookups at %j report %j', async (_, value, timesMs, causes) => {
+  await using run = await scenario({ in: 1, rows: 1 })
+  await run.write('rows', 0, [10])
+  await run.producer.send('rows', { key: 'k', value, timestampMs: 20 })
+  await run.write('in', 0, timesMs)
+  run.start(
+    ({ stream, builder }) => {
+      const rows = builder.table(textTopic('rows')).filter((row) => row !== 'hidden')
+      return stream('in').leftJoin(rows, rowOf)
+    },
+    { idlePartitionMs: 300 },
+  )
+  expect(await run.outputAfter(2500)).toEqual(['undefined', 'undefined'])
+  expect((await run.status()).operators.flatMap(({ cause }) => cause ?? [])).toEqual(causes)
+})
+
+test('the result of a window is not a late row for the records that precede its end', async () => {
+  await using run = await scenario({ in: 1, rows: 1 })
+  await run.write('rows', 0, [10, 150])
+  await run.write('in', 0, [50, 120])
+  const { warnings } = run.start(
+    ({ stream }) => stream('in').leftJoin(closed(stream('rows')).toTable({ store: 'last' }), rowOf),
+    { idlePartitionMs: 300 },
+  )
+  expect(await run.outputAfter(3500)).toEqual(['undefined', '0=1'])
+  expect(warnings.join()).not.toContain('interrupted')
+})
