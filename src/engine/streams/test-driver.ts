@@ -304,7 +304,9 @@ export class TopologyTestDriver {
 
   #stampOf(topic: string, record: BytesRecord): DriverStamp {
     const stampMs =
-      this.#time?.stamp(topic, () => this.#task.eventTimeOf(topic, record, this.#nowMs)) ?? -1
+      this.#time?.stamp(topic, (time) =>
+        this.#task.eventTimeOf(topic, record, this.#nowMs, time),
+      ) ?? -1
     return { stampMs, isRetimed: this.#time?.isRetimed(topic) === true }
   }
 

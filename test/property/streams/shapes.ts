@@ -43,6 +43,10 @@ export const shapes: Readonly<Record<string, Query>> = {
     lookup(a, b),
     windowOf(rekey({ ...a, time: 'later' })),
   ),
+  'lookups by two times of one topic': beside(lookup(a, b), {
+    ...lookup({ ...a, time: 'later' }, { ...c, time: 'later' }),
+    name: 'by-later',
+  }),
   'the remedy for reread-timestamp': windowOf(through(shift(rekey({ ...a, time: 'slower' })))),
   'the remedy for topic-cycle': windowOf(merge(merge(a, firstPass), through(rekey(firstPass)))),
   'the remedy for chosen-topic': windowOf(step('routed')(rekeyed)),

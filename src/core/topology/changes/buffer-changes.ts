@@ -14,13 +14,17 @@ export function encodeHoldingStores(names: readonly string[]): readonly string[]
   return names.length === 0 ? [] : [`b=${names.join(',')}`, markersEntry]
 }
 
+export function holdingStoresOf(metadata: string): readonly string[] | undefined {
+  return entryOf(metadata, 'b=')?.split(',')
+}
+
 /** Returns the refusals for one committed offset. `replayed` are the inputs from which new stores are filled. */
 export function heldRecordChanges(
   flow: Dataflow,
   metadata: string,
   replayed: readonly string[],
 ): readonly TopologyChange[] {
-  const names = entryOf(metadata, 'b=')?.split(',')
+  const names = holdingStoresOf(metadata)
   if (names === undefined) return []
   return drainChanges(names, flow, replayed).map(({ name, message }) => ({
     name,

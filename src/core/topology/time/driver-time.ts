@@ -20,6 +20,7 @@ interface Input {
   readonly passableMs: () => number
   readonly limit: WriterLimit | undefined
   readonly domain: readonly string[]
+  readonly primaryTime: TopicTime | undefined
   readonly secondaryTimes: readonly TopicTime[]
   readMs: number
 }
@@ -59,6 +60,7 @@ export class DriverTime {
         passableMs: () => Math.min(...awaited.map(({ sink, clock }) => clock.passableMsAt(sink))),
         limit,
         domain: plan.domainOf(name),
+        primaryTime: plan.primaryTimeOf(name),
         secondaryTimes: plan.secondaryTimesOf(name),
         readMs: -1,
       }
@@ -69,11 +71,11 @@ export class DriverTime {
   }
 
   /** Returns the stamp of a record at the moment when it is written to a topic. */
-  stamp(topic: string, eventTimeOf: () => number): number {
+  stamp(topic: string, eventTimeOf: (primary: TopicTime | undefined) => number): number {
     const input = this.#inputs.get(topic)
     if (input === undefined) return -1
     if (input.isRepartition) return input.writtenMs()
-    input.readMs = Math.max(input.readMs, eventTimeOf())
+    input.readMs = Math.max(input.readMs, eventTimeOf(input.primaryTime))
     return input.limit?.apply(input.readMs) ?? input.readMs
   }
 

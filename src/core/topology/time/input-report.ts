@@ -2,7 +2,7 @@
  * The event-time entries in the metadata of a committed input offset (`offset-metadata.ts`). A task resumes from them,
  * other processes follow them, and tools display them. Older versions ignore them. Numbers are in base 36.
  *
- * - `t=WATERMARK,READ,AGED,WRITER,FLAGS`: an `InputReport`. `t1=`, `t2=` and so on are those of secondary times.
+ * - `t=WATERMARK,READ,AGED,WRITER,FLAGS[,REACHED]`: an `InputReport`. `t1=`, `t2=` and so on are those of secondary times.
  * - `i=`: says which time each of those reports belongs to (`committed-times.ts`).
  * - `s=END,BACK,BACK...`: a `MergePosition`, with each writer's offset as its distance from `END`.
  * - `w=STAMP,WRITER,OFFSET`: its `cut`.
@@ -26,6 +26,8 @@ export interface InputReport extends SourceState {
   readonly watermarkMs: number
   /** For a repartition topic, the writer that holds the watermark back. Otherwise -1. */
   readonly slowestWriter: number
+  /** For an intermediate topic, the writers' time up to which all of their records have been read. */
+  readonly reachedMs?: number | undefined
   /** Asks the writers to repeat their last markers. */
   readonly lacksProgress: boolean
   /** True if the input has reached a memory limit while it waits. All processes then exchange progress sooner. */
@@ -43,19 +45,20 @@ export function encodeReport(report: InputReport, timeNumber: number): string {
     2 * Number(lacksProgress) +
     4 * Number(isStalled) +
     (report.isWaiting === true ? 8 : 0)
+  const reached = report.reachedMs === undefined ? [] : [report.reachedMs]
   return (
-    reportPrefix(timeNumber) + encodeNumbers([watermarkMs, readMs, agedMs, slowestWriter, flags])
+    reportPrefix(timeNumber) +
+    encodeNumbers([watermarkMs, readMs, agedMs, slowestWriter, flags, ...reached])
   )
 }
 
 export function decodeReport(metadata: string, timeNumber = 0): InputReport | undefined {
-  const [watermarkMs = -1, readMs = -1, agedMs = -1, slowestWriter = -1, flags] = decodeNumbers(
-    entryOf(metadata, reportPrefix(timeNumber)),
-  )
+  const [watermarkMs = -1, readMs = -1, agedMs = -1, slowestWriter = -1, flags, reachedMs] =
+    decodeNumbers(entryOf(metadata, reportPrefix(timeNumber)))
   if (flags === undefined) return undefined
   const has = (flag: number): boolean => (flags & flag) !== 0
   const state = { isIdle: has(1), lacksProgress: has(2), isStalled: has(4), isWaiting: has(8) }
-  return { watermarkMs, readMs, agedMs, slowestWriter, ...state }
+  return { watermarkMs, readMs, agedMs, slowestWriter, reachedMs, ...state }
 }
 
 function reportPrefix(timeNumber: number): string {

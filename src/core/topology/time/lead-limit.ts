@@ -3,10 +3,15 @@
  * lead is limited in bytes. A limit in event time would need tuning for each topic. The slowest task has no lead, and
  * so never waits.
  */
+import { type OutputRecord } from '../record.ts'
 
 /** The approximate memory of a waiting record, excluding its key and value. */
 export const waitingOverheadBytes = 200
 const sampleCountMax = 64
+
+export function waitingBytesOf({ key, value }: OutputRecord): number {
+  return (key?.length ?? 0) + (value?.length ?? 0) + waitingOverheadBytes
+}
 
 export class LeadLimit {
   readonly #samples: { readonly watermarkMs: number; readonly bytes: number }[] = []

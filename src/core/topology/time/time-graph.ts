@@ -37,6 +37,12 @@ export class TimeGraph {
     return reachable(nodes, (node) => this.parentsOf(node))
   }
 
+  /** Returns the nodes whose records or rows reach this one, if they come from several topics. */
+  meetingAt(node: GraphNode): readonly GraphNode[] {
+    const upstream = this.upstreamOf([node, ...listOf(node.time.table)])
+    return topicsOf(upstream).length > 1 ? [...upstream] : []
+  }
+
   /** Returns these nodes and all that their results depend on, through any topic or lookup. */
   originsOf(nodes: readonly GraphNode[]): ReadonlySet<GraphNode> {
     return reachable(nodes, (node) =>

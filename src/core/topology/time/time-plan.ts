@@ -27,6 +27,8 @@ export class TimePlan {
   /** The nodes at which watermarks lose some of their guarantee. */
   readonly gaps: readonly Gap[]
   readonly reorder: ReorderPlan
+  /** The sum of `writerDelayMs` over all intermediate topics. */
+  readonly topicDelaysMs: number
   readonly #topology: Topology
   readonly #graph: TimeGraph
   readonly #ordered: ReadonlySet<GraphNode>
@@ -34,6 +36,7 @@ export class TimePlan {
   readonly #sinks = new Map<string, GraphNode>()
   /** The sink nodes of each intermediate topic: a user's topic that the topology writes and reads, and waits for. */
   readonly #intermediates = new Map<string, readonly GraphNode[]>()
+  readonly #primaryTimes: ReadonlyMap<string, TopicTime>
   readonly #secondaryTimes: readonly TopicTime[]
   readonly #timed: ReadonlySet<Subtopology>
   readonly #earlyInputs = new Map<Subtopology, readonly string[]>()
@@ -51,9 +54,13 @@ export class TimePlan {
       if (role.type === 'sink' && role.topic !== undefined && internal.has(role.topic))
         this.#sinks.set(role.topic, node)
     }
-    this.#secondaryTimes = topology.subtopologies.flatMap(({ nodes, sourceTopics }) =>
-      sourceTopics.flatMap((topic) => topicTimes(nodes, topic).slice(1)),
+    const times = topology.subtopologies.flatMap(({ nodes, sourceTopics }) =>
+      sourceTopics.flatMap((topic) => topicTimes(nodes, topic)),
     )
+    this.#primaryTimes = new Map(
+      times.flatMap((time) => (time.number === 0 ? [[time.topic, time]] : [])),
+    )
+    this.#secondaryTimes = times.filter(({ number }) => number > 0)
     for (const topic of topology.subtopologies.flatMap(({ sourceTopics }) => sourceTopics)) {
       const sinks = internal.has(topic) ? [] : this.#graph.sinksOf(topic)
       if (sinks.length > 0 && !this.#graph.isCyclic(topic)) this.#intermediates.set(topic, sinks)
@@ -79,6 +86,10 @@ export class TimePlan {
       this.#timesAt(reachable([node], (each) => this.#feedersOf(each))).filter(
         (topic) => !internal.has(topic),
       ),
+    )
+    this.topicDelaysMs = [...this.#intermediates.keys()].reduce(
+      (sum, topic) => sum + this.writerDelayMs(topic),
+      0,
     )
     this.gaps = [...this.#findGaps(), ...this.#globalGaps((topic) => this.isOwnOutput(topic))]
     const timed = [...this.#timed]
@@ -139,18 +150,6 @@ export class TimePlan {
     )
   }
 
-  /**
-   * Returns how far an input must have passed the oldest entry of a reorder buffer, before it can pause without keeping that
-   * entry waiting. There is no such distance between different times of one topic.
-   */
-  bufferLeadMs(): number {
-    if (this.#secondaryTimes.length > 0) return Infinity
-    return [...this.#intermediates.keys()].reduce(
-      (sum, topic) => sum + this.writerDelayMs(topic),
-      1,
-    )
-  }
-
   /** True if the node's records may come from a processor that has not declared its delay. */
   mayBeRetimed(node: GraphNode): boolean {
     return [...reachable([node], (each) => this.#feedersOf(each))].some(
@@ -166,6 +165,10 @@ export class TimePlan {
   /** Like `inputsOf`, but a secondary time takes the place of its topic. */
   timesOf(node: GraphNode): readonly string[] {
     return this.#timesAt(this.#graph.upstreamOf([node]))
+  }
+
+  primaryTimeOf(topic: string): TopicTime | undefined {
+    return this.#primaryTimes.get(topic)
   }
 
   secondaryTimesOf(topic: string): readonly TopicTime[] {
@@ -316,11 +319,9 @@ export class TimePlan {
 
   /** True if the node must order a secondary time against another topic. */
   #ordersSecondaryTime(node: GraphNode): boolean {
-    if (!this.#ordered.has(node)) return false
-    const upstream = this.#graph.upstreamOf([node, ...listOf(node.time.table)])
     return (
-      topicsOf(upstream).length > 1 &&
-      [...upstream].some((each) => this.secondaryTimeOf(each) !== undefined)
+      this.#ordered.has(node) &&
+      this.#graph.meetingAt(node).some((each) => this.secondaryTimeOf(each) !== undefined)
     )
   }
 

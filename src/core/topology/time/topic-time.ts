@@ -1,9 +1,10 @@
 /**
- * Sources that read one topic with different `timestamp` functions measure different times. The last function gives the
- * topic's _primary_ time, which has the topic's name and orders a task's inputs. Each other one has a separate watermark.
+ * Sources that read one topic with different `timestamp` functions measure different times. The _primary_ time has the
+ * topic's name and orders a task's inputs. Each other one has a separate watermark.
  */
 import { type GraphNode } from '../graph.ts'
 import { type BytesRecord } from '../record.ts'
+import { TimeGraph } from './time-graph.ts'
 
 export interface TopicTime {
   /** Takes the place of a topic name in clocks and domains. */
@@ -18,12 +19,20 @@ export interface TopicTime {
   readonly timeOf: ((record: BytesRecord) => number) | undefined
 }
 
-/** Returns the times of a topic by number, beginning with the primary one. */
+/**
+ * Returns the times of a topic by number, beginning with the primary one. That is the last function among the sources
+ * whose records meet another topic, if any do: only they need the order of the inputs.
+ */
 export function topicTimes(nodes: readonly GraphNode[], topic: string): readonly TopicTime[] {
   const all = nodes.flatMap((node) =>
     node.role.type === 'source' && node.role.topic === topic ? { node, ...node.role } : [],
   )
-  const primary = all.findLast(({ timeOf }) => timeOf !== undefined)?.timestamp
+  const graph = new TimeGraph(nodes)
+  const meeting = new Set(all.length > 1 ? nodes.flatMap((node) => graph.meetingAt(node)) : [])
+  const joined = all.filter(({ node }) => meeting.has(node))
+  const primary = (joined.length > 0 ? joined : all).findLast(
+    ({ timeOf }) => timeOf !== undefined,
+  )?.timestamp
   const functions = new Set([primary, ...all.map(({ timestamp }) => timestamp)])
   return Array.from(functions, (timestamp, number) => {
     const own = all.filter((source) => source.timestamp === timestamp)

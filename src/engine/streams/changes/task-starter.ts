@@ -2,6 +2,7 @@
  * Creates an active task once its stores describe the same input as its committed offsets. Each start checks this again,
  * because another version of the application may have run the task in between.
  */
+import { holdingStoresOf } from '../../../core/topology/changes/buffer-changes.ts'
 import { Dataflow } from '../../../core/topology/changes/dataflow.ts'
 import { type InputOffset } from '../../../core/topology/offset-metadata.ts'
 import { sluiceErrorOf } from '../../client/errors.ts'
@@ -48,6 +49,12 @@ export class TaskStarter {
     const { planned, open, signal } = start
     const [app, group] = [this.#app, this.#group]
     const { lossCount } = group
+    const { buffersDenial } = context.plan
+    if (
+      buffersDenial &&
+      start.committed.some(({ metadata }) => holdingStoresOf(metadata) !== undefined)
+    )
+      throw buffersDenial
     // Check before opening the stores, because opening deletes local rows that are ahead of their changelog.
     const changelogs = await checkChangelogs(planned, start.committed, context, signal)
     const progress = new ChangelogProgress(planned, changelogs, context)

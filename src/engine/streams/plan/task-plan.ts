@@ -33,6 +33,8 @@ export interface PlannedTask {
 export interface TaskPlan {
   /** Also with stream time, whose tasks must empty the reorder buffers. */
   readonly time: TimePlan
+  /** Set if the ACLs do not cover the reorder buffers. The tasks then have none, and use stream time. */
+  readonly buffersDenial?: Error | undefined
   readonly tasks: readonly PlannedTask[]
   /**
    * A topic with one partition per task, which carries that task's interactive queries. In a consumer group, the member

@@ -14,7 +14,7 @@ import { type StoreSpec } from '../../../core/topology/stores/store.ts'
 import { TopologyError } from '../../../core/topology/topology-error.ts'
 import { type Subtopology, type Topology } from '../../../core/topology/topology.ts'
 import { SluiceError } from '../../client/errors.ts'
-import { requirePermissions } from '../../client/cluster/permissions.ts'
+import { missingPermissions, requirePermissions } from '../../client/cluster/permissions.ts'
 import { existingTopic } from '../../client/cluster/request-any-broker.ts'
 import { awaitTopic } from '../../client/cluster/topic-lookup.ts'
 import { mapBounded } from '../../runtime/semaphore.ts'
@@ -63,13 +63,14 @@ export async function planTasks(topology: Topology, deps: PlanDeps): Promise<Tas
     subtopology.sourceTopics.flatMap((name) => found.get(name) ?? [])
   const check = await ChangelogTopicCheck.load(subtopologies.flatMap(topicsOf), deps)
   const time = new TimePlan(topology)
+  const buffersDenial = await denialOfBuffers(time, check, deps)
   const tasks: PlannedTask[] = []
   for (const subtopology of subtopologies) {
     const topics = topicsOf(subtopology)
     const taskCount = Math.max(...topics.map(({ partitionCount }) => partitionCount))
     const changelogs = new Map<StoreSpec, TaskTopic>()
     const buffers = time.reorder.buffersAt(subtopology.nodes).map(({ store }) => store)
-    for (const store of [...subtopology.stores, ...buffers])
+    for (const store of [...subtopology.stores, ...(buffersDenial ? [] : buffers)])
       changelogs.set(store, await ensureChangelog(store, taskCount, check, deps))
     for (let partition = 0; partition < taskCount; partition++) {
       const own = topics.filter(({ partitionCount }) => partition < partitionCount)
@@ -101,7 +102,20 @@ export async function planTasks(topology: Topology, deps: PlanDeps): Promise<Tas
     }),
   )
   const globalTopics = globals ? topicsOf(globals) : []
-  return { tasks, tasksTopic: ofTasks, globalTopics, fullNameOf, limits, time }
+  return { tasks, tasksTopic: ofTasks, globalTopics, fullNameOf, limits, time, buffersDenial }
+}
+
+/** ACLs that name each internal topic of a release without reorder buffers must still let the application start. */
+async function denialOfBuffers(
+  { reorder }: TimePlan,
+  check: ChangelogTopicCheck,
+  { cluster, applicationId, deadline }: PlanDeps,
+): Promise<Error | undefined> {
+  const topics = reorder.buffers.map(({ store }) => changelogTopic(applicationId, store))
+  if (topics.length === 0) return undefined
+  const denial = await missingPermissions(cluster, { topics, sinks: topics }, deadline.signal)
+  if (denial !== undefined && topics.some((name) => check.isRequired(name))) throw denial
+  return denial
 }
 
 /**

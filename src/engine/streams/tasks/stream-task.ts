@@ -13,7 +13,6 @@ import {
 import { type OutputRecord } from '../../../core/topology/record.ts'
 import { RowSerializationError, RowTooLargeError } from '../../../core/topology/stores/rows.ts'
 import { Task } from '../../../core/topology/task.ts'
-import { type TopicTime } from '../../../core/topology/time/topic-time.ts'
 import { SluiceError } from '../../client/errors.ts'
 import { type GroupPartition } from '../../client/group/group-partition.ts'
 import { StorageFault } from '../../ports/fault.ts'
@@ -91,8 +90,10 @@ export class StreamTask {
     this.#latestMs = context.wallMs()
     const topics = time.plan?.tablesFirst(subtopology, planned.topics) ?? planned.topics
     this.#sources = topics.map((topic) => new TaskSource(topic, partition, context))
-    const eventTimeOf = ({ source, bytes }: NextRecord, time?: TopicTime): number =>
-      this.task.eventTimeOf(source.topic.name, bytes, context.wallMs(), time)
+    const eventTimeOf = (
+      { source, bytes }: NextRecord,
+      own = time.plan?.primaryTimeOf(source.topic.name),
+    ): number => this.task.eventTimeOf(source.topic.name, bytes, context.wallMs(), own)
     const onError = this.#handleTimerFailure.bind(this)
     const hooks = { eventTimeOf, onError, onGap: this.#discards.explain.bind(this.#discards) }
     const watermarks =
@@ -100,7 +101,7 @@ export class StreamTask {
         ? new WatermarkInputs(planned, this.#sources, time.board, hooks)
         : undefined
     this.#watermarks = watermarks
-    if (watermarks === undefined)
+    if (watermarks === undefined && context.plan.buffersDenial === undefined)
       this.#drainingClock = new TaskClock(
         context.plan.time,
         { nodes: subtopology.nodes, topics: [] },

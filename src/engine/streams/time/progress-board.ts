@@ -7,6 +7,7 @@ import { present } from '../../../base/assert.ts'
 import { type FetchedOffset } from '../../../core/api/group-offsets.ts'
 import { type CommittedTimes } from '../../../core/topology/time/committed-times.ts'
 import { decodeProgress, type InputReport } from '../../../core/topology/time/input-report.ts'
+import { ReaderPace } from '../../../core/topology/time/reader-pace.ts'
 import { type TopicTime } from '../../../core/topology/time/topic-time.ts'
 import { type SourceSummary } from '../../../core/topology/time/source-watermark.ts'
 import { type TimePlan } from '../../../core/topology/time/time-plan.ts'
@@ -31,6 +32,15 @@ interface TopicProgress {
   readonly followsFastest: boolean
 }
 
+interface IntermediateTopic {
+  /** The writers, and their progress. */
+  readonly tasks: readonly PlannedTask[]
+  progress: WritersProgress
+  /** All input topics of the tasks that read it. */
+  readonly readerInputs: readonly string[]
+  readonly pace: ReaderPace
+}
+
 interface TopicSummary {
   /** The lowest watermark of the topic's partitions. */
   readonly slowestMs: number
@@ -51,14 +61,12 @@ export class ProgressBoard {
   waitingBytesMax = Infinity
   /** True if some input has reached that limit. */
   isStalled = false
+  /** How far an input must have passed the oldest entry of a reorder buffer, before it can pause without keeping that entry waiting. */
+  bufferLeadMs = Infinity
   readonly #clock: Clock
   readonly #topics = new Map<string, TopicProgress>()
   readonly #writerCounts = new Map<string, number>()
-  /** By intermediate topic. */
-  readonly #intermediates = new Map<
-    string,
-    { readonly tasks: readonly PlannedTask[]; progress: WritersProgress }
-  >()
+  readonly #intermediates = new Map<string, IntermediateTopic>()
   #summaries = new Map<string, TopicSummary>()
   #summariesText = ''
 
@@ -82,6 +90,9 @@ export class ProgressBoard {
         this.#intermediates.set(name, {
           tasks: writers,
           progress: committedProgress(name, writers, []),
+          readerInputs:
+            tasks.map((task) => task.part.sourceTopics).find((all) => all.includes(name)) ?? [],
+          pace: new ReaderPace(),
         })
       }
       for (const topic of topics)
@@ -131,6 +142,15 @@ export class ProgressBoard {
     return this.#intermediates.get(name)?.progress
   }
 
+  /**
+   * Returns the time from which the output to an intermediate topic counts as a lead. Where watermarks have a gap, a pause
+   * could make the topic idle and its next records late.
+   */
+  readersMs(name: string): number {
+    if (this.plan.gaps.length > 0) return Infinity
+    return present(this.#intermediates.get(name), name).pace.passedMs + this.plan.topicDelaysMs
+  }
+
   /** As of the last `refresh`. */
   summaryOf(name: string): TopicSummary {
     return present(this.#summaries.get(name), `the progress of ${name}`)
@@ -162,6 +182,15 @@ export class ProgressBoard {
     for (const { local, reports } of all)
       for (const [partition, report] of local) reports[partition] = report()
     this.isStalled = all.some(({ reports }) => reports.some((report) => report?.isStalled === true))
+    // A chain of waiting inputs can change between two times of a topic, and back.
+    this.bufferLeadMs = all.reduce(
+      (sum, each) => sum + 2 * this.#skewMs(each),
+      this.plan.topicDelaysMs + 1,
+    )
+    for (const [name, { pace, readerInputs, progress }] of this.#intermediates) {
+      const inputs = readerInputs.flatMap((input) => this.topicOf(input).reports)
+      pace.observe(this.topicOf(name).reports, inputs, progress.highestMs, this.#clock.nowMs())
+    }
     this.#summaries = new Map(
       all.map(({ topic, time, reports, local, domain, related, followsFastest }) => {
         const slowestMs = Math.min(...reports.map((report) => report?.watermarkMs ?? -1))
@@ -184,6 +213,17 @@ export class ProgressBoard {
     const before = this.#summariesText
     this.#summariesText = JSON.stringify([...this.#summaries.values()])
     return this.#summariesText !== before
+  }
+
+  /** Returns the greatest distance between a secondary time and the primary time of the same partition. */
+  #skewMs({ topic, time, reports }: TopicProgress): number {
+    if (time === undefined) return 0
+    const primary = this.topicOf(topic.name).reports
+    return Math.max(
+      ...reports.map((report, at) =>
+        Math.abs((report?.watermarkMs ?? -1) - (primary[at]?.watermarkMs ?? -1)),
+      ),
+    )
   }
 
   #combine(names: readonly string[], followsFastest = false): SourceSummary {

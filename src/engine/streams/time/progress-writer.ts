@@ -1,6 +1,6 @@
 /** Writes one task's event-time progress to one repartition topic: a stamp on each record, and markers to all partitions. */
 import { type OutputRecord, type RecordHeader } from '../../../core/topology/record.ts'
-import { waitingOverheadBytes } from '../../../core/topology/time/lead-limit.ts'
+import { waitingBytesOf } from '../../../core/topology/time/lead-limit.ts'
 import {
   markerHeaders,
   type Progress,
@@ -41,8 +41,9 @@ export class ProgressWriter {
   }
 
   /** Returns the headers with which to write a record. */
-  stamp({ key, value, headers, timestampMs }: OutputRecord): readonly RecordHeader[] {
-    this.writtenBytes += (key?.length ?? 0) + (value?.length ?? 0) + waitingOverheadBytes
+  stamp(record: OutputRecord): readonly RecordHeader[] {
+    const { headers, timestampMs } = record
+    this.writtenBytes += waitingBytesOf(record)
     const stampMs = this.#sink.stampMs()
     if (this.#sink.isRetimed()) return [...headers, ...retimedHeaders(this.#writer, stampMs)]
     return this.#stamp(headers, timestampMs, stampMs)

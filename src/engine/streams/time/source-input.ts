@@ -123,7 +123,9 @@ export class SourceInput implements TimedInput {
 
   report(): InputReport {
     const isStalled = this.isLeading || this.#isFull()
-    return { ...this.#time.report(), watermarkMs: this.watermarkMs, isStalled }
+    const reached = this.#writers?.reached
+    const reachedMs = reached && Math.max(reached.watermarkMs, reached.throughMs)
+    return { ...this.#time.report(), watermarkMs: this.watermarkMs, isStalled, reachedMs }
   }
 
   #isDrained(): boolean {

@@ -20,6 +20,8 @@ const pollIntervalMs = 250
 const hurryIntervalMs = 100
 /** Each writer sends a marker to each partition, so markers are rarer in larger topics. */
 const markerMsPerWriter = 8
+const streamTimeWarning =
+  'The application uses stream time instead of watermarks, so a backlog can make records late'
 
 export class ThreadTime {
   /** Undefined with `time: 'stream-time'`. */
@@ -43,7 +45,12 @@ export class ThreadTime {
   ) {
     const { ports } = cluster
     const { topology, options } = app
-    const plan = options.time === 'watermarks' ? app.plan.time : undefined
+    const isDenied = app.plan.buffersDenial !== undefined
+    if (isDenied && options.time === 'watermarks') {
+      const reason = `${streamTimeWarning}: its ACLs do not cover its reorder buffers. Grant create, read and write on the topic prefix ${options.applicationId}-reorder-, and restart it`
+      ports.telemetry.log('warn', 'streams-watermarks-off', { reason })
+    }
+    const plan = options.time === 'watermarks' && !isDenied ? app.plan.time : undefined
     const isTimed = plan !== undefined && topology.subtopologies.some((part) => plan.isTimed(part))
     this.plan = plan
     this.idlePartitionMs = options.idlePartitionMs
@@ -99,7 +106,7 @@ export class ThreadTime {
     if (mode === this.#mode) return false
     this.#mode = mode
     if (obstacle !== undefined) {
-      const reason = `The application uses stream time instead of watermarks, so a backlog can make records late: ${obstacle.clientId} at ${obstacle.host} runs an older version or has time: 'stream-time'. Upgrade or reconfigure it`
+      const reason = `${streamTimeWarning}: ${obstacle.clientId} at ${obstacle.host} runs an older version, lacks ACLs or has time: 'stream-time'. Upgrade or reconfigure it`
       this.#ports.telemetry.log('warn', 'streams-watermarks-off', { reason })
     }
     return true

@@ -6,7 +6,6 @@ import { present } from '../../../base/assert.ts'
 import { planStages } from '../../../core/topology/async/stages.ts'
 import { type GraphNode } from '../../../core/topology/graph.ts'
 import { InputOrder } from '../../../core/topology/time/input-order.ts'
-import { encodeProgress } from '../../../core/topology/time/input-report.ts'
 import { LeadLimit } from '../../../core/topology/time/lead-limit.ts'
 import { type Progress } from '../../../core/topology/time/progress-header.ts'
 import { type TopicTime } from '../../../core/topology/time/topic-time.ts'
@@ -20,8 +19,9 @@ import {
   type TaskInputs,
   type TaskSource,
 } from '../tasks/task-inputs.ts'
+import { IntermediateWriter } from './intermediate-writer.ts'
 import { type ProgressBoard } from './progress-board.ts'
-import { ProgressWriter, sinkProgress, type SinkTime } from './progress-writer.ts'
+import { ProgressWriter, type SinkTime } from './progress-writer.ts'
 import { RepartitionInput } from './repartition-input.ts'
 import { SourceInput } from './source-input.ts'
 import { type TimedInput } from './timed-input.ts'
@@ -42,26 +42,23 @@ interface TaskHooks {
   readonly onGap: (operator: string, cause: TimeGap) => void
 }
 
+/** A topic that the task writes, with the input topics whose records reach it, and their times. */
+interface Output<Writer> {
+  readonly writer: Writer
+  readonly topics: readonly string[]
+  readonly times: readonly string[]
+}
+
 export class WatermarkInputs implements TaskInputs {
   readonly clock: TaskClock
   readonly #planned: PlannedTask
   readonly #sources: readonly TaskSource[]
   readonly #board: ProgressBoard
   readonly #hooks: TaskHooks
-  /** By repartition topic, with the input topics whose records reach it, and their times. */
-  readonly #sinks = new Map<
-    string,
-    {
-      readonly writer: ProgressWriter
-      readonly topics: readonly string[]
-      readonly times: readonly string[]
-    }
-  >()
-  /** By intermediate topic: its sinks, and the times of the records that reach them. */
-  readonly #intermediates = new Map<
-    string,
-    { readonly sinks: readonly SinkTime[]; readonly times: readonly string[] }
-  >()
+  /** By repartition topic. */
+  readonly #sinks = new Map<string, Output<ProgressWriter>>()
+  /** By intermediate topic. */
+  readonly #intermediates = new Map<string, Output<IntermediateWriter>>()
   readonly #localLead = new LeadLimit()
   /** True while the direct input is beyond either limit on its lead. */
   #isAhead = false
@@ -98,7 +95,8 @@ export class WatermarkInputs implements TaskInputs {
     }
     for (const [name, sinks] of plan.intermediateSinks(part))
       this.#intermediates.set(name, {
-        sinks: sinks.map(timeOf),
+        writer: new IntermediateWriter(name, sinks.map(timeOf), board, hooks.onGap),
+        topics: sinks.flatMap((sink) => plan.inputsOf(sink)),
         times: sinks.flatMap((sink) => plan.timesOf(sink)),
       })
     for (const [name, sink] of plan.stampedSinks(part)) {
@@ -116,21 +114,9 @@ export class WatermarkInputs implements TaskInputs {
     return Math.min(...this.#inputs.map(({ watermarkMs }) => watermarkMs))
   }
 
-  /** Returns undefined if no watermark crosses the topic. An intermediate topic gets no stamps, so a record that needs one is reported. */
+  /** Returns undefined if no watermark crosses the topic. */
   writerOf(topic: string): Pick<ProgressWriter, 'stamp'> | undefined {
-    const sinks = this.#intermediates.get(topic)?.sinks
-    if (sinks === undefined) return this.#sinks.get(topic)?.writer
-    const { plan } = this.#board
-    const delayMs = plan.isSorted(topic) ? plan.writerDelayMs(topic) : Infinity
-    const { name } = present(sinks[0], `a sink of ${topic}`)
-    return {
-      stamp: ({ timestampMs, headers }) => {
-        if (sinks.some((sink) => sink.isRetimed())) this.#hooks.onGap(name, 'unknown-delay')
-        else if (sinks.every((sink) => timestampMs < sink.stampMs() - delayMs))
-          this.#hooks.onGap(name, 'intermediate-topic')
-        return headers
-      },
-    }
+    return (this.#intermediates.get(topic) ?? this.#sinks.get(topic))?.writer
   }
 
   start(): void {
@@ -178,7 +164,10 @@ export class WatermarkInputs implements TaskInputs {
     const pausesAfterMs =
       buffers === undefined
         ? Infinity
-        : buffers.fullSinceMs(board.waitingBytesMax) + board.plan.bufferLeadMs()
+        : buffers.fullSinceMs(board.waitingBytesMax) + board.bufferLeadMs
+    const aheadOfReaders = [...this.#intermediates.values()].flatMap(({ writer, topics }) =>
+      writer.isLeading() ? topics : [],
+    )
     for (const [input, { lead, time }] of this.#leads) {
       const { name } = input.source.topic
       if (input instanceof SourceInput) input.observe(nowMs)
@@ -192,7 +181,9 @@ export class WatermarkInputs implements TaskInputs {
       const own = { watermarkMs: this.clock.input(time).ms, bytes }
       const { slowestMs, backlogMs } = board.summaryOf(time)
       input.isLeading =
-        lead.isExceeded(own, slowestMs, board.waitingBytesMax) || input.clock.ms > pausesAfterMs
+        lead.isExceeded(own, slowestMs, board.waitingBytesMax) ||
+        input.clock.ms > pausesAfterMs ||
+        aheadOfReaders.includes(name)
       if (input === this.#direct)
         this.#isAhead =
           this.#localLead.isExceeded(own, backlogMs, localLeadBytesMax) || input.isLeading
@@ -252,8 +243,8 @@ export class WatermarkInputs implements TaskInputs {
     const input = present(this.#inputs[this.#sources.indexOf(source)], source.topic.name)
     const { offset, entries } = input.position()
     const isWaiting = source.input.reader.isBlocked && (input.waitingCount > 0 || input.isLeading)
-    const written = Array.from(this.#intermediates, ([name, { sinks, times }]) =>
-      encodeProgress(name, sinkProgress(sinks, this.#progressOf(times))),
+    const written = Array.from(this.#intermediates.values(), ({ writer, times }) =>
+      writer.entryOf(this.#progressOf(times)),
     )
     const secondary = input.secondaryTimes.map((time) => time.report())
     const { committedTimes } = this.#board.topicOf(source.topic.name)

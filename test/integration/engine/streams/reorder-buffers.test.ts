@@ -5,6 +5,7 @@ import { windows } from '../../../../src/core/topology/builder/windows.ts'
 import { serde } from '../../../../src/engine/client/serde.ts'
 import { textTopic } from '../../../property/streams/query-topology.ts'
 import { type Definition, rekeyed, scenario, type Texts, times } from './scenario.ts'
+import { type Interceptor } from '../client/start-cluster.ts'
 import { sleep } from '../../../../src/engine/runtime/sleep.ts'
 
 const text = { key: serde.string, value: serde.string }
@@ -35,6 +36,30 @@ test.each(['watermarks', 'stream-time'] as const)(
     }
   },
 )
+
+const denyBuffers: Interceptor = async (api, send, request) => {
+  if (api !== 'check-rights' || !JSON.stringify(request).includes('app-reorder-')) return send()
+  const error = { code: 'TOPIC_AUTHORIZATION_FAILED', message: 'no ACL' }
+  return { ok: true, value: { results: [{ error }] } }
+}
+
+test('without ACLs for its buffers, an application uses stream time and warns', async () => {
+  await using run = await scenario({ in: 1 })
+  await run.write('in', 0, [10])
+  const denied = run.start(withOwnCount, {}, denyBuffers)
+  expect(await run.outputAfter(2000)).toEqual(['10:undefined'])
+  expect(denied.warnings.join()).toMatch(/streams-watermarks-off.*app-reorder-/)
+  const granted = run.start(withOwnCount)
+  await run.cluster.advance(1000)
+  await denied.app.close()
+  await run.cluster.advance(3000)
+  await run.write('in', 0, [20])
+  expect(await run.outputAfter(4000)).toEqual(['10:undefined', '20:2'])
+  await granted.app.close()
+  const revoked = run.start(withOwnCount, {}, denyBuffers)
+  await run.cluster.advance(1000)
+  expect(revoked.tasks).toThrow('no ACL')
+})
 
 test('a full buffer pauses its input, and a topology without it is refused', async () => {
   await using run = await scenario({ in: 1 })

@@ -31,6 +31,7 @@ test('the names of the stores stay the same in every release', () => {
       "reorder-tsu5g1 reorder-1rzgcpb",
       "reorder-1jyynte reorder-1tj4ika",
       "reorder-1jyynte",
+      "",
       "reorder-1vqtl5b",
       "",
       "",
