@@ -101,11 +101,11 @@ groups:
           action: Check that its consumers run and commit; sluice group describe shows the members and offsets.
           runbook_url: docs/operations/alerts-cluster.md#a-consumer-group-is-behind
       - alert: SluiceClockSkewed
-        expr: max by (node_id) (abs(sluice_clock_skew_seconds)) > 2 * 60
+        expr: max by (node_id) (abs(sluice_clock_skew_seconds)) > 60
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: The clock of node {{ $labels.node_id }} differs from the others by more than 2 minutes.
+          summary: The clock of node {{ $labels.node_id }} differs from the others by more than 1 minute.
           action: Synchronize the clock of its host; sluice doctor shows the difference.
           runbook_url: docs/operations/clocks.md#a-clock-is-wrong
       - alert: SluiceTimeUnconfirmed

@@ -56,7 +56,7 @@ export type PortsHook = (node: ClusterNode, process: SimProcess, ports: Ports) =
 const clientPort = 7092
 const controllerPort = 7093
 const restartPauseMs = 300
-export const wallSkewMsMax = 120_000
+export const wallSkewMsMax = 60_000
 
 export class SimCluster<T extends Timeline = SimScheduler> {
   readonly scheduler: T

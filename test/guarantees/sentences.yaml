@@ -208,11 +208,11 @@
     - file: integration/engine/node/wrong-clock
       title: two nodes that start %i ms apart keep serving and end nothing early, until a third decides
     - file: unit/engine/quorum/cluster-clock
-      title: 'no node confirms a time that is more than 2 minutes off: %j'
+      title: 'a clock that swings adds at most 2 minutes to an age: %j'
       mutant:
         - core/clock/clock-poll.ts
-        - skewMsMax = 120_000
-        - skewMsMax = 130_000
+        - skewMsMax = 60_000
+        - skewMsMax = 65_000
 
 - sentence: The exception is what a host whose clock is behind accepts while it runs alone.
   noPromise: It states a limit.

@@ -118,7 +118,7 @@ const cases: readonly Case[] = [
       15,
     ],
   ]),
-  ...gaugeCases('ClockSkewed', 'sluice_clock_skew_seconds{node_id="2"}', { bad: -121 }),
+  ...gaugeCases('ClockSkewed', 'sluice_clock_skew_seconds{node_id="2"}', { bad: -61 }),
   ...healthCases('TimeUnconfirmed', 'clocks', 'unconfirmed', 1),
   ...casesOf('RecordsMissed', [
     ['seen in one scrape', { sluice_consumergroup_missed_records: '0x4 100 0x55' }, 6],

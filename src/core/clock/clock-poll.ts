@@ -6,8 +6,11 @@ import { present } from '../../base/assert.ts'
 import { type NodeId } from '../../base/id.ts'
 import { type ClockVerdict } from '../api/clocks.ts'
 
-/** A clock that is further from the cluster time is wrong. */
-export const skewMsMax = 120_000
+/**
+ * A clock that is further from the cluster time is wrong. An age can be off by twice as much, because a clock may be
+ * behind when it assigns a timestamp and ahead when it computes the age.
+ */
+export const skewMsMax = 60_000
 
 export interface HostReading {
   readonly machine: NodeId

@@ -296,7 +296,7 @@ export const metricCatalog = {
   ),
 
   sluice_clock_skew_seconds: gauge(
-    'How far the clock of a node’s host is ahead of the cluster time; negative if it is behind. Only for clocks that are more than 2 minutes off, or for all while no majority agrees.',
+    'How far the clock of a node’s host is ahead of the cluster time; negative if it is behind. Only for clocks that are more than 1 minute off, or for all while no majority agrees.',
     'node_id',
   ),
   sluice_health_problems: gauge(

@@ -39,7 +39,7 @@ export interface NodesShape {
    */
   readonly directories: readonly string[]
   readonly delays: LinkDelays
-  /** Maximum skew between the wall clocks of two nodes, in ms. Default: two minutes. */
+  /** Maximum skew between the wall clocks of two nodes, in ms. Default: one minute. */
   readonly wallSkewMsMax?: number
 }
 

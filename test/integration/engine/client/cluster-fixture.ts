@@ -43,7 +43,7 @@ interface FixtureOptions {
   readonly racks?: readonly string[]
   /** Log directories of every broker. */
   readonly directories?: readonly string[]
-  /** Maximum wall clock skew between two nodes, in ms. Default: two minutes. */
+  /** Maximum wall clock skew between two nodes, in ms. Default: one minute. */
   readonly wallSkewMsMax?: number
   /** Inspects the nodes after each event, from their startup on. */
   readonly watch?: ClusterMonitor
@@ -65,7 +65,7 @@ export async function onCluster(
     settings = {},
     racks = [],
     directories = ['/data'],
-    wallSkewMsMax = 120_000,
+    wallSkewMsMax = 60_000,
     watch,
     ports: replaced = {},
     seed = `client/${nodeCount}`,

@@ -17,12 +17,14 @@ const plainFetch = async () =>
 
 function world() {
   let trueMs = 0
+  const jumpsMs = new Map<number, number>()
   return {
+    setClock: (machine: number, aheadMs: number) => jumpsMs.set(machine, aheadMs),
     node: (machine: number, aheadMs = 0) =>
       new ClusterClock({
         clock: {
           nowMs: () => trueMs + machine * 1e9,
-          wallMs: () => startMs + trueMs + aheadMs,
+          wallMs: () => startMs + trueMs + (jumpsMs.get(machine) ?? aheadMs),
           after: () => expect.unreachable(),
         },
         telemetry: { log: () => undefined },
@@ -84,18 +86,40 @@ test('a node whose peers run an older release trusts its host, until upgraded pe
   expect(errorsMs(leader, follower)).toEqual([0, 0])
 })
 
-test.each([2, 3, 4].flatMap((hostCount) => [1, 2].map((wrongId) => ({ hostCount, wrongId }))))(
-  'no node confirms a time that is more than 2 minutes off: %j',
+const clusters = [2, 3, 4].flatMap((hostCount) => [1, 2].map((wrongId) => ({ hostCount, wrongId })))
+const skewsMs = [59_000, 61_000, 119_000, 121_000, dayMs].flatMap((ms) => [ms, -ms])
+
+test.each(clusters)(
+  'no node confirms a time that is more than 1 minute off: %j',
   async ({ hostCount, wrongId }) => {
-    for (const aheadMs of [119_000, 121_000, 239_000, dayMs].flatMap((ms) => [ms, -ms])) {
+    for (const aheadMs of skewsMs) {
       const { node, fetch, errorsMs } = world()
       const nodes = Array.from({ length: hostCount }, (_, at) =>
         node(at + 1, at + 1 === wrongId ? aheadMs : 0),
       )
       await fetch(nodes[0], nodes.slice(1))
       const confirmed = errorsMs(...nodes).filter((error) => error !== 'unconfirmed')
-      expect(confirmed.filter((errorMs) => Math.abs(errorMs) > 120_000)).toEqual([])
+      expect(confirmed.filter((errorMs) => Math.abs(errorMs) > 60_000)).toEqual([])
       if (hostCount > 2) expect(confirmed).toHaveLength(hostCount)
+    }
+  },
+)
+
+test.each(clusters)(
+  'a clock that swings adds at most 2 minutes to an age: %j',
+  async ({ hostCount, wrongId }) => {
+    for (const swing of skewsMs.flatMap((fromMs) => skewsMs.map((toMs) => [0, fromMs, toMs]))) {
+      const { node, setClock, fetch, errorsMs } = world()
+      const nodes = Array.from({ length: hostCount }, (_, at) => node(at + 1))
+      const confirmed: number[] = []
+      for (const aheadMs of swing) {
+        setClock(wrongId, aheadMs)
+        await fetch(nodes[0], nodes.slice(1))
+        confirmed.push(...errorsMs(...nodes).filter((error) => error !== 'unconfirmed'))
+      }
+      // Any node may assign the timestamp, and any node may compute the age.
+      const addedMs = Math.max(...confirmed) - Math.min(...confirmed)
+      expect(addedMs, swing.join(' to ')).toBeLessThanOrEqual(120_000)
     }
   },
 )

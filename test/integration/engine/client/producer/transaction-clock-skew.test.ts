@@ -31,7 +31,7 @@ test('an abandoned transaction times out on time under a new coordinator whose c
       }
 
       const coordinator = await leaderOf(client, transactionsTopic, 0)
-      for (const node of cluster.nodes) if (node !== coordinator) node.machine.wallSkewMs = -60_000
+      for (const node of cluster.nodes) if (node !== coordinator) node.machine.wallSkewMs = -50_000
       cluster.stop(coordinator, 'kill')
       await sleep(transactionTimeoutMs / 2)
       expect(await stableOffset()).toBe(0)
