@@ -21,6 +21,8 @@ export interface ProgramStart {
   readonly root: string
   readonly client: ClientOptions
   readonly topic: string
+  /** The number of programs that share the topic's write rate. Default 1. */
+  readonly writerCount?: number
   /** The incarnation, which distinguishes the program's records from those of an earlier process with the same name. */
   readonly life: number
   /** The directory for the state stores of Streams applications. */
@@ -57,7 +59,7 @@ export class Load {
   }
 
   /** Starts a program, which is idle until it is given jobs. */
-  async start(of: Pick<ProgramStart, 'name' | 'root' | 'client'>): Promise<void> {
+  async start(of: Pick<ProgramStart, 'name' | 'root' | 'client' | 'writerCount'>): Promise<void> {
     const start: ProgramStart = { ...of, topic: loadTopic, life: this.#incarnation, dir: this.#dir }
     const child = fork(new URL('program.ts', import.meta.url), [JSON.stringify(start)], {
       env,

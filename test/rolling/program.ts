@@ -15,7 +15,8 @@ const { name, root, life } = start
 const entry = (path: string): string => pathToFileURL(join(root, 'src/app', path)).href
 const { Client, serde } = (await import(entry('sdk/index.ts'))) as typeof Sdk
 
-const sendPauseMs = 100
+/** Every program processes the records of all, so a fixed rate per writer would make the load quadratic. */
+const sendPauseMs = 100 * (start.writerCount ?? 1)
 const scheduleMs = 1000
 const reportMs = 200
 const keyCount = 6
