@@ -95,7 +95,7 @@ export class RecordFieldChecker {
         'A record with a deduplicationId and a delayMs of 0 is discarded if that ID is pending, but its own later duplicates are delivered. To discard those too, add deduplicationWindowMs.',
       )
     for (const name in record) {
-      if (name === 'value' || name === 'key') continue
+      if (isCommon(name)) continue
       if (!known.includes(name)) this.#unknown(record, name)
       else if (record.deduplicationId === undefined) rejectWithoutId(record, name)
     }
@@ -127,6 +127,17 @@ export class RecordFieldChecker {
     const hint = hints.get(name) ?? hintFor(name, known) ?? `valid fields: ${known.join(', ')}`
     this.#ignored.warn(`The field ${name} of a record is ignored, ${hint}`)
   }
+}
+
+/** Spares most records the search in `known`. */
+function isCommon(name: string): boolean {
+  return (
+    name === 'value' ||
+    name === 'key' ||
+    name === 'timestampMs' ||
+    name === 'headers' ||
+    name === 'partition'
+  )
 }
 
 /** A replacement with a delay of 0 is meant to end the ID: it delivers a debounced record now. */
