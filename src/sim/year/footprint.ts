@@ -1,4 +1,6 @@
 /** Measures what a cluster stores, and reports what has grown between two measurements. */
+import { segmentFileName } from '../../engine/storage/files/segment-files.ts'
+import { idOf } from '../../engine/storage/table/keys.ts'
 import { type Violation } from '../checker/history.ts'
 import { type SimDisk } from '../disk/sim-disk.ts'
 import { type SimObjectStore } from '../network/sim-object-store.ts'
@@ -21,14 +23,16 @@ export function storedSizes(nodes: readonly ClusterNode[], objectStore: SimObjec
     sizes.set(`${kind} ${unit}`, (sizes.get(`${kind} ${unit}`) ?? 0) + sizesOfItems.length)
     sizes.set(`${kind} bytes`, (sizes.get(`${kind} bytes`) ?? 0) + bytes)
   }
-  for (const { host, machine } of nodes)
-    for (const path of pathsBelow(machine.disk, '')) {
+  for (const { host, machine } of nodes) {
+    const paths = pathsBelow(machine.disk, '')
+    for (const path of paths) {
       const entry = machine.disk.find(path)
       const rows = entry?.type === 'database' ? entry.database.rows : []
-      for (const { entry: row } of rows)
+      for (const { entry: row } of rows.filter((each) => !listsExistingFile(each.entry.key, paths)))
         add(host, `${path} (${kindOf(row.key)})`, 'rows', [row.key.length + row.value.length])
       add(host, path, 'files', [entry?.type === 'file' ? entry.inode.size : 0])
     }
+  }
   for (const { host, node } of nodes)
     for (const { topicName, log } of node?.internals().hosted() ?? [])
       add(
@@ -39,6 +43,11 @@ export function storedSizes(nodes: readonly ClusterNode[], objectStore: SimObjec
       )
   for (const [key, bytes] of objectStore.objects) add('bucket', key, 'objects', [bytes.length])
   return sizes
+}
+
+/** The rows that list a shared file's contents grow with the file, which is measured. They leak only if they outlive it. */
+function listsExistingFile(key: Uint8Array, paths: readonly string[]): boolean {
+  return kindOf(key) === 'h' && paths.some((path) => path.endsWith(segmentFileName(idOf(key))))
 }
 
 /** The first byte of a key is the kind of its row. */

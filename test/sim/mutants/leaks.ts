@@ -26,4 +26,12 @@ export const leakMutants: readonly Mutant[] = [
     scenario: 'year',
     seedCountMax: 2,
   },
+  {
+    name: 'leak: the segment table keeps the list of contents of a deleted file',
+    file: 'src/engine/storage/files/segment-removal.ts',
+    find: '(row) => rows.push(remove(row))',
+    replacement: '() => undefined',
+    scenario: 'year',
+    seedCountMax: 2,
+  },
 ]

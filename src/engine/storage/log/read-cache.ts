@@ -36,7 +36,7 @@ const rangeCountMax = 2048
 export class ReadCache {
   /** Least recently used first. */
   readonly #ranges = new Set<CachedRange>()
-  readonly #byLog = new WeakMap<LogState, CachedRange[]>()
+  readonly #byLog = new Map<LogState, CachedRange[]>()
   /** The number of ranges in each buffer. The ranges of a coalesced read keep its entire buffer alive. */
   readonly #buffers = new Map<ArrayBufferLike, number>()
   #cachedBytes = 0
@@ -92,6 +92,7 @@ export class ReadCache {
     const { buffer } = range.bytes
     const ofLog = present(this.#byLog.get(range.log), 'the ranges of a log')
     ofLog.splice(ofLog.indexOf(range), 1)
+    if (ofLog.length === 0) this.#byLog.delete(range.log)
     this.#ranges.delete(range)
     const count = this.#buffers.get(buffer) ?? 0
     if (count > 1) this.#buffers.set(buffer, count - 1)
