@@ -66,8 +66,12 @@ export const queues: Workload = async (soak) => {
 }
 
 function runWorkers(soak: Soak, ledger: JobLedger, kinds: readonly string[]): void {
+  // No slow job is sent in overtime, so they may pause. The ledger reports each one that is overdue.
   const completed = new Map(
-    kinds.map((kind) => [kind, soak.findings.activity(`${kind} jobs completed`)]),
+    kinds.map((kind) => [
+      kind,
+      soak.findings.activity(`${kind} jobs completed`, kind === 'slow' ? Infinity : undefined),
+    ]),
   )
   const work = async (signal: AbortSignal): Promise<void> => {
     await using client = newClient(soak.cluster, 'worker')
