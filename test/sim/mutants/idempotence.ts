@@ -40,8 +40,7 @@ export const idempotenceMutants: readonly Mutant[] = [
     file: state,
     find: '?? outOfOrder(append, next)',
     replacement: `?? { type: 'accept' }`,
-    firstSeed: 1028,
-    seedCountMax: 10,
+    stagedIn: 'test/integration/engine/broker/idempotence.test.ts',
   },
   {
     ...defaults,

@@ -60,8 +60,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
     file: 'src/engine/partitions/storage-failure-handler.ts',
     find: '      this.failed(hosted, cause)\n',
     replacement: '',
-    firstSeed: 1001,
-    seedCountMax: 10,
+    stagedIn: 'test/integration/engine/broker/storage/corruption.test.ts',
   },
   {
     ...defaults,
