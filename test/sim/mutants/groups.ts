@@ -112,12 +112,11 @@ export const groupMutants: readonly Mutant[] = [
   },
   {
     ...defaults,
-    firstSeed: 29,
-    seedCountMax: 5,
     name: 'a former coordinator never loads its shard again',
     file: 'src/engine/state-machine/state-machine-replica.ts',
     find: 'if (this.#active?.term.isActive() === false) this.#deactivate()',
     replacement: '',
+    stagedIn: 'test/integration/engine/state-machine/restored-records.test.ts',
   },
   {
     ...defaults,
