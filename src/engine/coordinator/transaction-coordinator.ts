@@ -28,6 +28,7 @@ import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { decided, type Decision } from '../../core/state-machine/state-machine.ts'
 import { type Ports } from '../ports/ports.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
+import { mapBounded } from '../runtime/semaphore.ts'
 import { longTermOf } from '../runtime/skipped-time.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { type SteadyTime } from '../runtime/steady-time.ts'
@@ -44,6 +45,9 @@ import {
 } from './transaction-completer.ts'
 import { explainTransaction, listTransactions } from './transaction-reports.ts'
 import { entryBytes, StateBudget } from '../../core/coordinator/state-budget.ts'
+
+/** Each pending read holds memory and a slot in its shard's queue, and one request can name 250,000 IDs. */
+const describeConcurrencyMax = 4096
 
 /** The state machine that runs on each partition of `__transaction_state`. */
 export const transactionPlan: StateMachineSpec<TransactionStateMachine, TransactionRecord> = {
@@ -125,15 +129,17 @@ export class TransactionCoordinator {
       return outcome
     },
     'describe-transactions': async ({ transactionalIds }, context) => {
-      const transactions = await Promise.all(
-        transactionalIds.map(async (transactionalId) => {
+      const transactions = await mapBounded(
+        describeConcurrencyMax,
+        transactionalIds,
+        async (transactionalId) => {
           const outcome = await this.#execute(transactionalId, context, (machine) =>
             decided([], machine.describe(transactionalId)),
           )
           if (!outcome.ok) return { transactionalId, error: outcome }
           if (outcome.value !== undefined) return { transactionalId, transaction: outcome.value }
           return { transactionalId, error: rejectUnknown(transactionalId) }
-        }),
+        },
       )
       return { ok: true, value: { transactions } }
     },

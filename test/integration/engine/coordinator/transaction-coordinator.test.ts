@@ -257,3 +257,15 @@ test('neither the new coordinator nor the old one ends the next transaction of a
     expect(await whatIsOpen()).toEqual({ records: false, offsets: false })
   })
 })
+
+test('one request describes more transactional IDs than a shard can queue', async () => {
+  await onCoordinator(async ({ fixture, coordinator }) => {
+    const unknown = Array.from({ length: 33_000 }, (_, at) => `t${at}`)
+    const described = await fixture.request(coordinator, 'describe-transactions', {
+      transactionalIds: [...unknown, transactionalId],
+    })
+    const results = described.ok ? described.value.transactions : []
+    const codes = new Set(results.map(({ error }) => error?.code ?? 'found'))
+    expect([...codes]).toEqual(['TRANSACTIONAL_ID_NOT_FOUND', 'found'])
+  })
+})
