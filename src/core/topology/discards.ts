@@ -30,6 +30,8 @@ const timeGaps = {
     'a table row arrived after a newer record had looked up its key. To make the stream wait longer for the table, raise idlePartitionMs. For rows that are out of order, use historyMs and graceMs',
   'newer-row':
     'an out-of-order record has looked up a row that a newer record may have changed or deleted, so the result can depend on the partition count and the backlog. Read the table with builder.table(topic, { store, historyMs }). For reference data, use { timestamp: () => 0 }',
+  'lagging-input':
+    "its new records are more than 10 s older than those of a topic that it is joined with, so that topic waits. Let its producer catch up. For reference data, use builder.table(topic, { timestamp: () => 0 }). To join without waiting, set time: 'stream-time'",
   'own-global-table':
     'it looks up a global table that this topology writes, and does not wait for those rows, so a backlog can change the results. Read the topic with builder.table(), and set the lookup key with selectKey()',
   'equal-times':

@@ -45,6 +45,8 @@ export interface NodeTime {
   readonly globalTopic?: string
   /** True in a table-table join, an `ordered` aggregation and `suppress` with a time limit, whose updates depend on the order of their input. */
   readonly needsOrder?: boolean
+  /** True in an `ordered` aggregation, whose final rows depend on it too. */
+  readonly isOrderedAggregate?: boolean
   /** The table in which a node of a table-table or foreign-key join looks up rows. */
   readonly reads?: GraphNode
   /** True in a foreign-key join, where a row's next update may have an earlier timestamp. */

@@ -82,7 +82,11 @@ export function aggregateInputs<K, A, O extends AggregateOptions<A>>(
       parents: [(streams[at] as KStreamPlan<K, unknown>).node], // there is one stream per input
       stores: () => [spec.store],
       functions,
-      time: { ...spec.time, sides, needsOrder: options.ordered === true },
+      time: {
+        ...spec.time,
+        sides,
+        ...(options.ordered === true && { needsOrder: true, isOrderedAggregate: true }),
+      },
     }),
   )
   const mergeInputs: Operator<unknown, Change<A>, unknown, Change<A>> = (context) =>

@@ -14,7 +14,7 @@ import { WriterLimit } from './writer-limit.ts'
 /**
  * How an input waits for another. `order`: until the other has no older record. `watermark`: until the other cannot get
  * an older record, because both feed one repartition topic, whose stamps must not decrease. `lookup`: like `order`, but
- * the end of a user's topic is not enough while its producer may be catching up.
+ * the end of a user's topic is not enough while its producer may be catching up, because a result depends on the order.
  */
 export type Wait = 'none' | 'order' | 'lookup' | 'watermark'
 
@@ -27,8 +27,6 @@ export class TimePlan {
   /** The nodes at which watermarks lose some of their guarantee. */
   readonly gaps: readonly Gap[]
   readonly reorder: ReorderPlan
-  /** The sum of `writerDelayMs` over all intermediate topics. */
-  readonly topicDelaysMs: number
   readonly #topology: Topology
   readonly #graph: TimeGraph
   readonly #ordered: ReadonlySet<GraphNode>
@@ -71,25 +69,21 @@ export class TimePlan {
       nodes.some(
         (node) =>
           node.time.hasTimers === true ||
-          this.#ordersSecondaryTime(node) ||
+          this.#ordersTopics(node) ||
           (node.time.table !== undefined && sourceTopics.some(isWritten)) ||
           (node.time.needsOrder === true && this.inputsOf(node).some(isWritten)),
       ),
     )
     this.#timed = reachable(users, (part) => this.#writersOf(part))
     const stamped = [...this.#timed].flatMap((part) => [
-      ...this.stampedSinks(part).values(),
-      ...[...this.intermediateSinks(part).values()].flat(),
+      ...Array.from(this.stampedSinks(part).values(), listOf),
+      ...Array.from(this.intermediateSinks(part).keys(), (topic) => this.#graph.sinksOf(topic)),
     ])
-    const meetings = [...stamped, ...timersOf(topology.nodes)]
-    this.#domains = meetings.map((node) =>
-      this.#timesAt(reachable([node], (each) => this.#feedersOf(each))).filter(
+    const meetings = [...stamped, ...timersOf(topology.nodes).map(listOf)]
+    this.#domains = meetings.map((nodes) =>
+      this.#timesAt(reachable(nodes, (each) => this.#feedersOf(each))).filter(
         (topic) => !internal.has(topic),
       ),
-    )
-    this.topicDelaysMs = [...this.#intermediates.keys()].reduce(
-      (sum, topic) => sum + this.writerDelayMs(topic),
-      0,
     )
     this.gaps = [...this.#findGaps(), ...this.#globalGaps((topic) => this.isOwnOutput(topic))]
     const timed = [...this.#timed]
@@ -247,6 +241,16 @@ export class TimePlan {
     return connected(topic, [...groups, ...this.#domains]).filter((name) => !this.#sinks.has(name))
   }
 
+  /** Returns the topics whose tasks may wait for those of this topic, directly or through others. */
+  linkedTo(topic: string): readonly string[] {
+    const groups = [...this.#timed].map((part) => [
+      ...part.sourceTopics,
+      ...this.stampedSinks(part).keys(),
+      ...this.intermediateSinks(part).keys(),
+    ])
+    return connected(topic, groups)
+  }
+
   /** Sorts a task's inputs for ties: a lookup sees the table's changes that have its own timestamp. */
   tablesFirst<T extends { readonly name: string }>(
     part: Subtopology,
@@ -269,11 +273,14 @@ export class TimePlan {
       return 'none'
     const shared = Array.from(this.stampedSinks(part).values(), (sink) => this.timesOf(sink))
     if (shared.some((all) => all.includes(topic) && all.includes(other))) return 'watermark'
-    const looksUp = (stream: string, table: string): boolean =>
-      this.#lookupsOf(part).some(
-        ({ streams, tables }) => streams.includes(stream) && tables.includes(table),
-      )
-    return looksUp(topic, other) || looksUp(other, topic) ? 'lookup' : 'order'
+    // A record in a cycle would wait again in each pass.
+    if (this.isOwnOutput(topic) && this.#graph.isCyclic(topic) && !this.#sinks.has(topic))
+      return 'order'
+    const timed = this.#beforeTimedOperators()
+    const meetings = part.nodes
+      .filter((node) => this.#ordered.has(node) && timed.has(node))
+      .map((node) => topicsOf(new Set(this.#graph.meetingAt(node))))
+    return meetings.some((all) => all.includes(topic) && all.includes(other)) ? 'lookup' : 'order'
   }
 
   /** Returns the gaps that open when a sink chooses this topic for a record. */
@@ -293,7 +300,8 @@ export class TimePlan {
   #beforeTimedOperators(): ReadonlySet<GraphNode> {
     return this.#graph.originsOf(
       this.#topology.nodes.filter(
-        ({ time }) => time.hasTimers === true || time.table !== undefined,
+        ({ time }) =>
+          time.hasTimers === true || time.table !== undefined || time.isOrderedAggregate === true,
       ),
     )
   }
@@ -317,12 +325,13 @@ export class TimePlan {
     })
   }
 
-  /** True if the node must order a secondary time against another topic. */
-  #ordersSecondaryTime(node: GraphNode): boolean {
-    return (
-      this.#ordered.has(node) &&
-      this.#graph.meetingAt(node).some((each) => this.secondaryTimeOf(each) !== undefined)
-    )
+  /** True if the node must order several topics. A table join alone need not, because its final rows are the same. */
+  #ordersTopics(node: GraphNode): boolean {
+    if (!this.#ordered.has(node)) return false
+    const meeting = this.#graph.meetingAt(node)
+    if (node.time.table !== undefined || node.time.isOrderedAggregate === true)
+      return meeting.length > 0
+    return meeting.some((each) => this.secondaryTimeOf(each) !== undefined)
   }
 
   /** The times of one topic share the order of its offsets. */

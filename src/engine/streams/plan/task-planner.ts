@@ -13,8 +13,12 @@ import { planPartitions } from '../../../core/topology/partitions.ts'
 import { type StoreSpec } from '../../../core/topology/stores/store.ts'
 import { TopologyError } from '../../../core/topology/topology-error.ts'
 import { type Subtopology, type Topology } from '../../../core/topology/topology.ts'
-import { SluiceError } from '../../client/errors.ts'
-import { missingPermissions, requirePermissions } from '../../client/cluster/permissions.ts'
+import { SluiceError, sluiceErrorOf } from '../../client/errors.ts'
+import {
+  isAuthorizationError,
+  missingPermissions,
+  requirePermissions,
+} from '../../client/cluster/permissions.ts'
 import { existingTopic } from '../../client/cluster/request-any-broker.ts'
 import { awaitTopic } from '../../client/cluster/topic-lookup.ts'
 import { mapBounded } from '../../runtime/semaphore.ts'
@@ -109,12 +113,23 @@ export async function planTasks(topology: Topology, deps: PlanDeps): Promise<Tas
 async function denialOfBuffers(
   { reorder }: TimePlan,
   check: ChangelogTopicCheck,
-  { cluster, applicationId, deadline }: PlanDeps,
+  { cluster, admin, applicationId, deadline }: PlanDeps,
 ): Promise<Error | undefined> {
   const topics = reorder.buffers.map(({ store }) => changelogTopic(applicationId, store))
   if (topics.length === 0) return undefined
-  const denial = await missingPermissions(cluster, { topics, sinks: topics }, deadline.signal)
-  if (denial !== undefined && topics.some((name) => check.isRequired(name))) throw denial
+  const denial = await missingPermissions(cluster, { changelogs: topics }, deadline.signal)
+  if (topics.some((name) => check.isRequired(name))) {
+    if (denial !== undefined) throw denial
+    return undefined
+  }
+  try {
+    // An ACL on the topic or on the cluster may allow this.
+    for (const name of topics)
+      await admin.createTopic(name, { validateOnly: true, ifNotExists: true })
+  } catch (cause) {
+    if (!isAuthorizationError(cause)) throw cause
+    return sluiceErrorOf(cause, 'creating a reorder buffer')
+  }
   return denial
 }
 

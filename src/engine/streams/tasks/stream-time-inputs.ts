@@ -1,7 +1,6 @@
 /**
  * Orders a task's input without watermarks, as Kafka Streams does. Among the next records of its partitions, the oldest
  * is processed first. If a partition has no buffered record but is known to have more, the task waits for it (KIP-695).
- * The sides of a stream-table join also wait for records that have yet to be written (`lookup-wait.ts`).
  */
 import {
   decodePosition,
@@ -17,7 +16,6 @@ import {
   writerOf,
 } from '../../../core/topology/time/progress-header.ts'
 import { isProcessed, type MergePosition } from '../../../core/topology/time/writer-merge.ts'
-import { type LookupWait, mayBePreceded, observeFetches } from './lookup-wait.ts'
 import { bytesRecordOf } from './partition-input.ts'
 import {
   type NextRecord,
@@ -28,7 +26,6 @@ import {
 
 interface Lane {
   readonly source: TaskSource
-  readonly wait: LookupWait | undefined
   /** What the task had processed beyond the committed offset, if it ran with watermarks before. */
   resumed: MergePosition
   next: NextRecord | undefined
@@ -37,24 +34,13 @@ interface Lane {
 }
 
 export class StreamTimeInputs implements TaskInputs {
-  isAging = false
   readonly #lanes: readonly Lane[]
   readonly #eventTimeOf: (next: NextRecord) => number
 
   /** The earlier of `sources` wins a tie. */
-  constructor(
-    sources: readonly TaskSource[],
-    eventTimeOf: (next: NextRecord) => number,
-    waits: readonly LookupWait[],
-  ) {
+  constructor(sources: readonly TaskSource[], eventTimeOf: (next: NextRecord) => number) {
     const resumed = decodePosition('')
-    this.#lanes = sources.map((source, at) => ({
-      source,
-      wait: waits[at],
-      resumed,
-      next: undefined,
-      timeMs: undefined,
-    }))
+    this.#lanes = sources.map((source) => ({ source, resumed, next: undefined, timeMs: undefined }))
     this.#eventTimeOf = eventTimeOf
     // Only a leader knows that an input has no older record to wait for.
     if (sources.length > 1) for (const { input } of sources) input.reader.replica.pinToLeader()
@@ -64,11 +50,6 @@ export class StreamTimeInputs implements TaskInputs {
     for (const lane of this.#lanes) lane.resumed = decodePosition(lane.source.metadata)
   }
 
-  update(nowMs: number): void {
-    for (const { source, wait } of this.#lanes)
-      if (wait !== undefined) observeFetches(wait, source, nowMs)
-  }
-
   hasNext(): boolean {
     return this.next() !== undefined
   }
@@ -76,9 +57,7 @@ export class StreamTimeInputs implements TaskInputs {
   next(): NextRecord | undefined {
     const lanes = this.#lanes
     if (lanes.length === 1) return lanes[0] && peek(lanes[0])
-    this.isAging = false
-    let hasAged = false
-    let oldest: Lane | undefined
+    let oldest: NextRecord | undefined
     let oldestMs = Infinity
     for (const lane of lanes) {
       const next = peek(lane)
@@ -86,18 +65,12 @@ export class StreamTimeInputs implements TaskInputs {
         if (lane.source.input.isAtEnd()) continue
         return undefined
       }
-      if (lane.timeMs === undefined) {
-        lane.timeMs = this.#eventTimeOf(next)
-        lane.wait?.watermark.read(lane.timeMs)
-      }
-      // Any aged record ends the wait. Otherwise, a steady flow of older records in another input would starve it.
-      hasAged ||= lane.wait?.watermark.hasAged(next.record.offset) === true
+      lane.timeMs ??= this.#eventTimeOf(next)
       if (lane.timeMs >= oldestMs) continue
-      oldest = lane
+      oldest = next
       oldestMs = lane.timeMs
     }
-    this.isAging = !hasAged && oldest?.wait !== undefined && mayBePreceded(oldest.wait, oldestMs)
-    return this.isAging ? undefined : oldest?.next
+    return oldest
   }
 
   take({ source }: NextRecord): void {

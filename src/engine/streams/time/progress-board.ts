@@ -30,6 +30,7 @@ interface TopicProgress {
   readonly domain: readonly string[]
   readonly related: readonly string[]
   readonly followsFastest: boolean
+  readonly linked: readonly string[]
 }
 
 interface IntermediateTopic {
@@ -61,8 +62,6 @@ export class ProgressBoard {
   waitingBytesMax = Infinity
   /** True if some input has reached that limit. */
   isStalled = false
-  /** How far an input must have passed the oldest entry of a reorder buffer, before it can pause without keeping that entry waiting. */
-  bufferLeadMs = Infinity
   readonly #clock: Clock
   readonly #topics = new Map<string, TopicProgress>()
   readonly #writerCounts = new Map<string, number>()
@@ -103,6 +102,7 @@ export class ProgressBoard {
             domain: plan.domainOf(name),
             related: plan.relatedTo(name),
             followsFastest: plan.followsFastest(name),
+            linked: plan.linkedTo(topic.name),
           }
           const committedTimes = plan.committedTimesOf(topic.name)
           this.#topics.set(name, {
@@ -148,7 +148,15 @@ export class ProgressBoard {
    */
   readersMs(name: string): number {
     if (this.plan.gaps.length > 0) return Infinity
-    return present(this.#intermediates.get(name), name).pace.passedMs + this.plan.topicDelaysMs
+    return present(this.#intermediates.get(name), name).pace.passedMs + this.#delaysMs(name)
+  }
+
+  /** Returns how far an input must have passed the oldest entry of a reorder buffer, before it can pause without keeping that entry waiting. */
+  bufferLeadMs(name: string): number {
+    // A chain of waiting inputs can change between two times of a topic, and back.
+    return this.topicOf(name)
+      .linked.flatMap((topic) => this.plan.secondaryTimesOf(topic))
+      .reduce((sum, time) => sum + 2 * this.#skewMs(time), this.#delaysMs(name) + 1)
   }
 
   /** As of the last `refresh`. */
@@ -182,11 +190,6 @@ export class ProgressBoard {
     for (const { local, reports } of all)
       for (const [partition, report] of local) reports[partition] = report()
     this.isStalled = all.some(({ reports }) => reports.some((report) => report?.isStalled === true))
-    // A chain of waiting inputs can change between two times of a topic, and back.
-    this.bufferLeadMs = all.reduce(
-      (sum, each) => sum + 2 * this.#skewMs(each),
-      this.plan.topicDelaysMs + 1,
-    )
     for (const [name, { pace, readerInputs, progress }] of this.#intermediates) {
       const inputs = readerInputs.flatMap((input) => this.topicOf(input).reports)
       pace.observe(this.topicOf(name).reports, inputs, progress.highestMs, this.#clock.nowMs())
@@ -215,10 +218,14 @@ export class ProgressBoard {
     return this.#summariesText !== before
   }
 
+  #delaysMs(name: string): number {
+    return this.topicOf(name).linked.reduce((sum, topic) => sum + this.plan.writerDelayMs(topic), 0)
+  }
+
   /** Returns the greatest distance between a secondary time and the primary time of the same partition. */
-  #skewMs({ topic, time, reports }: TopicProgress): number {
-    if (time === undefined) return 0
-    const primary = this.topicOf(topic.name).reports
+  #skewMs({ topic, name }: TopicTime): number {
+    const { reports } = this.topicOf(name)
+    const primary = this.topicOf(topic).reports
     return Math.max(
       ...reports.map((report, at) =>
         Math.abs((report?.watermarkMs ?? -1) - (primary[at]?.watermarkMs ?? -1)),

@@ -26,7 +26,6 @@ const streamTimeWarning =
 export class ThreadTime {
   /** Undefined with `time: 'stream-time'`. */
   readonly plan: TimePlan | undefined
-  readonly idlePartitionMs: number
   readonly partitions: PartitionCheck
   readonly #ports: Pick<ClientPorts, 'clock' | 'telemetry'>
   readonly #board: ProgressBoard | undefined
@@ -47,13 +46,12 @@ export class ThreadTime {
     const { topology, options } = app
     const isDenied = app.plan.buffersDenial !== undefined
     if (isDenied && options.time === 'watermarks') {
-      const reason = `${streamTimeWarning}: its ACLs do not cover its reorder buffers. Grant create, read and write on the topic prefix ${options.applicationId}-reorder-, and restart it`
+      const reason = `${streamTimeWarning}: its ACLs do not cover its reorder buffers. Grant create, describe-configs, read and write on the topic prefix ${options.applicationId}-reorder-, and restart it`
       ports.telemetry.log('warn', 'streams-watermarks-off', { reason })
     }
     const plan = options.time === 'watermarks' && !isDenied ? app.plan.time : undefined
     const isTimed = plan !== undefined && topology.subtopologies.some((part) => plan.isTimed(part))
     this.plan = plan
-    this.idlePartitionMs = options.idlePartitionMs
     this.#ports = ports
     const timedTasks = app.plan.tasks.filter(({ part }) => plan?.isTimed(part) === true)
     this.partitions = new PartitionCheck(cluster, timedTasks)
@@ -106,7 +104,7 @@ export class ThreadTime {
     if (mode === this.#mode) return false
     this.#mode = mode
     if (obstacle !== undefined) {
-      const reason = `${streamTimeWarning}: ${obstacle.clientId} at ${obstacle.host} runs an older version, lacks ACLs or has time: 'stream-time'. Upgrade or reconfigure it`
+      const reason = `${streamTimeWarning}: ${obstacle.clientId} at ${obstacle.host} runs an older version or topology, lacks ACLs or has time: 'stream-time'. Upgrade or reconfigure it`
       this.#ports.telemetry.log('warn', 'streams-watermarks-off', { reason })
     }
     return true

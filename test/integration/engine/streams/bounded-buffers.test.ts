@@ -24,6 +24,23 @@ const cases: Record<
     weight: 100,
     define: (from, { stream }) => counted(through(from, stream)),
   },
+  'windows after a topic whose other writer is idle': {
+    weight: 100,
+    define: (from, { stream }) => {
+      stream('empty').to(textTopic('middle'))
+      return counted(through(from, stream))
+    },
+  },
+  'windows beside an unrelated long delay': {
+    weight: 100,
+    define: (from, { stream }) => {
+      stream('empty')
+        .process(() => () => undefined, { delayMsMax: 1e8 })
+        .to(textTopic('rows'))
+      discard(stream('rows'))
+      return counted(through(from, stream))
+    },
+  },
   'a lookup after a topic that the topology writes': {
     define: (from, { stream, builder }) =>
       through(from, stream).leftJoin(builder.table(textTopic('rows')), String),
@@ -43,7 +60,7 @@ const cases: Record<
 }
 
 test.each(Object.entries(cases))('the input waits for %s', async (_, { define, weight = 1 }) => {
-  await using run = await scenario({ in: 1, middle: 1, rows: 1 })
+  await using run = await scenario({ in: 1, middle: 1, rows: 1, empty: 1 })
   await run.write('in', 0, times(count + 1, 100_000))
   await run.write('rows', 0, [100_000, 100_000 + count + 1])
   let [heldCount, heldCountMax] = [0, 0]

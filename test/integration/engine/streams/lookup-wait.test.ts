@@ -1,4 +1,4 @@
-/** Without watermarks, each side of a stream-table join waits for the other one, but only for the idle timeout. */
+/** Each side of a stream-table join waits until the other one has reached its time or is idle. */
 import { expect, test } from 'vitest'
 import { textTopic } from '../../../property/streams/query-topology.ts'
 import { type Definition, scenario, times } from './scenario.ts'
@@ -30,32 +30,25 @@ test('an idle table adds no latency', async () => {
   await using run = await scenario({ in: 1, rows: 1 })
   await run.write('rows', 0, [5])
   run.start(lookup)
-  await run.cluster.advance(3000)
+  await run.cluster.advance(5000) // the row first waits until the stream is idle
   await run.write('in', 0, [20])
   expect(await run.outputAfter(300)).toEqual(['5'])
 })
 
-test.each([
-  { valueBytes: 1, roundsMax: 5 },
-  { valueBytes: 600_000, roundsMax: 10 }, // fetching pauses, so records become known later
-])(
-  'a table that always lags delays records of $valueBytes bytes by at most $roundsMax quarters of the timeout',
-  async ({ valueBytes, roundsMax }) => {
-    await using run = await scenario({ in: 1, older: 1, rows: 1 })
-    // The records of `older` always go first, and one of them is always waiting.
-    run.start(
-      (dsl) => lookup({ ...dsl, stream: (name) => dsl.stream(name).merge(dsl.stream('older')) }),
-      { idlePartitionMs: 1000 },
-    )
-    await run.cluster.advance(500)
-    for (const round of times(24, 1)) {
-      await run.write('rows', 0, [round])
-      await run.write('older', 0, [1000 + round])
-      await run.write('in', 0, [2000 + round], 'v'.repeat(valueBytes))
-      expect((await run.outputAfter(250)).length).toBeGreaterThanOrEqual(
-        2 * (round + 1 - roundsMax),
-      )
+test.each(['rows', 'in'])(
+  'a producer of %s that is far behind changes no result, and is reported',
+  async (slow) => {
+    await using run = await scenario({ in: 1, rows: 1 })
+    const timesMs = times(30).map((at) => 1000 * at)
+    await run.write(slow === 'in' ? 'rows' : 'in', 0, timesMs.slice(25))
+    const { warnings } = run.start(lookup)
+    for (const ms of timesMs) {
+      await run.write(slow, 0, [ms])
+      await run.cluster.advance(1000)
     }
+    const found = (await run.outputAfter(3000)).filter((row) => row !== 'none')
+    expect(found).toEqual(timesMs.slice(25).map(String))
+    expect(warnings.join()).toContain(`${slow}-source: its new records are more than 10 s older`)
   },
 )
 
@@ -66,9 +59,5 @@ test('a backlog waits only once, and waiting records survive a restart', async (
   expect(await run.outputAfter(1500)).toEqual([])
   await app.close()
   run.start(lookup)
-  for (const ms of times(6)) {
-    await run.write('rows', 0, [ms])
-    await run.cluster.advance(500)
-  }
-  expect(run.output).toHaveLength(800)
+  expect(await run.outputAfter(3000)).toHaveLength(800)
 })

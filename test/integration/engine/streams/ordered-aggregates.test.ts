@@ -40,3 +40,26 @@ test.each(Object.entries(aggregates))(
     expect((await run.outputAfter(7000)).at(-1)).toBe(times(31).join(' '))
   },
 )
+
+test.each(['merge', 'cogroup'])(
+  'an ordered %s waits for a topic that is written later',
+  async (kind) => {
+    await using run = await scenario({ a: 1, b: 1 })
+    const options = { ...stored, ordered: true }
+    run.start(({ stream }) =>
+      (kind === 'merge'
+        ? stream('a').merge(stream('b')).groupByKey().reduce(append, options)
+        : grouped(stream('a'))
+            .cogroup(append)
+            .cogroup(stream('b').groupByKey(), append)
+            .aggregate(() => '', options)
+      ).toStream(),
+    )
+    for (const ms of [10, 20, 30]) {
+      await run.write('a', 0, [ms + 5])
+      await run.cluster.advance(600)
+      await run.write('b', 0, [ms])
+    }
+    expect((await run.outputAfter(5000)).at(-1)).toBe('10 15 20 25 30 35')
+  },
+)
