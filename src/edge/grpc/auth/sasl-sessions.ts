@@ -13,6 +13,7 @@ import type { Metadata } from '@grpc/grpc-js'
 import { firstOfBusiest } from '../../../base/fair-eviction.ts'
 import { type Outcome, reject, type Rejection } from '../../../core/api/error-code.ts'
 import { bearerMessage } from '../../../core/security/bearer.ts'
+import { readClientFirst } from '../../../core/security/scram.ts'
 import type { Clock } from '../../../engine/ports/clock.ts'
 import type {
   SaslExchange,
@@ -157,15 +158,17 @@ export class SaslSessions {
     if (session === undefined) return sessionExpired(unknownSessionDetails)
     if (isFirst && !admitExchange(sessions))
       return reject('THROTTLED', 'There are too many authentication attempts on this connection.')
-    if (session.exchange === undefined) {
+    // A client whose SCRAM renewal timed out starts again, while the old exchange still waits for its proof.
+    if (session.exchange === undefined || readClientFirst(message.authBytes) !== undefined) {
       session.exchange = authenticator.begin(message.mechanism, peer)
       if (session.exchange === undefined) return this.#refuseMechanism(message.mechanism)
       session.mechanism = message.mechanism
     }
     sessions.set(sessionId, session)
-    const outcome = await this.#step(session, session.exchange, message.authBytes)
+    const { exchange } = session
+    const outcome = await this.#step(session, exchange, message.authBytes)
     if (!outcome.ok) {
-      session.exchange = undefined
+      if (session.exchange === exchange) session.exchange = undefined
       if (session.principal === undefined) sessions.delete(sessionId)
       return outcome
     }
@@ -195,7 +198,7 @@ export class SaslSessions {
     const { principal } = outcome.value
     if (session.principal !== undefined && session.principal !== principal)
       return reject('SASL_AUTHENTICATION_FAILED', 'A different user requires a separate session.')
-    session.exchange = undefined
+    if (session.exchange === exchange) session.exchange = undefined
     session.principal = principal
     session.expiresAtMs = this.#expiryOf(outcome.value, session.mechanism)
     return outcome

@@ -3,6 +3,8 @@ import { expect, test } from 'vitest'
 import { present } from '../../../../../src/base/assert.ts'
 import { nodeId } from '../../../../../src/base/id.ts'
 import { parseSettings } from '../../../../../src/core/config/parse.ts'
+import { type UserCredentials } from '../../../../../src/core/metadata/image/image.ts'
+import { scramMechanisms } from '../../../../../src/core/security/scram.ts'
 import {
   type ClientAuthenticator,
   ScramAuthenticator,
@@ -23,6 +25,7 @@ const credential = await newCredential(systemPasswords, 'SCRAM-SHA-512', {
 /** Opens a listener whose sessions last one minute, and a client. The test advances each side's clock manually. */
 async function open(
   authenticator: ClientAuthenticator = new ScramAuthenticator({ username: 'ann', password }),
+  credentials: UserCredentials = { 'SCRAM-SHA-512': credential },
 ): Promise<{
   readonly channel: Channel
   readonly send: () => Promise<string>
@@ -43,7 +46,7 @@ async function open(
     clock,
     passwords: systemPasswords,
     nodes: undefined,
-    user: () => (hasUser ? { 'SCRAM-SHA-512': credential } : undefined),
+    user: () => (hasUser ? credentials : undefined),
     awaitUsers: async () => Promise.resolve(true),
   }).accepting([])
   const handlers: Handlers = {
@@ -151,3 +154,26 @@ test('a deleted user loses access when the session expires', async () => {
   client.advance(60_000)
   expect(await client.send()).toBe('SASL_AUTHENTICATION_FAILED')
 })
+
+test.each(scramMechanisms)(
+  'a %s renewal succeeds after one whose challenge was lost',
+  async (mechanism) => {
+    const scram = new ScramAuthenticator({ username: 'ann', password })
+    let losesChallenge = false
+    const authenticate: ClientAuthenticator['authenticate'] = async (exchange, session) =>
+      scram.authenticate(async (message) => {
+        const result = await exchange(message)
+        return result.ok && losesChallenge
+          ? { ok: false, code: 'REQUEST_TIMED_OUT', message: '' }
+          : result
+      }, session)
+    const stored = await newCredential(systemPasswords, mechanism, { password, iterations: 4096 })
+    await using opened = await open({ authenticate }, { [mechanism]: stored })
+    expect(await opened.call()).toBe('done')
+    opened.advance(50_000)
+    losesChallenge = true
+    expect(await opened.call()).toBe('REQUEST_TIMED_OUT')
+    losesChallenge = false
+    expect(await opened.call()).toBe('done')
+  },
+)
