@@ -50,7 +50,7 @@ export function readTopic<K, V>(
       try {
         // A failed record may be dead-lettered, so its bytes must survive a serde that modifies its input.
         record = decode(continuesAfterError && !isReadOnly ? copyOfRecord(bytes) : bytes)
-        record = timestamp === undefined ? record : withEventTime(record, timestamp)
+        record = timestamp === undefined ? record : withEventTime(record, timestamp, isTable)
       } catch (error) {
         throw toOperatorError(name, 'read', error)
       }
@@ -74,8 +74,7 @@ export function timestampExtractorOf<K, V>(
   return (record) => {
     try {
       const decoded = decode(copyOfRecord(record))
-      // A table's tombstone is ordered by its record timestamp.
-      if (decoded.value === undefined) return isTable ? record.timestampMs : -1
+      if (decoded.value === undefined) return isTable ? tombstoneMs(record, timestamp) : -1
       return checkedEventTime(
         timestamp(decoded.value, { ...decoded, headers: copyOf(decoded.headers) }),
       )
@@ -103,13 +102,27 @@ function copyOfRecord(record: BytesRecord): BytesRecord {
 }
 
 /**
- * Returns the record with its extracted event time. A tombstone has no value to extract from, and keeps its timestamp.
+ * A tombstone has no value to extract a time from, and keeps its timestamp. In a table with `timestamp: () => 0`, that would
+ * hold back all rows after it.
  */
+function tombstoneMs(
+  { timestampMs }: { readonly timestampMs: number },
+  timestamp: (...values: never[]) => number,
+): number {
+  try {
+    return timestamp.length === 0 && timestamp() === 0 ? 0 : timestampMs
+  } catch {
+    return timestampMs // the function has rest parameters
+  }
+}
+
 function withEventTime<K, V>(
   record: StreamRecord<K | undefined, V>,
   timestamp: TimestampOf<K, V>,
+  isTable: boolean,
 ): StreamRecord<K | undefined, V> {
-  if (record.value === undefined) return record
+  if (record.value === undefined)
+    return isTable ? { ...record, timestampMs: tombstoneMs(record, timestamp) } : record
   const own = copyOf(record)
   return { ...record, timestampMs: checkedEventTime(timestamp(own.value, own)) }
 }

@@ -68,6 +68,11 @@ export class SourceWatermark implements SourceState {
     return (this.#readAtMs ?? -Infinity) - (this.#raisedAtMs ?? 0) < this.#idleMs
   }
 
+  /** True if the record at this offset has existed for the idle timeout. */
+  hasAged(offset: number): boolean {
+    return offset < this.#agedOffset
+  }
+
   /** Accounts for a record and returns its stamp. */
   read(timeMs: number): number {
     this.#readAtMs = this.#observedAtMs

@@ -325,12 +325,11 @@ export class TimePlan {
     })
   }
 
-  /** True if the node must order several topics. A table join alone need not, because its final rows are the same. */
+  /** True if the node needs watermarks to order several topics. */
   #ordersTopics(node: GraphNode): boolean {
     if (!this.#ordered.has(node)) return false
     const meeting = this.#graph.meetingAt(node)
-    if (node.time.table !== undefined || node.time.isOrderedAggregate === true)
-      return meeting.length > 0
+    if (node.time.isOrderedAggregate === true) return meeting.length > 0
     return meeting.some((each) => this.secondaryTimeOf(each) !== undefined)
   }
 

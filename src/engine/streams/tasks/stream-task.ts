@@ -4,6 +4,7 @@
  */
 import { assert } from '../../../base/assert.ts'
 import { isError } from '../../../base/builtin-types.ts'
+import { consumerDefaults } from '../../../core/config/client-defaults.ts'
 import {
   freeBytesAfter,
   type InputOffset,
@@ -20,6 +21,7 @@ import { type TimeSlicer } from '../../runtime/time-slicer.ts'
 import { type ChangelogProgress } from '../state/changelog-progress.ts'
 import { changeLoggingRows } from '../state/change-logging-rows.ts'
 import { TaskCalls } from '../async/task-calls.ts'
+import { lookupWaits } from './lookup-wait.ts'
 import { StreamTimeInputs } from './stream-time-inputs.ts'
 import { TaskDiscards } from './task-discards.ts'
 import { type NextRecord, type TaskInputs, TaskSource } from './task-inputs.ts'
@@ -105,7 +107,16 @@ export class StreamTask {
         { nodes: subtopology.nodes, topics: [] },
         onError,
       )
-    this.#inputs = watermarks ?? new StreamTimeInputs(this.#sources, eventTimeOf)
+    this.#inputs =
+      watermarks ??
+      new StreamTimeInputs(
+        this.#sources,
+        eventTimeOf,
+        lookupWaits(subtopology, this.#sources, {
+          ...context,
+          onLagging: this.#reportLag.bind(this),
+        }),
+      )
     this.calls = TaskCalls.of(subtopology.nodes, context.calls, watermarks?.clock)
     this.task = new Task(
       {
@@ -140,6 +151,10 @@ export class StreamTask {
     signal: AbortSignal,
   ): Promise<StreamTask> {
     return new StreamTask(restorer.planned, context, await restorer.finish(signal), progress)
+  }
+
+  #reportLag(topic: string): void {
+    this.#discards.explain(`${topic}-source`, 'lagging-input')
   }
 
   #emit(record: OutputRecord): void {
@@ -250,7 +265,7 @@ export class StreamTask {
     const nowMs = this.#context.wallMs()
     this.#latestMs = Math.max(this.#latestMs, nowMs)
     const tracer = this.#context.diagnostics?.tracer()
-    this.#watermarks?.update(this.#context.clock.nowMs(), this.task.buffers)
+    this.#inputs.update(this.#context.clock.nowMs(), this.task.buffers)
     this.#drainingClock?.advance()
     let next: NextRecord | undefined
     for (let count = 0; count < stepRecordCountMax; count++) {
@@ -268,9 +283,19 @@ export class StreamTask {
     }
     this.#current = undefined
     this.processResults(turns)
-    const isBlocked = next === undefined && !this.isReady()
+    const isBlocked = next === undefined && !this.isReady() && !this.#fetchesAhead()
     for (const source of this.#sources) source.setBlocked(isBlocked)
     this.punctuate()
+  }
+
+  /**
+   * True if the task keeps fetching while it waits, so that later records age at the same time. All tasks together stay
+   * below `fetchBytesMax`, at which the fetcher would stop reading the backlogs of other partitions.
+   */
+  #fetchesAhead(): boolean {
+    if (this.#inputs.isAging !== true) return false
+    const bytes = this.#sources.reduce((sum, { input }) => sum + input.reader.bufferedBytes, 0)
+    return bytes < consumerDefaults.fetchBytesMax / 2 / this.#context.plan.tasks.length
   }
 
   /** Passes one step of the results of asynchronous operators on to the operators after them. */

@@ -1,6 +1,7 @@
 /**
  * Orders a task's input without watermarks, as Kafka Streams does. Among the next records of its partitions, the oldest
  * is processed first. If a partition has no buffered record but is known to have more, the task waits for it (KIP-695).
+ * The sides of a stream-table join also wait for records that have yet to be written (`lookup-wait.ts`).
  */
 import {
   decodePosition,
@@ -16,6 +17,7 @@ import {
   writerOf,
 } from '../../../core/topology/time/progress-header.ts'
 import { isProcessed, type MergePosition } from '../../../core/topology/time/writer-merge.ts'
+import { type LookupWait } from './lookup-wait.ts'
 import { bytesRecordOf } from './partition-input.ts'
 import {
   type NextRecord,
@@ -26,6 +28,7 @@ import {
 
 interface Lane {
   readonly source: TaskSource
+  readonly wait: LookupWait | undefined
   /** What the task had processed beyond the committed offset, if it ran with watermarks before. */
   resumed: MergePosition
   next: NextRecord | undefined
@@ -34,13 +37,24 @@ interface Lane {
 }
 
 export class StreamTimeInputs implements TaskInputs {
+  isAging = false
   readonly #lanes: readonly Lane[]
   readonly #eventTimeOf: (next: NextRecord) => number
 
   /** The earlier of `sources` wins a tie. */
-  constructor(sources: readonly TaskSource[], eventTimeOf: (next: NextRecord) => number) {
+  constructor(
+    sources: readonly TaskSource[],
+    eventTimeOf: (next: NextRecord) => number,
+    waits: readonly LookupWait[],
+  ) {
     const resumed = decodePosition('')
-    this.#lanes = sources.map((source) => ({ source, resumed, next: undefined, timeMs: undefined }))
+    this.#lanes = sources.map((source, at) => ({
+      source,
+      wait: waits[at],
+      resumed,
+      next: undefined,
+      timeMs: undefined,
+    }))
     this.#eventTimeOf = eventTimeOf
     // Only a leader knows that an input has no older record to wait for.
     if (sources.length > 1) for (const { input } of sources) input.reader.replica.pinToLeader()
@@ -50,6 +64,10 @@ export class StreamTimeInputs implements TaskInputs {
     for (const lane of this.#lanes) lane.resumed = decodePosition(lane.source.metadata)
   }
 
+  update(nowMs: number): void {
+    for (const { source, wait } of this.#lanes) wait?.observe(source, nowMs)
+  }
+
   hasNext(): boolean {
     return this.next() !== undefined
   }
@@ -57,7 +75,8 @@ export class StreamTimeInputs implements TaskInputs {
   next(): NextRecord | undefined {
     const lanes = this.#lanes
     if (lanes.length === 1) return lanes[0] && peek(lanes[0])
-    let oldest: NextRecord | undefined
+    this.isAging = false
+    let oldest: Lane | undefined
     let oldestMs = Infinity
     for (const lane of lanes) {
       const next = peek(lane)
@@ -65,12 +84,18 @@ export class StreamTimeInputs implements TaskInputs {
         if (lane.source.input.isAtEnd()) continue
         return undefined
       }
-      lane.timeMs ??= this.#eventTimeOf(next)
+      if (lane.timeMs === undefined) {
+        lane.timeMs = this.#eventTimeOf(next)
+        lane.wait?.watermark.read(lane.timeMs)
+      }
       if (lane.timeMs >= oldestMs) continue
-      oldest = next
+      oldest = lane
       oldestMs = lane.timeMs
     }
-    return oldest
+    this.isAging =
+      oldest?.next !== undefined &&
+      oldest.wait?.mayBePreceded(oldest.next.record.offset, oldestMs) === true
+    return this.isAging ? undefined : oldest?.next
   }
 
   take({ source }: NextRecord): void {

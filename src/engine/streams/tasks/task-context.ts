@@ -27,7 +27,7 @@ export interface TaskContext {
     'buffersDenial' | 'fullNameOf' | 'limits' | 'schemas' | 'tasks' | 'time'
   >
   readonly coPartitions: Topology['coPartitions']
-  readonly time: Pick<ThreadTime, 'plan' | 'board' | 'warnOfGaps'>
+  readonly time: Pick<ThreadTime, 'plan' | 'board' | 'idlePartitionMs' | 'warnOfGaps'>
   readonly admin: Admin
   /** True with exactly-once. */
   readonly isTransactional: boolean

@@ -6,6 +6,7 @@ import { offset, partitionIndex } from '../../../base/id.ts'
 import { PartitionReader } from '../../../core/client/partition-reader.ts'
 import { type InputOffset, withEntries } from '../../../core/topology/offset-metadata.ts'
 import { type BytesRecord } from '../../../core/topology/record.ts'
+import { type TaskBuffers } from '../../../core/topology/reorder/task-buffers.ts'
 import { GroupPartition } from '../../client/group/group-partition.ts'
 import { type TaskTopic } from '../plan/task-plan.ts'
 import { type FailedRecord } from '../streams-options.ts'
@@ -31,6 +32,10 @@ export interface SourcePosition {
 export interface TaskInputs {
   /** Resumes from the metadata of the committed offsets, which the sources have by now. */
   readonly start: () => void
+  /** Applies the passage of time. Call it before each step. */
+  readonly update: (nowMs: number, buffers: TaskBuffers | undefined) => void
+  /** True if a record waits for a time that starts when it is fetched. As of the last call of `next`. */
+  readonly isAging?: boolean
   /** True if `next` would return a record. */
   readonly hasNext: () => boolean
   /** Returns the next record, and fires the timers that are due before it. */

@@ -26,6 +26,7 @@ const streamTimeWarning =
 export class ThreadTime {
   /** Undefined with `time: 'stream-time'`. */
   readonly plan: TimePlan | undefined
+  readonly idlePartitionMs: number
   readonly partitions: PartitionCheck
   readonly #ports: Pick<ClientPorts, 'clock' | 'telemetry'>
   readonly #board: ProgressBoard | undefined
@@ -52,6 +53,7 @@ export class ThreadTime {
     const plan = options.time === 'watermarks' && !isDenied ? app.plan.time : undefined
     const isTimed = plan !== undefined && topology.subtopologies.some((part) => plan.isTimed(part))
     this.plan = plan
+    this.idlePartitionMs = options.idlePartitionMs
     this.#ports = ports
     const timedTasks = app.plan.tasks.filter(({ part }) => plan?.isTimed(part) === true)
     this.partitions = new PartitionCheck(cluster, timedTasks)

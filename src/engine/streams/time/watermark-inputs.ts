@@ -6,8 +6,6 @@ import { present } from '../../../base/assert.ts'
 import { planStages } from '../../../core/topology/async/stages.ts'
 import { type GraphNode } from '../../../core/topology/graph.ts'
 import { InputOrder } from '../../../core/topology/time/input-order.ts'
-import { LagWatch } from '../../../core/topology/time/lag-watch.ts'
-import { type Wait } from '../../../core/topology/time/time-plan.ts'
 import { LeadLimit } from '../../../core/topology/time/lead-limit.ts'
 import { type Progress } from '../../../core/topology/time/progress-header.ts'
 import { type TopicTime } from '../../../core/topology/time/topic-time.ts'
@@ -65,7 +63,6 @@ export class WatermarkInputs implements TaskInputs {
   /** True while the direct input is beyond either limit on its lead. */
   #isAhead = false
   readonly #leads = new Map<TimedInput, { readonly lead: LeadLimit; readonly time: string }>()
-  readonly #lags = new Map<string, LagWatch>()
   #inputs: readonly TimedInput[] = []
   #order = new InputOrder<TimedInput>([], () => 'none')
   #chosen: TimedInput | undefined
@@ -146,16 +143,9 @@ export class WatermarkInputs implements TaskInputs {
       this.#leads.set(input, { lead: new LeadLimit(), time: board.plan.leadTimeOf(part, name) })
       return input
     })
-    const waitOf = (input: TimedInput, other: TimedInput): Wait =>
-      board.plan.waitOf(part, input.source.topic.name, other.source.topic.name)
-    this.#order = new InputOrder(this.#inputs, waitOf)
-    for (const input of this.#inputs) {
-      const waiting = this.#inputs.filter((other) => waitOf(other, input) === 'lookup')
-      this.#lags.set(
-        input.source.topic.name,
-        new LagWatch(input, waiting, board.options.idlePartitionMs),
-      )
-    }
+    this.#order = new InputOrder(this.#inputs, (input, other) =>
+      board.plan.waitOf(part, input.source.topic.name, other.source.topic.name),
+    )
     const [first] = this.#inputs
     const hasOneSource = part.nodes.filter(({ role }) => role.type === 'source').length === 1
     if (hasOneSource && this.clock.bufferPlans.length === 0 && first instanceof SourceInput)
@@ -178,7 +168,8 @@ export class WatermarkInputs implements TaskInputs {
     for (const [input, { lead, time }] of this.#leads) {
       const { name } = input.source.topic
       if (input instanceof SourceInput) input.observe(nowMs)
-      this.#reportGaps(input, nowMs)
+      if (input instanceof RepartitionInput && input.hasUnorderedTies)
+        this.#hooks.onGap(`${name}-source`, 'equal-times')
       for (const each of input.secondaryTimes)
         this.clock.input(each.name).targetMs = each.watermarkMs
       let bytes = 0
@@ -256,14 +247,6 @@ export class WatermarkInputs implements TaskInputs {
     const { committedTimes } = this.#board.topicOf(source.topic.name)
     const reports = committedTimes.encode([{ ...input.report(), isWaiting }, ...secondary])
     return { offset, entries: [...entries, ...written, ...reports] }
-  }
-
-  #reportGaps(input: TimedInput, nowMs: number): void {
-    const { name } = input.source.topic
-    if (input instanceof RepartitionInput && input.hasUnorderedTies)
-      this.#hooks.onGap(`${name}-source`, 'equal-times')
-    if (this.#lags.get(name)?.isLagging(nowMs) === true)
-      this.#hooks.onGap(`${name}-source`, 'lagging-input')
   }
 
   #progressOf(times: readonly string[]): readonly Progress[] {

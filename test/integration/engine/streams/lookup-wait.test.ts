@@ -1,5 +1,6 @@
 /** Each side of a stream-table join waits until the other one has reached its time or is idle. */
 import { expect, test } from 'vitest'
+import { sleep } from '../../../../src/engine/runtime/sleep.ts'
 import { textTopic } from '../../../property/streams/query-topology.ts'
 import { type Definition, scenario, times } from './scenario.ts'
 
@@ -30,7 +31,7 @@ test('an idle table adds no latency', async () => {
   await using run = await scenario({ in: 1, rows: 1 })
   await run.write('rows', 0, [5])
   run.start(lookup)
-  await run.cluster.advance(5000) // the row first waits until the stream is idle
+  await run.cluster.advance(3000)
   await run.write('in', 0, [20])
   expect(await run.outputAfter(300)).toEqual(['5'])
 })
@@ -60,4 +61,46 @@ test('a backlog waits only once, and waiting records survive a restart', async (
   await app.close()
   run.start(lookup)
   expect(await run.outputAfter(3000)).toHaveLength(800)
+})
+
+test.each(['rows', 'in'])(
+  'a future time in %s does not block the records after it',
+  async (name) => {
+    await using run = await scenario({ in: 1, rows: 1 })
+    run.start(lookup)
+    await run.write(name, 0, [run.cluster.nowMs() + 1_800_000])
+    for (const round of times(10)) {
+      const nowMs = run.cluster.nowMs()
+      await run.write('rows', 0, [nowMs], `${round}`)
+      await run.cluster.advance(250)
+      await run.write('in', 0, [nowMs + 250])
+      await run.cluster.advance(250)
+    }
+    expect(await run.outputAfter(100)).toContain('8')
+  },
+)
+
+test('rows that result from the join do not restart the wait', async () => {
+  await using run = await scenario({ in: 1, rows: 1 })
+  await run.write('in', 0, times(100, 1))
+  const { clock } = run.client.connection().ports
+  run.start((dsl) => {
+    const joined = lookup(dsl).filterAsync(async () => sleep(clock, 20).then(() => true), {
+      concurrency: 1,
+    })
+    joined.to(() => textTopic('rows'))
+    return joined
+  })
+  expect(await run.outputAfter(6000)).toHaveLength(100)
+})
+
+test('a tombstone does not hold back a table whose time is 0', async () => {
+  await using run = await scenario({ in: 1, rows: 1 })
+  await run.producer.send('rows', { key: 'other', value: undefined, timestampMs: 500 })
+  await run.write('rows', 0, [600])
+  await run.write('in', 0, [10])
+  run.start(({ stream, builder }) =>
+    stream('in').join(builder.table(textTopic('rows'), { timestamp: () => 0 }), (_, row) => row),
+  )
+  expect(await run.outputAfter(3000)).toEqual(['600'])
 })
