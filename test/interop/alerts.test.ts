@@ -1,5 +1,5 @@
 /**
- * Provokes the fault of every alert on real nodes, and waits until a real Prometheus fires it. Runs only in
+ * Provokes faults on real nodes, and waits until a real Prometheus fires their alerts. Runs only in
  * `npm run interop`. Needs `prometheus`, SeaweedFS's `weed`, and root to mount a small disk.
  */
 import { execFileSync } from 'node:child_process'
@@ -247,9 +247,6 @@ describe.runIf(isEnabled && hasS3Server() && process.getuid?.() === 0)('on one n
     await source.cluster.start(1)
     await expectFiring(prometheus)
 
-    for (const query of dashboardQueries())
-      expect(await prometheus.query(query), `the dashboard's query ${query}`).not.toEqual([])
-
     await client.admin.mirrors.start({ ...mirror, topics: 'mirrored|orders' })
     await from.admin.createTopic('orders', { partitions: 1 })
     await expectFiring(prometheus, 'MirrorPartial')
@@ -261,6 +258,16 @@ describe.runIf(isEnabled && hasS3Server() && process.getuid?.() === 0)('on one n
     await expectFiring(prometheus, 'MirrorStopped', 'MirrorLag')
     await client.admin.mirrors.restart('mirrored')
     await expectFiring(prometheus)
+  })
+
+  test('every dashboard query has a result, with a table and the features enabled above', async () => {
+    const config = { 'sluice.iceberg.mode': 'string', 'sluice.iceberg.commit.interval.ms': '1000' }
+    await client.admin.createTopic('table', { partitions: 1, config })
+    await produce(client, 'table', 1)
+    for (const query of dashboardQueries())
+      await expect
+        .poll(async () => prometheus.query(query), { ...polling, message: query })
+        .not.toEqual([])
   })
 
   test('a filling disk fires an alert while writes still succeed, and another when they stop', async () => {
