@@ -52,7 +52,7 @@ export interface TableOptions<K = unknown, V = unknown> extends Named {
    * version that was current at the record's timestamp.
    */
   readonly historyMs?: number
-  /** Extracts the event time from a record. A tombstone keeps its record timestamp. */
+  /** Extracts the event time from a record. A tombstone keeps its record timestamp, except in a table with `() => 0`. */
   readonly timestamp?: TimestampOf<K, V>
 }
 
