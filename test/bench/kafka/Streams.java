@@ -30,6 +30,8 @@ public class Streams {
   record Measured(double rate, double cpuMicros, double compilerShare) {}
 
   public static void main(String[] args) throws Exception {
+    // Log4j then logs only errors. A warning for each late record would dominate the measurement.
+    System.clearProperty("log4j2.configurationFile");
     for (int run = 0; run < Integer.parseInt(args[5]); run++)
       if (measure(args, args[3] + "." + run, args[3] + ".warmup").compilerShare < COMPILER_SHARE_MAX) break;
     Measured measured = measure(args, args[3], args[3]);
