@@ -221,9 +221,12 @@ export async function sweep(
       const ms = Math.round(performance.now() - startMs)
       const outcome = outcomes.find((each) => !each.startsWith('THROTTLED')) ?? 'THROTTLED'
       report(`${isPassed ? 'ok' : 'FAILED'} ${one.name} (${ms} ms): ${outcome.slice(0, 80)}`)
-      if (isPassed) continue
-      failed.push(one.name)
-      report((await readFile(join(node.dir, 'node-1', 'node.log'), 'utf8')).slice(-logTailLength))
+      // Stored topologies would fill the groups' memory budget, and later cases would be rejected unread.
+      if (isPassed && !one.name.includes('topology.')) continue
+      if (!isPassed) {
+        failed.push(one.name)
+        report((await readFile(join(node.dir, 'node-1', 'node.log'), 'utf8')).slice(-logTailLength))
+      }
       await node[Symbol.asyncDispose]()
       node = await startLoadedNode()
     }

@@ -2,6 +2,7 @@
 import { type ApiName, type Apis } from '../../api/apis.ts'
 import { type CommitOffsetsRequest } from '../../api/group-offsets.ts'
 import { entryBytes, type StateGrowth } from '../state-budget.ts'
+import { topologyBytes } from '../streams/topology-bytes.ts'
 import { type GroupStateMachine } from './group-state-machine.ts'
 import { type TopicId } from '../../../base/id.ts'
 
@@ -36,7 +37,11 @@ const addedBytes: { readonly [A in ApiName]?: AddedBytes<A> } = {
   'join-group': ({ memberId, groupId }, groups) =>
     memberId === '' || !groups.has(groupId) ? entryBytes.member : 0,
   'consumer-group-heartbeat': ofHeartbeat,
-  'streams-group-heartbeat': ofHeartbeat,
+  'streams-group-heartbeat': (request, groups) => {
+    const group = groups.group(request.groupId)
+    const before = group?.type === 'streams' ? topologyBytes(group.topology) : 0
+    return ofHeartbeat(request) + Math.max(0, topologyBytes(request.topology) - before)
+  },
   'share-group-heartbeat': ofHeartbeat,
   'alter-share-offsets': ({ groupId }, groups) => (groups.has(groupId) ? 0 : entryBytes.offset),
 }

@@ -17,6 +17,7 @@ import {
 } from './records.ts'
 import { isShareRecord, newShareGroup, replayShare, type ShareGroup } from '../share/share-group.ts'
 import { entryBytes } from '../state-budget.ts'
+import { topologyBytes } from '../streams/topology-bytes.ts'
 
 /** A classic group as of its latest record. */
 export interface PersistedClassicGroup extends StoredClassicGroup {
@@ -77,6 +78,8 @@ export class GroupStateMachine implements StateMachine<GroupRecord> {
       return idBytes + (known === undefined ? 0 : 2 * (offsetBytes(known) + groupId.length))
     }
     const group = this.#groups.get(groupId)
+    if (group?.type === 'streams')
+      return idBytes + group.members.size * entryBytes.member + topologyBytes(group.topology)
     if (group?.type !== 'classic') return idBytes + (group?.members.size ?? 0) * entryBytes.member
     return group.members.reduce(
       (sum, { metadata, assignment }) =>

@@ -97,3 +97,12 @@ test('all members must run the same topology, and consumers cannot share a group
   expect(consume()).toBeUndefined()
   expect(problemOf(join(fixture, 'a'))).toBe('INCONSISTENT_GROUP_PROTOCOL')
 })
+
+test('a topology counts toward the memory of the groups, until it is replaced', () => {
+  const fixture = new CoordinatorFixture()
+  const changelogTopics = [{ name: 'shop-rows-changelog', configs: { large: 'x'.repeat(30_000) } }]
+  join(fixture, 'a', [{ ...joinSubtopology, changelogTopics }])
+  expect(fixture.groups.bytes()).toBeGreaterThan(30_000)
+  join(fixture, 'a')
+  expect(fixture.groups.bytes()).toBeLessThan(10_000)
+})
