@@ -2,10 +2,13 @@
 import { type PointDocument } from '../../core/backup/restore-point.ts'
 import { type PointEntry } from '../../core/backup/series.ts'
 import { type Violation } from '../checker/history.ts'
+import { churnTopicPrefix } from '../cluster/topic-churn.ts'
 
 export class SeriesChecker {
   /** The newest restore point that has each topic, by topic ID. */
   readonly #lastPoints = new Map<string, PointEntry>()
+  /** The topics that a fault may delete. The drill deletes none. */
+  readonly #churnedIds = new Set<string>()
   #complete: PointEntry | undefined
 
   /** `needed` are the older restore points that the head must list, and whose objects must be intact. */
@@ -26,11 +29,13 @@ export class SeriesChecker {
     for (const name of omitted.topics)
       if (!missing.some((topic) => topic.name === name))
         violate(rule, `${name} is left out without a reason`)
-    // The drill deletes no topic.
     for (const [id, last] of this.#lastPoints)
-      if (![...topics, ...missing].some((topic) => topic.id === id))
+      if (!this.#churnedIds.has(id) && ![...topics, ...missing].some((topic) => topic.id === id))
         violate(rule, `it does not mention topic ${id}, which ${last.name} has`)
-    for (const { id } of topics) this.#lastPoints.set(id, newest)
+    for (const { id, name } of topics) {
+      this.#lastPoints.set(id, newest)
+      if (name.startsWith(churnTopicPrefix)) this.#churnedIds.add(id)
+    }
     if (partial === undefined) this.#complete = newest
     for (const { id, name, lastPoint } of missing)
       if (lastPoint !== this.#lastPoints.get(id)?.name)

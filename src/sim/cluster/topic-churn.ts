@@ -7,6 +7,7 @@ import { type ClusterClient } from '../../engine/client/client.ts'
 import { type Producer } from '../../engine/client/producer/producer.ts'
 import { type BackgroundJob } from './job-runner.ts'
 
+export const churnTopicPrefix = 'churn-'
 const nameCount = 3
 const partitionCountMax = 4
 const sendCountMax = 5
@@ -32,7 +33,7 @@ export class TopicChurn implements BackgroundJob {
   /** Performs one random operation on one topic. */
   async runOnce(): Promise<void> {
     const { admin } = this.#client
-    const topic = `churn-${this.#random.below(nameCount)}`
+    const topic = `${churnTopicPrefix}${this.#random.below(nameCount)}`
     const partitions = 1 + this.#random.below(partitionCountMax)
     const replicationFactor = this.#replicationFactor
     switch (this.#random.below(4)) {
