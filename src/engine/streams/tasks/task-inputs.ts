@@ -34,7 +34,7 @@ export interface TaskInputs {
   readonly start: () => void
   /** Applies the passage of time. Call it before each step. */
   readonly update: (nowMs: number, buffers: TaskBuffers | undefined) => void
-  /** True if a record waits for a time that starts when it is fetched. As of the last call of `next`. */
+  /** True if a record waits for the other side of a join. As of the last call of `next`. */
   readonly isAging?: boolean
   /** True if `next` would return a record. */
   readonly hasNext: () => boolean
