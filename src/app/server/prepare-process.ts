@@ -43,8 +43,6 @@ function retainTickObject(): void {
  *   the tail cache is promoted, and only a full collection frees those. Larger steps would cost idle nodes more memory.
  * - The young generation is collected when a quarter full. Under load it grows to 2 × 64 MiB, and the pages that are
  *   never touched do not become resident.
- * - Functions reach the optimizing compiler sooner. V8 counts executed bytecode against a function's whole length, so
- *   one that returns early in the steady state would otherwise stay in a slower tier for tens of thousands of requests.
  * - The full collections that follow a period of load are ordinary ones. V8's aggressive kind discards the hidden classes
  *   of all short-lived objects, and with them the optimized code of the request path, which is then compiled again.
  * - An inline cache tracks ten hidden classes instead of four. Node's stream code sees more than four kinds of socket
@@ -56,8 +54,6 @@ export function tuneV8(): void {
   setFlagsFromString('--heap-growing-percent=80')
   setFlagsFromString('--semi-space-growth-factor=16')
   setFlagsFromString('--minor-gc-task-trigger=25')
-  setFlagsFromString('--invocation-count-for-turbofan=1000')
-  setFlagsFromString('--minimum-invocations-after-ic-update=100')
   setFlagsFromString('--no-memory-reducer-favors-memory')
   setFlagsFromString('--max-valid-polymorphic-map-count=10')
 }
