@@ -1,4 +1,4 @@
-/** Runs the commands and programs of a page as its reader would. Only the ports and the installation differ. */
+/** Runs the commands and programs of a page as its reader would. Only the ports differ, and by default the installation. */
 import { type ChildProcess, execFile, spawn } from 'node:child_process'
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -15,6 +15,8 @@ export class Project {
   readonly #children: ChildProcess[] = []
   readonly #port: string
   #bootstrap = '127.0.0.1:1'
+  #node = process.execPath
+  #prelude = `node() { "${process.execPath}" "$@"; }; sluice() { node "${command}" "$@"; }; npx() { "$@"; }`
 
   constructor(page: string, port = 0) {
     this.#port = String(port)
@@ -33,14 +35,24 @@ export class Project {
     })
   }
 
+  /** Replaces the links to the checkout with what `lines` install, which must include Node.js. */
+  async install(lines: readonly string[]): Promise<void> {
+    for (const name of ['node_modules', 'package.json'])
+      rmSync(join(this.dir, name), { recursive: true })
+    const path = (process.env['PATH'] ?? '').split(':').filter((entry) => !entry.startsWith(root))
+    // Without `yes=false`, npx would download a command that the installation lacks.
+    this.#prelude = `export PATH='${path.join(':')}' npm_config_yes=false npm_config_prefer_offline=true`
+    this.#node = join(this.dir, 'node_modules/.bin/node')
+    await this.run(lines)
+  }
+
   /** Runs each line in a shell, and returns what they printed. */
   async run(lines: readonly string[]): Promise<string> {
-    const functions = `node() { "${process.execPath}" "$@"; }; sluice() { node "${command}" "$@"; }; npx() { "$@"; }`
     let printed = ''
     for (const line of lines) {
       const isUp = line.includes('cluster up')
       const typed = isUp ? `${line} --ports auto --json` : line.replace(':3000', `:${this.#port}`)
-      const shell = ['-c', `${functions}; ${typed}`]
+      const shell = ['-c', `${this.#prelude}; ${typed}`]
       const { stdout } = await promisify(execFile)('bash', shell, this.#options())
       // Like the default address, this names only the first broker.
       if (isUp) this.#bootstrap = /"bootstrap":\s*"([^,"]+)/.exec(stdout)?.[1] ?? ''
@@ -54,7 +66,7 @@ export class Project {
     readonly child: ChildProcess
     readonly output: () => string
   } {
-    const child = spawn(process.execPath, args, this.#options())
+    const child = spawn(this.#node, args, this.#options())
     this.#children.push(child)
     let output = ''
     for (const stream of [child.stdout, child.stderr])

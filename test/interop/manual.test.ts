@@ -1,5 +1,5 @@
 /**
- * Follows the tutorial and the restore drill with real processes, and runs the recipes that need PostgreSQL. Only the
+ * Follows the shutdown recipe and the restore drill with real processes, and runs the recipes that need PostgreSQL. Only the
  * ports and the installation of the package differ from what a reader types. `npm run interop` runs it.
  */
 import { once } from 'node:events'
@@ -19,45 +19,6 @@ import { Project } from './manual-project.ts'
 const patiently = { timeout: 120_000, interval: 500 }
 
 describe.runIf(process.env['INTEROP'] === 'all')('the manual', () => {
-  test('each step of the tutorial prints what the page says', async () => {
-    const page = 'docs/tutorial.md'
-    const project = new Project(page, await freePort())
-    const step = async (text: string): Promise<string> => project.run(shellLinesOf(page, text))
-    await project.run(shellLinesOf(page, 'cluster up').slice(-1))
-    await step('topic create')
-
-    await expect.poll(project.start('api.ts').output, patiently).toBe('listening\n')
-    expect(await step('bob@example.com')).toMatch(/^202\n202\n(\{"email":.*\n){2}$/)
-
-    const mailer = project.start('mailer.ts')
-    const mailsTo = (name: string): number =>
-      mailer.output().split(`to ${name}@example.com: Your tea is on its way.\n`).length - 1
-    await expect.poll(() => [mailsTo('ann'), mailsTo('bob')], patiently).toEqual([1, 1])
-    const [failing = '', list = ''] = shellLinesOf(page, 'job list')
-    await project.run([failing])
-    await expect
-      .poll(async () => project.run([list]), patiently)
-      .toContain('no mail server for eve@example.invalid')
-
-    await expect.poll(project.start('revenue.ts').output, patiently).toBe('counting\n')
-    const totals = async (): Promise<unknown> =>
-      Object.fromEntries(
-        (await step('consume revenue'))
-          .trim()
-          .split('\n')
-          .map((line) => line.split(' ')),
-      )
-    await expect.poll(totals, patiently).toEqual({ tea: '1050', jam: '500' })
-
-    expect(await step('cluster kill')).toMatch(/202\n$/)
-    await expect.poll(() => mailsTo('ann'), patiently).toBeGreaterThanOrEqual(2)
-    await step('cluster start')
-    await expect.poll(totals, patiently).toEqual({ tea: '1400', jam: '500' })
-
-    expect(await step('--test')).toMatch(/pass 1\n.*fail 0\n/)
-    await step('cluster wipe')
-  })
-
   test('the service of the shutdown recipe exits with status 0 on SIGTERM', async () => {
     const project = new Project('docs/recipes/graceful-shutdown.md', await freePort())
     await project.run(['npx sluice cluster up --nodes 1', 'npx sluice topic create uploads'])
