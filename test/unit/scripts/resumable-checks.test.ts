@@ -6,14 +6,42 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { runResumable } from '../../../scripts/resumable-checks.ts'
 
-test('a run repeats only the checks that have not passed on this commit', () => {
+const commit = 'git add . && git -c user.name=a -c user.email=a@example.com commit -qm next'
+
+function createRepository(): string {
   const cwd = mkdtempSync(join(tmpdir(), 'sluice-release-check-'))
   onTestFinished(() => {
     rmSync(cwd, { recursive: true })
   })
-  const commit = 'git add . && git -c user.name=a -c user.email=a@example.com commit -qm next'
   execSync(`git init -qb main && mkdir .cache && echo .cache > .gitignore && ${commit}`, { cwd })
-  const checks = { a: 'printf a >> .cache/ran; test -e .cache/fixed', b: 'printf b >> .cache/ran' }
+  return cwd
+}
+
+test('a pass holds until an input or the command changes, apart from the version', () => {
+  const cwd = createRepository()
+  const check = { command: 'true', inputs: ['package.json', 'code.ts'] }
+  const holdsAfter = (change: string, command = check.command): boolean => {
+    expect(runResumable({ check }, cwd, []).status).toBe(0)
+    execSync(`${change} && ${commit}`, { cwd })
+    return runResumable({ check: { ...check, command } }, cwd, ['--status']).status === 0
+  }
+  const setVersion = (version: string): string => `echo '  "version": "${version}",' > package.json`
+
+  expect(holdsAfter('echo 1 > notes')).toBe(true)
+  expect(holdsAfter('echo 2 > notes', 'true --more')).toBe(false)
+  expect(holdsAfter(`echo 1 > code.ts && ${setVersion('1.0.0-dev')}`)).toBe(false)
+  expect(holdsAfter(setVersion('1.0.0'))).toBe(true)
+  expect(holdsAfter(`echo '  "level": "2.0.0",' >> package.json`)).toBe(false)
+  expect(holdsAfter(`echo '  version: 2,' >> code.ts`)).toBe(false)
+  expect(holdsAfter('rm code.ts')).toBe(false)
+})
+
+test('a run repeats only the checks that have not passed on this commit', () => {
+  const cwd = createRepository()
+  const checks = {
+    a: { command: 'printf a >> .cache/ran; test -e .cache/fixed' },
+    b: { command: 'printf b >> .cache/ran' },
+  }
   const run = (...args: string[]): string =>
     Object.values(runResumable(checks, cwd, args)).join(' ')
 
