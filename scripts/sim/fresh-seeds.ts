@@ -29,8 +29,8 @@ interface ScenarioProgress {
   ms: number
 }
 
-/** A seed takes seconds. A seed that takes this long is stuck in an infinite loop. */
-const seedMsMax = 300_000
+/** Most seeds take seconds, and a simulated year takes minutes on a busy host. A seed that takes this long is stuck in an infinite loop. */
+const seedMsMax = 1_800_000
 
 /** A progress line is printed after this many seeds. */
 const progressSeedCount = 500

@@ -33,7 +33,7 @@ interface Run {
 
 const root = new URL('../../../', import.meta.url).pathname
 const childrenMax = 2
-const timeLimitMs = 600_000
+const timeLimitMs = 1_800_000
 
 /** Runs the mutants, and calls `onFinding` as each one finishes. */
 export async function findMutants(
