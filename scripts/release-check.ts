@@ -5,6 +5,7 @@
  *   npm run release:check -- [--status] [CHECK...]
  */
 import { releases } from '../test/rolling/releases.ts'
+import { mutants } from '../test/sim/mutants/all.ts'
 import { stages } from './check-stages.ts'
 import { type Check, runResumable } from './resumable-checks.ts'
 
@@ -42,6 +43,11 @@ const upgrades = releases.map(({ name }): [string, Check] => [
   campaign(`upgrade -- --from ${name}`),
 ])
 
+const mutantChecks = mutants.map(({ scenario }): [string, Check] => [
+  `mutants-${scenario}`,
+  campaign(`sim -- --mutants --scenario ${scenario}`, product),
+])
+
 const checks = {
   ...stageChecks(false),
   quickstart: {
@@ -56,9 +62,9 @@ const checks = {
   'chaos-containers': campaign('chaos -- --each', product),
   'chaos-processes': campaign('chaos -- --each --process', product),
   'crash-campaign': campaign('crash -- --cycles 1000', product),
-  'crash-mutants': campaign('crash -- --mutants', [...product, 'test/crash']),
+  'crash-mutants': campaign('crash -- --mutants', product),
   'fresh-seeds': campaign('sim -- --fresh --minutes 30', product),
-  'sim-mutants': campaign('sim -- --mutants', [...product, 'test/sim', 'test/guarantees']),
+  ...Object.fromEntries(mutantChecks),
   ...Object.fromEntries(upgrades),
   locking: campaign('locking'),
   limits: campaign('limits'),
