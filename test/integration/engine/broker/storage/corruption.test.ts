@@ -246,32 +246,40 @@ test('a corrupt ELR member is repaired after all replicas restart', async () => 
   )
 })
 
-test('replicas that are corrupt in different ranges keep the only intact copy of each record', async () => {
-  await withBrokers(
-    3,
-    async (fixture) => {
-      const id = await fixture.topic('t', [1, 2])
-      await fill(fixture, id)
-      corrupt(fixture, 1, 'body')
-      corrupt(fixture, 2, 'last body')
-      const { network } = fixture.cluster
-      const [first = '', second = ''] = fixture.cluster.nodes.map(({ host }) => host)
-      network.links.cut(first, second)
-      network.links.cut(second, first)
-      const replicas = [1, 2].map((broker) => fixture.replica(broker, 't'))
-      await fixture.until(() => replicas.every((one) => one?.log.corruptFrom() !== undefined))
-      network.resetBetween(first, second)
-      network.links.healAll()
-      await fixture.sleep(10_000)
-      const query = { bytesMax: 1, verifiesBodies: true }
-      for (let from = 0; from < batchCount; from++) {
-        const reads = replicas.map(async (one) => one?.log.read({ ...query, from: offset(from) }))
-        expect((await Promise.allSettled(reads)).map(({ status }) => status)).toContain('fulfilled')
-      }
-    },
-    { ...settings, 'log.scrub.interval.ms': '3000' },
-  )
-})
+test.each([
+  [1, 2],
+  [2, 1],
+])(
+  'replicas that are corrupt in different ranges keep the only intact copy of each record (%i before %i)',
+  async (early, late) => {
+    await withBrokers(
+      3,
+      async (fixture) => {
+        const id = await fixture.topic('t', [1, 2])
+        await fill(fixture, id)
+        corrupt(fixture, early, 'body')
+        corrupt(fixture, late, 'last body')
+        const { network } = fixture.cluster
+        const [first = '', second = ''] = fixture.cluster.nodes.map(({ host }) => host)
+        network.links.cut(first, second)
+        network.links.cut(second, first)
+        const replicas = [1, 2].map((broker) => fixture.replica(broker, 't'))
+        await fixture.until(() => replicas.every((one) => one?.log.corruptFrom() !== undefined))
+        network.resetBetween(first, second)
+        network.links.healAll()
+        await fixture.sleep(10_000)
+        const query = { bytesMax: 1, verifiesBodies: true }
+        for (let from = 0; from < batchCount; from++) {
+          const reads = replicas.map(async (one) => one?.log.read({ ...query, from: offset(from) }))
+          expect((await Promise.allSettled(reads)).map(({ status }) => status)).toContain(
+            'fulfilled',
+          )
+        }
+      },
+      { ...settings, 'log.scrub.interval.ms': '3000' },
+    )
+  },
+)
 
 test('a corrupt follower is repaired even if the ISR drops below min.insync.replicas', async () => {
   await withBrokers(
