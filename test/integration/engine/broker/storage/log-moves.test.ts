@@ -276,6 +276,7 @@ test.each([
         await fixture.until(() => fixture.isRunning(node))
         await fixture.sleep(500)
         expect((await fixture.describe('t')).leader).toBeUndefined()
+        expect(await readAll(fixture, 3, 't')).toBe(1)
         cluster.start(other)
         await fixture.until(() => fixture.replica(2, 't')?.state.registration()?.isr.length === 2)
         for (const id of [2, 3]) expect(await readAll(fixture, id, 't')).toBe(1)
