@@ -673,7 +673,7 @@
   tests:
     - file: integration/engine/client/producer/producer-fencing
       title: '$steps, at $at'
-      case: Streams [ 'expiry' ]
+      case: Streams > [ 'expiry' ]
       mutant:
         - engine/streams/producer/transactional-writer.ts
         - isFencedByExpiry(failure)
