@@ -40,8 +40,8 @@ interface Window {
 export const workKinds = { calls: ['callCount', 'promiseCount'], heap: ['heapKiB'] } as const
 export type WorkKind = keyof typeof workKinds
 
-/** A broker optimizes a function after about 1,000 calls. */
-const warmUpCounts = { calls: 60, heap: 2000 }
+/** A broker optimizes a function after about 3,000 calls. */
+const warmUpCounts = { calls: 60, heap: 6000 }
 const windowCount = 3
 const windowCountMax = 8
 const operationsPerWindow = 100
