@@ -1,6 +1,6 @@
 /**
  * `npm run release:check`: runs every check of a release in turn, which takes many hours. A second run resumes. The exit
- * status is 0 only if CI's stages have passed on this commit, and every campaign on the same code.
+ * status is 0 only if the test stages have passed on this commit, and every campaign on the same code.
  *
  *   npm run release:check -- [--status] [CHECK...]
  */
@@ -20,33 +20,37 @@ const product = [
   'package*.json',
   ':!*.md',
 ]
-/** For campaigns that use neither the simulator nor its workloads. */
-const nodes = [...product, ':!src/sim']
 
-const campaign = (args: string, inputs = nodes): Check => ({ command: `npm run ${args}`, inputs })
+/** `harness` has the campaign's own tests and checkers. */
+const campaign = (script: string, args: string, ...harness: readonly string[]): Check => ({
+  command: `npm run ${script} -- ${args}`,
+  inputs: [...product, `scripts/${script}*`, 'test/processes', ...harness],
+})
 
 const stageChecks = (isRelease: boolean): Record<string, Check> =>
   Object.fromEntries(
     stages
       .filter(({ tier }) => (tier === 'release') === isRelease)
-      .map(({ name }) => [
-        name,
-        {
-          command: `REQUIRE_ALL=1 ./scripts/test --stage ${name}`,
-          ...(isRelease && { inputs: product }),
-        },
-      ]),
+      .map(({ name }) => [name, { command: `REQUIRE_ALL=1 ./scripts/test --stage ${name}` }]),
   )
 
 const upgrades = releases.map(({ name }): [string, Check] => [
   `upgrade-from-${name}`,
-  campaign(`upgrade -- --from ${name}`),
+  campaign('upgrade', `--from ${name}`, 'test/rolling'),
 ])
 
-const mutantChecks = mutants.map(({ scenario }): [string, Check] => [
-  `mutants-${scenario}`,
-  campaign(`sim -- --mutants --scenario ${scenario}`, product),
-])
+const mutantChecks = Array.from(
+  new Set(mutants.map(({ scenario }) => scenario)),
+  (scenario): [string, Check] => {
+    const group = mutants.filter((mutant) => mutant.scenario === scenario)
+    const tests = group.flatMap(({ stagedIn }) => stagedIn ?? [])
+    if (group.some(({ name }) => name.startsWith('guarantee:'))) tests.push('test/guarantees')
+    return [
+      `mutants-${scenario}`,
+      campaign('sim', `--mutants --scenario ${scenario}`, 'test/sim/mutants', ...tests),
+    ]
+  },
+)
 
 const checks = {
   ...stageChecks(false),
@@ -55,21 +59,27 @@ const checks = {
       'dir=$(mktemp -d) && git clone -q . "$dir" && (cd "$dir" && ./scripts/quickstart) && rm -rf "$dir"',
   },
   // This downloads Kafka, without which the stage `interop` skips tests.
-  differential: campaign('interop -- differential', product),
+  differential: campaign('interop', 'differential', 'test/interop/differential'),
   ...stageChecks(true),
-  applications: campaign('interop -- apps'),
-  kubernetes: campaign('interop -- kubernetes'),
-  'chaos-containers': campaign('chaos -- --each', product),
-  'chaos-processes': campaign('chaos -- --each --process', product),
-  'crash-campaign': campaign('crash -- --cycles 1000', product),
-  'crash-mutants': campaign('crash -- --mutants', product),
-  'fresh-seeds': campaign('sim -- --fresh --minutes 30', product),
+  applications: campaign('interop', 'apps', 'test/interop/apps'),
+  kubernetes: campaign(
+    'interop',
+    'kubernetes',
+    'test/interop/kubernetes',
+    'test/rolling/releases.ts',
+  ),
+  'chaos-containers': campaign('chaos', '--each', 'test/chaos'),
+  'chaos-processes': campaign('chaos', '--each --process', 'test/chaos'),
+  'crash-campaign': campaign('crash', '--cycles 1000', 'test/crash'),
+  'crash-mutants': campaign('crash', '--mutants', 'test/crash'),
+  'fresh-seeds': campaign('sim', '--fresh --minutes 30'),
   ...Object.fromEntries(mutantChecks),
   ...Object.fromEntries(upgrades),
-  locking: campaign('locking'),
-  limits: campaign('limits'),
-  'broken-frames': campaign('broken-frames'),
-  soak: campaign('soak -- --minutes 90 --store'),
+  // This runs the commands of a page, so it is repeated on every commit.
+  locking: { command: 'npm run locking' },
+  limits: campaign('limits', '', 'test/limits', 'test/capacity'),
+  'broken-frames': campaign('broken-frames', '', 'test/broken-frames'),
+  soak: campaign('soak', '--minutes 90 --store', 'test/soak', 'test/chaos'),
 }
 
 const root = new URL('..', import.meta.url).pathname

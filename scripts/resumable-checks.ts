@@ -36,6 +36,12 @@ export function runResumable(
     execFileSync('git', words, { cwd: root, encoding: 'utf8' }).trim()
   const head = (): string => git('rev-parse', '--short=8', 'HEAD')
   const commit = head()
+  const hasChanged = (): boolean => git('status', '--porcelain') !== '' || head() !== commit
+  const rejection = {
+    status: 2,
+    summary: `The checkout differs from ${commit}. Commit or discard the changes, then run this again.`,
+  }
+  if (!args.includes('--status') && hasChanged()) return rejection
   const directory = join(root, '.cache/release-check')
   const pathOf = (name: string): string => join(directory, `${name}.json`)
   const stateOf = (name: string, check: Check): { isDone: boolean; text: string } => {
@@ -49,13 +55,9 @@ export function runResumable(
   for (const [name, check] of Object.entries(checks)) {
     const isSelected = args.length === 0 || (args.includes(name) && !args.includes('--status'))
     if (!isSelected || stateOf(name, check).isDone) continue
-    if (git('status', '--porcelain') !== '' || head() !== commit)
-      return {
-        status: 2,
-        summary: `The checkout differs from ${commit}. Commit or discard the changes, then run this again.`,
-      }
     console.log(`\n=== ${name}: ${check.command}`)
     const result = runCheck(check, root, commit)
+    if (hasChanged()) return rejection
     mkdirSync(directory, { recursive: true })
     writeFileSync(`${pathOf(name)}.new`, JSON.stringify(result))
     renameSync(`${pathOf(name)}.new`, pathOf(name))

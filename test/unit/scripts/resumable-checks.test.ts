@@ -36,6 +36,13 @@ test('a pass holds until an input or the command changes, apart from the version
   expect(holdsAfter('rm code.ts')).toBe(false)
 })
 
+test('a result is discarded if the checkout changes during its check', () => {
+  const cwd = createRepository()
+  const checks = { check: { command: 'touch edited' } }
+  expect(runResumable(checks, cwd, []).status).toBe(2)
+  expect(runResumable(checks, cwd, ['--status']).summary).toMatch(/^check +not run\n/)
+})
+
 test('a run repeats only the checks that have not passed on this commit', () => {
   const cwd = createRepository()
   const checks = {
