@@ -68,6 +68,7 @@ export const scheduledMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'a cancellation is acknowledged before it is committed',
+    stagedIn: 'test/integration/engine/schedule/commit-first.test.ts',
     file: 'src/engine/schedule/dispatcher.ts',
     find: 'await unlessAborted(proposed.committed, signal)',
     replacement: 'await unlessAborted(Promise.resolve(true), signal)',

@@ -16,6 +16,8 @@ test('after a manifest write without a response, the leader rereads the manifest
     await fixture.send(1, 2)
     await fixture.awaitLocalStart([1], 2)
     expect(operations.slice(0, 3)).toEqual(['swap', 'get', 'swap'])
+    // The unanswered write, a fencing write that keeps it from landing later, and the retry.
+    expect(operations.filter((operation) => operation === 'swap')).toHaveLength(3)
     expect(await fixture.values()).toEqual(['0', '1'])
   })
 })
