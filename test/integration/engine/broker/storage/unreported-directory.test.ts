@@ -35,7 +35,9 @@ function directoryOf(fixture: BrokerFixture): string {
 async function loseDirectory(fixture: BrokerFixture): Promise<number> {
   const { cluster } = fixture
   const node = fixture.node(3)
-  const { topicId } = present(fixture.replica(3, 't'), 'a replica')
+  const { topicId, log, state } = present(fixture.replica(3, 't'), 'a replica')
+  // Other safeguards can save the record, so the assignment is checked too.
+  expect(state.registration()?.directories).toContain(log.directory().directoryId)
   const remaining = directoryOf(fixture) === '/data' ? '/more' : '/data'
   cluster.stop(node, 'power-loss')
   Object.assign(node, { settings: { ...node.settings, 'log.dirs': [remaining] } })
