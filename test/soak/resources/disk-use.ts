@@ -3,10 +3,15 @@ import { cp, readdir, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { Level } from 'level'
 import { batchHeaderBytes } from '../../../src/core/record/batch-header.ts'
+import { type KeyValueEntry } from '../../../src/engine/ports/key-value-store.ts'
 import { decodeExtent } from '../../../src/engine/storage/table/extent.ts'
+import { decodeContentsRow } from '../../../src/engine/storage/table/file-contents.ts'
+import { lastOffsetOf, rangeOfKind, type RowKind } from '../../../src/engine/storage/table/keys.ts'
 
 /** The segment table keeps a row for each of its last 16,384 batches, which a soak run takes hours to write. */
 const batchRowPrefix = 'b'.charCodeAt(0)
+/** The size of an epoch in a segment's row, and of an extent in a file's row. */
+const listEntryBytes = 12
 
 /** The size of every file below a directory, by relative path. Rejects if a directory is removed meanwhile. */
 export async function fileSizes(directory: string): Promise<ReadonlyMap<string, number>> {
@@ -29,9 +34,8 @@ export async function liveRowBytes(table: string, copy: string): Promise<number>
   const level = new Level<Uint8Array, Uint8Array>(copy, options)
   try {
     const rows = await level.iterator({ gte: Uint8Array.of(batchRowPrefix + 1) }).all()
-    return rows
-      .filter(([key, value]) => !isEpochMarker(key, value))
-      .reduce((sum, [key, value]) => sum + key.length + value.length, 0)
+    const totalBytes = rows.reduce((sum, [key, value]) => sum + key.length + value.length, 0)
+    return totalBytes - epochMarkerBytes(rows.map(([key, value]) => ({ key, value })))
   } finally {
     await level.close()
   }
@@ -39,8 +43,18 @@ export async function liveRowBytes(table: string, copy: string): Promise<number>
 
 /**
  * A compacted log permanently keeps one empty batch for each leader epoch in which it was written, as an extent with its
- * own row. These rows follow the number of failovers, and would hide any other growth.
+ * own row. Its segment's row lists the epoch, and each file that a compaction has copied it to lists the extent. These
+ * bytes follow the number of failovers, and would hide any other growth.
  */
-function isEpochMarker(key: Uint8Array, value: Uint8Array): boolean {
-  return decodeExtent({ key, value })?.length === batchHeaderBytes
+function epochMarkerBytes(rows: readonly KeyValueEntry[]): number {
+  const rowsOf = (kind: RowKind): readonly KeyValueEntry[] =>
+    rows.filter(({ key }) => key[0] === rangeOfKind(kind).from[0])
+  const markers = rowsOf('extent').filter((row) => decodeExtent(row)?.length === batchHeaderBytes)
+  // A compaction keeps the offset, but not the log ID.
+  const offsets = new Set<number>(markers.map(({ key }) => lastOffsetOf(key)))
+  const listed = rowsOf('contents')
+    .flatMap((row) => decodeContentsRow(row) ?? [])
+    .filter(({ lastOffset }) => offsets.has(lastOffset))
+  const ownBytes = markers.reduce((sum, { key, value }) => sum + key.length + value.length, 0)
+  return ownBytes + listEntryBytes * (markers.length + listed.length)
 }
