@@ -67,6 +67,12 @@ export class JavaTools {
       ...['--payload-file', await payloadFile(recordBytes), ...warmUp, '--command-property'],
       ...producerArguments,
     ])
+    // The tool succeeds although sends have failed. Their absence would later look like a loss.
+    const sentCount = lines.reduce((sum, line) => sum + Number.parseInt(line, 10), 0)
+    if (warmUp.length === 0 && sentCount < recordCount)
+      throw new Error(
+        `Only ${sentCount} of ${recordCount} records were acknowledged:\n${this.#stderr}`,
+      )
     const results = lines.map(parseProducerLine)
     return {
       recordsPerSecond: producerCount * Math.min(...results.map((each) => each.recordsPerSecond)),

@@ -53,7 +53,10 @@ export function kafkaTools({ release, names, roundCount, minutes }: KafkaToolsOp
         const samples: Partial<Record<keyof Round, Sample>> = {}
         for (const side of round % 2 === 0 ? sides : sides.toReversed()) {
           await untilFilesRemoved()
-          samples[side] = await measure(pair[side], workload, tools)
+          samples[side] = await measure(pair[side], workload, tools).catch((cause: unknown) => {
+            const cluster = side === 'ours' ? 'Sluice' : 'the baseline'
+            throw new Error(`${workload.name} failed on ${cluster}`, { cause })
+          })
         }
         process.stderr.write(`  ${workload.name}: ${JSON.stringify(samples, oneDecimal)}\n`)
         rounds.push({
