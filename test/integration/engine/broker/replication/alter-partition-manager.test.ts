@@ -1,7 +1,7 @@
 /** Tests how `AlterPartitionManager` sends resignations and ISR changes. */
 import { partitionKey } from '../../../../../src/base/id.ts'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { expect, test, vi } from 'vitest'
+import { expect, test } from 'vitest'
 import { type AlterPartitionRequest } from '../../../../../src/core/api/alter-partition.ts'
 import { type PartitionId } from '../../../../../src/core/replica/fetch-session.ts'
 import { AlterPartitionManager } from '../../../../../src/engine/broker/replication/alter-partition-manager.ts'
@@ -71,9 +71,9 @@ test('behind a full request, an ISR change is decided when it can be sent', asyn
   }
   const stop = new AbortController()
   const running = manager.run(stop.signal)
-  await vi.waitFor(() => {
-    expect(sent).toHaveLength(2500)
-  })
+  // Each request takes one turn of the event loop, however slow the host is.
+  for (let turn = 0; turn < 10; turn += 1) await nextTurn()
+  expect(sent).toHaveLength(2500)
   expect(sent.filter((isrCount) => isrCount === 3)).toHaveLength(1500)
   stop.abort()
   await running
