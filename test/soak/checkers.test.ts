@@ -1,5 +1,7 @@
 /** Shows that each checker of the soak test accepts a correct history, and fails on each kind of wrong one. */
 import { describe, expect, test } from 'vitest'
+import { type Extent, extentRow } from '../../src/engine/storage/table/extent.ts'
+import { contentsRow } from '../../src/engine/storage/table/file-contents.ts'
 import { compareContents } from './checkers/cluster-contents.ts'
 import { CompactedTable, type KeyedRecord } from './checkers/compacted-table.ts'
 import { evaluateGrowth } from './checkers/growth.ts'
@@ -18,6 +20,7 @@ import { Progression } from './checkers/progression.ts'
 import { Findings, stallMsMax } from './findings.ts'
 import { renderReport } from './report.ts'
 import { evaluateAll, measures, type Series } from './resources/measures.ts'
+import { epochMarkerBytes } from './resources/disk-use.ts'
 
 /** Runs a history against a manual clock, and returns the rules that it violated. */
 function rulesOf(history: (violate: Violate, clock: { nowMs: number }) => void): readonly string[] {
@@ -319,4 +322,19 @@ describe('the growth test', () => {
     expect(page).toContain('GROWS')
     expect(page).not.toMatch(/<script|NaN|undefined/)
   })
+})
+
+test('only the rows and list entries of an epoch marker are excluded from growth', () => {
+  const marker = extentRow(2, { next: 8, length: 61 } as Extent)
+  const others = [
+    extentRow(3, { next: 8, length: 80 } as Extent),
+    contentsRow(1, 1, [
+      { logId: 3, lastOffset: 7 },
+      { logId: 2, lastOffset: 9 },
+    ]),
+  ]
+  // The marker's log had the ID 1 before its last compaction.
+  const lists = [1, 2].map((logId) => contentsRow(2, logId, [{ logId, lastOffset: 7 }]))
+  expect(epochMarkerBytes([...others, ...lists])).toBe(0)
+  expect(epochMarkerBytes([marker, ...others, ...lists])).toBe(13 + 62 + 3 * 12)
 })

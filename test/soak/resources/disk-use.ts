@@ -6,7 +6,12 @@ import { batchHeaderBytes } from '../../../src/core/record/batch-header.ts'
 import { type KeyValueEntry } from '../../../src/engine/ports/key-value-store.ts'
 import { decodeExtent } from '../../../src/engine/storage/table/extent.ts'
 import { decodeContentsRow } from '../../../src/engine/storage/table/file-contents.ts'
-import { lastOffsetOf, rangeOfKind, type RowKind } from '../../../src/engine/storage/table/keys.ts'
+import {
+  idOf,
+  lastOffsetOf,
+  rangeOfKind,
+  type RowKind,
+} from '../../../src/engine/storage/table/keys.ts'
 
 /** The segment table keeps a row for each of its last 16,384 batches, which a soak run takes hours to write. */
 const batchRowPrefix = 'b'.charCodeAt(0)
@@ -46,15 +51,19 @@ export async function liveRowBytes(table: string, copy: string): Promise<number>
  * own row. Its segment's row lists the epoch, and each file that a compaction has copied it to lists the extent. These
  * bytes follow the number of failovers, and would hide any other growth.
  */
-function epochMarkerBytes(rows: readonly KeyValueEntry[]): number {
+export function epochMarkerBytes(rows: readonly KeyValueEntry[]): number {
   const rowsOf = (kind: RowKind): readonly KeyValueEntry[] =>
     rows.filter(({ key }) => key[0] === rangeOfKind(kind).from[0])
-  const markers = rowsOf('extent').filter((row) => decodeExtent(row)?.length === batchHeaderBytes)
+  const isMarker = (row: KeyValueEntry): boolean => decodeExtent(row)?.length === batchHeaderBytes
+  const markers = rowsOf('extent').filter(isMarker)
+  const others = rowsOf('extent').filter((row) => !isMarker(row))
+  const otherRefs = new Set(others.map(({ key }) => `${idOf(key)} ${lastOffsetOf(key)}`))
   // A compaction keeps the offset, but not the log ID.
   const offsets = new Set<number>(markers.map(({ key }) => lastOffsetOf(key)))
   const listed = rowsOf('contents')
     .flatMap((row) => decodeContentsRow(row) ?? [])
     .filter(({ lastOffset }) => offsets.has(lastOffset))
+    .filter(({ logId, lastOffset }) => !otherRefs.has(`${logId} ${lastOffset}`))
   const ownBytes = markers.reduce((sum, { key, value }) => sum + key.length + value.length, 0)
   return ownBytes + listEntryBytes * (markers.length + listed.length)
 }
