@@ -1,4 +1,5 @@
-import { expect, test, vi } from 'vitest'
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { expect, test } from 'vitest'
 import { offset, topicId } from '../../../../src/base/id.ts'
 import { emptyImage } from '../../../../src/core/metadata/image/empty.ts'
 import { MetadataPublisher } from '../../../../src/engine/quorum/metadata-publisher.ts'
@@ -24,9 +25,8 @@ test('the reported partition count follows created, grown and deleted topics', a
     const partitions = Array.from<never>({ length })
     topics = length === 0 ? topics.delete(id) : topics.set(id, { id, name: id, partitions })
     metadata.publishSnapshot({ ...emptyImage, topics, offset: offset(index + 1) })
-    await vi.waitFor(() => {
-      expect(reported).toBe(total)
-    })
+    await nextTurn()
+    expect(reported).toBe(total)
   }
   stop.abort()
   await running
