@@ -77,15 +77,19 @@ export async function sendBrokenFrames(
   const port = Number(node?.grpc?.split(':').at(-1))
   await using bystander = await Bystander.open(port)
   const campaign = new Campaign(port, bystander, seededRandom(options.seed))
+  const readLog = (): string => readFileSync(logFileOf(node?.dir ?? ''), 'utf8')
   let firstHeapMib: number | undefined
   for (let round = 1; round <= options.roundCount && campaign.problems.length === 0; round++) {
     await bystander.createTopics(brokenTopics)
-    await campaign.sendRound(options.stride ?? 1)
+    await campaign.sendRound(options.stride ?? 1).catch((cause: unknown) => {
+      const lines = [`Round ${round} of seed ${options.seed} failed.`, ...errorsIn(readLog())]
+      throw new Error(lines.join('\n'), { cause })
+    })
     firstHeapMib ??= await heap.liveMib(running)
     report(`round ${round}: ${campaign.frameCount} frames, ${campaign.responseCount} responses`)
   }
   const heapMib = [firstHeapMib ?? 0, await heap.liveMib(running)] as const
-  const log = readFileSync(logFileOf(node?.dir ?? ''), 'utf8')
+  const log = readLog()
   const { frameCount, responseCount, problems } = campaign
   if (problems.length > 0) problems.push(...warningsIn(log))
   problems.push(...errorsIn(log))
