@@ -7,6 +7,7 @@
  */
 import { parseArgs } from 'node:util'
 import { sendBrokenFrames } from '../test/broken-frames/campaign.ts'
+import { setup as bundle } from '../test/processes/bundled.ts'
 
 process.exitCode = await main()
 
@@ -28,6 +29,7 @@ async function main(): Promise<number> {
     console.error(`broken-frames: --rounds takes a positive integer, not '${rounds}'.`)
     return 2
   }
+  await bundle()
   const verdict = await sendBrokenFrames({ seed, roundCount: Number(rounds) }, (line) => {
     console.log(line)
   })

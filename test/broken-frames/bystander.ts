@@ -11,6 +11,7 @@ import { TestKafkaClient } from '../unit/edge/kafka/test-kafka-client.ts'
 
 /** No malformed frame refers to this topic. */
 const name = 'kept'
+export { name as bystanderTopic }
 const noId = 'A'.repeat(22)
 const waitMsMax = 60_000
 

@@ -7,6 +7,7 @@ import { epoch, offset } from '../../src/base/id.ts'
 import { type Random } from '../../src/base/random.ts'
 import { encodeBatch } from '../../src/core/record/batch-writer.ts'
 import { type Field, type Fields, type ScalarName } from '../../src/core/wire/schema.ts'
+import { bystanderTopic } from './bystander.ts'
 
 /** The topics that generated requests write to, alter and delete. */
 export const brokenTopics = ['orders', 'payments']
@@ -63,6 +64,8 @@ export class RequestGenerator {
   /** Remembers the IDs and epochs in a response. */
   learn(response: unknown): void {
     if (typeof response !== 'object' || response === null || response instanceof Uint8Array) return
+    // With that topic's ID, a valid request could delete it.
+    if (Object.values(response).includes(bystanderTopic)) return
     for (const [name, value] of Object.entries(response)) {
       if (!learned.has(name) || typeof value === 'object') this.learn(value)
       else {
