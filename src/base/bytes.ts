@@ -126,6 +126,33 @@ export function varintBytes(value: number): number {
   return count
 }
 
+/**
+ * Writes a safe integer as a zigzag varint, and returns the position after it. The zigzag form has up to 54 bits, which
+ * a number cannot hold, so the sign bit is kept apart.
+ */
+export function encodeVarint(bytes: Uint8Array, from: number, value: number): number {
+  const folded = value < 0 ? -value - 1 : value
+  let at = from
+  let byte = (folded % 64) * 2 + (value < 0 ? 1 : 0)
+  for (let rest = Math.floor(folded / 64); rest > 0; rest = Math.floor(rest / 128)) {
+    bytes[at++] = byte | 128
+    byte = rest % 128
+  }
+  bytes[at++] = byte
+  return at
+}
+
+/** Decodes the zigzag varint in [from, end). Throws `MalformedBytesError` unless it is a safe integer. */
+export function decodeVarint(bytes: Uint8Array, from: number, end: number): number {
+  let high = 0
+  for (let at = end - 1; at > from; at--) high = high * 128 + ((bytes[at] ?? 0) & 127)
+  const low = (bytes[from] ?? 0) & 127
+  const magnitude = high * 64 + (low >>> 1) + (low & 1)
+  if (magnitude > Number.MAX_SAFE_INTEGER)
+    throw new MalformedBytesError('a varint is outside the safe integer range')
+  return (low & 1) === 0 ? magnitude : -magnitude
+}
+
 /** A bounds-checked cursor over untrusted bytes. */
 export class ByteReader {
   readonly #bytes: Uint8Array
@@ -177,22 +204,12 @@ export class ByteReader {
     return value
   }
 
-  /** Reads a zigzag varint of at most 10 bytes. Throws `MalformedBytesError` for magnitudes from 2^52 up. */
+  /** Reads a zigzag varint of at most 10 bytes. Throws `MalformedBytesError` unless it is a safe integer. */
   varint(): number {
     const first = this.uint8()
     if (first < 128) return (first >>> 1) ^ -(first & 1)
-    let value = first & 127
-    let scale = 128
-    for (let count = 1; count < 10; count++) {
-      const byte = this.uint8()
-      value += (byte & 127) * scale
-      if (byte < 128) {
-        if (value > Number.MAX_SAFE_INTEGER)
-          throw new MalformedBytesError('a varint is outside the range of ±2^52')
-        return value % 2 === 0 ? value / 2 : -(value + 1) / 2
-      }
-      scale *= 128
-    }
+    for (let length = 2; length <= 10; length++)
+      if (this.uint8() < 128) return decodeVarint(this.#bytes, this.#at - length, this.#at)
     throw new MalformedBytesError('a varint is longer than 10 bytes')
   }
 
@@ -289,12 +306,9 @@ export class ByteWriter {
 
   varint(value: number): this {
     if (value >= 0 && value < 64) return this.uint8(value * 2)
-    let rest = value < 0 ? -value * 2 - 1 : value * 2
-    while (rest > 127) {
-      this.uint8((rest % 128) | 128)
-      rest = Math.floor(rest / 128)
-    }
-    return this.uint8(rest)
+    const at = this.#grow(varintBytes(value))
+    encodeVarint(this.#bytes, at, value)
+    return this
   }
 
   bytes(bytes: Uint8Array): this {

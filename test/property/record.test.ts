@@ -27,7 +27,7 @@ const record: fc.Arbitrary<RecordToEncode> = fc
     headers: fc.array(fc.record({ name: fc.string({ unit: 'binary' }), value: optional }), {
       maxLength: 4,
     }),
-    timestampMs: fc.integer({ min: 0, max: 2 ** 45 }),
+    timestampMs: fc.maxSafeNat(),
   })
   .map(({ key, value, ...rest }) => ({
     ...rest,

@@ -3,7 +3,7 @@
  * slices key, value and headers out of the batch on access. A valid CRC does not prove that the producer encoded its
  * records correctly, so malformed records throw `MalformedBytesError`, and never anything else.
  */
-import { lenientTextOf, MalformedBytesError } from '../../base/bytes.ts'
+import { decodeVarint, lenientTextOf, MalformedBytesError } from '../../base/bytes.ts'
 import { type Offset } from '../../base/id.ts'
 import {
   baseOffset,
@@ -66,7 +66,7 @@ export class RecordCursor {
   #end = 0
   #remainingCount = 0
   #baseOffset: number
-  #hasAppendTime = false
+  #usesMaxTimestamp = false
   readonly #intBytesMax: number
 
   /** `intBytesMax` limits the varints other than timestamps. Stored records may exceed Java's limit. */
@@ -106,8 +106,10 @@ export class RecordCursor {
     this.#end = plain?.length ?? header.at + header.length
     this.#remainingCount = header.recordCount
     this.#baseOffset = header.baseOffset
-    this.#hasAppendTime = header.hasLogAppendTime && header.maxTimestampMs >= 0
-    this.baseTimestampMs = this.#hasAppendTime ? header.maxTimestampMs : header.baseTimestampMs
+    this.#usesMaxTimestamp =
+      (header.hasLogAppendTime && header.maxTimestampMs >= 0) ||
+      hasOverflowed(header.baseTimestampMs)
+    this.baseTimestampMs = this.#usesMaxTimestamp ? header.maxTimestampMs : header.baseTimestampMs
     return this
   }
 
@@ -123,7 +125,7 @@ export class RecordCursor {
     const recordEnd = this.#at + length
     this.#at += 1 // The attributes byte is unused.
     let timestampDeltaMs = 0
-    if (this.#hasAppendTime) this.#at = afterVarint(this.bytes, this.#at)
+    if (this.#usesMaxTimestamp) this.#at = afterVarint(this.bytes, this.#at)
     else timestampDeltaMs = this.#varint(varintBytesMax)
     const offsetDelta = this.#varint(intBytesMax)
     const keyBytes = this.#varint(intBytesMax)
@@ -175,6 +177,14 @@ export class RecordCursor {
   }
 }
 
+/**
+ * Up to version 0.4.0, compaction with the highest `delete.retention.ms` wrote a base timestamp beyond the safe
+ * integers, and invalid deltas. The records of such a batch are read with its max timestamp.
+ */
+export function hasOverflowed(baseMs: number): boolean {
+  return baseMs > Number.MAX_SAFE_INTEGER
+}
+
 function cursorHeaderAt(bytes: Uint8Array, at: number): CursorHeader {
   return {
     at,
@@ -198,12 +208,7 @@ export function varintAt(bytes: Uint8Array, at: number): number {
 }
 
 function longVarintAt(bytes: Uint8Array, at: number): number {
-  const length = afterVarint(bytes, at) - at
-  let value = 0
-  for (let index = length - 1; index >= 0; index--)
-    value = value * 128 + ((bytes[at + index] ?? 0) & 127)
-  if (value > Number.MAX_SAFE_INTEGER) throw new MalformedBytesError('a varint beyond 2^53')
-  return value % 2 === 0 ? value / 2 : -(value + 1) / 2
+  return decodeVarint(bytes, at, afterVarint(bytes, at))
 }
 
 /** The position after the varint at `at`. */

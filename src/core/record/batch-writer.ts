@@ -9,7 +9,7 @@
  * - Nothing is written outside [start, end).
  */
 import { assert } from '../../base/assert.ts'
-import { utf8 } from '../../base/bytes.ts'
+import { encodeVarint, utf8, varintBytes } from '../../base/bytes.ts'
 import { type Epoch, type Offset } from '../../base/id.ts'
 import { Slab } from '../../base/slab.ts'
 import { batchHeaderBytes, stampBatch, writeBatchHeader, type BatchHeader } from './batch-header.ts'
@@ -211,12 +211,12 @@ function writeField(bytes: Uint8Array, from: number, field: Uint8Array | undefin
 /** The encoded size of a zigzag varint. Each record has several short ones, so they have a fast path. */
 export function varintBytesOf(value: number): number {
   if (value >= 0 && value < 8192) return value < 64 ? 1 : 2
-  return longVarintBytesOf(value)
+  return varintBytes(value)
 }
 
 /** Writes a zigzag varint at `from` and returns the position after it. */
 export function writeVarint(bytes: Uint8Array, from: number, value: number): number {
-  if (value < 0 || value >= 8192) return writeLongVarint(bytes, from, value)
+  if (value < 0 || value >= 8192) return encodeVarint(bytes, from, value)
   if (value < 64) {
     bytes[from] = value << 1
     return from + 1
@@ -224,34 +224,4 @@ export function writeVarint(bytes: Uint8Array, from: number, value: number): num
   bytes[from] = ((value & 63) << 1) | 128
   bytes[from + 1] = value >> 6
   return from + 2
-}
-
-function longVarintBytesOf(value: number): number {
-  let rest = value < 0 ? -value * 2 - 1 : value * 2
-  let count = 1
-  while (rest > 127) {
-    rest = Math.floor(rest / 128)
-    count++
-  }
-  return count
-}
-
-function writeLongVarint(bytes: Uint8Array, from: number, value: number): number {
-  let at = from
-  if (value >= 0 && value < 0x40000000) {
-    let rest = value << 1
-    while (rest > 127) {
-      bytes[at++] = (rest & 127) | 128
-      rest >>>= 7
-    }
-    bytes[at++] = rest
-    return at
-  }
-  let rest = value < 0 ? -value * 2 - 1 : value * 2
-  while (rest > 127) {
-    bytes[at++] = (rest % 128) | 128
-    rest = Math.floor(rest / 128)
-  }
-  bytes[at++] = rest
-  return at
 }

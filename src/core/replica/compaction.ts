@@ -28,13 +28,15 @@ import {
   recordCount,
   writeFilteredHeader,
 } from '../record/batch-header.ts'
-import { RecordCursor } from '../record/batch-reader.ts'
+import { afterVarint, hasOverflowed, RecordCursor, varintAt } from '../record/batch-reader.ts'
 import { varintBytesOf, writeVarint } from '../record/batch-writer.ts'
 import { type OffsetMap } from './offset-map.ts'
 import { type TransactionCleaning } from './transaction-cleaning.ts'
 
 /** The number of records between two yields. */
 const yieldRecordCount = 256
+/** The year 73,326. Timestamps are stored relative to the horizon, and older clients read deltas of up to 2^52. */
+const horizonMsMax = 2 ** 51
 
 /** A verified batch and its decompressed records section. */
 export interface InflatedBatch {
@@ -110,7 +112,7 @@ export function* filterBatch(
   /** Alternating start and end positions of runs of retained records. */
   const ranges: number[] = []
   let count = 0
-  let maxMs = -1
+  let [minMs, maxMs] = [0, -1]
   let hasTombstone = false
   let from = 0
   for (let seen = 1; cursor.next(); seen++) {
@@ -118,6 +120,7 @@ export function* filterBatch(
       if (ranges.at(-1) === from) ranges[ranges.length - 1] = cursor.recordEnd
       else ranges.push(from, cursor.recordEnd)
       count += 1
+      minMs = Math.min(minMs, cursor.timestampMs)
       maxMs = Math.max(maxMs, cursor.timestampMs)
       // Beyond `upTo`, older values of the key may remain, so a later compaction sets the horizon of those tombstones.
       hasTombstone ||= isMarker || (cursor.valueBytes < 0 && cursor.offset < rules.upTo)
@@ -127,8 +130,10 @@ export function* filterBatch(
   }
   if (count > 0 && !isMarker) rules.transactions.markRetained(batch)
   // A later horizon than this one was set by a clock that was ahead, and is replaced.
-  const newHorizonMs = rules.nowMs + rules.deleteRetentionMs
-  const needsHorizon = hasTombstone && (horizonMs === undefined || horizonMs > newHorizonMs)
+  const newHorizonMs = Math.min(rules.nowMs + rules.deleteRetentionMs, horizonMsMax)
+  const canShift = [minMs, maxMs].every((ms) => Number.isSafeInteger(ms - newHorizonMs))
+  const needsHorizon =
+    hasTombstone && canShift && (horizonMs === undefined || horizonMs > newHorizonMs)
   if (count === recordCount(batch, 0) && !needsHorizon)
     return count === 0 ? { type: 'empty' } : { type: 'whole' }
   if (count === 0) return { type: 'empty' }
@@ -137,7 +142,7 @@ export function* filterBatch(
   const newBase = needsHorizon ? newHorizonMs : base
   return {
     type: 'fewer',
-    records: needsHorizon ? yield* shiftTimestamps(kept, base - newBase) : kept,
+    records: needsHorizon ? yield* shiftTimestamps(kept, batch, newBase) : kept,
     recordCount: count,
     baseTimestampMs: newBase,
     maxTimestampMs: hasLogAppendTime(batch, 0) ? maxTimestampMs(batch, 0) : maxMs,
@@ -234,8 +239,14 @@ function* concatRanges(
   return bytes
 }
 
-/** Adds `byMs` to each timestamp delta, to compensate for a change of the base timestamp. */
-function* shiftTimestamps(records: Uint8Array, byMs: number): Generator<undefined, Uint8Array> {
+/** Makes the timestamp deltas of records from `batch` relative to a new base timestamp. */
+function* shiftTimestamps(
+  records: Uint8Array,
+  batch: Uint8Array,
+  newBaseMs: number,
+): Generator<undefined, Uint8Array> {
+  const baseMs = baseTimestampMs(batch, 0)
+  const ignoresDeltas = hasLogAppendTime(batch, 0) || hasOverflowed(baseMs)
   const bytes = new Uint8Array(records.length + (yield* maxGrowthBytes(records)))
   const source = { bytes: records, at: 0 }
   let to = 0
@@ -243,7 +254,11 @@ function* shiftTimestamps(records: Uint8Array, byMs: number): Generator<undefine
     const length = takeVarint(source)
     const end = source.at + length
     const attributes = records[source.at++] ?? 0
-    const delta = takeVarint(source) + byMs
+    const timestampMs = ignoresDeltas
+      ? maxTimestampMs(batch, 0)
+      : baseMs + varintAt(records, source.at)
+    source.at = afterVarint(records, source.at)
+    const delta = timestampMs - newBaseMs
     to = writeVarint(bytes, to, 1 + varintBytesOf(delta) + (end - source.at))
     bytes[to++] = attributes
     to = writeVarint(bytes, to, delta)
@@ -270,12 +285,7 @@ function* maxGrowthBytes(records: Uint8Array): Generator<undefined, number> {
 
 /** Decodes a zigzag varint without bounds checks. A cursor has already validated these records. */
 function takeVarint(source: { readonly bytes: Uint8Array; at: number }): number {
-  let value = 0
-  let scale = 1
-  for (;;) {
-    const byte = source.bytes[source.at++] ?? 0
-    value += (byte & 127) * scale
-    if (byte < 128) return value % 2 === 0 ? value / 2 : -(value + 1) / 2
-    scale *= 128
-  }
+  const { bytes, at } = source
+  source.at = afterVarint(bytes, at)
+  return varintAt(bytes, at)
 }

@@ -19,7 +19,7 @@ test('values round-trip through ByteWriter and ByteReader', () => {
         small: fc.integer({ min: -128, max: 127 }),
         int32: fc.integer(),
         int64: fc.maxSafeInteger(),
-        varint: fc.integer({ min: 1 - 2 ** 52, max: 2 ** 52 - 1 }),
+        varint: fc.maxSafeInteger(),
         text: fc.string({ unit: 'grapheme' }),
         bytes: fc.uint8Array(),
       }),
@@ -51,8 +51,18 @@ test('strings round-trip through UTF-8, whether short or long, ASCII or not', ()
 
 test('varintBytes matches the encoded size of a varint', () => {
   fc.assert(
-    fc.property(fc.integer({ min: 1 - 2 ** 52, max: 2 ** 52 - 1 }), (value) => {
+    fc.property(fc.maxSafeInteger(), (value) => {
       expect(new ByteWriter().varint(value).length).toBe(varintBytes(value))
+    }),
+  )
+})
+
+test('a varint has the bytes of its 64-bit zigzag form', () => {
+  fc.assert(
+    fc.property(fc.maxSafeInteger(), (value) => {
+      const bytes = new ByteWriter().varint(value).finish()
+      const zigzag = bytes.reduceRight((sum, byte) => (sum << 7n) | BigInt(byte & 127), 0n)
+      expect(zigzag).toBe((BigInt(value) << 1n) ^ (BigInt(value) >> 63n))
     }),
   )
 })

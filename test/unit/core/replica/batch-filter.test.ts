@@ -1,7 +1,8 @@
 /** Tests how compaction filters a single batch. */
 import { assert, expect, test } from 'vitest'
 import { epoch, offset } from '../../../../src/base/id.ts'
-import { batchHeaderBytes } from '../../../../src/core/record/batch-header.ts'
+import { batchHeaderBytes, deleteHorizonMs } from '../../../../src/core/record/batch-header.ts'
+import { readRecords } from '../../../../src/core/record/batch-reader.ts'
 import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
 import { encodeMarker, markerKind } from '../../../../src/core/record/transaction-marker.ts'
 import { OffsetMap } from '../../../../src/core/replica/offset-map.ts'
@@ -71,6 +72,47 @@ test('a delete horizon that was set by a clock far ahead is reset', () => {
   expect(filter(near, rulesAt(5999))).toEqual({ type: 'whole' })
   expect(filter(near, rulesAt(6000))).toEqual({ type: 'empty' })
 })
+
+test.each([1000, Number.MAX_SAFE_INTEGER])(
+  'a retention of %i ms keeps any timestamp',
+  (retentionMs) => {
+    for (const timestampMs of [Number.MIN_SAFE_INTEGER, -(2 ** 52), 1, Number.MAX_SAFE_INTEGER]) {
+      const records = [{ key: Uint8Array.of(1), timestampMs }]
+      const batch = encodeBatch({ records, baseOffset: offset(0), leaderEpoch: epoch(0) })
+      expect(readRecords(compact(batch, retentionMs), 0)).toMatchObject([{ timestampMs }])
+    }
+  },
+)
+
+test('a batch whose delete horizon overflowed in an older version is read and repaired', () => {
+  const stored = Buffer.from(
+    'AAAAAAAAAAAAAABQAAAAAALSsXpSAEAAAAABACAAAAAAE4gAAAAAAAAD6v//////////////////AAAAAh4AwL6AgICAgCAAAmECMQAcALy+gICAgIAgAgJiAQA=',
+    'base64',
+  )
+  const repaired = compact(stored, Number.MAX_SAFE_INTEGER)
+  expect(deleteHorizonMs(repaired, 0)).toBe(2 ** 51)
+  for (const batch of [stored, repaired])
+    expect(
+      readRecords(batch, 0).map((one) => [one.key()?.[0], one.value()?.[0], one.timestampMs]),
+    ).toEqual([
+      [97, 49, 1002],
+      [98, undefined, 1002],
+    ])
+})
+
+function compact(batch: Uint8Array, deleteRetentionMs: number): Uint8Array {
+  const keys = new OffsetMap({ bytesMax: 1 << 20, seed: 1 })
+  const transactions = new TransactionCleaning([])
+  const found = filter(batch, {
+    keys,
+    upTo: offset(9),
+    nowMs: 5000,
+    deleteRetentionMs,
+    transactions,
+  })
+  assert(found.type !== 'empty')
+  return found.type === 'whole' ? batch : sealFiltered(batch, found, found.records)
+}
 
 function filter(batch: Uint8Array, rules: RetentionRules): FilterResult {
   const steps = filterBatch({ batch, records: batch.subarray(batchHeaderBytes) }, rules)
