@@ -59,7 +59,11 @@ export const stages: readonly Stage[] = [
   {
     name: 'repeats',
     tier: 'release',
-    select: ['test/property/kafka-requests', 'test/unit/edge/grpc/mapping/mapping'],
+    select: [
+      'test/property/kafka-requests',
+      'test/integration/engine/fuzzing/random-requests',
+      'test/unit/edge/grpc/mapping/mapping',
+    ],
     env: { RUNS_PER_API: '200' },
   },
   {

@@ -34,7 +34,7 @@ function isCount(value: number): boolean {
   return Number.isSafeInteger(value) && value >= 0
 }
 
-function isInt32Count(value: number): boolean {
+export function isInt32Count(value: number): boolean {
   return isCount(value) && value <= 0x7fffffff
 }
 

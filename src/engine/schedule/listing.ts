@@ -59,8 +59,12 @@ export async function listEntries(
       lane.topic === topic && !hasSharedLane(lane.kind) && (lane.kind === 'dead') === isDead,
   )
   let earliest: readonly LanePosition[] = []
+  const next = after && {
+    dueMs: after.atMs,
+    id: offset(Math.min(after.id + 1, Number.MAX_SAFE_INTEGER)),
+  }
   for (const lane of lanes) {
-    const from = after === undefined ? lane.first : { dueMs: after.atMs, id: offset(after.id + 1) }
+    const from = next ?? lane.first
     const shiftMs = now.timeOfDayMs - timeFor(lane.kind, now)
     const rows = await index.rows(lane, from, countMax)
     const positions = rows.map(({ dueMs, id }) => ({ dueMs: Math.max(0, dueMs + shiftMs), id }))

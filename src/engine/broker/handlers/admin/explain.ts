@@ -2,13 +2,13 @@
  * Handles `explain`, which lists the recent events of a resource and their causes. It rereads the metadata log for each
  * request, so no separate history is stored. Coordinators handle the requests about groups and transactions.
  */
-import { nodeId, offset, type Offset } from '../../../../base/id.ts'
+import { isInt32Count, nodeId, offset, type Offset } from '../../../../base/id.ts'
 import {
   type ExplainRequest,
   type ExplainResponse,
   type PastEvent,
 } from '../../../../core/api/explain.ts'
-import { type Outcome } from '../../../../core/api/error-code.ts'
+import { type Outcome, reject } from '../../../../core/api/error-code.ts'
 import { type RequestContext } from '../../../../core/api/request-context.ts'
 import { BrokerHistorian } from '../../../../core/metadata/history/broker-historian.ts'
 import { ControllerHistorian } from '../../../../core/metadata/history/controller-historian.ts'
@@ -40,6 +40,8 @@ export async function explain(
   const { type, name } = request
   if (type === 'group') return deps.groups.explain(name, context)
   if (type === 'transaction') return deps.transactions.explain(name, context)
+  if (type === 'broker' && !isInt32Count(Number(name)))
+    return reject('INVALID_REQUEST', 'The name of a broker is its node ID, such as 1.')
   const newer = deps.peerMetadata.isAhead()
     ? await deps.peerMetadata.request('explain', request)
     : undefined
