@@ -11,6 +11,7 @@ import {
   batchBytes,
   batchHeaderBytes,
   compression,
+  deleteHorizonMs,
   hasLogAppendTime,
   maxTimestampMs,
   recordCount,
@@ -36,7 +37,11 @@ type CursorHeader = Pick<
   | 'baseTimestampMs'
   | 'maxTimestampMs'
   | 'hasLogAppendTime'
+  | 'hasDeleteHorizon'
 >
+
+/** The largest timestamp delta that every version can read. */
+export const deltaMsMax = 2 ** 52 - 1
 
 /** A reusable iterator over the records of a batch. Its public fields describe the current record. */
 export class RecordCursor {
@@ -106,9 +111,7 @@ export class RecordCursor {
     this.#end = plain?.length ?? header.at + header.length
     this.#remainingCount = header.recordCount
     this.#baseOffset = header.baseOffset
-    this.#usesMaxTimestamp =
-      (header.hasLogAppendTime && header.maxTimestampMs >= 0) ||
-      hasOverflowed(header.baseTimestampMs)
+    this.#usesMaxTimestamp = usesMaxTimestamp(header)
     this.baseTimestampMs = this.#usesMaxTimestamp ? header.maxTimestampMs : header.baseTimestampMs
     return this
   }
@@ -178,14 +181,15 @@ export class RecordCursor {
 }
 
 /**
- * Up to version 0.4.0, compaction with the highest `delete.retention.ms` wrote a base timestamp beyond the safe
- * integers, and invalid deltas. The records of such a batch are read with its max timestamp.
+ * Whether every record has the batch's max timestamp. That is the meaning of LogAppendTime. It also applies to a delete
+ * horizon that is 2^52 ms ahead, for which versions up to 0.4.0 wrote invalid deltas.
  */
-export function hasOverflowed(baseMs: number): boolean {
-  return baseMs > Number.MAX_SAFE_INTEGER
+export function usesMaxTimestamp(header: CursorHeader): boolean {
+  if (header.hasLogAppendTime && header.maxTimestampMs >= 0) return true
+  return header.hasDeleteHorizon && header.baseTimestampMs - header.maxTimestampMs > deltaMsMax
 }
 
-function cursorHeaderAt(bytes: Uint8Array, at: number): CursorHeader {
+export function cursorHeaderAt(bytes: Uint8Array, at: number): CursorHeader {
   return {
     at,
     length: batchBytes(bytes, at),
@@ -194,6 +198,7 @@ function cursorHeaderAt(bytes: Uint8Array, at: number): CursorHeader {
     baseTimestampMs: baseTimestampMs(bytes, at),
     maxTimestampMs: maxTimestampMs(bytes, at),
     hasLogAppendTime: hasLogAppendTime(bytes, at),
+    hasDeleteHorizon: deleteHorizonMs(bytes, at) !== undefined,
   }
 }
 

@@ -6,6 +6,7 @@
 import { MalformedBytesError } from '../../base/bytes.ts'
 import { setMaxTimestamp } from './batch-header.ts'
 import {
+  deltaMsMax,
   headerCountMax,
   int32VarintBytesMax,
   RecordCursor,
@@ -80,8 +81,8 @@ export class RecordValidator {
     const cursor = this.#cursor
     const { needsKeys, timestampMinMs, timestampMaxMs } = this.#rules
     // This loop runs for every produced record, so it uses local variables, and compares deltas as they are stored.
-    const deltaMinMs = timestampMinMs - cursor.baseTimestampMs
-    const deltaMaxMs = timestampMaxMs - cursor.baseTimestampMs
+    const deltaMinMs = Math.max(-deltaMsMax, timestampMinMs - cursor.baseTimestampMs)
+    const deltaMaxMs = Math.min(deltaMsMax, timestampMaxMs - cursor.baseTimestampMs)
     let index = this.#recordIndex
     let highestDeltaMs = this.#highestDeltaMs
     try {
@@ -119,6 +120,11 @@ export class RecordValidator {
 
   #wrongTimestamp(index: number): BatchRejection {
     const { timestampMs } = this.#cursor
+    if (timestampMs >= this.#rules.timestampMinMs && timestampMs <= this.#rules.timestampMaxMs)
+      return rejectBatch(
+        'INVALID_TIMESTAMP',
+        `has timestamp ${timestampMs} in record ${index}, too far from the first: send it in its own batch`,
+      )
     const [side, limit] =
       timestampMs < this.#rules.timestampMinMs ? ['past', 'before'] : ['future', 'after']
     const found = `has timestamp ${timestampMs} in record ${index}, too far in the ${side}`

@@ -28,14 +28,21 @@ import {
   recordCount,
   writeFilteredHeader,
 } from '../record/batch-header.ts'
-import { afterVarint, hasOverflowed, RecordCursor, varintAt } from '../record/batch-reader.ts'
+import {
+  afterVarint,
+  cursorHeaderAt,
+  deltaMsMax,
+  RecordCursor,
+  usesMaxTimestamp,
+  varintAt,
+} from '../record/batch-reader.ts'
 import { varintBytesOf, writeVarint } from '../record/batch-writer.ts'
 import { type OffsetMap } from './offset-map.ts'
 import { type TransactionCleaning } from './transaction-cleaning.ts'
 
 /** The number of records between two yields. */
 const yieldRecordCount = 256
-/** The year 73,326. Timestamps are stored relative to the horizon, and older clients read deltas of up to 2^52. */
+/** The year 73,326. Timestamps are stored relative to the horizon, so it must be within `deltaMsMax` of them. */
 const horizonMsMax = 2 ** 51
 
 /** A verified batch and its decompressed records section. */
@@ -131,7 +138,8 @@ export function* filterBatch(
   if (count > 0 && !isMarker) rules.transactions.markRetained(batch)
   // A later horizon than this one was set by a clock that was ahead, and is replaced.
   const newHorizonMs = Math.min(rules.nowMs + rules.deleteRetentionMs, horizonMsMax)
-  const canShift = [minMs, maxMs].every((ms) => Number.isSafeInteger(ms - newHorizonMs))
+  // A batch with a timestamp that is too far from the horizon keeps its tombstones.
+  const canShift = [minMs, maxMs].every((ms) => Math.abs(ms - newHorizonMs) <= deltaMsMax)
   const needsHorizon =
     hasTombstone && canShift && (horizonMs === undefined || horizonMs > newHorizonMs)
   if (count === recordCount(batch, 0) && !needsHorizon)
@@ -246,7 +254,7 @@ function* shiftTimestamps(
   newBaseMs: number,
 ): Generator<undefined, Uint8Array> {
   const baseMs = baseTimestampMs(batch, 0)
-  const ignoresDeltas = hasLogAppendTime(batch, 0) || hasOverflowed(baseMs)
+  const ignoresDeltas = usesMaxTimestamp(cursorHeaderAt(batch, 0))
   const bytes = new Uint8Array(records.length + (yield* maxGrowthBytes(records)))
   const source = { bytes: records, at: 0 }
   let to = 0

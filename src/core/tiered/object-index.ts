@@ -9,6 +9,7 @@
  *   block: next offset i64 | bytes i32 | max timestamp i64 | CRC32C u32           epoch: epoch i32 | first offset i64
  *   aborted: producer i64 | first i64 | marker i64 producers: bytes of `producer-snapshot.ts`
  */
+import { clampTimestamp } from '../../base/timestamp.ts'
 import { ByteReader, ByteWriter, MalformedBytesError } from '../../base/bytes.ts'
 import { crc32c } from '../../base/crc32c.ts'
 import { uint32At } from '../../base/big-endian.ts'
@@ -63,8 +64,7 @@ export function describeBlocks(
       maxMs = Math.max(maxMs, maxTimestampMs(run, at))
       next = nextOffset(run, at)
     })
-    // A producer can set any timestamp, but the index only stores integers up to 2^53.
-    const clampedMs = Math.min(maxMs, Number.MAX_SAFE_INTEGER)
+    const clampedMs = clampTimestamp(maxMs)
     blocks.push({ ...start, next, bytes: run.length, maxTimestampMs: clampedMs, crc: crc32c(run) })
   }
   return { blocks, epochs }

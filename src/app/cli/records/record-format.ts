@@ -2,6 +2,7 @@
  * Formats records for `sluice consume`: as the bare value, as JSON or CSV, or with a template. Record bytes are printed
  * unchanged.
  */
+import { formatTimestamp } from '../../../base/timestamp.ts'
 import { utf8 } from '../../../base/bytes.ts'
 import { CommandError } from '../../operations/failure.ts'
 import { jsonOf, type PrintableRecord } from '../../operations/json-record.ts'
@@ -66,7 +67,7 @@ const fields: Readonly<Record<string, RecordPrinter>> = {
   topic: ({ topic }) => utf8(topic),
   partition: ({ partition }) => utf8(String(partition)),
   offset: ({ offset }) => utf8(String(offset)),
-  timestamp: ({ timestampMs }) => utf8(new Date(timestampMs).toISOString()),
+  timestamp: ({ timestampMs }) => utf8(formatTimestamp(timestampMs)),
   timestampMs: ({ timestampMs }) => utf8(String(timestampMs)),
   key: ({ key }) => key ?? empty,
   value: ({ value }) => value ?? empty,

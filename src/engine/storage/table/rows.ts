@@ -2,6 +2,7 @@
  * The types and codecs of all segment table rows except extents. Each value starts with a format version and ends with
  * a CRC32C of the key and the value. A row that fails this check decodes to undefined.
  */
+import { clampTimestamp } from '../../../base/timestamp.ts'
 import { ByteReader, ByteWriter, MalformedBytesError } from '../../../base/bytes.ts'
 import { crc32c } from '../../../base/crc32c.ts'
 import { setInt32, uint32At } from '../../../base/big-endian.ts'
@@ -236,7 +237,9 @@ export function segmentRow(logId: number, { segment, isSealed }: SegmentRow): Ke
   writer.uint8(isSealed ? 1 : extentCount === 0 ? 0 : 2)
   if (isSealed || extentCount > 0) {
     writer.int64(segment.next).uint32(extentCount).int64(segment.bytes)
-    writer.int64(segment.firstTimestampMs).int64(segment.maxTimestampMs)
+    writer
+      .int64(clampTimestamp(segment.firstTimestampMs))
+      .int64(clampTimestamp(segment.maxTimestampMs))
     writer.int64(segment.maxTimestampAt).uint32(epochs.length)
     for (const each of epochs) writer.int32(each.epoch).int64(each.startOffset)
   }

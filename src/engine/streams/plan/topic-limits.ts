@@ -2,6 +2,7 @@
  * Checks output records against their topic's size and timestamp limits before they are sent. A record that the broker
  * would reject can then be attributed to its operator and handled by `onError`.
  */
+import { formatTimestamp } from '../../../base/timestamp.ts'
 import { type BytesRecord } from '../../../core/topology/record.ts'
 import { type Admin } from '../../client/admin/admin.ts'
 import { type Clock } from '../../ports/clock.ts'
@@ -67,7 +68,7 @@ export function checkLimits(
   }
   const isAhead = timestampMs > nowMs + limits.aheadMsMax
   if (!isAhead && (timestampMs < 0 || timestampMs >= nowMs - limits.behindMsMax)) return
-  const time = new Date(timestampMs).toISOString()
+  const time = formatTimestamp(timestampMs)
   const [where, key] = isAhead ? ['in the future', 'after'] : ['in the past', 'before']
   const message = `its timestamp ${time} is further ${where} than ${topic} accepts (message.timestamp.${key}.max.ms)`
   throw new SluiceError(

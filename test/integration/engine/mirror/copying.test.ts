@@ -409,6 +409,25 @@ test('records that the source accepted are mirrored, even if they exceed the siz
   })
 })
 
+test('records with timestamps in nanoseconds are mirrored, and survive a restart', async () => {
+  await withKafkaSource(1, async (fixture) => {
+    for (const timestampMs of [1.79e18, -1.79e18, 1])
+      fixture.log().write({ values: ['v'], timestampMs })
+    await fixture.start()
+    await fixture.awaitState('caught-up')
+    const { cluster } = fixture.brokers
+    for (const { log } of replicasOf(cluster, 'orders', 0)) await log.roll()
+    fixture.fill(fixture.log(), 1)
+    await fixture.brokers.sleep(2000)
+    for (const { log } of replicasOf(cluster, 'orders', 0)) await log.roll()
+    await fixture.brokers.sleep(60_000)
+    cluster.stop(fixture.brokers.node(1), 'kill')
+    cluster.start(fixture.brokers.node(1))
+    expect(await fixture.read()).toEqual(['0:v', '1:v', '2:v', '3:3'])
+    expect(await fixture.differences()).toEqual([])
+  })
+})
+
 test('hundreds of groups are mirrored, and an unavailable source broker delays only its own groups', async () => {
   await withKafkaSource(1, async (fixture) => {
     fixture.fill(fixture.log(), 3)

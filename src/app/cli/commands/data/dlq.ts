@@ -1,5 +1,6 @@
 /** `sluice dlq …`: lists dead-letter records by reason, retries them or deletes them. */
 import { type Command } from 'commander'
+import { formatTimestamp } from '../../../../base/timestamp.ts'
 import { counted } from '../../../../base/counted.ts'
 import { scheduledCountMax } from '../../../../core/api/scheduled.ts'
 import { commandLine } from '../../../../base/command-line.ts'
@@ -143,7 +144,7 @@ export async function printDeadLetters(
     head: ['ID', 'TIME', 'TOPIC', 'GROUP', 'KEY', 'VALUE', 'REASON'],
     rows: records.map((record) => [
       record.jobId ?? record.id,
-      new Date(Math.max(0, record.atMs)).toISOString(),
+      formatTimestamp(Math.max(0, record.atMs)),
       record.topic,
       record.group ?? '-',
       ...recordCells(record),

@@ -1,0 +1,11 @@
+/** Record timestamps can be any int64, such as nanoseconds, which neither a safe integer nor a `Date` can hold. */
+
+export function clampTimestamp(ms: number): number {
+  return Math.max(Number.MIN_SAFE_INTEGER, Math.min(ms, Number.MAX_SAFE_INTEGER))
+}
+
+/** Returns the time in ISO 8601, or the number itself if it is beyond the range of dates. */
+export function formatTimestamp(ms: number): string {
+  const date = new Date(ms)
+  return Number.isNaN(date.getTime()) ? String(ms) : date.toISOString()
+}
