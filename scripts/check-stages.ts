@@ -61,7 +61,7 @@ export const stages: readonly Stage[] = [
     tier: 'release',
     select: [
       'test/property/kafka-requests',
-      'test/integration/engine/fuzzing/random-requests',
+      'test/integration/engine/node/random-requests',
       'test/unit/edge/grpc/mapping/mapping',
     ],
     env: { RUNS_PER_API: '200' },

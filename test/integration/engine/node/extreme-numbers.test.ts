@@ -13,7 +13,7 @@ import {
   orders,
   overGrpc,
   startBroker,
-} from './fixture.ts'
+} from './fuzzing-fixture.ts'
 
 /** Yields copies of a value in which one number is at a limit, each with a name. In a list, all items change. */
 function* extremesOf(kind: Kind, value: unknown): Generator<[string, unknown]> {

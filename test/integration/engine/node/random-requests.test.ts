@@ -5,7 +5,7 @@ import { apis } from '../../../../src/core/api/apis.ts'
 import { apiNames, operationOf } from '../../../../src/core/api/operations.ts'
 import { type Kind } from '../../../../src/core/api/shape.ts'
 import { runsPerApi } from '../../../tuning/run-count.ts'
-import { applications, longMax, orders, overGrpc, startBroker } from './fixture.ts'
+import { applications, longMax, orders, overGrpc, startBroker } from './fuzzing-fixture.ts'
 
 const texts = [
   'orders',
