@@ -117,7 +117,7 @@ export async function startBroker(
   }
   const { host, port } = present(cluster.parts().cluster.bootstrap()[0], 'an address')
   const hello = { protocolMin: 1, protocolMax: 1, clientId: 'fuzzer', features: [] }
-  // Virtual time stands still unless a client has a timer.
+  // Virtual time advances only while a client has a timer.
   ports.clock.after(86_400_000, () => undefined)
   return {
     client: new Client(
