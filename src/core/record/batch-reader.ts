@@ -40,7 +40,8 @@ type CursorHeader = Pick<
   | 'hasDeleteHorizon'
 >
 
-/** The largest timestamp delta that every version can read. */
+/** The range of timestamp deltas that every version can read. */
+export const deltaMsMin = -(2 ** 52)
 export const deltaMsMax = 2 ** 52 - 1
 
 /** A reusable iterator over the records of a batch. Its public fields describe the current record. */

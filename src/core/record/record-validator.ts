@@ -7,6 +7,7 @@ import { MalformedBytesError } from '../../base/bytes.ts'
 import { setMaxTimestamp } from './batch-header.ts'
 import {
   deltaMsMax,
+  deltaMsMin,
   headerCountMax,
   int32VarintBytesMax,
   RecordCursor,
@@ -81,7 +82,7 @@ export class RecordValidator {
     const cursor = this.#cursor
     const { needsKeys, timestampMinMs, timestampMaxMs } = this.#rules
     // This loop runs for every produced record, so it uses local variables, and compares deltas as they are stored.
-    const deltaMinMs = Math.max(-deltaMsMax, timestampMinMs - cursor.baseTimestampMs)
+    const deltaMinMs = Math.max(deltaMsMin, timestampMinMs - cursor.baseTimestampMs)
     const deltaMaxMs = Math.min(deltaMsMax, timestampMaxMs - cursor.baseTimestampMs)
     let index = this.#recordIndex
     let highestDeltaMs = this.#highestDeltaMs
@@ -92,7 +93,8 @@ export class RecordValidator {
         const { bytes, timestampDeltaMs, headersAt, recordEnd } = cursor
         if (cursor.offsetDelta !== index) return this.#wrongOffset(index)
         const isInRange = timestampDeltaMs >= deltaMinMs && timestampDeltaMs <= deltaMaxMs
-        if (!isInRange && cursor.timestampMs !== -1) return this.#wrongTimestamp(index)
+        if (!isInRange && (cursor.timestampMs !== -1 || !isReadable(timestampDeltaMs)))
+          return this.#wrongTimestamp(index)
         const hasHeaders = bytes[headersAt] !== 0 || headersAt + 1 !== recordEnd
         const headerCount = hasHeaders ? varintAt(bytes, headersAt) : 0
         // The count comes first, because one record is validated in one step however many headers it has.
@@ -119,8 +121,8 @@ export class RecordValidator {
   }
 
   #wrongTimestamp(index: number): BatchRejection {
-    const { timestampMs } = this.#cursor
-    if (timestampMs >= this.#rules.timestampMinMs && timestampMs <= this.#rules.timestampMaxMs)
+    const { timestampMs, timestampDeltaMs } = this.#cursor
+    if (!isReadable(timestampDeltaMs))
       return rejectBatch(
         'INVALID_TIMESTAMP',
         `has timestamp ${timestampMs} in record ${index}, too far from the first: send it in its own batch`,
@@ -146,4 +148,8 @@ export class RecordValidator {
 function tooManyHeaders(index: number): BatchRejection {
   const found = `has more than ${headerCountMax} headers in record ${index}`
   return rejectBatch('INVALID_RECORD', `${found}: send fewer`)
+}
+
+function isReadable(deltaMs: number): boolean {
+  return deltaMs >= deltaMsMin && deltaMs <= deltaMsMax
 }

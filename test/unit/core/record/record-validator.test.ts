@@ -81,6 +81,20 @@ test('timestamps outside the topic’s range are rejected, and -1 is accepted', 
     expect(verdictAt(times)).toMatchObject({ code: 'INVALID_TIMESTAMP' })
 })
 
+test.each([
+  [-(2 ** 52) - 1, 'INVALID_TIMESTAMP'],
+  [-(2 ** 52), undefined],
+  [2 ** 52 - 1, undefined],
+  [2 ** 52, 'INVALID_TIMESTAMP'],
+])('a timestamp delta of %d is accepted only if every version can read it', (deltaMs, code) => {
+  for (const timestampMs of [1, -1]) {
+    const records = [{ timestampMs: timestampMs - deltaMs }, { timestampMs }]
+    const bytes = encodeBatch({ records, baseOffset: offset(0), leaderEpoch: epoch(0) })
+    const unlimited = { ...rules, timestampMinMs: -Infinity, timestampMaxMs: Infinity }
+    expect(validateUncompressed(parseBatches(bytes), unlimited)?.code).toBe(code)
+  }
+})
+
 test('corrupt records are either rejected or readable', () => {
   for (let at = 0; at < plain.length; at++) {
     for (const byte of [0, 1, 2, 127, 128, 255]) {
