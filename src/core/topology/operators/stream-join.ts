@@ -39,7 +39,7 @@ export interface JoinWindow {
 export class JoinStore<K, V> {
   /**
    * The records by timestamp. The stored stream time is that of both sides. A side that does not emit its unmatched records
-   * has no index of them: `secondaryMs` exceeds `timeMs` while a record is counted as unmatched.
+   * has no index of them: `secondaryMs` differs from `timeMs` while a record is counted as unmatched.
    */
   readonly rows: TimeRows<K, V>
   readonly #key: Serde<K>
@@ -176,7 +176,7 @@ export function joinStreams<K, V, VO, V2>(
       if (isCounted) context.misses?.count()
       own.rows.add(key, {
         timeMs: timestampMs,
-        secondaryMs: timestampMs + Number(isCounted),
+        secondaryMs: timestampMs - Number(isCounted),
         value,
       })
       own.rows.dropBefore(streamTimeMs - beforeMs - afterMs - graceMs)

@@ -30,6 +30,24 @@ test('a function that returns a promise fails on the first record', () => {
   }).toThrow('enrich could not process a record: its function returned a promise')
 })
 
+test('a join of streams stores an unmatched record with the highest timestamp', () => {
+  const builder = new StreamsBuilder()
+  const joined = topic('joined', { key: serde.string, value: serde.string })
+  builder
+    .stream(orders)
+    .join(builder.stream(items), (order, item) => order + item, {
+      store: 's',
+      withinMs: 10,
+      graceMs: 0,
+    })
+    .to(joined)
+  const driver = new TopologyTestDriver(builder.build())
+  const timestampMs = Number.MAX_SAFE_INTEGER
+  driver.pipe(orders, { key: 'a', value: 'x', timestampMs })
+  driver.pipe(items, { key: 'a', value: 'y', timestampMs })
+  expect(driver.read(joined)).toMatchObject([{ value: 'xy', timestampMs }])
+})
+
 test('an aggregate that the serde cannot represent fails on the first record', () => {
   const builder = new StreamsBuilder()
   const options = { store: 'seen', value: serde.json<Set<string>>() }
