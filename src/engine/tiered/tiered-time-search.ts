@@ -7,6 +7,7 @@
  * store has. Such a search is repeated.
  */
 import { type Offset } from '../../base/id.ts'
+import { timestampBoundOf } from '../../base/timestamp.ts'
 import { maxTimestampMs, nextOffset } from '../../core/record/batch-header.ts'
 import { type RetainedSegment } from '../../core/replica/retention-plan.ts'
 import { type Manifest, type StoredObject } from '../../core/tiered/manifest.ts'
@@ -67,9 +68,9 @@ export class TieredTimeSearch implements TimedLog {
      * directly.
      */
     const needsRead = (part: RetainedSegment): boolean => {
-      if (part.maxTimestampMs <= bestMs || !overlaps(part, span)) return false
+      if (timestampBoundOf(part) <= bestMs || !overlaps(part, span)) return false
       const isContained = part.base >= span.from && part.next <= span.upTo
-      if (!isContained || part.maxTimestampMs >= query.below) return true
+      if (!isContained || timestampBoundOf(part) >= query.below) return true
       bestMs = part.maxTimestampMs
       return false
     }
@@ -92,7 +93,7 @@ export class TieredTimeSearch implements TimedLog {
     timestampMs: number,
   ): Promise<Uint8Array | undefined> {
     const mayHave = (part: RetainedSegment): boolean =>
-      part.maxTimestampMs >= timestampMs && overlaps(part, span)
+      timestampBoundOf(part) >= timestampMs && overlaps(part, span)
     for (const object of objects.filter(mayHave))
       for (const block of (await this.#blocksOf(object)).filter(mayHave)) {
         const batches = await this.#batchesIn(object, block, span)

@@ -6,6 +6,7 @@
  * The log may be truncated, trimmed or compacted between two steps, so each step looks up the segments again by offset.
  */
 import { type Offset } from '../../../base/id.ts'
+import { timestampBoundOf } from '../../../base/timestamp.ts'
 import { maxTimestampMs } from '../../../core/record/batch-header.ts'
 import { type LogReader } from './log-reader.ts'
 import { type LogState } from './log-state.ts'
@@ -64,7 +65,7 @@ export async function greatestTimestampMs(
   for (let before = minOffset(end, inMemory.from); before > log.start;) {
     const least = bestMs
     const segment = log.table.segments.findLast(
-      (each) => each.base < before && each.maxTimestampMs > least,
+      (each) => each.base < before && timestampBoundOf(each) > least,
     )
     if (segment === undefined || segment.next <= log.start) break
     const range = {
@@ -73,7 +74,7 @@ export async function greatestTimestampMs(
     }
     const isInRange = segment.base >= log.start && segment.next <= before
     before = segment.base
-    if (isInRange && segment.maxTimestampMs < below) bestMs = segment.maxTimestampMs
+    if (isInRange && timestampBoundOf(segment) < below) bestMs = segment.maxTimestampMs
     else bestMs = await greatestOfExtents(deps, log, { range, below, bestMs })
   }
   return bestMs
@@ -91,7 +92,7 @@ async function findCandidateExtent(
   for (let at = from; at < log.tableEnd;) {
     const searchFrom = at
     const segment = log.table.segments.find(
-      (each) => each.next > searchFrom && each.maxTimestampMs >= timestampMs,
+      (each) => each.next > searchFrom && timestampBoundOf(each) >= timestampMs,
     )
     if (segment === undefined) break
     at = maxOffset(at, segment.base)

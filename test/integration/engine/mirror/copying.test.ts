@@ -411,7 +411,7 @@ test('records that the source accepted are mirrored, even if they exceed the siz
 
 test('records with timestamps in nanoseconds are mirrored, and survive a restart', async () => {
   await withKafkaSource(1, async (fixture) => {
-    for (const timestampMs of [1.79e18, -1.79e18, 1])
+    for (const timestampMs of [1.79e18, -1.79e18, 1.8e18, 1])
       fixture.log().write({ values: ['v'], timestampMs })
     await fixture.start()
     await fixture.awaitState('caught-up')
@@ -423,7 +423,9 @@ test('records with timestamps in nanoseconds are mirrored, and survive a restart
     await fixture.brokers.sleep(60_000)
     cluster.stop(fixture.brokers.node(1), 'kill')
     cluster.start(fixture.brokers.node(1))
-    expect(await fixture.read()).toEqual(['0:v', '1:v', '2:v', '3:3'])
+    expect(await fixture.read()).toEqual(['0:v', '1:v', '2:v', '3:v', '4:4'])
+    const [latest] = await fixture.client.admin.listOffsets('orders', { type: 'max-timestamp' })
+    expect(latest?.offset).toBe(2)
     expect(await fixture.differences()).toEqual([])
   })
 })
