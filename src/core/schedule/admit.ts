@@ -18,7 +18,7 @@ import {
   producerId,
   recordCount,
 } from '../record/batch-header.ts'
-import { readRecords, type RecordView } from '../record/batch-reader.ts'
+import { deltaMsMax, deltaMsMin, readRecords, type RecordView } from '../record/batch-reader.ts'
 import { encodeBatch, type RecordToEncode } from '../record/batch-writer.ts'
 import { encodeEntry, type Entry, type Sender } from './entry.ts'
 import { ItemCounter, requestItemCountMax, TooManyItemsError } from '../api/request-limits.ts'
@@ -103,6 +103,12 @@ function entryOf(record: RecordView, { validator, sender, now }: Admission): Out
     const message = `a record for ${spec.topic} is due in ${waitMs} ms (${Math.round(waitMs / dayMs)} days), but scheduled.delay.max.ms is ${validator.delayMsMax()}: use a shorter delay or raise the limit`
     return reject('INVALID_RECORD', message)
   }
+  const timestampMs = spec.keepsTimestamp ? record.timestampMs : -1
+  // An entry stores its timestamp with the same encoding as a delta.
+  if (timestampMs < deltaMsMin || timestampMs > deltaMsMax) {
+    const message = `a scheduled record for ${spec.topic} has the timestamp ${timestampMs}, which is out of range: use milliseconds since 1970`
+    return reject('INVALID_TIMESTAMP', message)
+  }
   const entry: Entry = {
     topicId: topic.value.id,
     partition: partitionIndex(spec.partition),
@@ -113,7 +119,7 @@ function entryOf(record: RecordView, { validator, sender, now }: Admission): Out
     principal: sender.principal,
     peer: sender.peer,
     reason: '',
-    timestampMs: spec.keepsTimestamp ? record.timestampMs : -1,
+    timestampMs,
     key: record.key(),
     value: record.value(),
     headers,

@@ -54,6 +54,9 @@ function scheduledRecords(schedules: ScheduledRecordManager): WritePolicySource 
     return {
       codec: 'none',
       needsKeys: false,
+      // The target topic's limits apply, relative to the delivery time.
+      behindMsMax: Infinity,
+      aheadMsMax: Infinity,
       awaitCapacity: async (deadlineAtMs) => schedules.waitForCapacity(partition, deadlineAtMs),
       transform: (batches, caller) => schedules.admit(partition, batches, caller),
     }

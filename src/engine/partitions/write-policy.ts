@@ -28,6 +28,9 @@ export interface WriteRules {
   /** The codec of stored batches. `producer` keeps the codec of each batch. */
   readonly codec: CompressionName | 'producer'
   readonly needsKeys: boolean
+  /** How far a record's timestamp may be before and after the broker's clock. `Infinity` for no limit. */
+  readonly behindMsMax: number
+  readonly aheadMsMax: number
   /** Applies backpressure: resolves when the partition is ready for the next entry. */
   readonly awaitCapacity: ((deadlineAtMs: number) => Promise<void>) | undefined
   /** Checks each batch before any batch of its entry is appended. */
@@ -45,9 +48,6 @@ export interface WritePolicy extends WriteRules {
   readonly imageOffset: Offset
   readonly batchBytesMax: number
   readonly isLogAppendTime: boolean
-  /** How far a record's timestamp may be before and after the broker's clock. `Infinity` for no limit. */
-  readonly behindMsMax: number
-  readonly aheadMsMax: number
   /** True if a rule applies to individual records, so that compressed batches must be decoded too. */
   readonly hasRecordRules: boolean
   /** True if compressed batches are decoded even without such a rule. */
@@ -63,7 +63,8 @@ export function writePolicyOf(
   const type = config['compression.type']
   const isLogAppendTime = config['message.timestamp.type'] === 'LogAppendTime'
   const beforeMs = config['message.timestamp.before.max.ms']
-  const behindMsMax = isLogAppendTime || beforeMs === -1 ? Infinity : beforeMs
+  const behindMsMax =
+    features.behindMsMax ?? (isLogAppendTime || beforeMs === -1 ? Infinity : beforeMs)
   const needsKeys = features.needsKeys ?? isCompacted(config)
   return {
     reserved: features.reserved,
@@ -77,7 +78,9 @@ export function writePolicyOf(
     batchBytesMax: config['max.message.bytes'],
     isLogAppendTime,
     behindMsMax,
-    aheadMsMax: isLogAppendTime ? Infinity : config['message.timestamp.after.max.ms'],
+    aheadMsMax:
+      features.aheadMsMax ??
+      (isLogAppendTime ? Infinity : config['message.timestamp.after.max.ms']),
     hasRecordRules: needsKeys || behindMsMax !== Infinity || features.validate !== undefined,
     isValidationFull: config['sluice.record.validation'] === 'full',
   }

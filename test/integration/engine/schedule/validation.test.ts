@@ -46,6 +46,35 @@ test('an undeliverable record is rejected on send with the reason, and does not 
   })
 })
 
+test.each<Record<string, string>>([
+  {},
+  { 'log.message.timestamp.before.max.ms': '60000' },
+  { 'log.message.timestamp.type': 'LogAppendTime' },
+])('only the target’s timestamp settings apply, with the broker settings %j', async (settings) => {
+  await onSchedule(
+    1,
+    async ({ client, producer, wallMs, sleep, arrivals }) => {
+      const jobs = { type: 'topic', name: 'jobs' } as const
+      await client.admin.alterConfig(jobs, { 'message.timestamp.type': 'CreateTime' })
+      const send = async (timestampMs: number, delayMs = 1): Promise<unknown> =>
+        producer.send('jobs', { value: 'x', partition: 0, timestampMs, delayMs })
+      const tomorrowMs = wallMs() + dayMs
+      await send(tomorrowMs, dayMs)
+      await expect(send(tomorrowMs)).rejects.toThrow('its delivery time for jobs')
+      await client.admin.alterConfig(jobs, {
+        'message.timestamp.after.max.ms': '9223372036854775807',
+        'message.timestamp.before.max.ms': '-1',
+      })
+      const times = [tomorrowMs, 0, 2 ** 52 - 1]
+      for (const timestampMs of times) await send(timestampMs)
+      await expect(send(2 ** 52)).rejects.toMatchObject({ code: 'INVALID_TIMESTAMP' })
+      await sleep(200)
+      expect(arrivals.map(({ timestampMs }) => timestampMs)).toEqual(times)
+    },
+    settings,
+  )
+})
+
 test('__scheduled accepts only scheduled records, and must stay compacted', async () => {
   await onSchedule(1, async ({ client, producer }) => {
     const { admin } = client
