@@ -2,8 +2,9 @@
  * `npm run release:check`: runs every check of a release in turn, which takes many hours. A second run resumes. The exit
  * status is 0 only if the test stages have passed on this commit, and every campaign on the same code.
  *
- *   npm run release:check -- [--status] [CHECK...]
+ *   npm run release:check -- [--status | --save | CHECK[:PART]...]
  */
+import { mainOrders } from '../test/rolling/orders.ts'
 import { releases } from '../test/rolling/releases.ts'
 import { mutants } from '../test/sim/mutants/all.ts'
 import { stages } from './check-stages.ts'
@@ -36,7 +37,7 @@ const stageChecks = (isRelease: boolean): Record<string, Check> =>
 
 const upgrades = releases.map(({ name }): [string, Check] => [
   `upgrade-from-${name}`,
-  campaign('upgrade', `--from ${name}`, 'test/rolling'),
+  { ...campaign('upgrade', `--from ${name} --order`, 'test/rolling'), parts: mainOrders },
 ])
 
 const mutantChecks = Array.from(

@@ -1,37 +1,35 @@
 /** Runs named shell commands, and records each result with its commit, so that `release-check.ts` can resume. */
 import { execFileSync, spawnSync } from 'node:child_process'
-import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { holdsOn, recordResult, type Result, resultsOf, saveResults } from './check-results.ts'
 
 export interface Check {
   readonly command: string
+  /** The command runs once with each of these as its last argument, and each run has its own result. */
+  readonly parts?: readonly string[]
   /** Git pathspecs. A result holds on every commit that has the same such files. Default: only on its own commit. */
   readonly inputs?: readonly string[]
 }
 
-interface Result {
-  readonly command: string
-  readonly commit: string
-  readonly hasPassed: boolean
-  readonly seconds: number
+interface Run extends Check {
+  readonly name: string
+  /** `NAME` or `NAME:PART`. */
+  readonly id: string
 }
 
-/** The version in a manifest or a chart, which changes last. A dependency's new version also changes its checksum. */
-const versionLine = '^ *("version"|version|appVersion): "?[0-9]+[.][0-9]+[.][0-9]+'
-
-/** Runs the checks in `args`, or all, unless they have a pass that holds on this commit. `--status` runs none. */
+/**
+ * Runs the checks or parts in `args`, or all, unless they have a pass that holds on this commit. `--status` runs none.
+ * Nor does `--save`, which writes the results that can hold on later commits to a tracked file.
+ */
 export function runResumable(
   checks: Readonly<Record<string, Check>>,
   root: string,
   args: readonly string[],
 ): { readonly status: number; readonly summary: string } {
   const names = Object.keys(checks)
-  const unknown = args.find((arg) => arg !== '--status' && !names.includes(arg))
-  if (unknown !== undefined)
-    return {
-      status: 2,
-      summary: `There is no check ${unknown}. Pass --status, or any of: ${names.join(', ')}.`,
-    }
+  const runs = Object.entries(checks).flatMap(([name, check]) => runsOf(name, check))
+  const known = ['--status', '--save', ...names, ...runs.map(({ id }) => id)]
+  const unknown = args.find((arg) => !known.includes(arg))
+  if (unknown !== undefined) return { status: 2, summary: usage(unknown, names, runs) }
   const git = (...words: string[]): string =>
     execFileSync('git', words, { cwd: root, encoding: 'utf8' }).trim()
   const head = (): string => git('rev-parse', '--short=8', 'HEAD')
@@ -41,45 +39,74 @@ export function runResumable(
     status: 2,
     summary: `The checkout differs from ${commit}. Commit or discard the changes, then run this again.`,
   }
-  if (!args.includes('--status') && hasChanged()) return rejection
-  const directory = join(root, '.cache/release-check')
-  const pathOf = (name: string): string => join(directory, `${name}.json`)
-  const stateOf = (name: string, check: Check): { isDone: boolean; text: string } => {
-    if (!existsSync(pathOf(name))) return { isDone: false, text: 'not run' }
-    const result = JSON.parse(readFileSync(pathOf(name), 'utf8')) as Result
-    const text = `${result.hasPassed ? 'passed' : 'FAILED'} on ${result.commit} in ${result.seconds} s`
-    return holdsOn(commit, root, check, result)
-      ? { isDone: result.hasPassed, text }
-      : { isDone: false, text: `not run (${text})` }
-  }
-  for (const [name, check] of Object.entries(checks)) {
-    const isSelected = args.length === 0 || (args.includes(name) && !args.includes('--status'))
-    if (!isSelected || stateOf(name, check).isDone) continue
-    console.log(`\n=== ${name}: ${check.command}`)
-    const result = runCheck(check, root, commit)
+  const runsNone = args.includes('--status') || args.includes('--save')
+  if (!runsNone && hasChanged()) return rejection
+  const resultOf = ({ command, inputs }: Run): Result | undefined =>
+    resultsOf(root, command).find((result) => holdsOn(commit, root, inputs, result))
+  for (const run of runsNone ? [] : runs) {
+    const isSelected = args.length === 0 || args.includes(run.name) || args.includes(run.id)
+    if (!isSelected || resultOf(run)?.hasPassed === true) continue
+    const result = execute(run, root, commit)
     if (hasChanged()) return rejection
-    mkdirSync(directory, { recursive: true })
-    writeFileSync(`${pathOf(name)}.new`, JSON.stringify(result))
-    renameSync(`${pathOf(name)}.new`, pathOf(name))
+    recordResult(root, result)
   }
-  const states = Object.entries(checks).map(([name, check]) => ({ name, ...stateOf(name, check) }))
-  const rows = states.map(({ name, text }) => `${name.padEnd(26)}${text}`)
+  if (args.includes('--save'))
+    saveResults(
+      root,
+      runs.flatMap((run) => (run.inputs && resultOf(run)) ?? []),
+    )
+  const states = names.map((name) => {
+    const own = runs.filter((run) => run.name === name)
+    const results = own.flatMap((run) => resultOf(run) ?? [])
+    const earlier = own.flatMap(({ command }) => resultsOf(root, command).slice(0, 1))
+    const isOutdated = results.length === 0 && earlier.length > 0
+    const text = isOutdated
+      ? `not run (${describe(earlier, own.length)})`
+      : describe(results, own.length)
+    return { row: name.padEnd(26) + text, isDone: passCountOf(results) === own.length }
+  })
   const doneCount = states.filter(({ isDone }) => isDone).length
   const total = `${doneCount} of ${names.length} checks have passed for ${commit}.`
-  return { status: doneCount === names.length ? 0 : 1, summary: [...rows, total].join('\n') }
+  const summary = [...states.map(({ row }) => row), total].join('\n')
+  return { status: doneCount === names.length ? 0 : 1, summary }
 }
 
-function runCheck({ command }: Check, cwd: string, commit: string): Result {
+function runsOf(name: string, check: Check): readonly Run[] {
+  const { command, parts } = check
+  if (parts === undefined) return [{ ...check, name, id: name }]
+  return parts.map((part) => ({
+    ...check,
+    name,
+    id: `${name}:${part}`,
+    command: `${command} ${part}`,
+  }))
+}
+
+function usage(unknown: string, names: readonly string[], runs: readonly Run[]): string {
+  const parts = runs.filter(({ name }) => unknown.startsWith(`${name}:`)).map(({ id }) => id)
+  const choices = parts.length > 0 ? parts : names
+  return `There is no check ${unknown}. Pass --status, --save, or any of: ${choices.join(', ')}.`
+}
+
+function execute({ id, command }: Run, cwd: string, commit: string): Result {
+  console.log(`\n=== ${id}: ${command}`)
   const startedAtMs = performance.now()
   const { status } = spawnSync('bash', ['-c', command], { cwd, stdio: 'inherit' })
   const seconds = Math.round((performance.now() - startedAtMs) / 1000)
   return { command, commit, hasPassed: status === 0, seconds }
 }
 
-function holdsOn(commit: string, cwd: string, { command, inputs }: Check, result: Result): boolean {
-  if (result.command !== command) return false
-  if (inputs === undefined) return result.commit === commit
-  const diff = ['diff', '--no-ext-diff', '-I', versionLine, result.commit, commit, '--', ...inputs]
-  const { status, stdout } = spawnSync('git', diff, { cwd, encoding: 'utf8' })
-  return status === 0 && stdout === ''
+function passCountOf(results: readonly Result[]): number {
+  return results.filter(({ hasPassed }) => hasPassed).length
+}
+
+function describe(results: readonly Result[], runCount: number): string {
+  if (results.length === 0) return 'not run'
+  const passCount = passCountOf(results)
+  const progress = passCount === runCount ? 'passed' : 'incomplete'
+  const verdict = passCount < results.length ? 'FAILED' : progress
+  const commits = [...new Set(results.map(({ commit }) => commit))].join(', ')
+  const seconds = results.reduce((sum, result) => sum + result.seconds, 0)
+  const parts = runCount > 1 ? `, ${passCount} of ${runCount} parts passed` : ''
+  return `${verdict} on ${commits} in ${seconds} s${parts}`
 }

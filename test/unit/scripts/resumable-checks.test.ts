@@ -62,3 +62,36 @@ test('a run repeats only the checks that have not passed on this commit', () => 
   expect(run('c')).toMatch(/^2 There is no check c/)
   expect(readFileSync(join(cwd, '.cache/ran'), 'utf8')).toBe('aaba')
 })
+
+test('a check passes only with all of its parts, and resumes after those that passed', () => {
+  const cwd = createRepository()
+  const command = 'part() { printf $1 >> .cache/ran; test ! -e .cache/$1; }; part'
+  const checks = { a: { command, parts: ['x', 'y', 'z'] } }
+  const run = (...args: string[]): string =>
+    Object.values(runResumable(checks, cwd, args)).join(' ')
+
+  expect(run('a:y')).toMatch(/^1 a +incomplete .* 1 of 3 parts passed\n0 of 1/)
+  execSync('touch .cache/x', { cwd })
+  expect(run('a')).toMatch(/^1 a +FAILED .* 2 of 3 parts/)
+  execSync('rm .cache/x', { cwd })
+  expect(run()).toMatch(/^0 a +passed/)
+  expect(run('a:w')).toMatch(/^2 There is no check a:w.* a:x, a:y, a:z/)
+  expect(readFileSync(join(cwd, '.cache/ran'), 'utf8')).toBe('yxzx')
+})
+
+test('saved passes and failures hold in another clone until an input changes', () => {
+  const origin = createRepository()
+  const inputs = ['code.ts']
+  const checks = { a: { command: 'true', inputs }, b: { command: 'test -e .cache', inputs } }
+  execSync('rmdir .cache', { cwd: origin })
+  for (const arg of ['b', 'a', '--save']) runResumable(checks, origin, [arg])
+  execSync(`${commit} && git clone -q . .cache/clone`, { cwd: origin })
+  const cwd = join(origin, '.cache/clone')
+  const status = (): string => runResumable(checks, cwd, ['--status']).summary
+
+  expect(status()).toMatch(/^a +passed.*\nb +FAILED/)
+  execSync('mkdir .cache', { cwd })
+  expect(runResumable(checks, cwd, ['b']).status).toBe(0)
+  execSync(`touch code.ts && ${commit}`, { cwd })
+  expect(status()).toMatch(/^a +not run.*\nb +not run/)
+})
