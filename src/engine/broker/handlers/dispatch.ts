@@ -15,6 +15,7 @@ import { awaitNewLeaders } from './addressed-partitions.ts'
 import { alterConfigs } from './admin/alter-configs.ts'
 import { createPartitions } from './admin/create-partitions.ts'
 import { deleteRecords } from './admin/delete-records.ts'
+import { catchUp } from './catch-up.ts'
 import { describeConfigs } from './admin/describe-configs.ts'
 import { describeFeatures } from './admin/describe-features.ts'
 import { describeHealth } from './admin/describe-health.ts'
@@ -139,7 +140,10 @@ const handlers: { readonly [A in BrokerApi]: Handler<A> } = {
   'replica-fetch': replicaFetch,
   'probe-broker': probeBroker,
   metadata,
-  'describe-configs': describeConfigs,
+  'describe-configs': async (deps, request, context) => {
+    const topics = request.resources.flatMap(({ type, name }) => (type === 'topic' ? name : []))
+    return (await catchUp(deps, topics, context)) ?? describeConfigs(deps, request)
+  },
   'describe-features': describeFeatures,
   'describe-log-dirs': describeLogDirs,
   'describe-health': describeHealth,

@@ -16,9 +16,10 @@ import { validateTopicName } from '../../../core/api/topic-name.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
 import { type BrokerDeps } from '../broker-deps.ts'
 import { createTopics, topicsToCreate } from './auto-create.ts'
+import { catchUp } from './catch-up.ts'
 import { type HandlerDeps } from './handler-deps.ts'
 
-/** Responds immediately unless topics have to be created first (`auto-create.ts`). */
+/** Responds immediately unless a topic is unknown, which may be created (`auto-create.ts`) or may be new (`catch-up.ts`). */
 export async function metadata(
   deps: HandlerDeps,
   request: MetadataRequest,
@@ -28,7 +29,12 @@ export async function metadata(
     ? await describeFromPeer(deps, request, context)
     : undefined
   if (newer !== undefined) return { ok: true, value: newer }
-  const uncertain = rejectIfUncertain(deps, request)
+  const unknown = unknownTopicsOf(deps, request)
+  // Producers retry an unknown topic, but other callers conclude that it does not exist.
+  const mustConfirm = unknown.length > 0 && request.createsNothing === true
+  const uncertain =
+    rejectIfUncertain(deps, unknown) ??
+    (mustConfirm ? await catchUp(deps, unknown, context) : undefined)
   if (uncertain !== undefined) return uncertain
   const topics = topicsToCreate(deps, request, context)
   if (topics.length === 0) return describe(deps, request, context)
@@ -64,14 +70,21 @@ async function describeFromPeer(
   }
 }
 
+function unknownTopicsOf(deps: BrokerDeps, { topics }: MetadataRequest): readonly string[] {
+  const { topicIds } = deps.metadata.current()
+  return typeof topics === 'string' ? [] : topics.filter((name) => !topicIds.has(name))
+}
+
 /**
  * A fenced broker may be cut off from the quorum, so it cannot tell that a topic does not exist. It still describes what
  * it knows, which diagnostics need during an outage.
  */
-function rejectIfUncertain(deps: BrokerDeps, { topics }: MetadataRequest): Rejection | undefined {
-  if (deps.registrationState.isServing() || typeof topics === 'string') return undefined
-  const { topicIds } = deps.metadata.current()
-  const unknown = topics.find((name) => !topicIds.has(name) && !isInternalTopic(name))
+function rejectIfUncertain(
+  deps: BrokerDeps,
+  unknownTopics: readonly string[],
+): Rejection | undefined {
+  if (deps.registrationState.isServing()) return undefined
+  const unknown = unknownTopics.find((name) => !isInternalTopic(name))
   if (unknown === undefined) return undefined
   const message = `broker ${deps.identity.nodeId} has lost its session with the controller, and cannot tell whether topic ${unknown} exists`
   return reject('NOT_READY', message)
