@@ -4,15 +4,19 @@ import { StreamsApp } from '../../../../src/engine/streams/streams-app.ts'
 import { type ClusterFixture, onCluster } from '../client/cluster-fixture.ts'
 import { numbers, topologyOf } from '../streams/app-fixture.ts'
 
+function delayFirstBroker(cluster: ClusterFixture['cluster'], lagMs: number): void {
+  for (const { machine } of cluster.nodes.slice(0, 1))
+    machine.disk.extraLatencyMs = (operation, path) =>
+      operation === 'sync' && !path.startsWith('/data') ? lagMs : 0
+}
+
 /** Each request goes to a random broker, so `work` is repeated. */
 async function withLag(
   work: (client: ReturnType<ClusterFixture['newClient']>, name: string) => Promise<void>,
 ): Promise<void> {
   const run = async ({ cluster, newClient }: ClusterFixture): Promise<void> => {
     await using client = newClient()
-    for (const { machine } of cluster.nodes.slice(0, 1))
-      machine.disk.extraLatencyMs = (operation, path) =>
-        operation === 'sync' && !path.startsWith('/data') ? 150 : 0
+    delayFirstBroker(cluster, 150)
     for (let round = 0; round < 12; round++) {
       await client.admin.createTopic(`t${round}`, { partitions: 1 })
       await work(client, `t${round}`)
@@ -46,4 +50,41 @@ test('a Streams application starts with the topics that it has just created', as
     await expect(app.start()).resolves.toBeUndefined()
     await app.close()
   })
+})
+
+test('a broker that is more than 2 s behind describes known topics, and rejects others as retriable', async () => {
+  const run = async ({ cluster, newClient }: ClusterFixture): Promise<void> => {
+    await using client = newClient()
+    const view = client.connection()
+    const describeConfig = async (name: string): Promise<unknown> => {
+      const request = { resources: [{ type: 'topic', name }] } as const
+      return view.requestAt(view.addressOfBroker(1), 'describe-configs', request, {
+        timeoutMs: 10_000,
+      })
+    }
+    await client.admin.createTopic('old')
+    const before = await describeConfig('old')
+    expect(before).toMatchObject({ ok: true })
+    delayFirstBroker(cluster, 5000)
+    await client.admin.createTopic('new')
+    expect(await describeConfig('new')).toMatchObject({ ok: false, code: 'NOT_READY' })
+    expect(await describeConfig('old')).toEqual(before)
+  }
+  await onCluster(3, run, { isSplit: true })
+})
+
+test('describeConfig works without a controller, and stops waiting once the broker notices', async () => {
+  const run = async ({ cluster, newClient, sleep, nowMs }: ClusterFixture): Promise<void> => {
+    await using client = newClient()
+    const topic = { type: 'topic', name: 't' } as const
+    await client.admin.createTopic('t')
+    const entries = await client.admin.describeConfig(topic)
+    for (const { machine } of cluster.nodes.slice(1)) machine.process()?.pause()
+    expect(await client.admin.describeConfig(topic, { timeoutMs: 500 })).toEqual(entries)
+    await sleep(10_000)
+    const startMs = nowMs()
+    expect(await client.admin.describeConfig(topic)).toEqual(entries)
+    expect(nowMs() - startMs).toBeLessThan(100)
+  }
+  await onCluster(1, run, { isSplit: true })
 })
