@@ -344,7 +344,12 @@ export class Consumer {
         const queries = pending.map(({ topic, partition }) => ({ topic, partition, question }))
         return requestOffsets(this.#cluster, queries, options)
       })
-      return new Map(Array.from(found, ([reader, { offset: end }]) => [reader, end ?? offset(0)]))
+      return new Map(
+        Array.from(found, ([reader, { offset: end }]) => [
+          reader,
+          { offset: end ?? offset(0), topicId: this.#cluster.cache.topic(reader.topic)?.id },
+        ]),
+      )
     } finally {
       ending.release()
     }

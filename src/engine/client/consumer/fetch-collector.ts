@@ -3,7 +3,7 @@
  * batches and frees buffer space as records are delivered. Standalone and group consumers both use it, and decide which
  * partitions it reads and from which offsets.
  */
-import { offset, type Offset } from '../../../base/id.ts'
+import { offset, type Offset, type TopicId } from '../../../base/id.ts'
 import { type PartitionReader, type StoredBatch } from '../../../core/client/partition-reader.ts'
 import { batchHeaderBytes } from '../../../core/record/batch-header.ts'
 import { inflatedBytesMax } from '../../../core/record/compression.ts'
@@ -37,8 +37,11 @@ export interface BatchLimits {
   readonly ends?: EndOffsets | undefined
 }
 
-/** The exclusive end offset for each reader. */
-export type EndOffsets = ReadonlyMap<PartitionReader, Offset>
+/** The exclusive end offset for each reader, and the ID that its topic had then. */
+export type EndOffsets = ReadonlyMap<
+  PartitionReader,
+  { readonly offset: Offset; readonly topicId: TopicId | undefined }
+>
 
 /** Collects records for one consumer. */
 export class FetchCollector {
@@ -145,14 +148,25 @@ export class FetchCollector {
       for (let step = 0; step < this.#readers.length; step++) {
         const reader = this.#readers[(this.#nextReaderIndex + step) % this.#readers.length]
         if (reader === undefined || reader.isPaused || reader.isHeld) continue
-        if (reader.peek() === undefined || isAtEnd(reader, ends)) continue
+        if (reader.peek() === undefined || this.#isAtEnd(reader, ends)) continue
         this.#nextReaderIndex = (this.#nextReaderIndex + step + 1) % this.#readers.length
         return reader
       }
-      if (ends !== undefined && this.#readers.every((reader) => isAtEnd(reader, ends)))
+      if (ends !== undefined && this.#readers.every((reader) => this.#isAtEnd(reader, ends)))
         return undefined
       await this.waitForRecords(signal)
     }
+  }
+
+  /** A partition that was added or recreated after the end offsets were looked up counts as finished. */
+  #isAtEnd(reader: PartitionReader, ends: EndOffsets | undefined): boolean {
+    if (ends === undefined) return false
+    const end = ends.get(reader)
+    if (end === undefined || (reader.position ?? -1) >= end.offset) return true
+    const { topic, topicId } = reader
+    if (topicId === undefined || topicId === end.topicId) return false
+    // Otherwise it is the reader that has the outdated ID.
+    return topicId === this.#cluster.cache.topic(topic)?.id
   }
 
   /**
@@ -306,9 +320,4 @@ export async function openBatch(ports: ClientPorts, stored: StoredBatch): Promis
     const message = `the batch at offset ${first} cannot be decompressed: ${cause.message}; the next batch starts at offset ${next}`
     throw new SluiceError('CORRUPT_MESSAGE', message, { cause })
   }
-}
-
-/** A partition that was added after the end offsets were looked up counts as finished. */
-function isAtEnd(reader: PartitionReader, ends: EndOffsets | undefined): boolean {
-  return ends !== undefined && (reader.position ?? -1) >= (ends.get(reader) ?? -1)
 }

@@ -252,3 +252,20 @@ test("with until: 'end', record and batch loops both finish, even after a traili
     for (const isInBatches of [false, true]) expect(await read(isInBatches)).toBe(2 * count)
   }
 })
+
+test('a loop with until: end finishes if its topic is recreated', async () => {
+  await using cluster = await startCluster(1)
+  await using client = cluster.client()
+  await client.admin.createTopic('t', { partitions: 1 })
+  const producer = client.producer()
+  for (let count = 0; count < 40; count++) await producer.send('t', { value: 'x'.repeat(500_000) })
+  const options = { until: 'end' } as const
+  let readCount = 0
+  for await (const { offset } of client.consumer({ from: 'earliest' }).subscribe('t', options)) {
+    readCount += 1
+    if (offset > 0) continue
+    await client.admin.deleteTopic('t')
+    await client.admin.createTopic('t', { partitions: 1 })
+  }
+  expect(readCount).toBeLessThan(40)
+})
