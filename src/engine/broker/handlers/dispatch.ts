@@ -15,7 +15,7 @@ import { awaitNewLeaders } from './addressed-partitions.ts'
 import { alterConfigs } from './admin/alter-configs.ts'
 import { createPartitions } from './admin/create-partitions.ts'
 import { deleteRecords } from './admin/delete-records.ts'
-import { catchUp } from './catch-up.ts'
+import { catchUp, whenApplied } from './catch-up.ts'
 import { describeConfigs } from './admin/describe-configs.ts'
 import { describeFeatures } from './admin/describe-features.ts'
 import { describeHealth } from './admin/describe-health.ts'
@@ -187,7 +187,10 @@ function tableHandler<A extends TableApi>(api: A): Handler<A> {
 const handlerOf: { readonly [A in ApiName]?: Handler<A> } = {
   ...handlers,
   'alter-configs': alterConfigs,
-  'create-partitions': createPartitions,
+  'create-partitions': async (deps, request, context) =>
+    whenApplied(deps, await createPartitions(deps, request, context), context),
+  'delete-topics': async (deps, request, context) =>
+    whenApplied(deps, await forward(deps, 'delete-topics', request, context), context),
 }
 
 /** Handlers run in call order up to their first `await`, unless a request is held for a new leader. */

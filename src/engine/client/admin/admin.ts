@@ -58,7 +58,7 @@ import { ScheduleAdmin } from '../queue/schedules/schedule-admin.ts'
 import { ScheduledAdmin, ScheduledClient } from '../queue/schedules/scheduled-admin.ts'
 import { AclAdmin, UserAdmin } from './security-admin.ts'
 import { type PartitionRef, type NamedTopic, nameOf, topicPartitionFrom } from '../topic-handle.ts'
-import { awaitTopic, retryUnknownTopic } from '../cluster/topic-lookup.ts'
+import { awaitTopic, refreshIfCached, retryUnknownTopic } from '../cluster/topic-lookup.ts'
 import { TableAdmin } from './table-admin.ts'
 import { TransactionAdmin } from './transaction-admin.ts'
 import { deadlineOf, remainingMs, type Deadline } from '../cluster/deadline.ts'
@@ -145,6 +145,7 @@ export class Admin {
       return { name, id: undefined, isNew: false }
     }
     throwItemError(response?.error)
+    await refreshIfCached(this.#cluster, name, options)
     return { name, id: response?.topicId, isNew: true }
   }
 
@@ -215,7 +216,7 @@ export class Admin {
     const value = await this.#request('create-partitions', { ...request, ...force }, options)
     throwItemError(value.topics[0]?.error)
     for (const warning of value.warnings ?? []) this.#cluster.ignored.warnAmbiguous(warning)
-    this.#cluster.refreshSoon()
+    await refreshIfCached(this.#cluster, nameOf(topic), options)
     if (value.warnings === undefined) return
     // The topic has an ordered queue, so every SDK producer must have the new count before the caller resumes sending.
     const waitMs = Math.min(1.2 * metadataAgeMsMax, (options.timeoutMs ?? Infinity) / 2)

@@ -5,6 +5,7 @@ import { type Clock } from '../../ports/clock.ts'
 import { sleep } from '../../runtime/sleep.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { SluiceError } from '../errors.ts'
+import { type CallOptions } from '../records.ts'
 import { type Deadline } from './deadline.ts'
 
 /** How long an unknown topic is retried. It may have just been created, and brokers learn of it at different times. */
@@ -34,6 +35,17 @@ export async function awaitTopic(
     }
     await sleep(clock, unknownTopicPauseMs, deadline.signal)
   }
+}
+
+/** Shows a topic's new ID or partition count to this client's producers. The change has succeeded, so this never rejects. */
+export async function refreshIfCached(
+  cluster: ClusterView,
+  name: string,
+  { signal, timeoutMs = Infinity }: CallOptions,
+): Promise<void> {
+  if (cluster.cache.topic(name)?.id === undefined) return
+  const atMs = cluster.ports.clock.nowMs() + Math.min(unknownTopicMs, timeoutMs / 2)
+  await cluster.refresh({ atMs, ...(signal && { signal }) }).catch(() => undefined)
 }
 
 const unknownTopicCodes: readonly string[] = ['UNKNOWN_TOPIC_OR_PARTITION', 'UNKNOWN_TOPIC_ID']

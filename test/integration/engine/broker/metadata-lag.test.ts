@@ -52,6 +52,29 @@ test('a Streams application starts with the topics that it has just created', as
   })
 })
 
+test('no record is acknowledged by the deleted topic after it is recreated', async () => {
+  await withLag(async (client, prefix) => {
+    const topic = numbers(`${prefix}-again`)
+    await client.admin.createTopic(topic, { assignments: [[1]] })
+    await using producer = client.producer()
+    await producer.send(topic, { value: 1 })
+    await client.admin.deleteTopic(topic)
+    const { id } = await client.admin.createTopic(topic, { assignments: [[2], [2]] })
+    for (const partition of [0, 1]) await producer.send(topic, { value: 2, partition })
+    const partitions = [{ highWatermark: 1 }, { highWatermark: 1 }]
+    expect(await client.admin.describeTopic(topic)).toMatchObject({ id, partitions })
+  })
+})
+
+test('a running producer can use the partitions that its client has just added', async () => {
+  await withLag(async (client, name) => {
+    await using producer = client.producer()
+    await producer.send(name, { value: 'x' })
+    await client.admin.createPartitions(name, 2)
+    expect(await producer.send(name, { value: 'x', partition: 1 })).toMatchObject({ offset: 0 })
+  })
+})
+
 test('a broker that is more than 2 s behind describes known topics, and rejects others as retriable', async () => {
   const run = async ({ cluster, newClient }: ClusterFixture): Promise<void> => {
     await using client = newClient()
