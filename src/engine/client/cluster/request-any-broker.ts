@@ -66,6 +66,7 @@ async function requestWithRetries<A extends AnyBrokerApi>(
   let last: SluiceError | undefined
   for (;;) {
     checkDeadline(clock, deadline, { what, why: () => last ?? cluster.waits.reason() })
+    if (cluster.isClosed) throw new SluiceError('CLOSED', 'the client is closed')
     if (cluster.cache.clusterId === undefined) await cluster.refreshUntilReached(deadline)
     const target = typeof to === 'function' ? await to() : to
     const isKnown = target === undefined || cluster.cache.brokers.some(({ id }) => id === target)

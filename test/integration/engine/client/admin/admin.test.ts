@@ -133,3 +133,14 @@ test('a topic handle is accepted wherever a topic name is', async () => {
   await admin.deleteRecords(orders, [{ partition: 0, before: 'end' }])
   await admin.deleteTopic(orders)
 })
+
+test('a request that is being retried rejects when its client closes', async () => {
+  await using cluster = await startCluster(1)
+  const client = cluster.client()
+  await client.admin.listTopics()
+  await cluster.kill(1)
+  const code = codeOf(client.admin.listTopics())
+  await cluster.advance(500)
+  await client.close()
+  expect(await code).toBe('CLOSED')
+})
