@@ -180,7 +180,7 @@
     - file: integration/engine/node/disk-rollback
       title: loses nothing while the quorum waits
     - file: integration/engine/node/disk-rollback
-      title: with an unlimited wait, a voter that was cut off does not elect a leader with a restored one
+      title: with a wait of %s ms, a voter that was cut off does not elect a leader with a restored one
 
 - sentence: If it ends too early, or if several disks are restored, an intact node keeps what it knew to be committed and raises an alarm.
   tests:

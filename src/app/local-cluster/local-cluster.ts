@@ -328,7 +328,7 @@ function hasEnoughVoters(nodes: readonly LocalNode[]): boolean {
   const voters = nodes.filter(({ roles }) => roles.includes('controller'))
   const running = voters.filter((node) => processStateOf(node) !== 'gone')
   if (running.length === voters.length) return true
-  return running.length * 2 > voters.length && !running.some(({ dir }) => isElectionDelayed(dir))
+  return running.length * 2 > voters.length && !isElectionDelayed(running.map(({ dir }) => dir))
 }
 
 async function stopNode({ process: identity }: LocalNode): Promise<void> {

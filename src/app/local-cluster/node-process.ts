@@ -102,11 +102,22 @@ export async function waitForReady(
   }
 }
 
-/** Whether a starting node has logged that a majority of the voters waits for one more. */
-export function isElectionDelayed(nodeDir: string): boolean {
+/**
+ * Whether these running voters wait for one more, which the user is about to start or must start: they are all starting,
+ * or one of them is an older copy. Any other wait ends on its own.
+ */
+export function isElectionDelayed(nodeDirs: readonly string[]): boolean {
+  const logs = nodeDirs.map(logSinceReady)
+  const delay = logs.every((log) => log.includes('quorum-without-leader'))
+    ? /quorum-election-delayed/
+    : /^(?=.*quorum-election-delayed).*stale/m
+  return logs.some((log) => delay.test(log))
+}
+
+function logSinceReady(nodeDir: string): string {
   const path = logFileOf(nodeDir)
   const log = readFrom(path, Math.max(0, statSync(path).size - logTailBytes))
-  return log.lastIndexOf('quorum-election-delayed') > log.lastIndexOf('sluice ready ')
+  return log.slice(Math.max(0, log.lastIndexOf('sluice ready ')))
 }
 
 /** Resolves to true when the process has exited, or to false after `limitMs`. */

@@ -39,12 +39,8 @@ export interface WonRound {
   readonly grants: readonly Grant[]
   readonly majorityCount: number
   readonly voterCount: number
-  /** Voters that rejected the pre-vote, and may have a longer log. */
-  readonly rejectedCount: number
-  /** Voters that have not responded. */
-  readonly silentCount: number
-  /** Whether one of those may still respond in this round. */
-  readonly isOpen: boolean
+  /** Voters that rejected the pre-vote or have not responded, and so may have a longer log. */
+  readonly awaitedCount: number
   /** The end of the candidate's log. Its epoch is 0 in a new cluster. */
   readonly log: EpochEnd
 }
@@ -52,7 +48,7 @@ export interface WonRound {
 /** `unconfirmed`: proceed, although an absent voter may have committed entries that no other has. */
 export type RoundVerdict = 'proceed' | 'unconfirmed' | 'wait'
 
-/** Why a majority does not elect a leader: all of it has restarted, or one of it is stale. */
+/** Why a majority does not elect a leader: one of its voters has restarted, or is stale. */
 export type ElectionDelay = 'restarted' | 'stale'
 
 /** Longer than the pause between two rounds. After this long without a majority, the wait starts again. */
@@ -200,18 +196,16 @@ export class RollbackGuard {
   }
 
   #verdictOf(round: WonRound, nowMs: number): RoundVerdict {
-    const { grants, majorityCount, voterCount, rejectedCount, silentCount } = round
+    const { grants, majorityCount, voterCount, awaitedCount } = round
     const verifiedCount = grants.filter((one) => one.unverifiedGeneration === undefined).length
     const soundCount = grants.filter((one) => !this.#isStale(one)).length
     if (!this.mayLead(round.log)) return this.#wait('stale', nowMs)
     if (verifiedCount >= majorityCount || grants.length === voterCount) return 'proceed'
     if (soundCount < majorityCount) return this.#wait('stale', nowMs)
     // One grant more than a majority shares two voters with every majority, and so tolerates one rollback.
-    if (grants.length > majorityCount || rejectedCount + silentCount === 0 || round.log.epoch === 0)
+    if (grants.length > majorityCount || awaitedCount === 0 || round.log.epoch === 0)
       return 'proceed'
-    // A voter that kept running lags only after a network partition, so unreachable voters are not awaited.
-    if (verifiedCount > 0 && rejectedCount === 0 && this.#waitMs < Infinity)
-      return round.isOpen ? 'wait' : 'unconfirmed'
+    // A voter that kept running is no evidence: it may lack the last entries, and with them the newest generations.
     return this.#wait('restarted', nowMs)
   }
 

@@ -13,7 +13,6 @@ interface VoterState {
   requestId: number | undefined
   retryAtMs: number
   response?: VoteResponse
-  hasFailed?: boolean
 }
 
 /** The node always votes for itself, but that vote counts only if it is a voter. */
@@ -56,7 +55,7 @@ export class VoteRound {
   }
 
   /** Describes a round that is won. */
-  summary(hasTimedOut: boolean): WonRound {
+  summary(): WonRound {
     const state = this.#state
     const withVote = (vote: VoterState['vote']): readonly VoterState[] =>
       this.#voterStates.filter((one) => one.vote === vote)
@@ -69,14 +68,11 @@ export class VoteRound {
     const refusals = withVote('refused')
       .map(({ response }) => response)
       .filter((one) => one?.abstains !== true && one?.error !== 'INCONSISTENT_VOTER_SET')
-    const haltedCount = refusals.filter((one) => one?.error === 'KAFKA_STORAGE_ERROR').length
     return {
       grants,
       majorityCount: state.voters().majorityCount(),
       voterCount: state.voters().voters.length,
-      rejectedCount: refusals.length - haltedCount,
-      silentCount: withVote('none').length + haltedCount,
-      isOpen: !hasTimedOut && withVote('none').some(({ hasFailed }) => hasFailed !== true),
+      awaitedCount: refusals.length + withVote('none').length,
       log: { epoch: state.lastEpoch(), endOffset: state.logEnd() },
     }
   }
@@ -133,7 +129,6 @@ export class VoteRound {
     const voterState = this.#voterStates.find((one) => one.requestId === requestId)
     if (voterState === undefined || voterState.vote !== 'none') return
     voterState.requestId = undefined
-    voterState.hasFailed = true
     voterState.retryAtMs = nowMs + this.#state.times().retryMs
   }
 }

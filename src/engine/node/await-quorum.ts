@@ -48,7 +48,7 @@ export function explainNoLeader(quorum: QuorumDiagnostics): string {
   if (delay === 'stale')
     return `A running voter was restored from an older copy of its disk, so the election waits for ${others}. Start that node. If its disk is lost, see: sluice quorum recover --help`
   if (delay === 'restarted')
-    return `All running voters have restarted, so the election waits for ${others}, which may have newer metadata. Start that node, or wait for controller.quorum.restart.wait.ms.`
+    return `A voter of the running majority has restarted, so the election waits for ${others}, which may have newer metadata. Start that node, or wait for controller.quorum.restart.wait.ms.`
   if (silent.length === 0)
     return 'The quorum has no leader yet: a majority of its voters must be running.'
   return `No response from the quorum at ${silent.join(', ')}: start those nodes, or correct controller.quorum.bootstrap.servers.`

@@ -68,7 +68,7 @@ export const quorumSettings = {
   'controller.quorum.restart.wait.ms': int(
     'static',
     20_000,
-    'How long a bare majority of voters that have all restarted waits for one more voter before it elects a leader, in ms. The wait protects committed metadata if one of them was restored from an older copy of its disk. -1 waits indefinitely.',
+    'How long a bare majority of voters waits for one more before it elects a leader, if one of them has just restarted, in ms. The wait protects committed metadata if that voter was restored from an older copy of its disk. -1 waits indefinitely.',
     { min: -1 },
   ),
   'controller.crash.evidence.enable': boolean(

@@ -33,7 +33,7 @@ export class Prospective implements Role {
   poll(nowMs: number): Transition {
     const outcome = this.#round.outcome()
     if (outcome === 'won') {
-      const verdict = this.#state.guard?.decide(this.#round.summary(nowMs >= this.#endsAtMs), nowMs)
+      const verdict = this.#state.guard?.decide(this.#round.summary(), nowMs)
       if (verdict !== 'wait') return { to: 'candidate', skipsEpochs: verdict === 'unconfirmed' }
     }
     if (outcome === 'lost' || nowMs >= this.#endsAtMs) return this.#abandonRound(nowMs)

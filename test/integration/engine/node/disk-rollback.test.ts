@@ -168,28 +168,43 @@ test.each([4, 5, 6])(
   },
 )
 
-test('with an unlimited wait, a voter that was cut off does not elect a leader with a restored one', async () => {
-  await onCluster(
-    async (on) => {
-      const { links } = on.cluster.network
-      await on.topic('t', all)
-      await on.sleep(checkpointMs)
-      for (const id of [1, 2]) {
-        links.cut(on.node(3).host, on.node(id).host)
-        links.cut(on.node(id).host, on.node(3).host)
-      }
-      await inSync(on, 't', [1, 2])
-      const copy = copyOf(on, 1, ['/data', '/metadata'])
-      await on.topic('later', [2])
-      await write(on, 'later', [2], 'only')
-      await stop(on, [1, 2])
-      copy.restore()
-      links.healAll()
-      await start(on, [1, 2], 15_000)
-      await expectEverywhere(on, 'later', [2], ['only'])
-    },
-    { 'controller.quorum.restart.wait.ms': '-1' },
-  )
+test.each(['-1', '20000'])(
+  'with a wait of %s ms, a voter that was cut off does not elect a leader with a restored one',
+  async (wait) => {
+    await onCluster(
+      async (on) => {
+        const { links } = on.cluster.network
+        await on.topic('t', all)
+        await on.sleep(checkpointMs)
+        for (const id of [1, 2]) {
+          links.cut(on.node(3).host, on.node(id).host)
+          links.cut(on.node(id).host, on.node(3).host)
+        }
+        await inSync(on, 't', [1, 2])
+        const copy = copyOf(on, 1, ['/data', '/metadata'])
+        await on.topic('later', [2])
+        await write(on, 'later', [2], 'only')
+        await stop(on, [1, 2])
+        copy.restore()
+        links.healAll()
+        await start(on, [1, 2], 15_000)
+        await expectEverywhere(on, 'later', [2], ['only'])
+      },
+      { 'controller.quorum.restart.wait.ms': wait },
+    )
+  },
+)
+
+test('a voter that kept running and a restarted one elect a leader after the wait', async () => {
+  await onCluster(async (on) => {
+    await on.topic('t', all)
+    await write(on, 't', all, 'old')
+    await stop(on, [1, 2])
+    await on.sleep(checkpointMs)
+    await start(on, [1])
+    await expectEverywhere(on, 't', [1, 3], ['old'])
+    expect(logOf(on)).toContain('quorum-election-delayed')
+  })
 })
 
 test('with a min ISR of 1, a replica that continues the copy in a later epoch leads', async () => {
