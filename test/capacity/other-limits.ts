@@ -20,6 +20,8 @@ export const otherLimits: Readonly<Record<string, readonly string[]>> = {
   ],
   // `unit/edge/listener/connection-quotas.test.ts` uses and releases each of these ten times.
   connections: ['max.connections', 'max.connections.per.ip', 'max.connections.per.ip.overrides'],
+  // `unit/engine/broker/pending-deletions.test.ts` fills and drains this.
+  deletions: ['engine/broker/pending-deletions.ts#nameCountMax'],
   // Caches, free lists and histories. A full one drops entries, and rejects nothing.
   caches: [
     'core/coordinator/share/evicted-backoffs.ts#backoffRangesMax',

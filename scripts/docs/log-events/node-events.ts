@@ -141,6 +141,10 @@ export const quorumEvents: LogEvents = {
     'This controller started as an observer, because it is new or has a new disk.',
     'Run `sluice quorum add-voter ID`. After a disk replacement, [remove the old voter first](../operations/replace-failed-disk.md#4-make-the-controller-a-voter-again).',
   ),
+  'topic-deletion-unconfirmed': warn(
+    'A broker with replicas of the deleted `topics` neither confirmed the deletion nor was fenced within half of the request timeout. It may still acknowledge records for them.',
+    'Check the network between the brokers. Wait until `sluice doctor` reports no problem before you reuse the names.',
+  ),
   'quorum-election-delayed': warn(
     'A bare majority of the voters is running, and waits for one more. `reason` is `restarted` if any of them may have an older copy of its disk, and `stale` if one does.',
     'Start the other controllers. See [Restore a disk from a copy](../operations/restore-disk-copy.md#when-an-election-waits).',

@@ -168,6 +168,8 @@ export const describeConfigs = {
     allClients: optional(trueOrAbsent),
     /** Also describes every user, client and IP address that has quotas. */
     allQuotas: optional(trueOrAbsent),
+    /** The caller computes a change from the result, so a broker that is behind must not respond. */
+    isForUpdate: kafkaOnly(trueOrAbsent),
   }),
   /** In request order. */
   response: shape({

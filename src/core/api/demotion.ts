@@ -48,6 +48,8 @@ export const probeBroker = {
     brokerId: nodeId,
     /** The size of the response's padding, up to `probePaddingBytesMax`. */
     paddingBytes: count,
+    /** Deleted topics. The receiver accepts no records for them until it has applied this metadata offset. */
+    deletion: optional(shape({ topics: list(text), offset })),
   }),
   /** A broker whose metadata directory has hung or is full learns these facts only from its peers. */
   response: shape({

@@ -35,6 +35,7 @@ import { forward } from './handlers/forward.ts'
 import { MissingTopicLog } from './handlers/missing-topic-log.ts'
 import { type BrokerState } from './registration-state.ts'
 import { ReplicaCheckpoints } from './replica-checkpoints.ts'
+import { PendingDeletions } from './pending-deletions.ts'
 import { runLeaseExpiry } from './share/lease-expiry.ts'
 import { ShareCoordinator, shareStatePlan } from './share/share-coordinator.ts'
 import { SharePartitionManager } from './share/share-partition-manager.ts'
@@ -115,6 +116,7 @@ export class Broker {
     const services = { shares, mirrors, backups, groups, transactions, transactionTimeoutMsMax }
     const lookups = {
       missingTopics: new MissingTopicLog(ports),
+      deletions: new PendingDeletions(() => deps.replicas.appliedOffset()),
       peerMetadata: new PeerMetadata(deps),
     }
     this.#deps = { ...deps, ...services, ...lookups, ...createUpkeep(deps, services) }

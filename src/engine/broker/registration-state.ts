@@ -46,7 +46,12 @@ export class RegistrationState {
    * process was paused. In that case only an ISR member can have replaced it as a leader.
    */
   isCertain(nowMs: number): boolean {
-    return this.#state === 'running' && nowMs < this.#sessionEndsAtMs
+    return this.#state === 'running' && this.hasSession(nowMs)
+  }
+
+  /** Becomes false before the controller lets the session expire. The state changes only when a heartbeat has failed. */
+  hasSession(nowMs: number): boolean {
+    return nowMs < this.#sessionEndsAtMs
   }
 
   /** Records that a heartbeat extended the session until at least `sessionEndsAtMs`. */

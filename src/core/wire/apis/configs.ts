@@ -234,7 +234,7 @@ function alter(
   if (!options.needsCurrent) return apply([])
   return {
     operation: 'describe-configs',
-    request: { resources: mapping.entries.map(({ resource }) => resource) },
+    request: { resources: mapping.entries.map(({ resource }) => resource), isForUpdate: true },
     next: (outcome) => (outcome.ok ? apply(outcome.value.resources) : respond(outcome)),
   }
 }

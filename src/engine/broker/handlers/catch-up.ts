@@ -1,6 +1,6 @@
 /**
  * Lets a request see the metadata changes that were acknowledged before it. The controller responds as soon as a change
- * is committed, so the client's next request can reach a broker that has not applied it. Both waits are limited, so that
+ * is committed, so the client's next request can reach a broker that has not applied it. The waits are limited, so that
  * requests succeed without a controller and despite a hung broker.
  */
 import { type NodeId, type Offset } from '../../../base/id.ts'
@@ -10,11 +10,14 @@ import { sleep } from '../../runtime/sleep.ts'
 import { type BrokerDeps } from '../broker-deps.ts'
 import { forward } from './forward.ts'
 
-const waitMsMax = 2000
+/** `required` is for a caller that could lose data by acting on old metadata. It also waits for a controller. */
+type Freshness = 'preferred' | 'required'
+
+const waitMsMax = { preferred: 2000, required: 60_000 }
 const pollMsMax = 50
 
 /** The quorum leader's high watermark, and the limits of the wait for it. */
-interface Target {
+export interface Target {
   readonly offset: Offset
   readonly remainingMs: () => number
   readonly signal: AbortSignal
@@ -26,35 +29,50 @@ export async function catchUp(
   topics: readonly string[],
   context: RequestContext,
 ): Promise<Rejection | undefined> {
-  const target = await fetchTarget(deps, context)
-  if (target === undefined) return undefined
-  const { metadata, identity, ports } = deps
-  const isCurrent = await metadata.published.until(
-    () => metadata.current().offset >= target.offset,
-    {
-      signal: target.signal,
-      timeout: { clock: ports.clock, ms: target.remainingMs() },
-    },
-  )
+  const target = await fetchTarget(deps, context, 'preferred')
+  if (target === undefined || (await awaitImage(deps, target))) return undefined
+  const { metadata, identity } = deps
   const unknown = topics.find((name) => !metadata.current().topicIds.has(name))
-  if (isCurrent || unknown === undefined) return undefined
+  if (unknown === undefined) return undefined
   const message = `broker ${identity.nodeId} is behind the controller, and cannot tell whether topic ${unknown} exists: try again`
   return reject('NOT_READY', message)
 }
 
-/**
- * Holds the response to a change of existing topics until the unfenced brokers have applied it. They would otherwise
- * report the old partition count, or acknowledge records for a deleted topic whose name is already in use again.
- */
-export async function whenApplied<
-  T extends { readonly topics: readonly { readonly error?: unknown }[] },
->(deps: BrokerDeps, outcome: Outcome<T>, context: RequestContext): Promise<Outcome<T>> {
-  if (!outcome.ok || outcome.value.topics.every(({ error }) => error !== undefined)) return outcome
-  const target = await fetchTarget(deps, context)
-  if (target === undefined) return outcome
-  const brokers = [...deps.metadata.current().brokers.values()].filter(({ isFenced }) => !isFenced)
-  await Promise.all(brokers.map(async ({ id }) => awaitBroker(deps, id, target)))
+/** Like `catchUp`, for a read on which a change is based. Returns a retriable rejection unless the image is current. */
+export async function requireCurrent(
+  deps: BrokerDeps,
+  context: RequestContext,
+): Promise<Rejection | undefined> {
+  const target = await fetchTarget(deps, context, 'required')
+  if (target !== undefined && (await awaitImage(deps, target))) return undefined
+  const message = `broker ${deps.identity.nodeId} has not caught up with an active controller, so nothing was changed: try again`
+  return reject('NOT_CONTROLLER', message)
+}
+
+async function awaitImage({ metadata, ports }: BrokerDeps, target: Target): Promise<boolean> {
+  return metadata.published.until(() => metadata.current().offset >= target.offset, {
+    signal: target.signal,
+    timeout: { clock: ports.clock, ms: target.remainingMs() },
+  })
+}
+
+/** Holds the response to a change until the brokers have applied it. They would otherwise report the old state. */
+export async function whenApplied<T>(
+  deps: BrokerDeps,
+  outcome: Outcome<T>,
+  context: RequestContext,
+): Promise<Outcome<T>> {
+  if (outcome.ok) await awaitBrokers(deps, await fetchTarget(deps, context, 'preferred'))
   return outcome
+}
+
+/** Waits briefly until the unfenced brokers have reached the target. */
+export async function awaitBrokers(deps: BrokerDeps, target: Target | undefined): Promise<void> {
+  if (target === undefined) return
+  const spareMs = Math.max(0, target.remainingMs() - waitMsMax.preferred)
+  const brief = { ...target, remainingMs: () => Math.max(0, target.remainingMs() - spareMs) }
+  const brokers = [...deps.metadata.current().brokers.values()].filter(({ isFenced }) => !isFenced)
+  await Promise.all(brokers.map(async ({ id }) => awaitBroker(deps, id, brief)))
 }
 
 async function awaitBroker(
@@ -70,13 +88,18 @@ async function awaitBroker(
   }
 }
 
-async function fetchTarget(deps: BrokerDeps, context: RequestContext): Promise<Target | undefined> {
+/** Leaves half of the request's time to its caller. */
+export async function fetchTarget(
+  deps: BrokerDeps,
+  context: RequestContext,
+  freshness: Freshness,
+): Promise<Target | undefined> {
   const { leaderId, isSilent } = deps.leadership()
-  if (leaderId === undefined || isSilent === true) return undefined
+  if (freshness === 'preferred' && (leaderId === undefined || isSilent === true)) return undefined
   const { clock } = deps.ports
   const { principal, signal = deps.background.signal } = context
   const nowMs = clock.nowMs()
-  const deadlineAtMs = nowMs + Math.min(waitMsMax, (context.deadlineAtMs - nowMs) / 2)
+  const deadlineAtMs = nowMs + Math.min(waitMsMax[freshness], (context.deadlineAtMs - nowMs) / 2)
   const quorum = await forward(deps, 'describe-quorum', {}, { deadlineAtMs, principal, signal })
   const remainingMs = (): number => Math.max(0, deadlineAtMs - clock.nowMs())
   return quorum.ok ? { offset: quorum.value.highWatermark, remainingMs, signal } : undefined

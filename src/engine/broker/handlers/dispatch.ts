@@ -15,7 +15,8 @@ import { awaitNewLeaders } from './addressed-partitions.ts'
 import { alterConfigs } from './admin/alter-configs.ts'
 import { createPartitions } from './admin/create-partitions.ts'
 import { deleteRecords } from './admin/delete-records.ts'
-import { catchUp, whenApplied } from './catch-up.ts'
+import { deleteTopics } from './admin/delete-topics.ts'
+import { catchUp, requireCurrent, whenApplied } from './catch-up.ts'
 import { describeConfigs } from './admin/describe-configs.ts'
 import { describeFeatures } from './admin/describe-features.ts'
 import { describeHealth } from './admin/describe-health.ts'
@@ -142,7 +143,10 @@ const handlers: { readonly [A in BrokerApi]: Handler<A> } = {
   metadata,
   'describe-configs': async (deps, request, context) => {
     const topics = request.resources.flatMap(({ type, name }) => (type === 'topic' ? name : []))
-    return (await catchUp(deps, topics, context)) ?? describeConfigs(deps, request)
+    const rejection = request.isForUpdate
+      ? requireCurrent(deps, context)
+      : catchUp(deps, topics, context)
+    return (await rejection) ?? describeConfigs(deps, request)
   },
   'describe-features': describeFeatures,
   'describe-log-dirs': describeLogDirs,
@@ -189,8 +193,9 @@ const handlerOf: { readonly [A in ApiName]?: Handler<A> } = {
   'alter-configs': alterConfigs,
   'create-partitions': async (deps, request, context) =>
     whenApplied(deps, await createPartitions(deps, request, context), context),
-  'delete-topics': async (deps, request, context) =>
-    whenApplied(deps, await forward(deps, 'delete-topics', request, context), context),
+  'delete-topics': deleteTopics,
+  'take-over-schemas': async (deps, request, context) =>
+    whenApplied(deps, await forward(deps, 'take-over-schemas', request, context), context),
 }
 
 /** Handlers run in call order up to their first `await`, unless a request is held for a new leader. */

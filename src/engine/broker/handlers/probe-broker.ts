@@ -5,12 +5,13 @@ import {
   probePaddingBytesMax,
 } from '../../../core/api/demotion.ts'
 import { type Outcome } from '../../../core/api/error-code.ts'
-import { type BrokerDeps } from '../broker-deps.ts'
+import { type HandlerDeps } from './handler-deps.ts'
 
 export function probeBroker(
-  deps: BrokerDeps,
-  { brokerId, paddingBytes }: ProbeBrokerRequest,
+  deps: HandlerDeps,
+  { brokerId, paddingBytes, deletion }: ProbeBrokerRequest,
 ): Outcome<ProbeBrokerResponse> {
+  if (deletion !== undefined) deps.deletions.add(deletion.topics, deletion.offset)
   const image = deps.metadata.current()
   const sender = image.brokers.get(brokerId)
   const { epoch, leaderEndpoint } = deps.leadership()

@@ -14,7 +14,7 @@ import { type Leader } from '../../../core/replica/leader.ts'
 import { producerAppendOf } from '../../../core/replica/producer-state.ts'
 import { type AppendInfo } from '../../partitions/appender.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
-import { type BrokerDeps } from '../broker-deps.ts'
+import { type HandlerDeps } from './handler-deps.ts'
 
 export interface Appended extends AppendInfo {
   readonly logAppendTimeMs: number | undefined
@@ -33,13 +33,17 @@ export type AppendError = ItemError & { readonly isUnknownProducer?: true }
 
 /** Takes ownership of the records. An error means that nothing was appended. */
 export function appendProduced(
-  deps: BrokerDeps,
+  deps: HandlerDeps,
   hosted: HostedPartition,
   valid: ValidBatches,
 ): Appended | AppendError {
   const { batches, acks, caller } = valid
   const policy = deps.writePolicies.of(hosted)
-  const rejected = policy.reserved ?? deps.appender.checkReady(hosted) ?? policy.readOnly
+  const rejected =
+    policy.reserved ??
+    deps.appender.checkReady(hosted) ??
+    policy.readOnly ??
+    checkTopicExists(deps, hosted)
   if (rejected !== undefined) return rejected
   const leader = present(hosted.state.leader(), 'the leader of a writable partition')
   if (!hasOffsetsFor(hosted, batches)) {
@@ -65,6 +69,24 @@ export function partitionError(hosted: HostedPartition, { code, message }: ItemE
   return { code, message: `${nameOf(hosted)}: ${message}` }
 }
 
+/** The other half of `admin/delete-topics.ts`, which responds once this broker has confirmed or its session has expired. */
+function checkTopicExists(
+  { deletions, registrationState, ports }: HandlerDeps,
+  hosted: HostedPartition,
+): ItemError | undefined {
+  const code = 'NOT_LEADER_OR_FOLLOWER'
+  if (deletions.has(hosted.topicName))
+    return partitionError(hosted, {
+      code,
+      message: 'this broker has yet to apply a topic deletion',
+    })
+  if (registrationState.hasSession(ports.clock.nowMs())) return undefined
+  return partitionError(hosted, {
+    code,
+    message: 'this broker has lost its session with the controller',
+  })
+}
+
 function hasOffsetsFor(hosted: HostedPartition, { headers }: ParsedBatches): boolean {
   let endOffset: number = hosted.log.endOffset()
   for (const header of headers) endOffset += header.recordCount
@@ -86,7 +108,7 @@ function checkDurability(
 
 /** Validates the producer's sequence numbers. Returns `new`, the original offsets of a duplicate, or an error. */
 function checkSequence(
-  { verifier }: BrokerDeps,
+  { verifier }: HandlerDeps,
   hosted: HostedPartition,
   leader: Leader,
   { batches: { headers }, resumes }: ValidBatches,

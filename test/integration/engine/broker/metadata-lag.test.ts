@@ -1,5 +1,7 @@
 /** Clients read their own metadata changes, although one broker applies them late. */
 import { expect, test } from 'vitest'
+import { utf8 } from '../../../../src/base/bytes.ts'
+import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
 import { StreamsApp } from '../../../../src/engine/streams/streams-app.ts'
 import { type ClusterFixture, onCluster } from '../client/cluster-fixture.ts'
 import { numbers, topologyOf } from '../streams/app-fixture.ts'
@@ -8,6 +10,14 @@ function delayFirstBroker(cluster: ClusterFixture['cluster'], lagMs: number): vo
   for (const { machine } of cluster.nodes.slice(0, 1))
     machine.disk.extraLatencyMs = (operation, path) =>
       operation === 'sync' && !path.startsWith('/data') ? lagMs : 0
+}
+
+function isolateFirstBroker({ nodes, network }: ClusterFixture['cluster']): void {
+  const [first = '', ...others] = nodes.map(({ host }) => host)
+  for (const other of others) {
+    network.links.cut(first, other)
+    network.links.cut(other, first)
+  }
 }
 
 /** Each request goes to a random broker, so `work` is repeated. */
@@ -64,6 +74,70 @@ test('no record is acknowledged by the deleted topic after it is recreated', asy
     const partitions = [{ highWatermark: 1 }, { highWatermark: 1 }]
     expect(await client.admin.describeTopic(topic)).toMatchObject({ id, partitions })
   })
+})
+
+/** Each keeps the deletion of a topic from broker 1, which clients can still reach. */
+const faults: Record<string, (fixture: ClusterFixture) => Promise<void>> = {
+  'is a minute behind': async ({ cluster, sleep }) => {
+    delayFirstBroker(cluster, 60_000)
+    await sleep(1)
+  },
+  'has just been cut off': async ({ cluster, sleep }) => {
+    isolateFirstBroker(cluster)
+    await sleep(1)
+  },
+  'was cut off a session ago': async ({ cluster, sleep }) => {
+    isolateFirstBroker(cluster)
+    await sleep(8500)
+  },
+}
+
+test.each(Object.entries(faults))(
+  'a leader that %s acknowledges no record once its topic is deleted',
+  async (_, inject) => {
+    const run = async (fixture: ClusterFixture): Promise<void> => {
+      await using client = fixture.newClient()
+      const view = client.connection()
+      const request = async (id: number, api: string, body: unknown): Promise<unknown> =>
+        view.requestAt(view.addressOfBroker(id), api as never, body as never, { timeoutMs: 30_000 })
+      const { id: topicId } = await client.admin.createTopic('t', { assignments: [[1]] })
+      await client.admin.describeTopic('t')
+      const produce = async (): Promise<unknown> => {
+        const batch = {
+          records: [{ value: utf8('x'), timestampMs: 1 }],
+          baseOffset: 0,
+          leaderEpoch: 0,
+        }
+        const partitions = [{ topicId, partition: 0, records: encodeBatch(batch as never) }]
+        return request(1, 'produce', { acks: 'all', partitions })
+      }
+      expect(await produce()).toMatchObject({ value: { partitions: [{ baseOffset: 0 }] } })
+      await inject(fixture)
+      const deleted = await request(2, 'delete-topics', { names: ['t'] })
+      expect(deleted).toEqual({ ok: true, value: { topics: [{ name: 't' }] } })
+      const partitions = [{ error: { code: 'NOT_LEADER_OR_FOLLOWER' } }]
+      expect(await produce()).toMatchObject({ value: { partitions } })
+    }
+    await onCluster(3, run, { isSplit: true, settings: { 'broker.session.timeout.ms': '9000' } })
+  },
+)
+
+test('a recreated topic has the record that is sent while its old leader is 5 s behind', async () => {
+  const run = async ({ cluster, newClient, sleep }: ClusterFixture): Promise<void> => {
+    await using client = newClient()
+    await using other = newClient()
+    await using producer = other.producer()
+    await client.admin.createTopic('t', { assignments: [[1]] })
+    await producer.send('t', { value: 'old' })
+    delayFirstBroker(cluster, 5000)
+    await client.admin.deleteTopic('t')
+    await client.admin.createTopic('t', { assignments: [[2]] })
+    expect(await producer.send('t', { value: 'new' })).toMatchObject({ offset: 0 })
+    await sleep(20_000)
+    const partitions = [{ leader: 2, highWatermark: 1 }]
+    expect(await client.admin.describeTopic('t')).toMatchObject({ partitions })
+  }
+  await onCluster(3, run, { isSplit: true })
 })
 
 test('a running producer can use the partitions that its client has just added', async () => {
