@@ -1,8 +1,12 @@
 /** Clients read their own metadata changes, although one broker applies them late. */
 import { expect, test } from 'vitest'
+import { serde } from '../../../../src/app/sdk/serde.ts'
 import { utf8 } from '../../../../src/base/bytes.ts'
+import { reject } from '../../../../src/core/api/error-code.ts'
 import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
+import { alterConfigs, incrementalAlterConfigs } from '../../../../src/core/wire/apis/configs.ts'
 import { StreamsApp } from '../../../../src/engine/streams/streams-app.ts'
+import { runPlan } from '../../../unit/core/wire/run-plan.ts'
 import { type ClusterFixture, onCluster } from '../client/cluster-fixture.ts'
 import { numbers, topologyOf } from '../streams/app-fixture.ts'
 
@@ -85,6 +89,11 @@ const faults: Record<string, (fixture: ClusterFixture) => Promise<void>> = {
   'has just been cut off': async ({ cluster, sleep }) => {
     isolateFirstBroker(cluster)
     await sleep(1)
+  },
+  // With this timing, the controller fences the broker before the broker's last heartbeat has timed out.
+  'was cut off while idle': async ({ cluster, sleep }) => {
+    await sleep(4200)
+    isolateFirstBroker(cluster)
   },
   'was cut off a session ago': async ({ cluster, sleep }) => {
     isolateFirstBroker(cluster)
@@ -182,6 +191,56 @@ test('describeConfig works without a controller, and stops waiting once the brok
     const startMs = nowMs()
     expect(await client.admin.describeConfig(topic)).toEqual(entries)
     expect(nowMs() - startMs).toBeLessThan(100)
+  }
+  await onCluster(1, run, { isSplit: true })
+})
+
+test.each([
+  {
+    name: 'IncrementalAlterConfigs appends to',
+    api: incrementalAlterConfigs,
+    configs: [{ name: 'cleanup.policy', value: 'delete', configOperation: 2 }],
+    changes: [{ key: 'cleanup.policy', value: 'compact,delete' }],
+  },
+  {
+    name: 'AlterConfigs resets',
+    api: alterConfigs,
+    configs: [],
+    changes: [{ key: 'cleanup.policy' }],
+  },
+])('$name the latest value on a broker that is 5 s behind', async ({ api, configs, changes }) => {
+  const run = async ({ cluster, newClient }: ClusterFixture): Promise<void> => {
+    await using client = newClient()
+    const view = client.connection()
+    const topic = { type: 'topic', name: 't' } as const
+    await client.admin.createTopic('t')
+    await client.admin.describeTopic('t')
+    const options = { timeoutMs: 30_000 }
+    const body = {
+      resources: [{ resourceType: 2, resourceName: 't', configs }],
+      validateOnly: false,
+    }
+    const [read] = runPlan(api, body, reject('NOT_READY', 'only the request is needed'))
+    const describeConfigs = async () =>
+      view.requestAt(view.addressOfBroker(1), 'describe-configs', read as never, options)
+    await describeConfigs()
+    delayFirstBroker(cluster, 5000)
+    await client.admin.alterConfig(topic, { 'cleanup.policy': 'compact' })
+    const [, write] = runPlan(api, body, await describeConfigs())
+    expect(write).toMatchObject({ request: { resources: [{ changes }] } })
+  }
+  await onCluster(3, run, { isSplit: true })
+})
+
+test('a lagging broker serves the schema registry as soon as the takeover returns', async () => {
+  const run = async ({ cluster, newClient }: ClusterFixture): Promise<void> => {
+    await using client = newClient()
+    await using producer = client.producer()
+    const topic = client.topic('t', { value: serde.avro('string') })
+    await client.admin.createTopic(topic)
+    delayFirstBroker(cluster, 600)
+    await client.admin.schemas.takeOver()
+    expect(await producer.send(topic, { value: 'x' })).toMatchObject({ offset: 0 })
   }
   await onCluster(1, run, { isSplit: true })
 })
