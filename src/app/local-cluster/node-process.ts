@@ -104,13 +104,15 @@ export async function waitForReady(
 
 /**
  * Whether these running voters wait for one more, which the user is about to start or must start: they are all starting,
- * or one of them is an older copy. Any other wait ends on its own.
+ * or one of them is an older copy, or a second warning shows that the default wait has passed.
  */
 export function isElectionDelayed(nodeDirs: readonly string[]): boolean {
   const logs = nodeDirs.map(logSinceReady)
-  const delay = logs.every((log) => log.includes('quorum-without-leader'))
-    ? /quorum-election-delayed/
-    : /^(?=.*quorum-election-delayed).*stale/m
+  const warningCounts = logs.map((log) => log.split('quorum-without-leader').length - 1)
+  const delay =
+    Math.min(...warningCounts) > 0 || Math.max(...warningCounts) > 1
+      ? /quorum-election-delayed/
+      : /^(?=.*quorum-election-delayed).*stale/m
   return logs.some((log) => delay.test(log))
 }
 

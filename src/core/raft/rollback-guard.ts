@@ -56,8 +56,8 @@ const majorityLostAfterMs = 15_000
 const electionCountMax = 16
 
 export class RollbackGuard {
+  readonly waitMs: number
   readonly #localId: DirectoryId
-  readonly #waitMs: number
   readonly #startGeneration: number
   readonly #committedAtStart: EpochEnd | undefined
   readonly #knownEnd: EpochEnd | undefined
@@ -80,7 +80,7 @@ export class RollbackGuard {
   ) {
     this.#knownEnd = knownEnd
     this.#localId = localId
-    this.#waitMs = waitMs < 0 ? Infinity : waitMs
+    this.waitMs = waitMs < 0 ? Infinity : waitMs
     this.#committedAtStart = stored?.committed
     this.learn(stored?.generations)
     this.learnElections(stored?.unconfirmedElections)
@@ -214,7 +214,7 @@ export class RollbackGuard {
     const continues = before !== undefined && nowMs - before.lastAtMs < majorityLostAfterMs
     const sinceMs = continues ? before.sinceMs : nowMs
     this.#delay = { reason, sinceMs, lastAtMs: nowMs }
-    return reason === 'restarted' && nowMs - sinceMs >= this.#waitMs ? 'unconfirmed' : 'wait'
+    return reason === 'restarted' && nowMs - sinceMs >= this.waitMs ? 'unconfirmed' : 'wait'
   }
 
   #isStale({ directoryId, unverifiedGeneration = Infinity }: Grant): boolean {

@@ -55,6 +55,8 @@ interface Announcement {
 interface PendingChange {
   readonly requestId: number
   readonly endOffset: Offset
+  /** For an addition: the previous voters, and until when the commit waits for a majority of them. */
+  readonly previous?: { readonly voters: VoterSet; readonly untilMs: number }
 }
 
 /** Observers that have not fetched for this long are forgotten. */
@@ -102,7 +104,7 @@ export class Leader implements Role {
       return this.resign()
     }
     this.#state.timeouts.noteStableFor(nowMs - this.#electedAtMs)
-    this.#commit()
+    this.#commit(nowMs)
     if (this.#state.highWatermark() > this.epochStartOffset)
       this.#state.guard?.committedEpoch(this.#state.epoch())
     this.#completeChange()
@@ -139,7 +141,10 @@ export class Leader implements Role {
       this.#state.respondToChange(requestId, planned)
       return
     }
-    this.#change = { requestId, endOffset: this.#state.appendVoters(planned.value) }
+    const untilMs = nowMs + (this.#state.guard?.waitMs ?? 0)
+    const previous = { voters: this.#state.voters(), untilMs }
+    const endOffset = this.#state.appendVoters(planned.value)
+    this.#change = { requestId, endOffset, ...(change.api === 'add-voter' && { previous }) }
     this.#announcements = this.#announcementsTo(planned.value)
   }
 
@@ -162,7 +167,7 @@ export class Leader implements Role {
       return
     }
     this.#updateProgress(this.#progressOf(replica, nowMs), request, nowMs)
-    this.#commit()
+    this.#commit(nowMs)
     const hasNewData =
       fetchOffset < this.#state.logEnd() || request.highWatermark < this.#state.highWatermark()
     if (hasNewData || request.waitMsMax <= 0) {
@@ -309,7 +314,21 @@ export class Leader implements Role {
     progress.downloading = undefined
   }
 
-  #commit(): void {
+  /**
+   * Of two previous voters, one could miss the addition and the other forget it with a restored disk. They would then
+   * take themselves for the whole quorum, and `rollback-guard.ts` would have no voter to wait for.
+   */
+  #awaitsPreviousVoters(nowMs: number): boolean {
+    const { previous, endOffset = 0 } = this.#change ?? {}
+    if (previous === undefined || nowMs >= previous.untilMs) return false
+    const informed = this.#voterProgress().filter(
+      (one) => previous.voters.has(one.key) && one.endOffset >= endOffset,
+    )
+    return informed.length < previous.voters.majorityCount()
+  }
+
+  #commit(nowMs: number): void {
+    if (this.#awaitsPreviousVoters(nowMs)) return
     this.#state.raiseHighWatermark(
       planHighWatermark({
         syncedEnds: this.#voterProgress().map((one) => one.endOffset),
