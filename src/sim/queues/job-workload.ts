@@ -4,9 +4,11 @@
  */
 import { textOf } from '../../base/bytes.ts'
 import { type Random } from '../../base/random.ts'
+import { scheduledTopic } from '../../core/api/internal-topics.ts'
 import { defaultRetryTopic } from '../../core/ownership/names.ts'
 import { type JobInfo } from '../../engine/client/queue/admin/job-types.ts'
 import { type ClusterClient } from '../../engine/client/client.ts'
+import { awaitTopic } from '../../engine/client/cluster/topic-lookup.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
 import { RetryAfterError } from '../../engine/client/handler/retry-after.ts'
 import { type QueueHandler } from '../../engine/client/queue/worker/queue-options.ts'
@@ -80,11 +82,19 @@ export class JobWorkload implements ScenarioWorkload {
     while ((monitor.image()?.brokers.size ?? 0) < cluster.bootstrap().length) await this.#pause()
     for (const name of [retryTopic, topic])
       await this.#retried(async () => client.admin.createTopic(name, spec))
+    await this.#createScheduledTopic(client)
     const followers = Array.from({ length: followerCount }, async () => this.#follow(client))
     const finishing = Promise.all(followers).then(async () => this.#checkAll(client))
     await Promise.all([finishing, this.#work(), this.#work(), this.#deliverRetries(client)])
     await client.close()
     this.#step = undefined
+  }
+
+  async #createScheduledTopic(client: ClusterClient): Promise<void> {
+    const view = client.connection()
+    view.use(scheduledTopic, 'produce')
+    await this.#retried(async () => awaitTopic(view, scheduledTopic, { atMs: Infinity }))
+    view.release(scheduledTopic, 'produce')
   }
 
   /** Sends one job after another, and follows each to its end. */
