@@ -142,7 +142,7 @@ export const quorumEvents: LogEvents = {
     'Run `sluice quorum add-voter ID`. After a disk replacement, [remove the old voter first](../operations/replace-failed-disk.md#4-make-the-controller-a-voter-again).',
   ),
   'topic-deletion-unconfirmed': warn(
-    'A broker with replicas of the deleted `topics` neither confirmed the deletion nor was fenced within half of the request timeout. It may still acknowledge records for them.',
+    'A broker neither confirmed the deletion of `topics` nor was fenced before the request had to return. It may still acknowledge records for them.',
     'Check the network between the brokers. Wait until `sluice doctor` reports no problem before you reuse the names.',
   ),
   'quorum-election-delayed': warn(

@@ -94,7 +94,7 @@ function entryOf(record: RecordView, { validator, sender, now }: Admission): Out
       'NOT_READY',
       `this broker’s metadata for ${spec.topic} is older than the producer’s`,
     )
-  const topic = validator.writable(sender, spec.topic)
+  const topic = validator.rejectIfDeleted(spec.topic) ?? validator.writable(sender, spec.topic)
   if (!topic.ok) return topic
   if (topic.value.partitions[spec.partition] === undefined)
     return reject('INVALID_RECORD', `${spec.topic} has no partition ${spec.partition}`)

@@ -30,6 +30,8 @@ export interface ValidationContext {
   readonly nodeConfig: NodeConfigContext
   /** Undefined if authorization is disabled. */
   readonly authorizer: Authorizer | undefined
+  /** The names of topics whose deletion the image may lack. */
+  readonly deletions?: Pick<ReadonlySet<string>, 'has'>
   /** Returns the IDs of a subject's versions, or undefined if they have not been looked up. */
   readonly schemaIds?: ((subject: string) => ReadonlySet<number> | undefined) | undefined
 }
@@ -83,6 +85,12 @@ export class EntryValidator {
     const denial = access?.denial('cluster-action', { type: 'cluster', name: clusterName })
     const { principal, peer } = denial === undefined ? (onBehalfOf ?? caller) : caller
     return { principal, peer }
+  }
+
+  /** Returns a retriable rejection if a new entry could be bound to a deleted topic instead of its successor. */
+  rejectIfDeleted(name: string): Rejection | undefined {
+    if (this.#context.deletions?.has(name) !== true) return undefined
+    return reject('NOT_READY', 'this broker has yet to apply a topic deletion: try again')
   }
 
   /** Resolves a topic name, provided that the caller may write to the topic. */

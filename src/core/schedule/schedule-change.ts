@@ -167,7 +167,7 @@ interface Upsert {
 /** Returns the schedule with a new definition. It stays paused, and keeps its next occurrence if its timing is the same. */
 function defined(round: Round, upsert: Upsert, before: Entry | undefined): Outcome<Entry> {
   const { topic, name, client, definition = { headers: [] } } = upsert
-  const target = round.validator.writable(client, topic)
+  const target = round.validator.rejectIfDeleted(topic) ?? round.validator.writable(client, topic)
   if (!target.ok) return target
   const old = before?.repeat
   const timing = timingOf(definition, old, round.now.acceptedMs)

@@ -41,6 +41,7 @@ import { type RemoteLogManager } from '../tiered/remote-log-manager.ts'
 import { brokerHello, type BrokerIdentity } from './broker-identity.ts'
 import { currentSetting } from './current-setting.ts'
 import { type PurgatoryReserve } from './handlers/purgatory-reserve.ts'
+import { PendingDeletions } from './pending-deletions.ts'
 import { NewLeaders } from './new-leaders.ts'
 import { NodeConnection } from './node-connection.ts'
 import { ReplicationQuotaManager } from './replication/replication-quota-manager.ts'
@@ -95,6 +96,7 @@ export interface BrokerDeps extends BaseDeps, LeaderDeps, ReplicationDeps {
   readonly logValidator: LogValidator
   readonly clocks: BrokerOptions['clocks']
   readonly clients: ClientUsage
+  readonly deletions: PendingDeletions
   readonly newLeaders: NewLeaders
   readonly schemas: SchemaRegistry
   readonly timestampLookup: TimestampLookup
@@ -201,6 +203,7 @@ export function createBrokerDeps(
     logValidator: new LogValidator({ ...ports, time: base.time }),
     clocks: options.clocks,
     clients: options.clients,
+    deletions: new PendingDeletions(() => replicationDeps.replicas.appliedOffset()),
     newLeaders: new NewLeaders({ ...base, ...leaderDeps, ...replicationDeps }),
     timestampLookup: new TimestampLookup(ports),
     purgatoryReserve: {

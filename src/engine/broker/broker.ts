@@ -31,11 +31,11 @@ import { dispatch } from './handlers/dispatch.ts'
 import { type HandlerDeps } from './handlers/handler-deps.ts'
 import { createTopics } from './handlers/auto-create.ts'
 import { findCoordinator } from './handlers/find-coordinator.ts'
+import { requireCurrent } from './handlers/catch-up.ts'
 import { forward } from './handlers/forward.ts'
 import { MissingTopicLog } from './handlers/missing-topic-log.ts'
 import { type BrokerState } from './registration-state.ts'
 import { ReplicaCheckpoints } from './replica-checkpoints.ts'
-import { PendingDeletions } from './pending-deletions.ts'
 import { runLeaseExpiry } from './share/lease-expiry.ts'
 import { ShareCoordinator, shareStatePlan } from './share/share-coordinator.ts'
 import { SharePartitionManager } from './share/share-partition-manager.ts'
@@ -101,6 +101,7 @@ export class Broker {
         clock: ports.clock,
         telemetry: ports.telemetry,
         image: () => metadata.current(),
+        catchUp: async (signal) => requireCurrent(deps, { deadlineAtMs: Infinity, signal }),
         leaderCalls: deps.leaderCalls,
       }),
     })
@@ -116,7 +117,6 @@ export class Broker {
     const services = { shares, mirrors, backups, groups, transactions, transactionTimeoutMsMax }
     const lookups = {
       missingTopics: new MissingTopicLog(ports),
-      deletions: new PendingDeletions(() => deps.replicas.appliedOffset()),
       peerMetadata: new PeerMetadata(deps),
     }
     this.#deps = { ...deps, ...services, ...lookups, ...createUpkeep(deps, services) }

@@ -121,7 +121,7 @@ export async function alterCluster(
 interface SchedulingDeps
   extends
     StateMachineLogDeps,
-    Pick<ScheduleDeps, 'ports' | 'background' | 'nodeConfig' | 'metadata'> {
+    Pick<ScheduleDeps, 'ports' | 'background' | 'nodeConfig' | 'metadata' | 'deletions'> {
   readonly identity: BrokerIdentity
   readonly partitions: Partitions
   readonly leaderCalls: LeaderCalls
@@ -145,6 +145,7 @@ export function createSchedules(
     newProducerId: async (signal) =>
       deps.producerIds.take({ deadlineAtMs: ports.clock.nowMs() + timeoutMs, signal }),
     leaderCalls: deps.leaderCalls,
+    deletions: deps.deletions,
     ...jobLookups,
     mayBeUnfinished: deps.jobRetention.mayBeUnfinished,
     shareGroupsOf: async (topicId) => deps.jobRetention.backlogs.groupsOf(topicId),

@@ -1,7 +1,7 @@
 /**
  * Writes the markers of a prepared transaction to all its partitions through their leaders, like Kafka's
  * `TransactionMarkerChannelManager`. A marker that fails is resent to the partition's current leader. Partitions of
- * deleted topics need no marker.
+ * deleted topics need no marker. A partition that the image lacks may also be new, so the broker first catches up.
  */
 import { type NodeId, type PartitionIndex } from '../../base/id.ts'
 import { type Writable } from '../../base/writable.ts'
@@ -23,6 +23,8 @@ export interface MarkerWriterDeps {
   readonly clock: Clock
   readonly telemetry: Telemetry
   readonly image: () => MetadataImage
+  /** Waits until the image has every change that was committed before the call. Returns an error if it does not. */
+  readonly catchUp: (signal: AbortSignal) => Promise<ItemError | undefined>
   readonly leaderCalls: LeaderCalls
 }
 
@@ -108,9 +110,22 @@ export class MarkerWriter {
       this.#remaining.set(keyOf(ending, coordinator.coordinatorEpoch), remaining)
       const error = remaining.find((marked) => marked.error !== undefined)?.error
       if (error !== undefined) this.#rejections.recordRejection(error, ending.producerId)
-      if (!(await retries.backOff())) break
+      const existing = await this.#withoutDeleted(remaining, coordinator.signal)
+      if (existing !== undefined) remaining = existing
+      else if (!(await retries.backOff())) break
     }
     return 'stopped'
+  }
+
+  /** Undefined if the image already has all partitions, or if the broker could not catch up. */
+  async #withoutDeleted(
+    partitions: readonly MarkedPartition[],
+    signal: AbortSignal,
+  ): Promise<MarkedPartition[] | undefined> {
+    const isKnown = (marked: MarkedPartition): boolean => this.#registrationOf(marked) !== undefined
+    if (partitions.every(isKnown) || (await this.#deps.catchUp(signal)) !== undefined)
+      return undefined
+    return partitions.filter(isKnown)
   }
 
   /** Adds to `results` the partitions that still need a marker, and those where the next transaction has begun. */
@@ -183,7 +198,6 @@ export class MarkerWriter {
     )
   }
 
-  /** Undefined if the topic was deleted. */
   #registrationOf({ topic, partition }: MarkedPartition): PartitionRegistration | undefined {
     const { topicIds, topics } = this.#deps.image()
     const topicId = topicIds.get(topic)
@@ -195,10 +209,9 @@ export class MarkerWriter {
   ): ReadonlyMap<NodeId | undefined, readonly MarkedPartition[]> {
     const byLeader = new Map<NodeId | undefined, MarkedPartition[]>()
     for (const marked of partitions) {
-      const partition = this.#registrationOf(marked)
-      if (partition === undefined) continue
-      const known = byLeader.get(partition.leader)
-      if (known === undefined) byLeader.set(partition.leader, [marked])
+      const leader = this.#registrationOf(marked)?.leader
+      const known = byLeader.get(leader)
+      if (known === undefined) byLeader.set(leader, [marked])
       else known.push(marked)
     }
     return byLeader

@@ -21,6 +21,7 @@ export interface ScheduleDeps {
   /** Undefined if authorization is disabled. */
   readonly authorizer: Authorizer | undefined
   readonly metadata: { readonly current: () => MetadataImage; readonly published: Notifier }
+  readonly deletions: NonNullable<ValidationContext['deletions']>
   readonly newProducerId: (signal: AbortSignal) => Promise<Outcome<number>>
   readonly leaderCalls: LeaderCalls
   /** Queries a share group's coordinator. It fails if the group does not exist. */
@@ -52,10 +53,16 @@ export interface ScheduleLog extends ReplicaLog {
 
 /** Creates a validator for the latest metadata image. */
 export function newEntryValidator(
-  { metadata, nodeConfig, authorizer }: ScheduleDeps,
+  { metadata, nodeConfig, authorizer, deletions }: ScheduleDeps,
   schemaIds?: ValidationContext['schemaIds'],
 ): EntryValidator {
-  return new EntryValidator({ image: metadata.current(), nodeConfig, authorizer, schemaIds })
+  return new EntryValidator({
+    image: metadata.current(),
+    nodeConfig,
+    authorizer,
+    deletions,
+    schemaIds,
+  })
 }
 
 export type JobLookups = Pick<ScheduleDeps, 'isJobFinished' | 'areJobsUnfinished'>

@@ -5,7 +5,7 @@
  */
 import { type NodeId, type Offset } from '../../../base/id.ts'
 import { reject, type Outcome, type Rejection } from '../../../core/api/error-code.ts'
-import { type RequestContext } from '../../../core/api/request-context.ts'
+import { localNodePrincipal, type RequestContext } from '../../../core/api/request-context.ts'
 import { sleep } from '../../runtime/sleep.ts'
 import { type BrokerDeps } from '../broker-deps.ts'
 import { forward } from './forward.ts'
@@ -13,7 +13,10 @@ import { forward } from './forward.ts'
 /** `required` is for a caller that could lose data by acting on old metadata. It also waits for a controller. */
 type Freshness = 'preferred' | 'required'
 
-const waitMsMax = { preferred: 2000, required: 60_000 }
+type Caller = Parameters<typeof forward>[3]
+
+const briefWaitMs = 2000
+const longWaitMsMin = 15_000
 const pollMsMax = 50
 
 /** The quorum leader's high watermark, and the limits of the wait for it. */
@@ -41,7 +44,7 @@ export async function catchUp(
 /** Like `catchUp`, for a read on which a change is based. Returns a retriable rejection unless the image is current. */
 export async function requireCurrent(
   deps: BrokerDeps,
-  context: RequestContext,
+  context: Caller,
 ): Promise<Rejection | undefined> {
   const target = await fetchTarget(deps, context, 'required')
   if (target !== undefined && (await awaitImage(deps, target))) return undefined
@@ -62,14 +65,14 @@ export async function whenApplied<T>(
   outcome: Outcome<T>,
   context: RequestContext,
 ): Promise<Outcome<T>> {
-  if (outcome.ok) await awaitBrokers(deps, await fetchTarget(deps, context, 'preferred'))
+  if (outcome.ok) await awaitBrokers(deps, await fetchTarget(deps, context, 'required'))
   return outcome
 }
 
-/** Waits briefly until the unfenced brokers have reached the target. */
+/** Waits until the unfenced brokers have reached the target, but briefly, and for at most half of its time. */
 export async function awaitBrokers(deps: BrokerDeps, target: Target | undefined): Promise<void> {
   if (target === undefined) return
-  const spareMs = Math.max(0, target.remainingMs() - waitMsMax.preferred)
+  const spareMs = Math.max(target.remainingMs() / 2, target.remainingMs() - briefWaitMs)
   const brief = { ...target, remainingMs: () => Math.max(0, target.remainingMs() - spareMs) }
   const brokers = [...deps.metadata.current().brokers.values()].filter(({ isFenced }) => !isFenced)
   await Promise.all(brokers.map(async ({ id }) => awaitBroker(deps, id, brief)))
@@ -88,19 +91,31 @@ async function awaitBroker(
   }
 }
 
-/** Leaves half of the request's time to its caller. */
 export async function fetchTarget(
   deps: BrokerDeps,
-  context: RequestContext,
+  context: Caller,
   freshness: Freshness,
 ): Promise<Target | undefined> {
   const { leaderId, isSilent } = deps.leadership()
   if (freshness === 'preferred' && (leaderId === undefined || isSilent === true)) return undefined
   const { clock } = deps.ports
-  const { principal, signal = deps.background.signal } = context
+  const { principal = localNodePrincipal, signal = deps.background.signal } = context
   const nowMs = clock.nowMs()
-  const deadlineAtMs = nowMs + Math.min(waitMsMax[freshness], (context.deadlineAtMs - nowMs) / 2)
+  const deadlineAtMs = nowMs + waitMsOf(deps, freshness, context.deadlineAtMs - nowMs)
   const quorum = await forward(deps, 'describe-quorum', {}, { deadlineAtMs, principal, signal })
   const remainingMs = (): number => Math.max(0, deadlineAtMs - clock.nowMs())
   return quorum.ok ? { offset: quorum.value.highWatermark, remainingMs, signal } : undefined
+}
+
+/** The long wait outlasts a session, even one that a controller failover renews. */
+function waitMsOf(
+  { nodeConfig: { settings } }: BrokerDeps,
+  freshness: Freshness,
+  budgetMs: number,
+): number {
+  if (freshness === 'preferred') return Math.min(briefWaitMs, budgetMs / 2)
+  return Math.min(
+    Math.max(longWaitMsMin, 2 * settings['broker.session.timeout.ms']),
+    0.95 * budgetMs,
+  )
 }

@@ -9,7 +9,6 @@ import { type BackupManager } from '../../backup/backup-manager.ts'
 import { type BrokerDeps } from '../broker-deps.ts'
 import { type ShareCoordinator } from '../share/share-coordinator.ts'
 import { type SharePartitionManager } from '../share/share-partition-manager.ts'
-import { type PendingDeletions } from '../pending-deletions.ts'
 import { type Tables } from '../table-wiring.ts'
 import { type MissingTopicLog } from './missing-topic-log.ts'
 import { type PeerMetadata } from '../health/peer-metadata.ts'
@@ -20,7 +19,6 @@ import { type ErasureManager } from '../erasure-manager.ts'
 export interface HandlerDeps extends BrokerDeps {
   readonly transactionTimeoutMsMax: number
   readonly peerMetadata: PeerMetadata
-  readonly deletions: PendingDeletions
   readonly missingTopics: MissingTopicLog
   readonly mirrors: MirrorManager
   readonly backups: BackupManager

@@ -5,10 +5,10 @@ import {
   probePaddingBytesMax,
 } from '../../../core/api/demotion.ts'
 import { type Outcome } from '../../../core/api/error-code.ts'
-import { type HandlerDeps } from './handler-deps.ts'
+import { type BrokerDeps } from '../broker-deps.ts'
 
 export function probeBroker(
-  deps: HandlerDeps,
+  deps: BrokerDeps,
   { brokerId, paddingBytes, deletion }: ProbeBrokerRequest,
 ): Outcome<ProbeBrokerResponse> {
   if (deletion !== undefined) deps.deletions.add(deletion.topics, deletion.offset)

@@ -14,7 +14,8 @@ import { type Leader } from '../../../core/replica/leader.ts'
 import { producerAppendOf } from '../../../core/replica/producer-state.ts'
 import { type AppendInfo } from '../../partitions/appender.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
-import { type HandlerDeps } from './handler-deps.ts'
+import { type BrokerDeps } from '../broker-deps.ts'
+import { checkTopicExists } from './leader-checks.ts'
 
 export interface Appended extends AppendInfo {
   readonly logAppendTimeMs: number | undefined
@@ -33,18 +34,17 @@ export type AppendError = ItemError & { readonly isUnknownProducer?: true }
 
 /** Takes ownership of the records. An error means that nothing was appended. */
 export function appendProduced(
-  deps: HandlerDeps,
+  deps: BrokerDeps,
   hosted: HostedPartition,
   valid: ValidBatches,
 ): Appended | AppendError {
   const { batches, acks, caller } = valid
   const policy = deps.writePolicies.of(hosted)
-  const rejected =
-    policy.reserved ??
-    deps.appender.checkReady(hosted) ??
-    policy.readOnly ??
-    checkTopicExists(deps, hosted)
+  const rejected = policy.reserved ?? deps.appender.checkReady(hosted) ?? policy.readOnly
   if (rejected !== undefined) return rejected
+  // Without acknowledgements the producer would not retry.
+  const uncertain = acks === 0 ? undefined : checkTopicExists(deps, hosted)
+  if (uncertain !== undefined) return uncertain
   const leader = present(hosted.state.leader(), 'the leader of a writable partition')
   if (!hasOffsetsFor(hosted, batches)) {
     const message = 'there are no offsets left: use another topic'
@@ -69,24 +69,6 @@ export function partitionError(hosted: HostedPartition, { code, message }: ItemE
   return { code, message: `${nameOf(hosted)}: ${message}` }
 }
 
-/** The other half of `admin/delete-topics.ts`, which responds once this broker has confirmed or its session has expired. */
-function checkTopicExists(
-  { deletions, registrationState, ports }: HandlerDeps,
-  hosted: HostedPartition,
-): ItemError | undefined {
-  const code = 'NOT_LEADER_OR_FOLLOWER'
-  if (deletions.has(hosted.topicName))
-    return partitionError(hosted, {
-      code,
-      message: 'this broker has yet to apply a topic deletion',
-    })
-  if (registrationState.hasSession(ports.clock.nowMs())) return undefined
-  return partitionError(hosted, {
-    code,
-    message: 'this broker has lost its session with the controller',
-  })
-}
-
 function hasOffsetsFor(hosted: HostedPartition, { headers }: ParsedBatches): boolean {
   let endOffset: number = hosted.log.endOffset()
   for (const header of headers) endOffset += header.recordCount
@@ -108,7 +90,7 @@ function checkDurability(
 
 /** Validates the producer's sequence numbers. Returns `new`, the original offsets of a duplicate, or an error. */
 function checkSequence(
-  { verifier }: HandlerDeps,
+  { verifier }: BrokerDeps,
   hosted: HostedPartition,
   leader: Leader,
   { batches: { headers }, resumes }: ValidBatches,

@@ -20,7 +20,7 @@ import { validatedBytesPerTurn } from '../../partitions/log-validator.ts'
 import { type AppendOutcome } from '../../partitions/purgatory.ts'
 import { type RecordsRejection } from '../../partitions/write-policy.ts'
 import { PendingResponse } from '../../ports/pending-response.ts'
-import { type HandlerDeps } from './handler-deps.ts'
+import { type BrokerDeps } from '../broker-deps.ts'
 import { notHosted } from './not-hosted.ts'
 import {
   appendProduced,
@@ -30,7 +30,7 @@ import {
 } from './produce-append.ts'
 
 export function produce(
-  deps: HandlerDeps,
+  deps: BrokerDeps,
   request: ProduceRequest,
   context: RequestContext,
 ): PendingResponse<ProduceResponse> {
@@ -45,7 +45,7 @@ interface Entry extends PartitionProduce {
 
 /** One request, from its arrival until every entry has a response. */
 class ProduceCall {
-  readonly #deps: HandlerDeps
+  readonly #deps: BrokerDeps
   readonly #request: ProduceRequest
   readonly #caller: RequestContext
   readonly #pending = new PendingResponse<ProduceResponse>()
@@ -54,7 +54,7 @@ class ProduceCall {
   #pendingCount: number
   #validatedBytes = 0
 
-  constructor(deps: HandlerDeps, request: ProduceRequest, caller: RequestContext) {
+  constructor(deps: BrokerDeps, request: ProduceRequest, caller: RequestContext) {
     this.#deps = deps
     this.#request = request
     this.#caller = caller

@@ -20,6 +20,7 @@ import { type HostedPartition } from '../../partitions/hosted-partition.ts'
 import { type PipelineGrant } from '../../partitions/pipeline-grants.ts'
 import { type BrokerDeps } from '../broker-deps.ts'
 import { abortByOperator } from './admin/abort-by-operator.ts'
+import { checkTopicExists } from './leader-checks.ts'
 
 export interface MarkerDeps extends BrokerDeps {
   readonly groups: Pick<GroupCoordinator, 'endTransaction'>
@@ -100,7 +101,7 @@ async function writeOne(deps: MarkerDeps, write: MarkerWrite): Promise<ItemError
     return { code: 'NOT_LEADER_OR_FOLLOWER', message: `${name} is not led by this broker` }
   // A read-only partition rejected the transaction's records. Any open transaction in it belongs to another cluster.
   if (appender.readOnly(hosted) !== undefined) return undefined
-  const rejected = appender.checkAppend(hosted)
+  const rejected = appender.checkAppend(hosted) ?? checkTopicExists(deps, hosted)
   if (rejected !== undefined) return rejected
   const placed = placeMarker(deps, hosted, leader, write)
   if ('code' in placed) return placed

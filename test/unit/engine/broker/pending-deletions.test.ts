@@ -19,7 +19,10 @@ test('a name is pending until its latest deletion is applied, in any order of an
 test('more than 10,000 names make every topic pending, until the broker has caught up', () => {
   let applied = 0
   const deletions = new PendingDeletions(() => offset(applied))
-  deletions.add(Array.from({ length: 10_000 }, (_, index) => `t${index}`), offset(1))
+  deletions.add(
+    Array.from({ length: 10_000 }, (_, index) => `t${index}`),
+    offset(1),
+  )
   expect(deletions.has('other')).toBe(false)
   deletions.add(['last'], offset(2))
   expect(deletions.has('other')).toBe(true)

@@ -1,6 +1,6 @@
 /**
  * Handles DeleteTopics. The response waits until no broker acknowledges records for the topics any more, because the
- * client may reuse their names at once. A broker with a replica either confirms the deletion or loses its session.
+ * client may reuse their names at once. Each broker either confirms the deletion or loses its session.
  */
 import { type NodeId } from '../../../../base/id.ts'
 import {
@@ -9,7 +9,6 @@ import {
 } from '../../../../core/api/cluster-admin.ts'
 import { type Outcome } from '../../../../core/api/error-code.ts'
 import { type RequestContext } from '../../../../core/api/request-context.ts'
-import { type MetadataImage } from '../../../../core/metadata/image/image.ts'
 import { sleep } from '../../../runtime/sleep.ts'
 import { type BrokerDeps } from '../../broker-deps.ts'
 import { awaitBrokers, fetchTarget, type Target } from '../catch-up.ts'
@@ -23,31 +22,21 @@ export async function deleteTopics(
   request: DeleteTopicsRequest,
   context: RequestContext,
 ): Promise<Outcome<DeleteTopicsResponse>> {
-  const before = deps.metadata.current()
   const outcome = await forward(deps, 'delete-topics', request, context)
   if (!outcome.ok) return outcome
   const topics = outcome.value.topics.flatMap(({ name, error }) => (error ? [] : name))
   if (topics.length === 0) return outcome
   const target = await fetchTarget(deps, context, 'required')
-  const announcements = hostsOf(before, topics).map(async (brokerId) => {
+  await awaitBrokers(deps, target)
+  const announcements = Array.from(deps.metadata.current().brokers.keys(), async (brokerId) => {
     if (target !== undefined && (await announce(deps, brokerId, topics, target))) return
     deps.ports.telemetry.log('warn', 'topic-deletion-unconfirmed', {
       brokerId,
       topics: topics.join(),
     })
   })
-  await Promise.all([...announcements, awaitBrokers(deps, target)])
+  await Promise.all(announcements)
   return outcome
-}
-
-/** A topic that is newer than the image may be on any broker. */
-function hostsOf(image: MetadataImage, topics: readonly string[]): readonly NodeId[] {
-  const ids = topics.flatMap((name) => {
-    const id = image.topicIds.get(name)
-    const topic = id === undefined ? undefined : image.topics.get(id)
-    return topic?.partitions.flatMap(({ replicas }) => replicas) ?? [...image.brokers.keys()]
-  })
-  return [...new Set(ids)]
 }
 
 /** Returns false if the broker has neither responded nor been fenced in time. */
@@ -58,7 +47,10 @@ async function announce(
   { offset, remainingMs, signal }: Target,
 ): Promise<boolean> {
   const request = { brokerId: identity.nodeId, paddingBytes: 0, deletion: { topics, offset } }
-  while (metadata.current().brokers.get(id)?.isFenced === false) {
+  // An image that is behind may show a broker as fenced that has returned since.
+  let mayServe = metadata.current().offset < offset
+  while (mayServe || metadata.current().brokers.get(id)?.isFenced === false) {
+    mayServe = false
     if (remainingMs() < 1 || signal.aborted) return false
     const options = { timeoutMs: Math.min(attemptMsMax, remainingMs()), signal }
     // An older release may reject the probe, and would do so again.
