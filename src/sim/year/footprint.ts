@@ -3,6 +3,7 @@ import { segmentFileName } from '../../engine/storage/files/segment-files.ts'
 import { idOf } from '../../engine/storage/table/keys.ts'
 import { type Violation } from '../checker/history.ts'
 import { type SimDisk } from '../disk/sim-disk.ts'
+import { type SimInode } from '../disk/sim-inode.ts'
 import { type SimObjectStore } from '../network/sim-object-store.ts'
 import { type ClusterNode } from '../sim-cluster.ts'
 import { allowanceOf } from './allowances.ts'
@@ -30,7 +31,7 @@ export function storedSizes(nodes: readonly ClusterNode[], objectStore: SimObjec
       const rows = entry?.type === 'database' ? entry.database.rows : []
       for (const { entry: row } of rows.filter((each) => !listsExistingFile(each.entry.key, paths)))
         add(host, `${path} (${kindOf(row.key)})`, 'rows', [row.key.length + row.value.length])
-      add(host, path, 'files', [entry?.type === 'file' ? entry.inode.size : 0])
+      add(host, path, 'files', [entry?.type === 'file' ? usedBytes(path, entry.inode) : 0])
     }
   }
   for (const { host, node } of nodes)
@@ -43,6 +44,12 @@ export function storedSizes(nodes: readonly ClusterNode[], objectStore: SimObjec
       )
   for (const [key, bytes] of objectStore.objects) add('bucket', key, 'objects', [bytes.length])
   return sizes
+}
+
+/** A checkpoint is one line that is overwritten in place, so its file keeps the size of the longest one. */
+function usedBytes(path: string, inode: SimInode): number {
+  if (!/replica-checkpoint\.[01]$/.test(path)) return inode.size
+  return inode.read(0, inode.size).indexOf(0x0a) + 1
 }
 
 /** The rows that list a shared file's contents grow with the file, which is measured. They leak only if they outlive it. */
