@@ -36,6 +36,8 @@ export class PartitionReader {
   readonly replica = new ReadReplica()
   /** ID of the topic to which the offsets belong, once known. */
   topicId: TopicId | undefined
+  /** Set for a group's reader, which commits under that ID. A recreated topic is assigned to a new reader. */
+  isTopicFixed = false
   isPaused = false
   /** True while delivery is suspended because a record is waiting for its next attempt. */
   isHeld = false

@@ -38,6 +38,7 @@ import { restoreRecords } from './admin/restore-records.ts'
 import { writeTransactionMarkers } from './write-transaction-markers.ts'
 import { type RegistryApi } from '../../../core/api/schemas.ts'
 import { type TableApi } from '../../../core/api/tables.ts'
+import { fetchOffsets, rejectIfDeleted } from './group-offsets.ts'
 import { probeBroker } from './probe-broker.ts'
 
 type HandlerOutcome<A extends ApiName> = Outcome<Apis[A]['response']>
@@ -82,8 +83,8 @@ const handlers: { readonly [A in BrokerApi]: Handler<A> } = {
   'sync-group': groupHandler('sync-group'),
   heartbeat: groupHandler('heartbeat'),
   'leave-group': groupHandler('leave-group'),
-  'commit-offsets': groupHandler('commit-offsets'),
-  'fetch-offsets': groupHandler('fetch-offsets'),
+  'commit-offsets': offsetChangeHandler('commit-offsets'),
+  'fetch-offsets': fetchOffsets,
   'delete-offsets': groupHandler('delete-offsets'),
   'describe-groups': groupHandler('describe-groups'),
   'list-groups': async (deps, request, context) =>
@@ -91,7 +92,7 @@ const handlers: { readonly [A in BrokerApi]: Handler<A> } = {
   'delete-groups': groupHandler('delete-groups'),
   'share-group-heartbeat': groupHandler('share-group-heartbeat'),
   'describe-share-offsets': groupHandler('describe-share-offsets'),
-  'alter-share-offsets': groupHandler('alter-share-offsets'),
+  'alter-share-offsets': offsetChangeHandler('alter-share-offsets'),
   'share-fetch': async ({ shares }, request, context) => shares.leader.fetch(request, context),
   'claim-share-state': async ({ shares }, request, context) =>
     shares.coordinator.execute(request, context, (states) => states.decideClaim(request)),
@@ -173,6 +174,13 @@ const handlers: { readonly [A in BrokerApi]: Handler<A> } = {
 
 function groupHandler<A extends GroupApi>(api: A): Handler<A> {
   return ({ groups }, request, context) => groups.handle(api, request, context)
+}
+
+function offsetChangeHandler<A extends 'commit-offsets' | 'alter-share-offsets'>(
+  api: A,
+): Handler<A> {
+  return (deps, request, context) =>
+    rejectIfDeleted(deps, request.partitions) ?? deps.groups.handle(api, request, context)
 }
 
 function transactionHandler<A extends TransactionApi>(api: A): Handler<A> {

@@ -99,9 +99,11 @@ async function writeOne(deps: MarkerDeps, write: MarkerWrite): Promise<ItemError
   const name = `${topic}-${partition}`
   if (hosted === undefined || leader === undefined)
     return { code: 'NOT_LEADER_OR_FOLLOWER', message: `${name} is not led by this broker` }
+  const uncertain = checkTopicExists(deps, hosted)
+  if (uncertain !== undefined) return uncertain
   // A read-only partition rejected the transaction's records. Any open transaction in it belongs to another cluster.
   if (appender.readOnly(hosted) !== undefined) return undefined
-  const rejected = appender.checkAppend(hosted) ?? checkTopicExists(deps, hosted)
+  const rejected = appender.checkAppend(hosted)
   if (rejected !== undefined) return rejected
   const placed = placeMarker(deps, hosted, leader, write)
   if ('code' in placed) return placed

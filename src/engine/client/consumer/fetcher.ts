@@ -6,7 +6,7 @@
  * Invariants: a reader is in at most one request. A response is accepted only if its reader has not been repositioned
  * since the request. A non-retriable error is reported through `takeFailure`.
  */
-import { offset, type NodeId, type Offset } from '../../../base/id.ts'
+import { offset, type NodeId, type TopicId, type Offset } from '../../../base/id.ts'
 import { concatBytes } from '../../../base/bytes.ts'
 import { isRetriable, type ErrorCode, type Outcome } from '../../../core/api/error-code.ts'
 import {
@@ -28,6 +28,7 @@ import { backgroundOf } from '../../runtime/background.ts'
 import { Notifier } from '../../runtime/notifier.ts'
 import { Lifecycle } from '../../runtime/lifecycle.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
+import { startOfRecreated, type StartSpec } from './start-spec.ts'
 import { SluiceError } from '../errors.ts'
 import { requestOffsets, type FoundOffset } from '../cluster/list-offsets.ts'
 
@@ -40,9 +41,6 @@ export interface FetcherOptions {
   /** Reset policy for an offset that is out of range. */
   readonly outOfRange: 'earliest' | 'latest' | 'fail'
 }
-
-/** Where a reader starts: at an offset, or at the result of an offset lookup. */
-export type StartSpec = OffsetSpec | { readonly type: 'offset'; readonly offset: Offset }
 
 /** A request to a leader that is in flight. */
 interface LeaderRequest {
@@ -230,12 +228,7 @@ export class Fetcher {
     }
     const found = this.#cluster.cache.leaderOf(reader.topic, reader.partition)
     if (found !== undefined && reader.topicId !== undefined && found.topicId !== reader.topicId) {
-      // The topic was deleted and recreated, so the old offsets are meaningless.
-      const { topic } = reader
-      const reason = `Topic ${topic} was deleted and recreated: consuming from the beginning.`
-      this.#cluster.ports.telemetry.log('warn', 'topic-was-recreated', { topic, reason })
-      reader.topicId = found.topicId
-      this.start(reader, { type: 'earliest' })
+      this.#onRecreated(reader, found.topicId)
       return undefined
     }
     if (found !== undefined) reader.topicId = found.topicId
@@ -244,6 +237,16 @@ export class Fetcher {
     const message = `it has no leader: sluice topic describe ${reader.topic}`
     this.#onError(reader, why ?? { code: 'LEADER_NOT_AVAILABLE', message })
     return undefined
+  }
+
+  #onRecreated(reader: PartitionReader, topicId: TopicId): void {
+    if (reader.isTopicFixed) {
+      const message = 'the topic was recreated, and the coordinator has yet to assign the new one'
+      this.#onError(reader, { code: 'INCONSISTENT_TOPIC_ID', message })
+      return
+    }
+    reader.topicId = topicId
+    this.start(reader, startOfRecreated(this.#cluster.ports.telemetry, reader.topic))
   }
 
   async #fetchGroup(group: FetchGroup): Promise<void> {

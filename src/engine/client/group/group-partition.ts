@@ -7,7 +7,7 @@ import { CommitTracker } from '../../../core/client/commit-tracker.ts'
 import { type PartitionReader } from '../../../core/client/partition-reader.ts'
 import { Notifier, type WaitOptions } from '../../runtime/notifier.ts'
 import { type RecordTracker } from '../consumer/consumed-record.ts'
-import { type StartSpec } from '../consumer/fetcher.ts'
+import { type StartSpec } from '../consumer/start-spec.ts'
 
 /**
  * - `starting`: the committed offset is being fetched.
@@ -75,6 +75,8 @@ export class GroupPartition {
   constructor(reader: PartitionReader, topicId: TopicId, holder: PartitionHolder) {
     this.reader = reader
     this.topicId = topicId
+    reader.topicId = topicId
+    reader.isTopicFixed = true
     this.#holder = holder
   }
 

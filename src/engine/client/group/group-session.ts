@@ -5,12 +5,7 @@
  * Invariants: a partition is released only when no record is in progress and its offset is committed, or after the
  * rebalance timeout. Until then, the member reports it as owned.
  */
-import {
-  partitionIndex,
-  type PartitionIndex,
-  type TopicId,
-  partitionKey,
-} from '../../../base/id.ts'
+import { partitionIndex, type TopicId, partitionKey } from '../../../base/id.ts'
 import { type TopicPartitionList } from '../../../core/api/consumer-groups.ts'
 import { type Rejection } from '../../../core/api/error-code.ts'
 import { type FetchedOffset } from '../../../core/api/group-offsets.ts'
@@ -23,7 +18,6 @@ import { sleep } from '../../runtime/sleep.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
 import { startSpecOf, type TopicPartition } from '../consumer/consumer.ts'
 import { type SluiceError, sluiceErrorOf } from '../errors.ts'
-import { type StartSpec } from '../consumer/fetcher.ts'
 import { FetchCollector } from '../consumer/fetch-collector.ts'
 import { awaitTopic } from '../cluster/topic-lookup.ts'
 import { combineSignals, deadlineOf, remainingMs } from '../cluster/deadline.ts'
@@ -31,6 +25,8 @@ import { type CallOptions } from '../records.ts'
 import { OffsetCommitter } from './offset-committer.ts'
 import { CoordinatorClient } from '../cluster/coordinator-client.ts'
 import { type GroupConsumerOptions, type GroupEvent } from './group-options.ts'
+import { startOfRecreated, type StartSpec } from '../consumer/start-spec.ts'
+import { type AssignedPartition, listsOf } from './assigned-partitions.ts'
 import { GroupPartition, stopGraceMs } from './group-partition.ts'
 import { TransactionalOffsets } from './transactional-offsets.ts'
 import { ConsumerProtocol, type MemberHost } from './consumer-protocol.ts'
@@ -43,11 +39,6 @@ const closeMsMin = 2000
 
 /** Maximum interval between stall checks. */
 const stallCheckMsMax = 10_000
-
-interface AssignedPartition {
-  readonly topicId: TopicId
-  readonly partition: PartitionIndex
-}
 
 /** The partitions of one member, and its membership. */
 export class GroupSession implements MemberHost {
@@ -69,6 +60,7 @@ export class GroupSession implements MemberHost {
   readonly #coordinator: CoordinatorClient
   readonly #partitions = new Map<string, GroupPartition>()
   readonly #stalls: StallDetector
+  readonly #firstTopicIds = new Map<string, TopicId>()
   readonly #byReader = new WeakMap<PartitionReader, GroupPartition>()
   #topicNames: readonly string[] = []
   #assigned: readonly AssignedPartition[] = []
@@ -447,6 +439,8 @@ export class GroupSession implements MemberHost {
     const known = texts.find((text) => text !== undefined)
     const count = this.#cluster.cache.topic(reader.topic)?.partitions.length ?? 0
     partition.firstPartitionCount = known === undefined ? count : Number(known)
+    if (!this.#firstTopicIds.has(reader.topic)) this.#firstTopicIds.set(reader.topic, topicId)
+    const isRecreated = this.#firstTopicIds.get(reader.topic) !== topicId
     const own = ofTopic.find((item) => item.partition === reader.partition)
     if (own?.committed !== undefined) {
       partition.committed = own.committed.offset
@@ -454,6 +448,7 @@ export class GroupSession implements MemberHost {
     }
     // The partition was added after the group first consumed the topic, so none of its records may be skipped.
     if (reader.partition >= partition.firstPartitionCount) return { type: 'earliest' }
+    if (isRecreated) return startOfRecreated(this.#cluster.ports.telemetry, reader.topic)
     return startSpecOf(this.#options.from)
   }
 
@@ -517,13 +512,4 @@ export class GroupSession implements MemberHost {
       cause,
     })
   }
-}
-
-/** Groups partitions by topic, deduplicated and sorted, so that equal reports serialize identically. */
-function listsOf(partitions: readonly AssignedPartition[]): readonly TopicPartitionList[] {
-  const byKey = new Map(partitions.map((one) => [partitionKey(one), one]))
-  const byTopic = new Map<TopicId, PartitionIndex[]>()
-  for (const [, { topicId, partition }] of [...byKey].sort(([a], [b]) => (a < b ? -1 : 1)))
-    byTopic.set(topicId, [...(byTopic.get(topicId) ?? []), partition])
-  return [...byTopic].map(([topicId, inTopic]) => ({ topicId, partitions: inTopic }))
 }

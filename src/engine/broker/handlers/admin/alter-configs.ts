@@ -8,6 +8,7 @@ import { type RequestContext } from '../../../../core/api/request-context.ts'
 import { ignoredDoc } from '../../../../core/config/settings/topic-settings.ts'
 import { settingOf } from '../../../../core/controller/config/check.ts'
 import { type BrokerDeps } from '../../broker-deps.ts'
+import { whenApplied } from '../catch-up.ts'
 import { forward } from '../forward.ts'
 
 export async function alterConfigs(
@@ -29,5 +30,7 @@ export async function alterConfigs(
       keys: [...new Set(ignored)],
       why: ignoredDoc,
     })
-  return outcome
+  // A share group's first fetch stores its start offset permanently, according to the leader's image.
+  const hasGroup = request.resources.some(({ resource }) => resource.type === 'group')
+  return hasGroup ? whenApplied(deps, outcome, context) : outcome
 }
