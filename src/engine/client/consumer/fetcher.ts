@@ -6,7 +6,7 @@
  * Invariants: a reader is in at most one request. A response is accepted only if its reader has not been repositioned
  * since the request. A non-retriable error is reported through `takeFailure`.
  */
-import { offset, type NodeId, type TopicId, type Offset } from '../../../base/id.ts'
+import { offset, type NodeId, type TopicId } from '../../../base/id.ts'
 import { concatBytes } from '../../../base/bytes.ts'
 import { isRetriable, type ErrorCode, type Outcome } from '../../../core/api/error-code.ts'
 import {
