@@ -263,6 +263,20 @@ export function notUploaded(
   return [{ ...first, bytes: Math.max(0, first.bytes - bytesOf(uploaded)) }, ...later]
 }
 
+/**
+ * The objects and local segments that count towards `retention.bytes`. A segment keeps the bytes of objects that are
+ * already deleted. The size of its remainder is then unknown, and an overestimate would delete records within the limit.
+ */
+export function retainedParts(
+  manifest: Manifest,
+  segments: readonly RetainedSegment[],
+): readonly RetainedSegment[] {
+  const local = notUploaded(manifest, segments).map((segment) =>
+    segment.base < manifest.start ? { ...segment, bytes: 0 } : segment,
+  )
+  return [...manifest.objects, ...local]
+}
+
 export function bytesOf(parts: readonly { readonly bytes: number }[]): number {
   return parts.reduce((sum, { bytes }) => sum + bytes, 0)
 }

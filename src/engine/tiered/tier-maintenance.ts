@@ -20,6 +20,7 @@ import {
   endOf,
   type Manifest,
   notUploaded,
+  retainedParts,
   type StoredObject,
   withObject,
   withStart,
@@ -169,7 +170,7 @@ export class TierMaintenance {
     if (nowMs < this.#retentionAtMs && !hasGoneBack) return manifest
     this.#retentionAtMs = nowMs + nodeConfig.settings['log.retention.check.interval.ms']
     const ageOf = this.#totalAges.at(time.now())
-    const parts = [...manifest.objects, ...notUploaded(manifest, hosted.log.segments())]
+    const parts = retainedParts(manifest, hosted.log.segments())
     const highWatermark = this.#deps.limitRemoval(hosted, leader.highWatermark())
     const start =
       this.#deps.planRetention(hosted, parts, { ...total, highWatermark, ageOf }) ?? manifest.start
