@@ -243,7 +243,7 @@ export class BrokerLifecycle {
       const nowMs = ports.clock.nowMs()
       if (response !== 'silent') {
         lastResponseAtMs = nowMs
-        registrationState.extendSession(sentAtMs + settings['broker.session.timeout.ms'])
+        registrationState.extendSession(sentAtMs, nowMs, settings['broker.session.timeout.ms'])
         this.#handleResponse(response)
       } else if (this.#wantsShutdown && nowMs - lastResponseAtMs > quorumDownAfterMs) {
         this.#isQuorumDown = true

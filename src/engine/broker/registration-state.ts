@@ -15,6 +15,7 @@ export class RegistrationState {
   #state: BrokerState = 'starting'
   #epoch: BrokerEpoch | undefined
   #sessionEndsAtMs = -Infinity
+  #silentAtMs = -Infinity
   #hasStarted = false
   /** A peer's image at this offset has demoted or fenced this broker. Until its own gets there, it may have left any ISR. */
   replacedAtOffset = 0
@@ -46,17 +47,21 @@ export class RegistrationState {
    * process was paused. In that case only an ISR member can have replaced it as a leader.
    */
   isCertain(nowMs: number): boolean {
-    return this.#state === 'running' && this.hasSession(nowMs)
+    return this.#state === 'running' && nowMs < this.#sessionEndsAtMs
   }
 
-  /** Becomes false before the controller lets the session expire. The state changes only when a heartbeat has failed. */
+  /**
+   * False once the controller has been silent for a session timeout. The state changes only when a heartbeat has failed.
+   * Unlike `isCertain`, it holds on a slow link, and may outlast the session by the duration of one heartbeat.
+   */
   hasSession(nowMs: number): boolean {
-    return nowMs < this.#sessionEndsAtMs
+    return nowMs < this.#silentAtMs
   }
 
-  /** Records that a heartbeat extended the session until at least `sessionEndsAtMs`. */
-  extendSession(sessionEndsAtMs: number): void {
-    this.#sessionEndsAtMs = sessionEndsAtMs
+  /** Records a heartbeat's response. */
+  extendSession(sentAtMs: number, nowMs: number, sessionMs: number): void {
+    this.#sessionEndsAtMs = sentAtMs + sessionMs
+    this.#silentAtMs = nowMs + sessionMs
   }
 
   /** Records an accepted registration. The broker stays fenced until the controller unfences it. */

@@ -45,7 +45,7 @@ export const termMutants: readonly Mutant[] = [
   {
     name: 'a leader serves reads after its broker session may have expired',
     file: 'src/engine/broker/registration-state.ts',
-    find: "return this.#state === 'running' && this.hasSession(nowMs)",
+    find: "return this.#state === 'running' && nowMs < this.#sessionEndsAtMs",
     replacement: 'return this.isServing() && nowMs > 0',
     scenario: 'counters',
     seedCountMax: 1,

@@ -42,9 +42,6 @@ export function appendProduced(
   const policy = deps.writePolicies.of(hosted)
   const rejected = policy.reserved ?? deps.appender.checkReady(hosted) ?? policy.readOnly
   if (rejected !== undefined) return rejected
-  // Without acknowledgements the producer would not retry.
-  const uncertain = acks === 0 ? undefined : checkTopicExists(deps, hosted)
-  if (uncertain !== undefined) return uncertain
   const leader = present(hosted.state.leader(), 'the leader of a writable partition')
   if (!hasOffsetsFor(hosted, batches)) {
     const message = 'there are no offsets left: use another topic'
@@ -52,7 +49,7 @@ export function appendProduced(
   }
   const duplicateOrError = checkSequence(deps, hosted, leader, valid)
   if (duplicateOrError !== 'new') return duplicateOrError
-  const unsafe = checkDurability(hosted, leader, acks)
+  const unsafe = checkTopicExists(deps, hosted) ?? checkDurability(hosted, leader, acks)
   if (unsafe !== undefined) return unsafe
   const transformed = policy.transform?.(batches.bytes, caller)
   if (transformed?.ok === false) return transformed

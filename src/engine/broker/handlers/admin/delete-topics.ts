@@ -41,21 +41,24 @@ export async function deleteTopics(
 
 /** Returns false if the broker has neither responded nor been fenced in time. */
 async function announce(
-  { identity, metadata, peerConnections, ports }: BrokerDeps,
+  { identity, metadata, nodeConfig, peerConnections, ports }: BrokerDeps,
   id: NodeId,
   topics: readonly string[],
   { offset, remainingMs, signal }: Target,
 ): Promise<boolean> {
   const request = { brokerId: identity.nodeId, paddingBytes: 0, deletion: { topics, offset } }
+  const isFenced = (): boolean => metadata.current().brokers.get(id)?.isFenced !== false
   // An image that is behind may show a broker as fenced that has returned since.
-  let mayServe = metadata.current().offset < offset
-  while (mayServe || metadata.current().brokers.get(id)?.isFenced === false) {
-    mayServe = false
+  if (isFenced() && metadata.current().offset >= offset) return true
+  do {
     if (remainingMs() < 1 || signal.aborted) return false
     const options = { timeoutMs: Math.min(attemptMsMax, remainingMs()), signal }
     // An older release may reject the probe, and would do so again.
-    if (await peerConnections.request(id, { api: 'probe-broker', request }, options)) break
+    if (await peerConnections.request(id, { api: 'probe-broker', request }, options)) return true
     await sleep(ports.clock, Math.min(retryMs, remainingMs()), signal)
-  }
+  } while (!isFenced())
+  // The broker counts its session from the last response, which the controller may have held.
+  const heldMs = nodeConfig.settings['broker.heartbeat.interval.ms']
+  await sleep(ports.clock, Math.min(heldMs, remainingMs()), signal)
   return true
 }
