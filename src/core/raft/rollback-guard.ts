@@ -96,6 +96,11 @@ export class RollbackGuard {
     return this.#wasStale
   }
 
+  /** The end offset of the entries that this node knew to be committed before it restarted. */
+  committedEndAtStart(): number {
+    return this.#committedAtStart?.endOffset ?? 0
+  }
+
   /** This node's own pre-vote. */
   grant(): Grant {
     const unverifiedGeneration = this.#isVerified ? undefined : this.#startGeneration
@@ -200,11 +205,14 @@ export class RollbackGuard {
     const verifiedCount = grants.filter((one) => one.unverifiedGeneration === undefined).length
     const soundCount = grants.filter((one) => !this.#isStale(one)).length
     if (!this.mayLead(round.log)) return this.#wait('stale', nowMs)
-    if (verifiedCount >= majorityCount || grants.length === voterCount) return 'proceed'
+    if (verifiedCount >= majorityCount) return 'proceed'
+    // One of two voters may have forgotten that it added a third, and which epochs those two used.
+    if (grants.length === voterCount)
+      return voterCount === 2 && round.log.epoch > 0 ? 'unconfirmed' : 'proceed'
     if (soundCount < majorityCount) return this.#wait('stale', nowMs)
     // One grant more than a majority shares two voters with every majority, and so tolerates one rollback.
-    if (grants.length > majorityCount || awaitedCount === 0 || round.log.epoch === 0)
-      return 'proceed'
+    if (grants.length > majorityCount || awaitedCount === 0) return 'proceed'
+    // Empty logs do not prove a new cluster, because a copy may be older than the first election.
     // A voter that kept running is no evidence: it may lack the last entries, and with them the newest generations.
     return this.#wait('restarted', nowMs)
   }

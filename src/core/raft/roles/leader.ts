@@ -55,8 +55,13 @@ interface Announcement {
 interface PendingChange {
   readonly requestId: number
   readonly endOffset: Offset
-  /** For an addition: the previous voters, and until when the commit waits for a majority of them. */
-  readonly previous?: { readonly voters: VoterSet; readonly untilMs: number }
+}
+
+/** An added voter that a majority of the previous voters may not know yet. */
+interface PendingAddition {
+  readonly previous: VoterSet
+  readonly endOffset: Offset
+  readonly untilMs: number
 }
 
 /** Observers that have not fetched for this long are forgotten. */
@@ -76,6 +81,7 @@ export class Leader implements Role {
   #announcements: readonly Announcement[] = []
   #replicas: readonly ReplicaProgress[] = []
   #change: PendingChange | undefined
+  #addition: PendingAddition | undefined
 
   constructor(state: QuorumState, nowMs: number, grantingVoters: readonly ReplicaKey[]) {
     this.#state = state
@@ -86,6 +92,7 @@ export class Leader implements Role {
       ...(state.localEndpoint && { endpoint: state.localEndpoint }),
     })
     this.epochStartOffset = state.appendLeaderChange(grantingVoters)
+    this.#noteAddition(nowMs)
     this.#announcements = this.#announcementsTo(state.voters())
   }
 
@@ -141,10 +148,8 @@ export class Leader implements Role {
       this.#state.respondToChange(requestId, planned)
       return
     }
-    const untilMs = nowMs + (this.#state.guard?.waitMs ?? 0)
-    const previous = { voters: this.#state.voters(), untilMs }
-    const endOffset = this.#state.appendVoters(planned.value)
-    this.#change = { requestId, endOffset, ...(change.api === 'add-voter' && { previous }) }
+    this.#change = { requestId, endOffset: this.#state.appendVoters(planned.value) }
+    this.#noteAddition(nowMs)
     this.#announcements = this.#announcementsTo(planned.value)
   }
 
@@ -318,13 +323,27 @@ export class Leader implements Role {
    * Of two previous voters, one could miss the addition and the other forget it with a restored disk. They would then
    * take themselves for the whole quorum, and `rollback-guard.ts` would have no voter to wait for.
    */
+  #noteAddition(nowMs: number): void {
+    const state = this.#state
+    if (state.guard === undefined) return
+    const committed = Math.max(state.highWatermark(), state.guard.committedEndAtStart())
+    const previous = state.votersAt(offset(committed))
+    const isAddition =
+      previous.voters.length >= 2 &&
+      previous.voters.length + 1 === state.voters().voters.length &&
+      previous.voters.every((voter) => state.voters().has(voter))
+    const untilMs = nowMs + state.guard.waitMs
+    this.#addition = isAddition ? { previous, endOffset: state.logEnd(), untilMs } : undefined
+  }
+
   #awaitsPreviousVoters(nowMs: number): boolean {
-    const { previous, endOffset = 0 } = this.#change ?? {}
-    if (previous === undefined || nowMs >= previous.untilMs) return false
+    if (this.#addition === undefined) return false
+    const { previous, endOffset, untilMs } = this.#addition
+    if (nowMs >= untilMs || this.#state.isVoterSetCommitted()) return false
     const informed = this.#voterProgress().filter(
-      (one) => previous.voters.has(one.key) && one.endOffset >= endOffset,
+      (one) => previous.has(one.key) && one.endOffset >= endOffset,
     )
-    return informed.length < previous.voters.majorityCount()
+    return informed.length < previous.majorityCount()
   }
 
   #commit(nowMs: number): void {

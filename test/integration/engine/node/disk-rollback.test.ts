@@ -403,28 +403,33 @@ test('an older copy of a compacted log does not bring back a key whose tombstone
   )
 })
 
-test('a voter that missed the addition of a third one does not erase it together with a restored leader', async () => {
-  await onCluster(
-    async (on) => {
-      const quorum = await on.request(1, 'describe-quorum', {})
-      const leader = quorum.ok ? quorum.value.leaderId : 0
-      const [lagging = 0, added = 0] = all.filter((id) => id !== leader)
-      const change = { nodeId: added } as never
-      await on.topic('t', all)
-      expect(await on.request(leader, 'remove-voter', change)).toMatchObject({ ok: true })
-      await on.sleep(checkpointMs)
-      const copy = copyOf(on, leader, ['/data', '/metadata'])
-      await stop(on, [lagging])
-      const addition = await on.request(leader, 'add-voter', change, { timeoutMs: 15_000 })
-      expect(addition.ok).toBe(false)
-      await stop(on, [leader, added])
-      copy.restore()
-      await start(on, [leader, lagging, added], 3000)
-      await write(on, 't', all, 'new')
-    },
-    { 'controller.quorum.restart.wait.ms': '20000' },
-  )
-})
+test.each(['stays', 'resigns'])(
+  'a voter that missed the addition of a third one does not erase it together with a restored leader that %s',
+  async (leadership) => {
+    await onCluster(
+      async (on) => {
+        const quorum = await on.request(1, 'describe-quorum', {})
+        const leader = quorum.ok ? quorum.value.leaderId : 0
+        const [lagging = 0, added = 0] = all.filter((id) => id !== leader)
+        const change = { nodeId: added } as never
+        await on.topic('t', all)
+        expect(await on.request(leader, 'remove-voter', change)).toMatchObject({ ok: true })
+        await on.sleep(checkpointMs)
+        const copy = copyOf(on, leader, ['/data', '/metadata'])
+        await stop(on, [lagging])
+        const addition = await on.request(leader, 'add-voter', change, { timeoutMs: 5000 })
+        expect(addition.ok).toBe(false)
+        if (leadership === 'resigns') await on.node(leader).node?.internals().quorum.resign()
+        await on.sleep(10_000)
+        await stop(on, [leader, added])
+        copy.restore()
+        await start(on, [leader, lagging, added], 3000)
+        await write(on, 't', all, 'new')
+      },
+      { 'controller.quorum.restart.wait.ms': '20000' },
+    )
+  },
+)
 
 test('the addition of a voter is committed after the wait, if an old voter fails just before it', async () => {
   await onCluster(async (on) => {

@@ -48,7 +48,8 @@ async function makeController(on: TableFixture, id: number): Promise<void> {
 async function withOneBroker(work: (on: TableFixture) => Promise<void>): Promise<void> {
   await onCluster(1, async (on) => work(tableFixture(new TieredFixture(on))), {
     moreNodes: [['controller'], ['controller']],
-    settings: timedSettings,
+    // The quorum's wait for a third node would take a large part of each lifetime.
+    settings: { ...timedSettings, 'controller.quorum.restart.wait.ms': '0' },
     ports: { tableEncoder: inlineTableEncoder(simCompressor()) },
     wallSkewMsMax: 0,
   })

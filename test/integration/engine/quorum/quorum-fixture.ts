@@ -90,7 +90,11 @@ export class QuorumFixture {
     }))
     const voters = this.nodes.filter((node) => node.isVoter).map(({ id }) => id)
     const servers = (shape.bootstrap ?? voters).map((id) => `node-${id}:7093`)
-    this.#settings = settingsWith({ 'controller.quorum.bootstrap.servers': servers })
+    // Tests stop a leader before its followers have caught up. `node/disk-rollback.test.ts` covers the wait that follows.
+    this.#settings = settingsWith({
+      'controller.quorum.bootstrap.servers': servers,
+      'controller.quorum.restart.wait.ms': '0',
+    })
   }
 
   /** Formats and starts all nodes, then runs `work` inside the simulation. */

@@ -10,6 +10,11 @@ async function awaitLeader(fixture: BrokerFixture, by: number): Promise<void> {
   await fixture.until(() => fixture.replica(by, 't')?.state.leader() !== undefined)
 }
 
+/** One node starts as another stops, so the quorum would wait for the third. */
+async function withThreeNodes(work: (fixture: BrokerFixture) => Promise<void>): Promise<void> {
+  await withBrokers(3, work, { 'controller.quorum.restart.wait.ms': '0' })
+}
+
 /** Creates a topic with five records on brokers 1 and 2, then kills broker 2 and waits for the ISR to shrink. */
 async function withSoleLeader(fixture: BrokerFixture): Promise<TopicId> {
   const id = await fixture.topic('t', [1, 2], {
@@ -25,7 +30,7 @@ async function withSoleLeader(fixture: BrokerFixture): Promise<TopicId> {
 test.each([8, 10])(
   'a diverged replica whose log starts at %i fetches all committed records before it joins the ISR',
   async (start) => {
-    await withBrokers(3, async (fixture) => {
+    await withThreeNodes(async (fixture) => {
       const id = await withSoleLeader(fixture)
       for (let count = 0; count < 5; count++) await fixture.produce(1, id)
       const all = { topicId: id, partition: partitionIndex(0), before: offset(start) }
@@ -49,7 +54,7 @@ test.each([8, 10])(
 )
 
 test('a diverged follower catches up when its log ends at the leader’s log start offset', async () => {
-  await withBrokers(3, async (fixture) => {
+  await withThreeNodes(async (fixture) => {
     const id = await withSoleLeader(fixture)
     for (let count = 0; count < 15; count++) await fixture.produce(1, id)
     expect(fixture.replica(1, 't')?.log.endOffset()).toBe(20)
@@ -75,7 +80,7 @@ test('a diverged follower catches up when its log ends at the leader’s log sta
 })
 
 test('an empty log with the leader’s start offset drops the producer state of a diverged history', async () => {
-  await withBrokers(3, async (fixture) => {
+  await withThreeNodes(async (fixture) => {
     const id = await withSoleLeader(fixture)
     const writer = new BatchWriter(new Uint8Array(1000), 0, 1000)
     writer.append(undefined, undefined, 1)

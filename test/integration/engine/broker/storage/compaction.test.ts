@@ -13,6 +13,8 @@ import {
 import { type PartitionLog } from '../../../../../src/engine/storage/partition-log.ts'
 import { withBrokers, type BrokerFixture } from '../broker-fixture.ts'
 
+/** For tests that start one controller as they stop another. */
+const noQuorumWait = { 'controller.quorum.restart.wait.ms': '0' }
 const compacted = {
   'cleanup.policy': 'compact',
   'message.timestamp.type': 'LogAppendTime',
@@ -219,7 +221,7 @@ test('a compaction that ran out of disk space is retried', async () => {
 })
 
 test('a follower that truncates the records that compaction kept refetches the older values', async () => {
-  const settings = { 'log.cleaner.backoff.ms': '100', 'log.tail.cache.bytes': '0' }
+  const settings = { 'log.cleaner.backoff.ms': '100', 'log.tail.cache.bytes': '0', ...noQuorumWait }
   await withBrokers(
     3,
     async (fixture) => {
@@ -257,6 +259,7 @@ for (const how of [
     // Records that survive compaction. Without them one fetch would return the whole log.
     const keptCount = isHalf ? 100 : 0
     const settings = {
+      ...noQuorumWait,
       'log.cleaner.backoff.ms': '4000',
       'log.dirs': '/data,/more',
       'log.tail.cache.bytes': '0',
