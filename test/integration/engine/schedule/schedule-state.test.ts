@@ -155,10 +155,10 @@ test('a schedule reports its last occurrence while that is a dead letter', async
   await onSchedule(1, async ({ client: { admin }, sleep }) => {
     await admin.schemas.takeOver()
     await admin.createTopic('reports')
-    await admin.schedules.upsert(reports(), 'a', { everyMs: 60_000, value })
+    await admin.schedules.upsert(reports(), 'a', { everyMs: 62_500, value })
     await admin.schemas.delete('reports-value')
-    // Validation starts too shortly before the occurrence for the leader to look up the subject.
-    await sleep(59_800)
+    // Validation starts too shortly before the occurrence for the leader to look up the subject, as it does every 5 s.
+    await sleep(62_300)
     await admin.alterConfig(resource, validating)
     await sleep(1000)
     await admin.alterConfig(resource, { 'sluice.schema.validation': 'false' })
