@@ -124,7 +124,16 @@ export const alterConfigs = {
     resources: list(
       shape({
         resource: configResource,
-        changes: list(shape({ key: text, value: optional(text) })),
+        changes: list(
+          shape({
+            key: text,
+            value: optional(text),
+            /** The items that `value` adds to a list. If the resource sets the key, they are added to its latest value instead. */
+            append: optional(text),
+            /** Like `append`, for the items that `value` removes. */
+            subtract: optional(text),
+          }),
+        ),
       }),
     ),
     validateOnly: flag,

@@ -25,8 +25,7 @@ import { WritePolicies } from '../partitions/write-policies.ts'
 import { type Ports } from '../ports/ports.ts'
 import { type ClusterClock } from '../quorum/cluster-clock.ts'
 import { type MetadataPublisher } from '../quorum/metadata-publisher.ts'
-import { type Leadership, type Quorum } from '../quorum/raft-driver.ts'
-import { type Notifier } from '../runtime/notifier.ts'
+import { type Quorum } from '../quorum/raft-driver.ts'
 import { Lifecycle } from '../runtime/lifecycle.ts'
 import { SteadyTime } from '../runtime/steady-time.ts'
 import { TimerWheel } from '../runtime/timer-wheel.ts'
@@ -43,6 +42,7 @@ import { currentSetting } from './current-setting.ts'
 import { type PurgatoryReserve } from './handlers/purgatory-reserve.ts'
 import { PendingDeletions } from './pending-deletions.ts'
 import { NewLeaders } from './new-leaders.ts'
+import { type ForwardDeps } from './handlers/forward.ts'
 import { NodeConnection } from './node-connection.ts'
 import { ReplicationQuotaManager } from './replication/replication-quota-manager.ts'
 import { AlterPartitionManager } from './replication/alter-partition-manager.ts'
@@ -105,19 +105,12 @@ export interface BrokerDeps extends BaseDeps, LeaderDeps, ReplicationDeps {
   readonly purgatoryReserve: PurgatoryReserve
   /** The reads of consumer fetches that wait for a disk. */
   readonly diskReads: FairShare
-  /** The client requests that wait for the controller. */
-  readonly forwarded: FairShare
-  /** The leader of the metadata quorum, as known to this node. */
-  readonly leadership: () => Leadership
-  /** Notified when `leadership` changes. */
-  readonly controllerChanged: Notifier
   /** Reads a chunk of committed batches from the metadata log. Waits if `from` is the end of the log. */
   readonly readMetadataLog: (from: Offset) => Promise<readonly Uint8Array[]>
 }
 
 /** The components that all others are built on. */
-interface BaseDeps {
-  readonly ports: Ports
+interface BaseDeps extends ForwardDeps {
   /** The wall clock that retention and expiry use. */
   readonly time: SteadyTime
   readonly identity: BrokerIdentity
@@ -140,8 +133,6 @@ interface BaseDeps {
   readonly peerConnections: PeerConnections
   /** Sends requests to partition leaders over `peerConnections`. */
   readonly leaderCalls: LeaderCalls
-  /** The controller connection for forwarded client requests. */
-  readonly adminConnection: NodeConnection
   /** The controller connection for AlterPartition only. */
   readonly isrConnection: NodeConnection
   /** The controller connection for registration and heartbeats only. */
@@ -185,9 +176,8 @@ export function createBrokerDeps(
   const { ports, identity, quorum } = options
   const base = createBaseDeps(options)
   const leaderDeps = createLeaderDeps(options, base)
-  const { adminConnection, registrationState } = base
+  const { adminConnection, registrationState, controllerChanged } = base
   const schemas = createSchemaRegistry({ ...base, ...leaderDeps })
-  const controllerChanged = quorum.leadershipChanged
   const addPartitions: AddPartitionsToTransaction = addPartitionsToTransaction.bind(undefined, base)
   const replicationDeps = createReplicationDeps(options, base, leaderDeps)
   const deps: Omit<BrokerDeps, 'schedules'> = {
@@ -211,7 +201,6 @@ export function createBrokerDeps(
       look: new FairShare(purgatoryCountMax),
     },
     diskReads: new FairShare(diskReadCountMax),
-    forwarded: new FairShare(forwardedCountMax),
     producerIds: new ProducerIdManager({
       clock: ports.clock,
       telemetry: ports.telemetry,
@@ -220,8 +209,6 @@ export function createBrokerDeps(
       brokerId: identity.nodeId,
       controllerChanged,
     }),
-    leadership: () => quorum.leadership(),
-    controllerChanged,
     readMetadataLog: async (from) => quorum.committed.read(from),
   }
   const schedules = createSchedules(
@@ -294,6 +281,9 @@ function createBaseDeps(options: BrokerOptions): BaseDeps {
     tableHolds: new TableHolds(warehouseDeps, warehouse),
     announcer: new Announcer(purgatory),
     adminConnection,
+    forwarded: new FairShare(forwardedCountMax),
+    leadership: () => quorum.leadership(),
+    controllerChanged: quorum.leadershipChanged,
     isrConnection: newConnection(),
     heartbeatConnection: newConnection(),
   }

@@ -62,10 +62,7 @@ export function createTiers(deps: TieredStorageDeps, check: StoreCheck): RemoteL
     image: () => deps.metadata.current(),
     hosted: () => deps.partitions.all(),
     limitRemoval: (hosted, limit) => deps.tableHolds.limit(hosted, limit),
-    prepareRetention: async () => {
-      // Uploads must not wait for a failed share coordinator in each partition. The broker's retention check retries it.
-      if (!deps.jobRetention.backlogs.isBlocked) await deps.jobRetention.backlogs.refresh()
-    },
+    prepareRetention: async () => deps.jobRetention.prepareTiered(),
     planRetention: deps.jobRetention.plan,
     isServing: () => deps.registrationState.isServing(),
     onPartitionChanged: (hosted) => {

@@ -19,6 +19,7 @@ import { brokerResource, clusterResource, topicResource } from '../../config/eff
 import { requireExtensions } from '../../metadata/features.ts'
 import { groupResource } from '../../config/settings/group-settings.ts'
 import { topicConfigOf } from '../../config/kafka-names.ts'
+import { editList } from '../../config/list-edit.ts'
 import { type MetadataImage } from '../../metadata/image/image.ts'
 import { type ConfigRecord } from '../../metadata/records/config.ts'
 import { normalizeAddress } from '../../security/address.ts'
@@ -73,7 +74,7 @@ function alter(draft: Draft, { resource, changes }: ResourceChange): Rejection |
     const checked =
       change.value === undefined
         ? settingOf(resource, change.key)
-        : checkConfig(resource, change.key, change.value)
+        : checkConfig(resource, change.key, editedValue(change, after[change.key]) ?? change.value)
     if (!checked.ok) return checked
     const value = 'value' in checked ? checked.value : undefined
     const needsExtensions =
@@ -126,7 +127,13 @@ function alter(draft: Draft, { resource, changes }: ResourceChange): Rejection |
 
 function topicChangeOf(change: Change): Change {
   const [key, value] = topicConfigOf(change.key, change.value)
-  return { key, ...(value !== undefined && { value }) }
+  return { ...change, key, ...(value !== undefined && { value }) }
+}
+
+/** Repeats an APPEND or SUBTRACT on the latest value, which may have changed since the broker read it. */
+function editedValue(change: Change, latest: string | undefined): string | undefined {
+  const isEdit = (change.append ?? change.subtract) !== undefined
+  return isEdit && latest !== undefined ? editList(latest, change) : undefined
 }
 
 function rejectResource(image: MetadataImage, resource: ConfigResource): Rejection | undefined {

@@ -9,6 +9,7 @@ import {
 } from '../../api/cluster-admin.ts'
 import { validateTopicName } from '../../api/topic-name.ts'
 import { fromKafka } from '../../config/kafka-names.ts'
+import { editList } from '../../config/list-edit.ts'
 import { type Written } from '../schema.ts'
 import {
   alterConfigsApi,
@@ -298,13 +299,10 @@ export const incrementalAlterConfigs = kafkaApi(incrementalAlterConfigsApi, {
             const { name: key, configOperation, value } = toController(type, config)
             if (configOperation === deleteOperation || value === null) return { key }
             if (configOperation < appendOperation) return { key, value }
-            const items = itemsOf(current.find((entry) => entry.key === key)?.value ?? '')
-            const named = new Set(itemsOf(value))
-            const after =
-              configOperation === subtractOperation
-                ? items.filter((item) => !named.has(item))
-                : new Set([...items, ...named])
-            return { key, value: [...after].join(',') }
+            const edit =
+              configOperation === subtractOperation ? { subtract: value } : { append: value }
+            const list = current.find((entry) => entry.key === key)?.value ?? ''
+            return { key, value: editList(list, edit), ...edit }
           }),
       })),
       {
@@ -315,10 +313,6 @@ export const incrementalAlterConfigs = kafkaApi(incrementalAlterConfigsApi, {
       },
     ),
 })
-
-function itemsOf(list: string): readonly string[] {
-  return list.split(',').filter((item) => item !== '')
-}
 
 export const listConfigResources = kafkaApi(listConfigResourcesApi, {
   needs: ['metadata'],

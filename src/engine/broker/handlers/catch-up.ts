@@ -6,9 +6,21 @@
 import { type NodeId, type Offset } from '../../../base/id.ts'
 import { reject, type Outcome, type Rejection } from '../../../core/api/error-code.ts'
 import { localNodePrincipal, type RequestContext } from '../../../core/api/request-context.ts'
+import { type NodeConfigContext } from '../../../core/config/effective-config.ts'
+import { type MetadataPublisher } from '../../quorum/metadata-publisher.ts'
+import { type Lifecycle } from '../../runtime/lifecycle.ts'
 import { sleep } from '../../runtime/sleep.ts'
-import { type BrokerDeps } from '../broker-deps.ts'
-import { forward } from './forward.ts'
+import { type BrokerIdentity } from '../broker-identity.ts'
+import { type PeerConnections } from '../peer-connections.ts'
+import { forward, type ForwardDeps } from './forward.ts'
+
+export interface CatchUpDeps extends ForwardDeps {
+  readonly identity: BrokerIdentity
+  readonly nodeConfig: NodeConfigContext
+  readonly metadata: MetadataPublisher
+  readonly background: Lifecycle
+  readonly peerConnections: PeerConnections
+}
 
 /** `required` is for a caller that could lose data by acting on old metadata. It also waits for a controller. */
 type Freshness = 'preferred' | 'required'
@@ -28,7 +40,7 @@ export interface Target {
 
 /** Waits for this broker's image. Returns a retriable rejection if it is still behind and lacks one of `topics`. */
 export async function catchUp(
-  deps: BrokerDeps,
+  deps: CatchUpDeps,
   topics: readonly string[],
   context: RequestContext,
 ): Promise<Rejection | undefined> {
@@ -43,7 +55,7 @@ export async function catchUp(
 
 /** Like `catchUp`, for a read on which a change is based. Returns a retriable rejection unless the image is current. */
 export async function requireCurrent(
-  deps: BrokerDeps,
+  deps: CatchUpDeps,
   context: Caller,
 ): Promise<Rejection | undefined> {
   const target = await fetchTarget(deps, context, 'required')
@@ -52,7 +64,13 @@ export async function requireCurrent(
   return reject('NOT_CONTROLLER', message)
 }
 
-async function awaitImage({ metadata, ports }: BrokerDeps, target: Target): Promise<boolean> {
+/** Whether `requireCurrent` fails within a brief wait. For work that can be postponed. */
+export async function mayBeBehind(deps: CatchUpDeps): Promise<boolean> {
+  const deadlineAtMs = deps.ports.clock.nowMs() + briefWaitMs
+  return (await requireCurrent(deps, { deadlineAtMs })) !== undefined
+}
+
+async function awaitImage({ metadata, ports }: CatchUpDeps, target: Target): Promise<boolean> {
   return metadata.published.until(() => metadata.current().offset >= target.offset, {
     signal: target.signal,
     timeout: { clock: ports.clock, ms: target.remainingMs() },
@@ -61,7 +79,7 @@ async function awaitImage({ metadata, ports }: BrokerDeps, target: Target): Prom
 
 /** Holds the response to a change until the brokers have applied it. They would otherwise report the old state. */
 export async function whenApplied<T>(
-  deps: BrokerDeps,
+  deps: CatchUpDeps,
   outcome: Outcome<T>,
   context: RequestContext,
 ): Promise<Outcome<T>> {
@@ -70,7 +88,7 @@ export async function whenApplied<T>(
 }
 
 /** Waits until the unfenced brokers have reached the target, but briefly, and for at most half of its time. */
-export async function awaitBrokers(deps: BrokerDeps, target: Target | undefined): Promise<void> {
+export async function awaitBrokers(deps: CatchUpDeps, target: Target | undefined): Promise<void> {
   if (target === undefined) return
   const spareMs = Math.max(target.remainingMs() / 2, target.remainingMs() - briefWaitMs)
   const brief = { ...target, remainingMs: () => Math.max(0, target.remainingMs() - spareMs) }
@@ -79,7 +97,7 @@ export async function awaitBrokers(deps: BrokerDeps, target: Target | undefined)
 }
 
 async function awaitBroker(
-  { peerConnections, ports }: BrokerDeps,
+  { peerConnections, ports }: CatchUpDeps,
   id: NodeId,
   { offset, remainingMs, signal }: Target,
 ): Promise<void> {
@@ -92,7 +110,7 @@ async function awaitBroker(
 }
 
 export async function fetchTarget(
-  deps: BrokerDeps,
+  deps: CatchUpDeps,
   context: Caller,
   freshness: Freshness,
 ): Promise<Target | undefined> {
@@ -109,7 +127,7 @@ export async function fetchTarget(
 
 /** The long wait outlasts a session, even one that a controller failover renews. */
 function waitMsOf(
-  { nodeConfig: { settings } }: BrokerDeps,
+  { nodeConfig: { settings } }: CatchUpDeps,
   freshness: Freshness,
   budgetMs: number,
 ): number {

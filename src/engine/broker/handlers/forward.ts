@@ -3,12 +3,28 @@
  * request certainly did not arrive. If the request may have arrived, only a read is retried, and a write fails with
  * `UNKNOWN_OUTCOME`. At the deadline, the error blames the quorum only if the controller was seen to be missing.
  */
+import { type FairShare } from '../../../base/fair-share.ts'
 import { type ApiName, type Apis } from '../../../core/api/apis.ts'
 import { reject, type Outcome, type Rejection } from '../../../core/api/error-code.ts'
 import { operationOf } from '../../../core/api/operations.ts'
 import { localNodePrincipal, type RequestContext } from '../../../core/api/request-context.ts'
 import { faultOutcome, TransportFault } from '../../ports/fault.ts'
-import { type BrokerDeps } from '../broker-deps.ts'
+import { type Ports } from '../../ports/ports.ts'
+import { type Leadership } from '../../quorum/raft-driver.ts'
+import { type Notifier } from '../../runtime/notifier.ts'
+import { type NodeConnection } from '../node-connection.ts'
+
+export interface ForwardDeps {
+  readonly ports: Ports
+  /** The controller connection for forwarded client requests. */
+  readonly adminConnection: NodeConnection
+  /** The client requests that wait for the controller. */
+  readonly forwarded: FairShare
+  /** The leader of the metadata quorum, as known to this node. */
+  readonly leadership: () => Leadership
+  /** Notified when `leadership` changes. */
+  readonly controllerChanged: Notifier
+}
 
 const retryMs = 100
 const responseMarginMsMax = 100
@@ -20,7 +36,7 @@ const noController = reject(
 
 /** A request waits while its principal's share of `forwarded` is used up. Without a principal it is the broker's own. */
 export async function forward<A extends ApiName>(
-  deps: BrokerDeps,
+  deps: ForwardDeps,
   api: A,
   request: Apis[A]['request'],
   context: Pick<RequestContext, 'deadlineAtMs' | 'signal'> & { readonly principal?: string },
@@ -61,7 +77,7 @@ function throttled(principal: string): Rejection {
 }
 
 async function tryOnce<A extends ApiName>(
-  deps: BrokerDeps,
+  deps: ForwardDeps,
   api: A,
   request: Apis[A]['request'],
   attempt: {

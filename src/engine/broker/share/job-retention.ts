@@ -1,12 +1,18 @@
 /**
  * Applies retention to the partitions that this broker leads, with regard to the unfinished jobs of queues.
  * `retention.ms` spares them. `retention.bytes` protects the disk and does not, so it is reported before and after.
+ * A broker that may be behind the controller postpones retention, since it could lack a raised limit or the first queue.
  */
 import { type OffsetRange } from '../../../core/api/count-records.ts'
 import { shareStateTopic } from '../../../core/api/internal-topics.ts'
 import { type ShareBacklog } from '../../../core/api/share-groups.ts'
+import { topicConfig } from '../../../core/config/effective-config.ts'
 import { type Symptom } from '../../../core/health/duty-report.ts'
-import { planRetention, type RetainedSegment } from '../../../core/replica/retention-plan.ts'
+import {
+  planRetention,
+  type RetainedSegment,
+  type Retention,
+} from '../../../core/replica/retention-plan.ts'
 import {
   isNearSizeLimit,
   unfinishedBetween,
@@ -15,8 +21,10 @@ import { type MayBeUnfinished } from '../../../core/schedule/receipt-expiry.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
 import { type PlanRetention } from '../../partitions/log-retention.ts'
 import { type Metric, metric } from '../../ports/telemetry.ts'
+import { Coalescer } from '../../runtime/coalescer.ts'
 import { longTermOf } from '../../runtime/skipped-time.ts'
 import { sleep } from '../../runtime/sleep.ts'
+import { type CatchUpDeps, mayBeBehind } from '../handlers/catch-up.ts'
 import { type RecordCounter } from './counts/record-counter.ts'
 import { type BacklogDeps, ShareBacklogs } from './share-backlogs.ts'
 
@@ -39,7 +47,7 @@ const loadMs = 2000
 
 export class JobRetention {
   readonly backlogs: ShareBacklogs
-  readonly #deps: BacklogDeps
+  readonly #deps: BacklogDeps & CatchUpDeps
   readonly #counter: RecordCounter
   readonly #checked = new WeakMap<HostedPartition, Checked>()
   /** By topic name. */
@@ -48,8 +56,10 @@ export class JobRetention {
     { readonly count: number; readonly isExact: boolean; readonly atMs: number }
   >()
   #nearLimit: readonly HostedPartition[] = []
+  #isBehind = false
+  readonly #tieredRefreshes = new Coalescer(async () => this.#refresh(this.backlogs.isBlocked))
 
-  constructor(deps: BacklogDeps, counter: RecordCounter) {
+  constructor(deps: BacklogDeps & CatchUpDeps, counter: RecordCounter) {
     this.#counter = counter
     this.#deps = deps
     this.backlogs = new ShareBacklogs(deps)
@@ -57,13 +67,19 @@ export class JobRetention {
 
   /** Updates what `plan` knows. */
   async prepare(): Promise<void> {
-    await this.backlogs.refresh()
+    await this.#refresh(false)
     await this.#load(this.#endangered(this.backlogs.sizeLimited))
+  }
+
+  /** Like `prepare`. Uploads must not wait for a failed share coordinator in each partition, so only `prepare` retries it. */
+  async prepareTiered(): Promise<void> {
+    await this.#tieredRefreshes.run()
   }
 
   /** Like `planRetention`. The caller deletes the records below the result. */
   readonly plan: PlanRetention = (hosted, segments, retention) => {
     const due = planRetention(segments, retention)
+    if (due !== undefined && this.#isPostponed(hosted, retention)) return undefined
     const backlogs = due === undefined ? [] : this.backlogs.retained(hosted)
     const spareFrom = this.backlogs.isComplete ? startOf(backlogs) : 0
     const planned = planRetention(segments, { ...retention, spareFrom })
@@ -133,6 +149,25 @@ export class JobRetention {
       value: count,
     }))
     return samples.length === 0 ? [] : [metric('sluice_share_group_jobs_deleted_total', samples)]
+  }
+
+  async #refresh(keepsBacklogs: boolean): Promise<void> {
+    const isBehind = await mayBeBehind(this.#deps)
+    if (!keepsBacklogs) await this.backlogs.refresh()
+    this.#isBehind = isBehind
+  }
+
+  /** The caller's limits can be older than the image. A broker without free space may need the deletion to catch up. */
+  #isPostponed(hosted: HostedPartition, { retentionMs, retentionBytes }: Retention): boolean {
+    if (!hosted.hasSpace()) return false
+    const { metadata, nodeConfig } = this.#deps
+    const config = topicConfig(metadata.current(), nodeConfig, hosted.topicName)
+    return (
+      this.#isBehind ||
+      !config['cleanup.policy'].includes('delete') ||
+      config['retention.ms'] !== retentionMs ||
+      config['retention.bytes'] !== retentionBytes
+    )
   }
 
   #endangered(partitions: readonly HostedPartition[]): readonly HostedPartition[] {

@@ -3,15 +3,10 @@ import { describe, expect, test } from 'vitest'
 import { type ClusterClient } from '../../../../src/engine/client/client.ts'
 import { type ClusterFixture, onCluster } from '../client/cluster-fixture.ts'
 import { numbers } from '../streams/app-fixture.ts'
+import { delayMetadata } from './delay-metadata.ts'
 
 const topic = numbers('t')
 const options = { isSplit: true, settings: { 'scheduled.topic.num.partitions': '1' } }
-
-function delay({ cluster }: ClusterFixture, id: number, lagMs: number): void {
-  for (const { machine } of cluster.nodes.slice(id - 1, id))
-    machine.disk.extraLatencyMs = (operation, path) =>
-      operation === 'sync' && !path.startsWith('/data') ? lagMs : 0
-}
 
 async function committedValues(client: ClusterClient): Promise<unknown[]> {
   await using consumer = client.consumer({ from: 'earliest' })
@@ -36,11 +31,11 @@ describe.each([1, 2, 3])('while broker %i lags', (id) => {
       await client.admin.createTopic(first, { assignments: [[id]] })
       await producer.transaction(async (tx) => tx.send(first, { value: 1 }))
       await fixture.sleep(3000)
-      delay(fixture, id, lagMs)
+      delayMetadata(fixture, id, lagMs)
       if (kind !== 'new') await client.admin.deleteTopic(topic)
       await client.admin.createTopic(topic, elsewhere)
       await producer.transaction(async (tx) => tx.send(topic, { value: 2 }))
-      delay(fixture, id, 0)
+      delayMetadata(fixture, id, 0)
       await fixture.sleep(15_000)
       expect(await committedValues(client)).toEqual([2])
     }
@@ -64,7 +59,7 @@ describe.each([1, 2, 3])('while broker %i lags', (id) => {
         await fixture.sleep(5000)
         await producer.send(topic, { value: 1 })
         await fixture.sleep(1000)
-        delay(fixture, id, lagMs)
+        delayMetadata(fixture, id, lagMs)
         await client.admin.deleteTopic(topic)
         await client.admin.createTopic(topic, elsewhere)
         for (const value of [2, 3]) await producer.send(topic, { value })
@@ -102,7 +97,7 @@ describe.each([1, 2, 3])('while broker %i lags', (id) => {
         ...(await everywhere('fetch-offsets', { partitions: 'all', isStableRequired: false })),
       ]
       expect(await served()).toHaveLength(2)
-      delay(fixture, id, 5000)
+      delayMetadata(fixture, id, 5000)
       await client.admin.deleteTopic(topic)
       expect(await served()).toEqual([])
     }
@@ -112,7 +107,7 @@ describe.each([1, 2, 3])('while broker %i lags', (id) => {
   test('a change of a group config returns once the broker has applied it', async () => {
     const run = async (fixture: ClusterFixture): Promise<void> => {
       await using client = fixture.newClient()
-      delay(fixture, id, 600)
+      delayMetadata(fixture, id, 600)
       await client.admin.alterConfig(
         { type: 'group', name: 'g' },
         { 'share.auto.offset.reset': 'earliest' },
@@ -133,11 +128,11 @@ describe.each([1, 2, 3])('while broker %i lags', (id) => {
       await client.admin.createTopic(topic, elsewhere)
       await producer.send(topic, { value: 1, delayMs: 10 })
       await fixture.sleep(1000)
-      delay(fixture, id, 5000)
+      delayMetadata(fixture, id, 5000)
       await client.admin.deleteTopic(topic)
       await client.admin.createTopic(topic, elsewhere)
       await producer.send(topic, { value: 2, delayMs: 10 })
-      delay(fixture, id, 0)
+      delayMetadata(fixture, id, 0)
       await fixture.sleep(15_000)
       expect(await committedValues(client)).toEqual([2])
     }

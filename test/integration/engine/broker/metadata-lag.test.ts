@@ -9,12 +9,7 @@ import { StreamsApp } from '../../../../src/engine/streams/streams-app.ts'
 import { runPlan } from '../../../unit/core/wire/run-plan.ts'
 import { type ClusterFixture, onCluster } from '../client/cluster-fixture.ts'
 import { numbers, topologyOf } from '../streams/app-fixture.ts'
-
-function delayFirstBroker(cluster: ClusterFixture['cluster'], lagMs: number): void {
-  for (const { machine } of cluster.nodes.slice(0, 1))
-    machine.disk.extraLatencyMs = (operation, path) =>
-      operation === 'sync' && !path.startsWith('/data') ? lagMs : 0
-}
+import { delayMetadata } from './delay-metadata.ts'
 
 function isolateFirstBroker({ nodes, network }: ClusterFixture['cluster']): void {
   const [first = '', ...others] = nodes.map(({ host }) => host)
@@ -30,7 +25,7 @@ async function withLag(
 ): Promise<void> {
   const run = async ({ cluster, newClient }: ClusterFixture): Promise<void> => {
     await using client = newClient()
-    delayFirstBroker(cluster, 150)
+    delayMetadata({ cluster }, 1, 150)
     for (let round = 0; round < 12; round++) {
       await client.admin.createTopic(`t${round}`, { partitions: 1 })
       await work(client, `t${round}`)
@@ -83,7 +78,7 @@ test('no record is acknowledged by the deleted topic after it is recreated', asy
 /** Each keeps the deletion of a topic from broker 1, which clients can still reach. */
 const faults: Record<string, (fixture: ClusterFixture) => Promise<void>> = {
   'is a minute behind': async ({ cluster, sleep }) => {
-    delayFirstBroker(cluster, 60_000)
+    delayMetadata({ cluster }, 1, 60_000)
     await sleep(1)
   },
   'has just been cut off': async ({ cluster, sleep }) => {
@@ -138,7 +133,7 @@ test('a recreated topic has the record that is sent while its old leader is 5 s 
     await using producer = other.producer()
     await client.admin.createTopic('t', { assignments: [[1]] })
     await producer.send('t', { value: 'old' })
-    delayFirstBroker(cluster, 5000)
+    delayMetadata({ cluster }, 1, 5000)
     await client.admin.deleteTopic('t')
     await client.admin.createTopic('t', { assignments: [[2]] })
     expect(await producer.send('t', { value: 'new' })).toMatchObject({ offset: 0 })
@@ -171,7 +166,7 @@ test('a broker that is more than 2 s behind describes known topics, and rejects 
     await client.admin.createTopic('old')
     const before = await describeConfig('old')
     expect(before).toMatchObject({ ok: true })
-    delayFirstBroker(cluster, 5000)
+    delayMetadata({ cluster }, 1, 5000)
     await client.admin.createTopic('new')
     expect(await describeConfig('new')).toMatchObject({ ok: false, code: 'NOT_READY' })
     expect(await describeConfig('old')).toEqual(before)
@@ -224,7 +219,7 @@ test.each([
     const describeConfigs = async () =>
       view.requestAt(view.addressOfBroker(1), 'describe-configs', read as never, options)
     await describeConfigs()
-    delayFirstBroker(cluster, 5000)
+    delayMetadata({ cluster }, 1, 5000)
     await client.admin.alterConfig(topic, { 'cleanup.policy': 'compact' })
     const [, write] = runPlan(api, body, await describeConfigs())
     expect(write).toMatchObject({ request: { resources: [{ changes }] } })
@@ -238,7 +233,7 @@ test('a lagging broker serves the schema registry as soon as the takeover return
     await using producer = client.producer()
     const topic = client.topic('t', { value: serde.avro('string') })
     await client.admin.createTopic(topic)
-    delayFirstBroker(cluster, 600)
+    delayMetadata({ cluster }, 1, 600)
     await client.admin.schemas.takeOver()
     expect(await producer.send(topic, { value: 'x' })).toMatchObject({ offset: 0 })
   }

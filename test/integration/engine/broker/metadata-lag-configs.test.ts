@@ -1,0 +1,107 @@
+/** A config change that was acknowledged is not undone or ignored, although a broker applies it late. */
+import { expect, test } from 'vitest'
+import { reject } from '../../../../src/core/api/error-code.ts'
+import { incrementalAlterConfigs } from '../../../../src/core/wire/apis/configs.ts'
+import { runPlan } from '../../../unit/core/wire/run-plan.ts'
+import { type ClusterFixture, onCluster } from '../client/cluster-fixture.ts'
+import { storeSettings } from '../tiered/tiered-fixture.ts'
+import { delayMetadata } from './delay-metadata.ts'
+
+const topic = { type: 'topic', name: 't' } as const
+const limits = { timeoutMs: 30_000 }
+const settings = { ...storeSettings, 'log.retention.check.interval.ms': '1000' }
+
+test.each([
+  ['false', 1900],
+  ['false', 6000],
+  ['true', 1900],
+  ['true', 6000],
+])('raised retention keeps the records (tiered: %s, lag: %i ms)', async (isTiered, lagMs) => {
+  const run = async (fixture: ClusterFixture): Promise<void> => {
+    await using client = fixture.newClient()
+    const starts = async () =>
+      (await client.admin.listOffsets('t', { type: 'earliest' })).map(({ offset }) => offset)
+    const config = { 'retention.ms': '10000', 'remote.storage.enable': isTiered }
+    await client.admin.createTopic('t', { assignments: [[1], [1]], config })
+    const dueAtMs = fixture.nowMs() + 10_000
+    for (const partition of [0, 1]) await client.producer().send('t', { partition, value: '1' })
+    await fixture.sleep(dueAtMs - 200 - fixture.nowMs())
+    delayMetadata(fixture, 1, lagMs)
+    await client.admin.alterConfig(topic, { 'retention.ms': '-1' })
+    delayMetadata(fixture, 1, 0)
+    await fixture.sleep(15_000)
+    expect(await starts()).toEqual([0, 0])
+    await client.admin.alterConfig(topic, { 'retention.ms': '10000' })
+    await fixture.sleep(5000)
+    expect(await starts()).toEqual([1, 1])
+  }
+  await onCluster(3, run, { isSplit: true, settings, wallSkewMsMax: 0 })
+})
+
+test.each([
+  ['waits', Infinity, 0],
+  ['frees a disk that is almost full', 2 ** 29, 1],
+])('without a controller, retention %s', async (_, freeBytes, start) => {
+  const run = async ({ cluster, newClient, leaderOf, sleep }: ClusterFixture): Promise<void> => {
+    await using client = newClient()
+    await client.admin.createTopic('t', { partitions: 1, config: { 'retention.ms': '3000' } })
+    await client.producer().send('t', { value: '1' })
+    const { disk } = (await leaderOf(client, 't', 0)).machine
+    disk.capacityBytes = disk.usedBytes() + freeBytes
+    for (const { machine } of cluster.nodes.slice(1)) machine.process()?.pause()
+    await sleep(20_000)
+    const listed = await client.admin.listOffsets('t', { type: 'earliest' })
+    expect(listed).toMatchObject([{ offset: start }])
+  }
+  const longSession = { ...settings, 'broker.session.timeout.ms': '60000' }
+  await onCluster(1, run, { isSplit: true, settings: longSession, wallSkewMsMax: 0 })
+})
+
+test("a share group's first fetch follows the latest share.auto.offset.reset", async () => {
+  const run = async (fixture: ClusterFixture): Promise<void> => {
+    await using client = fixture.newClient()
+    const view = client.connection()
+    const { id: topicId } = await client.admin.createTopic('t', { assignments: [[1]] })
+    await client.producer().send('t', { value: '1' })
+    await client.jobs('g', { partitions: 1 })
+    delayMetadata(fixture, 1, 6000)
+    await client.admin.alterConfig(
+      { type: 'group', name: 'g' },
+      { 'share.auto.offset.reset': 'earliest' },
+    )
+    delayMetadata(fixture, 1, 0)
+    const partitions = [{ topicId, partition: 0, acknowledgements: [] }]
+    const sizes = { waitMsMax: 500, bytesMax: 1e6, recordCountMax: 10 }
+    const request = { groupId: 'g', memberId: 'ann', partitions, ...sizes } as never
+    const acquired = []
+    for (let attempt = 0; attempt < 5; attempt += 1) {
+      const outcome = await view.requestAt(view.addressOfBroker(1), 'share-fetch', request, limits)
+      if (outcome.ok) acquired.push(...outcome.value.partitions.flatMap((one) => one.acquired))
+    }
+    expect(acquired).toMatchObject([{ first: 0, last: 0 }])
+  }
+  await onCluster(3, run, { isSplit: true, settings, wallSkewMsMax: 0 })
+})
+
+test('concurrent APPENDs and SUBTRACTs of one list all take effect', async () => {
+  await onCluster(1, async ({ newClient }) => {
+    await using client = newClient()
+    const view = client.connection()
+    const name = 'leader.replication.throttled.replicas'
+    await client.admin.createTopic('t', { config: { [name]: '0:1,1:1' } })
+    const send = async (api: 'describe-configs' | 'alter-configs', request: unknown) =>
+      view.requestAt(view.addressOfBroker(1), api, request as never, limits)
+    const prepare = async (configOperation: number, value: string): Promise<unknown> => {
+      const configs = [{ name, value, configOperation }]
+      const resources = [{ resourceType: 2, resourceName: 't', configs }]
+      const body = { resources, validateOnly: false }
+      const [read] = runPlan(incrementalAlterConfigs, body, reject('NOT_READY', 'unused'))
+      const [, write] = runPlan(incrementalAlterConfigs, body, await send('describe-configs', read))
+      return (write as { request: unknown }).request
+    }
+    const writes = await Promise.all([prepare(2, '2:1'), prepare(3, '0:1'), prepare(2, '3:1')])
+    for (const write of writes) await send('alter-configs', write)
+    const entries = await client.admin.describeConfig(topic)
+    expect(entries.find(({ key }) => key === name)?.value).toBe('1:1,2:1,3:1')
+  })
+})
