@@ -162,6 +162,10 @@ export const groupsEvents: LogEvents = {
     'The internal topics of a Streams application could not be created.',
     'Fix what `message` names, such as a missing ACL or too few brokers.',
   ),
+  'configs-unconfirmed': warn(
+    'The broker has not caught up with an active controller within `waitMs`. Until it does, it postpones retention, compaction and the start of new share groups.',
+    'Run `sluice quorum status`. With ACLs, check that every node is a super user.',
+  ),
   'unfinished-jobs-deleted': warn(
     '`retention.bytes` deletes `count` jobs that a queue has not finished. Unless `isExact` is true, that is an upper limit.',
     'Raise `retention.bytes`, and send those jobs again.',

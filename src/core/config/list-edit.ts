@@ -10,5 +10,8 @@ export function editList(
 }
 
 function itemsOf(list: string): readonly string[] {
-  return list.split(',').filter((item) => item !== '')
+  return list
+    .split(',')
+    .map((item) => item.trim())
+    .filter((item) => item !== '')
 }

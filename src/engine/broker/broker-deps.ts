@@ -42,6 +42,7 @@ import { currentSetting } from './current-setting.ts'
 import { type PurgatoryReserve } from './handlers/purgatory-reserve.ts'
 import { PendingDeletions } from './pending-deletions.ts'
 import { NewLeaders } from './new-leaders.ts'
+import { ConfigFreshness } from './config-freshness.ts'
 import { type ForwardDeps } from './handlers/forward.ts'
 import { NodeConnection } from './node-connection.ts'
 import { ReplicationQuotaManager } from './replication/replication-quota-manager.ts'
@@ -141,6 +142,7 @@ interface BaseDeps extends ForwardDeps {
 
 /** The components that serve the partitions that this broker leads. */
 interface LeaderDeps {
+  readonly freshness: ConfigFreshness
   readonly jobRetention: JobRetention
   readonly recordCounter: RecordCounter
   readonly isr: AlterPartitionManager
@@ -352,14 +354,24 @@ function createLeaderDeps({ settings }: BrokerOptions, base: BaseDeps): LeaderDe
   })
   announcer.setFollowers(sessions)
   const recordCounter = new RecordCounter({ ...base, storage })
-  const jobRetention = new JobRetention(base, recordCounter)
-  return { isr, storage, producerMaintenance, appender, sessions, jobRetention, recordCounter }
+  const freshness = new ConfigFreshness(base)
+  const jobRetention = new JobRetention({ ...base, freshness }, recordCounter)
+  return {
+    isr,
+    storage,
+    producerMaintenance,
+    appender,
+    sessions,
+    freshness,
+    jobRetention,
+    recordCounter,
+  }
 }
 
 function createReplicationDeps(
   { settings, storeCheck, checkpoints }: BrokerOptions,
   base: BaseDeps,
-  { isr, storage, producerMaintenance, sessions, jobRetention }: LeaderDeps,
+  { isr, storage, producerMaintenance, sessions, freshness, jobRetention }: LeaderDeps,
 ): ReplicationDeps {
   const {
     ports,
@@ -390,7 +402,7 @@ function createReplicationDeps(
     bytesMax: settings['replica.fetch.response.max.bytes'],
   })
   announcer.setLeaders(fetchers)
-  const tiers = storeCheck && createTiers({ ...base, storage, jobRetention }, storeCheck)
+  const tiers = storeCheck && createTiers({ ...base, storage, freshness, jobRetention }, storeCheck)
   const remote = tiers ?? new MissingStore(() => base.metadata.current(), nodeConfig)
   const replicas = new ReplicaManager({
     ...base,

@@ -58,6 +58,8 @@ export interface BrokerStatus {
 }
 
 const topicsTimeoutMs = 10_000
+/** How long compaction waits for the replicas to take over an image's configs. */
+const applyMsMax = 2000
 
 export class Broker {
   readonly #options: BrokerOptions
@@ -409,11 +411,18 @@ function createUpkeep(
   { backups, shares }: Pick<HandlerDeps, 'backups' | 'shares'>,
 ): Pick<HandlerDeps, 'tables' | 'cleaner' | 'erasure'> {
   const { ports, time, nodeConfig, metadata, partitions, moves, tableHolds } = deps
+  const { freshness, replicas, background } = deps
   const cleaner = new LogCleaner({
     ports,
     time,
     nodeConfig,
     layers: () => metadata.current(),
+    confirmConfigs: async () => {
+      if (!(await freshness.confirm())) return false
+      const { offset } = metadata.current()
+      const limits = { signal: background.signal, timeout: { clock: ports.clock, ms: applyMsMax } }
+      return replicas.applied.until(() => replicas.appliedOffset() >= offset, limits)
+    },
     hosted: () => partitions.all(),
     isMoving: ({ key }) => moves.isMoving(key),
     limitRemoval: (hosted, limit) => tableHolds.limit(hosted, limit),

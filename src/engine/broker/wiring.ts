@@ -32,6 +32,7 @@ import { type PeerConnections } from './peer-connections.ts'
 import { type ProducerIdManager } from './producer-id-manager.ts'
 import { type ReplicaManager } from './replica-manager.ts'
 import { type RegistrationState } from './registration-state.ts'
+import { type ConfigFreshness } from './config-freshness.ts'
 import { type JobRetention } from './share/job-retention.ts'
 
 const timeoutMs = 10_000
@@ -46,6 +47,7 @@ interface TieredStorageDeps extends Pick<
   readonly registrationState: RegistrationState
   readonly announcer: Announcer
   readonly tableHolds: TableHolds
+  readonly freshness: ConfigFreshness
   readonly jobRetention: JobRetention
 }
 
@@ -62,6 +64,7 @@ export function createTiers(deps: TieredStorageDeps, check: StoreCheck): RemoteL
     image: () => deps.metadata.current(),
     hosted: () => deps.partitions.all(),
     limitRemoval: (hosted, limit) => deps.tableHolds.limit(hosted, limit),
+    confirmConfigs: async () => deps.freshness.confirm(),
     prepareRetention: async () => deps.jobRetention.prepareTiered(),
     planRetention: deps.jobRetention.plan,
     isServing: () => deps.registrationState.isServing(),

@@ -34,6 +34,8 @@ export interface LogCleanerDeps {
   readonly time: SteadyTime
   readonly nodeConfig: NodeConfigContext
   readonly layers: () => ConfigLayers
+  /** Whether every partition has its latest config. */
+  readonly confirmConfigs: () => Promise<boolean>
   readonly hosted: () => Iterable<HostedPartition>
   /** Whether the log is being moved to another directory. */
   readonly isMoving: (hosted: HostedPartition) => boolean
@@ -197,6 +199,7 @@ export class LogCleaner {
     const failed = new Set<HostedPartition>()
     for (let due; (due = this.#dirtiestFirst(directory, failed)).length > 0;)
       for (const { hosted } of due) {
+        if (hosted.hasSpace() && !(await this.#deps.confirmConfigs())) return
         if (signal.aborted) return
         // Plan again, because the log may have changed while earlier ones were compacted.
         const current = this.#dueOf(hosted, directory)

@@ -38,7 +38,8 @@ export class DeletedTopicCleaner {
     for (const topicId of this.#deletedAtMs.keys())
       if (configs[deletedTopicPrefix + topicId] === undefined) this.#deletedAtMs.delete(topicId)
     if (!isLowestBroker(image, nodeConfig.nodeId)) return
-    const keepMs = dynamicSetting(image, nodeConfig, 'remote.log.keep.after.delete.ms')
+    const keepMs = (): number =>
+      dynamicSetting(this.#deps.image(), nodeConfig, 'remote.log.keep.after.delete.ms')
     for (const [key, topic] of Object.entries(configs)) {
       const topicId = key.slice(deletedTopicPrefix.length)
       if (!key.startsWith(deletedTopicPrefix) || !isUuid(topicId)) continue
@@ -48,7 +49,9 @@ export class DeletedTopicCleaner {
       const atMs = this.#deletedAtMs.get(topicId) ?? (await this.#ensureDeletionMarker(prefix))
       if (atMs === undefined) continue
       this.#deletedAtMs.set(topicId, atMs)
-      if (this.#ages.at(time.now())(topicId, atMs) < keepMs) continue
+      const ageMs = this.#ages.at(time.now())(topicId, atMs)
+      if (ageMs < keepMs()) continue
+      if (!(await this.#deps.confirmConfigs()) || ageMs < keepMs()) return
       // An unmounted store has nothing to remove, and the objects would stay once it returns.
       const storedAtMs = await this.#ensureDeletionMarker(prefix)
       this.#deletedAtMs.set(topicId, storedAtMs ?? atMs)

@@ -26,8 +26,10 @@ export interface TierBrokerDeps {
   readonly image: () => MetadataImage
   readonly hosted: () => Iterable<HostedPartition>
   readonly limitRemoval: LimitRemoval
-  /** Updates what `planRetention` knows of unfinished jobs. */
-  readonly prepareRetention: () => Promise<void>
+  /** Whether `image` has the latest configs. */
+  readonly confirmConfigs: () => Promise<boolean>
+  /** Like `confirmConfigs`, and updates what `planRetention` knows of unfinished jobs. */
+  readonly prepareRetention: () => Promise<boolean>
   readonly planRetention: PlanRetention
   /** False while this broker is fenced, in which case other brokers lead its partitions. */
   readonly isServing: () => boolean

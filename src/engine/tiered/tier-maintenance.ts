@@ -83,11 +83,14 @@ export class TierMaintenance {
     if (policy.mode === 'emptying') return this.#empty(leader)
     this.#nothingToEmptyFor = undefined
     const nowMs = this.#deps.ports.clock.nowMs()
-    if (nowMs >= this.#retentionAtMs) await this.#deps.prepareRetention()
+    const isConfirmed = nowMs >= this.#retentionAtMs && (await this.#deps.prepareRetention())
     const limits = JSON.stringify(policy.total)
     const wasKnown = manifests.current() !== undefined
     let manifest = await this.#change(leader, (found) =>
-      this.#applyRetention(withTopic(found, manifests.topicSpec(leader)), leader, policy, nowMs),
+      this.#applyRetention(withTopic(found, manifests.topicSpec(leader)), leader, policy, {
+        nowMs,
+        isConfirmed,
+      }),
     )
     this.#isStartMarkDue ||= !wasKnown || this.#retained?.limits !== limits
     this.#retained = { limits, start: manifest.start }
@@ -163,7 +166,7 @@ export class TierMaintenance {
     manifest: Manifest,
     leader: Leader,
     { total }: TierPolicy,
-    nowMs: number,
+    { nowMs, isConfirmed }: { readonly nowMs: number; readonly isConfirmed: boolean },
   ): Manifest {
     const { partition: hosted, ports, time, nodeConfig, image } = this.#deps
     const hasGoneBack = manifest.start < (this.#retained?.start ?? 0)
@@ -175,7 +178,9 @@ export class TierMaintenance {
     const start =
       this.#deps.planRetention(hosted, parts, { ...total, highWatermark, ageOf }) ?? manifest.start
     const keepMs = dynamicSetting(image(), nodeConfig, 'remote.log.keep.after.delete.ms')
-    const setAside = manifest.setAside.filter(({ name, atMs }) => ageOf(name, atMs) < keepMs)
+    const setAside = manifest.setAside.filter(
+      ({ name, atMs }) => ageOf(name, atMs) < keepMs || !isConfirmed,
+    )
     this.#totalAges.sweep()
     if (start > manifest.start) {
       const fields = { topic: hosted.topicName, partition: hosted.partition }

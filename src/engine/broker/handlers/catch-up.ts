@@ -31,7 +31,7 @@ const briefWaitMs = 2000
 const longWaitMsMin = 15_000
 const pollMsMax = 50
 
-/** The quorum leader's high watermark, and the limits of the wait for it. */
+/** The metadata offset to reach, and the limits of the wait for it. */
 export interface Target {
   readonly offset: Offset
   readonly remainingMs: () => number
@@ -62,12 +62,6 @@ export async function requireCurrent(
   if (target !== undefined && (await awaitImage(deps, target))) return undefined
   const message = `broker ${deps.identity.nodeId} has not caught up with an active controller, so nothing was changed: try again`
   return reject('NOT_CONTROLLER', message)
-}
-
-/** Whether `requireCurrent` fails within a brief wait. For work that can be postponed. */
-export async function mayBeBehind(deps: CatchUpDeps): Promise<boolean> {
-  const deadlineAtMs = deps.ports.clock.nowMs() + briefWaitMs
-  return (await requireCurrent(deps, { deadlineAtMs })) !== undefined
 }
 
 async function awaitImage({ metadata, ports }: CatchUpDeps, target: Target): Promise<boolean> {
@@ -122,7 +116,11 @@ export async function fetchTarget(
   const deadlineAtMs = nowMs + waitMsOf(deps, freshness, context.deadlineAtMs - nowMs)
   const quorum = await forward(deps, 'describe-quorum', {}, { deadlineAtMs, principal, signal })
   const remainingMs = (): number => Math.max(0, deadlineAtMs - clock.nowMs())
-  return quorum.ok ? { offset: quorum.value.highWatermark, remainingMs, signal } : undefined
+  if (!quorum.ok) return undefined
+  // A new leader's high watermark can be below what its predecessor committed, but its log end offset cannot.
+  const leader = quorum.value.voters.find(({ nodeId }) => nodeId === quorum.value.leaderId)
+  const end = freshness === 'required' ? leader?.logEndOffset : undefined
+  return { offset: end ?? quorum.value.highWatermark, remainingMs, signal }
 }
 
 /** The long wait outlasts a session, even one that a controller failover renews. */

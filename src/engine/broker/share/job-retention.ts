@@ -21,12 +21,15 @@ import { type MayBeUnfinished } from '../../../core/schedule/receipt-expiry.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
 import { type PlanRetention } from '../../partitions/log-retention.ts'
 import { type Metric, metric } from '../../ports/telemetry.ts'
-import { Coalescer } from '../../runtime/coalescer.ts'
 import { longTermOf } from '../../runtime/skipped-time.ts'
 import { sleep } from '../../runtime/sleep.ts'
-import { type CatchUpDeps, mayBeBehind } from '../handlers/catch-up.ts'
+import { type ConfigFreshness } from '../config-freshness.ts'
 import { type RecordCounter } from './counts/record-counter.ts'
 import { type BacklogDeps, ShareBacklogs } from './share-backlogs.ts'
+
+interface RetentionDeps extends BacklogDeps {
+  readonly freshness: ConfigFreshness
+}
 
 /** What the last retention check of a partition found. */
 interface Checked {
@@ -47,7 +50,7 @@ const loadMs = 2000
 
 export class JobRetention {
   readonly backlogs: ShareBacklogs
-  readonly #deps: BacklogDeps & CatchUpDeps
+  readonly #deps: RetentionDeps
   readonly #counter: RecordCounter
   readonly #checked = new WeakMap<HostedPartition, Checked>()
   /** By topic name. */
@@ -57,9 +60,8 @@ export class JobRetention {
   >()
   #nearLimit: readonly HostedPartition[] = []
   #isBehind = false
-  readonly #tieredRefreshes = new Coalescer(async () => this.#refresh(this.backlogs.isBlocked))
 
-  constructor(deps: BacklogDeps & CatchUpDeps, counter: RecordCounter) {
+  constructor(deps: RetentionDeps, counter: RecordCounter) {
     this.#counter = counter
     this.#deps = deps
     this.backlogs = new ShareBacklogs(deps)
@@ -72,8 +74,9 @@ export class JobRetention {
   }
 
   /** Like `prepare`. Uploads must not wait for a failed share coordinator in each partition, so only `prepare` retries it. */
-  async prepareTiered(): Promise<void> {
-    await this.#tieredRefreshes.run()
+  async prepareTiered(): Promise<boolean> {
+    await this.#refresh(this.backlogs.isBlocked)
+    return !this.#isBehind
   }
 
   /** Like `planRetention`. The caller deletes the records below the result. */
@@ -152,18 +155,18 @@ export class JobRetention {
   }
 
   async #refresh(keepsBacklogs: boolean): Promise<void> {
-    const isBehind = await mayBeBehind(this.#deps)
+    const isBehind = !(await this.#deps.freshness.confirm())
     if (!keepsBacklogs) await this.backlogs.refresh()
     this.#isBehind = isBehind
   }
 
   /** The caller's limits can be older than the image. A broker without free space may need the deletion to catch up. */
   #isPostponed(hosted: HostedPartition, { retentionMs, retentionBytes }: Retention): boolean {
-    if (!hosted.hasSpace()) return false
+    const isUrgent = !hosted.hasSpace() && hosted.remote() === undefined
     const { metadata, nodeConfig } = this.#deps
     const config = topicConfig(metadata.current(), nodeConfig, hosted.topicName)
     return (
-      this.#isBehind ||
+      (this.#isBehind && !isUrgent) ||
       !config['cleanup.policy'].includes('delete') ||
       config['retention.ms'] !== retentionMs ||
       config['retention.bytes'] !== retentionBytes

@@ -28,7 +28,6 @@ import { Semaphore } from '../../runtime/semaphore.ts'
 import { momentOf } from '../../runtime/skipped-time.ts'
 import { sleep } from '../../runtime/sleep.ts'
 import { type BrokerDeps } from '../broker-deps.ts'
-import { mayBeBehind } from '../handlers/catch-up.ts'
 import { checkLeadership } from '../handlers/leader-checks.ts'
 import { listOffsets } from '../handlers/list-offsets.ts'
 import { notHosted } from '../handlers/not-hosted.ts'
@@ -105,19 +104,17 @@ export class LeaderShareGroup {
   ): Promise<readonly (LeaderSharePartition | ItemError)[]> {
     const known = entries.map((entry) => this.#find(entry))
     if (known.every((one) => one !== undefined)) return known
+    // A group's first claim stores its start offset, so it must not follow an old `share.auto.offset.reset`.
+    const followsConfig = entries.some(({ from, needsState }) => from === undefined && !needsState)
+    const mayStart = !followsConfig || (await this.#deps.freshness.confirm())
     return this.#claims.run(async () => {
       const missing = new Map(entries.map((entry) => [partitionKey(entry), entry]))
       const errors = new Map<string, ItemError>()
       const unclaimed: Unclaimed[] = []
-      // The first claim stores the start offset, so it must not follow an old `share.auto.offset.reset`.
-      const followsConfig = entries.some(
-        (entry) => entry.from === undefined && !entry.needsState && this.#find(entry) === undefined,
-      )
-      if (followsConfig && (await mayBeBehind(this.#deps)))
-        return entries.map((entry) => this.#find(entry) ?? behind)
       for (const [key, entry] of missing) {
         if (this.#find(entry) !== undefined || context.signal?.aborted === true) continue
-        const prepared = await this.#prepare(entry, isolation, context)
+        const allowed = mayStart ? entry : { ...entry, needsState: true as const }
+        const prepared = await this.#prepare(allowed, isolation, context)
         if ('code' in prepared) errors.set(key, prepared)
         else unclaimed.push(prepared)
       }
@@ -346,10 +343,4 @@ export class LeaderShareGroup {
 const notLeader: ItemError = {
   code: 'NOT_LEADER_OR_FOLLOWER',
   message: 'the partition leader has changed',
-}
-
-const behind: ItemError = {
-  code: 'NOT_READY',
-  message:
-    "this broker has not caught up with an active controller, and may lack the group's config: try again",
 }

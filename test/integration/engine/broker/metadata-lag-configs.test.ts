@@ -4,7 +4,7 @@ import { reject } from '../../../../src/core/api/error-code.ts'
 import { incrementalAlterConfigs } from '../../../../src/core/wire/apis/configs.ts'
 import { runPlan } from '../../../unit/core/wire/run-plan.ts'
 import { type ClusterFixture, onCluster } from '../client/cluster-fixture.ts'
-import { storeSettings } from '../tiered/tiered-fixture.ts'
+import { storeSettings, TieredFixture } from '../tiered/tiered-fixture.ts'
 import { delayMetadata } from './delay-metadata.ts'
 
 const topic = { type: 'topic', name: 't' } as const
@@ -83,6 +83,58 @@ test("a share group's first fetch follows the latest share.auto.offset.reset", a
   await onCluster(3, run, { isSplit: true, settings, wallSkewMsMax: 0 })
 })
 
+test('records that follow a change of cleanup.policy to delete are not compacted', async () => {
+  const run = async (fixture: ClusterFixture): Promise<void> => {
+    await using client = fixture.newClient()
+    await using producer = client.producer()
+    const config = {
+      'cleanup.policy': 'compact',
+      'segment.ms': '100',
+      'min.cleanable.dirty.ratio': '0',
+    }
+    await client.admin.createTopic('t', { assignments: [[1]], config })
+    await producer.send('t', { key: 'first', value: '1' })
+    delayMetadata(fixture, 1, 8000)
+    await client.admin.alterConfig(topic, { 'cleanup.policy': 'delete' })
+    delayMetadata(fixture, 1, 0)
+    for (let count = 0; count < 4; count += 1) {
+      await producer.send('t', { key: 'k', value: '1' })
+      await fixture.sleep(500)
+    }
+    await fixture.sleep(15_000)
+    const offsets = []
+    const consumer = client.consumer({ from: 'earliest' })
+    for await (const { offset } of consumer.subscribe('t', { until: 'end' })) offsets.push(offset)
+    expect(offsets).toEqual([0, 1, 2, 3, 4])
+  }
+  await onCluster(3, run, {
+    isSplit: true,
+    settings: { 'log.cleaner.backoff.ms': '200' },
+    wallSkewMsMax: 0,
+  })
+})
+
+test("a raised remote.log.keep.after.delete.ms keeps a deleted topic's objects", async () => {
+  const key = 'remote.log.keep.after.delete.ms'
+  const run = async (fixture: ClusterFixture): Promise<void> => {
+    const tiered = new TieredFixture(fixture)
+    await tiered.create([1])
+    await tiered.send(0, 1)
+    await fixture.until(() => tiered.keys('.records').length === 1)
+    await tiered.admin.deleteTopic('t')
+    delayMetadata(fixture, 1, 8000)
+    await tiered.admin.alterConfig({ type: 'cluster', name: '' }, { [key]: '600000' })
+    delayMetadata(fixture, 1, 0)
+    await fixture.sleep(15_000)
+    expect(tiered.keys('.records')).toHaveLength(1)
+  }
+  await onCluster(3, run, {
+    isSplit: true,
+    settings: { ...settings, [key]: '4000' },
+    wallSkewMsMax: 0,
+  })
+})
+
 test('concurrent APPENDs and SUBTRACTs of one list all take effect', async () => {
   await onCluster(1, async ({ newClient }) => {
     await using client = newClient()
@@ -99,7 +151,7 @@ test('concurrent APPENDs and SUBTRACTs of one list all take effect', async () =>
       const [, write] = runPlan(incrementalAlterConfigs, body, await send('describe-configs', read))
       return (write as { request: unknown }).request
     }
-    const writes = await Promise.all([prepare(2, '2:1'), prepare(3, '0:1'), prepare(2, '3:1')])
+    const writes = await Promise.all([prepare(2, '2:1'), prepare(3, '9:1, 0:1'), prepare(2, '3:1')])
     for (const write of writes) await send('alter-configs', write)
     const entries = await client.admin.describeConfig(topic)
     expect(entries.find(({ key }) => key === name)?.value).toBe('1:1,2:1,3:1')
