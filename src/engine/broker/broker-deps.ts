@@ -353,19 +353,18 @@ function createLeaderDeps({ settings }: BrokerOptions, base: BaseDeps): LeaderDe
     hasFollowerReads: hasFollowerReads(base.nodeConfig.settings),
   })
   announcer.setFollowers(sessions)
+  const retention = createRetentionDeps(base, storage)
+  return { isr, storage, producerMaintenance, appender, sessions, ...retention }
+}
+
+function createRetentionDeps(
+  base: BaseDeps,
+  storage: StorageFailureHandler,
+): Pick<LeaderDeps, 'freshness' | 'jobRetention' | 'recordCounter'> {
   const recordCounter = new RecordCounter({ ...base, storage })
   const freshness = new ConfigFreshness(base)
   const jobRetention = new JobRetention({ ...base, freshness }, recordCounter)
-  return {
-    isr,
-    storage,
-    producerMaintenance,
-    appender,
-    sessions,
-    freshness,
-    jobRetention,
-    recordCounter,
-  }
+  return { freshness, jobRetention, recordCounter }
 }
 
 function createReplicationDeps(

@@ -175,9 +175,9 @@ test.each([
     const outcome = { ok: true, value: { resources: [{ resource: topic, entries }] } } as const
     const [, next] = runPlan(incrementalAlterConfigs, { resources, validateOnly: false }, outcome)
     const { request } = next as { readonly request: { readonly resources: readonly unknown[] } }
-    expect(request.resources).toEqual(
-      after === undefined ? [] : [{ resource: topic, changes: [{ key: name, value: after }] }],
-    )
+    const edit = configOperation === appends ? { append: value } : { subtract: value }
+    const changes = [{ key: name, value: after, ...edit }]
+    expect(request.resources).toEqual(after === undefined ? [] : [{ resource: topic, changes }])
   },
 )
 
