@@ -1,10 +1,12 @@
 /**
  * The released versions that users may be running, and how to extract their sources. Add a row here for every release.
  */
-import { execFile } from 'node:child_process'
+import { execFile, spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { existsSync } from 'node:fs'
 import { chmod, mkdir, mkdtemp, readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
 import { present } from '../../src/base/assert.ts'
@@ -132,7 +134,15 @@ async function appendCommitToVersion(file: string, commit: string): Promise<void
 
 /** Runs the `sluice` command of a build, and returns its stdout. Rejects if the command fails. */
 export async function commandOf({ command }: Build, args: readonly string[]): Promise<string> {
-  return (await run(process.execPath, [command, ...args])).stdout
+  // Linux divides the CPU among sessions. In this one, the command would compete with every client program.
+  const child = spawn(process.execPath, [command, ...args], { detached: true })
+  const [stdout, stderr] = await Promise.all([
+    text(child.stdout),
+    text(child.stderr),
+    once(child, 'close'),
+  ])
+  if (child.exitCode !== 0) throw new Error(`sluice ${args.join(' ')} failed:\n${stderr}`)
+  return stdout
 }
 
 /** Imports a source file of a build. `T` is the caller's claim about its exports. */

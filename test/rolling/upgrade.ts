@@ -44,13 +44,16 @@ async function steps(scenario: Scenario): Promise<number> {
   const { from, programs, isFull, cluster, client, load, report } = scenario
   const { bootstrap } = await cluster.status()
   const startPrograms = async (sdkOf: (build: Build) => Build): Promise<void> => {
-    for (const build of programs)
-      await load.start({
-        name: build.name,
-        root: sdkOf(build).root,
-        client: { bootstrap },
-        writerCount: programs.length,
-      })
+    await Promise.all(
+      programs.map(async (build) =>
+        load.start({
+          name: build.name,
+          root: sdkOf(build).root,
+          client: { bootstrap },
+          writerCount: programs.length,
+        }),
+      ),
+    )
   }
   /** Starts every job that both a program and the nodes of this build support. */
   const startJobs = async (nodes: Build): Promise<void> => {
