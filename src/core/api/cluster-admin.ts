@@ -132,6 +132,8 @@ export const alterConfigs = {
             append: optional(text),
             /** Like `append`, for the items that `value` removes. */
             subtract: optional(text),
+            /** The list that `append` and `subtract` change if the resource does not set the key. */
+            inherited: optional(text),
           }),
         ),
       }),

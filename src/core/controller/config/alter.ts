@@ -131,7 +131,8 @@ function topicChangeOf(change: Change): Change {
 }
 
 /** Repeats an APPEND or SUBTRACT on the latest value, which may have changed since the broker read it. */
-function editedValue(change: Change, latest: string | undefined): string | undefined {
+function editedValue(change: Change, own: string | undefined): string | undefined {
+  const latest = own ?? change.inherited
   const isEdit = (change.append ?? change.subtract) !== undefined
   return isEdit && latest !== undefined ? editList(latest, change) : undefined
 }

@@ -301,8 +301,10 @@ export const incrementalAlterConfigs = kafkaApi(incrementalAlterConfigsApi, {
             if (configOperation < appendOperation) return { key, value }
             const edit =
               configOperation === subtractOperation ? { subtract: value } : { append: value }
-            const list = current.find((entry) => entry.key === key)?.value ?? ''
-            return { key, value: editList(list, edit), ...edit }
+            const entry = current.find((one) => one.key === key)
+            const layers = entry === undefined ? [] : [entry, ...(entry.synonyms ?? [])]
+            const inherited = layers.find(({ source }) => source !== type)?.value ?? ''
+            return { key, value: editList(entry?.value ?? '', edit), inherited, ...edit }
           }),
       })),
       {

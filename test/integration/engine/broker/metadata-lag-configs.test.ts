@@ -135,7 +135,12 @@ test("a raised remote.log.keep.after.delete.ms keeps a deleted topic's objects",
   })
 })
 
-test('concurrent APPENDs and SUBTRACTs of one list all take effect', async () => {
+const [deletes, appends, subtracts] = [1, 2, 3]
+
+test.each([
+  ['SUBTRACT', subtracts, '1:1,2:1,3:1'],
+  ['DELETE', deletes, '3:1'],
+])('APPENDs and a concurrent %s of one list all take effect', async (_, operation, after) => {
   await onCluster(1, async ({ newClient }) => {
     await using client = newClient()
     const view = client.connection()
@@ -147,13 +152,22 @@ test('concurrent APPENDs and SUBTRACTs of one list all take effect', async () =>
       const configs = [{ name, value, configOperation }]
       const resources = [{ resourceType: 2, resourceName: 't', configs }]
       const body = { resources, validateOnly: false }
-      const [read] = runPlan(incrementalAlterConfigs, body, reject('NOT_READY', 'unused'))
-      const [, write] = runPlan(incrementalAlterConfigs, body, await send('describe-configs', read))
+      const [first] = runPlan(incrementalAlterConfigs, body, reject('NOT_READY', 'unused'))
+      if (configOperation === deletes) return first
+      const [, write] = runPlan(
+        incrementalAlterConfigs,
+        body,
+        await send('describe-configs', first),
+      )
       return (write as { request: unknown }).request
     }
-    const writes = await Promise.all([prepare(2, '2:1'), prepare(3, '9:1, 0:1'), prepare(2, '3:1')])
+    const writes = await Promise.all([
+      prepare(appends, '2:1'),
+      prepare(operation, '9:1, 0:1'),
+      prepare(appends, '3:1'),
+    ])
     for (const write of writes) await send('alter-configs', write)
     const entries = await client.admin.describeConfig(topic)
-    expect(entries.find(({ key }) => key === name)?.value).toBe('1:1,2:1,3:1')
+    expect(entries.find(({ key }) => key === name)?.value).toBe(after)
   })
 })

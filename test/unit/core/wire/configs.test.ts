@@ -176,7 +176,8 @@ test.each([
     const [, next] = runPlan(incrementalAlterConfigs, { resources, validateOnly: false }, outcome)
     const { request } = next as { readonly request: { readonly resources: readonly unknown[] } }
     const edit = configOperation === appends ? { append: value } : { subtract: value }
-    const changes = [{ key: name, value: after, ...edit }]
+    const inherited = name === 'cleanup.policy' ? 'delete' : ''
+    const changes = [{ key: name, value: after, inherited, ...edit }]
     expect(request.resources).toEqual(after === undefined ? [] : [{ resource: topic, changes }])
   },
 )
