@@ -13,7 +13,7 @@ import { StorageFault } from '../ports/fault.ts'
 import { Notifier } from '../runtime/notifier.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { type BrokerDeps } from './broker-deps.ts'
-import { forward } from './handlers/forward.ts'
+import { requireCurrent } from './handlers/catch-up.ts'
 
 interface ErasureDeps extends BrokerDeps {
   readonly cleaner: LogCleaner
@@ -159,20 +159,15 @@ export class ErasureManager {
 
   /** Drops all logs that the controller has deleted or reassigned so far. Returns why some may remain. */
   async #applyDeletions(signal: AbortSignal): Promise<readonly string[]> {
-    const { ports, metadata, directories, replicas, schedules, registrationState } = this.#deps
+    const { ports, directories, replicas, schedules, registrationState } = this.#deps
     const deadlineAtMs = ports.clock.nowMs() + catchUpMs
     const until = async (isDone: () => boolean, limitAtMs = deadlineAtMs): Promise<boolean> => {
       while (!isDone() && !signal.aborted && ports.clock.nowMs() < limitAtMs)
         await sleep(ports.clock, pollMs, signal)
       return isDone()
     }
-    const quorum = await forward(this.#deps, 'describe-quorum', {}, { deadlineAtMs, signal })
-    const isCurrent =
-      quorum.ok &&
-      (await until(
-        () =>
-          registrationState.isServing() && metadata.current().offset >= quorum.value.highWatermark,
-      ))
+    const rejection = await requireCurrent(this.#deps, { deadlineAtMs, signal })
+    const isCurrent = rejection === undefined && (await until(() => registrationState.isServing()))
     if (!isCurrent) return ['the broker has not caught up with an active controller']
     const areDropped = (): boolean =>
       directories

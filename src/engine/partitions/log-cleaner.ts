@@ -112,6 +112,11 @@ export class LogCleaner {
     const budget = { left: retries.count }
     for (const hosted of [...this.#deps.hosted()]) {
       if (signal.aborted || !this.#isInScope(hosted, scopeOf(hosted))) continue
+      if (await this.#isPostponed(hosted))
+        return [
+          ...problems,
+          { message: 'compaction waits until the broker has the latest configs' },
+        ]
       const reason = await this.#compactToEnd(hosted, budget, signal).catch((cause: unknown) => {
         if (cause instanceof StorageFault) return cause.message
         throw cause
@@ -121,6 +126,11 @@ export class LogCleaner {
         problems.push({ topic, message: `${topic}-${partition} is not compacted: ${reason}` })
     }
     return problems
+  }
+
+  /** A broker without free space may need the compaction to catch up. */
+  async #isPostponed(hosted: HostedPartition): Promise<boolean> {
+    return hosted.hasSpace() && !(await this.#deps.confirmConfigs())
   }
 
   #isInScope(hosted: HostedPartition, scope: CompactionScope): boolean {
@@ -199,7 +209,7 @@ export class LogCleaner {
     const failed = new Set<HostedPartition>()
     for (let due; (due = this.#dirtiestFirst(directory, failed)).length > 0;)
       for (const { hosted } of due) {
-        if (hosted.hasSpace() && !(await this.#deps.confirmConfigs())) return
+        if (await this.#isPostponed(hosted)) return
         if (signal.aborted) return
         // Plan again, because the log may have changed while earlier ones were compacted.
         const current = this.#dueOf(hosted, directory)

@@ -10,6 +10,7 @@ import { delayMetadata } from './delay-metadata.ts'
 const topic = { type: 'topic', name: 't' } as const
 const limits = { timeoutMs: 30_000 }
 const settings = { ...storeSettings, 'log.retention.check.interval.ms': '1000' }
+const longSession = { ...settings, 'broker.session.timeout.ms': '60000' }
 
 test.each([
   ['false', 1900],
@@ -53,7 +54,6 @@ test.each([
     const listed = await client.admin.listOffsets('t', { type: 'earliest' })
     expect(listed).toMatchObject([{ offset: start }])
   }
-  const longSession = { ...settings, 'broker.session.timeout.ms': '60000' }
   await onCluster(1, run, { isSplit: true, settings: longSession, wallSkewMsMax: 0 })
 })
 
@@ -83,36 +83,41 @@ test("a share group's first fetch follows the latest share.auto.offset.reset", a
   await onCluster(3, run, { isSplit: true, settings, wallSkewMsMax: 0 })
 })
 
-test('records that follow a change of cleanup.policy to delete are not compacted', async () => {
-  const run = async (fixture: ClusterFixture): Promise<void> => {
-    await using client = fixture.newClient()
-    await using producer = client.producer()
-    const config = {
-      'cleanup.policy': 'compact',
-      'segment.ms': '100',
-      'min.cleanable.dirty.ratio': '0',
+test.each(['the log cleaner', 'an erasure pass'])(
+  '%s does not compact records that follow a change of cleanup.policy',
+  async (actor) => {
+    const run = async (fixture: ClusterFixture): Promise<void> => {
+      await using client = fixture.newClient()
+      await using producer = client.producer()
+      const config = {
+        'cleanup.policy': 'compact',
+        'segment.ms': '100',
+        'min.cleanable.dirty.ratio': '0',
+      }
+      await client.admin.createTopic('t', { assignments: [[1]], config })
+      await producer.send('t', { key: 'first', value: '1' })
+      delayMetadata(fixture, 1, 25_000)
+      await client.admin.alterConfig(topic, { 'cleanup.policy': 'delete' })
+      delayMetadata(fixture, 1, 0)
+      for (let count = 0; count < 4; count += 1) {
+        await producer.send('t', { key: 'k', value: '1' })
+        await fixture.sleep(500)
+      }
+      if (actor === 'an erasure pass')
+        await expect(client.admin.eraseDeletedRecords(1)).rejects.toThrow('has not caught up')
+      await fixture.sleep(30_000)
+      const offsets = []
+      const consumer = client.consumer({ from: 'earliest' })
+      for await (const { offset } of consumer.subscribe('t', { until: 'end' })) offsets.push(offset)
+      expect(offsets).toEqual([0, 1, 2, 3, 4])
     }
-    await client.admin.createTopic('t', { assignments: [[1]], config })
-    await producer.send('t', { key: 'first', value: '1' })
-    delayMetadata(fixture, 1, 8000)
-    await client.admin.alterConfig(topic, { 'cleanup.policy': 'delete' })
-    delayMetadata(fixture, 1, 0)
-    for (let count = 0; count < 4; count += 1) {
-      await producer.send('t', { key: 'k', value: '1' })
-      await fixture.sleep(500)
-    }
-    await fixture.sleep(15_000)
-    const offsets = []
-    const consumer = client.consumer({ from: 'earliest' })
-    for await (const { offset } of consumer.subscribe('t', { until: 'end' })) offsets.push(offset)
-    expect(offsets).toEqual([0, 1, 2, 3, 4])
-  }
-  await onCluster(3, run, {
-    isSplit: true,
-    settings: { 'log.cleaner.backoff.ms': '200' },
-    wallSkewMsMax: 0,
-  })
-})
+    await onCluster(3, run, {
+      isSplit: true,
+      settings: { ...longSession, 'log.cleaner.backoff.ms': '200' },
+      wallSkewMsMax: 0,
+    })
+  },
+)
 
 test("a raised remote.log.keep.after.delete.ms keeps a deleted topic's objects", async () => {
   const key = 'remote.log.keep.after.delete.ms'
@@ -170,4 +175,69 @@ test.each([
     const entries = await client.admin.describeConfig(topic)
     expect(entries.find(({ key }) => key === name)?.value).toBe(after)
   })
+})
+
+test('a raised remote.log.keep.after.delete.ms keeps a preserved manifest', async () => {
+  const key = 'remote.log.keep.after.delete.ms'
+  const run = async (fixture: ClusterFixture): Promise<void> => {
+    const tiered = new TieredFixture(fixture)
+    const config = { 'unclean.leader.election.enable': 'true', 'min.insync.replicas': '1' }
+    await tiered.create([1, 2], config)
+    fixture.cluster.stop(tiered.node(2), 'kill')
+    await tiered.send(0, 20)
+    await tiered.awaitLocalStart([1], 20)
+    fixture.cluster.start(tiered.node(2))
+    await tiered.failOver(1, 2)
+    await fixture.until(() => tiered.manifest()?.setAside.length === 1)
+    delayMetadata(fixture, 2, 8000)
+    await tiered.admin.alterConfig({ type: 'cluster', name: '' }, { [key]: '600000' })
+    delayMetadata(fixture, 2, 0)
+    await fixture.sleep(15_000)
+    expect(tiered.manifest()?.setAside).toHaveLength(1)
+  }
+  await onCluster(3, run, {
+    isSplit: true,
+    settings: { ...settings, [key]: '4000' },
+    wallSkewMsMax: 0,
+  })
+})
+
+/** Restarted controllers know no high watermark until they commit a record, which slow disks delay. */
+function restartControllers({ cluster }: ClusterFixture): void {
+  for (const [index, node] of cluster.nodes.slice(1).entries()) {
+    cluster.stop(node, 'kill')
+    delayMetadata({ cluster }, index + 2, 200)
+    cluster.start(node)
+  }
+}
+
+test("retention does not trust a new controller's high watermark", async () => {
+  const run = async (fixture: ClusterFixture): Promise<void> => {
+    await using client = fixture.newClient()
+    const config = { 'retention.ms': '6000' }
+    await client.admin.createTopic('t', { assignments: [[1]], config })
+    await client.producer().send('t', { value: '1' })
+    delayMetadata(fixture, 1, 30_000)
+    await client.admin.alterConfig(topic, { 'retention.ms': '-1' })
+    delayMetadata(fixture, 1, 0)
+    await fixture.sleep(6000)
+    restartControllers(fixture)
+    await fixture.sleep(60_000)
+    expect(await client.admin.listOffsets('t', { type: 'earliest' })).toMatchObject([{ offset: 0 }])
+  }
+  await onCluster(1, run, { isSplit: true, settings: longSession, wallSkewMsMax: 0 })
+})
+
+test("an erasure pass does not trust a new controller's high watermark", async () => {
+  const run = async (fixture: ClusterFixture): Promise<void> => {
+    await using client = fixture.newClient()
+    await client.admin.createTopic('t', { assignments: [[1]] })
+    await client.producer().send('t', { value: '1' })
+    delayMetadata(fixture, 1, 50_000)
+    await client.admin.deleteTopic('t', { timeoutMs: 5000 })
+    delayMetadata(fixture, 1, 0)
+    restartControllers(fixture)
+    await expect(client.admin.eraseDeletedRecords(1)).rejects.toThrow('has not caught up')
+  }
+  await onCluster(1, run, { isSplit: true, settings: longSession, wallSkewMsMax: 0 })
 })
