@@ -44,6 +44,8 @@ export interface BackupDeps {
   readonly store: BackupStore | undefined
   readonly hosted: () => Iterable<HostedPartition>
   readonly isServing: () => boolean
+  /** Whether the image has the latest configs. */
+  readonly confirmConfigs: () => Promise<boolean>
   readonly isHighWatermarkCurrent: (hosted: HostedPartition) => boolean
   /** Resolves with true once the followers confirm that this broker still leads the partition. */
   readonly confirmLeadership: (hosted: HostedPartition, deadlineAtMs: number) => Promise<boolean>

@@ -71,8 +71,10 @@ export async function takeRestorePoint(
     const of = { sequence, atMs, uuid: ports.entropy.uuid() }
     const name = await series.write(gaps ? 'partial' : 'point', { ...document, credentials }, of)
     const added = present(pointEntryOf(name), 'a restore point')
-    const keepFromMs =
-      time.bounds().earliestMs - dynamicSetting(image, nodeConfig, 'backup.retention.ms')
+    const retentionMs = (await deps.confirmConfigs())
+      ? dynamicSetting(deps.metadata.current(), nodeConfig, 'backup.retention.ms')
+      : Infinity
+    const keepFromMs = time.bounds().earliestMs - retentionMs
     const points = await nextPoints(series, head.points, { added, keepFromMs })
     assertNextHead(head.points, points)
     if (!(await series.swapHead(points, head.version)))

@@ -29,6 +29,7 @@ export function createBackups(
     store: deps.tiers?.store(),
     hosted: () => deps.partitions.all(),
     isServing: () => deps.registrationState.isServing(),
+    confirmConfigs: async () => deps.freshness.confirm(),
     isHighWatermarkCurrent,
     confirmLeadership: async (hosted, deadlineAtMs) => {
       const confirm = deps.appender.leadership(hosted)?.confirmLeadership

@@ -22,6 +22,7 @@ export function createTables(broker: BrokerDeps): Tables {
     leaderCalls,
     marks: broker.marks,
     hasUpToDateImage: () => isUpToDateImage(metadata.current(), identity),
+    confirmConfigs: async () => broker.freshness.confirm(),
     callRegistry: async (api, request, limits) => broker.schemas.handle(api, request, limits),
   }
   const manager = new TableManager(deps, warehouse, broker.tableHolds)

@@ -32,6 +32,8 @@ export interface TableDeps extends WarehouseDeps {
   readonly leaderCalls: LeaderCalls
   /** False while a restarted broker replays older images. */
   readonly hasUpToDateImage: () => boolean
+  /** Whether the image has the latest configs. */
+  readonly confirmConfigs: () => Promise<boolean>
   readonly callRegistry: <A extends 'list-schemas' | 'get-schema'>(
     api: A,
     request: Apis[A]['request'],

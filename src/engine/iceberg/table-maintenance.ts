@@ -3,6 +3,7 @@
  * conflicts with one.
  */
 import { dynamicSetting } from '../../core/config/effective-config.ts'
+import { idlePolicy } from '../../core/iceberg/table/idle-tables.ts'
 import { findGarbage, planExpiry, planMerges } from '../../core/iceberg/table/maintenance.ts'
 import {
   type Branch,
@@ -46,12 +47,21 @@ export class TableMaintenance {
     const rewriter = new FileRewriter(this.#deps, this.#table, policy, branch)
     const files = await this.#table.files.liveFiles(this.#table.branch(branch))
     const expired = planExpiry(files, metadata, { ...policy, wallMs: this.#deps.time.now().wallMs })
-    if (expired.length > 0) return (await rewriter.remove(expired)).rowCount > 0
+    if (expired.length > 0)
+      return (
+        (await this.#hasLatestRetention(policy)) && (await rewriter.remove(expired)).rowCount > 0
+      )
     const groups = merges
       ? planMerges(files, { ...metadata, fileBytes: this.#setting('iceberg.file.bytes') })
       : []
     if (groups.length > 0) await rewriter.merge(groups)
     return groups.length > 0
+  }
+
+  async #hasLatestRetention({ retentionMs }: TablePolicy): Promise<boolean> {
+    if (!(await this.#deps.confirmConfigs())) return false
+    const latest = idlePolicy(this.#deps.metadata.current(), this.#table.current().metadata)
+    return latest.retentionMs === retentionMs
   }
 
   async #markGarbage(policy: TablePolicy): Promise<void> {

@@ -3,7 +3,9 @@ import { expect, test } from 'vitest'
 import { reject } from '../../../../src/core/api/error-code.ts'
 import { incrementalAlterConfigs } from '../../../../src/core/wire/apis/configs.ts'
 import { runPlan } from '../../../unit/core/wire/run-plan.ts'
+import { enableBackups } from '../backup/point-fixture.ts'
 import { type ClusterFixture, onCluster } from '../client/cluster-fixture.ts'
+import { numbers, withTables } from '../iceberg/table-fixture.ts'
 import { storeSettings, TieredFixture } from '../tiered/tiered-fixture.ts'
 import { delayMetadata } from './delay-metadata.ts'
 
@@ -241,3 +243,51 @@ test("an erasure pass does not trust a new controller's high watermark", async (
   }
   await onCluster(1, run, { isSplit: true, settings: longSession, wallSkewMsMax: 0 })
 })
+
+test.each([1900, 8000])(
+  'a raised backup.retention.ms keeps the restore points (lag: %i ms)',
+  async (lagMs) => {
+    const key = 'backup.retention.ms'
+    const run = async (fixture: ClusterFixture): Promise<void> => {
+      const tiered = new TieredFixture(fixture)
+      await tiered.admin.createTopic('t')
+      await enableBackups(tiered)
+      await fixture.until(() => tiered.keys('.point').length > 0)
+      const [first] = tiered.keys('.point')
+      await fixture.sleep(3500)
+      delayMetadata(fixture, 1, lagMs)
+      await tiered.admin.alterConfig({ type: 'cluster', name: '' }, { [key]: '600000' })
+      delayMetadata(fixture, 1, 0)
+      await fixture.sleep(15_000)
+      expect(tiered.keys('.point')).toContain(first)
+    }
+    await onCluster(1, run, {
+      isSplit: true,
+      settings: { ...settings, [key]: '4000' },
+      wallSkewMsMax: 0,
+    })
+  },
+)
+
+test.each([1900, 8000])(
+  "a raised sluice.iceberg.retention.ms keeps a table's rows (lag: %i ms)",
+  async (lagMs) => {
+    const key = 'sluice.iceberg.retention.ms'
+    await withTables(3, async (fixture) => {
+      const writer = ((await fixture.admin.describeQuorum()).leaderId % 3) + 1
+      await fixture.createTable([[writer]], {
+        'sluice.iceberg.commit.interval.ms': '1000',
+        [key]: '4000',
+      })
+      const dueAtMs = fixture.on.nowMs() + 4000
+      await fixture.send(0, 3)
+      await fixture.flushed()
+      await fixture.on.sleep(dueAtMs - 200 - fixture.on.nowMs())
+      delayMetadata(fixture.on, writer, lagMs)
+      await fixture.alter({ [key]: '-1' })
+      delayMetadata(fixture.on, writer, 0)
+      await fixture.on.sleep(15_000)
+      expect(await fixture.flushed()).toEqual(numbers(0, 3))
+    })
+  },
+)
