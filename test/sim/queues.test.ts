@@ -34,6 +34,11 @@ test('jobs in a long backoff follow their queue through purges, resets and recre
   expect(inBackoff).not.toEqual([])
 })
 
+test('a round whose jobs all fail during an outage sends new ones', async () => {
+  const { violations } = await runRetriesSeed({ seed: 179894500525102, host: openSimHost() })
+  expect(violations).toEqual([])
+})
+
 test('a cancelled job gets no further attempt, and every job reports what happened to it', async () => {
   const verdict = await runSeeds(runJobsSeed, { firstSeed: 1, seedCount: 2 }, openSimHost())
   expect(verdict.failed).toBeUndefined()

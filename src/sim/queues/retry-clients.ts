@@ -36,11 +36,18 @@ export function newClient(cluster: SimCluster): ClusterClient {
 
 /** Sends a few jobs. The large ones fit the topic only when compressed, or only without further headers. */
 export async function sendJobs(context: RetryContext, round: number): Promise<void> {
+  // An outage can fail every send, and the workers would then wait for a job forever.
+  let prefix = String(round)
+  while (!(await trySendJobs(context, prefix))) prefix += '+'
+}
+
+/** Returns whether any job was acknowledged. */
+async function trySendJobs(context: RetryContext, prefix: string): Promise<boolean> {
   const { cluster, checker, random, count } = context
   const client = newClient(cluster)
   const sends = Array.from({ length: 4 + random.below(6) }, async (_, index) => {
     const size = sizes[random.below(sizes.length)] ?? 'small'
-    const key = `${round}.${index} ${size} ${fates[random.below(fates.length)] ?? ''}`
+    const key = `${prefix}.${index} ${size} ${fates[random.below(fates.length)] ?? ''}`
     const length = { small: 16, compressible: 20_000, incompressible: messageBytesMax - 130 }[size]
     const randomLength = size === 'compressible' ? 16 : length
     const value = Uint8Array.from({ length }, (_byte, at) =>
@@ -52,12 +59,15 @@ export async function sendJobs(context: RetryContext, round: number): Promise<vo
       await producer.send(queueNames.topic, { key, value })
       checker.acknowledged(key)
       count(`${size} jobs`)
+      return true
     } catch (cause) {
       if (!(cause instanceof SluiceError)) throw cause
+      return false
     }
   })
-  await Promise.all(sends)
+  const results = await Promise.all(sends)
   await client.close()
+  return results.includes(true)
 }
 
 /** A worker that restarts its run after an error, until `stop`. */
