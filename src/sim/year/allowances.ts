@@ -33,6 +33,8 @@ export const boundedTables: ReadonlySet<string> = new Set([
   'Leader.#replicas',
   // The newest few snapshots of each log.
   'ProducersSnapshots',
+  // One per replica: its last term as the leader without tiered storage, which it keeps while it follows.
+  'Object.untiered',
   // One entry per API.
   'NodeCounters.#received',
   // The copy of a compacted log starts again once it has 1 MiB of superseded records.
