@@ -9,6 +9,7 @@ import { releases } from '../test/rolling/releases.ts'
 import { mutants } from '../test/sim/mutants/all.ts'
 import { stages } from './check-stages.ts'
 import { type Check, runResumable } from './resumable-checks.ts'
+import unshipped from './sim/unshipped.json' with { type: 'json' }
 
 /** What the package and the image are built from. */
 const product = [
@@ -22,10 +23,19 @@ const product = [
   ':!*.md',
 ]
 
+/** Only `npm run sim` loads these scenarios. `lint/layers.cjs` keeps them out of the shipped code. */
+const withoutScenarios = unshipped.map((path) => `:!src/sim/${path}`)
+
 /** `harness` has the campaign's own tests and checkers. */
 const campaign = (script: string, args: string, ...harness: readonly string[]): Check => ({
   command: `npm run ${script} -- ${args}`,
-  inputs: [...product, `scripts/${script}*`, 'test/processes', ...harness],
+  inputs: [
+    ...product,
+    ...(script === 'sim' ? [] : withoutScenarios),
+    `scripts/${script}*`,
+    'test/processes',
+    ...harness,
+  ],
 })
 
 const stageChecks = (isRelease: boolean): Record<string, Check> =>
