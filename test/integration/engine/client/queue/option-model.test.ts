@@ -276,6 +276,17 @@ class Run {
     this.history.deadLetters = records.map(({ value }) => Number(new TextDecoder().decode(value)))
   }
 
+  /** Random operations rarely leave a job waiting for longer than its topic's retention. */
+  async outlastRetention(): Promise<void> {
+    const job = this.#add({ key: 'a', level: 'normal', plan: 'succeeds' })
+    await this.pause()
+    await this.#write([job])
+    await this.#on.cluster.advance(longMs)
+    await this.pause()
+    await this.#on.cluster.advance(restMs)
+    job.info = await this.#queue.get(job.id ?? '')
+  }
+
   async #handle({ value, timestampMs }: { value: unknown; timestampMs: number }): Promise<number> {
     const job = present(this.history.jobs[Number(value)], 'a sent job')
     const { plan, isRevived = false } = job
@@ -397,6 +408,7 @@ test.each(cases)(
       if (step % 15 === 14) await run.count()
     }
     await run.end()
+    await run.outlastRetention()
     expectCommonPromises(run.history)
     for (const option of options) promises[option](run.history)
   },
