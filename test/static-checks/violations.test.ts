@@ -32,6 +32,9 @@ const violations: Readonly<Record<string, string>> = {
   'src/app/postgres/injected-internals.ts':
     "/** Injected. */\nexport { target } from '../../engine/client/injected-target.ts'\nexport const injected = (client: { connection: () => number }): number => client.connection()\n",
   'src/engine/client/injected-target.ts': '/** Injected. */\nexport const target = 1\n',
+  'src/sim/runtime/injected-scenario.ts':
+    "/** Injected. */\nexport { target } from '../year/injected-target.ts'\n",
+  'src/sim/year/injected-target.ts': '/** Injected. */\nexport const target = 1\n',
   'src/engine/broker/injected-promise.ts':
     '/** Injected. */\nconst work = async (): Promise<void> => Promise.resolve()\n/** Injected. */\nexport function start(): void {\n  work()\n}\n',
   'src/engine/broker/injected-spread.ts':
@@ -105,6 +108,10 @@ test('a connector cannot use the internals of the SDK', () => {
 
 test('the broker cannot import the client', () => {
   expect(outputs.get('layers')).toMatch(/error engine\/broker imports only: .*injected-layer\.ts/)
+})
+
+test('shipped code cannot import a scenario whose changes the release check ignores', () => {
+  expect(outputs.get('layers')).toMatch(/shipped code imports no scenario.*injected-scenario\.ts/)
 })
 
 test.each(['src/engine/broker', 'src/console', 'scripts'])(
