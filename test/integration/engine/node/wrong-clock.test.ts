@@ -205,7 +205,10 @@ test('the records that a node writes as a client have the cluster time', async (
       on.restart([1])
       await on.on.sleep(5000)
       await using client = on.on.newClient({ bootstrap: ['node-1:7092'] })
-      for (const name of 'abcdef') await client.admin.createTopic(name, { partitions: 1 })
+      const request = { topics: [{ name: 't', configs: {} }], validateOnly: false }
+      await client
+        .connection()
+        .requestAt({ host: 'node-1', port: 7092 }, 'create-topics', request, { timeoutMs: 5000 })
       await on.on.sleep(5000)
       await using consumer = client.consumer({ from: 'earliest' })
       const agesMs: number[] = []
