@@ -24,7 +24,10 @@ test.skipIf(process.env['INTEROP'] !== 'all' || !isInstalled('mvn', '--version')
     }
     const differing = pairs
       .map((pair, index) => ({ ...pair, ours: ourVerdict(pair), theirs: verdicts[index] }))
-      .filter(({ ours, theirs }) => ours !== theirs)
+      .filter(
+        ({ reader, writer, ours, theirs }) =>
+          ours !== ([reader, writer].some(redefinesName) ? '-' : theirs),
+      )
       .sort(
         (one, other) =>
           one.reader.length + one.writer.length - other.reader.length - other.writer.length,
@@ -32,3 +35,18 @@ test.skipIf(process.env['INTEROP'] !== 'all' || !isInstalled('mvn', '--version')
     expect(differing.slice(0, 12), `${differing.length} differ with SEED=${seed}`).toEqual([])
   },
 )
+
+/** The specification forbids a second definition of a name. Java's Avro accepts one that equals the first. */
+function redefinesName(schema: string): boolean {
+  const names = definedNames(JSON.parse(schema), '')
+  return new Set(names).size < names.length
+}
+
+function definedNames(node: unknown, enclosing: string): string[] {
+  if (typeof node !== 'object' || node === null) return []
+  const { type = '', name = '', namespace = enclosing } = node as Record<string, string>
+  const within = (space: string) => Object.values(node).flatMap((one) => definedNames(one, space))
+  if (!['record', 'enum', 'fixed'].includes(type)) return within(enclosing)
+  const fullName = name.includes('.') ? name : `${namespace}.${name}`
+  return [fullName, ...within(fullName.slice(0, fullName.lastIndexOf('.')))]
+}
