@@ -59,7 +59,7 @@ import { GroupHistory } from './group-history.ts'
 import { OpenShards, type ServiceLookup } from './open-shards.ts'
 import { ShareOffsets, type ShareStorage } from './share-offsets.ts'
 import { StateBudget } from '../../core/coordinator/state-budget.ts'
-import { groupGrowthOf } from '../../core/coordinator/group/group-growth.ts'
+import { groupGrowthOf, type GrowthLookups } from '../../core/coordinator/group/group-growth.ts'
 
 /** The state machine that runs on each partition of `__consumer_offsets`. */
 export const groupPlan: StateMachineSpec<GroupStateMachine, GroupRecord> = {
@@ -160,6 +160,15 @@ export class GroupCoordinator {
     'list-groups': async (request, context) => this.#list(request, context),
   }
 
+  readonly #lookups: GrowthLookups = {
+    stateOf: (id) => this.#options.coordinator.peek(this.#partitionOf(id)),
+    reportsOf: (id) => {
+      const found = this.#serviceForPartition(this.#partitionOf(id))
+      return 'value' in found ? found.value.storeReports : undefined
+    },
+    nameOf: (id) => this.#options.image().topics.get(id)?.name,
+  }
+
   /** Transactional offset commits in flight. */
   readonly #committing = new Set<CommitOffsetsRequest>()
 
@@ -185,13 +194,7 @@ export class GroupCoordinator {
     request: Apis[A]['request'],
     context: RequestContext,
   ): PromiseLike<Outcome<Apis[A]['response']>> {
-    const { coordinator, image } = this.#options
-    const growth = groupGrowthOf(
-      api,
-      request,
-      (id) => coordinator.peek(this.#partitionOf(id)),
-      (id) => image().topics.get(id)?.name,
-    )
+    const growth = groupGrowthOf(api, request, this.#lookups)
     const rejection = growth && this.budget.admit(context, growth)
     if (rejection !== undefined) return Promise.resolve(rejection)
     return this.#handlers[api](request, context)

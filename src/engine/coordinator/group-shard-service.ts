@@ -157,6 +157,10 @@ export class GroupShardService {
     return { ok: true, value: service }
   }
 
+  get storeReports(): GroupsView['storeReports'] {
+    return this.#heartbeats.storeReports
+  }
+
   /** The classic groups in memory. A join creates one before it has any record. */
   classicCount(): number {
     return this.#classic.active.size

@@ -103,6 +103,13 @@ export class HeartbeatHandler {
     this.#notifiers.get(groupId)?.notify()
   }
 
+  /** A leftover report would take memory, distort the lags and keep a shutdown request in force. */
+  forgetUnlessMember(groupId: string, memberId: string): void {
+    const group = this.#deps.groups.group(groupId)
+    if (group?.type !== 'streams' || !group.members.has(memberId))
+      this.storeReports.forget(groupId, memberId)
+  }
+
   /** Wakes all long-polling heartbeats. Must be called after `signal` has aborted. */
   close(): void {
     for (const notifier of this.#notifiers.values()) notifier.notify()
@@ -133,10 +140,11 @@ export class HeartbeatHandler {
     const resend = this.#resendIfStale(heartbeat)
     if (resend !== undefined)
       return { ok: true, value: { ...resend, recoveryLagMax: 0, statuses: [] } }
-    this.storeReports.record(heartbeat)
-    const outcome = await this.#process(heartbeat, context, (view, followUp) =>
-      decideStreamsGroupHeartbeat(view, followUp ?? heartbeat, caller),
-    )
+    const outcome = await this.#process(heartbeat, context, (view, followUp) => {
+      if (followUp === undefined) this.storeReports.record(heartbeat)
+      return decideStreamsGroupHeartbeat(view, followUp ?? heartbeat, caller)
+    })
+    this.forgetUnlessMember(request.groupId, memberId)
     const isMissing = ({ type }: StreamsStatus): boolean => type === 'missing-internal-topics'
     if (outcome.ok && outcome.value.statuses.some(isMissing))
       this.#createTopics(request.groupId, context)

@@ -58,6 +58,7 @@ export class MemberTracker {
    */
   afterMemberChange(groupId: string, memberId: string): void {
     this.#deps.heartbeats().notifyChanged(groupId)
+    this.#deps.heartbeats().forgetUnlessMember(groupId, memberId)
     const group = this.#deps.groups.group(groupId)
     if (group === undefined || group.type === 'classic') {
       this.sessions.forget(groupId, memberId)
@@ -93,7 +94,6 @@ export class MemberTracker {
     const member = group.members.get(memberId)
     if (member === undefined) {
       this.sessions.forget(group.id, memberId)
-      this.#deps.heartbeats().storeReports.forget(group.id, memberId)
       return
     }
     const { state, epoch, revoking, rebalanceTimeoutMs } = member

@@ -26,9 +26,11 @@ export class OpenShards {
 
   /** The estimated memory of the state that is not in the log. */
   bytes(): number {
-    let count = 0
-    for (const found of this.all()) if ('value' in found) count += found.value.classicCount()
-    return count * entryBytes.group
+    let bytes = 0
+    for (const found of this.all())
+      if ('value' in found)
+        bytes += found.value.classicCount() * entryBytes.group + found.value.storeReports.bytes()
+    return bytes
   }
 
   /** A failed open is retried by the next call. */

@@ -2,25 +2,42 @@
 import { type ApiName, type Apis } from '../../api/apis.ts'
 import { type CommitOffsetsRequest } from '../../api/group-offsets.ts'
 import { entryBytes, type StateGrowth } from '../state-budget.ts'
-import { topologyBytes } from '../streams/topology-bytes.ts'
+import { heapBytes, memberExcessBytes, type MemberFields } from '../heap-bytes.ts'
+import { type StoreReports } from '../streams/store-reports.ts'
 import { type GroupStateMachine } from './group-state-machine.ts'
 import { type TopicId } from '../../../base/id.ts'
 
-type TopicNameOf = (id: TopicId) => string | undefined
+export interface GrowthLookups {
+  /** Returns undefined if this broker does not coordinate the group. */
+  readonly stateOf: (groupId: string) => GroupStateMachine | undefined
+  readonly reportsOf: (groupId: string) => StoreReports | undefined
+  readonly nameOf: (id: TopicId) => string | undefined
+}
+
 type AddedBytes<A extends ApiName> = (
   request: Apis[A]['request'],
   groups: GroupStateMachine,
-  nameOf: TopicNameOf,
+  lookups: GrowthLookups,
 ) => number
 
-function ofHeartbeat({ memberEpoch }: { readonly memberEpoch: number }): number {
-  return memberEpoch === 0 ? entryBytes.member : 0
+interface Heartbeat extends MemberFields {
+  readonly groupId: string
+  readonly memberId: string
+  readonly memberEpoch: number
+}
+
+function ofHeartbeat(request: Heartbeat, groups: GroupStateMachine): number {
+  const { groupId, memberId, memberEpoch } = request
+  const group = groups.group(groupId)
+  const before = group?.type === 'classic' ? undefined : group?.members.get(memberId)
+  if (memberEpoch === 0) return entryBytes.member + memberExcessBytes(request, before)
+  return memberEpoch < 0 || before === undefined ? 0 : memberExcessBytes(request, before)
 }
 
 function ofCommit(
   { groupId, partitions }: CommitOffsetsRequest,
   groups: GroupStateMachine,
-  nameOf: TopicNameOf,
+  { nameOf }: GrowthLookups,
 ): number {
   let bytes = 0
   for (const { topicId, partition, metadata } of partitions) {
@@ -37,27 +54,29 @@ const addedBytes: { readonly [A in ApiName]?: AddedBytes<A> } = {
   'join-group': ({ memberId, groupId }, groups) =>
     memberId === '' || !groups.has(groupId) ? entryBytes.member : 0,
   'consumer-group-heartbeat': ofHeartbeat,
-  'streams-group-heartbeat': (request, groups) => {
+  'streams-group-heartbeat': (request, groups, { reportsOf }) => {
+    if (request.memberEpoch < 0) return 0
     const group = groups.group(request.groupId)
-    const before = group?.type === 'streams' ? topologyBytes(group.topology) : 0
-    return ofHeartbeat(request) + Math.max(0, topologyBytes(request.topology) - before)
+    const before = group?.type === 'streams' ? heapBytes(group.topology) : 0
+    const ofReport = reportsOf(request.groupId)?.growthOf(request) ?? 0
+    return (
+      ofHeartbeat(request, groups) + ofReport + Math.max(0, heapBytes(request.topology) - before)
+    )
   },
   'share-group-heartbeat': ofHeartbeat,
   'alter-share-offsets': ({ groupId }, groups) => (groups.has(groupId) ? 0 : entryBytes.offset),
 }
 
-/** `stateOf` returns undefined if this broker does not coordinate the group. */
 export function groupGrowthOf<A extends ApiName>(
   api: A,
   request: Apis[A]['request'],
-  stateOf: (groupId: string) => GroupStateMachine | undefined,
-  nameOf: TopicNameOf,
+  lookups: GrowthLookups,
 ): StateGrowth | undefined {
   const estimate: AddedBytes<A> | undefined = addedBytes[api]
   if (estimate === undefined) return undefined
   const { groupId } = request as { readonly groupId: string } // Each request in the table has one.
-  const groups = stateOf(groupId)
-  const bytes = groups === undefined ? 0 : estimate(request, groups, nameOf)
+  const groups = lookups.stateOf(groupId)
+  const bytes = groups === undefined ? 0 : estimate(request, groups, lookups)
   if (groups === undefined || bytes === 0) return undefined
   const isNew = !groups.has(groupId)
   return { isNew, bytes: isNew ? bytes + entryBytes.group + groupId.length : bytes }

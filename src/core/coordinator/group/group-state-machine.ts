@@ -17,7 +17,7 @@ import {
 } from './records.ts'
 import { isShareRecord, newShareGroup, replayShare, type ShareGroup } from '../share/share-group.ts'
 import { entryBytes } from '../state-budget.ts'
-import { topologyBytes } from '../streams/topology-bytes.ts'
+import { heapBytes, memberExcessBytes } from '../heap-bytes.ts'
 
 /** A classic group as of its latest record. */
 export interface PersistedClassicGroup extends StoredClassicGroup {
@@ -79,7 +79,7 @@ export class GroupStateMachine implements StateMachine<GroupRecord> {
     }
     const group = this.#groups.get(groupId)
     if (group?.type === 'streams')
-      return idBytes + group.members.size * entryBytes.member + topologyBytes(group.topology)
+      return idBytes + group.members.size * entryBytes.member + heapBytes(group.topology)
     if (group?.type !== 'classic') return idBytes + (group?.members.size ?? 0) * entryBytes.member
     return group.members.reduce(
       (sum, { metadata, assignment }) =>
@@ -154,6 +154,9 @@ export class GroupStateMachine implements StateMachine<GroupRecord> {
     const { groupId } = record
     const before = this.#groups.get(groupId)
     const after = applyGroupRecord(before, record)
+    if (before?.type !== after?.type) this.#bytes += excessOf(after) - excessOf(before)
+    else if ('memberId' in record)
+      this.#bytes += excessOf(after, record.memberId) - excessOf(before, record.memberId)
     if ((before?.type === 'share') !== (after?.type === 'share')) this.#revisions.shareGroups += 1
     if (after === undefined) this.#groups.delete(groupId)
     else this.#groups.set(groupId, after)
@@ -218,6 +221,13 @@ function applyGroupRecord(
   }
   if (before?.type === 'consumer') return replayConsumer(before, record)
   return value === undefined ? before : replayConsumer(newConsumerGroup(groupId), record)
+}
+
+/** What the large fields of one member take, or those of all members. */
+function excessOf(group: Group | undefined, memberId?: string): number {
+  if (group === undefined || group.type === 'classic') return 0
+  const ids = memberId === undefined ? [...group.members.keys()] : [memberId]
+  return ids.reduce((sum, id) => sum + memberExcessBytes(group.members.get(id)), 0)
 }
 
 function offsetBytes(stored: { readonly metadata: string } | undefined): number {
