@@ -44,6 +44,8 @@ interface CyclePlan extends CycleFaults {
   readonly call: number | undefined
   /** Delays that kill until a journal file is reused, which a random call rarely hits. */
   readonly awaitsReuse?: boolean
+  /** The worker kills itself at the first journal group that has a direct write. */
+  readonly tearsGroup?: boolean
   readonly isClosed: boolean
   readonly power: Pick<PowerLoss, 'bytes' | 'names'> | undefined
 }
@@ -108,12 +110,12 @@ class Campaign {
     const { seed, cycleCount, signal } = this.#options
     mkdirSync(path.join(this.#undoDirectory, 'kept'), { recursive: true })
     await formatDirectory(this.#path)
-    for (let cycle = 0; cycle <= cycleCount && this.#violations.length === 0; cycle++) {
+    for (let cycle = 0; cycle <= cycleCount + 1 && this.#violations.length === 0; cycle++) {
       if (signal?.aborted === true) break
-      // The extra last cycle only verifies the directory.
-      const isLast = cycle === cycleCount
-      if (this.#copy?.dueCycle === cycle) this.#restoreCopy(cycle, this.#copy.model)
-      await this.#cycle(cycle, isLast ? verifyOnly : this.#planOf(cycle), isLast)
+      const isLast = cycle > cycleCount
+      // In the last cycle, a copy would replace the torn group before any recovery has seen it.
+      if (!isLast && this.#copy?.dueCycle === cycle) this.#restoreCopy(cycle, this.#copy.model)
+      await this.#cycle(cycle, this.#planOf(cycle), isLast)
     }
     return { seed, violation: this.#violations[0], counts: this.#counts }
   }
@@ -131,7 +133,10 @@ class Campaign {
       : drawCycleFaults(this.#random.fork(`faults ${cycle}`), shim !== undefined)
   }
 
+  /** Two extra cycles end every campaign: one tears a group, and the last only verifies the directory. */
   #planOf(cycle: number): CyclePlan {
+    if (cycle === this.#options.cycleCount) return tearGroup
+    if (cycle > this.#options.cycleCount) return verifyOnly
     const random = this.#random.fork(`plan ${cycle}`)
     const { shim, isAggressive = false } = this.#options
     const isClosed = random.chance(0.08) && !isAggressive
@@ -177,9 +182,7 @@ class Campaign {
 
   async #cycle(cycle: number, plan: CyclePlan, isLast: boolean): Promise<void> {
     const worker = this.#next ?? this.#start(plan)
-    this.#next = isLast
-      ? undefined
-      : this.#start(cycle + 1 === this.#options.cycleCount ? verifyOnly : this.#planOf(cycle + 1))
+    this.#next = isLast ? undefined : this.#start(this.#planOf(cycle + 1))
     const timers: NodeJS.Timeout[] = []
     const seen = { isOpen: false, isClosed: false, failure: '' }
     const faultMarker = path.join(this.#undoDirectory, 'failed')
@@ -228,6 +231,7 @@ class Campaign {
         clockOffsetMs: plan.clockOffsetMs ?? 0,
         faultMarker: plan.fault && faultMarker,
         isHotCopy: this.#beforeHotCopy !== undefined,
+        tearsGroup: plan.tearsGroup ?? false,
         flushes: this.#model.logs.map(({ flush }) => flush),
         compactedTo: this.#model.logs.map(({ compacted }) => compacted?.compactedTo ?? null),
       }),
@@ -358,6 +362,13 @@ class Campaign {
   }
 }
 
+const tearGroup: CyclePlan = {
+  workMs: countedMsMax,
+  call: undefined,
+  tearsGroup: true,
+  isClosed: false,
+  power: undefined,
+}
 const verifyOnly: CyclePlan = { workMs: 1, call: undefined, isClosed: true, power: undefined }
 
 /** The driver's handle to a worker process. */

@@ -11,6 +11,7 @@ test(`no acknowledged record is lost or changed by six ${power}`, async () => {
     'acknowledged',
     'kills while running',
     'kills while opening',
+    'kills before a direct write',
     'compactions to less',
   ]
   if (compiler !== undefined) mustCount.push('writes lost')

@@ -52,6 +52,8 @@ export interface WorkerConfig {
   readonly bootId: string
   /** The logs may have earlier flush modes than `flushes`. The driver adopts those, so the worker must too. */
   readonly isHotCopy: boolean
+  /** The worker kills itself between the journal write and a direct write of one group (`tear-group.ts`). */
+  readonly tearsGroup: boolean
   /** The error of the wall clock. */
   readonly clockOffsetMs: number
   /** If a fault is planned, the path that the shim creates when it fails a call. */

@@ -17,6 +17,7 @@ import { withCrashInspection } from './inspect-crash.ts'
 import { type WorkerConfig, writeMessage } from './protocol.ts'
 import { openOptions, configOf } from './campaign-config.ts'
 import { ReportingModel } from './reporting-model.ts'
+import { withGroupTear } from './tear-group.ts'
 
 /** More epochs than one cycle can use. */
 const epochsPerCycle = 1000
@@ -48,6 +49,7 @@ async function run({
   clockOffsetMs,
   faultMarker,
   isHotCopy,
+  tearsGroup,
   flushes,
   compactedTo,
 }: WorkerConfig): Promise<void> {
@@ -60,7 +62,11 @@ async function run({
       : withCrashInspection(plain, (what) => {
           writeMessage(pipe, { type: 'did', what })
         })
-  const directory = await LogDirectory.open(options)
+  let isWorking = false
+  const files = tearsGroup
+    ? withGroupTear(options.ports.files, { isArmed: () => isWorking, onTorn: killAfterTear })
+    : options.ports.files
+  const directory = await LogDirectory.open({ ...options, ports: { ...options.ports, files } })
   const modes = flushes.map(
     (flush, log) => (isHotCopy ? flushOf(directory, log) : undefined) ?? flush,
   )
@@ -73,6 +79,7 @@ async function run({
   await reportContents(directory, models)
   await nextCommand()
   await directory.acknowledgeReport()
+  isWorking = true
   const random = seededRandom(`${seed} work ${cycle}`)
   const actors = models.map((model) => actorOf(directory, model, random.fork(String(model.index))))
   const working = Promise.all(actors.map(async (actor) => actor.run()))
@@ -107,6 +114,11 @@ async function run({
       },
     })
   }
+}
+
+function killAfterTear(): void {
+  writeMessage(pipe, { type: 'did', what: 'kills before a direct write' })
+  process.kill(process.pid, 'SIGKILL')
 }
 
 function flushOf(directory: LogDirectory, index: number) {
