@@ -143,6 +143,8 @@
         - return true; if (
     - file: unit/app/corrupt-journal
       title: a stale copy of the journal is detected, and every log is reported unclean
+    - file: integration/engine/storage/recovery/hot-copy
+      title: the journal of a running node is void in a copy that has the marker of a stopped one
 
 - sentence: On macOS, each sync ends with F_FULLFSYNC, which flushes the drive's cache.
   tests:

@@ -103,7 +103,7 @@ export class HeartbeatHandler {
     this.#notifiers.get(groupId)?.notify()
   }
 
-  /** A leftover report would take memory, distort the lags and keep a shutdown request in force. */
+  /** A leftover report would take memory, distort the lags and keep a shutdown request active. */
   forgetUnlessMember(groupId: string, memberId: string): void {
     const group = this.#deps.groups.group(groupId)
     if (group?.type !== 'streams' || !group.members.has(memberId))

@@ -6,7 +6,8 @@
  * Invariants:
  * - Every group up to a ring's `acknowledged` number is durable, together with the segment data that it references.
  * - A journal file is reused only after both slots say that its groups are below the floor.
- * - An ID below its limit in the mark may be in use. An ID at or above the limit has never been used.
+ * - An ID below its limit in the mark may be in use. An ID at or above the limit has never been used, except in a
+ *   copy of a running node, whose mark can be older than its other files. Recovery therefore calls `skipIds`.
  */
 import { ByteReader, ByteWriter } from '../../../base/bytes.ts'
 import { epoch, offset } from '../../../base/id.ts'
@@ -172,6 +173,14 @@ export class CommitMark {
       this.#state = { ...this.#state, ids: { ...this.#state.ids, [kind]: id + idBlockSize } }
     if (id >= this.#writer.written.ids[kind]) await this.writeBoth()
     return id
+  }
+
+  /** Rules out every ID up to the highest of `used`. Must precede the first `allocateId`. */
+  skipIds(kind: keyof IdLimits, used: readonly number[]): void {
+    const limit = used.reduce((most, id) => Math.max(most, id + 1), 0)
+    if (limit <= this.#state.ids[kind]) return
+    this.#next[kind] = limit
+    this.#state = { ...this.#state, ids: { ...this.#state.ids, [kind]: limit } }
   }
 
   /** Writes pending updates within 100 ms, until `signal` aborts. */

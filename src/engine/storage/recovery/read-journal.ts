@@ -95,9 +95,11 @@ async function scanRing(
   const fileCount = numbers.reduce((most, number) => Math.max(most, number), 0)
   const { floor } = context.mark
   const seed = ringSeed(location.directoryId, mode)
-  const read = context.wasClean
-    ? []
-    : await mapBounded(concurrentFilesMax, found, async (file) => scanGroups(file, floor, seed))
+  const read = await mapBounded(concurrentFilesMax, found, async (file) => {
+    // A clean shutdown retires every file. But a copy can have the marker of a stopped node and the journal of a running one.
+    const isRetired = context.wasClean && (await scanGroups(file, floor, seed, 1)).length === 0
+    return isRetired ? [] : scanGroups(file, floor, seed)
+  })
   const groups = read.flat()
   const lastGeneration = groups.reduce((most, { generation }) => Math.max(most, generation), 0)
   // Discarded groups remain in their files, so their numbers must also end up below the floor.

@@ -74,6 +74,8 @@ export interface TableImage extends RecoveredTable {
   readonly hasLostRows: boolean
   /** The live and written bytes of each shared file, by file ID. */
   readonly sharedFiles: ReadonlyMap<number, SharedUsage>
+  /** The IDs of all logs that have a row, and of their segments. This includes dropped logs. */
+  readonly usedIds: { readonly log: readonly number[]; readonly file: readonly number[] }
   /** The operations that repair the table, including quarantining the discarded extents. */
   readonly repairs: readonly KeyValueOperation[]
 }
@@ -130,6 +132,10 @@ export async function readTable(
     hasLostRows: hasGap || wasHoled || read.some(({ log }) => log.isDamaged),
     obsolete: obsolete.map(({ key }) => idOf(key)),
     sharedFiles,
+    usedIds: {
+      log: [...known, ...lost],
+      file: [...segments.values()].flat().flatMap((row) => row?.segment.fileId ?? []),
+    },
     repairs: [
       ...(hasGap ? [put(missingLogsRow())] : []),
       ...(numbers.hasGap ? numberRows.map(remove) : []),

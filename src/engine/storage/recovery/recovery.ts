@@ -28,7 +28,7 @@ import { readRing, type RingImage } from './read-journal.ts'
 import { readTable, type TableImage, type TableLog } from './read-table.ts'
 import { liftQuarantine } from './lift-quarantine.ts'
 import { type DirectEntry, rewriteDirect, rewriteGroup } from './rewrite-groups.ts'
-import { ringSeed } from '../journal/journal-group.ts'
+import { type JournalEntry, ringSeed } from '../journal/journal-group.ts'
 import { withDescriptorRetries } from '../files/descriptor-retries.ts'
 import { type Losses, replay } from './replay.ts'
 import { logRow, type LogRow } from '../table/rows.ts'
@@ -115,6 +115,7 @@ export async function recover(
     const context: RecoveryContext = { deps, directoryId, image, rings: [], ...seen }
     closers.push(async () => closeRings(context.rings))
     for (const mode of modes) context.rings.push(await readJournal(mode, context))
+    skipUsedIds(context)
     await makeDurable(context, marker)
     const { strayFiles, emptyFiles } = await findStrays(context)
     const table = withoutRows({ ...image, obsolete: [...image.obsolete, ...emptyFiles] })
@@ -229,6 +230,16 @@ async function rangesAreValid(
   return true
 }
 
+/** A copy of a running node can have IDs that its commit mark has not reserved. Reusing one would mix up two logs. */
+function skipUsedIds({ deps: { mark }, image, rings, foundFiles }: RecoveryContext): void {
+  const { usedIds, obsolete, sharedFiles } = image
+  const inTable = [...usedIds.file, ...obsolete, ...sharedFiles.keys()]
+  mark.skipIds('file', [...foundFiles, ...inTable, ...filesReferencedBy(rings)])
+  mark.skipIds('log', [...usedIds.log, ...entriesOf(rings).map(({ logId }) => logId)])
+  const generations = rings.map(({ ring }) => ring.lastGeneration)
+  mark.skipIds('generation', generations)
+}
+
 /** If this fails, the marker records the `interval` groups that were found, so that their eviction is noticed. */
 async function makeDurable(context: RecoveryContext, found: DirectoryMarker): Promise<void> {
   const { deps, image, rings, directoryId, wasClean } = context
@@ -268,18 +279,21 @@ async function syncAll({ deps, rings, foundFiles }: RecoveryContext): Promise<vo
 }
 
 /** The incarnation keeps what it is given for as long as the directory is open. */
-function withoutRows(image: TableImage): Omit<TableImage, 'logs' | 'repairs'> {
-  const { logs: _logs, repairs: _repairs, ...summary } = image
+function withoutRows(image: TableImage): Omit<TableImage, 'logs' | 'usedIds' | 'repairs'> {
+  const { logs: _logs, usedIds: _usedIds, repairs: _repairs, ...summary } = image
   return summary
 }
 
 /** Includes each segment's dedicated file, which may still be empty or hold only a discarded write. */
 function filesReferencedBy(rings: readonly RingImage[]): ReadonlySet<number> {
   const referenced = new Set<number>()
-  const entries = rings.flatMap(({ groups }) => groups.flatMap((group) => group.entries))
-  for (const entry of entries)
+  for (const entry of entriesOf(rings))
     if (entry.kind === 'extent') referenced.add(entry.fileId).add(entry.segmentId)
   return referenced
+}
+
+function entriesOf(rings: readonly RingImage[]): readonly JournalEntry[] {
+  return rings.flatMap(({ groups }) => groups.flatMap((group) => group.entries))
 }
 
 /** Starts new journal generations, then replays the journals into the logs. */

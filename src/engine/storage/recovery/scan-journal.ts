@@ -19,16 +19,17 @@ const spanBytesMax = 256 * 1024
 const spansAhead = 4
 const emptyBytes = new Uint8Array(0)
 
-/** Checks every boundary of a file, and returns the groups that have a valid CRC and are not below the floor. */
+/** Checks every boundary before `end`, and returns the groups that have a valid CRC and are not below the floor. */
 export async function scanGroups(
   file: RingFile,
   floor: number,
   seed: number,
+  end = file.capacity,
 ): Promise<readonly ScannedGroup[]> {
   const groups: ScannedGroup[] = []
   const window = new ReadWindow(file)
   let at = 0
-  while (at < file.capacity) {
+  while (at < Math.min(end, file.capacity)) {
     if (!window.has(at, pageBytes)) await window.moveTo(at)
     const headBytes = groupHeadBytesAt(window.bytes, at - window.from) ?? 0
     if (!window.has(at, headBytes) && at + headBytes <= file.capacity)

@@ -1,0 +1,73 @@
+/** A copy that is taken while the node writes can have a commit mark that is older than its other parts. */
+import { expect, test } from 'vitest'
+import { DirectoryCopy } from '../../../../../src/sim/disk/directory-copy.ts'
+import { createLog, type StorageFixture } from '../../../../../src/sim/storage/storage-fixture.ts'
+import {
+  expectIntact,
+  expectPrefix,
+  noCheckpoint,
+  withFixture,
+  Writer,
+} from '../../../../sim/crash-matrix.ts'
+
+const subsets = ['table', 'journal', 'segments'].reduce<string[][]>(
+  (found, part) => found.flatMap((subset) => [subset, [...subset, part]]),
+  [[]],
+)
+
+function copyOf({ machine, path }: StorageFixture, parts: readonly string[]): DirectoryCopy {
+  return new DirectoryCopy(
+    machine.disk,
+    parts.map((part) => `${path}/${part}`),
+  )
+}
+
+test.each(subsets.map((subset) => ['mark', ...subset].join(', ')))(
+  'no ID is reused if a copy has the older %s',
+  async (older) => {
+    await withFixture(older, async (world) => {
+      let count = 0
+      /** Each run reserves new blocks of IDs. The epoch makes the batches of its log unique. */
+      const writeNewLog = async (): Promise<Writer> => {
+        const writer = new Writer(await createLog(await world.open(), count))
+        count += 1
+        await writer.append(20, 5000, count)
+        await world.sleep(500)
+        await writer.append(8 - 2 * count, 300, count)
+        world.kill()
+        return writer
+      }
+      await writeNewLog()
+      const copy = copyOf(world, older.split(', '))
+      const copied = await writeNewLog()
+      copy.restore()
+      const added = await writeNewLog()
+
+      const directory = await world.open()
+      expect(await expectPrefix(await createLog(directory, 2), added.batches)).toBe(22)
+      // Newer rows refer to files that older segments lack, so that reads are rejected.
+      if (!older.includes('segments'))
+        await expectPrefix(await createLog(directory, 1), copied.batches)
+    })
+  },
+)
+
+test('the journal of a running node is void in a copy that has the marker of a stopped one', async () => {
+  const run = async (world: StorageFixture): Promise<void> => {
+    const stopped = await world.open()
+    await createLog(stopped, 0)
+    await stopped.close()
+    world.kill()
+    const copy = copyOf(world, ['sluice.properties', 'mark', 'table', 'segments'])
+    await new Writer(await createLog(await world.open(), 0)).append(30, 300, 1)
+    world.kill()
+    copy.restore()
+
+    const writer = new Writer(await createLog(await world.open(), 0))
+    await writer.append(3, 300, 2)
+    world.kill()
+    const { report } = await expectIntact(world, [writer])
+    expect(report.uncleanLogs).toEqual([])
+  }
+  await withFixture(1, run, { settings: noCheckpoint })
+})
