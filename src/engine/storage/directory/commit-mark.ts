@@ -24,6 +24,8 @@ import { TwoSlotFile } from './two-slot-file.ts'
 export const markName = 'mark'
 
 const idBlockSize = 1024
+/** No node allocates this many IDs while it is copied. A higher one is a foreign file name, and could exhaust the IDs. */
+const skippedIdCountMax = 2 ** 24
 const formatNumber = 1
 
 /** The progress of one journal ring. */
@@ -177,8 +179,10 @@ export class CommitMark {
 
   /** Rules out every ID up to the highest of `used`. Must precede the first `allocateId`. */
   skipIds(kind: keyof IdLimits, used: readonly number[]): void {
-    const limit = used.reduce((most, id) => Math.max(most, id + 1), 0)
-    if (limit <= this.#state.ids[kind]) return
+    const reserved = this.#state.ids[kind]
+    const limit = used
+      .filter((id) => id < reserved + skippedIdCountMax)
+      .reduce((most, id) => Math.max(most, id + 1), reserved)
     this.#next[kind] = limit
     this.#state = { ...this.#state, ids: { ...this.#state.ids, [kind]: limit } }
   }

@@ -314,7 +314,9 @@ async function restoreLogs(
   await incarnation.table.flush()
   const opened = []
   for (const ring of rings) {
-    const isUsed = ring.mode === 'ack' || ring.ring.fileCount > 0
+    // A copy can lack the files of a ring whose group numbers are in its table.
+    const { fileCount, lastGroup, nextGroup } = ring.ring
+    const isUsed = ring.mode === 'ack' || fileCount > 0 || nextGroup > lastGroup + 1
     if (isUsed) opened.push({ image: ring, ring: await incarnation.openRing(ring.mode, ring.ring) })
   }
   for (const { row } of logs) await incarnation.groupCommitFor(row.flush)
@@ -328,7 +330,14 @@ async function restoreLogs(
   const holding = incarnation.all().flatMap(({ state }) => (state.held.length > 0 ? [state] : []))
   if (rings.some(({ hasGap }) => hasGap)) await checkpointer.checkpoint(holding)
   await table.flush()
-  for (const { ring } of opened) mark.recordAcknowledged(ring.mode, ring.lastGroup())
+  for (const { ring } of opened) {
+    const acknowledged = ring.lastGroup()
+    const [oldest, next] = ring.generations()
+    // Without an older generation to retire, nothing else would move the floor past the discarded groups.
+    if (oldest !== undefined && next === undefined)
+      mark.recordRing(ring.mode, { acknowledged, floor: oldest.firstGroup })
+    else mark.recordAcknowledged(ring.mode, acknowledged)
+  }
   await mark.writeBoth()
   for (const { ring } of opened) await ring.beginRetiring()
   incarnation.start()

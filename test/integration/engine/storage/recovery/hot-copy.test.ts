@@ -53,13 +53,14 @@ test.each(subsets.map((subset) => ['mark', ...subset].join(', ')))(
 )
 
 test('the journal of a running node is void in a copy that has the marker of a stopped one', async () => {
-  const run = async (world: StorageFixture): Promise<void> => {
+  const run = async (world: StorageFixture, older: readonly string[]): Promise<void> => {
     const stopped = await world.open()
     await createLog(stopped, 0)
     await stopped.close()
     world.kill()
-    const copy = copyOf(world, ['sluice.properties', 'mark', 'table', 'segments'])
+    const copy = copyOf(world, ['sluice.properties', ...older])
     await new Writer(await createLog(await world.open(), 0)).append(30, 300, 1)
+    await world.sleep(500)
     world.kill()
     copy.restore()
 
@@ -69,5 +70,43 @@ test('the journal of a running node is void in a copy that has the marker of a s
     const { report } = await expectIntact(world, [writer])
     expect(report.uncleanLogs).toEqual([])
   }
-  await withFixture(1, run, { settings: noCheckpoint })
+  const settings = { ...noCheckpoint, journalKeptCount: 6 }
+  for (const older of [[], ['table', 'mark', 'segments']])
+    await withFixture(1, async (world) => run(world, older), { settings })
+})
+
+test('no group number is reused if a copy has the rows of an interval log but not its journal', async () => {
+  await withFixture(1, async (world) => {
+    const directory = await world.open()
+    const copy = copyOf(world, ['journal', 'mark'])
+    const copied = new Writer(await createLog(directory, 0, 'interval'))
+    await copied.append(20, 5000)
+    await world.sleep(500)
+    world.kill()
+    copy.restore()
+
+    const writer = new Writer(await createLog(await world.open(), 0, 'interval'))
+    writer.batches.push(...copied.batches.slice(0, writer.log.endOffset()))
+    await writer.append(2, 300, 2)
+    world.kill()
+    const log = await createLog(await world.open(), 0, 'interval')
+    expect(await expectPrefix(log, writer.batches)).toBe(writer.ackedCount)
+  })
+})
+
+test('a stray file with an implausible ID does not affect new files', async () => {
+  await withFixture(1, async (world) => {
+    const { disk } = world.machine
+    const segments = `${world.path}/segments`
+    const writer = new Writer(await createLog(await world.open(), 0))
+    await writer.append(20, 5000)
+    world.kill()
+    const stray = { type: 'file', inode: disk.newInode() } as const
+    disk.change([segments], (names) => names.set(`${segments}/ffffffff.segment`, stray))
+
+    const added = new Writer(await createLog(await world.open(), 1))
+    await added.append(20, 5000, 2)
+    world.kill()
+    await expectIntact(world, [writer, added])
+  })
 })
