@@ -133,6 +133,9 @@ test('a read at a compacted offset returns the next batch', async () => {
 
 test('compaction skips the active segment, and a later run compacts newer records', async () => {
   await withKeyedLog('later', async ({ world, log, before }) => {
+    // A segment with records that only the journal has would be skipped for that reason alone.
+    log.checkpointSoon()
+    await world.sleep(500)
     await compact({ world, log })
     const first = log.cleanedTo()
     expect(first).toBeGreaterThan(200)

@@ -167,6 +167,8 @@ export const storageMutants: readonly Mutant[] = [
     file: 'src/engine/storage/maintenance/cleaner.ts',
     find: 'this.#log.table.sealedSegments().filter(',
     replacement: 'this.#log.table.segments.filter(',
+    stagedIn: 'test/sim/compaction.test.ts',
+    testNamePattern: 'skips the active segment',
   },
   {
     ...defaults,
