@@ -14,7 +14,8 @@ test('a marker is acknowledged only once the followers have it', async () => {
       directoryIds: [],
     }
     const hello = { protocolMin: 1, protocolMax: 1, clientId: 'coordinator', features: [], broker }
-    fixture.node(2).machine.disk.latencyFactor = 20_000 // The next write takes about 400 ms.
+    // Slow enough to outlast the leader's write, but not for the follower to leave the ISR.
+    fixture.node(2).machine.disk.extraLatencyMs = () => 400
     expect(
       await fixture.request(1, 'write-transaction-markers', { markers: [marker] }, { hello }),
     ).toMatchObject({ value: { failed: [] } })

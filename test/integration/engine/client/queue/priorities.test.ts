@@ -75,8 +75,13 @@ test.each([
     await send(name, { high: count, normal: count, low: count })
     await using one = worker(name, { priorities: weights, concurrency, workMs })
     await cluster.waitUntil(() => one.started.length >= count, { timeoutMs: 60_000 })
+    // Instant jobs start one fetch at a time, so a single prefix would depend on where it cuts a fetch.
+    const ends = workMs > 0 ? [count] : numbers(count / 2).map((_, index) => count - index)
     for (const [level, weight] of Object.entries(weights)) {
-      const startCount = one.started.slice(0, count).filter((each) => each === level).length
+      const shares = ends.map(
+        (end) => one.started.slice(0, end).filter((each) => each === level).length / end,
+      )
+      const startCount = (count * shares.reduce((sum, share) => sum + share)) / shares.length
       expect(Math.abs(startCount - (count * weight) / 7), level).toBeLessThan(2 + count / 25)
     }
     if (concurrency === 1) expect(one.started[0]).toBe('high')
