@@ -90,6 +90,7 @@ export const otherLimits: Readonly<Record<string, readonly string[]>> = {
     'engine/streams/changes/task-starter.ts#failureCountMax',
     'engine/streams/async/driver-host.ts#repeatCountMax',
     'engine/storage/recovery/lift-quarantine.ts#ioErrorCountMax',
+    'engine/storage/directory/commit-mark.ts#skippedIdCountMax',
     'core/topology/partitioner-check.ts#sampleCountMax',
     'core/topology/partitioner-check.ts#coincidenceMax',
     'base/legacy-pattern.ts#copiesMax',
