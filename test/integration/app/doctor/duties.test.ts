@@ -5,7 +5,7 @@ import { gatherCluster } from '../../../../src/app/doctor/gather-cluster.ts'
 import { bannersOf } from '../../../../src/console/banners.ts'
 import { dutyConditions } from '../../../../src/core/api/health.ts'
 import { type DoctorView } from '../../../../src/core/web/views.ts'
-import { hasPromtool, testRules } from '../../../interop/promtool.ts'
+import { hasPromtool, ruleTestsMsMax, testRules } from '../../../interop/promtool.ts'
 import { alertRules } from '../../../processes/monitoring-files.ts'
 import { type MirrorFixture, withKafkaSource } from '../../engine/mirror/mirror-fixture.ts'
 import { onSchedule, secured } from '../../engine/schedule/schedule-fixture.ts'
@@ -185,4 +185,5 @@ test.skipIf(!hasPromtool())(
     expect(ruleTests).not.toEqual([])
     expect(await testRules(ruleTests)).toContain('SUCCESS')
   },
+  ruleTestsMsMax,
 )
