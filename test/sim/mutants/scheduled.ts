@@ -45,6 +45,7 @@ export const scheduledMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'a record can be cancelled while its delivery is in flight',
+    stagedIn: 'test/integration/engine/schedule/commit-first.test.ts',
     file: 'src/core/schedule/round.ts',
     find: '?.ids.includes(id) === true',
     replacement: '?.ids.includes(-1) === true',
@@ -185,6 +186,7 @@ export const scheduledMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'a retried request runs a schedule again',
+    stagedIn: 'test/integration/engine/schedule/operations.test.ts',
     file: 'src/core/schedule/schedule-change.ts',
     find: 'const isRepeated = runOf(before) !== undefined',
     replacement: 'const isRepeated = runOf(before) === -1',

@@ -74,6 +74,24 @@ test('a cancellation whose response was lost reports an unknown outcome', async 
   expect(await client.admin.scheduled.counts()).toEqual([])
 })
 
+test('a run whose response was lost is not repeated by the retry', async () => {
+  await using cluster = await startCluster(1)
+  let lossCount = 0
+  await using client = interceptedClient(cluster, async (api, forward) => {
+    const response = await forward()
+    if (api === 'change-schedule' && lossCount-- > 0)
+      throw new TransportFault('disconnected', 'lost')
+    return response
+  })
+  await client.admin.createTopic('jobs', { partitions: 1 })
+  await client.admin.schedules.upsert('jobs', 'hourly', { everyMs: hourMs, value: 'x' })
+  lossCount = 1
+  await client.admin.schedules.runNow('jobs', 'hourly')
+  expect(lossCount).toBeLessThan(0)
+  await cluster.advance(5000)
+  expect(await client.admin.listOffsets('jobs', { type: 'latest' })).toMatchObject([{ offset: 1 }])
+})
+
 test('a record scheduled on a one-broker cluster survives that broker after the cluster has grown', async () => {
   const settings = { 'scheduled.topic.num.partitions': '1' }
   await onCluster(
