@@ -42,8 +42,6 @@ import {
 
 /** The part of a long poll's deadline that is reserved for sending the response. */
 const responseMarginMs = 500
-/** A long-polling member whose connection closes is removed unless it sends a heartbeat within this time. */
-export const reconnectGraceMs = 700
 /** How long a long poll waits before it checks again for the missing topics of a streams group. */
 const topicPollMs = 200
 
@@ -229,8 +227,7 @@ export class HeartbeatHandler {
     const outcome = await run()
     if (!outcome.ok || waitMsMax <= 0 || memberEpoch < 0) return outcome
     const { memberId, memberEpoch: epoch, assignment, statuses = [] } = outcome.value
-    const { connection = context.signal } = context
-    sessions.watchConnection(groupId, memberId, { connection, withinMs: reconnectGraceMs })
+    sessions.watchConnection(groupId, memberId, context.connection ?? context.signal)
     const response = { ...outcome.value, heartbeatIntervalMs: 0 }
     const followUp = { groupId, memberId, memberEpoch: epoch }
     // A long-polling member sends no heartbeats, so respond well before its session expires.
@@ -243,10 +240,7 @@ export class HeartbeatHandler {
     return update.ok ? { ok: true, value: { ...update.value, heartbeatIntervalMs: 0 } } : update
   }
 
-  /**
-   * Waits until there is an update for the member. If its connection closes meanwhile, it has `reconnectGraceMs` to
-   * send another heartbeat.
-   */
+  /** Waits until there is an update for the member, or its connection closes. */
   async #waitForUpdate(
     { groupId, memberId }: MinimalHeartbeat,
     waitMsMax: number,

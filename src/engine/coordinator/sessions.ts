@@ -8,6 +8,14 @@ import { areSamePartitions, noPartitions } from '../../core/coordinator/group/to
 import { type Clock } from '../ports/clock.ts'
 import { type TimerWheel, type WheelEntry } from '../runtime/timer-wheel.ts'
 
+/** A long-polling member whose connection closes is removed unless it sends a heartbeat within this time. */
+export const reconnectGraceMs = 700
+/**
+ * The same for a new connection. The SDK closes one whose first request times out, so the cause may be this broker,
+ * which is slow for a while after a restart.
+ */
+const newConnectionGraceMs = 10_000
+
 /** Why a member is removed: `silent` for its session timeout, `late` for its rebalance timeout. */
 export type SessionEnd = 'silent' | 'late'
 
@@ -35,6 +43,8 @@ interface MemberSession {
   rebalanceDeadlineMs: number
   /** The connection of the member's last heartbeat, if it is being watched. */
   connection: AbortSignal | undefined
+  /** Only one heartbeat has arrived on `connection`, so the member may not have received any response on it. */
+  isConnectionNew: boolean
   /** The sequence number of the member's latest heartbeat, or 0 if the member does not number them. */
   reportNumber: number
   /** The member joined under an earlier coordinator, so its latest sequence number is unknown. */
@@ -139,6 +149,7 @@ export class Sessions {
         ...identity,
         ...deadlines,
         connection: undefined,
+        isConnectionNew: true,
         reportNumber: 0,
         isInherited: false,
         timer: this.#schedule(key, deadlines),
@@ -152,23 +163,20 @@ export class Sessions {
   }
 
   /**
-   * Uses the member's connection as a liveness signal. If it closes, the session expires after `withinMs` unless the
-   * member sends another heartbeat.
+   * Uses the connection of a heartbeat as a liveness signal. If it closes, the session expires after a grace period
+   * unless the member sends another heartbeat.
    */
-  watchConnection(
-    groupId: string,
-    memberId: string,
-    options: { readonly connection: AbortSignal | undefined; readonly withinMs: number },
-  ): void {
+  watchConnection(groupId: string, memberId: string, connection: AbortSignal | undefined): void {
     const key = keyOf(groupId, memberId)
     const session = this.#sessions.get(key)
-    const { connection, withinMs } = options
     if (session === undefined || connection === undefined) return
-    if (session.connection === connection) return
+    session.isConnectionNew = session.connection !== connection
+    if (!session.isConnectionNew) return
     session.connection = connection
     const onClose = (): void => {
       if (this.#sessions.get(key) !== session || session.connection !== connection) return
-      const expiresAtMs = Math.min(session.expiresAtMs, this.#clock.nowMs() + withinMs)
+      const graceMs = session.isConnectionNew ? newConnectionGraceMs : reconnectGraceMs
+      const expiresAtMs = Math.min(session.expiresAtMs, this.#clock.nowMs() + graceMs)
       this.#setDeadlines(key, session, {
         expiresAtMs,
         rebalanceDeadlineMs: session.rebalanceDeadlineMs,

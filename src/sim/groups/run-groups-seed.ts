@@ -5,7 +5,7 @@
 import { type Random } from '../../base/random.ts'
 import { shapeWithoutDeletion, type ClusterShape } from '../cluster/cluster-shape.ts'
 import { clusterScenario } from '../cluster/run-cluster-seed.ts'
-import { reconnectGraceMs } from '../../engine/coordinator/heartbeat-handler.ts'
+import { reconnectGraceMs } from '../../engine/coordinator/sessions.ts'
 import { type GroupPlan, GroupWorkload } from './group-workload.ts'
 
 interface GroupsShape extends ClusterShape {

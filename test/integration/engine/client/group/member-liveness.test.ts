@@ -24,6 +24,7 @@ function flakyClient(cluster: TestCluster) {
   const { transport, ...ports } = parts.clientPorts()
   const open = new Set<() => Promise<void>>()
   let isDisconnected = false
+  let delay: PromiseWithResolvers<void> | undefined
   const connect: Transport['connect'] = (to) => {
     let channel: Channel | undefined
     const disconnect = async (): Promise<void> => {
@@ -36,17 +37,22 @@ function flakyClient(cluster: TestCluster) {
     return Channel.from(current, async (api, request, options) => {
       if (isDisconnected) throw new TransportFault('disconnected', 'the network is down')
       channel ??= transport.connect(to)
-      return channel.request(api, request, options)
+      const response = await channel.request(api, request, options)
+      if (delay === undefined || api !== 'consumer-group-heartbeat') return response
+      await delay.promise
+      throw new TransportFault('timeout', 'the broker does not respond')
     })
   }
   const bootstrap = parts.cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
   const client = new Client({ bootstrap }, { ...ports, transport: { ...transport, connect } })
   const disconnect = async (): Promise<void> => {
     isDisconnected = true
+    delay?.resolve()
     await Promise.all(Array.from(open, async (each) => each()))
   }
-  const heal = (): void => {
+  const heal = ({ delaysHeartbeats = false } = {}): void => {
     isDisconnected = false
+    delay = delaysHeartbeats ? Promise.withResolvers() : undefined
   }
   return { client, disconnect, heal }
 }
@@ -60,7 +66,8 @@ async function withTwoMembers(
     readonly events: GroupEvent['type'][]
   }) => Promise<void>,
 ): Promise<void> {
-  await using cluster = await startCluster(1)
+  const settings = { 'group.consumer.session.timeout.ms': 45_000 }
+  await using cluster = await startCluster(1, { settings })
   await using client = cluster.client()
   await client.admin.createTopic('t', { partitions: 4 })
   const network = flakyClient(cluster)
@@ -100,6 +107,44 @@ test.each([0, 100, 300, 500])(
     })
   },
 )
+
+/** Like the SDK with a slow coordinator: sends a heartbeat on a new connection, gets no response, and closes it. */
+async function abandonNewConnection(cluster: TestCluster, network: ReturnType<typeof flakyClient>) {
+  await network.disconnect()
+  network.heal({ delaysHeartbeats: true })
+  await cluster.advance(1000)
+  await network.disconnect()
+}
+
+test('a member that abandons a connection without a response keeps its partitions', async () => {
+  await withTwoMembers(async ({ cluster, network, other, events }) => {
+    await abandonNewConnection(cluster, network)
+    await cluster.advance(5000)
+    network.heal()
+    await cluster.advance(15_000)
+    expect(events).toEqual([])
+    expect(other.assignment()).toHaveLength(2)
+  })
+})
+
+test('a member that is killed before its first response is replaced before its session ends', async () => {
+  await withTwoMembers(async ({ cluster, network, other }) => {
+    await abandonNewConnection(cluster, network)
+    await cluster.advance(11_000)
+    expect(other.assignment()).toHaveLength(4)
+  })
+})
+
+test('a member that is killed 5 s after it has reconnected is replaced within two seconds', async () => {
+  await withTwoMembers(async ({ cluster, network, other }) => {
+    await network.disconnect()
+    network.heal()
+    await cluster.advance(5000)
+    await network.disconnect()
+    await cluster.advance(2000)
+    expect(other.assignment()).toHaveLength(4)
+  })
+})
 
 /**
  * Returns a client whose clock is `stalledMs()` ahead of the cluster's, and whose requests pass through the
