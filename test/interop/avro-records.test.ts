@@ -146,6 +146,20 @@ test.skipIf(isOff || !isInstalled('mvn', '--version'))(
 const logicalTypesOf = (schema: string) => schema.match(/"logicalType":"[^"]+/g)?.join()
 const withMicroseconds = (text: string) => text.replace(/(?<=:\d\d\.\d{3})(?=Z?$)/, '000')
 
+/** Whether a field has a sibling's name as an alias. Python then fills only the sibling, and Sluice fills both. */
+function hasAliasOfSibling(schema: string): boolean {
+  let isFound = false
+  JSON.parse(schema, (key, value: unknown) => {
+    if (key !== 'fields' || !Array.isArray(value)) return value
+    const fields = value as readonly { name: string; aliases?: readonly string[] }[]
+    isFound ||= fields.some((field) =>
+      fields.some((other) => other !== field && field.aliases?.includes(other.name) === true),
+    )
+    return fields
+  })
+  return isFound
+}
+
 /** A neutral value as `python_avro.py` prints it. */
 function pythonPrinted(schema: string, value: unknown): unknown {
   return converted(typeOf(schema), value, {
@@ -216,7 +230,7 @@ test.skipIf(isOff)(
       differences.check('Python writes', one, bytes.toString('hex'), one.hex)
       // Python applies the writer's logical types instead of the reader's.
       const isComparable = writer !== '"bytes"' && logicalTypesOf(writer) === logicalTypesOf(reader)
-      if (one.resolved === undefined || !isComparable) continue
+      if (one.resolved === undefined || !isComparable || hasAliasOfSibling(reader)) continue
       const ours = differences.resolve(one, () =>
         sdkCodec(reader, { rawBytes: true }).read(bytes, writer),
       )
