@@ -24,7 +24,8 @@ function flakyClient(cluster: TestCluster) {
   const { transport, ...ports } = parts.clientPorts()
   const open = new Set<() => Promise<void>>()
   let isDisconnected = false
-  let delay: PromiseWithResolvers<void> | undefined
+  let losesHeartbeatResponses = false
+  const disconnected = new Notifier()
   const connect: Transport['connect'] = (to) => {
     let channel: Channel | undefined
     const disconnect = async (): Promise<void> => {
@@ -38,8 +39,8 @@ function flakyClient(cluster: TestCluster) {
       if (isDisconnected) throw new TransportFault('disconnected', 'the network is down')
       channel ??= transport.connect(to)
       const response = await channel.request(api, request, options)
-      if (delay === undefined || api !== 'consumer-group-heartbeat') return response
-      await delay.promise
+      if (!losesHeartbeatResponses || api !== 'consumer-group-heartbeat') return response
+      await disconnected.until(() => isDisconnected, {})
       throw new TransportFault('timeout', 'the broker does not respond')
     })
   }
@@ -47,12 +48,12 @@ function flakyClient(cluster: TestCluster) {
   const client = new Client({ bootstrap }, { ...ports, transport: { ...transport, connect } })
   const disconnect = async (): Promise<void> => {
     isDisconnected = true
-    delay?.resolve()
+    disconnected.notify()
     await Promise.all(Array.from(open, async (each) => each()))
   }
-  const heal = ({ delaysHeartbeats = false } = {}): void => {
+  const heal = ({ isSlow = false } = {}): void => {
     isDisconnected = false
-    delay = delaysHeartbeats ? Promise.withResolvers() : undefined
+    losesHeartbeatResponses = isSlow
   }
   return { client, disconnect, heal }
 }
@@ -111,7 +112,7 @@ test.each([0, 100, 300, 500])(
 /** Like the SDK with a slow coordinator: sends a heartbeat on a new connection, gets no response, and closes it. */
 async function abandonNewConnection(cluster: TestCluster, network: ReturnType<typeof flakyClient>) {
   await network.disconnect()
-  network.heal({ delaysHeartbeats: true })
+  network.heal({ isSlow: true })
   await cluster.advance(1000)
   await network.disconnect()
 }
