@@ -38,10 +38,10 @@ export const segmentHeaderBytes = 64
 
 const magic = 0x534c5347
 const formatNumber = 1
-const suffix = '.segment'
+const namePattern = /^[\da-f]{8}\.segment$/
 
 export function segmentFileName(fileId: number): string {
-  return `${fileId.toString(16).padStart(8, '0')}${suffix}`
+  return `${fileId.toString(16).padStart(8, '0')}.segment`
 }
 
 /** Identifies the log that a file belongs to. */
@@ -106,10 +106,10 @@ export class SegmentFiles {
     this.#directorySync = new Coalescer(async () => this.#files.syncDirectory(this.#directory))
   }
 
-  /** Returns the IDs of all segment files in the directory. */
+  /** Returns the IDs of all segment files in the directory, and ignores any other files. */
   async list(): Promise<readonly number[]> {
     const names = await this.#files.list(this.#directory)
-    return names.filter((name) => name.endsWith(suffix)).map((name) => Number.parseInt(name, 16))
+    return names.filter((name) => namePattern.test(name)).map((name) => Number.parseInt(name, 16))
   }
 
   /** Creates a file and holds its handle. The header and the directory entry are durable when this resolves. */

@@ -25,6 +25,16 @@ import {
 } from './journal-group.ts'
 import { type FlushMode } from '../log-policy.ts'
 
+function journalFileName(mode: FlushMode, number: number): string {
+  return `${mode}-${String(number).padStart(6, '0')}.journal`
+}
+
+/** Returns undefined for a foreign file, such as `ack-000001.journal.bak`. */
+export function journalNumberOf(mode: FlushMode, name: string): number | undefined {
+  const number = Number.parseInt(name.slice(mode.length + 1), 10)
+  return number > 0 && name === journalFileName(mode, number) ? number : undefined
+}
+
 /** An open journal file. */
 export interface RingFile {
   readonly path: string
@@ -353,7 +363,7 @@ export class JournalRing {
 
   async #prepare(capacity: number): Promise<void> {
     this.#fileCount += 1
-    const path = `${this.#directory}/${this.mode}-${String(this.#fileCount).padStart(6, '0')}.journal`
+    const path = `${this.#directory}/${journalFileName(this.mode, this.#fileCount)}`
     const file = await this.#deps.fileStore.open(path, {
       mode: 'create',
       durable: this.mode === 'ack',

@@ -9,15 +9,14 @@
  * was acknowledged. Otherwise, or if there is a gap, acknowledged data is lost and every log of that flush mode is
  * unclean.
  */
-import { type DirectoryId } from '../../../base/id.ts'
 import { type File, type FileStore } from '../../ports/file-store.ts'
-import { mapBounded } from '../../runtime/semaphore.ts'
 import { type RingMark } from '../directory/commit-mark.ts'
-import { ringSeed, type JournalEntry } from '../journal/journal-group.ts'
+import { type JournalEntry } from '../journal/journal-group.ts'
 import { type RecoveredRing, type RingFile } from '../journal/journal-ring.ts'
 import { type FlushMode } from '../log-policy.ts'
 import { matchesRun } from '../log/run.ts'
-import { scanGroups, type ScannedGroup } from './scan-journal.ts'
+import { type RingLocation, type ScannedRing, scanRingFiles } from './ring-files.ts'
+import { type ScannedGroup } from './scan-journal.ts'
 
 /** The journal of one flush mode, as recovery found it. */
 export interface RingImage {
@@ -48,59 +47,27 @@ export interface RingContext {
   readonly lastCheckpointed: number
 }
 
-const concurrentFilesMax = 8
-
-interface RingLocation {
-  readonly directory: string
-  readonly directoryId: DirectoryId
-  readonly mode: FlushMode
-  /** True to open the files for writing. */
-  readonly isWritable: boolean
-}
-
 /** Opens and scans all journal files of one flush mode. On failure, none stays open. */
 export async function readRing(
   files: FileStore,
   location: RingLocation,
   context: RingContext,
 ): Promise<RingImage> {
-  const opened: File[] = []
+  const opened = new Set<File>()
   try {
-    return await scanRing(files, location, context, opened)
+    const scope = { ...location, floor: context.mark.floor, wasClean: context.wasClean }
+    return await imageOf(location.mode, await scanRingFiles(files, scope, opened), context)
   } catch (cause) {
     for (const file of opened) await file.close()
     throw cause
   }
 }
 
-async function scanRing(
-  files: FileStore,
-  location: RingLocation,
+async function imageOf(
+  mode: FlushMode,
+  { found, groups, fileCount }: ScannedRing,
   context: RingContext,
-  opened: File[],
 ): Promise<RingImage> {
-  const { mode, directory } = location
-  const names = (await files.list(directory)).filter((name) => name.startsWith(`${mode}-`))
-  const numbers = names.map((name) => Number.parseInt(name.slice(mode.length + 1), 10))
-  const found: RingFile[] = []
-  for (const name of names) {
-    const path = `${directory}/${name}`
-    const openOptions = location.isWritable
-      ? ({ mode: 'write', durable: mode === 'ack' } as const)
-      : ({ mode: 'read' } as const)
-    const file = await files.open(path, openOptions)
-    opened.push(file)
-    found.push({ path, file, capacity: await file.size() })
-  }
-  const fileCount = numbers.reduce((most, number) => Math.max(most, number), 0)
-  const { floor } = context.mark
-  const seed = ringSeed(location.directoryId, mode)
-  const read = await mapBounded(concurrentFilesMax, found, async (file) => {
-    // A clean shutdown retires every file. But a copy can have the marker of a stopped node and the journal of a running one.
-    const isRetired = context.wasClean && (await scanGroups(file, floor, seed, 1)).length === 0
-    return isRetired ? [] : scanGroups(file, floor, seed)
-  })
-  const groups = read.flat()
   const lastGeneration = groups.reduce((most, { generation }) => Math.max(most, generation), 0)
   // Discarded groups remain in their files, so their numbers must also end up below the floor.
   const lastFound = groups.reduce((most, { number }) => Math.max(most, number), 0)
