@@ -391,6 +391,12 @@ export class ProducerState {
     return count
   }
 
+  hasIdle(nowMs: number, idleMsMax: number): boolean {
+    for (const { seenAtMs } of this.#producers.values())
+      if (nowMs - seenAtMs >= idleMsMax) return true
+    return false
+  }
+
   /** Removes producers that have been idle for `idleMsMax`, unless they have an open transaction. */
   expire(nowMs: number, idleMsMax: number): void {
     for (const [id, { seenAtMs }] of this.#producers) {

@@ -321,6 +321,7 @@ function createLeaderDeps({ settings }: BrokerOptions, base: BaseDeps): LeaderDe
     isr,
     canLead: (id) => id !== identity.nodeId && peers.info(id)?.isActive === true,
   })
+  const retention = createRetentionDeps(base, storage)
   const producerMaintenance = new ProducerMaintenance({
     ports,
     background,
@@ -328,6 +329,7 @@ function createLeaderDeps({ settings }: BrokerOptions, base: BaseDeps): LeaderDe
     bytesMax: settings['producer.state.max.bytes'],
     expirationMs: () =>
       dynamicSetting(base.metadata.current(), base.nodeConfig, 'producer.id.expiration.ms'),
+    confirmConfigs: async () => retention.freshness.confirm(),
     directoryChanged: base.directories.stateChanged,
   })
   const appender = new Appender({
@@ -353,7 +355,6 @@ function createLeaderDeps({ settings }: BrokerOptions, base: BaseDeps): LeaderDe
     hasFollowerReads: hasFollowerReads(base.nodeConfig.settings),
   })
   announcer.setFollowers(sessions)
-  const retention = createRetentionDeps(base, storage)
   return { isr, storage, producerMaintenance, appender, sessions, ...retention }
 }
 

@@ -7,6 +7,7 @@ import { present } from '../../base/assert.ts'
 import { type Epoch, type TopicId } from '../../base/id.ts'
 import { markLevel, storeMarkKey } from '../../core/config/store-marks.ts'
 import { firstTimes } from '../../core/iceberg/table/commit-times.ts'
+import { idlePolicy } from '../../core/iceberg/table/idle-tables.ts'
 import { isBehindMark, isMarkOf, tableMark } from '../../core/iceberg/table/table-mark.ts'
 import {
   type Branch,
@@ -126,7 +127,19 @@ export class OwnedTable {
 
   async commit(policy: TablePolicy, change: TableChange): Promise<void> {
     const current = this.current()
-    await this.#write(current, committed(this.#baseOf(current, policy), change))
+    const base = this.#baseOf(current, policy)
+    const next = committed(base, change)
+    const unexpired = committed(base, { ...change, postponesExpiry: true })
+    const isSafe =
+      next.snapshots.length === unexpired.snapshots.length || (await this.hasLatestLimits(policy))
+    await this.#write(current, isSafe ? next : unexpired)
+  }
+
+  /** Whether rows and snapshots may expire by this policy. A lagging broker's may be outdated. */
+  async hasLatestLimits({ retentionMs, snapshotCount }: TablePolicy): Promise<boolean> {
+    if (!(await this.#deps.confirmConfigs())) return false
+    const latest = idlePolicy(this.#deps.metadata.current(), this.current().metadata)
+    return latest.retentionMs === retentionMs && latest.snapshotCount === snapshotCount
   }
 
   async updateIfOutdated(policy: TablePolicy): Promise<void> {

@@ -3,7 +3,6 @@
  * conflicts with one.
  */
 import { dynamicSetting } from '../../core/config/effective-config.ts'
-import { idlePolicy } from '../../core/iceberg/table/idle-tables.ts'
 import { findGarbage, planExpiry, planMerges } from '../../core/iceberg/table/maintenance.ts'
 import {
   type Branch,
@@ -49,7 +48,7 @@ export class TableMaintenance {
     const expired = planExpiry(files, metadata, { ...policy, wallMs: this.#deps.time.now().wallMs })
     if (expired.length > 0)
       return (
-        (await this.#hasLatestRetention(policy)) && (await rewriter.remove(expired)).rowCount > 0
+        (await this.#table.hasLatestLimits(policy)) && (await rewriter.remove(expired)).rowCount > 0
       )
     const groups = merges
       ? planMerges(files, { ...metadata, fileBytes: this.#setting('iceberg.file.bytes') })
@@ -58,19 +57,14 @@ export class TableMaintenance {
     return groups.length > 0
   }
 
-  async #hasLatestRetention({ retentionMs }: TablePolicy): Promise<boolean> {
-    if (!(await this.#deps.confirmConfigs())) return false
-    const latest = idlePolicy(this.#deps.metadata.current(), this.#table.current().metadata)
-    return latest.retentionMs === retentionMs
-  }
-
   async #markGarbage(policy: TablePolicy): Promise<void> {
     const { ports, time } = this.#deps
     if (ports.clock.nowMs() - this.#listedAtMs < this.#setting('iceberg.file.delete.delay.ms') / 2)
       return
     const { snapshots } = this.#table.current().metadata
     const retained = retainedSnapshots(snapshots, { policy, wallMs: time.now().wallMs })
-    if (retained.length < snapshots.length) await this.#table.commit(policy, { branch: 'served' })
+    if (retained.length < snapshots.length && (await this.#table.hasLatestLimits(policy)))
+      await this.#table.commit(policy, { branch: 'served' })
     const current = this.#table.current()
     const referenced = await this.#table.files.referenced(current)
     const garbage = findGarbage(await this.#table.store.list(), {

@@ -23,6 +23,8 @@ export interface ProducerMaintenanceDeps {
   readonly background: Lifecycle
   readonly hosted: () => Iterable<HostedPartition>
   readonly expirationMs: () => number
+  /** Whether the image has the latest configs. */
+  readonly confirmConfigs: () => Promise<boolean>
   readonly bytesMax: number
   /** Notified when the state of a log directory changes. */
   readonly directoryChanged: Notifier
@@ -76,10 +78,10 @@ export class ProducerMaintenance {
       await this.#deps.directoryChanged.wait({ signal, timeout })
       let producerCount = 0
       const large: HostedPartition[] = []
+      const withIdle: HostedPartition[] = []
       const maintain = (hosted: HostedPartition): void => {
-        // An old image may have a shorter expiration than the effective one.
-        if (round % expireEvery === 0 && hosted.hasUpToDateImage)
-          hosted.producers.expire(this.#deps.expirationMs())
+        if (round % expireEvery === 0 && hosted.producers.scanForIdle(this.#deps.expirationMs()))
+          withIdle.push(hosted)
         // Called for its side effect of pruning ended transactions, since no consumer triggers that on a follower.
         hosted.lastStableOffset()
         producerCount += hosted.producers.count()
@@ -90,6 +92,7 @@ export class ProducerMaintenance {
       }
       await sweep(this.#deps.hosted(), maintain, { clock: timeout.clock, signal })
       this.#producerCount = producerCount
+      if (withIdle.length > 0) await this.#expire(withIdle, signal)
       if (producerCount * producerBytes > this.#deps.bytesMax) await this.#evict()
       if (large.length > 0) await this.#maintainLarge(large, signal)
     }
@@ -100,6 +103,16 @@ export class ProducerMaintenance {
       metric('kafka_server_replicamanager_produceridcount', this.#producerCount),
       metric('sluice_producer_evictions_total', this.#evictedCount),
     ]
+  }
+
+  async #expire(withIdle: readonly HostedPartition[], signal: AbortSignal): Promise<void> {
+    const { ports, confirmConfigs, expirationMs } = this.#deps
+    // An old image may have a shorter expiration than the effective one.
+    if (!(await confirmConfigs())) return
+    const expire = ({ producers }: HostedPartition): void => {
+      producers.expire(expirationMs())
+    }
+    await sweep(withIdle, expire, { clock: longTermOf(ports.clock), signal })
   }
 
   async #maintainLarge(large: readonly HostedPartition[], signal: AbortSignal): Promise<void> {

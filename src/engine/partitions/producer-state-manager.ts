@@ -260,12 +260,17 @@ export class ProducerStateManager {
     return this.#state?.takeEvictedCount() ?? 0
   }
 
+  /** Scans the producers if a scan is due, and returns whether one has been idle for `idleMsMax`. */
+  scanForIdle(idleMsMax: number): boolean {
+    const nowMs = this.#clock.nowMs()
+    if (this.#state === undefined || !this.#expiry.isDue(nowMs, idleMsMax)) return false
+    this.#expiry.scanned(nowMs)
+    return this.#state.hasIdle(nowMs, idleMsMax)
+  }
+
   /** Removes producers that have been idle for `idleMsMax`. */
   expire(idleMsMax: number): void {
-    const nowMs = this.#clock.nowMs()
-    if (this.#state === undefined || !this.#expiry.isDue(nowMs, idleMsMax)) return
-    this.#state.expire(nowMs, idleMsMax)
-    this.#expiry.scanned(nowMs)
+    this.#state?.expire(this.#clock.nowMs(), idleMsMax)
   }
 
   /** The skipped corrupt ranges that have not been deleted yet, in offset order. */

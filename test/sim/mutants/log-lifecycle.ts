@@ -157,7 +157,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
     stagedIn: 'test/integration/engine/broker/stale-images.test.ts',
     name: 'producers are expired according to a stale metadata image',
     file: 'src/engine/partitions/producer-maintenance.ts',
-    find: ' && hosted.hasUpToDateImage',
+    find: 'if (!(await confirmConfigs())) return',
     replacement: '',
   },
   {

@@ -121,6 +121,8 @@ export type SnapshotChange = Pick<
 >
 
 export interface TableChange {
+  /** Keeps the snapshots beyond the policy's limits, because those may be outdated. */
+  readonly postponesExpiry?: boolean
   /** Defaults to `written`. */
   readonly branch?: Branch
   /** Expires every snapshot that has rows which the current one lacks. */
@@ -262,10 +264,8 @@ function changed(next: TableMetadata, base: CommitBase, change: TableChange): Ta
   const removalAt = all.findLastIndex(
     ({ operation }) => operation === 'delete' || operation === 'overwrite',
   )
-  const snapshots = retainedSnapshots(
-    change.forgetsRemovedRows === true ? all.slice(Math.max(0, removalAt)) : all,
-    base,
-  )
+  const allowed = change.forgetsRemovedRows === true ? all.slice(Math.max(0, removalAt)) : all
+  const snapshots = change.postponesExpiry === true ? allowed : retainedSnapshots(allowed, base)
   const isUsed = ({ id }: TableSchema): boolean =>
     id !== schema.id && snapshots.some(({ schemaId }) => schemaId === id)
   return {

@@ -1,12 +1,14 @@
 /** A config change that was acknowledged is not undone or ignored, although a broker applies it late. */
-import { expect, test } from 'vitest'
+import { assert, expect, test } from 'vitest'
 import { reject } from '../../../../src/core/api/error-code.ts'
+import { BatchWriter } from '../../../../src/core/record/batch-writer.ts'
 import { incrementalAlterConfigs } from '../../../../src/core/wire/apis/configs.ts'
 import { runPlan } from '../../../unit/core/wire/run-plan.ts'
 import { enableBackups } from '../backup/point-fixture.ts'
 import { type ClusterFixture, onCluster } from '../client/cluster-fixture.ts'
 import { numbers, withTables } from '../iceberg/table-fixture.ts'
 import { storeSettings, TieredFixture } from '../tiered/tiered-fixture.ts'
+import { alter, type BrokerFixture, withBrokers } from './broker-fixture.ts'
 import { delayMetadata } from './delay-metadata.ts'
 
 const topic = { type: 'topic', name: 't' } as const
@@ -291,3 +293,54 @@ test.each([1900, 8000])(
     })
   },
 )
+
+test.each([1900, 8000])(
+  "a raised sluice.iceberg.snapshots keeps a table's snapshots (lag: %i ms)",
+  async (lagMs) => {
+    const key = 'sluice.iceberg.snapshots'
+    await withTables(3, async (fixture) => {
+      const writer = ((await fixture.admin.describeQuorum()).leaderId % 3) + 1
+      await fixture.createTable([[writer]], {
+        'sluice.iceberg.commit.interval.ms': '1000',
+        [key]: '1',
+      })
+      await fixture.send(0, 3)
+      await fixture.flushed()
+      const [first] = fixture.table().metadata.snapshots
+      delayMetadata(fixture.on, writer, lagMs)
+      const altered = fixture.alter({ [key]: '10' })
+      await fixture.on.sleep(200)
+      await fixture.send(3, 6)
+      await altered
+      delayMetadata(fixture.on, writer, 0)
+      await fixture.on.sleep(15_000)
+      expect(await fixture.flushed()).toEqual(numbers(0, 6))
+      expect(fixture.table().metadata.snapshots).toContainEqual(first)
+      await fixture.alter({ [key]: '1' })
+      await fixture.on.sleep(5000)
+      expect(fixture.table().metadata.snapshots).toHaveLength(1)
+    })
+  },
+)
+
+test('a raised producer.id.expiration.ms keeps a retry a duplicate', async () => {
+  const key = 'producer.id.expiration.ms'
+  const run = async (fixture: BrokerFixture): Promise<void> => {
+    const quorum = await fixture.request(1, 'describe-quorum', {})
+    assert(quorum.ok)
+    const controller = quorum.value.leaderId
+    const broker = (controller % 3) + 1
+    const id = await fixture.topic('t', [broker])
+    const writer = new BatchWriter(new Uint8Array(1000), 0, 1000)
+    writer.append(undefined, undefined, 1)
+    const length = writer.seal({ producer: { id: 5, epoch: 0, baseSequence: 0 } })
+    const send = async () => fixture.produce(broker, id, { bytes: writer.bytes.slice(0, length) })
+    expect(await send()).toMatchObject({ baseOffset: 0 })
+    delayMetadata(fixture, broker, 18_000)
+    await alter(fixture, controller, String(broker), { type: 'broker', key, value: '3600000' })
+    delayMetadata(fixture, broker, 0)
+    await fixture.sleep(30_000)
+    expect(await send()).toMatchObject({ baseOffset: 0 })
+  }
+  await withBrokers(3, run, { 'broker.session.timeout.ms': '60000', [key]: '5000' })
+})
