@@ -152,8 +152,8 @@ export class JournalRing {
     const spare = freeFiles
       .filter((file) => this.#isUsable(file))
       .sort((a, b) => b.capacity - a.capacity)
-    const undersized = freeFiles.filter((file) => !this.#isUsable(file))
-    for (const file of [...undersized, ...spare.splice(freeCountMax)]) await this.#discard(file)
+    const unusable = freeFiles.filter((file) => !this.#isUsable(file))
+    for (const file of [...unusable, ...spare.splice(freeCountMax)]) await this.#discard(file)
     for (const file of spare) await this.#addFree(file)
     // Start small, because opening the directory waits for this file. Larger files follow on demand.
     if (this.#free.length === 0) await this.#prepare(this.#deps.settings.journalFirstBytes)
@@ -162,8 +162,10 @@ export class JournalRing {
     await generation.file.file.sync()
   }
 
-  /** False for a file that is too short, because its allocation ran out of space or it was truncated externally. */
-  #isUsable({ capacity }: RingFile): boolean {
+  /** False for a foreign file, and for one that is too short, because its allocation failed or it was truncated. */
+  #isUsable({ path, capacity }: RingFile): boolean {
+    if (journalNumberOf(this.mode, path.slice(this.#directory.length + 1)) === undefined)
+      return false
     return capacity >= this.#deps.settings.journalFirstBytes
   }
 

@@ -315,8 +315,9 @@ async function restoreLogs(
   const opened = []
   for (const ring of rings) {
     // A copy can lack the files of a ring whose group numbers are in its table.
-    const { fileCount, lastGroup, nextGroup } = ring.ring
-    const isUsed = ring.mode === 'ack' || fileCount > 0 || nextGroup > lastGroup + 1
+    const { generations, freeFiles, lastGroup, nextGroup } = ring.ring
+    const hasFiles = generations.length + freeFiles.length > 0
+    const isUsed = ring.mode === 'ack' || hasFiles || nextGroup > lastGroup + 1
     if (isUsed) opened.push({ image: ring, ring: await incarnation.openRing(ring.mode, ring.ring) })
   }
   for (const { row } of logs) await incarnation.groupCommitFor(row.flush)

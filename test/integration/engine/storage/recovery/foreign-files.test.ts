@@ -1,7 +1,13 @@
 /** Operators and tools leave copies and other files in a log directory. */
 import { assert, expect, test } from 'vitest'
 import { createLog, type StorageFixture } from '../../../../../src/sim/storage/storage-fixture.ts'
-import { expectIntact, noCheckpoint, withFixture, Writer } from '../../../../sim/crash-matrix.ts'
+import {
+  expectIntact,
+  expectPrefix,
+  noCheckpoint,
+  withFixture,
+  Writer,
+} from '../../../../sim/crash-matrix.ts'
 
 const renames: Record<string, (name: string) => string> = {
   'NAME.bak': (name) => `${name}.bak`,
@@ -64,18 +70,23 @@ test.each(cases)('older copies in %s (%s) do not affect a recovery', async (part
   await withFixture(1, run, { settings: noCheckpoint })
 })
 
-test('records that an earlier release wrote to a foreign file are recovered', async () => {
-  const run = async (world: StorageFixture): Promise<void> => {
-    const writer = new Writer(await createLog(await world.open(), 0))
-    await writer.append(30, 300)
-    world.kill()
-    const { disk } = world.machine
-    const journal = `${world.path}/journal`
-    for (const copy of copyFiles(world, 'journal', 'NAME.bak'))
-      disk.change([journal], (names) => names.delete(copy.replace('.bak', '')))
-    disk.change([journal], (names) => names.set(`${journal}/ack-copies`, { type: 'directory' }))
-    const { report } = await expectIntact(world, [writer])
-    expect(report.uncleanLogs).toEqual([])
-  }
-  await withFixture(1, run, { settings: noCheckpoint })
-})
+test.each(['ack', 'interval'] as const)(
+  'a foreign file that an earlier release wrote to is replayed, and then retired (%s)',
+  async (mode) => {
+    const run = async (world: StorageFixture): Promise<void> => {
+      const writer = new Writer(await createLog(await world.open(), 0, mode))
+      await writer.append(30, 300)
+      world.kill()
+      const { disk } = world.machine
+      const journal = `${world.path}/journal`
+      for (const copy of copyFiles(world, 'journal', 'NAME.bak'))
+        disk.change([journal], (names) => names.delete(copy.replace('.bak', '')))
+      disk.change([journal], (names) => names.set(`${journal}/ack-copies`, { type: 'directory' }))
+      const directory = await world.open()
+      expect(await expectPrefix(await createLog(directory, 0, mode), writer.batches)).toBe(30)
+      await directory.close()
+      expect(disk.list(journal)).not.toContain(`${mode}-000001.journal.bak`)
+    }
+    await withFixture(1, run, { settings: noCheckpoint })
+  },
+)
