@@ -94,6 +94,14 @@ export function objectStoreContract(use: UseStore, manyCount: number): void {
     })
   })
 
+  test('removing a listed prefix succeeds, and keeps the keys below it', async () => {
+    await use(async (store) => {
+      await store.put('parent/foreign/x', [bytes('.')], signal)
+      await store.remove('parent/foreign/', signal)
+      expect(await store.list('parent/foreign/', signal)).toEqual(['x'])
+    })
+  })
+
   test('a long listing is complete', async () => {
     await use(async (store) => {
       const names = Array.from({ length: manyCount }, (_, index) => String(index).padStart(4, '0'))

@@ -104,6 +104,7 @@ export class DirectoryStore implements ObjectStore {
   }
 
   async remove(key: string): Promise<void> {
+    if (key.endsWith('/')) return // As in S3, a listed prefix is not an object.
     await this.#wrapErrors(`removing ${key}`, async () => fs.rm(this.#pathOf(key), { force: true }))
     // Remove empty parent directories, because a prefix without keys does not exist. A later write recreates them.
     for (
