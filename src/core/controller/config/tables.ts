@@ -1,7 +1,8 @@
 /** Validates the topic configs of an Iceberg table, and finds the topics that have one. */
+import { type TopicId } from '../../../base/id.ts'
 import { reject, type Rejection } from '../../api/error-code.ts'
 import { isInternalTopic } from '../../api/internal-topics.ts'
-import { isStoreRequired, topicResource } from '../../config/effective-config.ts'
+import { clusterResource, isStoreRequired, topicResource } from '../../config/effective-config.ts'
 import { restoreKey } from '../../config/settings/remote-settings.ts'
 import {
   tableModeKey,
@@ -10,11 +11,14 @@ import {
   warehouseKey,
   warehouseUrlOf,
 } from '../../config/settings/table-settings.ts'
+import { storeMarkKey, storeMarkOf } from '../../config/store-marks.ts'
 import { requireLevel, tableFormat2Level, tablesLevel } from '../../metadata/features.ts'
 import { type MetadataImage } from '../../metadata/image/image.ts'
+import { type ConfigRecord } from '../../metadata/records/config.ts'
 import { parseJsonSchema } from '../../schema/json/parse.ts'
 import { SchemaError } from '../../schema/limits.ts'
 import { type ClusterView } from '../decision.ts'
+import { removeMarks } from './store-marks.ts'
 
 type Configs = Readonly<Record<string, string | undefined>>
 
@@ -121,10 +125,21 @@ function rejectTakenName(
   return undefined
 }
 
-/** Such a table keeps its store mark when its topic is deleted, so that a broker finds it and continues to expire its rows. */
-export function hasExpiringTable(image: MetadataImage, topic: string): boolean {
-  const retention = image.configs.get(topicResource(topic))?.[tableRetentionKey] ?? '-1'
-  return retention !== '-1' && requireLevel(image, tableFormat2Level, 'Its retention') === undefined
+/**
+ * A table with a retention keeps its store mark when its topic is deleted, so that a broker finds it and continues to
+ * expire its rows. The mark gets the retention, because the writer may not have stored the last change in the table.
+ */
+export function deletedTableRecords(
+  image: MetadataImage,
+  topic: { readonly id: TopicId; readonly name: string },
+): readonly ConfigRecord[] {
+  const retention = image.configs.get(topicResource(topic.name))?.[tableRetentionKey] ?? '-1'
+  if (retention === '-1' || requireLevel(image, tableFormat2Level, 'Its retention') !== undefined)
+    return removeMarks(image, ['table'], topic.id)
+  const key = storeMarkKey('table', topic.id)
+  const mark = storeMarkOf(image, key)
+  if (mark === undefined) return []
+  return [{ type: 'config', resource: clusterResource, key, value: `${mark}:${retention}` }]
 }
 
 export function usesTables({ configs }: MetadataImage): boolean {

@@ -23,7 +23,7 @@ import { type ClusterView } from '../decision.ts'
 import { rejectBackupConfigs } from './backup.ts'
 import { rejectOrigins } from './origins.ts'
 import { removeMarks } from './store-marks.ts'
-import { hasExpiringTable } from './tables.ts'
+import { deletedTableRecords } from './tables.ts'
 
 type Configs = Readonly<Record<string, string | undefined>>
 
@@ -140,11 +140,8 @@ export function deletedTopicRecords(
     records.push({ ...record, key: deletedTopicPrefix + topic.id, value: topic.name })
   return [
     ...records,
-    ...removeMarks(
-      image,
-      hasExpiringTable(image, topic.name) ? ['tiered'] : ['table', 'tiered'],
-      topic.id,
-    ),
+    ...removeMarks(image, ['tiered'], topic.id),
+    ...deletedTableRecords(image, topic),
   ]
 }
 

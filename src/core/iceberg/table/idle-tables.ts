@@ -2,8 +2,9 @@
 import { isUuid, type NodeId, topicId, type TopicId } from '../../../base/id.ts'
 import { clusterResource, topicResource } from '../../config/effective-config.ts'
 import { tableRetentionKey } from '../../config/settings/table-settings.ts'
-import { storeMarkKey } from '../../config/store-marks.ts'
+import { storeMarkKey, storeMarkOf } from '../../config/store-marks.ts'
 import { type MetadataImage } from '../../metadata/image/image.ts'
+import { markedRetentionMs } from './table-mark.ts'
 import { type TableMetadata } from './table-metadata.ts'
 import { hasTable, policyOf, type TablePolicy } from './table-policy.ts'
 
@@ -33,7 +34,9 @@ export function maintainerOf(image: MetadataImage, id: TopicId): NodeId | undefi
 }
 
 export function idlePolicy(image: MetadataImage, metadata: TableMetadata): TablePolicy {
-  const { mode, key, partitioning, retentionMs } = metadata
+  const { mode, key, partitioning } = metadata
+  const mark = storeMarkOf(image, storeMarkKey('table', metadata.topicId))
+  const retentionMs = markedRetentionMs(mark) ?? metadata.retentionMs
   const topic = image.topics.get(metadata.topicId)
   const stored = topic === undefined && { retentionMs, snapshotCount: Infinity }
   return { ...policyOf(image, topic?.name), mode, key, partitioning, ...stored }

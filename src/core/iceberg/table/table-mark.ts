@@ -1,7 +1,10 @@
 /**
  * A table's store mark (`core/config/store-marks.ts`) is `VERSION:GENERATION:OFFSET-SUM`. Records leave the topic only on the
  * strength of a marked version, so the topic can still fill any table that is not behind its mark.
+ * From `metadata.version` 9, the controller appends `:RETENTION-MS` when it deletes the topic.
  */
+import { parseStoredValue } from '../../config/value.ts'
+import { tableRetentionKey, tableTopicSettings } from '../../config/settings/table-settings.ts'
 import { markLevel } from '../../config/store-marks.ts'
 import { branchOf, type TableMetadata } from './table-metadata.ts'
 
@@ -18,6 +21,14 @@ export function isMarkOf(mark: string | undefined, metadata: TableMetadata): boo
 export function isBehindMark(metadata: TableMetadata, mark: string | undefined): boolean {
   if (metadata.version < markLevel(mark)) return true
   return isMarkOf(mark, metadata) && offsetSumOf(metadata) < Number(mark?.split(':')[2])
+}
+
+/** The table's retention when its topic was deleted. */
+export function markedRetentionMs(mark: string | undefined): number | undefined {
+  const text = mark?.split(':')[3]
+  const parsed =
+    text === undefined ? undefined : parseStoredValue(tableTopicSettings[tableRetentionKey], text)
+  return parsed?.ok === true ? Number(parsed.value) : undefined
 }
 
 function offsetSumOf(metadata: TableMetadata): number {

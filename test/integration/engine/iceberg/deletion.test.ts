@@ -76,6 +76,26 @@ describe.each(Object.entries(states))('a table that is %s', (_, enter) => {
   })
 })
 
+test.each([
+  ['12000', '3600000', 7],
+  ['12000', '-1', 7],
+  ['3600000', '12000', 0],
+  ['-1', '12000', 0],
+])(
+  'a retention that changes from %s to %s right before the topic is deleted applies',
+  async (before, after, rowCount) => {
+    const key = 'sluice.iceberg.retention.ms'
+    await withTables(1, async (fixture) => {
+      await fixture.createTable([[1]], { ...config, [key]: before })
+      await fill(fixture)
+      await fixture.alter({ [key]: after })
+      await fixture.admin.deleteTopic('t')
+      await fixture.on.sleep(60_000)
+      expect(await fixture.stored()).toHaveLength(rowCount)
+    })
+  },
+)
+
 test('an erasure includes records that were not committed yet, and one that matches nothing keeps the snapshots', async () => {
   await withTables(1, async (fixture) => {
     const { tables } = fixture.admin

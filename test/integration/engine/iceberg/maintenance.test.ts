@@ -62,6 +62,12 @@ async function openTable() {
   const settings = Object.fromEntries(
     Object.entries(tableNodeSettings).map(([key, one]) => [key, one.default]),
   )
+  const id = topicId(`${'A'.repeat(21)}Q`)
+  const image = {
+    configs: new Map(),
+    features: new Map(),
+    topics: new Map([[id, { name: 'orders' }]]),
+  }
   const deps = {
     ports: {
       entropy,
@@ -70,11 +76,11 @@ async function openTable() {
       tableEncoder: { merge },
     },
     time: { now: () => ({ wallMs: state.nowMs }) },
-    metadata: { current: () => ({ configs: new Map() }) },
+    metadata: { current: () => image },
+    confirmConfigs: () => true,
     marks: { get: () => undefined, raiseSoon: () => undefined },
     nodeConfig: { nodeId: 1, settings },
   } as never
-  const id = topicId(`${'A'.repeat(21)}Q`)
   const store = new TableStore({
     bucket,
     prefix: `${id}/iceberg/${id}/`,
