@@ -37,7 +37,12 @@ test.skipIf(!isFullRun)(
     ])
     await using client = new Client({ bootstrap: running.bootstrap })
     const { admin } = client
-    const config = { 'remote.storage.enable': 'true', 'local.retention.ms': '3000' }
+    // Retention deletes whole segments, and the polls below would keep a single one young.
+    const config = {
+      'remote.storage.enable': 'true',
+      'local.retention.ms': '3000',
+      'segment.ms': '1000',
+    }
     await admin.createTopic('t', { assignments: [[1, 2, 3]], config })
     const producer = client.producer()
     let [expected, all] = ['', '']

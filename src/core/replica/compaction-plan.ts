@@ -71,22 +71,36 @@ export function planCompaction(
   return { from: offset(Math.max(start, cleanedTo)), upTo, dirtyRatio }
 }
 
-/** Groups the adjacent segments below `upTo`, oldest first. Each group is rewritten as one segment. */
-export function groupSegments<S extends { readonly next: Offset; readonly bytes: number }>(
+/** Merging delays the expiry of a record by at most one such period. */
+const periodsPerRetention = 16
+
+/**
+ * Groups the adjacent segments below `upTo`, oldest first. Each group is rewritten as one segment. A segment expires by
+ * its newest record, so with a `retentionMs` other than -1, a group takes no segment of a later period.
+ */
+export function groupSegments<S extends Pick<PlannedSegment, 'next' | 'bytes' | 'maxTimestampMs'>>(
   segments: readonly S[],
-  { upTo, segmentBytes }: { readonly upTo: Offset; readonly segmentBytes: number },
+  limits: { readonly upTo: Offset; readonly segmentBytes: number; readonly retentionMs?: number },
 ): readonly (readonly S[])[] {
+  const { upTo, segmentBytes, retentionMs = -1 } = limits
+  const periodMs = retentionMs < 0 ? Infinity : Math.max(1, retentionMs / periodsPerRetention)
   const groups: S[][] = []
   let bytes = 0
+  let newestMs = -1
   for (const segment of segments) {
     if (segment.next > upTo) break
     const group = groups.at(-1)
-    if (group === undefined || bytes + segment.bytes > segmentBytes) {
+    const isLater =
+      newestMs >= 0 &&
+      Math.floor(segment.maxTimestampMs / periodMs) > Math.floor(newestMs / periodMs)
+    if (group === undefined || isLater || bytes + segment.bytes > segmentBytes) {
       groups.push([segment])
       bytes = segment.bytes
+      newestMs = segment.maxTimestampMs
     } else {
       group.push(segment)
       bytes += segment.bytes
+      newestMs = Math.max(newestMs, segment.maxTimestampMs)
     }
   }
   return groups

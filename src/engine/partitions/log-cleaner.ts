@@ -3,7 +3,7 @@
  * because all replicas agree below the high watermark. Each directory compacts one log at a time, dirtiest first, and
  * `core/replica/compaction-plan.ts` decides what is due.
  */
-import { type AgeOf, Ages, storedTimeOf } from '../../base/ages.ts'
+import { type AgeOf, Ages } from '../../base/ages.ts'
 import { offset } from '../../base/id.ts'
 import {
   dynamicSetting,
@@ -24,7 +24,8 @@ import { sleep } from '../runtime/sleep.ts'
 import { type SteadyTime } from '../runtime/steady-time.ts'
 import { Throttle } from '../runtime/throttle.ts'
 import { type ParentDirectory, type PartitionLog } from '../storage/partition-log.ts'
-import { type HostedPartition, logPolicy } from './hosted-partition.ts'
+import { type HostedPartition } from './hosted-partition.ts'
+import { rollOldSegment } from './roll-old-segment.ts'
 import { type LimitRemoval } from './log-retention.ts'
 import { type ErasureProblem } from '../../core/health/erasure-health.ts'
 
@@ -93,7 +94,7 @@ export class LogCleaner {
       const directories = new Set<ParentDirectory>()
       for (const hosted of this.#deps.hosted()) {
         directories.add(hosted.log.directory())
-        if (isCompacted(hosted.config())) this.#rollOldSegment(hosted)
+        if (isCompacted(hosted.config())) rollOldSegment(hosted, this.#agesOf(hosted))
       }
       this.#directoryCount = Math.max(1, directories.size)
       await Promise.all(
@@ -192,18 +193,6 @@ export class LogCleaner {
     return hasAdvanced
   }
 
-  /**
-   * An idle log's latest records are in the journal, which is not compacted. A checkpoint lets an old active segment
-   * roll.
-   */
-  #rollOldSegment(hosted: HostedPartition): void {
-    const segment = hosted.log.segments().at(-1)
-    if (segment === undefined || segment.bytes === 0) return
-    const firstMs = storedTimeOf(segment.firstTimestampMs)
-    const ageMs = this.#agesOf(hosted)(`first/${segment.base}`, firstMs)
-    if (ageMs > logPolicy(hosted.config()).segmentMs) hosted.log.checkpointSoon()
-  }
-
   /** Compacts all due logs of a directory. A log that fails or makes no progress waits for the next round. */
   async #compactAll(directory: ParentDirectory, signal: AbortSignal): Promise<void> {
     const failed = new Set<HostedPartition>()
@@ -286,6 +275,7 @@ export class LogCleaner {
           unconfirmedMs === undefined ? config['delete.retention.ms'] : distantHorizonMs,
         keepsTombstonesFrom: this.#mustKeepTombstones(hosted) ? offset(0) : hosted.replayedTo?.(),
         segmentBytes: config['segment.bytes'],
+        retentionMs: config['cleanup.policy'].includes('delete') ? config['retention.ms'] : -1,
         keysBytesMax: Math.floor(
           this.#setting('log.cleaner.dedupe.buffer.size') / this.#directoryCount,
         ),

@@ -12,6 +12,7 @@ import { longTermOf } from '../runtime/skipped-time.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { type SteadyTime } from '../runtime/steady-time.ts'
 import { type HostedPartition } from './hosted-partition.ts'
+import { rollOldSegment } from './roll-old-segment.ts'
 
 /** Lowers the offset before which records may be removed, while an Iceberg table has yet to read them. */
 export type LimitRemoval = (hosted: HostedPartition, limit: Offset) => Offset
@@ -44,7 +45,11 @@ export async function runRetention(deps: LogRetentionDeps, signal: AbortSignal):
     if (!signal.aborted) await deps.prepare()
     if (signal.aborted) return
     const ageOf = ages.at(deps.time.now())
-    for (const hosted of [...deps.hosted()]) await enforceRetention(deps, hosted, ageOf)
+    for (const hosted of [...deps.hosted()]) {
+      const ageOfSegment: AgeOf = (segment, atMs) => ageOf(`${hosted.key}/${segment}`, atMs)
+      await enforceRetention(deps, hosted, ageOfSegment)
+      if (hosted.config()['cleanup.policy'].includes('delete')) rollOldSegment(hosted, ageOfSegment)
+    }
     ages.sweep()
   }
 }
@@ -87,6 +92,6 @@ function planLogStart(
     retentionMs: config['retention.ms'],
     retentionBytes: config['retention.bytes'],
     highWatermark: deps.limitRemoval?.(hosted, committed) ?? committed,
-    ageOf: (segment, storedAtMs) => ageOf(`${hosted.key}/${segment}`, storedAtMs),
+    ageOf,
   })
 }

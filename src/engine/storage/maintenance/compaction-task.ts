@@ -14,6 +14,8 @@ export interface CompactionTask extends Pick<CompactionPlan, 'from' | 'upTo'> {
   readonly keepsTombstonesFrom?: Offset | undefined
   /** Adjacent segments are merged up to this size. */
   readonly segmentBytes: number
+  /** The time after which the log's segments are deleted, which limits merging. Default -1: never. */
+  readonly retentionMs?: number
   /** The memory limit of the map from keys to offsets. */
   readonly keysBytesMax: number
   /** The seed for key hashes. Producers do not know it, so they cannot choose keys that collide. */

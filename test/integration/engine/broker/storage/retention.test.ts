@@ -1,5 +1,6 @@
 /** Tests retention and segment rolling on running brokers. */
 import { expect, test } from 'vitest'
+import { type ClusterFixture, onCluster } from '../../client/cluster-fixture.ts'
 import { batchOf, offsetsOf, withBrokers } from '../broker-fixture.ts'
 
 const settings = { 'log.retention.bytes': '0', 'log.retention.check.interval.ms': '200' }
@@ -63,6 +64,64 @@ test('a segment rolls by the age of its first record, so retention deletes only 
   }
   expect(await startAfter(hourMs)).toBe(3)
   expect(await startAfter(24 * hourMs)).toBe(0)
+})
+
+test.each([
+  ['delete', 500],
+  ['delete', 8000],
+  ['compact,delete', 500],
+])(
+  'a trickle of small records expires on time (%s, checked every %i ms)',
+  async (policy, checkMs) => {
+    const run = async (fixture: ClusterFixture): Promise<void> => {
+      await using client = fixture.newClient()
+      const config = { 'cleanup.policy': policy, 'segment.ms': '2000', 'retention.ms': '5000' }
+      await client.admin.createTopic('t', { partitions: 2, replicationFactor: 3, config })
+      const producer = client.producer()
+      const sentAtMs: number[] = []
+      const countOlderThan = (ms: number) =>
+        sentAtMs.filter((at) => fixture.nowMs() - at > ms).length
+      for (let count = 0; count < 50; count++) {
+        sentAtMs.push(fixture.nowMs())
+        for (const partition of [0, 1])
+          await producer.send('t', { partition, key: String(count), value: 'x' })
+        await fixture.sleep(1000)
+        for (const { offset } of await client.admin.listOffsets('t', { type: 'earliest' })) {
+          expect(offset).toBeLessThanOrEqual(countOlderThan(5000))
+          expect(offset).toBeGreaterThanOrEqual(countOlderThan(5000 + 2000 + 2 * checkMs))
+        }
+      }
+    }
+    await onCluster(3, run, {
+      settings: { 'log.retention.check.interval.ms': String(checkMs) },
+      wallSkewMsMax: 0,
+    })
+  },
+)
+
+test('with compact,delete, a key expires although another one keeps being updated', async () => {
+  const run = async (fixture: ClusterFixture): Promise<void> => {
+    await using client = fixture.newClient()
+    const config = {
+      'cleanup.policy': 'compact,delete',
+      'segment.ms': '2000',
+      'retention.ms': '20000',
+    }
+    await client.admin.createTopic('t', { partitions: 1, config })
+    const producer = client.producer()
+    const startAfter = async (seconds: number): Promise<number> => {
+      for (let count = 0; count < seconds; count++) {
+        await producer.send('t', { key: 'busy', value: 'x' })
+        await fixture.sleep(1000)
+      }
+      return (await client.admin.listOffsets('t', { type: 'earliest' }))[0].offset
+    }
+    await producer.send('t', { key: 'stale', value: 'x' })
+    expect(await startAfter(18)).toBe(0)
+    expect(await startAfter(8)).toBeGreaterThan(0)
+  }
+  const intervals = { 'log.retention.check.interval.ms': '500', 'log.cleaner.backoff.ms': '500' }
+  await onCluster(1, run, { settings: intervals, wallSkewMsMax: 0 })
 })
 
 test('a segment rolls on time even if the clock is set back', async () => {

@@ -1,0 +1,13 @@
+/**
+ * Applies `segment.ms` to a low-volume log, for retention and compaction. Such a log's latest records stay in the journal,
+ * where they count as part of the active segment and keep it young. Only a checkpoint lets that segment roll.
+ */
+import { type AgeOf, storedTimeOf } from '../../base/ages.ts'
+import { type HostedPartition, logPolicy } from './hosted-partition.ts'
+
+export function rollOldSegment(hosted: HostedPartition, ageOf: AgeOf): void {
+  const segment = hosted.log.segments().at(-1)
+  if (segment === undefined || segment.bytes === 0) return
+  const ageMs = ageOf(`first/${segment.base}`, storedTimeOf(segment.firstTimestampMs))
+  if (ageMs > logPolicy(hosted.config()).segmentMs) hosted.log.checkpointSoon()
+}
