@@ -48,7 +48,8 @@ export async function runRetention(deps: LogRetentionDeps, signal: AbortSignal):
     for (const hosted of [...deps.hosted()]) {
       const ageOfSegment: AgeOf = (segment, atMs) => ageOf(`${hosted.key}/${segment}`, atMs)
       await enforceRetention(deps, hosted, ageOfSegment)
-      if (hosted.config()['cleanup.policy'].includes('delete')) rollOldSegment(hosted, ageOfSegment)
+      if (hosted.config()['cleanup.policy'].includes('delete') || hosted.remote() !== undefined)
+        rollOldSegment(hosted, ageOfSegment)
     }
     ages.sweep()
   }

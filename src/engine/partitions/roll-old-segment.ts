@@ -5,9 +5,14 @@
 import { type AgeOf, storedTimeOf } from '../../base/ages.ts'
 import { type HostedPartition, logPolicy } from './hosted-partition.ts'
 
+/** The records of one checkpoint all count as having the newest one's timestamp, so they must span little time. */
+const checkpointsPerSegment = 16
+
 export function rollOldSegment(hosted: HostedPartition, ageOf: AgeOf): void {
   const segment = hosted.log.segments().at(-1)
   if (segment === undefined || segment.bytes === 0) return
   const ageMs = ageOf(`first/${segment.base}`, storedTimeOf(segment.firstTimestampMs))
-  if (ageMs > logPolicy(hosted.config()).segmentMs) hosted.log.checkpointSoon()
+  const { segmentMs } = logPolicy(hosted.config())
+  if (ageMs > segmentMs || hosted.log.heldMs() > segmentMs / checkpointsPerSegment)
+    hosted.log.checkpointSoon()
 }

@@ -194,6 +194,11 @@ export class PartitionLog {
     return clean(this.#log.deps, this.#log.state, task)
   }
 
+  /** How long the oldest append that is only in the journal has been there, or 0. */
+  heldMs(): number {
+    return this.#log.deps.checkpointer.heldMs(this.#log.state)
+  }
+
   /**
    * Requests a prompt checkpoint of this log's appends from the journal into their segment. By default a checkpoint
    * waits for enough data, and until then the segment cannot roll, however old it is.

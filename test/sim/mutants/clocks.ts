@@ -115,7 +115,8 @@ export const clockMutants: readonly Mutant[] = [
     name: 'the checkpoint of an idle compacted log is delayed by a clock that was ahead',
     file: 'src/engine/partitions/log-cleaner.ts',
     find: 'rollOldSegment(hosted, this.#agesOf(hosted))',
-    replacement: 'rollOldSegment(hosted, (_, atMs) => this.#deps.ports.clock.wallMs() - atMs)',
+    replacement:
+      'this.#deps.ports.clock.wallMs() > hosted.log.segments().at(-1)?.firstTimestampMs && rollOldSegment(hosted, this.#agesOf(hosted))',
     scenario: 'cluster',
     seedCountMax: 1,
     stagedIn: 'test/integration/engine/client/cluster/quiet-log-clocks.test.ts',

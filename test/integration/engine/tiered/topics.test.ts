@@ -286,3 +286,28 @@ test('the list of share groups of a broker is deleted when it is unregistered, n
     settings,
   )
 })
+
+test.each(['delete', ''])(
+  'a trickle of small records leaves the brokers (cleanup.policy=%s)',
+  async (policy) => {
+    await withTieredCluster(
+      1,
+      async (fixture) => {
+        const config = {
+          'remote.storage.enable': 'true',
+          'cleanup.policy': policy,
+          'segment.ms': '2000',
+          'local.retention.ms': '5000',
+        }
+        await fixture.admin.createTopic('t', { partitions: 1, config })
+        for (let count = 0; count < 20; count++) {
+          await fixture.send(count, count + 1)
+          await fixture.on.sleep(1000)
+        }
+        expect(fixture.replica(1, 't')?.log.startOffset()).toBeGreaterThanOrEqual(10)
+        expect(await fixture.values()).toEqual(numbers(0, 20))
+      },
+      { 'log.retention.check.interval.ms': '500' },
+    )
+  },
+)

@@ -67,15 +67,20 @@ test('a segment rolls by the age of its first record, so retention deletes only 
 })
 
 test.each([
-  ['delete', 500],
-  ['delete', 8000],
-  ['compact,delete', 500],
+  ['delete', 500, 2000],
+  ['delete', 8000, 2000],
+  ['delete', 500, 16_000],
+  ['compact,delete', 500, 2000],
 ])(
-  'a trickle of small records expires on time (%s, checked every %i ms)',
-  async (policy, checkMs) => {
+  'a trickle of small records expires on time (%s, checked every %i ms, segment.ms=%i)',
+  async (policy, checkMs, segmentMs) => {
     const run = async (fixture: ClusterFixture): Promise<void> => {
       await using client = fixture.newClient()
-      const config = { 'cleanup.policy': policy, 'segment.ms': '2000', 'retention.ms': '5000' }
+      const config = {
+        'cleanup.policy': policy,
+        'segment.ms': String(segmentMs),
+        'retention.ms': '5000',
+      }
       await client.admin.createTopic('t', { partitions: 2, replicationFactor: 3, config })
       const producer = client.producer()
       const sentAtMs: number[] = []
@@ -88,7 +93,9 @@ test.each([
         await fixture.sleep(1000)
         for (const { offset } of await client.admin.listOffsets('t', { type: 'earliest' })) {
           expect(offset).toBeLessThanOrEqual(countOlderThan(5000))
-          expect(offset).toBeGreaterThanOrEqual(countOlderThan(5000 + 2000 + 2 * checkMs))
+          expect(offset).toBeGreaterThanOrEqual(
+            countOlderThan(5000 + segmentMs * (9 / 8) + 2 * checkMs),
+          )
         }
       }
     }
