@@ -31,6 +31,8 @@ const tenantsPerRound = 4
 const expiryMs = 60 * dayMs
 /** Simulated in full after the expiry, for the cleanup that runs on the monotonic clock. */
 const settleMs = 65_000
+/** Two rounds of the log cleaner: one rolls a segment, and the next compacts it. */
+const compactionMs = 35_000
 
 export const runYearSeed: RunSeed = async ({ seed, host }) => {
   const scheduler = new SimScheduler({ seed: `year/${seed}`, host })
@@ -150,6 +152,8 @@ class YearRun {
       await cluster.stop(node, 'shutdown')
       await cluster.startAll()
     }
+    // The new leaders' first records seal the active segments, whose size depends on the day of their last roll.
+    await sleep(cluster.sim.clock, compactionMs)
     return new Map([...tables, ...storedSizes(cluster.nodes, cluster.sim.objectStore)])
   }
 }
