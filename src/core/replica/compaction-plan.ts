@@ -76,31 +76,30 @@ const periodsPerRetention = 16
 
 /**
  * Groups the adjacent segments below `upTo`, oldest first. Each group is rewritten as one segment. A segment expires by
- * its newest record, so with a `retentionMs` other than -1, a group takes no segment of a later period.
+ * its newest record, so with a `retentionMs` other than -1, a group has segments of one period. A segment without
+ * timestamps then stays alone, because merging would restart its age.
  */
 export function groupSegments<S extends Pick<PlannedSegment, 'next' | 'bytes' | 'maxTimestampMs'>>(
   segments: readonly S[],
   limits: { readonly upTo: Offset; readonly segmentBytes: number; readonly retentionMs?: number },
 ): readonly (readonly S[])[] {
   const { upTo, segmentBytes, retentionMs = -1 } = limits
-  const periodMs = retentionMs < 0 ? Infinity : Math.max(1, retentionMs / periodsPerRetention)
+  const periodMs = Math.max(1, retentionMs / periodsPerRetention)
+  const periodOf = ({ maxTimestampMs }: S): number => Math.floor(maxTimestampMs / periodMs)
   const groups: S[][] = []
   let bytes = 0
-  let newestMs = -1
   for (const segment of segments) {
     if (segment.next > upTo) break
     const group = groups.at(-1)
-    const isLater =
-      newestMs >= 0 &&
-      Math.floor(segment.maxTimestampMs / periodMs) > Math.floor(newestMs / periodMs)
-    if (group === undefined || isLater || bytes + segment.bytes > segmentBytes) {
+    const expiresAlike =
+      retentionMs < 0 ||
+      (segment.maxTimestampMs >= 0 && periodOf(segment) === periodOf(group?.[0] ?? segment))
+    if (group === undefined || !expiresAlike || bytes + segment.bytes > segmentBytes) {
       groups.push([segment])
       bytes = segment.bytes
-      newestMs = segment.maxTimestampMs
     } else {
       group.push(segment)
       bytes += segment.bytes
-      newestMs = Math.max(newestMs, segment.maxTimestampMs)
     }
   }
   return groups

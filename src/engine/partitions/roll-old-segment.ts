@@ -13,6 +13,6 @@ export function rollOldSegment(hosted: HostedPartition, ageOf: AgeOf): void {
   if (segment === undefined || segment.bytes === 0) return
   const ageMs = ageOf(`first/${segment.base}`, storedTimeOf(segment.firstTimestampMs))
   const { segmentMs } = logPolicy(hosted.config())
-  if (ageMs > segmentMs || hosted.log.heldMs() > segmentMs / checkpointsPerSegment)
+  if (ageMs > segmentMs || hosted.log.heldSpanMs() > segmentMs / checkpointsPerSegment)
     hosted.log.checkpointSoon()
 }

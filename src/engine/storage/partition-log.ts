@@ -25,6 +25,7 @@ import {
   type SegmentView,
   type TimeQuery,
 } from './log-query.ts'
+import { type HeldEntry } from './log/held-entries.ts'
 import { type CorruptRange } from './log/log-state.ts'
 import { batchAtTime, greatestTimestampMs } from './log/timestamp-search.ts'
 import { type OpenLog } from './log/open-log.ts'
@@ -194,9 +195,11 @@ export class PartitionLog {
     return clean(this.#log.deps, this.#log.state, task)
   }
 
-  /** How long the oldest append that is only in the journal has been there, or 0. */
-  heldMs(): number {
-    return this.#log.deps.checkpointer.heldMs(this.#log.state)
+  /** The time from the first to the last append that is only in the journal. Replayed appends do not count. */
+  heldSpanMs(): number {
+    const { held } = this.#log.state
+    const isDated = ({ atMs }: HeldEntry): boolean => atMs !== undefined
+    return (held.findLast(isDated)?.atMs ?? 0) - (held.find(isDated)?.atMs ?? 0)
   }
 
   /**

@@ -86,11 +86,6 @@ export class Checkpointer {
     return this.#isUrgent
   }
 
-  /** The age of a log's oldest held entry. It is 0 without one, and for a replayed one. */
-  heldMs({ held: [oldest] }: LogState): number {
-    return oldest?.atMs === undefined ? 0 : longTermOf(this.#deps.clock).nowMs() - oldest.atMs
-  }
-
   /** True while a log's held entries are being written to a segment file. */
   isCheckpointing(log: LogState): boolean {
     return this.#checkpointing.has(log)
@@ -284,7 +279,9 @@ export class Checkpointer {
   #finish(log: LogState): void {
     this.#checkpointing.delete(log)
     log.endOperation()
-    if (this.heldMs(log) > log.policy.segmentMs) this.checkpointSoon(log)
+    const [oldest] = log.held
+    const ageMs = longTermOf(this.#deps.clock).nowMs() - (oldest?.atMs ?? Infinity)
+    if (ageMs > log.policy.segmentMs) this.checkpointSoon(log)
     else this.checkpointEventually([{ log }])
   }
 }

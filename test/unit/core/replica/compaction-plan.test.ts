@@ -88,3 +88,14 @@ test('small adjacent segments are merged up to the segment size', () => {
   const groups = groupSegments(list, { upTo: offset(50), segmentBytes: 7 })
   expect(groups.map((group) => group.map(({ base }) => base))).toEqual([[0, 10], [20], [30], [40]])
 })
+
+test('segments without timestamps are merged only if they never expire', () => {
+  const segments = [5, -1, -1].map((maxTimestampMs, at) => ({
+    next: offset(at + 1),
+    bytes: 1,
+    maxTimestampMs,
+  }))
+  const limits = { upTo: offset(3), segmentBytes: 100 }
+  expect(groupSegments(segments, limits)).toHaveLength(1)
+  expect(groupSegments(segments, { ...limits, retentionMs: 1000 })).toHaveLength(3)
+})

@@ -106,29 +106,53 @@ test.each([
   },
 )
 
-test('with compact,delete, a key expires although another one keeps being updated', async () => {
+test.each(['current', 'once ahead'])(
+  'with compact,delete, a key expires although another one keeps being updated (timestamps: %s)',
+  async (kind) => {
+    const run = async (fixture: ClusterFixture): Promise<void> => {
+      await using client = fixture.newClient()
+      const config = {
+        'cleanup.policy': 'compact,delete',
+        'segment.ms': '2000',
+        'retention.ms': '20000',
+      }
+      await client.admin.createTopic('t', { partitions: 1, config })
+      const producer = client.producer()
+      const wallMs = Math.floor(fixture.cluster.clientPorts().clock.wallMs())
+      const ahead = kind === 'once ahead' && { timestampMs: wallMs + 1_800_000 }
+      const startAfter = async (seconds: number): Promise<number> => {
+        for (let count = 0; count < seconds; count++) {
+          await producer.send('t', { key: 'busy', value: 'x' })
+          await fixture.sleep(1000)
+        }
+        return (await client.admin.listOffsets('t', { type: 'earliest' }))[0].offset
+      }
+      await producer.send('t', { key: 'stale', value: 'x', ...ahead })
+      expect(await startAfter(18)).toBe(0)
+      expect(await startAfter(8)).toBeGreaterThan(0)
+    }
+    const intervals = { 'log.retention.check.interval.ms': '500', 'log.cleaner.backoff.ms': '500' }
+    await onCluster(1, run, { settings: intervals, wallSkewMsMax: 0 })
+  },
+)
+
+test('a last small record lets an idle log meet max.compaction.lag.ms', async () => {
   const run = async (fixture: ClusterFixture): Promise<void> => {
     await using client = fixture.newClient()
-    const config = {
-      'cleanup.policy': 'compact,delete',
-      'segment.ms': '2000',
-      'retention.ms': '20000',
-    }
+    const config = { 'cleanup.policy': 'compact', 'max.compaction.lag.ms': '20000' }
     await client.admin.createTopic('t', { partitions: 1, config })
     const producer = client.producer()
-    const startAfter = async (seconds: number): Promise<number> => {
-      for (let count = 0; count < seconds; count++) {
-        await producer.send('t', { key: 'busy', value: 'x' })
-        await fixture.sleep(1000)
-      }
-      return (await client.admin.listOffsets('t', { type: 'earliest' }))[0].offset
-    }
-    await producer.send('t', { key: 'stale', value: 'x' })
-    expect(await startAfter(18)).toBe(0)
-    expect(await startAfter(8)).toBeGreaterThan(0)
+    for (const value of ['a', 'b'])
+      await producer.send('t', { key: 'k', value: value.repeat(600_000) })
+    await fixture.sleep(4000)
+    await producer.send('t', { key: 'other', value: 'x' })
+    await fixture.sleep(20_000)
+    await using consumer = client.consumer({ from: 'earliest' })
+    const offsets: number[] = []
+    for await (const { offset } of consumer.subscribe('t', { until: 'end' })) offsets.push(offset)
+    expect(offsets).toEqual([1, 2])
   }
-  const intervals = { 'log.retention.check.interval.ms': '500', 'log.cleaner.backoff.ms': '500' }
-  await onCluster(1, run, { settings: intervals, wallSkewMsMax: 0 })
+  await onCluster(1, run, { settings: { 'log.cleaner.backoff.ms': '500' }, wallSkewMsMax: 0 })
 })
 
 test('a segment rolls on time even if the clock is set back', async () => {
