@@ -5,6 +5,7 @@
  */
 import { present } from '../../base/assert.ts'
 import { textOf } from '../../base/bytes.ts'
+import { releaseWaitMsMax } from '../../core/api/share-groups.ts'
 import { defaultRetryTopic } from '../../core/ownership/names.ts'
 import { contentChecksum, readDeadLetter } from '../../core/record/dead-letter-headers.ts'
 import { type ClusterClient } from '../../engine/client/client.ts'
@@ -51,6 +52,8 @@ export class RetryWorkload implements ScenarioWorkload {
   /** What the operator is waiting for. Undefined once the queue is drained. */
   #step: string | undefined = 'the start'
   #isFinishing = false
+  /** A job whose retry record a fault prevented waits for a minute, which outlasts a seed. `close` then awaits the drain. */
+  #lateDeadlineAtMs: number | undefined
   #failure: { readonly cause: unknown } | undefined
 
   constructor(context: WorkloadContext, plan: RetryPlan) {
@@ -72,15 +75,27 @@ export class RetryWorkload implements ScenarioWorkload {
   }
 
   finish(): void {
+    const { telemetry, clock } = this.#context.cluster
     this.#isFinishing = true
+    if (telemetry.lines().some(({ event }) => event === 'retry-not-written'))
+      this.#lateDeadlineAtMs = clock.nowMs() + 2 * releaseWaitMsMax
   }
 
   pendingWork(): string | undefined {
+    return this.#lateDeadlineAtMs === undefined ? this.#pendingStep() : undefined
+  }
+
+  #pendingStep(): string | undefined {
     if (this.#failure !== undefined) throw this.#failure.cause
     return this.#step === undefined ? undefined : `the operator waits for ${this.#step}`
   }
 
   async close(): Promise<readonly Violation[]> {
+    const { clock } = this.#context.cluster
+    for (let message; (message = this.#pendingStep()) !== undefined;) {
+      if (clock.nowMs() > (this.#lateDeadlineAtMs ?? 0)) return [{ rule: 'liveness', message }]
+      await sleep(clock, 300)
+    }
     const all = { from: 'earliest', until: 'end' } as const
     for await (const record of this.#client().consumer().subscribe(deadLetter, all)) {
       const { key, value } = record.raw()
