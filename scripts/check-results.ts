@@ -32,15 +32,15 @@ export function saveResults(root: string, results: readonly Result[]): void {
   write(join(root, savedFile), results)
 }
 
-/** Without `inputs`, a result holds only on its own commit. */
+/** Without `inputs`, a result depends on every file except the saved results, and also on the version. */
 export function holdsOn(
   commit: string,
   cwd: string,
   inputs: readonly string[] | undefined,
   result: Result,
 ): boolean {
-  if (inputs === undefined) return result.commit === commit
-  const diff = ['diff', '--no-ext-diff', '-I', versionLine, result.commit, commit, '--', ...inputs]
+  const scope = inputs ? ['-I', versionLine, '--', ...inputs] : ['--', `:!${savedFile}`]
+  const diff = ['diff', '--no-ext-diff', result.commit, commit, ...scope]
   const { status, stdout } = spawnSync('git', diff, { cwd, encoding: 'utf8' })
   return status === 0 && stdout === ''
 }

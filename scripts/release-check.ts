@@ -1,6 +1,6 @@
 /**
  * `npm run release:check`: runs every check of a release in turn, which takes many hours. A second run resumes. The exit
- * status is 0 only if the test stages have passed on this commit, and every campaign on the same code.
+ * status is 0 only if the test stages have passed on these files, and every campaign on the same code.
  *
  *   npm run release:check -- [--status | --save | CHECK[:PART]...]
  */

@@ -6,7 +6,7 @@ export interface Check {
   readonly command: string
   /** The command runs once with each of these as its last argument, and each run has its own result. */
   readonly parts?: readonly string[]
-  /** Git pathspecs. A result holds on every commit that has the same such files. Default: only on its own commit. */
+  /** Git pathspecs. A result holds on every commit that has the same such files. Default: all files. */
   readonly inputs?: readonly string[]
 }
 
@@ -18,7 +18,7 @@ interface Run extends Check {
 
 /**
  * Runs the checks or parts in `args`, or all, unless they have a pass that holds on this commit. `--status` runs none.
- * Nor does `--save`, which writes the results that can hold on later commits to a tracked file.
+ * Nor does `--save`, which writes the results that hold to a tracked file.
  */
 export function runResumable(
   checks: Readonly<Record<string, Check>>,
@@ -53,7 +53,7 @@ export function runResumable(
   if (args.includes('--save'))
     saveResults(
       root,
-      runs.flatMap((run) => (run.inputs && resultOf(run)) ?? []),
+      runs.flatMap((run) => resultOf(run) ?? []),
     )
   const states = names.map((name) => {
     const own = runs.filter((run) => run.name === name)

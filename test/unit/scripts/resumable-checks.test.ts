@@ -79,6 +79,21 @@ test('a check passes only with all of its parts, and resumes after those that pa
   expect(readFileSync(join(cwd, '.cache/ran'), 'utf8')).toBe('yxzx')
 })
 
+test('a check without inputs survives the commit of its result, but no other change', () => {
+  const origin = createRepository()
+  const checks = { stage: { command: 'true' } }
+  const setVersion = (version: string): string =>
+    `echo '"version": "${version}"' > package.json && ${commit}`
+  execSync(setVersion('1.0.0-dev'), { cwd: origin })
+  for (const arg of ['stage', '--save']) runResumable(checks, origin, [arg])
+  execSync(`${commit} && git clone -q . .cache/clone`, { cwd: origin })
+  const cwd = join(origin, '.cache/clone')
+
+  expect(runResumable(checks, cwd, ['--status']).status).toBe(0)
+  execSync(setVersion('1.0.0'), { cwd })
+  expect(runResumable(checks, cwd, ['--status']).status).toBe(1)
+})
+
 test('saved passes and failures hold in another clone until an input changes', () => {
   const origin = createRepository()
   const inputs = ['code.ts']
