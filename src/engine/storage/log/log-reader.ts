@@ -287,11 +287,14 @@ export class LogReader {
     throw new StorageFault('corrupt', `${where} ${reason}`, { cause })
   }
 
-  /** Returns the extents starting at `from`: from the cache if it has enough, otherwise from one table seek. */
+  /**
+   * Returns the extents starting at `from`: from the cache if it has enough, otherwise from one table seek. Even a limit
+   * of 0 bytes needs one extent, because the caller takes an empty result for a lost row.
+   */
   async #extentsFor(log: LogState, { from, bytesMax }: LogQuery): Promise<readonly Extent[]> {
     const known = this.#extentCache.find(log, from)
     const isAll = known.at(-1)?.next === log.tableEnd
-    if (isAll || lengthOf(known) >= Math.min(bytesMax, extentBytesMax)) return known
+    if (isAll || lengthOf(known) >= Math.max(1, Math.min(bytesMax, extentBytesMax))) return known
     const { layout, tableEnd } = log
     const extents = await this.#extentsAt(log, from, extentsPerSeek)
     // Do not cache rows beyond that end. They await truncation, and other records will reuse their offsets.

@@ -65,6 +65,18 @@ for (const where of ['memory', 'disk'] as const) {
     })
   })
 
+  test.for([0, -1])(
+    `a read from ${where} with a limit of %i bytes returns the first batch`,
+    async (bytesMax) => {
+      await withLog(where, async (log, batches) => {
+        for (const [index, batch] of batches.entries()) {
+          const read = await log.read({ from: offset(index * 3), bytesMax, readsAhead: true })
+          expect(concatBytes(read.slices)).toEqual(batch)
+        }
+      })
+    },
+  )
+
   test(`a read from ${where} outside the log fails with not-found`, async () => {
     await withLog(where, async (log) => {
       const outside = async (): Promise<unknown> => log.read({ from: offset(31), bytesMax: 1 })
