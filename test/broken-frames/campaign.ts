@@ -69,6 +69,8 @@ export async function sendBrokenFrames(
     'broker.session.timeout.ms=60000',
     // The cache would keep every batch of the bystander, which looks like a leak.
     'log.tail.cache.bytes=0',
+    // Moves records from the journal to segment files and keeps them there, so that fetches read the disk.
+    ...['log.roll.ms=500', 'log.retention.check.interval.ms=500', 'log.retention.ms=-1'],
     ...['offsets.topic.num.partitions=4', 'transaction.state.log.num.partitions=4'],
   ]
   using heap = new HeapMeter()

@@ -32,6 +32,18 @@ const plausibleValues: Readonly<Record<string, readonly string[]>> = {
   protocolType: ['consumer'],
   subscribedTopicNames: brokenTopics,
 }
+/** Without these, hardly any request would pass validation and reach a partition's log. */
+const plausibleNumbers: Readonly<Record<string, number>> = {
+  partition: 0,
+  partitionIndex: 0,
+  index: 0,
+  acks: -1,
+  replicaId: -1,
+  currentLeaderEpoch: -1,
+  lastFetchedEpoch: -1,
+  sessionEpoch: -1,
+  isolationLevel: 0,
+}
 const noId = 'A'.repeat(22)
 
 /** These fields take their values from earlier responses. Otherwise the broker would know no member or producer. */
@@ -111,6 +123,8 @@ export class RequestGenerator {
 
   #number(name: string): number {
     if (name === 'sessionTimeoutMs') return 6000
+    const plausible = plausibleNumbers[name]
+    if (plausible !== undefined && this.#random.chance(0.7)) return plausible
     return name.endsWith('Ms') ? this.#random.below(50) : this.#random.below(8) - 2
   }
 
