@@ -72,6 +72,9 @@ export const connectionStreamCountMax = 128
 /** A connection without streams is closed after this long. */
 export const connectionIdleMsMax = 600_000
 
+/** How long a closing listener waits for a peer to close its side of the connection. */
+export const peerCloseMsMax = 1000
+
 /** How often each side pings its peer, and after how long without any bytes it closes the connection. */
 export const livenessLimits = {
   server: { pingMs: 30_000, silenceMsMax: 60_000 },

@@ -23,6 +23,7 @@ import { type Drainable, healthService, registerHealth } from './health.ts'
 import {
   connectionIdleMsMax,
   livenessLimits,
+  peerCloseMsMax,
   receiveBytesMax,
   registrationBytesMax,
 } from '../limits.ts'
@@ -71,6 +72,7 @@ const sampler = new SocketSampler(5000)
 export class GrpcServer {
   readonly #server: Server
   readonly #sessions: Http2Sessions
+  readonly #sockets = new Set<Socket>()
   readonly #streams = new Set<Drainable>()
   readonly #pubSub: PubSubServer | undefined
   readonly #injector: ConnectionInjector
@@ -124,6 +126,8 @@ export class GrpcServer {
 
   /** Serves a connection whose first bytes are still unread. */
   accept(socket: Socket): void {
+    this.#sockets.add(socket)
+    socket.once('close', () => this.#sockets.delete(socket))
     this.#injector.injectConnection(socket)
     sampler.watchForSilence(socket, livenessLimits.server.silenceMsMax, () => socket.destroy())
   }
@@ -138,9 +142,13 @@ export class GrpcServer {
     for (const stream of this.#streams) stream.drain()
   }
 
-  /** Closes all connections immediately. */
+  /** Aborts all calls, and closes all connections within `peerCloseMsMax`. */
   destroy(): void {
     this.#sessions.destroy()
+    // After `shutDown`, a destroyed session only ends its socket, and waits for the peer to do the same.
+    setTimeout(() => {
+      for (const socket of this.#sockets) socket.destroy()
+    }, peerCloseMsMax).unref()
   }
 
   /** Call after the last connection has closed. */
