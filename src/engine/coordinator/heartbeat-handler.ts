@@ -209,6 +209,7 @@ export class HeartbeatHandler {
   ): Promise<Outcome<A>> {
     const { groupId, memberEpoch, reportNumber, waitMsMax = 0 } = heartbeat
     const { sessions } = this.#deps
+    const connection = context.connection ?? context.signal
     if (memberEpoch === leavingEpoch)
       this.#deps.history.recordRemovalReason(groupId, heartbeat.memberId, 'it left')
     const run = async (followUp?: MinimalHeartbeat): Promise<Outcome<A>> => {
@@ -216,7 +217,7 @@ export class HeartbeatHandler {
         const memberId = followUp?.memberId ?? heartbeat.memberId
         if (sessions.checkSequence(groupId, memberId, reportNumber) === 'overtaken')
           return reject('STALE_MEMBER_EPOCH', `Member ${memberId} has sent a newer heartbeat.`)
-        sessions.extend(groupId, memberId)
+        sessions.extend(groupId, memberId, connection)
         return decide(view, followUp)
       }
       const outcome = await this.#deps.change(groupId, decideInOrder, context)
@@ -227,7 +228,7 @@ export class HeartbeatHandler {
     const outcome = await run()
     if (!outcome.ok || waitMsMax <= 0 || memberEpoch < 0) return outcome
     const { memberId, memberEpoch: epoch, assignment, statuses = [] } = outcome.value
-    sessions.watchConnection(groupId, memberId, context.connection ?? context.signal)
+    sessions.watchConnection(groupId, memberId, connection)
     const response = { ...outcome.value, heartbeatIntervalMs: 0 }
     const followUp = { groupId, memberId, memberEpoch: epoch }
     // A long-polling member sends no heartbeats, so respond well before its session expires.

@@ -33,14 +33,19 @@ export interface SessionUpdate {
   readonly rebalanceTimeoutMs: number
 }
 
-interface MemberSession {
+interface Deadlines {
+  expiresAtMs: number
+  /** `Infinity` unless the watched connection has closed. Only a heartbeat on another connection lifts it. */
+  graceEndsAtMs: number
+  rebalanceDeadlineMs: number
+}
+
+interface MemberSession extends Deadlines {
   readonly groupId: string
   readonly memberId: string
   sessionTimeoutMs: number
-  expiresAtMs: number
   pendingSinceEpoch: number | undefined
   revoking: TopicPartitions
-  rebalanceDeadlineMs: number
   /** The connection of the member's last heartbeat, if it is being watched. */
   connection: AbortSignal | undefined
   /** Only one heartbeat has arrived on `connection`, so the member may not have received any response on it. */
@@ -83,12 +88,13 @@ export class Sessions {
   }
 
   /** Extends a session when a request is being decided, so that a slow commit does not expire it. */
-  extend(groupId: string, memberId: string): void {
+  extend(groupId: string, memberId: string, connection?: AbortSignal): void {
     const key = keyOf(groupId, memberId)
     this.#expired.delete(key)
     const session = this.#sessions.get(key)
     if (session === undefined) return
     session.expiresAtMs = this.#clock.nowMs() + session.sessionTimeoutMs
+    if (connection !== session.connection) session.graceEndsAtMs = Infinity
   }
 
   /** Records a heartbeat's sequence number, and reports whether a newer heartbeat has already arrived. */
@@ -144,10 +150,12 @@ export class Sessions {
     const rebalanceDeadlineMs = isSameRebalance ? before.rebalanceDeadlineMs : newDeadlineMs
     if (before === undefined) {
       const identity = { groupId, memberId, sessionTimeoutMs }
-      const deadlines = { expiresAtMs, pendingSinceEpoch, revoking, rebalanceDeadlineMs }
+      const deadlines = { expiresAtMs, graceEndsAtMs: Infinity, rebalanceDeadlineMs }
       this.#sessions.set(key, {
         ...identity,
         ...deadlines,
+        pendingSinceEpoch,
+        revoking,
         connection: undefined,
         isConnectionNew: true,
         reportNumber: 0,
@@ -173,14 +181,11 @@ export class Sessions {
     session.isConnectionNew = session.connection !== connection
     if (!session.isConnectionNew) return
     session.connection = connection
+    session.graceEndsAtMs = Infinity
     const onClose = (): void => {
       if (this.#sessions.get(key) !== session || session.connection !== connection) return
       const graceMs = session.isConnectionNew ? newConnectionGraceMs : reconnectGraceMs
-      const expiresAtMs = Math.min(session.expiresAtMs, this.#clock.nowMs() + graceMs)
-      this.#setDeadlines(key, session, {
-        expiresAtMs,
-        rebalanceDeadlineMs: session.rebalanceDeadlineMs,
-      })
+      this.#setDeadlines(key, session, { graceEndsAtMs: this.#clock.nowMs() + graceMs })
     }
     if (connection.aborted) onClose()
     else connection.addEventListener('abort', onClose, { once: true })
@@ -203,24 +208,16 @@ export class Sessions {
   /**
    * Only an earlier deadline needs a new timer. After an extension, the existing timer fires and reschedules itself.
    */
-  #setDeadlines(
-    key: string,
-    session: MemberSession,
-    to: { readonly expiresAtMs: number; readonly rebalanceDeadlineMs: number },
-  ): void {
-    const beforeMs = Math.min(session.expiresAtMs, session.rebalanceDeadlineMs)
+  #setDeadlines(key: string, session: MemberSession, to: Partial<Deadlines>): void {
+    const beforeMs = earliestOf(session)
     Object.assign(session, to)
-    if (Math.min(to.expiresAtMs, to.rebalanceDeadlineMs) >= beforeMs) return
+    if (earliestOf(session) >= beforeMs) return
     session.timer.cancel()
     session.timer = this.#schedule(key, session)
   }
 
-  #schedule(
-    key: string,
-    session: Pick<MemberSession, 'expiresAtMs' | 'rebalanceDeadlineMs'>,
-  ): WheelEntry {
-    const { expiresAtMs, rebalanceDeadlineMs } = session
-    return this.#wheel.at(Math.min(expiresAtMs, rebalanceDeadlineMs), () => {
+  #schedule(key: string, deadlines: Deadlines): WheelEntry {
+    return this.#wheel.at(earliestOf(deadlines), () => {
       this.#checkExpiry(key)
     })
   }
@@ -229,15 +226,19 @@ export class Sessions {
     const session = this.#sessions.get(key)
     if (session === undefined) return
     const nowMs = this.#clock.nowMs()
-    if (Math.min(session.expiresAtMs, session.rebalanceDeadlineMs) > nowMs) {
+    if (earliestOf(session) > nowMs) {
       session.timer = this.#schedule(key, session)
       return
     }
     this.#sessions.delete(key)
-    const why = session.expiresAtMs <= nowMs ? 'silent' : 'late'
+    const why = Math.min(session.expiresAtMs, session.graceEndsAtMs) <= nowMs ? 'silent' : 'late'
     if (why === 'silent') this.#expired.add(key)
     this.#onExpired(session.groupId, session.memberId, why)
   }
+}
+
+function earliestOf({ expiresAtMs, graceEndsAtMs, rebalanceDeadlineMs }: Deadlines): number {
+  return Math.min(expiresAtMs, graceEndsAtMs, rebalanceDeadlineMs)
 }
 
 function keyOf(groupId: string, memberId: string): string {

@@ -63,7 +63,7 @@ async function withTwoMembers(
   work: (parts: {
     readonly cluster: TestCluster
     readonly network: ReturnType<typeof flakyClient>
-    readonly other: { readonly assignment: () => readonly unknown[] }
+    readonly other: GroupConsumer
     readonly events: GroupEvent['type'][]
   }) => Promise<void>,
 ): Promise<void> {
@@ -92,6 +92,36 @@ test('the partitions of a killed member are reassigned within two seconds', asyn
     await network.disconnect()
     await cluster.waitUntil(() => other.assignment().length === 4)
     expect(cluster.nowMs() - startMs).toBeLessThan(2000)
+  })
+})
+
+// The other member's leave takes about 350 ms to commit, and this member's heartbeat waits for that commit.
+test.each([0, 100, 300, 500])(
+  'a member that is killed %i ms into a rebalance is removed within two seconds',
+  async (ms) => {
+    await withTwoMembers(async ({ cluster, network, other }) => {
+      cluster.parts().cluster.slowDisks(1000)
+      const leaving = other.close()
+      await cluster.advance(ms)
+      await network.disconnect()
+      await cluster.advance(2000)
+      await leaving
+      expect((await cluster.client().admin.groups.describe('g')).members).toEqual([])
+    })
+  },
+)
+
+test('a member that reconnects during a slow commit keeps its partitions', async () => {
+  await withTwoMembers(async ({ cluster, network, other, events }) => {
+    cluster.parts().cluster.slowDisks(5000)
+    const leaving = other.close()
+    await cluster.advance(100)
+    await network.disconnect()
+    await cluster.advance(100)
+    network.heal()
+    await cluster.advance(15_000)
+    await leaving
+    expect(events).toEqual(['assigned'])
   })
 })
 
