@@ -16,3 +16,8 @@ test('an older join is ignored while a newer one is waiting for its commit', asy
   const { violations } = await runGroupsSeed({ seed: 179827842279230, host: openSimHost() })
   expect(violations).toEqual([])
 })
+
+test('a partition gets a leader after one leader fails a write and its successor restarts with a corrupt range', async () => {
+  const { violations } = await runGroupsSeed({ seed: 179905282109536, host: openSimHost() })
+  expect(violations).toEqual([])
+})

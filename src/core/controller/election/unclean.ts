@@ -16,13 +16,19 @@ export function electAtRisk(election: ElectionContext): NodeId | undefined {
   if (election.isr.length > 0 || election.elr.length > 0) return undefined
   const logs = election.lastKnownElr.map((replica) => ({
     replica,
-    log: election.uncleanLogOf(replica),
+    log: logAtRiskOf(election, replica),
   }))
-  const areAllBack = logs.every(
-    ({ replica, log }) =>
-      election.isEligible(replica) && log !== undefined && log.reason !== 'corrupt',
-  )
-  return areAllBack ? longest(logs)?.replica : undefined
+  return logs.every(({ log }) => log !== undefined) ? longest(logs)?.replica : undefined
+}
+
+/** Returns undefined if the replica is not back, or if its disk is corrupt or an older copy. */
+function logAtRiskOf(election: ElectionContext, replica: NodeId): LogEnd | undefined {
+  if (!election.isEligible(replica)) return undefined
+  const registered = election.uncleanLogOf(replica)
+  if (registered !== undefined) return registered.reason === 'corrupt' ? undefined : registered
+  // The log became unclean while its broker was running, for example through a failed write.
+  const report = election.reportOf(replica)
+  return typeof report === 'string' || report.doubt === 'stale' ? undefined : report
 }
 
 /** Picks the live replica with the most complete log, unless `obstacleOf` finds a reason to wait. */

@@ -1,8 +1,8 @@
-/** Tests which replica an unclean election chooses when some logs are empty. */
+/** Tests which replica an unclean election chooses when some logs are empty or unclean. */
 import { expect, test } from 'vitest'
 import { epoch, nodeId, offset } from '../../../../src/base/id.ts'
 import { type ElectionContext } from '../../../../src/core/controller/election/election-context.ts'
-import { electUnclean } from '../../../../src/core/controller/election/unclean.ts'
+import { electAtRisk, electUnclean } from '../../../../src/core/controller/election/unclean.ts'
 
 /** `at100` means that the log starts and ends at offset 100, as after a jump to the leader's log start offset. */
 const states = {
@@ -59,3 +59,27 @@ test.each<[readonly State[], State | undefined]>([
   expect([winnerOf(names), winnerOf(names.toReversed())]).toEqual([winner, winner])
   expect(winnerOf(names, true)).toBe(winner ?? names[0])
 })
+
+const endingAt = (end: number) => ({ lastEpoch: epoch(0), endOffset: offset(end) })
+
+test.each([
+  ['is longer', endingAt(60), 0],
+  ['is shorter', endingAt(40), 1],
+  ['is an older copy', { ...endingAt(40), doubt: 'stale' }, undefined],
+  ['is not reported yet', 'pending', undefined],
+  ['cannot be opened', 'offline', undefined],
+  ['is on a release that sends no reports', 'unsupported', undefined],
+])(
+  'replica 0 resigned after a failed write, replica 1 restarted with a corrupt range, and log 0 %s',
+  (_, report, winner) => {
+    const leader = electAtRisk({
+      isr: [],
+      elr: [],
+      lastKnownElr: [0, 1],
+      isEligible: () => true,
+      uncleanLogOf: (id) => (id === 1 ? { reason: 'damaged', ...endingAt(50) } : undefined),
+      reportOf: (id) => (id === 0 ? report : 'pending'),
+    })
+    expect(leader).toBe(winner)
+  },
+)
