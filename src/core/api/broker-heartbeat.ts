@@ -57,6 +57,8 @@ const leaderlessLog = shape({
   committedOffset: optional(offset),
   committedEpoch: optional(epoch),
   doubt: optional(logDoubt),
+  /** The log is compacted and still catching up, so an unclean election would reset it. */
+  isPartial: optional(trueOrAbsent),
 })
 export type LeaderlessLog = Value<typeof leaderlessLog>
 

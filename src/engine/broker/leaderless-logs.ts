@@ -78,6 +78,7 @@ function describeLog({
     endOffset: log.endOffset(),
     committedOffset,
     ...(committedEpoch !== undefined && { committedEpoch }),
+    ...(log.endOffset() < log.supersededBy() && { isPartial: true }),
     ...(previous && { previousEpoch: previous.epoch }),
     ...(last && { lastEpoch: last.epoch, lastEpochStartOffset: last.startOffset }),
   }

@@ -2,6 +2,7 @@
 import { type NodeId, partitionKey } from '../../../base/id.ts'
 import { type LeaderlessLog } from '../../api/broker-heartbeat.ts'
 import { topicSetting } from '../../config/effective-config.ts'
+import { isCompacted } from '../../config/settings/topic-settings.ts'
 import { type PartitionRegistration, type UncleanReplica } from '../../metadata/image/image.ts'
 import { isRecovering } from '../cluster/recovery.ts'
 import { type ClusterView } from '../decision.ts'
@@ -29,6 +30,7 @@ export interface ElectionContext {
   readonly lastKnownElr: readonly NodeId[]
   readonly wantsPreferred: boolean
   readonly allowsUnclean: () => boolean
+  readonly isCompacted: () => boolean
   /** The live replica that the administrator has chosen. */
   readonly designated: NodeId | undefined
   /** An administrator wants a leader now, even if offline or unreported replicas may have more records. */
@@ -93,6 +95,12 @@ export function electionContextOf(
     lastKnownElr: planned.lastKnownElr,
     wantsPreferred: intent.wantsPreferred === true,
     allowsUnclean: () => intent.mayBeUnclean === true || isAllowedBySetting(),
+    isCompacted: () => {
+      const key = 'cleanup.policy'
+      return isCompacted({
+        [key]: topicSetting(image, nodeConfig, { name: target.topic.name, key }),
+      })
+    },
     designated: intent.designated,
     isForced: intent.isForced === true,
     isRecovering: isRecovering(partition),

@@ -18,17 +18,33 @@ export function electAtRisk(election: ElectionContext): NodeId | undefined {
     replica,
     log: logAtRiskOf(election, replica),
   }))
-  return logs.every(({ log }) => log !== undefined) ? longest(logs)?.replica : undefined
+  const best = logs.every(({ log }) => log !== undefined) ? longest(logs)?.replica : undefined
+  return best === undefined || mayEraseIntactCopy(election, best) ? undefined : best
 }
 
-/** Returns undefined if the replica is not back, or if its disk is corrupt or an older copy. */
+/**
+ * Returns undefined while the election must wait for the replica. A log that became unclean while its broker was
+ * running is not in the registration, and one that is may since have been truncated for its repair.
+ */
 function logAtRiskOf(election: ElectionContext, replica: NodeId): LogEnd | undefined {
-  if (!election.isEligible(replica)) return undefined
   const registered = election.uncleanLogOf(replica)
-  if (registered !== undefined) return registered.reason === 'corrupt' ? undefined : registered
-  // The log became unclean while its broker was running, for example through a failed write.
+  if (!election.isEligible(replica) || registered?.reason === 'corrupt') return undefined
   const report = election.reportOf(replica)
-  return typeof report === 'string' || report.doubt === 'stale' ? undefined : report
+  if (typeof report === 'string') return report === 'unsupported' ? registered : undefined
+  return registered === undefined && report.doubt === 'stale' ? undefined : report
+}
+
+/**
+ * The election resets a compacted log that is still catching up. That log may have the only intact copy of a range that
+ * is corrupt on the leader, so every other replica must first report that it is not in that state.
+ */
+function mayEraseIntactCopy(election: ElectionContext, leader: NodeId): boolean {
+  if (election.uncleanLogOf(leader)?.reason === 'interval' || !election.isCompacted()) return false
+  return election.replicas.some((replica) => {
+    if (replica === leader) return false
+    const report = election.isEligible(replica) ? election.reportOf(replica) : 'offline'
+    return typeof report === 'string' ? report !== 'unsupported' : report.isPartial === true
+  })
 }
 
 /** Picks the live replica with the most complete log, unless `obstacleOf` finds a reason to wait. */

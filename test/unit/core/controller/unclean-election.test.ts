@@ -62,6 +62,23 @@ test.each<[readonly State[], State | undefined]>([
 
 const endingAt = (end: number) => ({ lastEpoch: epoch(0), endOffset: offset(end) })
 
+/** Replica 0 resigned after a failed write. Replica 1 then restarted with an unclean log that ended at offset 50. */
+function winnerAtRisk(
+  reports: readonly unknown[],
+  { reason = 'damaged', isCompacted = true } = {},
+) {
+  return electAtRisk({
+    replicas: reports.map((_, id) => id),
+    isr: [],
+    elr: [],
+    lastKnownElr: [0, 1],
+    isCompacted: () => isCompacted,
+    isEligible: (id) => reports[id] !== 'down',
+    uncleanLogOf: (id) => (id === 1 ? { reason, ...endingAt(50) } : undefined),
+    reportOf: (id) => reports[id],
+  })
+}
+
 test.each([
   ['is longer', endingAt(60), 0],
   ['is shorter', endingAt(40), 1],
@@ -69,17 +86,26 @@ test.each([
   ['is not reported yet', 'pending', undefined],
   ['cannot be opened', 'offline', undefined],
   ['is on a release that sends no reports', 'unsupported', undefined],
-])(
-  'replica 0 resigned after a failed write, replica 1 restarted with a corrupt range, and log 0 %s',
-  (_, report, winner) => {
-    const leader = electAtRisk({
-      isr: [],
-      elr: [],
-      lastKnownElr: [0, 1],
-      isEligible: () => true,
-      uncleanLogOf: (id) => (id === 1 ? { reason: 'damaged', ...endingAt(50) } : undefined),
-      reportOf: (id) => (id === 0 ? report : 'pending'),
-    })
-    expect(leader).toBe(winner)
-  },
-)
+])('the election at risk, if the log of a leader that resigned %s', (_, report, winner) => {
+  expect(winnerAtRisk([report, endingAt(50)])).toBe(winner)
+})
+
+test.each([
+  ['was truncated for its repair', endingAt(10), 0],
+  ['is not reported yet', 'pending', undefined],
+  ['is on a release that sends no reports', 'unsupported', 1],
+])('the election at risk, if a log that registered as damaged %s', (_, report, winner) => {
+  expect(winnerAtRisk([endingAt(40), report])).toBe(winner)
+})
+
+test('a log that may have a corrupt range is not elected if that would reset another', () => {
+  const partial = { ...endingAt(40), isPartial: true }
+  expect(winnerAtRisk([partial, endingAt(50)])).toBeUndefined()
+  expect(winnerAtRisk([endingAt(60), endingAt(50), partial])).toBeUndefined()
+  expect(winnerAtRisk([partial, endingAt(50)], { reason: 'interval' })).toBe(1)
+  for (const unknown of ['down', 'pending']) {
+    const reports = [endingAt(40), endingAt(50), unknown]
+    expect(winnerAtRisk(reports)).toBeUndefined()
+    expect(winnerAtRisk(reports, { isCompacted: false })).toBe(1)
+  }
+})
