@@ -23,6 +23,7 @@ import { type Outcome } from '../../../src/core/api/error-code.ts'
 import { settings, type Settings } from '../../../src/core/config/settings.ts'
 import { Controller, type ControllerApi } from '../../../src/core/controller/controller.ts'
 import { type Decision } from '../../../src/core/controller/decision.ts'
+import { type LogReports } from '../../../src/core/controller/election/log-reports.ts'
 import { emptyImage } from '../../../src/core/metadata/image/empty.ts'
 import {
   type FeatureLevels,
@@ -65,7 +66,7 @@ export class ControllerHarness {
   #records: readonly MetadataRecord[] = []
   #topicCount = 0
 
-  constructor(changes: Partial<Settings> = {}) {
+  constructor(changes: Partial<Settings> = {}, logReports?: LogReports) {
     this.#controller = new Controller({
       image: emptyImage,
       nodeConfig: { nodeId: 1, settings: settingsWith(changes) },
@@ -77,6 +78,7 @@ export class ControllerHarness {
         isStable: (id) => !this.unstable.has(id),
         newTopicId: () => topicId(idOf(`topic${++this.#topicCount}`)),
         controllers: () => this.controllers,
+        ...(logReports && { logReports }),
       },
     })
     this.perform(this.#controller.decideBootstrap([]))

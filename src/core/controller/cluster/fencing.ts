@@ -36,7 +36,7 @@ export function leaveIsrs(draft: Draft, broker: BrokerRegistration): void {
   replan(draft, ({ isr }) => isr.includes(broker.id))
 }
 
-/** Elects leaders for the leaderless partitions that have a replica on this newly unfenced broker. */
+/** Elects leaders for the leaderless partitions that have a replica on this broker. */
 export function electForLeaderless(draft: Draft, broker: BrokerRegistration): void {
   replan(draft, ({ leader, replicas }) => leader === undefined && replicas.includes(broker.id))
 }

@@ -7,6 +7,7 @@ import { type NodeId } from '../../../base/id.ts'
 import {
   type BrokerHeartbeatRequest,
   type BrokerHeartbeatResponse,
+  type LeaderlessLog,
 } from '../../api/broker-heartbeat.ts'
 import { reject, type Rejection } from '../../api/error-code.ts'
 import {
@@ -40,7 +41,9 @@ export function decideHeartbeat(
   recordOfflineDirectories(draft, broker, request)
   const mayShutdown = request.wantsShutdown && stepShutdown(draft, broker, context)
   if (!request.wantsShutdown) stepFence(draft, broker, { ...request, isCaughtUp })
-  electByReports(draft, request)
+  // An older release sends no reports, which a new controller learns only from a heartbeat.
+  if (request.leaderless === undefined) electForLeaderless(draft, broker)
+  else electByReports(draft, request.leaderless.logs)
   const after = draft.view().image.brokers.get(broker.id) ?? broker
   const brokerIds = peersNotReaching(view.image, broker.id, context)
   return decided(draft.records(), {
@@ -91,10 +94,10 @@ function recordMovedReplicas(
 }
 
 /** Retries the elections that may have been waiting for this broker's log reports or for a grace period to end. */
-function electByReports(draft: Draft, { leaderless }: BrokerHeartbeatRequest): void {
+function electByReports(draft: Draft, logs: readonly LeaderlessLog[]): void {
   const view = draft.view()
   const seen = new Set<PartitionRegistration>()
-  for (const { topicId, partition } of leaderless?.logs ?? []) {
+  for (const { topicId, partition } of logs) {
     const topic = view.image.topics.get(topicId)
     const known = topic?.partitions[partition]
     if (topic === undefined || known === undefined) continue

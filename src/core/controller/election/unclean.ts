@@ -39,11 +39,12 @@ function logAtRiskOf(election: ElectionContext, replica: NodeId): LogEnd | undef
  * is corrupt on the leader, so every other replica must first report that it is not in that state.
  */
 function mayEraseIntactCopy(election: ElectionContext, leader: NodeId): boolean {
-  if (election.uncleanLogOf(leader)?.reason === 'interval' || !election.isCompacted()) return false
+  if (election.uncleanLogOf(leader)?.reason === 'interval') return false
   return election.replicas.some((replica) => {
     if (replica === leader) return false
     const report = election.isEligible(replica) ? election.reportOf(replica) : 'offline'
-    return typeof report === 'string' ? report !== 'unsupported' : report.isPartial === true
+    if (typeof report !== 'string') return report.isPartial === true
+    return report !== 'unsupported' && election.isCompacted()
   })
 }
 

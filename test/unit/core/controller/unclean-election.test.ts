@@ -101,6 +101,7 @@ test.each([
 test('a log that may have a corrupt range is not elected if that would reset another', () => {
   const partial = { ...endingAt(40), isPartial: true }
   expect(winnerAtRisk([partial, endingAt(50)])).toBeUndefined()
+  expect(winnerAtRisk([partial, endingAt(50)], { isCompacted: false })).toBeUndefined()
   expect(winnerAtRisk([endingAt(60), endingAt(50), partial])).toBeUndefined()
   expect(winnerAtRisk([partial, endingAt(50)], { reason: 'interval' })).toBe(1)
   for (const unknown of ['down', 'pending']) {
