@@ -44,7 +44,8 @@ function mayEraseIntactCopy(election: ElectionContext, leader: NodeId): boolean 
     if (replica === leader) return false
     const report = election.isEligible(replica) ? election.reportOf(replica) : 'offline'
     if (typeof report !== 'string') return report.isPartial === true
-    return report !== 'unsupported' && election.isCompacted()
+    // A live replica reports soon, and may be catching up from before a change of the cleanup policy.
+    return report === 'pending' || (report === 'offline' && election.isCompacted())
   })
 }
 

@@ -403,7 +403,7 @@ async function findStrays({ deps, image, rings, foundFiles }: RecoveryContext): 
 function uncleanLog(state: LogState): readonly UncleanLog[] {
   const { row, damaged: corrupt, topicId, partition, end } = state
   const reason: UncleanLog['reason'] | undefined =
-    row.unclean ?? (corrupt.length === 0 ? undefined : 'damaged')
+    corrupt.length === 0 || row.unclean === 'corrupt' ? row.unclean : 'damaged'
   if (reason === undefined || row.role === 'future') return []
   const lastEpoch = state.epochs.lastEpoch()
   const log = { topicId, partition, reason, endOffset: end }

@@ -104,9 +104,16 @@ test('a log that may have a corrupt range is not elected if that would reset ano
   expect(winnerAtRisk([partial, endingAt(50)], { isCompacted: false })).toBeUndefined()
   expect(winnerAtRisk([endingAt(60), endingAt(50), partial])).toBeUndefined()
   expect(winnerAtRisk([partial, endingAt(50)], { reason: 'interval' })).toBe(1)
-  for (const unknown of ['down', 'pending']) {
-    const reports = [endingAt(40), endingAt(50), unknown]
-    expect(winnerAtRisk(reports)).toBeUndefined()
-    expect(winnerAtRisk(reports, { isCompacted: false })).toBe(1)
-  }
 })
+
+test.each([
+  ['down', true, undefined],
+  ['down', false, 1],
+  ['pending', true, undefined],
+  ['pending', false, undefined],
+])(
+  'the election at risk, if a third replica is %s (compacted: %s)',
+  (third, isCompacted, winner) => {
+    expect(winnerAtRisk([endingAt(40), endingAt(50), third], { isCompacted })).toBe(winner)
+  },
+)

@@ -85,6 +85,17 @@ test('the scrubber finds a flipped bit in a body within its period, and the batc
   })
 })
 
+test('after a power loss, a log with flush=interval still reports its corrupt range', async () => {
+  await withLogs(async (world, directory, [log]) => {
+    flipBody(world, 7)
+    await world.sleep(intervalMs)
+    await log.configure(sizeOnlyPolicy('interval', 2 ** 20))
+    world.powerOff()
+    const again = await world.open()
+    expect(again.report.uncleanLogs).toMatchObject([{ topicId: topicOf(0), reason: 'damaged' }])
+  })
+})
+
 test('without corruption, a pass reads everything once, spread over the period', async () => {
   await withLogs(async (world, directory, logs) => {
     const before = world.machine.disk.faults.count('read')
