@@ -91,6 +91,15 @@
     - file: integration/engine/node/disk-loss
       title: a forced election discards the log of an offline replica
 
+- sentence: The controller also makes one automatically if each of the last in-sync replicas may have lost unsynced records, failed a write or found a corrupt range.
+  tests:
+    - file: sim/groups
+      title: a partition gets a leader after one leader fails a write and its successor restarts with a corrupt range
+      mutant:
+        - core/controller/election/unclean.ts
+        - "registered === undefined && report.doubt === 'stale' ? undefined : report"
+        - 'registered === undefined ? undefined : report'
+
 - sentence: sluice doctor --no-loss reports settings that permit loss.
   tests:
     - file: unit/app/doctor/check-no-loss
