@@ -921,6 +921,12 @@
 
 - sentence: A read_committed consumer receives each change of a PostgreSQL source once, in order per key.
   tests:
+    - file: unit/core/postgres/change-batcher
+      title: a restart after any batch neither skips nor repeats a change, and only large transactions are split
+      mutant:
+        - core/postgres/change-batcher.ts
+        - 'skipCount: changeCount,'
+        - 'skipCount: 0,'
     - file: e2e/postgres
       title: every value reaches the target exactly and once through a failover, and the connectors are reported and removed
     - file: interop/postgres/kills
@@ -933,6 +939,8 @@
 
 - sentence: A PostgreSQL sink applies each record once, because it commits its offsets with its rows.
   tests:
+    - file: interop/postgres/sink
+      title: keeps no row whose offset it could not store, and so inserts each record once
     - file: interop/postgres/kills
       title: under pgbench and random kills, the targets equal the sources, and each change arrives once and in order
 
