@@ -52,6 +52,8 @@ class ClassicGroup {
     const version = s.version('JoinGroup', { minVersion: member.instanceId === null ? 0 : 5 })
     if (version >= 4 && member.instanceId === null) await this.#join(member, version)
     await this.#joinWithOthers(member, version)
+    // Kafka responds to the first join before the group's record is committed, and describes only committed groups.
+    await s.until('the group', async () => (await this.#describe())['groupState'] !== 'Dead')
     this.#members.push(member)
     return this.#completeRebalance()
   }
