@@ -234,6 +234,7 @@ function leaderChanges(s: Session, log: Log): Action[] {
     if (isSuccess(response))
       await s.send('ElectLeaders', { electionType: 0, topicPartitions, timeoutMs })
     await refresh(s, log)
+    await awaitFollower(s, topic, partitions[index])
     await describe()
   }
   const describe = async (): Promise<unknown> =>
@@ -243,6 +244,15 @@ function leaderChanges(s: Session, log: Log): Action[] {
       { isExact: true },
     )
   return [reassign]
+}
+
+/**
+ * Waits until the follower has fetched from the new leader, with a DeleteRecords that deletes nothing. In Kafka, a real
+ * deletion before that fetch can time out, because the follower never learns of it.
+ */
+async function awaitFollower(s: Session, name: string, partition: Partition): Promise<void> {
+  const topics = [{ name, partitions: [{ partitionIndex: partition.index, offset: 0 }] }]
+  await s.call('DeleteRecords', { topics, timeoutMs }, { node: partition.leader })
 }
 
 function staleRequests(s: Session, { topic, partitions }: Log): Action[] {
