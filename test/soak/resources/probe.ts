@@ -4,6 +4,7 @@
  */
 import { readdirSync, writeSync } from 'node:fs'
 import { isMainThread } from 'node:worker_threads'
+import { fillYoungGeneration } from './young-generation.ts'
 
 export interface ProbeLine {
   readonly msg: 'soak-probe'
@@ -11,6 +12,7 @@ export interface ProbeLine {
   readonly time: number
   readonly heap: number
   readonly external: number
+  /** Without the young generation. */
   readonly resident: number
   readonly descriptors: number
   readonly timers: number
@@ -40,6 +42,7 @@ function tracked<T extends (...args: never[]) => Timer>(start: T): T {
 
 function report(): void {
   sweep()
+  const youngBytes = fillYoungGeneration()
   globalThis.gc?.()
   const { heapUsed, external, rss } = process.memoryUsage()
   const { user, system } = process.cpuUsage()
@@ -50,7 +53,7 @@ function report(): void {
     time: Date.now(),
     heap: heapUsed,
     external,
-    resident: rss,
+    resident: rss - youngBytes,
     descriptors: readdirSync('/dev/fd').length,
     timers: activeCount + timers.filter((timer) => !timer.hasRef()).length,
     cpuMs: (user + system) / 1000,
