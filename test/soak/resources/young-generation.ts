@@ -1,6 +1,6 @@
 /**
  * V8 uses only a part of its young generation, and a different part after each idle period. Resident memory therefore
- * rises in steps until every page has been touched, which takes hours and looks like a leak.
+ * rises in steps until every page has been touched, which looks like a leak.
  */
 import { getHeapSpaceStatistics } from 'node:v8'
 
