@@ -137,6 +137,12 @@
 
 - sentence: A copy of a stopped node's log directory has what the directory had at that time.
   tests:
+    - file: unit/app/corrupt-directory
+      title: a copy of a closed directory has the records of that time, at another path
+      mutant:
+        - engine/storage/log-directory.ts
+        - await this.#shutdownWrite(async () => this.#incarnation.checkpointAll())
+        - ''
     - file: crash/crash-cycles
       title: logs stay correct through failed calls, wrong clocks and earlier copies
 
@@ -539,6 +545,13 @@
 
 - sentence: the output and the input offsets are in the same transaction;
   tests:
+    - file: integration/engine/client/producer/producer-fencing
+      title: '$steps, at $at'
+      case: "[ 'operator abort' ]"
+      mutant:
+        - engine/client/group/transactional-offsets.ts
+        - member, transaction, partitions
+        - member, partitions
     - file: integration/engine/client/producer/transactions
       title: rebalances in the middle of transactions cause no duplicates
 
@@ -553,6 +566,20 @@
 
 - sentence: the durability conditions hold for the topics, __transaction_state and __consumer_offsets.
   tests:
+    - file: integration/engine/node/durability
+      title: by default, an acknowledged $what is on every disk, although disk $slowId is slow
+      case: offset commit
+      mutant:
+        - engine/partitions/appender.ts
+        - "'committed',\n        deadlineAtMs: Infinity"
+        - "'durable', deadlineAtMs: Infinity"
+    - file: integration/engine/node/durability
+      title: by default, an acknowledged $what is on every disk, although disk $slowId is slow
+      case: transactional ID
+      mutant:
+        - engine/partitions/appender.ts
+        - "'committed',\n        deadlineAtMs: Infinity"
+        - "'durable', deadlineAtMs: Infinity"
     - file: sim/transactions
       title: under faults, transactions are atomic and a group copies each record exactly once
 
@@ -595,6 +622,7 @@
   tests:
     - file: property/streams/batch-equivalence
       title: '$shape gives the result of a batch computation, without a warning: seed $seed'
+      mutant: 'watermarks: an operator ignores how long upstream windows hold their results'
 
 - sentence: With at-least-once, a record may be counted twice after a crash.
   noPromise: It states a limit.
@@ -663,6 +691,10 @@
     - file: integration/engine/client/producer/producer-fencing
       title: '$steps, at $at'
       case: expiry
+      mutant:
+        - core/coordinator/transaction/transaction-state-machine.ts
+        - records.length < expiredCountMax
+        - 'false'
 
 - sentence: Every SDK producer that had the ID is fenced, as in Kafka's Java client.
   tests:

@@ -95,6 +95,19 @@ test('an intact directory verifies without findings, and its logs and bytes are 
   expect(await readable()).toEqual([true, true])
 })
 
+test('a copy of a closed directory has the records of that time, at another path', async () => {
+  const copy = join(path, '..', 'copy')
+  cpSync(path, copy, { recursive: true })
+  const original = await open()
+  for (const log of original.logs())
+    await log.append(createBatch({ base: batchCount, tag: 'later', bytes: batchBytes }))
+  await original.close()
+  rmSync(path, { recursive: true })
+  path = copy
+  expect(await readable()).toEqual([true, true])
+  expect((await verify()).findings).toEqual([])
+})
+
 test('a flipped bit in a segment is located, and affects only that log', async () => {
   const [file = ''] = segments()
   const bytes = readFileSync(file)
