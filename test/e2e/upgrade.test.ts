@@ -1,7 +1,10 @@
 /** The shortest scenarios of `npm run upgrade`: a rolling upgrade from a release to this version, under client load. */
 import { expect, test } from 'vitest'
+import { present } from '../../src/base/assert.ts'
+import { onCluster } from '../rolling/fixture.ts'
 import {
   buildOf,
+  commandOf,
   isInHistory,
   type Job,
   lastRelease,
@@ -33,3 +36,22 @@ for (const release of new Set([lastWithLowerLevel, lastRelease])) {
     },
   )
 }
+
+const firstRelease = present(releases[0], 'a release')
+
+test.runIf(await isInHistory(firstRelease))(
+  'features upgrade names a broker that predates feature levels, and not the upgraded controller',
+  async () => {
+    const shape = { build: await buildOf(firstRelease), isSplit: true, brokerCount: 1 }
+    await onCluster(shape, async ({ cluster, dir }) => {
+      const { nodes, bootstrap } = await cluster.status()
+      for (const { id } of nodes.filter(({ roles }) => roles.includes('controller'))) {
+        await cluster.stop(id)
+        await commandOf(thisBuild, ['cluster', 'start', String(id), '--dir', dir])
+      }
+      await expect(
+        commandOf(thisBuild, ['features', 'upgrade', '--bootstrap', bootstrap]),
+      ).rejects.toThrow(/levels: broker 1 supports [^,]* at most\. Upgrade/)
+    })
+  },
+)

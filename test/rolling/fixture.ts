@@ -20,18 +20,22 @@ export interface RollingFixture {
   readonly load: Load
 }
 
+interface ClusterShape {
+  readonly build: Build
+  readonly isSplit: boolean
+  readonly hasStore?: boolean
+  /** Default 3. */
+  readonly brokerCount?: number
+}
+
 const recoveryMsMax = 90_000
 
 /**
- * Creates a three-broker cluster with the given build, and runs a scenario on it. If the scenario fails, the node logs
+ * Creates a cluster with the given build, and runs a scenario on it. If the scenario fails, the node logs
  * are kept and the error says where.
  */
 export async function onCluster<T>(
-  {
-    build,
-    isSplit,
-    hasStore = false,
-  }: { readonly build: Build; readonly isSplit: boolean; readonly hasStore?: boolean },
+  { build, isSplit, hasStore = false, brokerCount = 3 }: ClusterShape,
   scenario: (fixture: RollingFixture) => Promise<T>,
 ): Promise<T> {
   const parent = await mkdtemp(join(tmpdir(), 'sluice-rolling-'))
@@ -40,7 +44,7 @@ export async function onCluster<T>(
   let result: T
   try {
     await commandOf(build, [
-      ...['cluster', 'up', '--dir', dir, '--nodes', '3', '--ports', 'auto'],
+      ...['cluster', 'up', '--dir', dir, '--nodes', String(brokerCount), '--ports', 'auto'],
       ...(isSplit ? ['--split-roles'] : []),
       ...(hasStore
         ? ['--set', `remote.log.storage.url=${pathToFileURL(join(parent, 'store')).href}`]

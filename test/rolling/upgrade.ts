@@ -165,10 +165,11 @@ async function expectCommandRejected({ cluster }: Scenario, oldId: number): Prom
 
 /**
  * Expects the feature upgrade to fail while one node is old, whether it is running or not. A controller of this version
- * names that node. An old controller does not know the level.
+ * names that node. An old controller does not know the level. A broker that predates feature levels does not know the
+ * request, and the SDK then names its address.
  */
 async function expectRaiseRejected(
-  { client, report }: Scenario,
+  { from, cluster, client, report }: Scenario,
   oldId: number,
   activeId: number,
 ): Promise<void> {
@@ -177,7 +178,9 @@ async function expectRaiseRejected(
     .catch((cause: unknown) => cause)
   assert(rejection instanceof SluiceError, `the level was raised while node ${oldId} is old`)
   report(`  rejected: ${rejection.message.split('\n')[0] ?? ''}`)
-  if (activeId !== oldId)
+  const address = (await cluster.status()).nodes.find(({ id }) => id === oldId)?.grpc
+  const isUnserved = from.level === 1 && rejection.message.startsWith(`${address} does not serve`)
+  if (activeId !== oldId && !isUnserved)
     assert.match(rejection.message, new RegExp(`: (broker|controller) ${oldId}\\b`))
 }
 

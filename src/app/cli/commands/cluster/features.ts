@@ -6,6 +6,7 @@ import {
   supportedFeatures,
 } from '../../../../core/metadata/features.ts'
 import { SluiceError } from '../../../../engine/client/errors.ts'
+import { type Client } from '../../../sdk/client.ts'
 import { withClientWarnIfStale } from '../../unavailable-nodes.ts'
 import { fanOutOptions, withClient } from '../../connect.ts'
 import { CommandError, describeFailure } from '../../../operations/failure.ts'
@@ -32,13 +33,15 @@ Examples:
 
 /**
  * The errors of a controller that does not know a feature or a level. The second is the wording of release 0.1.0, and
- * the third comes from a controller that predates feature levels.
+ * the third comes from a controller or a broker that predates feature levels.
  */
 const unsupportedLevelErrors = [
   /^Unknown feature |^Unsupported level \d+ of /,
   /^There is no feature| at levels \d+ to \d+, not at /,
   / does not serve sluice\.v1\.Cluster\.UpdateFeatures\b/,
 ]
+
+const supportedByCli = Object.fromEntries(supportedFeatures.map(({ name, max }) => [name, max]))
 
 export function addCommand(program: Command): void {
   const features = program
@@ -86,11 +89,7 @@ async function upgrade(words: readonly string[], _: object, command: Command): P
       const isKnown = Object.entries(target).every(([name, level]) => level <= (known[name] ?? 0))
       const { message } = describeFailure(cause)
       if (!isKnown || !unsupportedLevelErrors.some((pattern) => pattern.test(message))) throw cause
-      const { leaderId } = await client.admin.describeQuorum()
-      const behind = [
-        `controller ${leaderId} runs an older version`,
-        ...brokersBehind(byBroker, target),
-      ]
+      const behind = await nodesBehind(client, byBroker, target)
       const next = 'Upgrade these nodes, then run this command again.'
       throw new SluiceError(
         'INVALID_REQUEST',
@@ -103,13 +102,25 @@ async function upgrade(words: readonly string[], _: object, command: Command): P
   printLevels(shell, levels)
 }
 
+/** One phrase for each node that is known to be too old, after one of `unsupportedLevelErrors`. */
+async function nodesBehind(
+  client: Client,
+  byBroker: ReadonlyMap<number, FeatureLevels>,
+  target: FeatureLevels,
+): Promise<readonly string[]> {
+  // A broker that predates feature levels rejects the request itself, so the error says nothing about the controller.
+  if ([...byBroker.values()].some((levels) => Object.keys(levels).length === 0))
+    return brokersBehind(byBroker, supportedByCli)
+  const { leaderId } = await client.admin.describeQuorum()
+  return [`controller ${leaderId} runs an older version`, ...brokersBehind(byBroker, target)]
+}
+
 /**
  * Warns of brokers that are older than this CLI. If none has been upgraded yet, the cluster does not know the newer
  * levels.
  */
 function warnOfOldBrokers(shell: Shell, byBroker: ReadonlyMap<number, FeatureLevels>): void {
-  const supported = Object.fromEntries(supportedFeatures.map(({ name, max }) => [name, max]))
-  const behind = brokersBehind(byBroker, supported)
+  const behind = brokersBehind(byBroker, supportedByCli)
   if (behind.length === 0) return
   const message = `The cluster is older than this CLI: ${behind.join(', ')}. Upgrade the nodes, then run this command again.`
   shell.warn({ code: 'NODES_NOT_UPGRADED', message })
