@@ -968,11 +968,22 @@
   tests:
     - file: interop/postgres/source
       title: stops with "%s" instead of missing changes, and a new snapshot repairs the target
+      case: is ahead
+      mutant:
+        - app/postgres/source/slot.ts
+        - parseLsn(found.confirmedLsn) > lsn
+        - 'false'
+    - file: interop/postgres/source
+      title: stops with "%s" instead of missing changes, and a new snapshot repairs the target
 
 - sentence: A PostgreSQL sink applies each record once, because it commits its offsets with its rows.
   tests:
     - file: interop/postgres/sink
       title: keeps no row whose offset it could not store, and so inserts each record once
+      mutant:
+        - app/postgres/sink/sink.ts
+        - await target.write(records)
+        - await target.write(records); await database.query('COMMIT; BEGIN')
     - file: interop/postgres/kills
       title: under pgbench and random kills, the targets equal the sources, and each change arrives once and in order
 

@@ -1,6 +1,7 @@
 /** The PostgreSQL source through schema changes, lost state and missing privileges. PostgreSQL compares the results. */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
 import { removeConnector, resnapshotSource } from '../../../src/app/postgres/index.ts'
 import { sluice } from '../../processes/command.ts'
@@ -198,7 +199,8 @@ describe.runIf(isInterop)('the PostgreSQL source', () => {
       await db.expectEqual()
       for (const sql of statements) await db.sql(sql.replace('SLOT', `sluice_${db.name}`))
       await db.sql('DELETE FROM t WHERE id < 5; UPDATE t SET n = 1')
-      const error = await db.source().ended
+      const running = setTimeout(polling.timeout, 'the source is still running', { ref: false })
+      const error = await Promise.race([db.source().ended, running])
       expect(error).toMatch(new RegExp(`${message}.*sluice connector resnapshot ${db.name}$`))
       if (error.includes('replication slot')) await db.sql(/this SQL: (.*;)/.exec(error)?.[1] ?? '')
       else await resnapshotSource(db.client, db.name)

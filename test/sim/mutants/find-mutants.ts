@@ -88,6 +88,7 @@ async function run(args: readonly string[], mutant?: Mutant): Promise<Run> {
     env: {
       PATH: process.env['PATH'],
       NO_COLOR: '1',
+      INTEROP: 'all', // some guarantees are tested only against PostgreSQL
       NODE_OPTIONS: `--import ${new URL('inject.ts', import.meta.url).href}`,
       NODE_COMPILE_CACHE: join(tmpdir(), 'node-compile-cache'),
       ...(mutant && { SLUICE_SIM_MUTANT: JSON.stringify(mutant) }),
