@@ -64,7 +64,7 @@ const coordinatorWrites = {
   'offset commit': async (client: ClusterClient, index: number) =>
     client.admin.groups.resetOffsets(`group-${index}`, 'earliest', { topic: 'empty' }),
   'transactional ID': async (client: ClusterClient, index: number) =>
-    client.producer({ transactionalId: `id-${index}` }).transaction(async () => undefined),
+    client.producer({ transactionalId: `id-${index}` }).transaction(async () => Promise.resolve()),
 }
 
 test.for(
