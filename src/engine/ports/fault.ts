@@ -45,7 +45,7 @@ export function isShortage({ code }: Pick<StorageFault, 'code'>): boolean {
  * The request certainly had no effect:
  * - `refused`: no process is listening at the address.
  * - `unresolved`: the host name does not resolve.
- * - `unreachable`: the connection did not open in time, or the host name got another address meanwhile.
+ * - `unreachable`: the connection did not open or authenticate in time, or the host name got another address meanwhile.
  * - `untrusted`: only one side uses TLS, or a certificate is not trusted.
  * - `rejected`: the peer rejected the Hello.
  * - `overloaded`: the local send queue is full.

@@ -5,7 +5,10 @@
  */
 import type { Outcome, Rejection } from '../../../core/api/error-code.ts'
 import type { Clock } from '../../../engine/ports/clock.ts'
-import type { ResponseListener } from '../../../engine/ports/transport.ts'
+import { TransportFault } from '../../../engine/ports/fault.ts'
+import type { RequestOptions, ResponseListener } from '../../../engine/ports/transport.ts'
+import { backgroundOf } from '../../../engine/runtime/background.ts'
+import { unaryTimeoutMsMax } from '../limits.ts'
 import type { ClientSession } from './client-authenticator.ts'
 
 /** Sends a queued request, or fails it with the authentication error. */
@@ -25,13 +28,16 @@ const renewalFraction = 0.8
 
 export class AuthenticationGate {
   readonly #clock: Clock
+  readonly #timedOut: () => TransportFault
   readonly #authenticate: Authenticate
-  readonly #queue: QueuedRequest[] = []
+  readonly #queue = new Set<QueuedRequest>()
+  #isAuthenticating = false
   #session: string | undefined
   #renewAtMs = 0
 
-  constructor(clock: Clock, authenticate: Authenticate) {
+  constructor(clock: Clock, timedOut: () => TransportFault, authenticate: Authenticate) {
     this.#clock = clock
+    this.#timedOut = timedOut
     this.#authenticate = authenticate
   }
 
@@ -45,14 +51,37 @@ export class AuthenticationGate {
     return this.#session
   }
 
-  /** Calls `send` once the client has authenticated. If authentication fails, `listener` gets the error instead. */
-  enqueue(timeoutMs: number, listener: ResponseListener<never>, send: () => void): void {
-    this.#queue.push((failure) => {
-      if (failure === undefined) send()
+  /**
+   * Calls `send` with the rest of the timeout once the client has authenticated. If authentication fails or takes too
+   * long, `listener` gets the error instead.
+   */
+  enqueue(
+    { timeoutMs, signal }: RequestOptions,
+    listener: ResponseListener<never>,
+    send: (timeoutMs: number) => void,
+  ): void {
+    const deadlineAtMs = this.#clock.nowMs() + timeoutMs
+    const resume: QueuedRequest = (failure) => {
+      if (!this.#queue.delete(resume)) return
+      timer.cancel()
+      signal?.removeEventListener('abort', abort)
+      if (failure === undefined) send(Math.max(1, Math.ceil(deadlineAtMs - this.#clock.nowMs())))
       else if ('fault' in failure) listener.onFault(failure.fault)
       else listener.onOutcome(failure)
+    }
+    const abort = (): void => {
+      resume({ fault: new TransportFault('cancelled', 'The request was cancelled.') })
+    }
+    const timer = backgroundOf(this.#clock).after(Math.min(timeoutMs, unaryTimeoutMsMax), () => {
+      resume({ fault: this.#timedOut() })
     })
-    if (this.#queue.length > 1) return
+    signal?.addEventListener('abort', abort)
+    this.#queue.add(resume)
+    if (!this.#isAuthenticating) this.#start(timeoutMs)
+  }
+
+  #start(timeoutMs: number): void {
+    this.#isAuthenticating = true
     const startedAtMs = this.#clock.nowMs()
     this.#authenticate(timeoutMs, this.#session).then(
       (outcome) => {
@@ -64,12 +93,20 @@ export class AuthenticationGate {
         this.#release(outcome.ok ? undefined : outcome)
       },
       (cause: unknown) => {
-        this.#release({ fault: cause instanceof Error ? cause : new Error(String(cause)) })
+        this.#release({ fault: queuedFaultOf(cause) })
       },
     )
   }
 
   #release(failure: Parameters<QueuedRequest>[0]): void {
-    for (const resume of this.#queue.splice(0)) resume(failure)
+    this.#isAuthenticating = false
+    for (const resume of [...this.#queue]) resume(failure)
   }
+}
+
+/** Authentication has the first request's timeout. The others were never sent, so their callers may retry them. */
+function queuedFaultOf(cause: unknown): Error {
+  if (cause instanceof TransportFault && cause.code === 'timeout')
+    return new TransportFault('unreachable', cause.message, { cause })
+  return cause instanceof Error ? cause : new Error(String(cause))
 }

@@ -74,6 +74,10 @@ export class ClientStream<A extends ApiName> {
     this.#write(options.hello)
   }
 
+  get hasRequests(): boolean {
+    return this.#inFlight.size > 0
+  }
+
   /** Sends a request. If it cannot be sent, `listener` is called at once. */
   submit(
     request: Apis[A]['request'],

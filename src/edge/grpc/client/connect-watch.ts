@@ -53,6 +53,16 @@ export class ConnectWatch {
     return this.#phase === 'lost'
   }
 
+  /** Only a connection that was never open has certainly sent nothing. */
+  get wasOpen(): boolean {
+    return this.#phase !== 'new'
+  }
+
+  /** The fault for the requests of a connection that is closed because its peer does not respond. */
+  faultOf(message: string): TransportFault {
+    return new TransportFault(this.wasOpen ? 'timeout' : 'unreachable', message)
+  }
+
   /** Follows the channel's state until `stop`. */
   start(): void {
     if (this.#phase === 'stopped') return
@@ -120,8 +130,6 @@ export class ConnectWatch {
 
   #giveUp(reason: string): void {
     const { host, port, onStuck } = this.#options
-    // Only a connection that was never open has certainly sent nothing.
-    const code = this.#phase === 'new' ? 'unreachable' : 'timeout'
-    onStuck(new TransportFault(code, `Cannot connect to ${host}:${port}: ${reason}.`))
+    onStuck(this.faultOf(`Cannot connect to ${host}:${port}: ${reason}.`))
   }
 }

@@ -59,6 +59,8 @@ import { deadlineAfter, timeoutExcludingTransfer, type UnaryTimeout } from './un
 
 const sampler = new SocketSampler(linkSampleMs)
 
+type AnyStream = Pick<ClientStream<ApiName>, 'close' | 'hasRequests' | 'sendSignOfLife'>
+
 export interface GrpcConnectionOptions {
   readonly connect: ConnectOptions
   readonly clock: Clock
@@ -82,7 +84,8 @@ export class Connection {
   readonly #client: Client
   readonly #target: CallTarget
   readonly #watch: ConnectWatch
-  readonly #streams = new Map<ApiName, Pick<ClientStream<ApiName>, 'close' | 'sendSignOfLife'>>()
+  readonly #createdAtMs: number
+  readonly #streams = new Map<ApiName, AnyStream>()
   /** APIs for which the peer has no streaming method. */
   readonly #unsupportedStreams = new Set<ApiName>()
   readonly #calls = new Set<ClientUnaryCall>()
@@ -98,6 +101,7 @@ export class Connection {
 
   constructor(options: GrpcConnectionOptions) {
     this.#options = options
+    this.#createdAtMs = options.clock.nowMs()
     const { host, port, role } = options.connect
     const address = host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
     let suspectedTlsFailure: string | undefined
@@ -144,11 +148,14 @@ export class Connection {
     const { authenticator } = options
     this.#gate =
       authenticator &&
-      new AuthenticationGate(options.clock, async (timeoutMs, session) =>
-        authenticator.authenticate(
-          async (message) => this.#authenticate(message, timeoutMs),
-          session,
-        ),
+      new AuthenticationGate(
+        options.clock,
+        this.#timeoutFault.bind(this),
+        async (timeoutMs, session) =>
+          authenticator.authenticate(
+            async (message) => this.#authenticate(message, timeoutMs),
+            session,
+          ),
       )
   }
 
@@ -199,8 +206,8 @@ export class Connection {
     const gate = this.#gate
     if (gate === undefined || gate.isOpen) this.#send(api, request, options, listener)
     else
-      gate.enqueue(options.timeoutMs, listener, () => {
-        this.#send(api, request, options, listener)
+      gate.enqueue(options, listener, (timeoutMs) => {
+        this.#send(api, request, { ...options, timeoutMs }, listener)
       })
   }
 
@@ -347,7 +354,7 @@ export class Connection {
       let pendingFault: TransportFault | undefined
       const timeout: UnaryTimeout = excludesTransfer
         ? timeoutExcludingTransfer(metadata, timeoutMs, this.link, () => {
-            pendingFault = faultOf({ code: status.DEADLINE_EXCEEDED, details: '' }, this.#target)
+            pendingFault = this.#timeoutFault()
             call.cancel()
             this.#onTimeout()
           })
@@ -450,13 +457,21 @@ export class Connection {
     this.#peer = response ?? this.#peer
   }
 
+  #timeoutFault(): TransportFault {
+    return faultOf({ code: status.DEADLINE_EXCEEDED, details: '' }, this.#target)
+  }
+
   /**
    * Closes the connection if the peer has never responded on it: it may be dead, so the next request should open a new
-   * one.
+   * one. Other requests that were sent would lose their responses, so they keep it for as long as a peer may be silent.
    */
   #onTimeout(): void {
     if (this.#hasResponded) return
-    const { host, port } = this.#options.connect
-    this.close(new TransportFault('timeout', `${host}:${port} does not respond.`))
+    const { clock, connect } = this.#options
+    const hasRequests =
+      this.#calls.size > 0 || [...this.#streams.values()].some((stream) => stream.hasRequests)
+    const isRecent = clock.nowMs() - this.#createdAtMs < livenessLimits[connect.role].silenceMsMax
+    if (hasRequests && isRecent && this.#watch.wasOpen) return
+    this.close(this.#watch.faultOf(`${connect.host}:${connect.port} does not respond.`))
   }
 }

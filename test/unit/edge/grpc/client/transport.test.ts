@@ -373,7 +373,9 @@ test('requests to a peer that does not read fail with overloaded instead of queu
   )
   const codes = await Promise.all(requests)
   expect(codes.filter((code) => code === 'overloaded').length).toBeGreaterThan(5)
-  expect(codes.filter((code) => code === 'timeout').length).toBeGreaterThan(20)
+  // The first timeout closes the connection, on which none of the others was sent.
+  expect(codes[0]).toBe('timeout')
+  expect(codes.filter((code) => code === 'unreachable').length).toBeGreaterThan(20)
   silentServer.close()
   await channel.close()
 })
