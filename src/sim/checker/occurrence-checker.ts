@@ -12,7 +12,7 @@ export class OccurrenceChecker {
   readonly #name: string
   /** The location of each occurrence's record, by its time. */
   readonly #delivered = new Map<number, string>()
-  readonly #pauses: { readonly afterMs: number; readonly beforeMs: number }[] = []
+  readonly #pauses: { readonly afterMs: number; beforeMs: number }[] = []
   readonly #violations: Violation[] = []
 
   constructor(name: string) {
@@ -32,6 +32,14 @@ export class OccurrenceChecker {
     const known = this.#delivered.get(atMs) ?? location
     if (known !== location) this.#report('twice', `${atMs} is in ${known} and in ${location}`)
     this.#delivered.set(atMs, location)
+  }
+
+  /**
+   * Records the start of a pause, after the occurrence at `lastAtMs`. Earlier pauses no longer rule out later times,
+   * because the schedule may resume on a clock that was set back.
+   */
+  pausing(lastAtMs: number): void {
+    for (const pause of this.#pauses) pause.beforeMs = Math.min(pause.beforeMs, lastAtMs + 1)
   }
 
   /** Records a pause, between the last occurrence before it and the first one after it. */

@@ -57,11 +57,12 @@ export class SchedulesWorkload {
       ...this.#catchUp(),
       value: '',
     })
-    const paused = await this.#admin.pause(this.#topic, 'toggled')
+    const { lastAtMs = 0 } = await this.#admin.pause(this.#topic, 'toggled')
+    this.#toggled.pausing(lastAtMs)
     await sleep(this.#context.cluster.clock, random.below(2000))
     const { outcome, nextAtMs = 0 } = await this.#admin.resume(this.#topic, 'toggled')
     // Otherwise a delayed attempt of an earlier call may have ended the pause.
-    if (outcome === 'updated') this.#toggled.paused(paused.lastAtMs ?? 0, nextAtMs)
+    if (outcome === 'updated') this.#toggled.paused(lastAtMs, nextAtMs)
   }
 
   /** Returns false if the record is not from a schedule. */
