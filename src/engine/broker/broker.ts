@@ -79,6 +79,7 @@ export class Broker {
       background,
       coordinator: coordinate(deps, groupPlan),
       image: () => metadata.current(),
+      isAboutToLead: (id) => deps.newLeaders.isPending(id),
       authorizer: options.authorizer,
       addToTransaction: deps.addPartitions,
       createTopics: async (topics, { onTopicCreated }) => {

@@ -37,7 +37,7 @@ import {
 } from '../../core/coordinator/group/offsets.ts'
 import { groupRecordCodec } from '../../core/coordinator/group/record-codec.ts'
 import { type GroupRecord } from '../../core/coordinator/group/records.ts'
-import { type GroupSettings } from '../../core/coordinator/group/settings.ts'
+import { groupSettingsOf } from '../../core/coordinator/group/settings.ts'
 import { SubscriptionResolver } from '../../core/coordinator/group/subscription-resolver.ts'
 import { type GroupDecision, type GroupsView } from '../../core/coordinator/group/view.ts'
 import { decided } from '../../core/state-machine/state-machine.ts'
@@ -48,13 +48,13 @@ import { type Lifecycle } from '../runtime/lifecycle.ts'
 import { longTermOf } from '../runtime/skipped-time.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { type TimerWheel } from '../runtime/timer-wheel.ts'
-import { type CoordinatorRuntime } from '../state-machine/coordinator-runtime.ts'
 import { mapBounded } from '../runtime/semaphore.ts'
 import { type StateMachineSpec } from '../state-machine/coordinator-shard.ts'
 import { type Authorizer } from '../../core/access/authorizer.ts'
 import { mayDescribe } from '../../core/access/guards/guard.ts'
 import { type GroupServiceDeps } from './group-service-deps.ts'
 import { type GroupShardService } from './group-shard-service.ts'
+import { awaitShard, type AwaitShardDeps } from './await-shard.ts'
 import { GroupHistory } from './group-history.ts'
 import { OpenShards, type ServiceLookup } from './open-shards.ts'
 import { ShareOffsets, type ShareStorage } from './share-offsets.ts'
@@ -81,14 +81,12 @@ type Handler<A extends GroupApi> = (
   context: RequestContext,
 ) => PromiseLike<Outcome<Apis[A]['response']>>
 
-export interface GroupCoordinatorOptions {
+export interface GroupCoordinatorOptions extends AwaitShardDeps {
   readonly ports: Pick<Ports, 'clock' | 'entropy' | 'telemetry'>
   readonly time: GroupServiceDeps['time']
   readonly wheel: TimerWheel
   readonly background: Lifecycle
   readonly settings: Settings
-  readonly coordinator: CoordinatorRuntime<GroupStateMachine, GroupRecord>
-  readonly image: () => MetadataImage
   readonly authorizer: Authorizer | undefined
   /** Adds a partition to a producer's transaction. */
   readonly addToTransaction: AddPartitionsToTransaction
@@ -308,6 +306,8 @@ export class GroupCoordinator {
   ): Promise<Outcome<CommitOffsetsResponse>> {
     this.#committing.add(request)
     try {
+      // KafkaJS fails the transaction on any coordinator error of this request.
+      await awaitShard(this.#options, request.groupId, context.deadlineAtMs)
       // A request to the wrong broker must not open a transaction.
       const known = await this.#serviceForPartition(this.#partitionOf(request.groupId))
       if (!known.ok && request.groupId !== '') return known
@@ -481,16 +481,4 @@ export class GroupCoordinator {
 function unknownGroup(groupId: string): DescribedGroup {
   const listed = { groupId, type: 'classic', state: 'Dead', protocolType: '' } as const
   return { ...listed, epoch: 0, assignmentEpoch: 0, assignor: '', members: [] }
-}
-
-function groupSettingsOf(settings: Settings): GroupSettings {
-  return {
-    memberCountMax: settings['group.max.size'],
-    classicSessionTimeoutMinMs: settings['group.min.session.timeout.ms'],
-    classicSessionTimeoutMaxMs: settings['group.max.session.timeout.ms'],
-    initialRebalanceDelayMs: settings['group.initial.rebalance.delay.ms'],
-    offsetsRetentionMs: settings['offsets.retention.minutes'] * 60_000,
-    offsetMetadataBytesMax: settings['offset.metadata.max.bytes'],
-    transactionTimeoutMsMax: settings['transaction.max.timeout.ms'],
-  }
 }

@@ -1,4 +1,5 @@
 /** The settings of the group coordinator. `core/config` defines their names and defaults. */
+import { type Settings } from '../../config/settings.ts'
 
 /** Each setting applies to all groups on a broker. */
 export interface GroupSettings {
@@ -12,4 +13,16 @@ export interface GroupSettings {
   readonly offsetsRetentionMs: number
   readonly offsetMetadataBytesMax: number
   readonly transactionTimeoutMsMax: number
+}
+
+export function groupSettingsOf(settings: Settings): GroupSettings {
+  return {
+    memberCountMax: settings['group.max.size'],
+    classicSessionTimeoutMinMs: settings['group.min.session.timeout.ms'],
+    classicSessionTimeoutMaxMs: settings['group.max.session.timeout.ms'],
+    initialRebalanceDelayMs: settings['group.initial.rebalance.delay.ms'],
+    offsetsRetentionMs: settings['offsets.retention.minutes'] * 60_000,
+    offsetMetadataBytesMax: settings['offset.metadata.max.bytes'],
+    transactionTimeoutMsMax: settings['transaction.max.timeout.ms'],
+  }
 }

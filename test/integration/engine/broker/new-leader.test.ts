@@ -3,6 +3,7 @@ import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { offset, partitionIndex, type TopicId } from '../../../../src/base/id.ts'
 import { type Outcome } from '../../../../src/core/api/error-code.ts'
+import { offsetsTopic } from '../../../../src/core/api/internal-topics.ts'
 import { type ProduceResponse } from '../../../../src/core/api/produce.ts'
 import { batchOf, withBrokers } from './broker-fixture.ts'
 
@@ -42,6 +43,46 @@ test('a follower rejects records without waiting', async () => {
     const topicId = await fixture.topic('t', [1, 2])
     const startMs = fixture.nowMs()
     expect((await fixture.produce(2, topicId)).error?.code).toBe('NOT_LEADER_OR_FOLLOWER')
+    expect(fixture.nowMs() - startMs).toBeLessThan(10)
+  })
+})
+
+// KafkaJS fails the transaction on any coordinator error of TxnOffsetCommit.
+test('transactional offset commits wait until their coordinator knows its topic and has loaded its shard', async () => {
+  await withBrokers(1, async (fixture) => {
+    const topicId = await fixture.topic('t', [1])
+    const transactionalId = 'transfers'
+    await fixture.request(1, 'find-coordinator', { type: 'transaction', keys: [transactionalId] })
+    await fixture.sleep(1000)
+    const begin = { transactionalId, transactionTimeoutMs: 60_000 }
+    const begun = await fixture.request(1, 'init-producer-id', begin)
+    const producer = present(begun.ok ? begun.value : undefined, 'a producer')
+    const commit = {
+      groupId: 'billing',
+      transaction: { transactionalId, ...producer },
+      partitions: [{ topicId, partition: partitionIndex(0), offset: offset(0), metadata: '' }],
+    }
+    const found = fixture.request(1, 'find-coordinator', { type: 'group', keys: ['billing'] })
+    const sent: Promise<Outcome<unknown>>[] = []
+    for (let index = 0; index < 200; index++) {
+      sent.push(fixture.request(1, 'commit-offsets', commit))
+      await fixture.sleep(0.1)
+    }
+    const results = (await Promise.all(sent)).map((one) => (one.ok ? one.value : one.message))
+    expect(results).toEqual(sent.map(() => ({ partitions: [{ topicId, partition: 0 }] })))
+    await found
+  })
+})
+
+test('a broker that does not coordinate the group rejects a transactional offset commit without waiting', async () => {
+  await withBrokers(2, async (fixture) => {
+    await fixture.topic(offsetsTopic, [1, 2])
+    const transaction = { transactionalId: 'transfers', producerId: 1, producerEpoch: 0 }
+    const startMs = fixture.nowMs()
+    const request = { groupId: 'billing', transaction, partitions: [] }
+    expect(await fixture.request(2, 'commit-offsets', request)).toMatchObject({
+      code: 'NOT_COORDINATOR',
+    })
     expect(fixture.nowMs() - startMs).toBeLessThan(10)
   })
 })

@@ -1,0 +1,50 @@
+/**
+ * Holds a request while this broker is about to coordinate its group. FindCoordinator names a broker as soon as any
+ * image does. That can be before the broker itself knows `__consumer_offsets`, or has loaded the group's partition.
+ */
+import { offsetsTopic } from '../../core/api/internal-topics.ts'
+import { coordinatorPartition } from '../../core/coordinator/coordinator-partition.ts'
+import { type GroupStateMachine } from '../../core/coordinator/group/group-state-machine.ts'
+import { type GroupRecord } from '../../core/coordinator/group/records.ts'
+import { type MetadataImage } from '../../core/metadata/image/image.ts'
+import { type PartitionId } from '../../core/replica/fetch-session.ts'
+import { type Ports } from '../ports/ports.ts'
+import { type CoordinatorRuntime } from '../state-machine/coordinator-runtime.ts'
+
+export interface AwaitShardDeps {
+  readonly ports: Pick<Ports, 'clock'>
+  readonly coordinator: CoordinatorRuntime<GroupStateMachine, GroupRecord>
+  readonly image: () => MetadataImage
+  /** Whether the image names this broker as a partition's leader, and its replica is not ready yet. */
+  readonly isAboutToLead: (id: PartitionId) => boolean
+}
+
+/** After this time the request gets the retriable error that it would have got without waiting. */
+const waitMsMax = 5000
+
+export async function awaitShard(
+  deps: AwaitShardDeps,
+  groupId: string,
+  deadlineAtMs: number,
+): Promise<void> {
+  const { clock } = deps.ports
+  // Half of the time is left for the handler, so that the caller gets a response instead of a timeout.
+  const ms = Math.min(waitMsMax, (deadlineAtMs - clock.nowMs()) / 2)
+  await deps.coordinator.changed.until(() => !isPending(deps, groupId), { timeout: { clock, ms } })
+}
+
+function isPending(
+  { coordinator, image, isAboutToLead }: AwaitShardDeps,
+  groupId: string,
+): boolean {
+  const { topicIds, topics } = image()
+  const topicId = topicIds.get(offsetsTopic)
+  const topic = topicId === undefined ? undefined : topics.get(topicId)
+  if (topic === undefined) return true
+  const partition = coordinatorPartition(groupId, topic.partitions.length)
+  const shard = coordinator.shardFor(partition)
+  if (shard.ok) return false
+  return (
+    shard.code === 'COORDINATOR_LOAD_IN_PROGRESS' || isAboutToLead({ topicId: topic.id, partition })
+  )
+}
