@@ -83,6 +83,11 @@ export class TransportFault extends Error {
   }
 }
 
+/** True if the peer did not respond in time. Unlike a refusal, that does not show that it is down. */
+export function isSilence(cause: unknown): boolean {
+  return cause instanceof TransportFault && ['timeout', 'unreachable'].includes(cause.code)
+}
+
 /**
  * Whether a request that failed with this fault certainly had no effect (`refused`) or may have had one (`unknown`).
  */

@@ -77,10 +77,11 @@ export class AuthenticationGate {
     })
     signal?.addEventListener('abort', abort)
     this.#queue.add(resume)
-    if (!this.#isAuthenticating) this.#start(timeoutMs)
+    if (!this.#isAuthenticating) this.#start(timeoutMs, resume)
   }
 
-  #start(timeoutMs: number): void {
+  /** Authenticates within the timeout of `first`. */
+  #start(timeoutMs: number, first: QueuedRequest): void {
     this.#isAuthenticating = true
     const startedAtMs = this.#clock.nowMs()
     this.#authenticate(timeoutMs, this.#session).then(
@@ -93,7 +94,12 @@ export class AuthenticationGate {
         this.#release(outcome.ok ? undefined : outcome)
       },
       (cause: unknown) => {
-        this.#release({ fault: queuedFaultOf(cause) })
+        const fault = cause instanceof Error ? cause : new Error(String(cause))
+        if (fault instanceof TransportFault && fault.code === 'timeout') {
+          first({ fault })
+          // The others were never sent, so their callers may retry them with the time that they have left.
+          this.#release({ fault: new TransportFault('unreachable', fault.message, { cause }) })
+        } else this.#release({ fault })
       },
     )
   }
@@ -102,11 +108,4 @@ export class AuthenticationGate {
     this.#isAuthenticating = false
     for (const resume of [...this.#queue]) resume(failure)
   }
-}
-
-/** Authentication has the first request's timeout. The others were never sent, so their callers may retry them. */
-function queuedFaultOf(cause: unknown): Error {
-  if (cause instanceof TransportFault && cause.code === 'timeout')
-    return new TransportFault('unreachable', cause.message, { cause })
-  return cause instanceof Error ? cause : new Error(String(cause))
 }

@@ -356,6 +356,7 @@ export class Connection {
         ? timeoutExcludingTransfer(metadata, timeoutMs, this.link, () => {
             pendingFault = this.#timeoutFault()
             call.cancel()
+            this.#calls.delete(call)
             this.#onTimeout()
           })
         : { metadata, options: deadlineAfter(timeoutMs) }

@@ -9,7 +9,7 @@ import { type ApiName, type Apis } from '../../../core/api/apis.ts'
 import { type Outcome } from '../../../core/api/error-code.ts'
 import { type HelloAnswer } from '../../../core/api/hello.ts'
 import { type Clock } from '../../../engine/ports/clock.ts'
-import { TransportFault } from '../../../engine/ports/fault.ts'
+import { isSilence, TransportFault } from '../../../engine/ports/fault.ts'
 import type { LogLevel, Telemetry } from '../../../engine/ports/telemetry.ts'
 import {
   Channel,
@@ -216,7 +216,7 @@ class GrpcChannel implements ChannelPort {
       tcpTimeoutMs: isReconnect ? reconnectTimeoutMs(this.#failureCount) : undefined,
       onClosed: (fault) => {
         const { code, message } = fault
-        if (code === 'timeout' || code === 'unreachable') this.#rotation?.advance()
+        if (isSilence(fault)) this.#rotation?.advance()
         telemetry.log(levelOf(fault), 'connection-ended', { host, port, code, message })
         if (connection.peer() !== undefined) this.#failureCount = 0
         else if (code !== 'refused') this.#failureCount += 1

@@ -19,7 +19,7 @@ import { MetadataCache } from '../../../core/client/metadata-cache.ts'
 import { retryBackoff } from '../../../core/client/retry-policy.ts'
 import { type CallOrigins } from '../../ports/call-origins.ts'
 import { type Diagnostics } from '../../ports/diagnostics.ts'
-import { TransportFault } from '../../ports/fault.ts'
+import { isSilence, TransportFault } from '../../ports/fault.ts'
 import { type Ports } from '../../ports/ports.ts'
 import { type Channel, type RequestOptions } from '../../ports/transport.ts'
 import { backgroundOf } from '../../runtime/background.ts'
@@ -185,7 +185,7 @@ export class ClusterView {
         if (error.code !== 'BROKER_UNREACHABLE') throw error
         unreachable = error
         const pauseMs = backoff.nextMs()
-        const isDown = error.cause instanceof TransportFault && error.cause.code !== 'timeout'
+        const isDown = error.cause instanceof TransportFault && !isSilence(error.cause)
         const giveUpAtMs = isNew && isDown ? startMs + this.#refusedTimeoutMs : Infinity
         if (clock.nowMs() + pauseMs >= Math.min(deadline.atMs, giveUpAtMs)) throw error
         await sleep(clock, pauseMs, deadline.signal)

@@ -1,7 +1,7 @@
 /** Turns the failures of a metadata refresh at each address into the error that the application sees. */
 import { isRetriable, type Outcome, outcomeOf } from '../../../core/api/error-code.ts'
 import { type Address, addressText } from '../../../core/client/address.ts'
-import { TransportFault } from '../../ports/fault.ts'
+import { isSilence, TransportFault } from '../../ports/fault.ts'
 import { errorOfRejection, SluiceError } from '../errors.ts'
 
 /** Returns the error of a response that no retry can change, such as an authentication failure. */
@@ -30,7 +30,7 @@ export function unreachableError(
     return new SluiceError('BROKER_UNREACHABLE', `no broker responded at ${where}`, { cause })
   const advice = isTlsFailure(cause)
     ? 'check the TLS options, such as --tls-ca FILE on the command line or tls: { ca } in the SDK'
-    : cause instanceof TransportFault && cause.code === 'timeout'
+    : isSilence(cause)
       ? 'check the address, the network, and whether the brokers are overloaded'
       : 'check the address, or start a cluster: npx sluice cluster up'
   const message = `no broker responded at ${where}: ${advice}`

@@ -8,6 +8,7 @@ import {
   ScramAuthenticator,
 } from '../../../../../src/edge/grpc/auth/client-authenticator.ts'
 import { livenessLimits } from '../../../../../src/edge/grpc/limits.ts'
+import { TransportFault } from '../../../../../src/engine/ports/fault.ts'
 import { type Channel, type RequestOptions } from '../../../../../src/engine/ports/transport.ts'
 import {
   connect,
@@ -48,10 +49,13 @@ async function frozenPeer() {
 /** Completes the HTTP/2 handshake and acknowledges pings, but responds to no call. */
 async function silentPeer() {
   const server = createHttp2Server()
+  let connectionCount = 0
+  server.on('session', () => connectionCount++)
   server.on('stream', (stream) => stream.on('error', () => undefined))
   return {
     port: await listenOn(server, 0),
     called: once(server, 'stream'),
+    connectionCount: () => connectionCount,
     [Symbol.asyncDispose]: async () => server[Symbol.asyncDispose](),
   }
 }
@@ -103,7 +107,7 @@ test.each([
   await using peer = await open()
   const channel = connect(peer.port, { authenticator: scram })
   const codes = kinds.map(async ([, send], index) => send(channel, index === 0 ? short : long))
-  expect((await Promise.all(codes))[1]).toBe('unreachable')
+  expect(await Promise.all(codes)).toEqual(['timeout', 'unreachable'])
   await channel.close()
 })
 
@@ -133,3 +137,24 @@ test.each(kinds)(
     await listener.close({ graceMs: 0 })
   },
 )
+
+test.each(kinds)(
+  'a lone %s that times out replaces a connection without a response',
+  async (_, send) => {
+    await using peer = await silentPeer()
+    const channel = connect(peer.port)
+    for (const excludesTransfer of [true, false, true])
+      expect(await send(channel, { ...short, excludesTransfer })).toBe('timeout')
+    await expect.poll(peer.connectionCount, { timeout: waitTimeoutMs }).toBe(3)
+    await channel.close()
+  },
+)
+
+test('the request whose timeout limited authentication fails with timeout, whichever timer fires first', async () => {
+  const authenticate = async () => Promise.reject(new TransportFault('timeout', 'too slow'))
+  await using peer = await frozenPeer()
+  const channel = connect(peer.port, { authenticator: { authenticate } })
+  const codes = await Promise.all(kinds.map(async ([, send]) => send(channel, long)))
+  expect(codes).toEqual(['timeout', 'unreachable'])
+  await channel.close()
+})
