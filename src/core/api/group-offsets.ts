@@ -116,6 +116,8 @@ export const fetchOffsets = {
     isStableRequired: flag,
     /** `all` includes the partitions that have only a negative offset. */
     listsNegative: kafkaOnly(trueOrAbsent),
+    /** The client may not retry coordinator errors, so a broker that is about to coordinate the group holds the request. */
+    awaitsCoordinator: kafkaOnly(trueOrAbsent),
   }),
   /** In request order, or sorted by topic and partition for `all`. */
   response: shape({ partitions: list(fetchedOffset) }),

@@ -1,18 +1,22 @@
 /**
  * Holds a request while this broker is about to coordinate its group. FindCoordinator names a broker as soon as any
  * image does. That can be before the broker itself knows `__consumer_offsets`, or has loaded the group's partition.
+ * KafkaJS does not retry the coordinator errors of TxnOffsetCommit, or those of its admin client's OffsetFetch.
  */
 import { offsetsTopic } from '../../core/api/internal-topics.ts'
+import { type RequestContext } from '../../core/api/request-context.ts'
 import { coordinatorPartition } from '../../core/coordinator/coordinator-partition.ts'
 import { type GroupStateMachine } from '../../core/coordinator/group/group-state-machine.ts'
 import { type GroupRecord } from '../../core/coordinator/group/records.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { type PartitionId } from '../../core/replica/fetch-session.ts'
 import { type Ports } from '../ports/ports.ts'
+import { type Lifecycle } from '../runtime/lifecycle.ts'
 import { type CoordinatorRuntime } from '../state-machine/coordinator-runtime.ts'
 
 export interface AwaitShardDeps {
   readonly ports: Pick<Ports, 'clock'>
+  readonly background: Lifecycle
   readonly coordinator: CoordinatorRuntime<GroupStateMachine, GroupRecord>
   readonly image: () => MetadataImage
   /** Whether the image names this broker as a partition's leader, and its replica is not ready yet. */
@@ -21,16 +25,20 @@ export interface AwaitShardDeps {
 
 /** After this time the request gets the retriable error that it would have got without waiting. */
 const waitMsMax = 5000
+/** A new image and the loss of a leadership send no notification. */
+const pollMs = 20
 
 export async function awaitShard(
   deps: AwaitShardDeps,
   groupId: string,
-  deadlineAtMs: number,
+  { deadlineAtMs }: Pick<RequestContext, 'deadlineAtMs'>,
 ): Promise<void> {
   const { clock } = deps.ports
+  const { signal } = deps.background
   // Half of the time is left for the handler, so that the caller gets a response instead of a timeout.
-  const ms = Math.min(waitMsMax, (deadlineAtMs - clock.nowMs()) / 2)
-  await deps.coordinator.changed.until(() => !isPending(deps, groupId), { timeout: { clock, ms } })
+  const untilMs = clock.nowMs() + Math.min(waitMsMax, (deadlineAtMs - clock.nowMs()) / 2)
+  while (isPending(deps, groupId) && !signal.aborted && clock.nowMs() < untilMs)
+    await deps.coordinator.changed.wait({ signal, timeout: { clock, ms: pollMs } })
 }
 
 function isPending(

@@ -44,7 +44,6 @@ import { decided } from '../../core/state-machine/state-machine.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { type AddPartitionsToTransaction } from '../state-machine/add-partitions-to-transaction.ts'
 import { type Ports } from '../ports/ports.ts'
-import { type Lifecycle } from '../runtime/lifecycle.ts'
 import { longTermOf } from '../runtime/skipped-time.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { type TimerWheel } from '../runtime/timer-wheel.ts'
@@ -55,6 +54,7 @@ import { mayDescribe } from '../../core/access/guards/guard.ts'
 import { type GroupServiceDeps } from './group-service-deps.ts'
 import { type GroupShardService } from './group-shard-service.ts'
 import { awaitShard, type AwaitShardDeps } from './await-shard.ts'
+import { CommitsInFlight } from './commits-in-flight.ts'
 import { GroupHistory } from './group-history.ts'
 import { OpenShards, type ServiceLookup } from './open-shards.ts'
 import { ShareOffsets, type ShareStorage } from './share-offsets.ts'
@@ -85,7 +85,6 @@ export interface GroupCoordinatorOptions extends AwaitShardDeps {
   readonly ports: Pick<Ports, 'clock' | 'entropy' | 'telemetry'>
   readonly time: GroupServiceDeps['time']
   readonly wheel: TimerWheel
-  readonly background: Lifecycle
   readonly settings: Settings
   readonly authorizer: Authorizer | undefined
   /** Adds a partition to a producer's transaction. */
@@ -145,8 +144,12 @@ export class GroupCoordinator {
       this.#history.recordEvent(groupId, event)
       return outcome
     },
-    'fetch-offsets': (request, context) =>
-      this.#decide(request, context, (view) => decideFetchOffsets(view, request)),
+    'fetch-offsets': (request, context) => {
+      const fetch = (): ReturnType<Handler<'fetch-offsets'>> =>
+        this.#decide(request, context, (view) => decideFetchOffsets(view, request))
+      const held = request.awaitsCoordinator && awaitShard(this.#options, request.groupId, context)
+      return held?.then(fetch) ?? fetch()
+    },
     'delete-offsets': (request, context) =>
       this.#withService(request, async (service) => service.deleteOffsets(request, context)),
     'describe-groups': async ({ groupIds }, context) =>
@@ -167,8 +170,7 @@ export class GroupCoordinator {
     nameOf: (id) => this.#options.image().topics.get(id)?.name,
   }
 
-  /** Transactional offset commits in flight. */
-  readonly #committing = new Set<CommitOffsetsRequest>()
+  readonly #committing = new CommitsInFlight()
 
   constructor(options: GroupCoordinatorOptions) {
     this.#options = options
@@ -293,9 +295,7 @@ export class GroupCoordinator {
   ): Promise<Outcome<{ readonly hasNext: boolean }>> {
     const service = await this.#serviceForPartition(partition)
     if (!service.ok) return service
-    const isCommitting = [...this.#committing].some(
-      ({ transaction }) => transaction?.producerId === end.producerId,
-    )
+    const isCommitting = this.#committing.onMarker(end)
     const ended = await service.value.endTransaction(end, deadlineAtMs)
     return ended.ok && isCommitting ? { ok: true, value: { hasNext: true } } : ended
   }
@@ -306,16 +306,17 @@ export class GroupCoordinator {
   ): Promise<Outcome<CommitOffsetsResponse>> {
     this.#committing.add(request)
     try {
-      // KafkaJS fails the transaction on any coordinator error of this request.
-      await awaitShard(this.#options, request.groupId, context.deadlineAtMs)
+      if (request.transaction?.addsGroup) await awaitShard(this.#options, request.groupId, context)
       // A request to the wrong broker must not open a transaction.
       const known = await this.#serviceForPartition(this.#partitionOf(request.groupId))
       if (!known.ok && request.groupId !== '') return known
       const added = await this.#addToTransaction(request, context)
       if (!added.ok) return added
-      return await this.#withService(request, (service) =>
-        service.commitOffsets(request, context, added.value.coordinatorEpoch),
-      )
+      return await this.#withService(request, (service) => {
+        const rejection = this.#committing.rejectOvertaken(request)
+        if (rejection !== undefined) return Promise.resolve(rejection)
+        return service.commitOffsets(request, context, added.value.coordinatorEpoch)
+      })
     } finally {
       this.#committing.delete(request)
     }

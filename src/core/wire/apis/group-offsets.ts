@@ -169,6 +169,9 @@ function fetchEach(
   return stepFrom(0)
 }
 
+/** KafkaJS sends this version at most, and its admin client does not retry. */
+const kafkaJsVersion = 4
+
 function fetchOne(
   group: GroupRequest,
   options: FetchOptions,
@@ -184,6 +187,7 @@ function fetchOne(
       partitions: mapping?.entries ?? 'all',
       isStableRequired: options.isStableRequired,
       listsNegative: true,
+      ...(options.version <= kafkaJsVersion && { awaitsCoordinator: true }),
     },
     onOutcome: (outcome) => {
       const errorCode = coordinatorErrorOf(outcome)

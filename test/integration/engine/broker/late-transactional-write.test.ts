@@ -5,6 +5,7 @@
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { epoch, offset, partitionIndex } from '../../../../src/base/id.ts'
+import { offsetsTopic } from '../../../../src/core/api/internal-topics.ts'
 import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
 import { Channel } from '../../../../src/engine/ports/transport.ts'
 import { sleep } from '../../../../src/engine/runtime/sleep.ts'
@@ -59,6 +60,10 @@ async function oldProducer(fixture: BrokerFixture) {
   const identity = { transactionalId, producerId, producerEpoch }
   const topics = [{ topic: 't', partitions: [partition] }]
   return {
+    coordinator,
+    leader,
+    identity,
+    topicId,
     hosted: present(fixture.replica(leader, 't'), 'the partition'),
     begin: async () =>
       fixture.request(coordinator, 'add-partitions-to-transaction', { ...identity, topics }),
@@ -108,5 +113,47 @@ test.each([
     },
     {},
     portsOf,
+  )
+})
+
+test('the next transaction does not commit offsets that an abort has overtaken', async () => {
+  await withBrokers(
+    2,
+    async (fixture) => {
+      const { coordinator, leader, identity, topicId, abort } = await oldProducer(fixture)
+      await fixture.topic(offsetsTopic, [leader])
+      const groupId = 'billing'
+      const begin = async () =>
+        fixture.request(coordinator, 'add-offsets-to-transaction', { ...identity, groupId })
+      const send = async (at: number) =>
+        fixture.request(leader, 'commit-offsets', {
+          groupId,
+          transaction: { ...identity, addsGroup: true },
+          partitions: [{ topicId, partition, offset: offset(at), metadata: '' }],
+        })
+      const commit = async () => {
+        const end = { ...identity, isCommit: true, raisesEpoch: false }
+        expect(await fixture.request(coordinator, 'end-transaction', end)).toHaveProperty(
+          'ok',
+          true,
+        )
+        await fixture.sleep(1000)
+        const query = { groupId, partitions: 'all', isStableRequired: true } as const
+        const fetched = await fixture.request(leader, 'fetch-offsets', query)
+        return fetched.ok && fetched.value.partitions.map(({ committed }) => committed?.offset)
+      }
+      expect(await begin()).toHaveProperty('ok', true)
+      const late = send(100)
+      await fixture.sleep(delayMs / 5)
+      expect(await abort()).toHaveProperty('ok', true)
+      expect(await begin()).toHaveProperty('ok', true)
+      await late
+      expect(await commit()).toEqual([])
+      expect(await begin()).toHaveProperty('ok', true)
+      await send(7)
+      expect(await commit()).toEqual([7])
+    },
+    {},
+    slowVerification,
   )
 })

@@ -7,6 +7,13 @@ import { offsetsTopic } from '../../../../src/core/api/internal-topics.ts'
 import { type ProduceResponse } from '../../../../src/core/api/produce.ts'
 import { batchOf, withBrokers } from './broker-fixture.ts'
 
+const fetchOffsets = {
+  groupId: 'billing',
+  partitions: 'all',
+  isStableRequired: false,
+  awaitsCoordinator: true,
+} as const
+
 test.each([0, 1, 'all'] as const)(
   'records with acks=%s are appended in order as soon as Metadata names the leader',
   async (acks) => {
@@ -47,8 +54,8 @@ test('a follower rejects records without waiting', async () => {
   })
 })
 
-// KafkaJS fails the transaction on any coordinator error of TxnOffsetCommit.
-test('transactional offset commits wait until their coordinator knows its topic and has loaded its shard', async () => {
+// KafkaJS does not retry the coordinator errors of these requests.
+test('offset commits and fetches wait until their coordinator knows its topic and has loaded its shard', async () => {
   await withBrokers(1, async (fixture) => {
     const topicId = await fixture.topic('t', [1])
     const transactionalId = 'transfers'
@@ -56,33 +63,31 @@ test('transactional offset commits wait until their coordinator knows its topic 
     await fixture.sleep(1000)
     const begin = { transactionalId, transactionTimeoutMs: 60_000 }
     const begun = await fixture.request(1, 'init-producer-id', begin)
-    const producer = present(begun.ok ? begun.value : undefined, 'a producer')
+    const producer = { transactionalId, ...present(begun.ok ? begun.value : undefined, 'an ID') }
+    const { groupId } = fetchOffsets
     const commit = {
-      groupId: 'billing',
-      transaction: { transactionalId, ...producer },
+      groupId,
+      transaction: { ...producer, addsGroup: true },
       partitions: [{ topicId, partition: partitionIndex(0), offset: offset(0), metadata: '' }],
-    }
-    const found = fixture.request(1, 'find-coordinator', { type: 'group', keys: ['billing'] })
+    } as const
+    const added = fixture.request(1, 'add-offsets-to-transaction', { ...producer, groupId })
     const sent: Promise<Outcome<unknown>>[] = []
-    for (let index = 0; index < 200; index++) {
+    for (let index = 0; index < 100; index++) {
       sent.push(fixture.request(1, 'commit-offsets', commit))
+      sent.push(fixture.request(1, 'fetch-offsets', fetchOffsets))
       await fixture.sleep(0.1)
     }
-    const results = (await Promise.all(sent)).map((one) => (one.ok ? one.value : one.message))
-    expect(results).toEqual(sent.map(() => ({ partitions: [{ topicId, partition: 0 }] })))
-    await found
+    expect((await Promise.all(sent)).filter(({ ok }) => !ok)).toEqual([])
+    expect(await added).toHaveProperty('ok', true)
   })
 })
 
-test('a broker that does not coordinate the group rejects a transactional offset commit without waiting', async () => {
+test('a held request is rejected as soon as another broker turns out to be the coordinator', async () => {
   await withBrokers(2, async (fixture) => {
-    await fixture.topic(offsetsTopic, [1, 2])
-    const transaction = { transactionalId: 'transfers', producerId: 1, producerEpoch: 0 }
     const startMs = fixture.nowMs()
-    const request = { groupId: 'billing', transaction, partitions: [] }
-    expect(await fixture.request(2, 'commit-offsets', request)).toMatchObject({
-      code: 'NOT_COORDINATOR',
-    })
-    expect(fixture.nowMs() - startMs).toBeLessThan(10)
+    const held = fixture.request(2, 'fetch-offsets', fetchOffsets)
+    await fixture.topic(offsetsTopic, [1, 2])
+    expect(await held).toMatchObject({ code: 'NOT_COORDINATOR' })
+    expect(fixture.nowMs() - startMs).toBeLessThan(100)
   })
 })
