@@ -5,7 +5,7 @@
  */
 import { reject, type Rejection } from '../../core/api/error-code.ts'
 import { type CommitOffsetsRequest } from '../../core/api/group-offsets.ts'
-import { type TransactionEnd } from '../../core/coordinator/group/offsets.ts'
+import { endedEpochOf, type TransactionEnd } from '../../core/coordinator/group/offsets.ts'
 
 export class CommitsInFlight {
   /** Whether a marker has overtaken each request. */
@@ -19,14 +19,14 @@ export class CommitsInFlight {
     this.#isOvertaken.delete(request)
   }
 
-  /** Must be called in the turn in which the marker is applied. Returns true if its producer has a commit in flight. */
-  onMarker({ producerId, producerEpoch }: TransactionEnd): boolean {
+  /** Must be called in the turn in which the marker is submitted to the shard. Returns true if its producer has a commit in flight. */
+  onMarker(end: TransactionEnd): boolean {
     let isCommitting = false
     for (const request of this.#isOvertaken.keys()) {
       const { transaction } = request
-      if (transaction?.producerId !== producerId) continue
+      if (transaction?.producerId !== end.producerId) continue
       isCommitting = true
-      if (transaction.addsGroup && transaction.producerEpoch <= producerEpoch)
+      if (transaction.addsGroup && transaction.producerEpoch <= endedEpochOf(end))
         this.#isOvertaken.set(request, true)
     }
     return isCommitting

@@ -53,10 +53,10 @@ import { type Authorizer } from '../../core/access/authorizer.ts'
 import { mayDescribe } from '../../core/access/guards/guard.ts'
 import { type GroupServiceDeps } from './group-service-deps.ts'
 import { type GroupShardService } from './group-shard-service.ts'
-import { awaitShard, type AwaitShardDeps } from './await-shard.ts'
 import { CommitsInFlight } from './commits-in-flight.ts'
 import { GroupHistory } from './group-history.ts'
 import { OpenShards, type ServiceLookup } from './open-shards.ts'
+import { ShardWaits, type ShardWaitsDeps } from './shard-waits.ts'
 import { ShareOffsets, type ShareStorage } from './share-offsets.ts'
 import { StateBudget } from '../../core/coordinator/state-budget.ts'
 import { groupGrowthOf, type GrowthLookups } from '../../core/coordinator/group/group-growth.ts'
@@ -81,7 +81,7 @@ type Handler<A extends GroupApi> = (
   context: RequestContext,
 ) => PromiseLike<Outcome<Apis[A]['response']>>
 
-export interface GroupCoordinatorOptions extends AwaitShardDeps {
+export interface GroupCoordinatorOptions extends ShardWaitsDeps {
   readonly ports: Pick<Ports, 'clock' | 'entropy' | 'telemetry'>
   readonly time: GroupServiceDeps['time']
   readonly wheel: TimerWheel
@@ -103,6 +103,7 @@ export class GroupCoordinator {
   readonly budget: StateBudget
   readonly #options: GroupCoordinatorOptions
   readonly #shards: OpenShards
+  readonly #waits: ShardWaits
   readonly #history: GroupHistory
   readonly #shares: ShareOffsets
   #topics: { readonly image: MetadataImage; readonly topics: SubscriptionResolver } | undefined
@@ -147,7 +148,8 @@ export class GroupCoordinator {
     'fetch-offsets': (request, context) => {
       const fetch = (): ReturnType<Handler<'fetch-offsets'>> =>
         this.#decide(request, context, (view) => decideFetchOffsets(view, request))
-      const held = request.awaitsCoordinator && awaitShard(this.#options, request.groupId, context)
+      const held =
+        request.awaitsCoordinator && this.#waits.hold(request.groupId, context.deadlineAtMs)
       return held?.then(fetch) ?? fetch()
     },
     'delete-offsets': (request, context) =>
@@ -174,6 +176,7 @@ export class GroupCoordinator {
 
   constructor(options: GroupCoordinatorOptions) {
     this.#options = options
+    this.#waits = new ShardWaits(options)
     const topics = (): SubscriptionResolver => this.#currentTopics()
     this.#history = new GroupHistory({ clock: options.ports.clock, topics })
     const settings = groupSettingsOf(options.settings)
@@ -306,7 +309,8 @@ export class GroupCoordinator {
   ): Promise<Outcome<CommitOffsetsResponse>> {
     this.#committing.add(request)
     try {
-      if (request.transaction?.addsGroup) await awaitShard(this.#options, request.groupId, context)
+      if (request.transaction?.addsGroup)
+        await this.#waits.hold(request.groupId, context.deadlineAtMs)
       // A request to the wrong broker must not open a transaction.
       const known = await this.#serviceForPartition(this.#partitionOf(request.groupId))
       if (!known.ok && request.groupId !== '') return known

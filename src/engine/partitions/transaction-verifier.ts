@@ -142,13 +142,21 @@ export class TransactionVerifier {
     this.#recentMarkers.set(queueKey(hosted, id), this.#markerCount)
   }
 
+  /** For `guard`, if the records first wait for this broker to lead their partition. */
+  get markerCount(): number {
+    return this.#markerCount
+  }
+
   /**
    * For records that are about to wait, like Kafka's VerificationGuard. The result rejects them if their transaction has
    * ended since this call, or may have ended under another leader. They would otherwise begin a transaction that its
    * coordinator does not know.
    */
-  guard(hosted: HostedPartition, records: Uint8Array): () => Rejection | undefined {
-    const seenCount = this.#markerCount
+  guard(
+    hosted: HostedPartition,
+    records: Uint8Array,
+    seenCount = this.#markerCount,
+  ): () => Rejection | undefined {
     const seenEpoch = leaderEpochOf(hosted)
     return () => {
       if (!startsTransactional(records)) return undefined

@@ -120,6 +120,11 @@ export interface TransactionEnd {
   readonly hasNewEpoch?: true
 }
 
+/** The producer epoch in which the transaction was written. */
+export function endedEpochOf({ producerEpoch, hasNewEpoch }: TransactionEnd): number {
+  return hasNewEpoch === true ? producerEpoch - 1 : producerEpoch
+}
+
 /** Rejects a transaction coordinator's marker if a newer coordinator has verified the producer's pending offsets. */
 export function rejectStaleEnd(
   { groups, settings, timeMs }: GroupsView,
@@ -140,9 +145,10 @@ export function rejectStaleEnd(
  */
 export function decideCompleteTransaction(
   { groups }: Pick<GroupsView, 'groups'>,
-  { producerId, producerEpoch, isCommit, hasNewEpoch }: TransactionEnd,
+  end: TransactionEnd,
 ): GroupDecision<{ readonly count: number; readonly hasNext: boolean }> {
-  const endedEpoch = hasNewEpoch === true ? producerEpoch - 1 : producerEpoch
+  const { producerId, isCommit } = end
+  const endedEpoch = endedEpochOf(end)
   const all = groups.pendingOfProducer(producerId)
   const pending = all.filter((record) => (record.producerEpoch ?? endedEpoch) <= endedEpoch)
   const records = pending.flatMap((record): readonly GroupRecord[] => {

@@ -77,14 +77,16 @@ class ProduceCall {
   }
 
   #awaitLeadership(entry: Entry): void {
+    // A marker that arrives later also waits, and may resume first.
+    const { markerCount } = this.#deps.verifier
     this.#deps.newLeaders.delayWrite(entry, this.#caller.deadlineAtMs, () => {
-      this.#verify(entry)
+      this.#verify(entry, markerCount)
       this.#deps.announcer.flush()
     })
   }
 
   /** A transaction's first write waits until the coordinator has added the partition to the transaction. */
-  #verify(entry: Entry): void {
+  #verify(entry: Entry, seenMarkerCount?: number): void {
     const { partitions, verifier, announcer } = this.#deps
     const { transactionalId, addsPartitions = false } = this.#request
     const { records } = entry
@@ -99,7 +101,7 @@ class ProduceCall {
       const { deadlineAtMs } = this.#caller
       const write = { transactionalId, addsPartitions, deadlineAtMs, records }
       // If the broker adds the partition, the marker of the previous transaction may still be on its way.
-      const guard = addsPartitions ? verifier.guard(hosted, records) : undefined
+      const guard = addsPartitions ? verifier.guard(hosted, records, seenMarkerCount) : undefined
       const onVerified = async (unverified: ItemError | undefined): Promise<void> => {
         const rejected = unverified ?? guard?.()
         if (rejected !== undefined) {

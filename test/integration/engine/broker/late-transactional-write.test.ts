@@ -2,11 +2,12 @@
  * Tests a transactional write that is still waiting in the broker when its transaction is aborted. Kafka's clients before
  * 4.0 keep their epoch, so only the broker can stop the write from beginning a transaction that nothing ends (KIP-890).
  */
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { epoch, offset, partitionIndex } from '../../../../src/base/id.ts'
 import { offsetsTopic } from '../../../../src/core/api/internal-topics.ts'
 import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
+import { NewLeaders } from '../../../../src/engine/broker/new-leaders.ts'
 import { Channel } from '../../../../src/engine/ports/transport.ts'
 import { sleep } from '../../../../src/engine/runtime/sleep.ts'
 import { type PortsHook } from '../../../../src/sim/sim-cluster.ts'
@@ -157,3 +158,26 @@ test('the next transaction does not commit offsets that an abort has overtaken',
     slowVerification,
   )
 })
+
+// The write and the marker each poll for the end of their wait, so the delay decides which resumes first.
+test.each([0, 5, 10, 15])(
+  'a write that waits %i ms longer for a new leader does not follow its abort marker',
+  async (ms) => {
+    await withBrokers(2, async (fixture) => {
+      const { hosted, begin, abort, write } = await oldProducer(fixture)
+      expect(await begin()).toHaveProperty('ok', true)
+      const pending = vi
+        .spyOn(NewLeaders.prototype, 'isPending')
+        .mockImplementation(({ topicId }) => topicId === hosted.topicId)
+      const late = write(0)
+      await fixture.sleep(110)
+      expect(await abort()).toHaveProperty('ok', true)
+      const next = begin()
+      await fixture.sleep(100 + ms)
+      pending.mockRestore()
+      expect(await next).toHaveProperty('ok', true)
+      await late
+      expect(hosted.producers.openTransactions()).toEqual([])
+    })
+  },
+)

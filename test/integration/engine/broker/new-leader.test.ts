@@ -55,7 +55,7 @@ test('a follower rejects records without waiting', async () => {
 })
 
 // KafkaJS does not retry the coordinator errors of these requests.
-test('offset commits and fetches wait until their coordinator knows its topic and has loaded its shard', async () => {
+test('offset commits and fetches wait in order until their coordinator knows its topic and has loaded its shard', async () => {
   await withBrokers(1, async (fixture) => {
     const topicId = await fixture.topic('t', [1])
     const transactionalId = 'transfers'
@@ -65,20 +65,30 @@ test('offset commits and fetches wait until their coordinator knows its topic an
     const begun = await fixture.request(1, 'init-producer-id', begin)
     const producer = { transactionalId, ...present(begun.ok ? begun.value : undefined, 'an ID') }
     const { groupId } = fetchOffsets
-    const commit = {
-      groupId,
-      transaction: { ...producer, addsGroup: true },
-      partitions: [{ topicId, partition: partitionIndex(0), offset: offset(0), metadata: '' }],
-    } as const
-    const added = fixture.request(1, 'add-offsets-to-transaction', { ...producer, groupId })
+    const commitOf = (at: number) =>
+      ({
+        groupId,
+        transaction: { ...producer, addsGroup: true },
+        partitions: [{ topicId, partition: partitionIndex(0), offset: offset(at), metadata: '' }],
+      }) as const
     const sent: Promise<Outcome<unknown>>[] = []
+    for (let at = 0; at < 30; at++) {
+      sent.push(fixture.request(1, 'commit-offsets', commitOf(at)))
+      await fixture.sleep(1)
+    }
+    await fixture.sleep(5)
+    // This creates the offsets topic.
+    sent.push(fixture.request(1, 'add-offsets-to-transaction', { ...producer, groupId }))
     for (let index = 0; index < 100; index++) {
-      sent.push(fixture.request(1, 'commit-offsets', commit))
       sent.push(fixture.request(1, 'fetch-offsets', fetchOffsets))
       await fixture.sleep(0.1)
     }
     expect((await Promise.all(sent)).filter(({ ok }) => !ok)).toEqual([])
-    expect(await added).toHaveProperty('ok', true)
+    await fixture.request(1, 'end-transaction', { ...producer, isCommit: true, raisesEpoch: false })
+    await fixture.sleep(1000)
+    expect(await fixture.request(1, 'fetch-offsets', fetchOffsets)).toMatchObject({
+      value: { partitions: [{ committed: { offset: 29 } }] },
+    })
   })
 })
 
