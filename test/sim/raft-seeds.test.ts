@@ -38,3 +38,7 @@ test('injected corruption spares the only snapshot of a node that is installing 
 test('a node installs the snapshot that its core chose, although an older one arrives meanwhile', async () => {
   expect((await runRaftSeed({ seed: 179836591278268 })).violations).toEqual([])
 })
+
+test('injected corruption isolates no leader after the healing', async () => {
+  expect((await runRaftSeed({ seed: 179910202878876 })).violations).toEqual([])
+})

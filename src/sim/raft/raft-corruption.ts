@@ -21,6 +21,9 @@ export interface CorruptionDeps {
   readonly count: (name: string) => void
 }
 
+/** How long some voters fall behind before another loses its batches. */
+export const lagMs = 1000
+
 export class RaftCorruption {
   readonly #deps: CorruptionDeps
   #hasLostState = false
@@ -40,8 +43,8 @@ export class RaftCorruption {
     const victim = others[random.below(others.length)]
     if (leader === undefined || victim === undefined) return
     const lagging = others.filter((node) => node !== victim).slice(0, others.length / 2)
-    for (const node of lagging) isolate(node, 1000)
-    after(1000, () => {
+    for (const node of lagging) isolate(node, lagMs)
+    after(lagMs, () => {
       if (!victim.isUp() || !this.#deps.operator.canSpareOne()) return
       this.#deps.count('disks broken')
       this.#deps.checker.excuse(victim)

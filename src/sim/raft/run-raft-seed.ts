@@ -10,7 +10,7 @@ import { type OutboundRequest } from '../../core/raft/ready.ts'
 import { type SeedResult } from '../seed-result.ts'
 import { RaftChecker } from './raft-checker.ts'
 import { NetworkPartitions } from './network-partitions.ts'
-import { RaftCorruption } from './raft-corruption.ts'
+import { lagMs, RaftCorruption } from './raft-corruption.ts'
 import { RaftMembers } from './raft-members.ts'
 import { type NodeEnvironment, type SimRaftNode, type SimResponse } from './raft-node.ts'
 import { RaftOperator } from './raft-operator.ts'
@@ -120,7 +120,9 @@ class RaftSimulation {
     for (const node of this.#members.all()) node.start()
     for (const action of actions) this.#scheduleRecurring(action)
     if (this.#plan.losesSynced) {
-      const atMs = this.#faults.next() * this.#plan.faultMs
+      // The whole fault must begin before the healing, or it would use up the time for recovery.
+      const latestMs = this.#plan.faultMs - lagMs - 1
+      const atMs = Math.min(latestMs, this.#faults.next() * this.#plan.faultMs)
       this.#at(atMs, { work: this.#corruption.loseSynced.bind(this.#corruption) })
     }
     this.#runUntil(this.#plan.faultMs)
