@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { openSimHost } from '../../src/edge/system/sim-host.ts'
 import { type Degradation, degradations } from '../../src/sim/degraded/degradations.ts'
-import { degradedScenario } from '../../src/sim/degraded/run-degraded-seed.ts'
+import { degradedScenario, runDegradedSeed } from '../../src/sim/degraded/run-degraded-seed.ts'
 import { runDemotionsSeed } from '../../src/sim/degraded/run-demotions-seed.ts'
 import { expectSeeds } from './expect-seeds.ts'
 
@@ -22,6 +22,11 @@ test.each(plans)(
     )
   },
 )
+
+test('a former controller is demoted in time, although its narrow link delays new connections and its reports', async () => {
+  const seed = 179910202877640
+  expect((await runDegradedSeed({ seed, host: openSimHost() })).violations).toEqual([])
+})
 
 test('without demotion, a hung disk violates the first bound, and a slow disk the second', async () => {
   const settings = { 'broker.demotion.enable': 'false', 'offsets.topic.num.partitions': '3' }

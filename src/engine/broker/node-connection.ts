@@ -50,6 +50,12 @@ export class NodeConnection {
     return endpoint !== undefined && !isOpenTo(this.#open, endpoint, this.#deps.hello())
   }
 
+  /** Returns the channel if the last request went to this endpoint. Using it never changes the connection's target. */
+  channelTo(endpoint: Endpoint | undefined): Channel | undefined {
+    const isOpen = endpoint !== undefined && isOpenTo(this.#open, endpoint, this.#deps.hello())
+    return isOpen ? this.#open?.channel : undefined
+  }
+
   /** Closes the connection. Concurrent calls all wait until it is closed. */
   async close(): Promise<void> {
     this.#isClosed = true

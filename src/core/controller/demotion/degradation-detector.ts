@@ -32,6 +32,8 @@ interface Observation {
 
 /** An older report is not used. A broker that is silent is left to its session timeout. */
 const reportAgeMsMax = 2000
+/** A report that shows only slow links stays in the comparison for its shortest round trip more, up to this. */
+const graceMsMax = 8000
 /** How long the brokers are measured closely: after a stall that may repeat, and after any other suspicious report. */
 const compareMs = 30_000
 const briefCompareMs = 4000
@@ -88,9 +90,14 @@ export class DegradationDetector {
   }
 
   /** The registration's latest report, if it is recent. */
-  reportOf({ id, epoch }: BrokerRegistration, nowMs: number): HealthReport | undefined {
+  reportOf(
+    { id, epoch }: BrokerRegistration,
+    nowMs: number,
+    graceMs = 0,
+  ): HealthReport | undefined {
     const latest = this.#observations.get(id)?.latest
-    return latest?.report.registrationEpoch === epoch && nowMs - latest.atMs <= reportAgeMsMax
+    return latest?.report.registrationEpoch === epoch &&
+      nowMs - latest.atMs <= reportAgeMsMax + graceMs
       ? latest.report
       : undefined
   }
@@ -142,7 +149,10 @@ export class DegradationDetector {
       observation.fencings = []
     }
     const { history, latest } = observation
-    const report = nowMs < this.#compareUntilMs ? this.reportOf(broker, nowMs) : undefined
+    // On a congested link, reports arrive in bursts that are about a round trip apart.
+    const roundTripsMs = latest?.report.links.map(({ roundTripMs }) => roundTripMs) ?? []
+    const graceMs = roundTripsMs.length === 0 ? 0 : Math.min(graceMsMax, ...roundTripsMs)
+    const report = nowMs < this.#compareUntilMs ? this.reportOf(broker, nowMs, graceMs) : undefined
     const active = peers.filter(isActive)
     history.push(
       report &&

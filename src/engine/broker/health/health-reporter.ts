@@ -29,6 +29,8 @@ const calm: ReportHealthResponse = { isDemoted: false, isComparing: false, wants
 export class HealthReporter {
   readonly #deps: BrokerDeps
   readonly #io: BrokerOptions['io']
+  readonly #peerMetadata: PeerMetadata
+  /** For a controller that this broker knows only from its peers. */
   readonly #connection: NodeConnection
   readonly #stalls: StallMeter
   readonly #links: LinkProber
@@ -44,6 +46,7 @@ export class HealthReporter {
     const { ports, directories } = deps
     this.#deps = deps
     this.#io = io
+    this.#peerMetadata = peerMetadata
     this.#connection = new NodeConnection({
       transport: ports.transport,
       hello: currentHello(deps),
@@ -127,8 +130,10 @@ export class HealthReporter {
   }
 
   async #send(report: HealthReport, signal: AbortSignal): Promise<void> {
+    // On a congested link, a second connection may not open while the heartbeats keep this broker's leaderships.
+    const shared = this.#deps.heartbeatConnection.channelTo(this.#peerMetadata.controller())
     try {
-      const outcome = await this.#connection.request('report-health', report, {
+      const outcome = await (shared ?? this.#connection).request('report-health', report, {
         timeoutMs: reportTimeoutMs,
         signal,
       })
