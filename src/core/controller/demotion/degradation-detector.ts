@@ -32,8 +32,6 @@ interface Observation {
 
 /** An older report is not used. A broker that is silent is left to its session timeout. */
 const reportAgeMsMax = 2000
-/** A report that shows only slow links stays in the comparison for its shortest round trip more, up to this. */
-const graceMsMax = 8000
 /** How long the brokers are measured closely: after a stall that may repeat, and after any other suspicious report. */
 const compareMs = 30_000
 const briefCompareMs = 4000
@@ -90,14 +88,9 @@ export class DegradationDetector {
   }
 
   /** The registration's latest report, if it is recent. */
-  reportOf(
-    { id, epoch }: BrokerRegistration,
-    nowMs: number,
-    graceMs = 0,
-  ): HealthReport | undefined {
+  reportOf({ id, epoch }: BrokerRegistration, nowMs: number): HealthReport | undefined {
     const latest = this.#observations.get(id)?.latest
-    return latest?.report.registrationEpoch === epoch &&
-      nowMs - latest.atMs <= reportAgeMsMax + graceMs
+    return latest?.report.registrationEpoch === epoch && nowMs - latest.atMs <= reportAgeMsMax
       ? latest.report
       : undefined
   }
@@ -149,10 +142,7 @@ export class DegradationDetector {
       observation.fencings = []
     }
     const { history, latest } = observation
-    // On a congested link, reports arrive in bursts that are about a round trip apart.
-    const roundTripsMs = latest?.report.links.map(({ roundTripMs }) => roundTripMs) ?? []
-    const graceMs = roundTripsMs.length === 0 ? 0 : Math.min(graceMsMax, ...roundTripsMs)
-    const report = nowMs < this.#compareUntilMs ? this.reportOf(broker, nowMs, graceMs) : undefined
+    const report = nowMs < this.#compareUntilMs ? this.reportOf(broker, nowMs) : undefined
     const active = peers.filter(isActive)
     history.push(
       report &&
@@ -162,6 +152,7 @@ export class DegradationDetector {
           policy,
         ),
     )
+    bridgeCongestion(history, policy)
     if (history.length > historyLength) history.shift()
     if (latest !== undefined) latest.isCompared = true
     const isHealthy =
@@ -225,6 +216,25 @@ function returnDelayMs(
     2 ** ((demotionHistory?.count ?? 1) - 1) *
     (demotion?.cause === 'flapping' ? flappingDelayFactor : 1)
   return recoveryMs * Math.min(delayFactorMax, factor)
+}
+
+/**
+ * On a congested link, reports arrive in bursts. If the reports on both sides of the latest gap show only slow links,
+ * the links count as slow throughout. A gap after a healthy report, or one that has not ended, is mere silence.
+ */
+function bridgeCongestion(history: Observation['history'], thresholds: DemotionThresholds): void {
+  const isCongested = ({ report: { links } }: Comparison): boolean =>
+    links.length > 0 && links.every((link) => isSlowLink(link, thresholds))
+  const latest = history.at(-1)
+  if (latest === undefined || !isCongested(latest)) return
+  const index = history.slice(0, -1).findLastIndex((each) => each !== undefined)
+  const before = history[index]
+  if (before === undefined || !isCongested(before)) return
+  history.fill(
+    { ...before, disk: undefined, process: { ...before.process, ownMs: 0 } },
+    index + 1,
+    -1,
+  )
 }
 
 /** Two reports can arrive within one interval, and the first may be the only one that shows a stall. */

@@ -142,6 +142,8 @@ export class HealthReporter {
       else this.#stalls.add(report)
     } catch (cause) {
       if (!(cause instanceof TransportFault)) throw cause
+      // The heartbeats have moved to the successor.
+      if (cause.code === 'closed') this.#stalls.add(report)
     }
   }
 }

@@ -263,3 +263,23 @@ test.each([
     await withBrokers(3, work, enabled)
   },
 )
+
+test('a controller reports its long pause, although its heartbeats move to its successor meanwhile', async () => {
+  await withBrokers(
+    3,
+    async (fixture) => {
+      // At this time, the first report after the pause is in flight when the connection is replaced.
+      await fixture.sleep(3700)
+      const node = fixture.cluster.nodes.find((each) => each.node?.status().isActiveController)
+      const process = present(node?.machine.process(), 'the active controller')
+      process.pause()
+      await fixture.sleep(12_000)
+      process.resume()
+      await fixture.sleep(7000)
+      expect(brokersOf(fixture).flatMap(({ demotion }) => demotion?.cause ?? [])).toEqual([
+        'starved',
+      ])
+    },
+    enabled,
+  )
+})

@@ -31,3 +31,35 @@ test.each([
   isComparing(later, 3000)
   expect([-1, 0].map((ms) => isComparing({}, 1000 * seconds + ms))).toEqual([true, false])
 })
+
+test.each([
+  ['slow reports in bursts', { 3000: 1600, 7500: 2200 }, 'slow-link'],
+  ['one slow report, then silence', { 3000: 1600 }, undefined],
+  ['one network cut', { 3000: 1, 7500: 4500, 8000: 1 }, undefined],
+])(
+  'a gap in the reports counts only between slow ones: %s',
+  (_, roundTrips: Record<number, number>, cause) => {
+    const policy = { isEnabled: true, latencyMs: 50, roundTripMs: 180, recoveryMs: 10_000 }
+    const ids = [1, 2, 3]
+    const image = { brokers: new Map(ids.map((id) => [id, { id, epoch: 1, isFenced: false }])) }
+    const detector = new DegradationDetector()
+    const records = []
+    for (let nowMs = 0; nowMs < 9000; nowMs += 500) {
+      const isFaulty = nowMs >= 3000 && nowMs < 8000
+      for (const brokerId of ids) {
+        const ownMs = nowMs < 3000 ? 1 : roundTrips[nowMs]
+        if (brokerId === 1 && ownMs === undefined) continue
+        const links = ids
+          .filter((id) => id !== brokerId)
+          .map((id) => {
+            const roundTripMs = brokerId === 1 ? ownMs : id === 1 && isFaulty ? 1600 : 1
+            return { brokerId: id, roundTripMs, usualMs: 1, transferMs: 10 }
+          })
+        const report = { brokerId, registrationEpoch: 1, delayMs: 0, stallMs: 0, links }
+        detector.report(image, report, policy, nowMs)
+      }
+      records.push(...detector.tick(image, policy, { nowMs: nowMs + 250, wallMs: nowMs }))
+    }
+    expect(records[0]?.demotion?.cause).toBe(cause)
+  },
+)
