@@ -270,7 +270,9 @@ test('a controller reports its long pause, although its heartbeats move to its s
     async (fixture) => {
       // At this time, the first report after the pause is in flight when the connection is replaced.
       await fixture.sleep(3700)
-      const node = fixture.cluster.nodes.find((each) => each.node?.status().isActiveController)
+      const node = fixture.cluster.nodes.find(
+        (each) => each.node?.status().isActiveController === true,
+      )
       const process = present(node?.machine.process(), 'the active controller')
       process.pause()
       await fixture.sleep(12_000)
