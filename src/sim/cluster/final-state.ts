@@ -65,8 +65,8 @@ export interface FinalStateInput {
 }
 
 /**
- * Describes a replica that still has records that its leader has deleted, or that is in a different log directory than
- * the metadata says. Returns undefined if there is none.
+ * Describes a replica that has a corrupt range, still has records that its leader has deleted, or is in a different log
+ * directory than the metadata says. Returns undefined if there is none.
  */
 export function unconvergedReplica(
   cluster: SimCluster,
@@ -77,6 +77,8 @@ export function unconvergedReplica(
   const logs = logsOf(cluster, target)
   const start = logs[0]?.log.startOffset() ?? 0
   for (const { id, host, log } of logs) {
+    const corruptFrom = log.corruptFrom()
+    if (corruptFrom !== undefined) return `${name} is corrupt from ${corruptFrom} on ${host}`
     if (log.startOffset() < start)
       return `${name} starts at ${log.startOffset()} on ${host}, at ${start} on its leader`
     const { directoryId, path } = log.directory()
