@@ -42,7 +42,7 @@ export interface BrokerLifecycleDeps {
   readonly metadata: MetadataPublisher
   readonly replicas: ReplicaManager
   readonly registrationState: RegistrationState
-  /** Dedicated to registration and heartbeats, so that large requests cannot delay them. */
+  /** Carries only registration, heartbeats and short health reports, so that no large request delays them. */
   readonly connection: NodeConnection
   /** Notified when the active controller may have changed. */
   readonly controllerChanged: Notifier

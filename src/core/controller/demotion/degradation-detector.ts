@@ -221,12 +221,14 @@ function returnDelayMs(
 /**
  * On a congested link, reports arrive in bursts. If the reports on both sides of the latest gap show only slow links,
  * the links count as slow throughout. A gap after a healthy report, or one that has not ended, is mere silence.
+ * So is a pause of the process, which also inflates the round trips that it reports next.
  */
 function bridgeCongestion(history: Observation['history'], thresholds: DemotionThresholds): void {
   const isCongested = ({ report: { links } }: Comparison): boolean =>
     links.length > 0 && links.every((link) => isSlowLink(link, thresholds))
   const latest = history.at(-1)
   if (latest === undefined || !isCongested(latest)) return
+  if (latest.report.delayMs >= reportAgeMsMax) return
   const index = history.slice(0, -1).findLastIndex((each) => each !== undefined)
   const before = history[index]
   if (before === undefined || !isCongested(before)) return
@@ -237,12 +239,14 @@ function bridgeCongestion(history: Observation['history'], thresholds: DemotionT
   )
 }
 
-/** Two reports can arrive within one interval, and the first may be the only one that shows a stall. */
+/** Two reports can arrive within one interval, and the first may be the only one with a stall or a list. */
 function withPeaksOf(earlier: HealthReport, report: HealthReport): HealthReport {
   const disk =
     (earlier.disk?.latencyMs ?? -1) > (report.disk?.latencyMs ?? -1) ? earlier.disk : report.disk
+  const { unreplicated, isTransferring } = report.unreplicated === undefined ? earlier : report
   return {
     ...report,
+    ...(unreplicated && { unreplicated, isTransferring }),
     ...(disk && { disk }),
     delayMs: Math.max(earlier.delayMs, report.delayMs),
     stallMs: Math.max(earlier.stallMs, report.stallMs),

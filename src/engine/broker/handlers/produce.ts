@@ -77,7 +77,7 @@ class ProduceCall {
   }
 
   #awaitLeadership(entry: Entry): void {
-    // A marker that arrives later also waits, and may resume first.
+    // A marker that arrives later also waits, in `awaitNewLeaders`, and may resume first.
     const { markerCount } = this.#deps.verifier
     this.#deps.newLeaders.delayWrite(entry, this.#caller.deadlineAtMs, () => {
       this.#verify(entry, markerCount)

@@ -12,6 +12,7 @@ import { isSuspicious } from '../../../core/controller/demotion/comparison.ts'
 import { demotionPolicy, isHealthMonitored } from '../../../core/controller/demotion/policy.ts'
 import { isDemoted } from '../../../core/controller/replication/eligibility.ts'
 import { TransportFault } from '../../ports/fault.ts'
+import { type Channel } from '../../ports/transport.ts'
 import { type BrokerDeps, type BrokerOptions, currentHello } from '../broker-deps.ts'
 import { NodeConnection } from '../node-connection.ts'
 import { DiskProber } from './disk-prober.ts'
@@ -21,22 +22,24 @@ import { StallMeter } from './stall-meter.ts'
 
 /** While no broker looks degraded, only one interval in this many sends anything. */
 const calmIntervals = 4
-/** It also limits the reports in flight, to one per interval. */
 const reportTimeoutMs = 8000
 const unreplicatedLengthMax = 1000
+/** A report that lists more partitions, at about 30 bytes each, could delay the heartbeats on a narrow link. */
+const sharedLengthMax = 16
 const calm: ReportHealthResponse = { isDemoted: false, isComparing: false, wantsTransfers: false }
 
 export class HealthReporter {
   readonly #deps: BrokerDeps
   readonly #io: BrokerOptions['io']
   readonly #peerMetadata: PeerMetadata
-  /** For a controller that this broker knows only from its peers. */
+  /** For long reports, and for a controller that this broker knows only from its peers. */
   readonly #connection: NodeConnection
   readonly #stalls: StallMeter
   readonly #links: LinkProber
   readonly #disks: DiskProber
   #response = calm
   #isTransferring = false
+  #isLongReportInFlight = false
 
   constructor(
     deps: BrokerDeps,
@@ -129,11 +132,28 @@ export class HealthReporter {
     }
   }
 
+  /** While a long report is in flight, later ones omit their list, so that they neither queue nor fill the link. */
   async #send(report: HealthReport, signal: AbortSignal): Promise<void> {
+    const { unreplicated, ...withoutList } = report
+    const isLong = (unreplicated?.partitions.length ?? 0) > sharedLengthMax
+    if (isLong && !this.#isLongReportInFlight) {
+      this.#isLongReportInFlight = true
+      await this.#request(this.#connection, report, signal)
+      this.#isLongReportInFlight = false
+      return
+    }
     // On a congested link, a second connection may not open while the heartbeats keep this broker's leaderships.
     const shared = this.#deps.heartbeatConnection.channelTo(this.#peerMetadata.controller())
+    await this.#request(shared ?? this.#connection, isLong ? withoutList : report, signal)
+  }
+
+  async #request(
+    channel: Pick<Channel, 'request'>,
+    report: HealthReport,
+    signal: AbortSignal,
+  ): Promise<void> {
     try {
-      const outcome = await (shared ?? this.#connection).request('report-health', report, {
+      const outcome = await channel.request('report-health', report, {
         timeoutMs: reportTimeoutMs,
         signal,
       })

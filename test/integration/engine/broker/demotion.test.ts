@@ -2,6 +2,9 @@
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { nodeId } from '../../../../src/base/id.ts'
+import { Channel } from '../../../../src/engine/ports/transport.ts'
+import { sleep } from '../../../../src/engine/runtime/sleep.ts'
+import { type PortsHook } from '../../../../src/sim/sim-cluster.ts'
 import { type Degradation, degradations } from '../../../../src/sim/degraded/degradations.ts'
 import { type BrokerFixture, withBrokers } from './broker-fixture.ts'
 import { seededRandom } from '../../../../src/base/random.ts'
@@ -284,4 +287,45 @@ test('a controller reports its long pause, although its heartbeats move to its s
     },
     enabled,
   )
+})
+
+test('reports that list many partitions delay neither the heartbeats nor the move of other partitions', async () => {
+  // Each connection sends its requests in order, and takes 250 ms for each listed partition.
+  const portsOf: PortsHook = (_, __, ports) => {
+    const connect = (options) => {
+      const channel = ports.transport.connect(options)
+      let freeAtMs = 0
+      return Channel.from(channel, async (api, request, limits) => {
+        const nowMs = ports.clock.nowMs()
+        freeAtMs = Math.max(freeAtMs, nowMs) + 250 * (request.unreplicated?.partitions.length ?? 0)
+        if (freeAtMs > nowMs) await sleep(ports.clock, freeAtMs - nowMs, limits.signal)
+        return channel.request(api, request, limits)
+      })
+    }
+    const probe = async (...target) => ports.transport.probe(...target)
+    return { ...ports, transport: { connect, probe } }
+  }
+  const work = async (fixture: BrokerFixture): Promise<void> => {
+    const [leader, paused] = [1, 2, 3].filter(
+      (id) => fixture.node(id).node?.status().isActiveController === false,
+    )
+    const replicas = [leader, paused, 6 - leader - paused]
+    for (let index = 0; index < 20; index++)
+      await fixture.produce(leader, await fixture.topic(`t${index}`, replicas), { acks: 1 })
+    await fixture.topic('strict', replicas)
+    // Brokers send their lists while the controller compares them, which one pause starts.
+    fixture.node(paused).machine.process()?.pause()
+    await fixture.sleep(2500)
+    fixture.node(paused).machine.process()?.resume()
+    for (let step = 0; step < 250; step++) {
+      await fixture.sleep(100)
+      expect(brokersOf(fixture).filter(({ isFenced }) => isFenced)).toEqual([])
+    }
+    const listed = fixture.served.filter(({ request }) => request.unreplicated?.partitions.length)
+    expect(listed.length).toBeGreaterThan(2)
+    await order(fixture, leader)
+    await fixture.sleep(6000)
+    for (const name of ['strict', 't0']) expect(await fixture.leaderOf(name)).toBe(paused)
+  }
+  await withBrokers(3, work, enabled, portsOf)
 })

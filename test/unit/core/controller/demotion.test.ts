@@ -35,10 +35,11 @@ test.each([
 test.each([
   ['slow reports in bursts', { 3000: 1600, 7500: 2200 }, 'slow-link'],
   ['one slow report, then silence', { 3000: 1600 }, undefined],
+  ['one slow report, then a pause', { 3000: 200, 7500: 4500, 8000: 4500 }, undefined, 4400],
   ['one network cut', { 3000: 1, 7500: 4500, 8000: 1 }, undefined],
 ])(
   'a gap in the reports counts only between slow ones: %s',
-  (_, roundTrips: Record<number, number>, cause) => {
+  (_, roundTrips: Record<number, number>, cause, pauseMs = 0) => {
     const policy = { isEnabled: true, latencyMs: 50, roundTripMs: 180, recoveryMs: 10_000 }
     const ids = [1, 2, 3]
     const image = { brokers: new Map(ids.map((id) => [id, { id, epoch: 1, isFenced: false }])) }
@@ -55,7 +56,8 @@ test.each([
             const roundTripMs = brokerId === 1 ? ownMs : id === 1 && isFaulty ? 1600 : 1
             return { brokerId: id, roundTripMs, usualMs: 1, transferMs: 10 }
           })
-        const report = { brokerId, registrationEpoch: 1, delayMs: 0, stallMs: 0, links }
+        const stallMs = brokerId === 1 && nowMs === 7500 ? pauseMs : 0
+        const report = { brokerId, registrationEpoch: 1, delayMs: stallMs, stallMs, links }
         detector.report(image, report, policy, nowMs)
       }
       records.push(...detector.tick(image, policy, { nowMs: nowMs + 250, wallMs: nowMs }))
@@ -63,3 +65,18 @@ test.each([
     expect(records[0]?.demotion?.cause).toBe(cause)
   },
 )
+
+test('a list of partitions counts in its interval, although a report without one follows it', () => {
+  const policy = { isEnabled: true, latencyMs: 50, roundTripMs: 180, recoveryMs: 10_000 }
+  const broker = { id: 1, epoch: 1 }
+  const image = { brokers: new Map([[1, broker]]) }
+  const detector = new DegradationDetector()
+  const report = { brokerId: 1, registrationEpoch: 1, delayMs: 0, stallMs: 0, links: [] }
+  const list = { unreplicated: { partitions: [] }, isTransferring: false }
+  detector.report(image, { ...report, ...list }, policy, 0)
+  detector.report(image, { ...report, isTransferring: true }, policy, 100)
+  detector.tick(image, policy, { nowMs: 200, wallMs: 0 })
+  expect(detector.reportOf(broker, 200)).toMatchObject(list)
+  detector.report(image, { ...report, isTransferring: true }, policy, 600)
+  expect(detector.reportOf(broker, 700)?.unreplicated).toBeUndefined()
+})
