@@ -33,6 +33,8 @@ export interface QueueMemberContext extends Pick<
   readonly lockMs: number
   /** The longest time that most handlers take. Default 20. */
   readonly handlerMsMax?: number
+  /** Whether a handler may still take longer than the lock duration. */
+  readonly allowsSlowHandlers: () => boolean
 }
 
 /** One record in this many is a poison message, for which every attempt fails. */
@@ -136,11 +138,9 @@ export class QueueMember {
       attempt,
       atMs: cluster.clock.nowMs(),
     })
-    await sleep(
-      this.#clock,
-      random.next() * (random.chance(0.03) ? 2 * lockMs : handlerMsMax),
-      signal,
-    )
+    const fraction = random.next()
+    const isSlow = random.chance(0.03) && this.#context.allowsSlowHandlers()
+    await sleep(this.#clock, fraction * (isSlow ? 2 * lockMs : handlerMsMax), signal)
     if (signal.aborted) throw new Error('told to stop')
     if (at % poisonEvery === 1 || random.chance(0.1)) throw handlerError('failed')
     record({ type: 'handled', recordName })

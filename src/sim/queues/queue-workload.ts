@@ -36,6 +36,8 @@ interface QueueTarget {
 export const queueGroup = 'workers'
 const [group, deadLetter] = [queueGroup, 'dead']
 const faults = ['leave', 'kill', 'stall', 'cut'] as const
+/** Slow handlers continue this long after the faults. A few workers need the remaining time for a large backlog. */
+const slowHandlersMs = 30_000
 
 export class QueueWorkload implements ScenarioWorkload {
   readonly topics = [{ name: deadLetter, partitionCount: 1 }]
@@ -50,6 +52,7 @@ export class QueueWorkload implements ScenarioWorkload {
   /** By partition: the offset below which all records are finished, as last reported by the cluster. */
   #doneTo: ReadonlyMap<number, number> = new Map()
   #phase: 'working' | 'finishing' | 'closed' = 'working'
+  #slowHandlersEndAtMs = Infinity
   #failure: { readonly cause: unknown } | undefined
 
   constructor(
@@ -70,6 +73,7 @@ export class QueueWorkload implements ScenarioWorkload {
       group,
       topic,
       deadLetter,
+      allowsSlowHandlers: () => context.cluster.clock.nowMs() < this.#slowHandlersEndAtMs,
       nameOf: (_topicId, partition) => `${topic}-${partition}`,
       record: (event) => {
         if (event.type === 'delivered')
@@ -89,6 +93,7 @@ export class QueueWorkload implements ScenarioWorkload {
 
   finish(): void {
     this.#phase = 'finishing'
+    this.#slowHandlersEndAtMs = this.#context.cluster.clock.nowMs() + slowHandlersMs
     this.#spawn(this.#pollProgress())
   }
 
