@@ -46,3 +46,7 @@ test('without demotion, a hung disk violates the first bound, and a slow disk th
 test('demotions during other faults lose no record', async () => {
   await expectSeeds(runDemotionsSeed, { firstSeed: 1, seedCount: 2 }, { demotions: 1 })
 })
+
+test('the degraded broker has replicas to serve, although another registered after the topics were created', async () => {
+  await expectSeeds(runDegradedSeed, { firstSeed: 179912121942702, seedCount: 1 }, { demotions: 0 })
+})

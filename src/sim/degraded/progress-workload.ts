@@ -10,9 +10,11 @@ import { SluiceError } from '../../engine/client/errors.ts'
 import { sleep } from '../../engine/runtime/sleep.ts'
 import { type Violation } from '../checker/history.ts'
 import { checkProgress, recoveryMsMax, type TimedOperation } from '../checker/progress-checker.ts'
+import { partitionsOf } from '../cluster/final-state.ts'
 import { type ScenarioWorkload } from '../cluster/scenario-workload.ts'
 import { type WorkloadContext } from '../cluster/start-workload.ts'
 import { type WorkloadTopic } from '../cluster/workload.ts'
+import { type ClusterNode } from '../sim-cluster.ts'
 import { type Degradation, degradations } from './degradations.ts'
 
 export interface DegradationPlan {
@@ -77,8 +79,15 @@ export class ProgressWorkload implements ScenarioWorkload {
     await sleep(cluster.clock, warmUpMs)
     this.#operations.length = 0
     await sleep(cluster.clock, healthyMs)
+    const replicas = partitionsOf(monitor.image())
+      .filter((partition) => partition.topic === topic)
+      .flatMap(({ registration }): readonly number[] => registration.replicas)
+    // A broker that registered late has no replica of the topic, so a narrow link would leave it below the thresholds.
+    const isIdle = ({ id, roles }: ClusterNode['planned']): boolean =>
+      roles.includes('broker') && !replicas.includes(id)
     const candidates = cluster.nodes.filter(
-      ({ node }) => node?.status().isActiveController === isController,
+      ({ node, planned }) =>
+        node?.status().isActiveController === isController && (isController || !isIdle(planned)),
     )
     const node = present(candidates[random.below(candidates.length)], 'a node to degrade')
     const fromMs = cluster.clock.nowMs()
