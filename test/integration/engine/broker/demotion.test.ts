@@ -2,7 +2,8 @@
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { nodeId } from '../../../../src/base/id.ts'
-import { Channel } from '../../../../src/engine/ports/transport.ts'
+import { type HealthReport } from '../../../../src/core/api/demotion.ts'
+import { Channel, type Transport } from '../../../../src/engine/ports/transport.ts'
 import { sleep } from '../../../../src/engine/runtime/sleep.ts'
 import { type PortsHook } from '../../../../src/sim/sim-cluster.ts'
 import { type Degradation, degradations } from '../../../../src/sim/degraded/degradations.ts'
@@ -290,19 +291,21 @@ test('a controller reports its long pause, although its heartbeats move to its s
 })
 
 test('reports that list many partitions delay neither the heartbeats nor the move of other partitions', async () => {
+  const listedIn = ({ unreplicated }: Partial<HealthReport>): number =>
+    unreplicated?.partitions.length ?? 0
   // Each connection sends its requests in order, and takes 250 ms for each listed partition.
   const portsOf: PortsHook = (_, __, ports) => {
-    const connect = (options) => {
+    const connect: Transport['connect'] = (options) => {
       const channel = ports.transport.connect(options)
       let freeAtMs = 0
       return Channel.from(channel, async (api, request, limits) => {
         const nowMs = ports.clock.nowMs()
-        freeAtMs = Math.max(freeAtMs, nowMs) + 250 * (request.unreplicated?.partitions.length ?? 0)
+        freeAtMs = Math.max(freeAtMs, nowMs) + 250 * listedIn(request)
         if (freeAtMs > nowMs) await sleep(ports.clock, freeAtMs - nowMs, limits.signal)
         return channel.request(api, request, limits)
       })
     }
-    const probe = async (...target) => ports.transport.probe(...target)
+    const probe: Transport['probe'] = async (...target) => ports.transport.probe(...target)
     return { ...ports, transport: { connect, probe } }
   }
   const work = async (fixture: BrokerFixture): Promise<void> => {
@@ -321,7 +324,7 @@ test('reports that list many partitions delay neither the heartbeats nor the mov
       await fixture.sleep(100)
       expect(brokersOf(fixture).filter(({ isFenced }) => isFenced)).toEqual([])
     }
-    const listed = fixture.served.filter(({ request }) => request.unreplicated?.partitions.length)
+    const listed = fixture.served.filter(({ request }) => listedIn(request) > 0)
     expect(listed.length).toBeGreaterThan(2)
     await order(fixture, leader)
     await fixture.sleep(6000)
