@@ -23,6 +23,8 @@ export type FenceReason = 'session-timeout' | 'crash-evidence'
 
 interface Observation {
   latest: { readonly report: HealthReport; readonly atMs: number; isCompared: boolean } | undefined
+  /** The latest report with a list of partitions. */
+  listed: { readonly report: HealthReport; readonly atMs: number } | undefined
   history: (Comparison | undefined)[]
   fencings: { readonly reason: FenceReason; readonly atMs: number }[]
   recoveringSinceMs: number | undefined
@@ -32,6 +34,8 @@ interface Observation {
 
 /** An older report is not used. A broker that is silent is left to its session timeout. */
 const reportAgeMsMax = 2000
+/** A list also stands in for the later reports without one, long enough for a tick to see it. */
+const listAgeMsMax = 1000
 /** How long the brokers are measured closely: after a stall that may repeat, and after any other suspicious report. */
 const compareMs = 30_000
 const briefCompareMs = 4000
@@ -63,6 +67,7 @@ export class DegradationDetector {
       const { latest } = observation
       const merged = latest?.isCompared === false ? withPeaksOf(latest.report, report) : report
       observation.latest = { report: merged, atMs: nowMs, isCompared: false }
+      if (report.unreplicated !== undefined) observation.listed = { report, atMs: nowMs }
       // Close measurements tell a starved process from a busy one, so a mere delay does not prolong them.
       const evidence =
         nowMs < this.#compareUntilMs ? { ...report, delayMs: report.stallMs } : report
@@ -89,10 +94,17 @@ export class DegradationDetector {
 
   /** The registration's latest report, if it is recent. */
   reportOf({ id, epoch }: BrokerRegistration, nowMs: number): HealthReport | undefined {
-    const latest = this.#observations.get(id)?.latest
-    return latest?.report.registrationEpoch === epoch && nowMs - latest.atMs <= reportAgeMsMax
-      ? latest.report
-      : undefined
+    const { latest, listed } = this.#observations.get(id) ?? {}
+    if (latest?.report.registrationEpoch !== epoch || nowMs - latest.atMs > reportAgeMsMax)
+      return undefined
+    const { report } = latest
+    const unreplicated =
+      listed?.report.registrationEpoch === epoch &&
+      listed.report.isTransferring === report.isTransferring &&
+      nowMs - listed.atMs <= listAgeMsMax
+        ? listed.report.unreplicated
+        : undefined
+    return unreplicated === undefined ? report : { ...report, unreplicated }
   }
 
   /** Call once per `healthIntervalMs`. Returns the records to write. */
@@ -194,6 +206,7 @@ export class DegradationDetector {
   #observationOf(id: NodeId): Observation {
     const observation = this.#observations.get(id) ?? {
       latest: undefined,
+      listed: undefined,
       history: [],
       fencings: [],
       recoveringSinceMs: undefined,
@@ -239,14 +252,12 @@ function bridgeCongestion(history: Observation['history'], thresholds: DemotionT
   )
 }
 
-/** Two reports can arrive within one interval, and the first may be the only one with a stall or a list. */
+/** Two reports can arrive within one interval, and the first may be the only one that shows a stall. */
 function withPeaksOf(earlier: HealthReport, report: HealthReport): HealthReport {
   const disk =
     (earlier.disk?.latencyMs ?? -1) > (report.disk?.latencyMs ?? -1) ? earlier.disk : report.disk
-  const { unreplicated, isTransferring } = report.unreplicated === undefined ? earlier : report
   return {
     ...report,
-    ...(unreplicated && { unreplicated, isTransferring }),
     ...(disk && { disk }),
     delayMs: Math.max(earlier.delayMs, report.delayMs),
     stallMs: Math.max(earlier.stallMs, report.stallMs),

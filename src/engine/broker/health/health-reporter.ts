@@ -40,6 +40,9 @@ export class HealthReporter {
   #response = calm
   #isTransferring = false
   #isLongReportInFlight = false
+  #sentCount = 0
+  /** The number of the report that `#response` belongs to. */
+  #respondedNumber = 0
 
   constructor(
     deps: BrokerDeps,
@@ -152,14 +155,20 @@ export class HealthReporter {
     report: HealthReport,
     signal: AbortSignal,
   ): Promise<void> {
+    this.#sentCount += 1
+    const number = this.#sentCount
     try {
       const outcome = await channel.request('report-health', report, {
         timeoutMs: reportTimeoutMs,
         signal,
       })
-      if (outcome.ok) this.#response = outcome.value
       // A stall of the active controller causes an election, and its successor must learn of that stall.
-      else this.#stalls.add(report)
+      if (!outcome.ok) this.#stalls.add(report)
+      // A response that was overtaken on the other connection must not end a transfer.
+      else if (number > this.#respondedNumber) {
+        this.#respondedNumber = number
+        this.#response = outcome.value
+      }
     } catch (cause) {
       if (!(cause instanceof TransportFault)) throw cause
       // The heartbeats have moved to the successor.

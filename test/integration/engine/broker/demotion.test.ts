@@ -3,11 +3,13 @@ import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { nodeId } from '../../../../src/base/id.ts'
 import { type HealthReport } from '../../../../src/core/api/demotion.ts'
-import { Channel, type Transport } from '../../../../src/engine/ports/transport.ts'
+import { type Clock } from '../../../../src/engine/ports/clock.ts'
+import { Channel } from '../../../../src/engine/ports/transport.ts'
 import { sleep } from '../../../../src/engine/runtime/sleep.ts'
 import { type PortsHook } from '../../../../src/sim/sim-cluster.ts'
 import { type Degradation, degradations } from '../../../../src/sim/degraded/degradations.ts'
 import { type BrokerFixture, withBrokers } from './broker-fixture.ts'
+import { delayMetadata } from './delay-metadata.ts'
 import { seededRandom } from '../../../../src/base/random.ts'
 
 const enabled = {
@@ -290,45 +292,80 @@ test('a controller reports its long pause, although its heartbeats move to its s
   )
 })
 
+const listedIn = ({ unreplicated }: Partial<HealthReport>): number =>
+  unreplicated?.partitions.length ?? 0
+
+/** Replaces the requests of each connection that a node opens. */
+function intercept(wrap: (channel: Channel, clock: Clock) => Channel['request']): PortsHook {
+  return (_, __, ports) => ({
+    ...ports,
+    transport: {
+      probe: async (...target) => ports.transport.probe(...target),
+      connect: (options) => {
+        const channel = ports.transport.connect(options)
+        return Channel.from(channel, wrap(channel, ports.clock))
+      },
+    },
+  })
+}
+
+/** Makes a broker that is not the active controller list 20 partitions in its reports. */
+async function startLongReports(fixture: BrokerFixture) {
+  const [leader, next] = [1, 2, 3].filter(
+    (id) => fixture.node(id).node?.status().isActiveController === false,
+  )
+  const replicas = [leader, next, 6 - leader - next]
+  for (let index = 0; index < 20; index++)
+    await fixture.produce(leader, await fixture.topic(`t${index}`, replicas), { acks: 1 })
+  await fixture.topic('strict', replicas)
+  // Brokers send their lists while the controller compares them, which one pause starts.
+  fixture.node(next).machine.process()?.pause()
+  await fixture.sleep(2500)
+  fixture.node(next).machine.process()?.resume()
+  return { leader, next }
+}
+
 test('reports that list many partitions delay neither the heartbeats nor the move of other partitions', async () => {
-  const listedIn = ({ unreplicated }: Partial<HealthReport>): number =>
-    unreplicated?.partitions.length ?? 0
   // Each connection sends its requests in order, and takes 250 ms for each listed partition.
-  const portsOf: PortsHook = (_, __, ports) => {
-    const connect: Transport['connect'] = (options) => {
-      const channel = ports.transport.connect(options)
-      let freeAtMs = 0
-      return Channel.from(channel, async (api, request, limits) => {
-        const nowMs = ports.clock.nowMs()
-        freeAtMs = Math.max(freeAtMs, nowMs) + 250 * listedIn(request)
-        if (freeAtMs > nowMs) await sleep(ports.clock, freeAtMs - nowMs, limits.signal)
-        return channel.request(api, request, limits)
-      })
+  const portsOf = intercept((channel, clock) => {
+    let freeAtMs = 0
+    return async (api, request, limits) => {
+      const nowMs = clock.nowMs()
+      freeAtMs = Math.max(freeAtMs, nowMs) + 250 * listedIn(request)
+      if (freeAtMs > nowMs) await sleep(clock, freeAtMs - nowMs, limits.signal)
+      return channel.request(api, request, limits)
     }
-    const probe: Transport['probe'] = async (...target) => ports.transport.probe(...target)
-    return { ...ports, transport: { connect, probe } }
-  }
+  })
   const work = async (fixture: BrokerFixture): Promise<void> => {
-    const [leader, paused] = [1, 2, 3].filter(
-      (id) => fixture.node(id).node?.status().isActiveController === false,
-    )
-    const replicas = [leader, paused, 6 - leader - paused]
-    for (let index = 0; index < 20; index++)
-      await fixture.produce(leader, await fixture.topic(`t${index}`, replicas), { acks: 1 })
-    await fixture.topic('strict', replicas)
-    // Brokers send their lists while the controller compares them, which one pause starts.
-    fixture.node(paused).machine.process()?.pause()
-    await fixture.sleep(2500)
-    fixture.node(paused).machine.process()?.resume()
+    const { leader, next } = await startLongReports(fixture)
     for (let step = 0; step < 250; step++) {
       await fixture.sleep(100)
       expect(brokersOf(fixture).filter(({ isFenced }) => isFenced)).toEqual([])
     }
-    const listed = fixture.served.filter(({ request }) => listedIn(request) > 0)
-    expect(listed.length).toBeGreaterThan(2)
+    expect(fixture.served.filter(({ request }) => listedIn(request) > 0).length).toBeGreaterThan(2)
     await order(fixture, leader)
     await fixture.sleep(6000)
-    for (const name of ['strict', 't0']) expect(await fixture.leaderOf(name)).toBe(paused)
+    for (const name of ['strict', 't0']) expect(await fixture.leaderOf(name)).toBe(next)
+  }
+  await withBrokers(3, work, enabled, portsOf)
+})
+
+test('a late response to a long report does not end the transfer of a broker whose metadata lags', async () => {
+  const sent: HealthReport[] = []
+  const portsOf = intercept((channel, clock) => async (api, request, limits) => {
+    if (api === 'report-health') sent.push(request as HealthReport)
+    const outcome = await channel.request(api, request, limits)
+    if (listedIn(request) > 0) await sleep(clock, 5000, limits.signal)
+    return outcome
+  })
+  const work = async (fixture: BrokerFixture): Promise<void> => {
+    const { leader, next } = await startLongReports(fixture)
+    await fixture.until(() => sent.some((report) => listedIn(report) > 0))
+    delayMetadata(fixture, leader, 600_000)
+    await fixture.request(next, 'demote-broker', { brokerId: nodeId(leader), isDemoted: true })
+    await fixture.sleep(7000)
+    const states = sent.flatMap((each) => (each.brokerId === leader ? each.isTransferring : []))
+    expect(new Set(states.slice(states.indexOf(true)))).toEqual(new Set([true]))
   }
   await withBrokers(3, work, enabled, portsOf)
 })

@@ -66,17 +66,22 @@ test.each([
   },
 )
 
-test('a list of partitions counts in its interval, although a report without one follows it', () => {
-  const policy = { isEnabled: true, latencyMs: 50, roundTripMs: 180, recoveryMs: 10_000 }
-  const broker = { id: 1, epoch: 1 }
-  const image = { brokers: new Map([[1, broker]]) }
+test.each([
+  ['one that follows at once', 500, {}, true],
+  ['one after a reinstatement and another demotion', 7000, {}, false],
+  ['one of a broker that accepts writes again', 500, { isTransferring: false }, false],
+  ['one of another registration', 500, { registrationEpoch: 2 }, false],
+])('a list of partitions may stand in for a report without one: %s', (_, atMs, later, isUsed) => {
+  const thresholds = { latencyMs: 50, roundTripMs: 180 }
   const detector = new DegradationDetector()
-  const report = { brokerId: 1, registrationEpoch: 1, delayMs: 0, stallMs: 0, links: [] }
-  const list = { unreplicated: { partitions: [] }, isTransferring: false }
-  detector.report(image, { ...report, ...list }, policy, 0)
-  detector.report(image, { ...report, isTransferring: true }, policy, 100)
-  detector.tick(image, policy, { nowMs: 200, wallMs: 0 })
-  expect(detector.reportOf(broker, 200)).toMatchObject(list)
-  detector.report(image, { ...report, isTransferring: true }, policy, 600)
-  expect(detector.reportOf(broker, 700)?.unreplicated).toBeUndefined()
+  const calm = { brokerId: 1, registrationEpoch: 1, delayMs: 0, stallMs: 0, links: [] }
+  const listAfter = (fields: object, nowMs: number) => {
+    const report = { ...calm, isTransferring: true, ...fields }
+    const broker = { id: 1, epoch: report.registrationEpoch }
+    detector.report({ brokers: new Map([[1, broker]]) }, report, thresholds, nowMs)
+    return detector.reportOf(broker, nowMs)?.unreplicated
+  }
+  listAfter({ unreplicated: { partitions: [] } }, 0)
+  expect(listAfter(later, atMs) !== undefined).toBe(isUsed)
+  expect(listAfter(later, atMs + 600)).toBeUndefined()
 })
