@@ -13,3 +13,8 @@ test('under faults, scheduled records are delivered once and not early, unless t
   expect(verdict.counts['deduplicated']).toBeGreaterThan(10)
   expect(verdict.counts['duplicates reported']).toBeGreaterThan(10)
 })
+
+test('a record is on time, although the consumer leaves its partition out of the first fetch', async () => {
+  const { violations } = await runScheduledSeed({ seed: 179912190562753, host: openSimHost() })
+  expect(violations).toEqual([])
+})

@@ -45,6 +45,7 @@ export class ScheduledChecker {
   /** In send order. */
   readonly #records = new Map<string, TrackedRecord>()
   readonly #violations: Violation[] = []
+  #readsAllAtMs = 0
 
   constructor(timing: TimingChecks) {
     this.#timing = timing
@@ -64,6 +65,11 @@ export class ScheduledChecker {
 
   find(name: string): TrackedRecord | undefined {
     return this.#records.get(name)
+  }
+
+  /** Records when the consumer reads all partitions at the latest. Until then, the consumer may cause a delay. */
+  readsAllAt(atMs: number): void {
+    this.#readsAllAtMs = atMs
   }
 
   /** Records that the consumer received a record. */
@@ -86,7 +92,8 @@ export class ScheduledChecker {
   checkTiming({ name, kind, earliestMs, latestMs, deliveredAtMs = NaN }: TrackedRecord): void {
     if (this.#timing.early.includes(kind) && deliveredAtMs < earliestMs - roundingMs)
       this.#report('early', `${name} was delivered ${earliestMs - deliveredAtMs} ms early`)
-    if (this.#timing.late.includes(kind) && deliveredAtMs > latestMs + lateMsMax)
+    const limitMs = Math.max(latestMs, this.#readsAllAtMs) + lateMsMax
+    if (this.#timing.late.includes(kind) && deliveredAtMs > limitMs)
       this.#report('late', `${name} was delivered ${deliveredAtMs - latestMs} ms late`)
   }
 

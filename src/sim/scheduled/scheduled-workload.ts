@@ -48,6 +48,8 @@ export interface ScheduledPlan {
 }
 
 const namedTopic: WorkloadTopic = { name: 'named', partitionCount: 2 }
+/** The consumer's default. */
+const fetchWaitMs = 500
 const pollMs = 50
 const producerOptions = { deliveryTimeoutMs: 4000, requestTimeoutMs: 1000 }
 /** Makes a record exceed the topic's size limit while that limit is low. */
@@ -298,6 +300,8 @@ export class ScheduledWorkload implements ScenarioWorkload {
     const { signal } = this.#stopReading
     const { clock, scheduler } = this.#context.cluster
     const consumer = this.#client.consumer({ from: 'earliest', requestTimeoutMs: 1000 })
+    // A partition whose start offset is found after the first fetch was sent joins only the next fetch.
+    this.#checker.readsAllAt(scheduler.nowMs() + fetchWaitMs)
     const consume = async (): Promise<void> => {
       const names = this.topics.map(({ name }) => name)
       for await (const record of consumer.subscribe(names, { signal })) {
