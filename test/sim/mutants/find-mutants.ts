@@ -3,9 +3,11 @@
  * counts as found only if the unmodified source passes the seed or test that detected it.
  */
 import { spawn } from 'node:child_process'
+import { randomUUID } from 'node:crypto'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { mapBounded } from '../../../src/engine/runtime/semaphore.ts'
+import { setup as bundle } from '../../processes/bundled.ts'
 import { computingFlags, fastResolveFlag } from '../../tuning/node-flags.ts'
 import { type Mutant } from './mutant.ts'
 
@@ -45,6 +47,7 @@ export async function findMutants(
   } = {},
 ): Promise<readonly Finding[]> {
   const { onFinding, hasControl = true } = options
+  if (mutants.some(({ stagedIn }) => stagedIn !== undefined)) await shareBundle()
   const controlRuns = new Map<string, Promise<Run>>()
   const runControl = async (args: readonly string[]): Promise<Run> => {
     const name = args.join(' ')
@@ -70,6 +73,12 @@ export async function findMutants(
   })
 }
 
+/** Otherwise each test run would rebuild the bundle, and delete it while the other run starts nodes from it. */
+async function shareBundle(): Promise<void> {
+  process.env['CHECK_RUN_ID'] ??= randomUUID()
+  await bundle()
+}
+
 function seedsOf({ scenario, seedCountMax, firstSeed = 1 }: Seeds): readonly string[] {
   const range = ['--seeds', String(seedCountMax), '--first-seed', String(firstSeed)]
   return [...computingFlags, fastResolveFlag, 'scripts/sim.ts', '--scenario', scenario, ...range]
@@ -88,6 +97,7 @@ async function run(args: readonly string[], mutant?: Mutant): Promise<Run> {
     env: {
       PATH: process.env['PATH'],
       NO_COLOR: '1',
+      CHECK_RUN_ID: process.env['CHECK_RUN_ID'],
       INTEROP: 'all', // some guarantees are tested only against PostgreSQL
       NODE_OPTIONS: `--import ${new URL('inject.ts', import.meta.url).href}`,
       NODE_COMPILE_CACHE: join(tmpdir(), 'node-compile-cache'),
