@@ -71,7 +71,6 @@ const checks = {
     command:
       'dir=$(mktemp -d) && git clone -q . "$dir" && (cd "$dir" && ./scripts/quickstart) && rm -rf "$dir"',
   },
-  // This downloads Kafka, without which the stage `interop` skips tests.
   differential: campaign('interop', 'differential', 'test/interop/differential'),
   ...stageChecks(true),
   applications: campaign('interop', 'apps', 'test/interop/apps'),

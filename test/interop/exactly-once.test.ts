@@ -1,16 +1,12 @@
-/**
- * Runs Kafka Streams with exactly-once semantics against Sluice. Runs only in `npm run interop`, after
- * `npm run bench -- --against kafka` has downloaded Kafka's jars.
- */
+/** Runs Kafka Streams with exactly-once semantics against Sluice. Runs only in `npm run interop`. */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { Client, serde } from '../../src/app/sdk/index.ts'
-import { fetchedKafka } from '../bench/kafka/fetch.ts'
+import { fetchKafka, type Jars } from '../bench/kafka/fetch.ts'
 import { startTemporaryCluster, type TemporaryCluster } from '../processes/temporary-cluster.ts'
 
-const jars = fetchedKafka()
-const isEnabled = process.env['INTEROP'] === 'all' && jars !== undefined
+const isEnabled = process.env['INTEROP'] === 'all'
 const words = ['tea', 'milk', 'sugar', 'cup', 'spoon'] as const
 const roundCount = 3
 const linesPerRound = 100
@@ -20,10 +16,14 @@ const linesPerRound = 100
  */
 const limitMs = 900_000
 
-function startWordCount({ bootstrap, dir }: TemporaryCluster, incarnation: number): ChildProcess {
+function startWordCount(
+  jars: Jars,
+  { bootstrap, dir }: TemporaryCluster,
+  incarnation: number,
+): ChildProcess {
   const program = new URL('ExactlyOnceWordCount.java', import.meta.url).pathname
-  const options = ['-Xmx256M', `-Dlog4j2.configurationFile=${jars?.clientLogging ?? ''}`]
-  const args = ['-cp', jars?.classPath ?? '', program, bootstrap, join(dir, `state-${incarnation}`)]
+  const options = ['-Xmx256M', `-Dlog4j2.configurationFile=${jars.clientLogging}`]
+  const args = ['-cp', jars.classPath, program, bootstrap, join(dir, `state-${incarnation}`)]
   return spawn('java', [...options, ...args], { stdio: ['ignore', 'inherit', 'inherit'] })
 }
 
@@ -31,6 +31,7 @@ test.skipIf(!isEnabled)(
   'Kafka Streams counts words exactly once while it and a broker are killed',
   { timeout: limitMs + 60_000 },
   async () => {
+    const jars = await fetchKafka()
     await using running = await startTemporaryCluster()
     await using client = new Client({ bootstrap: running.bootstrap })
     for (const topic of ['lines', 'counts'])
@@ -47,7 +48,7 @@ test.skipIf(!isEnabled)(
       await producer.sendMany('lines', lines)
       await producer.flush()
     }
-    let [incarnation, java] = [1, startWordCount(running, 1)]
+    let [incarnation, java] = [1, startWordCount(jars, running, 1)]
     try {
       await writeRound()
       const topic = client.topic('counts', { key: serde.string, value: serde.bytes })
@@ -61,7 +62,7 @@ test.skipIf(!isEnabled)(
         // Kill both in the middle of a round, the broker first.
         if (incarnation === 1) await running.cluster.kill(2)
         java.kill('SIGKILL')
-        java = startWordCount(running, (incarnation += 1))
+        java = startWordCount(jars, running, (incarnation += 1))
         await writeRound()
       }
     } finally {

@@ -1,17 +1,16 @@
 /**
- * Kafka's DumpLogSegments reads logs that Sluice exports as Kafka segments. Runs only in `npm run interop`, once Kafka
- * has been downloaded. CI checks the same format against bytes that Kafka wrote (`golden/`).
+ * Kafka's DumpLogSegments reads logs that Sluice exports as Kafka segments. Runs only in `npm run interop`.
+ * CI checks the same format against bytes that Kafka wrote (`golden/`).
  */
 import { mkdir, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { run } from '../bench/child.ts'
-import { fetchedKafka } from '../bench/kafka/fetch.ts'
+import { fetchKafka } from '../bench/kafka/fetch.ts'
 import { sluice } from '../processes/command.ts'
 import { startTemporaryCluster } from '../processes/temporary-cluster.ts'
 
-const kafka = fetchedKafka()
 const lines = Array.from({ length: 2000 }, (_, index) => `k${index % 97}\tvalue ${index % 13}`)
 const codecs = ['none', 'gzip', 'snappy', 'lz4', 'zstd']
 const topics = [
@@ -30,7 +29,7 @@ const topics = [
   },
 ]
 
-test.skipIf(process.env['INTEROP'] !== 'all' || kafka === undefined)(
+test.skipIf(process.env['INTEROP'] !== 'all')(
   'Kafka’s DumpLogSegments reads exported logs in every codec, as produced and recompressed (only in `npm run interop`)',
   async () => {
     await using running = await startTemporaryCluster({ nodeCount: 1 })
@@ -62,8 +61,9 @@ test.skipIf(process.env['INTEROP'] !== 'all' || kafka === undefined)(
 )
 
 async function dumpLogSegments(files: readonly string[]): Promise<string> {
-  const java = [`-Dlog4j2.configurationFile=${kafka?.clientLogging ?? ''}`]
-  const tool = ['-cp', kafka?.classPath ?? '', 'org.apache.kafka.tools.DumpLogSegments']
+  const { classPath, clientLogging } = await fetchKafka()
+  const java = [`-Dlog4j2.configurationFile=${clientLogging}`]
+  const tool = ['-cp', classPath, 'org.apache.kafka.tools.DumpLogSegments']
   const flags = ['--deep-iteration', '--print-data-log', '--files', files.join(',')]
   const what = 'Kafka’s DumpLogSegments'
   return (await run('java', [...java, ...tool, ...flags], { limitSeconds: 100, what })).stdout

@@ -1,17 +1,17 @@
 /** Runs Kafka Streams against Sluice with the streams rebalance protocol (KIP-1071). Part of `npm run interop`. */
 import { expect, test } from 'vitest'
-import { fetchedKafka } from '../bench/kafka/fetch.ts'
+import { fetchKafka } from '../bench/kafka/fetch.ts'
 import { sluice } from '../processes/command.ts'
 import { startTemporaryCluster } from '../processes/temporary-cluster.ts'
 import { outputOf } from './external-programs.ts'
 
 const isFullRun = process.env['INTEROP'] === 'all'
-const classPath = fetchedKafka()?.classPath
 const program = new URL('StreamsWordCount.java', import.meta.url).pathname
 
-test.skipIf(!isFullRun || classPath === undefined)(
-  'a Kafka Streams application gets active and standby tasks through the streams protocol (only in `npm run interop`; skipped until `npm run bench -- --against kafka` has downloaded Kafka)',
+test.skipIf(!isFullRun)(
+  'a Kafka Streams application gets active and standby tasks through the streams protocol (only in `npm run interop`)',
   async () => {
+    const { classPath } = await fetchKafka()
     await using cluster = await startTemporaryCluster({ nodeCount: 1 })
     const bootstrapArgs = ['--bootstrap', cluster.bootstrap]
     await sluice(['topic', 'create', 'lines', '--partitions', '4', ...bootstrapArgs])
@@ -19,14 +19,7 @@ test.skipIf(!isFullRun || classPath === undefined)(
     const options = { limitMs: 280_000 }
     const printed = await outputOf(
       'java',
-      [
-        '-XX:TieredStopAtLevel=1',
-        '-XX:+UseSerialGC',
-        '-cp',
-        classPath ?? '',
-        program,
-        cluster.bootstrap,
-      ],
+      ['-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC', '-cp', classPath, program, cluster.bootstrap],
       options,
     )
     expect(printed.split('\n').filter((line) => /^(one|standbys)/.test(line))).toEqual([

@@ -1,14 +1,13 @@
 /** Runs Kafka's share group tools against Sluice. Part of `npm run interop`. */
 import { expect, test } from 'vitest'
-import { fetchedKafka } from '../bench/kafka/fetch.ts'
 import { kafkaTool } from '../bench/kafka/java.ts'
 import { sluice } from '../processes/command.ts'
 import { startTemporaryCluster } from '../processes/temporary-cluster.ts'
 
 const isFullRun = process.env['INTEROP'] === 'all'
 
-test.skipIf(!isFullRun || fetchedKafka() === undefined)(
-  'kafka-console-share-consumer.sh and kafka-share-groups.sh work (only in `npm run interop`; skipped until `npm run bench -- --against kafka` has downloaded Kafka)',
+test.skipIf(!isFullRun)(
+  'kafka-console-share-consumer.sh and kafka-share-groups.sh work (only in `npm run interop`)',
   async () => {
     await using cluster = await startTemporaryCluster({ nodeCount: 1 })
     const bootstrapArgs = ['--bootstrap', cluster.bootstrap]

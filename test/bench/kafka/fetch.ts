@@ -43,11 +43,6 @@ const jars: Jars = {
   serverLogging: join(dir, 'server.properties'),
 }
 
-/** Returns Kafka's jars from the cache, or undefined if they have not been downloaded. */
-export function fetchedKafka(): Jars | undefined {
-  return existsSync(completeMarker) ? jars : undefined
-}
-
 /** Returns Kafka's jars, and downloads them on first use. */
 export async function fetchKafka(): Promise<Jars> {
   if (existsSync(completeMarker)) return jars
