@@ -74,6 +74,7 @@ export const codecs: Readonly<Record<string, Codec>> = {
         outcome: 'cancelled',
         cancelledIn,
       })),
+      { outcome: 'retried', cancelledIn: 'waiting' },
     ].map((state) => ({
       ...target,
       type: 'job-status',
@@ -146,6 +147,7 @@ export const codecs: Readonly<Record<string, Codec>> = {
       { kind: 'receipt', receipt: { outcome: 'delivered', offset: 4 } },
       { kind: 'receipt', receipt: { outcome: 'duplicate', originalId: 5 } },
       { kind: 'receipt', receipt: { outcome: 'cancelled' } },
+      { kind: 'receipt', receipt: { outcome: 'replaced', replacedBy: 6 } },
     ].map((entry) => ({
       ...entry,
       ...target,

@@ -1,18 +1,20 @@
 /** The features of an archive, in the order in which they are written and checked. */
 import { type Feature } from '../feature.ts'
 import { groups, openTransaction, transactions } from './coordinators.ts'
-import { compaction, journal, records } from './logs.ts'
-import { featureLevel, mirror, quotas, schemas, security, topics } from './metadata.ts'
-import { restorePoints, table, tiered } from './object-store.ts'
+import { followedJobs, orderedJobs } from './job-queues.ts'
+import { compaction, erasure, journal, records } from './logs.ts'
+import { featureLevel, mirror, protection, quotas, schemas, security, topics } from './metadata.ts'
+import { erasedRows, restorePoints, table, tiered } from './object-store.ts'
 import { jobStatuses, queue, queueLimits, runningJob } from './queues.ts'
 import { deduplication, receipts, scheduledRecords, schedules } from './scheduled.ts'
 import { streams } from './streams.ts'
 
 const features = [
-  [featureLevel, topics, security, quotas, schemas, mirror],
-  [records, compaction, groups, transactions, streams],
+  [featureLevel, topics, security, quotas, schemas, mirror, protection],
+  [records, compaction, erasure, groups, transactions, streams],
   [queue, queueLimits, jobStatuses, scheduledRecords, schedules, deduplication, receipts],
-  [tiered, table, restorePoints],
+  [orderedJobs, followedJobs],
+  [tiered, table, erasedRows, restorePoints],
   [runningJob, openTransaction, journal],
 ].flat()
 

@@ -110,3 +110,17 @@ export const journal: Feature = {
     assert.deepEqual(await valuesOf(context, 'last'), ['a', 'b', 'c'])
   },
 }
+
+export const erasure: Feature = {
+  name: 'records next to erased ones',
+  level: 8,
+  isBackedUp: true,
+  async write(context) {
+    await fillTopic(context, 'erased', ['erased', 'kept'])
+    await context.client.admin.deleteRecords('erased', [{ partition: 0, before: 1 }])
+    await context.command('logdirs', 'erase')
+  },
+  async check(context) {
+    assert.deepEqual(await valuesOf(context, 'erased'), ['kept'])
+  },
+}

@@ -160,3 +160,18 @@ export const mirror: Feature = {
     assert.deepEqual(await valuesOf(context, 'mirrored'), ['old', 'new'])
   },
 }
+
+export const protection: Feature = {
+  name: 'protected topic',
+  level: 8,
+  isBackedUp: true,
+  async write(context) {
+    await fillTopic(context, 'protected', ['kept'], { 'sluice.deletion.protection': 'true' })
+  },
+  async check(context) {
+    await assert.rejects(context.client.admin.deleteTopic('protected'), {
+      code: 'POLICY_VIOLATION',
+    })
+    assert.deepEqual(await valuesOf(context, 'protected'), ['kept'])
+  },
+}

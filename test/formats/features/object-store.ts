@@ -45,6 +45,24 @@ export const table: Feature = {
   },
 }
 
+export const erasedRows: Feature = {
+  name: 'Iceberg table with an erased row',
+  level: 9,
+  isBackedUp: false,
+  async write(context) {
+    const { tables } = context.client.admin
+    await fillTopic(context, 'erased-rows', values, { 'sluice.iceberg.mode': 'string' })
+    await tables.flush('erased-rows')
+    await tables.erase('erased-rows', { offsets: { partition: 0, first: 1, last: 1 } })
+  },
+  async check({ client }) {
+    const { tables } = client.admin
+    await client.producer().send('erased-rows', { value: 'd' })
+    await tables.flush('erased-rows', { timeoutMs: 90_000 })
+    assert.equal((await tables.describe('erased-rows')).contents?.rowCount, values.length)
+  },
+}
+
 export const restorePoints: Feature = {
   name: 'restore point, which verifies',
   level: 5,
