@@ -65,6 +65,9 @@ const mutantChecks = Array.from(
   },
 )
 
+/** The `upgrade` fault runs the last release. */
+const chaosHarness = ['test/chaos', 'test/rolling/releases.ts']
+
 const checks = {
   ...stageChecks(false),
   quickstart: {
@@ -80,8 +83,8 @@ const checks = {
     'test/interop/kubernetes',
     'test/rolling/releases.ts',
   ),
-  'chaos-containers': campaign('chaos', '--each', 'test/chaos'),
-  'chaos-processes': campaign('chaos', '--each --process', 'test/chaos'),
+  'chaos-containers': campaign('chaos', '--each', ...chaosHarness),
+  'chaos-processes': campaign('chaos', '--each --process', ...chaosHarness),
   'crash-campaign': campaign('crash', '--cycles 1000', 'test/crash'),
   'crash-mutants': campaign('crash', '--mutants', 'test/crash'),
   'fresh-seeds': campaign('sim', '--fresh --minutes 30'),
