@@ -29,7 +29,7 @@ type Program = Modules & { readonly cluster: Testkit.TestCluster }
 /** Release 0.3.3, the last one that stored a validator's input. */
 const lastWithInput = '32781f14'
 const compared = releases.filter((one) =>
-  [lastWithInput, 'f3afc3e3', lastRelease.name].includes(one.name),
+  [lastWithInput, 'f3afc3e3', '2724cf4e', lastRelease.name].includes(one.name),
 )
 
 async function start({ root }: Build): Promise<Program> {

@@ -64,6 +64,7 @@ export const releases: readonly Release[] = [
   { name: '32781f14', jobs: allJobs, level: 5, set: small },
   { name: 'f3afc3e3', jobs: allJobs, level: 6, set: small },
   { name: '2724cf4e', jobs: allJobs, level: 7, set: small },
+  { name: '68ca9662', jobs: allJobs, level: 9, set: small },
 ]
 
 export const lastRelease = present(releases.at(-1), 'a release')

@@ -8,10 +8,11 @@ import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { expect, onTestFinished, test } from 'vitest'
 import { Client, serde, topic } from '../../../src/app/sdk/index.ts'
+import { present } from '../../../src/base/assert.ts'
 import { collect } from '../../integration/engine/streams/instances.ts'
 import { sluice } from '../../processes/command.ts'
 import { startTemporaryCluster } from '../../processes/temporary-cluster.ts'
-import { buildOf, lastRelease, thisBuild } from '../../rolling/releases.ts'
+import { buildOf, releases, thisBuild } from '../../rolling/releases.ts'
 import { isInstalled } from '../external-programs.ts'
 import { startTestPostgres } from '../test-postgres.ts'
 
@@ -121,10 +122,15 @@ test.runIf(isEnabled)(
   limitMs,
 )
 
+const lastWithoutWatermarks = present(
+  releases.find(({ name }) => name === '2724cf4e'),
+  'release 0.4.0',
+)
+
 test.runIf(isEnabled)(
-  'a rolling upgrade from the last release keeps the state and turns watermarks on',
+  'a rolling upgrade from 0.4.0 keeps the state and turns watermarks on',
   async () => {
-    const { root } = await buildOf(lastRelease)
+    const { root } = await buildOf(lastWithoutWatermarks)
     const run = await setUp(1, 'upgrade', ['ids', 'daily'])
     const [stopFirst, stopSecond] = await Promise.all([run.start(root), run.start(root)])
     await run.write(0, 5000)
@@ -148,7 +154,7 @@ test.runIf(isEnabled)(
 test.runIf(isEnabled)(
   'a rolling upgrade works for a topology that reads one topic in two branches',
   async () => {
-    const { root } = await buildOf(lastRelease)
+    const { root } = await buildOf(lastWithoutWatermarks)
     const run = await setUp(1, 'branches', ['ids', 'daily'])
     const stopOld = await run.start(root)
     await run.write(0, 5000)
