@@ -37,7 +37,7 @@ images() ( # The steps of scripts/build-image and cluster/Dockerfile, without Do
     package-lock.json .npmrc dist/console "$r/sluice"
   libraries=$(ldd $node /bin/sh $(find "$r/sluice" -name '*.node' ! -name '*musl*') | grep -o '/[^ ]*\.so[^ ]*' | sort -u)
   libc=$(dirname "$(grep -m 1 '/libc\.so' <<< "$libraries")")
-  cp -L --parents $libraries "$libc"/{libnss_files,libnss_dns,libresolv}.so.2 "$r"
+  cp -L --parents $libraries "$libc"/{libnss_files,libnss_dns,libresolv}.so.2 /etc/ld.so.cache "$r"
   for image in "this=$PWD" "released=$1"; do
     rm -rf "$r"/sluice/{proto,src,scripts,cluster}
     (cd "${image#*=}"; cp -r --parents package.json proto src scripts/entry cluster/container "$r/sluice")
