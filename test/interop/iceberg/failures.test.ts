@@ -4,7 +4,7 @@
  * `ICEBERG_RECORDS` and `ICEBERG_KILLS` set a smaller size.
  */
 import { createHash } from 'node:crypto'
-import { mkdtempSync, rmSync, watch } from 'node:fs'
+import { type FSWatcher, mkdtempSync, rmSync, watch } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
@@ -30,41 +30,46 @@ const commitSteps = [/\.parquet$/, /\.avro$/, /\.metadata\.json$/, /version-hint
 
 interface Warehouse extends AsyncDisposable {
   readonly settings: readonly string[]
-  onWrite: (name: string) => void
+  /** Reports the name of each file that is written from now on, to this listener alone. */
+  readonly onWrite: (listener: (name: string) => void) => void
   /** Stops losing responses, and returns how many commits lost theirs. Absent if the store has no network. */
   readonly heal?: () => number
 }
 
 function directory(): Warehouse {
   const dir = mkdtempSync(join(tmpdir(), 'sluice-warehouse-'))
-  const watchers: { close: () => void }[] = []
-  const warehouse: Warehouse = {
+  let watcher: FSWatcher | undefined
+  return {
     settings: [`iceberg.warehouse.url=${pathToFileURL(dir).href}`],
-    onWrite: () => undefined,
+    onWrite: (listener) => {
+      // A watcher can lose a directory that is removed and created again, as happens before a table's first commit.
+      watcher?.close()
+      watcher = watch(dir, { recursive: true }, (_, name) => {
+        listener(name ?? '')
+      }).on('error', () => undefined) // a file can vanish before it is watched
+    },
     [Symbol.asyncDispose]: async () => {
-      for (const watcher of watchers) watcher.close()
+      watcher?.close()
       rmSync(dir, { recursive: true })
       return Promise.resolve()
     },
   }
-  const watcher = watch(dir, { recursive: true }, (_, name) => {
-    warehouse.onWrite(name ?? '')
-  })
-  watchers.push(watcher.on('error', () => undefined)) // a file can vanish before it is watched
-  return warehouse
 }
 
 /** Every fourth commit and every thirteenth other write takes effect, and then loses its response. */
 async function s3(): Promise<Warehouse> {
   const server = await startS3Server()
   const counts = { commits: 0, others: 0, lostCommits: 0 }
+  let onWrite: ((name: string) => void) | undefined
   const warehouse: Warehouse = {
     settings: [
       `iceberg.warehouse.url=s3://${server.bucket}/warehouse`,
       `remote.log.storage.endpoint=${server.endpoint}`,
       'remote.log.storage.region=us-east-1',
     ],
-    onWrite: () => undefined,
+    onWrite: (listener) => {
+      onWrite = listener
+    },
     heal: () => {
       server.faults = () => undefined
       return counts.lostCommits
@@ -74,7 +79,7 @@ async function s3(): Promise<Warehouse> {
   server.faults = ({ method, url = '' }) => {
     const [path = ''] = url.split('?')
     if (method !== 'PUT' || !path.includes('/iceberg/')) return undefined
-    warehouse.onWrite(path)
+    onWrite?.(path)
     if (!path.endsWith('version-hint.text')) return ++counts.others % 13 === 0 ? 'reset' : undefined
     if (++counts.commits % 4 !== 0) return undefined
     counts.lostCommits += 1
@@ -142,9 +147,9 @@ async function strike(
   const { pid } = (await running.cluster.status()).nodes.find(({ id }) => id === fault.id) ?? {}
   if (typeof pid !== 'number') throw new Error(`node ${fault.id} is not running`)
   let hasStruck = false
-  warehouse.onWrite = (name) => {
+  warehouse.onWrite((name) => {
     if (!hasStruck && fault.at.test(name)) hasStruck = process.kill(pid, fault.signal)
-  }
+  })
   await until(`the writer writes ${String(fault.at)}`, stepLimitMs, async () => {
     if (hasStruck) return true
     await feed.writeOne()
@@ -231,6 +236,11 @@ async function runOn(warehouse: Warehouse): Promise<void> {
   }
   await client.admin.createTopic(events, { partitions: 3, replicationFactor: 3, config })
   const run = { running, client, warehouse, feed: new Feed(client) }
+  await run.feed.writeOne()
+  await until('the table has its first commit', stepLimitMs, async () => {
+    await client.admin.tables.flush(events, { timeoutMs: 10_000 })
+    return true
+  })
   const rounds = Array.from({ length: killCount }, (_, round) =>
     round % 7 === 0 ? ['kill', 'pause'] : ['kill'],
   ).flat()
