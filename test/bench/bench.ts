@@ -225,7 +225,7 @@ const help = `npm run bench -- [suite…] [options]
   --markdown         rows as a Markdown table, with machine, date and command
   --help             show this help
 
-A ratio above 1 means that Sluice is better, latencies included. Runs with Kafka need JDK 17 or newer and
+A ratio above 1 means that Sluice is better, latencies included. Runs with Kafka need JDK 25 and
 Maven; Kafka is cached in $BENCH_KAFKA_CACHE (default ~/.cache/sluice-bench).
 `
 

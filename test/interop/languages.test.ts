@@ -20,7 +20,7 @@ describe.runIf(isEnabled)('with Go and pip', () => {
     const page = `docs/integrations/${language}.md`
     const project = new Project(page)
     const packages = [
-      await installed('grpcio-1.86.0', 'grpcio-tools==1.86.0'),
+      await installed('grpcio-1.86.1', 'grpcio-tools==1.86.1'),
       await confluentPython(),
     ]
     const setup = `set -e; export PYTHONPATH=${packages.join(':')} GOBIN=$PWD/bin PATH=$PWD/bin:$PATH; protoc() { python3 -m grpc_tools.protoc "$@"; }`

@@ -20,6 +20,7 @@ export function canFaultDisks(): boolean {
 export async function prepareFaultyDisk(directory: string): Promise<void> {
   await mkdir(directory, { recursive: true, mode: 0o755 })
   await promisify(execFile)('gcc', [
+    '-std=gnu23',
     '-shared',
     '-fPIC',
     '-o',

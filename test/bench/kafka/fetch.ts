@@ -1,7 +1,7 @@
 /**
  * Downloads Apache Kafka with Maven into a cache directory outside the repository: the server, the performance tools,
  * Kafka Streams, Connect with MirrorMaker 2, and a logger. `BENCH_KAFKA_CACHE` sets the directory. Requires Maven and
- * JDK 17 or newer.
+ * JDK 25.
  */
 import { existsSync } from 'node:fs'
 import { mkdir, readdir, writeFile } from 'node:fs/promises'

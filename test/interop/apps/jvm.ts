@@ -6,7 +6,7 @@ import { outputOf } from '../external-programs.ts'
 import { mavenJars } from '../maven.ts'
 import { type Environment } from './application.ts'
 
-export const log4j = 'org.apache.logging.log4j:log4j-slf4j-impl:2.25.4'
+export const log4j = 'org.apache.logging.log4j:log4j-slf4j-impl:2.26.1'
 
 /** A run is too short for optimizing JIT compilation to pay off. */
 const shortLived = ['-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC', '-Xmx1G']

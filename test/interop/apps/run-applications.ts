@@ -37,7 +37,7 @@ export async function runApplications(names: readonly string[]): Promise<number>
     return 2
   }
   if (!isInstalled('javac', '-version') || !isInstalled('mvn', '-version')) {
-    console.error('The applications need JDK 17 or later and Maven. Put javac and mvn in PATH.')
+    console.error('The applications need JDK 25 and Maven. Put javac and mvn in PATH.')
     return 2
   }
   cleanUpOnSignals()

@@ -10,7 +10,7 @@ import { cachedDownload } from '../download-cache.ts'
 import { isInstalled, outputOf } from '../external-programs.ts'
 import { installed } from '../registry/python-packages.ts'
 
-const duckdbVersion = '1.5.5'
+const duckdbVersion = '2.0.0'
 const extensions = ['iceberg', 'avro', 'httpfs']
 
 /** Whether this is a full run on a host with pip. */

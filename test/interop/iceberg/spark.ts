@@ -36,8 +36,8 @@ export function canRunSpark(): boolean {
 
 async function sparkPackages(): Promise<{ python: string; jars: string[] }> {
   const [python, directory] = await Promise.all([
-    installed('pyspark-3.5.10', 'pyspark==3.5.10'),
-    mavenJars(['org.apache.iceberg:iceberg-spark-runtime-3.5_2.12:1.12.0']),
+    installed('pyspark-4.1.4', 'pyspark==4.1.4'),
+    mavenJars(['org.apache.iceberg:iceberg-spark-runtime-4.1_2.13:1.12.0']),
   ])
   const names = (await readdir(directory)).filter((name) => name.endsWith('.jar'))
   return { python, jars: names.map((name) => join(directory, name)) }

@@ -1,6 +1,6 @@
 /**
- * Regenerates `kafka-defects.json`: what Apache Kafka does with each batch of `batch-defects.ts`. Requires JDK 17 or
- * later and Maven. Run it with `node test/golden/record/kafka/make-defects.ts`.
+ * Regenerates `kafka-defects.json`: what Apache Kafka does with each batch of `batch-defects.ts`. Requires JDK 25
+ * and Maven. Run it with `node test/golden/record/kafka/make-defects.ts`.
  */
 import { writeFileSync } from 'node:fs'
 import { setTimeout as pause } from 'node:timers/promises'

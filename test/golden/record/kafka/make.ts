@@ -1,6 +1,6 @@
 /**
  * Regenerates `kafka-segments.jsonl`. It downloads Kafka with Maven, starts a broker on loopback, writes to it with
- * Kafka's clients and dumps the segments with Kafka's reader. Requires JDK 17 or later and Maven. Run it with
+ * Kafka's clients and dumps the segments with Kafka's reader. Requires JDK 25 and Maven. Run it with
  * `node test/golden/record/kafka/make.ts`.
  */
 import { fileURLToPath } from 'node:url'
