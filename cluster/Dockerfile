@@ -3,9 +3,9 @@
 #   docker build -f cluster/Dockerfile -t sluice .
 #   docker run -p 127.0.0.1:7092:7092 -p 127.0.0.1:7080:7080 -v sluice:/data sluice
 #
-# Any Linux with Node 24 and a shell can be the base. If no registry is reachable,
+# Any Linux with Node 26 and a shell can be the base. If no registry is reachable,
 # scripts/build-image builds a base image from the files of this host.
-ARG BASE=node:24-slim
+ARG BASE=node:26-slim
 ARG PAGES=pages
 
 # The console is built with tools that the final image does not need.

@@ -1,4 +1,4 @@
-# Sourced by the other shell scripts from the root of the checkout. Installs all dependencies, including Node 24, through
+# Sourced by the other shell scripts from the root of the checkout. Installs all dependencies, including Node 26, through
 # npm if the lock file has changed since the last install. Then puts that Node first in PATH.
 installed=node_modules/.package-lock.json
 if [ -L node_modules ]; then

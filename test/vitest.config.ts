@@ -46,7 +46,7 @@ const formats = 'test/e2e/stored-formats.test.ts'
 
 /** Tests with downloaded programs: Kafka's Java client, Helm, and other versions of Node.js. */
 const clients = [
-  'test/interop/{java-client,helm-chart,newer-node}.test.ts',
+  'test/interop/{java-client,helm-chart,older-node}.test.ts',
   'test/e2e/installed-client.test.ts',
 ]
 
@@ -95,7 +95,7 @@ function project(
       // Node loads sources and tests natively. Vitest's loader, which only mocks need, looks up each imported name on
       // every use.
       experimental: { viteModuleRunner: false, nodeLoader: false },
-      // kafkajs 2.2.4 passes a negative delay to `setTimeout`, which Node 24 warns about. `systemClock` never passes
+      // kafkajs 2.2.4 passes a negative delay to `setTimeout`, which Node warns about. `systemClock` never passes
       // one.
       execArgv: ['--disable-warning=TimeoutNegativeWarning'],
       ...options,

@@ -111,7 +111,7 @@ export const kips: readonly (readonly [string, string, string])[] = [
 /** Each row is a client, its version and how it is tested. */
 export const testedClients: readonly (readonly [string, string, string])[] = [
   ['kafkajs', '2.2.4', 'Every CI run'],
-  ['@platformatic/kafka', '2.15.0', 'Every CI run'],
+  ['@platformatic/kafka', '2.20.0', 'Every CI run'],
   ['Kafka’s Java clients and command-line tools', '4.3.0', '`npm run interop`'],
   ['Kafka Streams, with exactly-once and both group protocols', '4.3.0', '`npm run interop`'],
   ['Kafka Connect and MirrorMaker 2', '4.3.0', '`npm run interop`'],
@@ -120,7 +120,7 @@ export const testedClients: readonly (readonly [string, string, string])[] = [
     'that of @confluentinc/kafka-javascript 1.11.1',
     '`npm run interop`',
   ],
-  ['franz-go', '1.22.4', '`npm run interop`'],
+  ['franz-go', '1.22.6', '`npm run interop`'],
   [
     'Schema registry clients: confluent-kafka (Python), @confluentinc/schemaregistry, @kafkajs/confluent-schema-registry',
     '2.16.2, 1.10.1, 4.1.0',

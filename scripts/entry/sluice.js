@@ -23,7 +23,7 @@ async function runUnderNewerNode() {
   if (node === undefined) {
     const next = existsSync(source)
       ? 'run npm ci first'
-      : 'upgrade Node, or run npm install node@24 here'
+      : 'upgrade Node, or run npm install node@26 here'
     process.stderr.write(
       `The sluice command needs Node 24 or later, and this is ${process.versions.node}: ${next}. Programs that import sluice run with Node 20 too.\n`,
     )
@@ -38,7 +38,7 @@ async function runUnderNewerNode() {
   process.on('SIGINT', () => undefined)
   child.on('error', ({ message }) => {
     process.stderr.write(
-      `The sluice command needs Node 24 or later, and ${node} cannot be run (${message}). On Alpine Linux, install Node 24 with the system's package manager.\n`,
+      `The sluice command needs Node 24 or later, and ${node} cannot be run (${message}). On Alpine Linux, install Node 26 with the system's package manager.\n`,
     )
     process.exit(1)
   })

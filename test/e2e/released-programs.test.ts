@@ -3,7 +3,7 @@
  * the sources of a release, taken from git, and on the checkout. The release's result is the expected one.
  */
 import { join } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { z } from 'zod'
 import type * as Export from '../../src/app/apply/export.ts'
@@ -289,7 +289,7 @@ for (const release of compared)
           )
         expect(await deletedBy(old)).toEqual(expect.arrayContaining(await deletedBy(current)))
       }
-      await fc.assert(fc.asyncProperty(names, names, check))
+      await fc.assert(fc.property(names, names, check))
     })
   })
 

@@ -18,7 +18,9 @@ test('scheduled records can be sent, listed, delivered early, deleted and retrie
   const { admin } = client
 
   const printed: string[] = []
-  vi.spyOn(console, 'log').mockImplementation((...values) => printed.push(format(...values)))
+  vi.spyOn(console, 'log').mockImplementation((...values: unknown[]) =>
+    printed.push(format(...values)),
+  )
   const [example = ''] = snippetsOf('docs/guides/scheduled-records.md')
   const page = example.replace('127.0.0.1:7092', bootstrap)
   await asFiles([page], async ([path = '']) => import(path) as Promise<unknown>)

@@ -12,7 +12,9 @@ test('the guide’s program and the CLI consume a queue, and its share group is 
     sluice([...args, '--bootstrap', bootstrap], { input: 'a\nb\nc\n' })
 
   const printed: string[] = []
-  vi.spyOn(console, 'log').mockImplementation((...values) => printed.push(format(...values)))
+  vi.spyOn(console, 'log').mockImplementation((...values: unknown[]) =>
+    printed.push(format(...values)),
+  )
   const signals = process.listeners('SIGTERM')
   const page = snippetsOf('docs/guides/queue-workers.md')
     .join('\n')

@@ -2,7 +2,7 @@
  * Properties of the producer's record accumulator, checked against models of a broker that accepts, rejects or loses
  * requests. Records must arrive in order, and all buffer memory must be released.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { present } from '../../src/base/assert.ts'
 import { nodeId, type NodeId } from '../../src/base/id.ts'
@@ -290,7 +290,7 @@ class IdempotentModel {
   }
 }
 
-test('an idempotent producer writes records once and in order, despite lost requests and reordered responses', () => {
+test('an idempotent producer writes records once and in order, despite lost requests and reordered responses', async () => {
   const action = fc.oneof(
     { weight: 9, arbitrary: fc.record({ type: fc.constant('put' as const), n: fc.integer({ min: 1, max: 1500 }) }) }, // prettier-ignore
     { weight: 8, arbitrary: fc.record({ type: fc.constant('send' as const), n: fc.nat(3) }) },
@@ -298,7 +298,7 @@ test('an idempotent producer writes records once and in order, despite lost requ
     { weight: 1, arbitrary: fc.record({ type: fc.constant('pass' as const), n: fc.nat(30) }) },
   )
   let greatestFrameCount = 0
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(action, { maxLength: 150, size: 'max' }), (actions) => {
       const model = new IdempotentModel()
       for (const { type, n } of actions) {
@@ -323,8 +323,8 @@ test('an idempotent producer writes records once and in order, despite lost requ
   expect(greatestFrameCount).toBe(5)
 })
 
-test('once the broker accepts requests again, every record is written in order and all memory is released', () => {
-  fc.assert(
+test('once the broker accepts requests again, every record is written in order and all memory is released', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 120 }), (steps) => {
       const model = new Model()
       for (const one of steps) {

@@ -2,7 +2,7 @@
  * Validation of ACLs and mirror name patterns. Every accepted ACL or pattern can match something. The others are
  * rejected, with a hint at the probable intent.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { validateAcl } from '../../src/core/controller/security/validate-acl.ts'
 import { validateTopicName } from '../../src/core/api/topic-name.ts'
@@ -54,7 +54,7 @@ function asSeenByBroker(host: string): string {
   return shown.startsWith('::ffff:') ? '10.0.0.1' : shown
 }
 
-test('every accepted ACL matches some request', () => {
+test('every accepted ACL matches some request', async () => {
   const acls = fc.record({
     resourceType: fc.constantFrom(...resourceTypes),
     patternType: fc.constantFrom(...patternTypes),
@@ -65,7 +65,7 @@ test('every accepted ACL matches some request', () => {
     permission: fc.constant('allow' as const),
   })
   let acceptedCount = 0
-  fc.assert(
+  await fc.assert(
     fc.property(acls, (acl) => {
       if (validateAcl(acl) !== undefined) return
       acceptedCount += 1
@@ -99,8 +99,8 @@ test.each<[Partial<Acl>, string]>([
   expect(validateAcl({ ...entry, ...wrong })?.message).toContain(hint)
 })
 
-test('an IPv6 address is normalized to Node’s canonical form', () => {
-  fc.assert(
+test('an IPv6 address is normalized to Node’s canonical form', async () => {
+  await fc.assert(
     fc.property(fc.ipV6(), (address) => {
       const spelled = new URL(`http://[${address}]`).hostname.slice(1, -1)
       fc.pre(!spelled.startsWith('::ffff:'))
@@ -110,7 +110,7 @@ test('an IPv6 address is normalized to Node’s canonical form', () => {
   )
 })
 
-test('a mirror’s topic pattern is rejected exactly when no valid topic name matches it', () => {
+test('a mirror’s topic pattern is rejected exactly when no valid topic name matches it', async () => {
   const atom = fc.constantFrom(
     'a',
     '.',
@@ -132,7 +132,7 @@ test('a mirror’s topic pattern is rejected exactly when no valid topic name ma
     some.flatMap((name) => [`${name}a`, `${name}1`])
   const [one, two] = [longer(['']), longer(longer(['']))]
   const topics = [...one, ...two, ...longer(two), ...longer(longer(two))]
-  fc.assert(
+  await fc.assert(
     fc.property(pattern, (text) => {
       const parsed = parseNames(text)
       const isPossible = parsed.ok && topics.some(parsed.matches)
@@ -146,14 +146,14 @@ test('a mirror’s topic pattern is rejected exactly when no valid topic name ma
   )
 })
 
-test('a group pattern is rejected exactly when no name matches it, in any alphabet', () => {
+test('a group pattern is rejected exactly when no name matches it, in any alphabet', async () => {
   const atom = fc.constantFrom(';', 'ü', '^', '$', '[^\\s\\S]', '[^\u0000-ü]', '[^\u0000-\uffff]')
   const piece = fc.tuple(atom, fc.constantFrom('', '?', '+')).map((two) => two.join(''))
   const pattern = fc.array(piece, { minLength: 1, maxLength: 3 }).map((all) => `(${all.join('')})`)
   const longer = (some: readonly string[]): readonly string[] =>
     some.flatMap((name) => [';', 'ü', '語', '𐐀'].map((letter) => name + letter))
   const names = [...longer(['']), ...longer(longer([''])), ...longer(longer(longer([''])))]
-  fc.assert(
+  await fc.assert(
     fc.property(pattern, (groups) => {
       const parsed = parseNames(groups)
       const isPossible = parsed.ok && names.some(parsed.matches)

@@ -2,7 +2,7 @@
  * No stored state and no request fails an assertion of the controller or a coordinator. The states are arbitrary, and most of
  * them break the invariants, as a log of another release or a compacted log might.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { PersistentMap } from '../../src/base/persistent-map.ts'
 import { transactionStates } from '../../src/core/api/transactions.ts'
@@ -16,7 +16,7 @@ const runs = { numRuns: 2000 }
 const maybe = <T>(value: fc.Arbitrary<T>) => fc.option(value, { nil: undefined, freq: 2 })
 const rarely = fc.nat(5).map((value) => value === 0)
 
-test('planChange accepts any partition, any brokers and any intent', () => {
+test('planChange accepts any partition, any brokers and any intent', async () => {
   const id = fc.integer({ min: 1, max: 4 })
   const ids = fc.shuffledSubarray([1, 2, 3, 4])
   const assignment = fc.record({
@@ -62,7 +62,7 @@ test('planChange accepts any partition, any brokers and any intent', () => {
   const { settings } = parsed
   const state = fc.tuple(assignment, members, fc.array(broker, { minLength: 3, maxLength: 9 }))
   let uncleanCount = 0
-  fc.assert(
+  await fc.assert(
     fc.property(state, intents, ([replicas, isr, registered], intent) => {
       let brokers = PersistentMap.empty()
       for (const each of registered) brokers = brokers.set(each.id, each)
@@ -75,7 +75,7 @@ test('planChange accepts any partition, any brokers and any intent', () => {
   expect(uncleanCount).toBeGreaterThan(0)
 })
 
-test('the transaction coordinator accepts any stored transaction and any requests', () => {
+test('the transaction coordinator accepts any stored transaction and any requests', async () => {
   const producerId = fc.integer({ min: 1, max: 2 })
   const optionalId = fc.constantFrom(-1, -1, 1, 2)
   const producerEpoch = fc.constantFrom(0, 1, 32_766, 32_767)
@@ -105,7 +105,7 @@ test('the transaction coordinator accepts any stored transaction and any request
     next: fc.constantFrom(undefined, 'unknown', { topics: [], startedAtMs: 0 }),
   })
   const writers = new Set<number>()
-  fc.assert(
+  await fc.assert(
     fc.property(stored, fc.array(request), (value, requests) => {
       const machine = new TransactionStateMachine()
       const transactionalId = 'id'
@@ -134,7 +134,7 @@ test('the transaction coordinator accepts any stored transaction and any request
   expect(writers.size).toBe(8)
 })
 
-test('a member is reconciled from any stored assignment, whatever it reports as owned', () => {
+test('a member is reconciled from any stored assignment, whatever it reports as owned', async () => {
   const partitions = fc
     .record({ active: fc.subarray([0, 1, 2]), standby: fc.subarray([0, 1, 2]) })
     .map((byRole) => new Map(Object.entries(byRole)))
@@ -154,7 +154,7 @@ test('a member is reconciled from any stored assignment, whatever it reports as 
       successorsOf: (topic: string) => (isStreams && topic === 'standby' ? ['active'] : []),
     }))
   let stepCount = 0
-  fc.assert(
+  await fc.assert(
     fc.property(goals, member, maybe(partitions), (goal, before, owned) => {
       const after = reconcile(goal, before, owned)
       assertSafeStep(goal, { before, after }, owned)

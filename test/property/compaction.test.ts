@@ -1,5 +1,5 @@
 /** Compares log compaction with a naive model: a list of records in which the newest record of each key survives. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { present } from '../../src/base/assert.ts'
 import { utf8 } from '../../src/base/bytes.ts'
@@ -165,8 +165,8 @@ function stateOf(records: readonly DecodedRecord[]): ReadonlyMap<string, Decoded
   return newest
 }
 
-test('the newest record of each key survives unchanged, and tombstones get a delete horizon', () => {
-  fc.assert(
+test('the newest record of each key survives unchanged, and tombstones get a delete horizon', async () => {
+  await fc.assert(
     fc.property(batches, (plan) => {
       const all = encode(plan)
       const before = recordsOf(all)
@@ -183,8 +183,8 @@ test('the newest record of each key survives unchanged, and tombstones get a del
   )
 })
 
-test('the materialized state is the same before and after compaction, and after tombstones are removed', () => {
-  fc.assert(
+test('the materialized state is the same before and after compaction, and after tombstones are removed', async () => {
+  await fc.assert(
     fc.property(batches, (plan) => {
       const all = encode(plan)
       const ends = endsOf(all)
@@ -202,8 +202,8 @@ test('the materialized state is the same before and after compaction, and after 
   )
 })
 
-test('compacting again changes nothing', () => {
-  fc.assert(
+test('compacting again changes nothing', async () => {
+  await fc.assert(
     fc.property(batches, fc.boolean(), (plan, fromStart) => {
       const all = encode(plan)
       const ends = endsOf(all)
@@ -214,8 +214,8 @@ test('compacting again changes nothing', () => {
   )
 })
 
-test('batches keep their offsets, and the end offsets of epochs, producers and the log are preserved', () => {
-  fc.assert(
+test('batches keep their offsets, and the end offsets of epochs, producers and the log are preserved', async () => {
+  await fc.assert(
     fc.property(batches, (plan) => {
       const all = encode(plan)
       const ends = endsOf(all)
@@ -244,9 +244,9 @@ test('batches keep their offsets, and the end offsets of epochs, producers and t
   )
 })
 
-test('with a small offset map, no newest record is lost, and repeated passes reach the same result', () => {
+test('with a small offset map, no newest record is lost, and repeated passes reach the same result', async () => {
   const many = fc.array(fc.nat(5000), { minLength: 1200, maxLength: 1500 })
-  fc.assert(
+  await fc.assert(
     fc.property(many, (keys) => {
       const all = encode(
         keys.map((key, index) => ({
@@ -275,9 +275,9 @@ test('with a small offset map, no newest record is lost, and repeated passes rea
   )
 })
 
-test('the offset map distinguishes and finds any number of keys, whatever their hashes', () => {
+test('the offset map distinguishes and finds any number of keys, whatever their hashes', async () => {
   const key = fc.uint8Array({ maxLength: 3 })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(key, { maxLength: 3000 }), fc.integer(), (list, seed) => {
       const keys = new OffsetMap({ bytesMax: 1 << 22, seed })
       const model = new Map<string, number>()

@@ -1,5 +1,5 @@
 /** Generates arbitrary cluster events, for properties of the controller and of the metadata that it writes. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect } from 'vitest'
 import { epoch, offset, partitionIndex } from '../../src/base/id.ts'
 import { type ControllerHarness } from '../golden/controller/controller-harness.ts'

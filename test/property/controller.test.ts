@@ -5,7 +5,7 @@
  * - P5: epochs never decrease, and the leader epoch increases with every change of leader.
  * - P6: a replica with an unclean log is in neither the ISR nor the ELR. The action that registers it checks this.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { minInsyncReplicas } from '../../src/core/config/effective-config.ts'
 import {
@@ -70,8 +70,8 @@ function checkStep(before: MetadataImage, after: MetadataImage): void {
   }
 }
 
-test('the partition invariants P1, P2, P5 and P6 hold after every step', () => {
-  fc.assert(
+test('the partition invariants P1, P2, P5 and P6 hold after every step', async () => {
+  await fc.assert(
     fc.property(fc.array(anyAction, { minLength: 1, maxLength: 60 }), (actions) => {
       const controller = new ControllerHarness()
       controller.startBrokers(1, 2, 3)
@@ -86,8 +86,8 @@ test('the partition invariants P1, P2, P5 and P6 hold after every step', () => {
   )
 })
 
-test('once every broker is back with a clean log, every partition has a leader', () => {
-  fc.assert(
+test('once every broker is back with a clean log, every partition has a leader', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.tuple(anyBroker, fc.nat(3)), { maxLength: 40 }), (steps) => {
       const controller = new ControllerHarness()
       controller.startBrokers(...brokerIds)

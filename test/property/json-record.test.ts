@@ -1,5 +1,5 @@
 /** A record with arbitrary bytes survives `consume --format json | produce --format json` unchanged. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { utf8 } from '../../src/base/bytes.ts'
 import { jsonOf, type PrintableRecord, recordOfJson } from '../../src/app/operations/json-record.ts'
@@ -29,8 +29,8 @@ function contentOf({ key, value, headers, ...rest }: PrintableRecord): object {
   return { partition, timestampMs, key: plain(key), value: plain(value), headers: list }
 }
 
-test('arbitrary bytes in the key, value, header names and header values survive the round trip', () => {
-  fc.assert(
+test('arbitrary bytes in the key, value, header names and header values survive the round trip', async () => {
+  await fc.assert(
     fc.property(record, (given) => {
       const line = utf8(JSON.stringify(jsonOf(given)))
       const read = { ...given, key: undefined, ...recordOfJson(line) } as PrintableRecord

@@ -2,7 +2,7 @@
  * Properties of the Kafka protocol layer under arbitrary input. Decoding any bytes gives a request or
  * `MalformedBytesError`, and planning the response never throws. Any other exception would crash the process.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { concatBytes, MalformedBytesError } from '../../src/base/bytes.ts'
 import { nodeId, topicId } from '../../src/base/id.ts'
@@ -111,10 +111,10 @@ function respondTo(
 
 test.each(kafkaApis.map((api) => [api.schema.name, api] as const))(
   '%s: any request can be planned, and its error response can be encoded',
-  (_, api) => {
+  async (_, api) => {
     const { schema } = api
     const anyRequest = fc.tuple(versionsOf(api), arbitraryOf(schema.request))
-    fc.assert(
+    await fc.assert(
       fc.property(anyRequest, ([version, request]) => {
         const step = respondTo(api, version, received(api, version, request))
         if (!('response' in step)) return
@@ -179,9 +179,9 @@ function numbersIn(response: unknown): readonly number[] {
 
 test.each(kafkaApis.map((api) => [api.schema.name, api] as const))(
   '%s: a response has only error codes that clients of its version know',
-  (_, api) => {
+  async (_, api) => {
     const anyRequest = fc.tuple(versionsOf(api), arbitraryOf(api.schema.request))
-    fc.assert(
+    await fc.assert(
       fc.property(anyRequest, fc.constantFrom(...errorCodes), ([version, request], code) => {
         const step = respondTo(api, version, received(api, version, request), code)
         const unknown = unknownNumbers(api, version)
@@ -200,10 +200,10 @@ test.each(kafkaApis.map((api) => [api.schema.name, api] as const))(
 
 test.each(kafkaApis.map((api) => [api.schema.name, api] as const))(
   '%s: corrupt bytes either decode or are rejected as malformed',
-  (_, api) => {
+  async (_, api) => {
     const { schema } = api
     const corruption = fc.tuple(fc.nat(), fc.integer({ min: 0, max: 255 }), fc.nat({ max: 3 }))
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.tuple(versionsOf(api), arbitraryOf(schema.request), corruption),
         ([version, request, [position, value, truncatedBytes]]) => {

@@ -1,5 +1,5 @@
 /** Compares a `SharePartition` that is ordered by key with a model that tracks each offset separately. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { offset } from '../../src/base/id.ts'
 import { type Holder } from '../../src/core/replica/share/open-ranges.ts'
@@ -133,7 +133,7 @@ function take(
   }
 }
 
-test('the same records are acquired as in the model, for any keys, acknowledgements, discards and leader changes', () => {
+test('the same records are acquired as in the model, for any keys, acknowledgements, discards and leader changes', async () => {
   const property = fc.property(
     fc.array(fc.nat(3), { minLength: logEndOffset, maxLength: logEndOffset }),
     fc.integer({ min: 1, max: 2 }),
@@ -178,7 +178,7 @@ test('the same records are acquired as in the model, for any keys, acknowledgeme
       expect(open.flatMap(offsetsOf)).toEqual([...model.open.keys()].filter((at) => at < endOffset))
     },
   )
-  fc.assert(property, { numRuns: 300 })
+  await fc.assert(property, { numRuns: 300 })
 })
 
 const ordered = (nowMs: number): ShareRules => ({

@@ -1,5 +1,5 @@
 /** Generates arbitrary metadata records, for properties of their codec. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {
   brokerEpoch,
   directoryId,

@@ -1,11 +1,11 @@
 /** Properties of the metadata record codec: every record survives a round trip, and malformed bytes are rejected. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { decodeRecord, encodeRecord } from '../../src/core/metadata/record-codec.ts'
 import { anyRecord } from './metadata-arbitrary.ts'
 
-test('every record survives encoding and decoding', () => {
-  fc.assert(
+test('every record survives encoding and decoding', async () => {
+  await fc.assert(
     fc.property(anyRecord, (record) => {
       expect(decodeRecord(encodeRecord(record))).toEqual({ ok: true, record })
     }),
@@ -13,8 +13,8 @@ test('every record survives encoding and decoding', () => {
   )
 })
 
-test('a truncated or padded record is rejected, never partly decoded', () => {
-  fc.assert(
+test('a truncated or padded record is rejected, never partly decoded', async () => {
+  await fc.assert(
     fc.property(anyRecord, fc.nat(), (record, cut) => {
       const bytes = encodeRecord(record)
       expect(decodeRecord(bytes.subarray(0, cut % bytes.length)).ok).toBe(false)
@@ -24,8 +24,8 @@ test('a truncated or padded record is rejected, never partly decoded', () => {
   )
 })
 
-test('arbitrary bytes either decode or are rejected with a message, and never throw', () => {
-  fc.assert(
+test('arbitrary bytes either decode or are rejected with a message, and never throw', async () => {
+  await fc.assert(
     fc.property(
       fc.constantFrom(0, 2, 3, 4, 5, 9, 11, 12, 17, 18, 19, 20, 22),
       fc.uint8Array(),

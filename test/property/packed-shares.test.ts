@@ -1,5 +1,5 @@
 /** The short form of a share fetch says the same as the long one. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { offset, partitionIndex, topicId } from '../../src/base/id.ts'
 import {
@@ -29,7 +29,7 @@ const ranges = fc
     })
   })
 
-test('deliveries and acknowledgements survive packing, and every length fits 32 bits', () => {
+test('deliveries and acknowledgements survive packing, and every length fits 32 bits', async () => {
   const property = fc.property(ranges, (acquired) => {
     const fetched = { ...partition, acquired, lost: [], records: [] }
     const packed = packAcquired(fetched)
@@ -42,7 +42,7 @@ test('deliveries and acknowledgements survive packing, and every length fits 32 
     const received = unpackAccepts(sent).acknowledgements
     expect(received.toSorted((one, other) => one.first - other.first)).toEqual(acks)
   })
-  fc.assert(property, { numRuns: 300 })
+  await fc.assert(property, { numRuns: 300 })
 })
 
 test('runs alternate with gaps, and empty runs and impossible offsets accept nothing', () => {

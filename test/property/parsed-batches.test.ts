@@ -1,5 +1,5 @@
 /** A parsed header agrees with the accessors of single fields, and with 64-bit arithmetic. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { int64At, viewInt64At } from '../../src/base/big-endian.ts'
 import { epoch, offset } from '../../src/base/id.ts'
@@ -7,7 +7,7 @@ import * as fields from '../../src/core/record/batch-header.ts'
 import { encodeBatch } from '../../src/core/record/batch-writer.ts'
 import { parseBatches, stampBatches } from '../../src/core/record/parsed-batches.ts'
 
-test('both readers of 64-bit integers are exact, also around the limits of 32 bits', () => {
+test('both readers of 64-bit integers are exact, also around the limits of 32 bits', async () => {
   const base = fc.constantFrom(0, 2 ** 31, -(2 ** 31), 2 ** 32, -(2 ** 32))
   const near = fc.tuple(base, fc.integer({ min: -2, max: 2 })).map(([at, by]) => at + by)
   const property = fc.property(fc.oneof(near, fc.maxSafeInteger()), (value) => {
@@ -15,10 +15,10 @@ test('both readers of 64-bit integers are exact, also around the limits of 32 bi
     view.setBigInt64(0, BigInt(value))
     expect([viewInt64At(view, 0), int64At(new Uint8Array(view.buffer), 0)]).toEqual([value, value])
   })
-  fc.assert(property, { numRuns: 500 })
+  await fc.assert(property, { numRuns: 500 })
 })
 
-test('parsing yields the fields of each complete batch, and stops at a partial one', () => {
+test('parsing yields the fields of each complete batch, and stops at a partial one', async () => {
   const batch = fc.uint8Array({ minLength: 61, maxLength: 70 }).map((noise) => {
     const bytes = Buffer.from(noise).fill(0, 0, 2).fill(0, 12, 13).fill(0, 23, 24)
     bytes.writeInt32BE(bytes.length - 12, 8)
@@ -40,10 +40,10 @@ test('parsing yields the fields of each complete batch, and stops at a partial o
         expect(value, name).toBe(fields[name as keyof typeof named](bytes, at))
     }
   })
-  fc.assert(property)
+  await fc.assert(property)
 })
 
-test('stamping all batches equals stamping each one, and returns their new headers', () => {
+test('stamping all batches equals stamping each one, and returns their new headers', async () => {
   const counts = fc.array(fc.integer({ min: 1, max: 5 }))
   const property = fc.property(counts, fc.nat(2 ** 40), fc.nat(), (recordCounts, first, number) => {
     const batchOf = (length: number, baseOffset = offset(0), leaderEpoch = epoch(0)): Uint8Array =>
@@ -61,5 +61,5 @@ test('stamping all batches equals stamping each one, and returns their new heade
       parseBatches(Buffer.concat(expected)),
     )
   })
-  fc.assert(property)
+  await fc.assert(property)
 })

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { partitionIndex, topicId, partitionKey } from '../../src/base/id.ts'
 import { PartitionMap } from '../../src/base/partition-map.ts'
@@ -9,8 +9,8 @@ const anyStep = fc.record({
   partition: fc.nat(2).map((index) => partitionIndex(index)),
 })
 
-test('a partition map behaves like a map with string keys', () => {
-  fc.assert(
+test('a partition map behaves like a map with string keys', async () => {
+  await fc.assert(
     fc.property(fc.array(anyStep, { minLength: 20 }), (steps) => {
       const [map, model] = [new PartitionMap<number>(), new Map<string, number>()]
       for (const [value, step] of steps.entries()) {

@@ -1,5 +1,5 @@
 /** Producer IDs, member IDs and schema IDs are never assigned twice, whatever ID a request claims to have. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { type Outcome } from '../../src/core/api/error-code.ts'
 import {
@@ -23,7 +23,7 @@ const request = fc.record({
 
 test('no two callers get the same producer ID', async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(request, { minLength: 2, maxLength: 12 }), async (requests) => {
+    fc.property(fc.array(request, { minLength: 2, maxLength: 12 }), async (requests) => {
       await withBrokers(1, async (fixture) => {
         await fixture.request(1, 'find-coordinator', {
           type: 'transaction',
@@ -139,9 +139,9 @@ test('a member gets either a fresh ID or the one that it sent, even after a rest
       for (const incarnation of [1, 2]) {
         await fixture.sleep(1000)
         const served = new Set<string>()
-        for (const [index, each] of fc
-          .sample(join, { numRuns: 100, seed: incarnation })
-          .entries()) {
+        for (const [index, each] of (
+          await fc.sample(join, { numRuns: 100, seed: incarnation })
+        ).entries()) {
           const {
             kind: [name, send],
             names,
@@ -180,7 +180,7 @@ test('no two schemas get the same ID, despite concurrent callers, deletions and 
   })
   const sizesById = new Map<number, number>()
   for (const round of [1, 2, 3, 4]) {
-    const sample = fc.sample(registration, { numRuns: 12, seed: round })
+    const sample = await fc.sample(registration, { numRuns: 12, seed: round })
     const all = sample.map(async ({ caller, subject, size }) => {
       const text = JSON.stringify({ type: 'fixed', name: 'F', size })
       const { id } = await caller.register(subject, { type: 'AVRO', text })

@@ -2,7 +2,7 @@
  * Compares the sequence number checks of `ProducerState` (idempotent produce) with a naive model that scans the whole
  * log.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { offset } from '../../src/base/id.ts'
 import { decodeProducers, encodeProducers } from '../../src/core/replica/producer-snapshot.ts'
@@ -74,8 +74,8 @@ function append(
     log.push({ id, epoch, sequence: firstSequence + index })
 }
 
-test('verdicts match a model that scans the whole log, including after a snapshot is restored', () => {
-  fc.assert(
+test('verdicts match a model that scans the whole log, including after a snapshot is restored', async () => {
+  await fc.assert(
     fc.property(
       fc.array(step, { maxLength: 60, size: 'max' }),
       fc.nat(60),

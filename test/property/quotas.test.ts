@@ -1,5 +1,5 @@
 /** Compares the precedence of quotas with a simple ranking model, and checks the encoding of quota entities. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import {
   type QuotaEntity,
@@ -16,10 +16,10 @@ const anyEntity: fc.Arbitrary<QuotaEntity> = fc.oneof(
   fc.record({ type: fc.constant('user' as const), name: anyName, clientId: anyName }),
 )
 
-test('the most specific quota applies: user before client ID, and an exact name before the default before none', () => {
+test('the most specific quota applies: user before client ID, and an exact name before the default before none', async () => {
   const quotas = fc.uniqueArray(anyEntity, { selector: quotaResource })
   const caller = fc.record({ user: anyName.filter((name) => name !== ''), clientId: anyName })
-  fc.assert(
+  await fc.assert(
     fc.property(quotas, caller, (entities, { user, clientId }) => {
       const specificity = (actual: string, name: string | undefined): number => {
         if (name === undefined) return 0
@@ -45,13 +45,13 @@ test('the most specific quota applies: user before client ID, and an exact name 
   )
 })
 
-test('an entity survives the round trip through its key, whatever characters its names contain', () => {
+test('an entity survives the round trip through its key, whatever characters its names contain', async () => {
   const anyText = fc.string({ unit: fc.constantFrom('a', '/', '%', '2', 'F', '5', 'client') })
   const anyOne = fc.oneof(
     fc.record({ type: fc.constantFrom('client', 'ip', 'user'), name: anyText }),
     fc.record({ type: fc.constant('user' as const), name: anyText, clientId: anyText }),
   )
-  fc.assert(
+  await fc.assert(
     fc.property(anyOne, (entity) => {
       expect(quotaEntityOf(quotaResource(entity))).toEqual(entity)
     }),

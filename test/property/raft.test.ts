@@ -1,7 +1,7 @@
 /**
  * Compares Raft's arithmetic with naive models: majorities, the commit rule (Raft §5.4.2) and leader epoch end offsets.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { epoch, offset } from '../../src/base/id.ts'
 import { planHighWatermark } from '../../src/core/raft/high-watermark.ts'
@@ -10,8 +10,8 @@ import { votersUpTo } from '../unit/core/raft/raft-fixture.ts'
 
 const offsets = fc.nat({ max: 30 }).map(offset)
 
-test('two majorities of a voter set always share a voter', () => {
-  fc.assert(
+test('two majorities of a voter set always share a voter', async () => {
+  await fc.assert(
     fc.property(fc.integer({ min: 1, max: 9 }), (count) => {
       const majority = votersUpTo(count).majorityCount()
       expect(2 * majority).toBeGreaterThan(count)
@@ -20,13 +20,13 @@ test('two majorities of a voter set always share a voter', () => {
   )
 })
 
-test('the high watermark is the greatest offset synced by a majority, once it covers a record of the current epoch', () => {
+test('the high watermark is the greatest offset synced by a majority, once it covers a record of the current epoch', async () => {
   const inputs = fc.record({
     syncedEnds: fc.array(offsets, { minLength: 1, maxLength: 7 }),
     epochStartOffset: offsets,
     highWatermark: offsets,
   })
-  fc.assert(
+  await fc.assert(
     fc.property(inputs, (given) => {
       const majority = votersUpTo(given.syncedEnds.length).majorityCount()
       let naive = 0
@@ -39,12 +39,12 @@ test('the high watermark is the greatest offset synced by a majority, once it co
   )
 })
 
-test('epoch end offsets match a list of the epoch of every record', () => {
+test('epoch end offsets match a list of the epoch of every record', async () => {
   const lengths = fc.array(
     fc.record({ epochStep: fc.integer({ min: 1, max: 3 }), count: fc.integer({ min: 1, max: 5 }) }),
     { maxLength: 6 },
   )
-  fc.assert(
+  await fc.assert(
     fc.property(
       lengths,
       fc.nat({ max: 20 }),

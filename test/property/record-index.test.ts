@@ -1,5 +1,5 @@
 /** Compares the cache of committed offsets with an array, under budgets so small that it evicts all the time. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { IndexBudget, RecordIndex } from '../../src/core/replica/share/record-index.ts'
 
@@ -12,8 +12,8 @@ const query = fc.record({
 const limits = fc.record({ chunks: fc.integer({ min: 1, max: 12 }), runs: fc.nat(30) })
 const log = fc.array(fc.boolean(), { minLength: 160, maxLength: 160 })
 
-test('a count is exact after any reads and evictions, and each read advances it', () => {
-  fc.assert(
+test('a count is exact after any reads and evictions, and each read advances it', async () => {
+  await fc.assert(
     fc.property(log, limits, fc.array(query, { minLength: 20 }), (isRecord, given, queries) => {
       const index = new RecordIndex(new IndexBudget(given))
       const runs = isRecord.flatMap((holds, at) => (holds ? { from: at, to: at + 1 } : []))

@@ -2,7 +2,7 @@
  * Compares offset lookup by timestamp with a plain list of records. The logs have deleted prefixes, offset gaps from
  * compaction, and batch headers that overstate their maximum timestamp.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { crc32c } from '../../src/base/crc32c.ts'
 import { setInt32, setInt64 } from '../../src/base/big-endian.ts'
@@ -110,7 +110,7 @@ async function encoded(of: {
 
 test('a timestamp lookup finds the first visible record with that timestamp or a later one', async () => {
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       history,
       fc.array(fc.integer({ min: 0, max: timeMax + 22 }), { minLength: 5, maxLength: 5 }),
       async (of, times) => {
@@ -132,7 +132,7 @@ test('a timestamp lookup finds the first visible record with that timestamp or a
 
 test('the max-timestamp lookup finds the first visible record with the greatest timestamp', async () => {
   await fc.assert(
-    fc.asyncProperty(history, async (of) => {
+    fc.property(history, async (of) => {
       await onLog(of, async ({ log, records, upTo, lookup }) => {
         const greatestMs = Math.max(-1, ...records.map(({ timestampMs }) => timestampMs))
         const expected =

@@ -2,7 +2,7 @@
  * Properties of the record batch codec: batches survive a round trip, and corrupt bytes are rejected without a crash or
  * an endless loop.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { MalformedBytesError } from '../../src/base/bytes.ts'
 import { epoch, offset } from '../../src/base/id.ts'
@@ -54,8 +54,8 @@ function readAll(batch: Uint8Array): void {
   }
 }
 
-test('records survive encoding and decoding', () => {
-  fc.assert(
+test('records survive encoding and decoding', async () => {
+  await fc.assert(
     fc.property(records, fc.nat(), (list, from) => {
       const batch = encode(list, from)
       expect(verifyBatch(batch, 0)).toBeUndefined()
@@ -75,8 +75,8 @@ test('records survive encoding and decoding', () => {
   )
 })
 
-test('truncation or a flipped bit is detected, except in the base offset and leader epoch', () => {
-  fc.assert(
+test('truncation or a flipped bit is detected, except in the base offset and leader epoch', async () => {
+  await fc.assert(
     fc.property(records, fc.nat(), fc.nat(), (list, at, bit) => {
       const batch = encode(list)
       const index = at % batch.length
@@ -89,8 +89,8 @@ test('truncation or a flipped bit is detected, except in the base offset and lea
   )
 })
 
-test('records that are corrupt under a valid header are read or rejected, and reading terminates', () => {
-  fc.assert(
+test('records that are corrupt under a valid header are read or rejected, and reading terminates', async () => {
+  await fc.assert(
     fc.property(
       records,
       fc.nat(),
@@ -106,8 +106,8 @@ test('records that are corrupt under a valid header are read or rejected, and re
   )
 })
 
-test('reading arbitrary bytes after a valid header terminates', () => {
-  fc.assert(
+test('reading arbitrary bytes after a valid header terminates', async () => {
+  await fc.assert(
     fc.property(
       fc.uint8Array({ maxLength: 400 }),
       fc.integer({ min: 1, max: 1000 }),
@@ -129,8 +129,8 @@ test('reading arbitrary bytes after a valid header terminates', () => {
   )
 })
 
-test('arbitrary bytes from a client fail validation without throwing', () => {
-  fc.assert(
+test('arbitrary bytes from a client fail validation without throwing', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 300 }), fc.boolean(), (noise, looksRight) => {
       if (looksRight && noise.length > 16) noise[16] = 2
       expect(validateBatches(parseProduced(noise), 1000).ok).toBe(false)

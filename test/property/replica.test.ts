@@ -1,5 +1,5 @@
 /** Runs random sequences of replication steps and faults on three replicas. No sequence may lose a committed record. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { ReplicaSet } from '../unit/core/replica/replica-set.ts'
 
@@ -59,8 +59,8 @@ function observe(replicaSet: ReplicaSet, committed: Committed): void {
   }
 }
 
-test('a committed record stays on every ISR member, in any order of steps', () => {
-  fc.assert(
+test('a committed record stays on every ISR member, in any order of steps', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 20, maxLength: 120 }), (steps) => {
       const replicaSet = new ReplicaSet()
       const committed: Committed = new Map()
@@ -73,8 +73,8 @@ test('a committed record stays on every ISR member, in any order of steps', () =
   )
 })
 
-test('a leader’s high watermark never decreases', () => {
-  fc.assert(
+test('a leader’s high watermark never decreases', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 20, maxLength: 80 }), (steps) => {
       const replicaSet = new ReplicaSet()
       const seen = new Map<object, number>()
@@ -92,8 +92,8 @@ test('a leader’s high watermark never decreases', () => {
   )
 })
 
-test('once faults end, all replicas catch up, join the ISR and hold the same records', () => {
-  fc.assert(
+test('once faults end, all replicas catch up, join the ISR and hold the same records', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 20, maxLength: 120 }), (steps) => {
       const replicaSet = new ReplicaSet()
       for (const run of steps) run(replicaSet)

@@ -1,7 +1,7 @@
 /**
  * Compares `SharePartition`, which tracks in-flight offsets in ranges, with a model that tracks each offset separately.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { offset } from '../../src/base/id.ts'
 import { decodeShare, encodeShare, initialShare } from '../../src/core/replica/share/saved-share.ts'
@@ -107,7 +107,7 @@ function each(range: { first: number; last: number; deliveryCount: number }): re
   return Array.from({ length: last - first + 1 }, (_, at) => `${first + at}/${deliveryCount}`)
 }
 
-test('the same records are acquired as in the model, for any acknowledgements and leader changes', () => {
+test('the same records are acquired as in the model, for any acknowledgements and leader changes', async () => {
   const property = fc.property(fc.array(actions, { maxLength: 80, size: 'max' }), (all) => {
     const model = new Model()
     const context = () => ({ nowMs: model.nowMs, wallMs: model.nowMs, logEndOffset })
@@ -144,7 +144,7 @@ test('the same records are acquired as in the model, for any acknowledgements an
     )
     expect(saved()).toMatchObject({ endOffset: model.cursor, deadCount: model.deadCount })
   })
-  fc.assert(property, { numRuns: 300 })
+  await fc.assert(property, { numRuns: 300 })
 })
 
 test('if the log loses its tail, the group’s end offset moves back so that new records are not skipped', () => {

@@ -2,7 +2,7 @@
  * Properties of the metadata snapshot codec: any image survives a round trip, and a truncated or corrupt snapshot is
  * rejected.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { concatBytes, MalformedBytesError } from '../../src/base/bytes.ts'
 import { directoryId, epoch, nodeId, offset } from '../../src/base/id.ts'
@@ -61,8 +61,8 @@ const others: readonly MetadataRecord[] = [
   })),
 ]
 
-test('a snapshot decodes to the original image, which encodes to the same bytes again', () => {
-  fc.assert(
+test('a snapshot decodes to the original image, which encodes to the same bytes again', async () => {
+  await fc.assert(
     fc.property(fc.array(anyAction, { maxLength: 40 }), (actions) => {
       const controller = new ControllerHarness()
       controller.startBrokers(1, 2, 3)
@@ -81,7 +81,7 @@ test('a snapshot decodes to the original image, which encodes to the same bytes 
   )
 })
 
-test('a truncated or corrupt snapshot is rejected, never partly read', () => {
+test('a truncated or corrupt snapshot is rejected, never partly read', async () => {
   const controller = new ControllerHarness()
   controller.startBrokers(1, 2, 3)
   controller.create('a', { partitions: 700, replication: 3 })
@@ -90,7 +90,7 @@ test('a truncated or corrupt snapshot is rejected, never partly read', () => {
   expect(batches.length).toBeGreaterThan(4)
   const complete = concatBytes(batches)
   expect(read(complete, image).image.topics.size).toBe(1)
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(complete.length - 1), fc.integer({ min: 1, max: 255 }), (at, change) => {
       const changed = Uint8Array.from(complete)
       changed[at] = (changed[at] ?? 0) ^ change

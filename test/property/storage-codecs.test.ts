@@ -2,7 +2,7 @@
  * Properties of the codecs for journal groups and segment table rows: they survive a round trip, and their checksums
  * detect corruption.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { epoch, offset, partitionIndex, topicId } from '../../src/base/id.ts'
 import { decodeExtent, extentRow, type Extent } from '../../src/engine/storage/table/extent.ts'
@@ -62,8 +62,8 @@ const aHeader: fc.Arbitrary<GroupHeader> = fc.record({
   previousCrc: word,
 })
 
-test('a journal group reads back as it was written', () => {
-  fc.assert(
+test('a journal group reads back as it was written', async () => {
+  await fc.assert(
     fc.property(aHeader, fc.array(anEntry, { maxLength: 20 }), (header, entries) => {
       const { bytes, crc } = encodeGroup(header, entries, { bodiesBytes: 0, seed: 7 })
       expect(decodeGroup(bytes, 0, 7)).toMatchObject({ ...header, crc, entries })
@@ -72,8 +72,8 @@ test('a journal group reads back as it was written', () => {
   )
 })
 
-test('a journal group with one flipped bit does not decode', () => {
-  fc.assert(
+test('a journal group with one flipped bit does not decode', async () => {
+  await fc.assert(
     fc.property(aHeader, fc.array(anEntry, { maxLength: 5 }), fc.nat(), (header, entries, at) => {
       const { bytes } = encodeGroup(header, entries, { bodiesBytes: 0, seed: 7 })
       const index = at % bytes.length
@@ -83,12 +83,12 @@ test('a journal group with one flipped bit does not decode', () => {
   )
 })
 
-test('table rows survive the round trip, and an extent row with a flipped bit or another key does not decode', () => {
+test('table rows survive the round trip, and an extent row with a flipped bit or another key does not decode', async () => {
   const anExtent: fc.Arbitrary<Extent> = fc
     .record({ run: aRun, segmentId: word, fileId: word, position: count })
     .filter(({ run }) => run.next > 0)
     .map(({ run, ...location }) => ({ ...run, ...location }))
-  fc.assert(
+  await fc.assert(
     fc.property(word, anExtent, fc.nat(), (logId, extent, at) => {
       const row = extentRow(logId, extent)
       expect(decodeExtent(row)).toEqual(extent)

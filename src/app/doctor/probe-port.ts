@@ -124,7 +124,7 @@ async function exchange(
       resolve(isUntrusted ? { type: 'untrusted', text: tlsError ?? '' } : found)
     }
     const send = (to: Socket): void => {
-      to.on('data', (piece) => {
+      to.on('data', (piece: Buffer) => {
         bytes = Buffer.concat([bytes, piece])
         const isDone = isForeign(bytes) || bodyOf(bytes) !== undefined
         if (isDone || bytes.length > responseBytesMax) end({ bytes, isClosed: false })

@@ -1,5 +1,4 @@
 /** Tunes the Node.js runtime of a node. It is loaded before any other module, so it imports almost nothing. */
-import { createHook } from 'node:async_hooks'
 import { enableCompileCache } from 'node:module'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
@@ -12,30 +11,12 @@ import { isTestedNode } from '../../edge/system/node-version.ts'
 export function prepareProcess(): void {
   process.env['UV_THREADPOOL_SIZE'] ??= '16'
   enableCompileCache()
-  if (isTestedNode) retainTickObject()
-}
-
-const retained: object[] = []
-
-/**
- * Keeps one of the objects that `process.nextTick` creates alive. A full collection would otherwise discard their
- * hidden classes, after which V8 builds each of them on a slow path until the process exits. Every write to
- * a socket or an HTTP/2 stream schedules a tick.
- */
-function retainTickObject(): void {
-  const init = (_id: number, _type: string, _triggerId: number, tick: object): void => {
-    retained.push(tick)
-  }
-  const options = { init, trackPromises: false }
-  const hook = createHook(options).enable()
-  process.nextTick(() => undefined)
-  hook.disable()
 }
 
 /**
  * Sets V8's heap and compiler flags. Call it after loading the server's modules: V8 rejects code that was cached under
  * other flags, which includes Node's built-in modules and everything that the CLI has cached.
- * - External memory counts towards the heap limit, so that Buffers alone do not trigger full collections. Node 24
+ * - External memory counts towards the heap limit, so that Buffers alone do not trigger full collections. V8
  *   collects too eagerly when there are many Buffers.
  * - The heap may grow to 1.8 times the live memory. With 1 MiB frames passing through a small heap, V8's own factor runs
  *   a full collection every 40 MB. With a factor of 2.5, a broker with 200 busy partitions exceeds 450 MB resident.
@@ -43,8 +24,8 @@ function retainTickObject(): void {
  *   the tail cache is promoted, and only a full collection frees those. Larger steps would cost idle nodes more memory.
  * - The young generation is collected when a quarter full. Under load it grows to 2 × 64 MiB, and the pages that are
  *   never touched do not become resident.
- * - The full collections that follow a period of load are ordinary ones. V8's aggressive kind discards the hidden classes
- *   of all short-lived objects, and with them the optimized code of the request path, which is then compiled again.
+ * - V8's memory reducer runs no collections after a period of load. They discard the hidden classes of all short-lived
+ *   objects, and with them the optimized code of the request path, which is then compiled again.
  * - An inline cache tracks ten hidden classes instead of four. Node's stream code sees more than four kinds of socket
  *   and HTTP/2 stream, and would look up each of their properties in a shared table.
  */
@@ -54,7 +35,7 @@ export function tuneV8(): void {
   setFlagsFromString('--heap-growing-percent=80')
   setFlagsFromString('--semi-space-growth-factor=16')
   setFlagsFromString('--minor-gc-task-trigger=25')
-  setFlagsFromString('--no-memory-reducer-favors-memory')
+  setFlagsFromString('--memory-reducer-gc-count=0')
   setFlagsFromString('--max-valid-polymorphic-map-count=10')
 }
 

@@ -3,7 +3,7 @@
  * schema. A `pattern` can still take arbitrarily long, so the caller must run it in a thread with a timeout.
  * Only that thread imports this file, so it can import its library directly.
  */
-import * as library from '@cfworker/json-schema'
+import { type OutputUnit, type Schema, Validator } from '@cfworker/json-schema'
 import { bundleOf } from '../../core/schema/json/bundle.ts'
 import { parseJsonSchema } from '../../core/schema/json/parse.ts'
 import { type WriterSchema } from '../../engine/ports/schema-codec.ts'
@@ -14,18 +14,17 @@ export function interpretedValidator({
   imports,
 }: WriterSchema): (value: unknown) => string | undefined {
   const document = parseJsonSchema({ text, imports }, { isNew: false })
-  const schema = JSON.parse(bundleOf(document)) as library.Schema
-  const lookup = library.dereference(schema)
+  const schema = JSON.parse(bundleOf(document)) as Schema
+  const validator = new Validator(schema, { defaultDraft: '2020-12' })
   return (value) => {
-    const { valid, errors } = library.validate(value, schema, '2020-12', lookup)
+    const { valid, errors } = validator.validate(value)
     return valid ? undefined : formatErrors(errors)
   }
 }
 
 /** The errors lead from the root to the cause. The deepest names the field. */
-function formatErrors(errors: readonly library.OutputUnit[]): string {
-  const depthOf = ({ instanceLocation }: library.OutputUnit): number =>
-    instanceLocation.split('/').length
+function formatErrors(errors: readonly OutputUnit[]): string {
+  const depthOf = ({ instanceLocation }: OutputUnit): number => instanceLocation.split('/').length
   const [deepest] = errors
     .filter(({ keyword }) => !['$ref', 'allOf'].includes(keyword))
     .toSorted((one, other) => depthOf(other) - depthOf(one))

@@ -20,7 +20,7 @@ export interface TracerMessage {
 
 export const tracerChannel = channel('sluice:client:tracer')
 const send = channel('sluice:producer:send')
-const handle = tracingChannel<unknown, HandleMessage>('sluice:consumer:handle')
+const handle = tracingChannel<object, HandleMessage>('sluice:consumer:handle')
 const { start, asyncEnd, error } = handle
 
 export function nodeDiagnostics(clientId: string): Diagnostics {

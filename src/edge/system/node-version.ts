@@ -4,7 +4,7 @@
  */
 
 /** Before you change this version, review every use of `isTestedNode`. */
-export const testedNodeMajor = 24
+export const testedNodeMajor = 26
 
 export const isTestedNode: boolean =
   process.versions.node.startsWith(`${testedNodeMajor}.`) &&

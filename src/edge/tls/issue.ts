@@ -101,7 +101,7 @@ function issue(
   const signature = element(0x03, Uint8Array.of(0), sign('sha256', signed, issuer.key))
   return {
     certificate: new X509Certificate(sequence(signed, algorithm, signature)).toString(),
-    key: privateKey.export({ type: 'pkcs8', format: 'pem' }).toString(),
+    key: privateKey.export({ type: 'pkcs8', format: 'pem' }),
   }
 }
 

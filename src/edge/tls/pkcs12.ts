@@ -71,7 +71,7 @@ export function readPkcs12(bytes: Uint8Array, password: string): PemParts {
   )
   return {
     certificates: ordered.map(({ raw }) => pemOf('CERTIFICATE', raw.toString('base64'))),
-    keys: keys.map((one) => one.export({ format: 'pem', type: 'pkcs8' }).toString()),
+    keys: keys.map((one) => one.export({ format: 'pem', type: 'pkcs8' })),
   }
 }
 

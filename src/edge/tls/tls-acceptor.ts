@@ -3,7 +3,7 @@
  * passes the connection on. A plaintext gRPC client gets an error that says to use TLS. Any other plaintext client is
  * disconnected, as by a Kafka broker. Both cases are logged.
  */
-import { createServer as createHttp2Server } from 'node:http2'
+import { createServer as createHttp2Server, type ServerHttp2Stream } from 'node:http2'
 import type { Socket } from 'node:net'
 import { createServer, type Server, type TLSSocket } from 'node:tls'
 import { subjectOf } from '../../core/certificate/distinguished-name.ts'
@@ -60,7 +60,7 @@ export class TlsAcceptor {
         verificationErrorOf(socket) ?? `its TLS handshake failed (${error.message})`,
       )
     })
-    this.#plaintextResponder.on('stream', (stream) => {
+    this.#plaintextResponder.on('stream', (stream: ServerHttp2Stream) => {
       stream.on('error', () => undefined)
       stream.respond(
         {

@@ -3,8 +3,8 @@
  * Sluice. Each method retries whatever failed or got no response, and resolves when everything has succeeded.
  */
 import { setTimeout as pause } from 'node:timers/promises'
+import { Connection, ResponseError } from '@platformatic/kafka'
 import {
-  Connection,
   createTopicsV7,
   describeQuorumV2,
   findCoordinatorV6,
@@ -12,8 +12,7 @@ import {
   offsetCommitV9,
   offsetFetchV9,
   produceV11,
-  ResponseError,
-} from '@platformatic/kafka'
+} from '@platformatic/kafka/apis'
 import { mapBounded } from '../../../src/engine/runtime/semaphore.ts'
 import { topicSettings } from './topics.ts'
 

@@ -16,7 +16,7 @@ import { startSluiceServer } from '../cluster-pair.ts'
 import type { JobResult, JobSpec } from '../load/jobs.ts'
 import { type Row, type Suite } from '../row.ts'
 
-const packages = ['bullmq@6.7.6', 'ioredis@6.1.0']
+const packages = ['bullmq@6.9.14', 'ioredis@6.2.0']
 const loadProgram = new URL('../load/jobs.ts', import.meta.url).pathname
 const redisArgs = {
   'appendfsync always': ['--appendonly', 'yes', '--appendfsync', 'always'],

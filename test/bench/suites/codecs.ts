@@ -2,7 +2,8 @@
  * Benchmarks the schema-driven codecs of `core/wire` against the hand-written code of @platformatic/kafka, on a
  * Metadata response with 1,000 partitions. It measures CPU time, because other load on the host inflates wall time.
  */
-import { metadataV12, Reader } from '@platformatic/kafka'
+import { Reader } from '@platformatic/kafka'
+import { metadataV12 } from '@platformatic/kafka/apis'
 import { concatBytes } from '../../../src/base/bytes.ts'
 import { codecOf } from '../../../src/core/wire/codecs.ts'
 import { WireReader } from '../../../src/core/wire/reader.ts'

@@ -1,5 +1,5 @@
 /** Tests that ages keep growing with the monotonic clock when the wall clock is set back. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { Ages } from '../../../src/base/ages.ts'
 
@@ -35,8 +35,8 @@ test('the age derived from the wall clock is capped at startMsMax', () => {
   expect(ages.at({ nowMs: 5, wallMs: 2 * hourMs })('a', 0)).toBe(1005)
 })
 
-test('setting the wall clock back does not slow the aging of a tracked item', () => {
-  fc.assert(
+test('setting the wall clock back does not slow the aging of a tracked item', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.nat(hourMs)), (jumps) => {
       const ages = new Ages()
       let wallMs = 10 * hourMs

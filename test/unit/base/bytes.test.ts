@@ -1,5 +1,5 @@
 /** Tests of `ByteReader`, `ByteWriter` and the byte array functions. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import {
   ByteReader,
@@ -12,8 +12,8 @@ import {
   varintBytes,
 } from '../../../src/base/bytes.ts'
 
-test('values round-trip through ByteWriter and ByteReader', () => {
-  fc.assert(
+test('values round-trip through ByteWriter and ByteReader', async () => {
+  await fc.assert(
     fc.property(
       fc.record({
         small: fc.integer({ min: -128, max: 127 }),
@@ -40,25 +40,25 @@ test('values round-trip through ByteWriter and ByteReader', () => {
   )
 })
 
-test('strings round-trip through UTF-8, whether short or long, ASCII or not', () => {
+test('strings round-trip through UTF-8, whether short or long, ASCII or not', async () => {
   const text = fc.oneof(fc.string({ maxLength: 60 }), fc.string({ unit: 'grapheme' }))
-  fc.assert(
+  await fc.assert(
     fc.property(text, (value) => {
       expect(textOf(utf8(value))).toBe(value)
     }),
   )
 })
 
-test('varintBytes matches the encoded size of a varint', () => {
-  fc.assert(
+test('varintBytes matches the encoded size of a varint', async () => {
+  await fc.assert(
     fc.property(fc.maxSafeInteger(), (value) => {
       expect(new ByteWriter().varint(value).length).toBe(varintBytes(value))
     }),
   )
 })
 
-test('a varint has the bytes of its 64-bit zigzag form', () => {
-  fc.assert(
+test('a varint has the bytes of its 64-bit zigzag form', async () => {
+  await fc.assert(
     fc.property(fc.maxSafeInteger(), (value) => {
       const bytes = new ByteWriter().varint(value).finish()
       const zigzag = bytes.reduceRight((sum, byte) => (sum << 7n) | BigInt(byte & 127), 0n)
@@ -73,8 +73,8 @@ test('truncated or invalid input throws MalformedBytesError', () => {
   expect(() => new ByteReader(Uint8Array.of(2, 255)).text()).toThrow(MalformedBytesError)
 })
 
-test('arbitrary input throws only MalformedBytesError', () => {
-  fc.assert(
+test('arbitrary input throws only MalformedBytesError', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
       const reader = new ByteReader(bytes)
       try {

@@ -1,10 +1,10 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test, vi } from 'vitest'
 import { counted } from '../../../src/base/counted.ts'
 
-test('a count has the digits of the English locale', () => {
+test('a count has the digits of the English locale', async () => {
   expect([1, 1.5].map((count) => counted(count, 'day'))).toEqual(['1 day', '1.5 days'])
-  fc.assert(
+  await fc.assert(
     fc.property(fc.maxSafeInteger(), (count) => {
       expect(counted(count, 'day').split(' ')[0]).toBe(count.toLocaleString('en'))
     }),

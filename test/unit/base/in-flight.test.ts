@@ -1,5 +1,5 @@
 /** Tests of the `InFlight` map. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { InFlight } from '../../../src/base/in-flight.ts'
 
@@ -26,8 +26,8 @@ test('an item that is removed during iteration is skipped', () => {
   expect(seen).toEqual(['a', 'c'])
 })
 
-test('any sequence of additions and removals matches a Map', () => {
-  fc.assert(
+test('any sequence of additions and removals matches a Map', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.integer({ min: 0, max: 3 })), (ids) => {
       const requests = new InFlight<object>()
       const model = new Map<number, object>()

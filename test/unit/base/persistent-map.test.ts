@@ -1,5 +1,5 @@
 /** Tests `PersistentMap` against a plain `Map` as the model. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { PersistentMap } from '../../../src/base/persistent-map.ts'
 
@@ -8,8 +8,8 @@ const change = fc.record({
   value: fc.option(fc.integer(), { nil: undefined }),
 })
 
-test('it matches a plain Map after any updates, and earlier versions are unchanged', () => {
-  fc.assert(
+test('it matches a plain Map after any updates, and earlier versions are unchanged', async () => {
+  await fc.assert(
     fc.property(fc.array(change, { maxLength: 200 }), (changes) => {
       let map = PersistentMap.empty<number | string, number>()
       const model = new Map<number | string, number>()

@@ -1,5 +1,5 @@
 /** Tests of the small modules in `base`: assertions, IDs, the heap and the seeded random generator. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { assert, Defect, present, unreachable } from '../../../src/base/assert.ts'
 import { Heap } from '../../../src/base/heap.ts'
@@ -25,8 +25,8 @@ test('ID and offset constructors reject invalid values', () => {
   expect(() => id.topicId('short')).toThrow(Defect)
 })
 
-test('a UUID round-trips between bytes and base64url', () => {
-  fc.assert(
+test('a UUID round-trips between bytes and base64url', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ minLength: 16, maxLength: 16 }), (bytes) => {
       const text = uuidFromBytes(bytes)
       expect(text).toBe(Buffer.from(bytes).toString('base64url'))
@@ -35,8 +35,8 @@ test('a UUID round-trips between bytes and base64url', () => {
   )
 })
 
-test('a heap pops items in sorted order', () => {
-  fc.assert(
+test('a heap pops items in sorted order', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.integer()), (items) => {
       const heap = new Heap<number>((left, right) => left < right)
       for (const item of items) heap.push(item)

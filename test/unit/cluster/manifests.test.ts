@@ -6,7 +6,7 @@ import { lstatSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Command } from 'commander'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { parse, parseAllDocuments } from 'yaml'
 import { addCommand } from '../../../src/app/cli/commands/node/start.ts'
@@ -165,9 +165,9 @@ test('each listener has its own protocol, authentication and certificate', () =>
   })
 })
 
-test('any password in the SASL Secret reaches the node unchanged', () => {
+test('any password in the SASL Secret reaches the node unchanged', async () => {
   const unit = fc.constantFrom(...'"\'\\\r\n\t $#;/*=07é😀\u2028'.split(/(?:)/u))
-  fc.assert(
+  await fc.assert(
     fc.property(fc.string({ unit, minLength: 1 }), (password) => {
       const settings = podSettings({ protocol: 'SASL_SSL' }, { SLUICE_PASSWORD: password })
       expect(readJaasCredentials(settings['sasl.jaas.config'])).toEqual({

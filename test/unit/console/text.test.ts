@@ -1,5 +1,5 @@
 /** The console's pure text functions: CSV cells, offsets, fields as columns and the line diff. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { plainOffset } from '../../../src/console/format.ts'
 import { csvOf, indentJson, jsonFields } from '../../../src/console/records/record-text.ts'
@@ -46,8 +46,8 @@ test('fields keep all digits, and arrays and deep objects are one field', () => 
   for (const other of ['[{"a":1}]', '{"a":', '{}', 'tea']) expect(jsonFields(other).size).toBe(0)
 })
 
-test('indentation changes no value', () => {
-  fc.assert(
+test('indentation changes no value', async () => {
+  await fc.assert(
     fc.property(fc.json(), (json) => {
       expect(indentJson(json)).toBe(JSON.stringify(JSON.parse(json), undefined, 2))
     }),
@@ -71,9 +71,9 @@ function expectComplete(
   return diff
 }
 
-test('a diff has every line of both texts, and keeps a longest common subsequence', () => {
+test('a diff has every line of both texts, and keeps a longest common subsequence', async () => {
   const lines = fc.array(fc.constantFrom('a', 'b', 'c'), { maxLength: 12 })
-  fc.assert(
+  await fc.assert(
     fc.property(lines, lines, (before, after) => {
       let common = Array.from({ length: after.length + 1 }, () => 0)
       for (const line of before) {

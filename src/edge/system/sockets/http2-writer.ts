@@ -3,10 +3,13 @@
  * message per socket write, and schedule a tick for each.
  */
 import type { Http2Stream } from 'node:http2'
-import { type NativeHandle, nativeHandleOf, type WriteRequest } from './native-handle.ts'
+import { type NativeHandle, nativeHandleOf } from './native-handle.ts'
 
-/** Node does not export this class, so it is unknown until Node has made one write itself. */
-let WriteWrap: (new () => WriteRequest) | undefined
+/**
+ * Whether native code creates the request of a write. Otherwise it expects one, and aborts the process without it. This
+ * is unknown until Node has made one write itself.
+ */
+let createsRequests = false
 
 export class Http2Writer {
   readonly #stream: Http2Stream
@@ -16,7 +19,7 @@ export class Http2Writer {
   constructor(stream: Http2Stream) {
     this.#stream = stream
     this.#handle = nativeHandleOf(stream)
-    if (WriteWrap === undefined && this.#handle !== undefined) observeNextWrite(this.#handle)
+    if (!createsRequests && this.#handle !== undefined) observeNextWrite(this.#handle)
   }
 
   /** The bytes that the socket has not taken yet. */
@@ -37,18 +40,19 @@ export class Http2Writer {
       else if (!stream.destroyed) onWritten()
     }
     this.#backlogBytes += bytes
-    if (this.#handle === undefined || WriteWrap === undefined || stream.writableLength > 0) {
+    if (this.#handle === undefined || !createsRequests || stream.writableLength > 0) {
       writeToStream(stream, parts, onComplete)
       return
     }
-    const request = new WriteWrap()
-    request.oncomplete = onComplete
-    request.buffer = parts
     const only = parts.length === 1 ? parts[0] : undefined
-    const status = only
-      ? this.#handle.writeBuffer(request, only)
-      : this.#handle.writev(request, parts, true)
-    if (status < 0) stream.destroy()
+    const result = only
+      ? this.#handle.writeBuffer(null, only)
+      : this.#handle.writev(null, parts, true)
+    if (typeof result === 'number') onComplete(result)
+    else if (result.writeStatus === null) {
+      result.oncomplete = onComplete
+      result.buffer = parts
+    } else onComplete(result.writeStatus)
   }
 }
 
@@ -69,9 +73,8 @@ function writeToStream(
 function observeNextWrite(handle: NativeHandle): void {
   handle.writeBuffer = (...args) => {
     Reflect.deleteProperty(handle, 'writeBuffer')
-    const request = args[0] as WriteRequest | null // decoder: Node defines it
-    if (request?.constructor.name === 'WriteWrap' && typeof request.oncomplete === 'function')
-      WriteWrap = request.constructor as typeof WriteWrap // decoder: Node defines it
-    return handle.writeBuffer(...args)
+    const result = handle.writeBuffer(...args)
+    createsRequests = typeof result === 'object' && 'writeStatus' in result
+    return result
   }
 }

@@ -11,15 +11,20 @@ export interface WriteRequest {
   oncomplete: (status: number) => void
   /** Keeps the bytes from being collected while native code points to them. */
   buffer: unknown
+  /** The status of a write that completed before it returned, or else null. */
+  readonly writeStatus: number | null
 }
 
-/** The methods of Node's `StreamBase`. Writes return 0, or a negative error number. */
+/** A write's request, or its status if it needed none. */
+export type WriteResult = WriteRequest | number
+
+/** The methods of Node's `StreamBase`. */
 export interface NativeHandle {
   /** Negative without a descriptor, and on Windows. */
   readonly fd: number
   readonly useUserBuffer: (buffer: Uint8Array) => void
-  readonly writev: (request: WriteRequest, parts: readonly Uint8Array[], areBytes: true) => number
-  writeBuffer: (request: WriteRequest, bytes: Uint8Array) => number
+  readonly writev: (request: null, parts: readonly Uint8Array[], areBytes: true) => WriteResult
+  writeBuffer: (request: null, bytes: Uint8Array) => WriteResult
 }
 
 /** Returns undefined if the stream is not open, or if this runtime implements it differently. */

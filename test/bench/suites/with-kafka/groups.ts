@@ -3,12 +3,8 @@
  * heartbeats (KIP-848), which are identical for both brokers. Many members share one connection.
  */
 import { setTimeout as pause } from 'node:timers/promises'
-import {
-  Connection,
-  consumerGroupHeartbeatV1,
-  findCoordinatorV6,
-  ResponseError,
-} from '@platformatic/kafka'
+import { Connection, ResponseError } from '@platformatic/kafka'
+import { consumerGroupHeartbeatV1, findCoordinatorV6 } from '@platformatic/kafka/apis'
 import { type KafkaServer } from '../../kafka/java.ts'
 import { createTopic } from '../../kafka/topics.ts'
 import { cpuSeconds, residentMiB } from '../../proc.ts'

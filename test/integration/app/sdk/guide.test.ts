@@ -75,7 +75,9 @@ describe.each(programPages)('%s', (page) => {
 
   test.each(programsOf(page))('example %$ prints what its comments say', async (program) => {
     const printed: string[] = []
-    vi.spyOn(console, 'log').mockImplementation((...values) => printed.push(format(...values)))
+    vi.spyOn(console, 'log').mockImplementation((...values: unknown[]) =>
+      printed.push(format(...values)),
+    )
     unsubscribeAfterTest()
     vi.stubEnv('SLUICE_BOOTSTRAP', cluster.bootstrap)
     onTestFinished(() => {

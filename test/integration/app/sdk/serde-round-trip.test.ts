@@ -3,7 +3,7 @@
  * write fails and names the field. `validators` is crossed with every way to write a record.
  */
 import { Ajv } from 'ajv'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { z } from 'zod'
 import { type Client, type Serde, serde, topic } from '../../../../src/app/sdk/index.ts'
@@ -202,14 +202,14 @@ test.each(fields)('$name', (field) => {
   for (const registry of [false, true]) check([field], [], registry)
 })
 
-test('any combination of fields, at any depth, is read back or rejected by name', () => {
+test('any combination of fields, at any depth, is read back or rejected by name', async () => {
   const valid = fields.filter((field) => 'read' in field)
   const field = fc.oneof(
     { arbitrary: fc.constantFrom(...valid), weight: 4 },
     fc.constantFrom(...fields),
   )
   const nesting = fc.array(fc.constantFrom(...containers), { maxLength: 2 })
-  fc.assert(fc.property(fc.array(field, { maxLength: 4 }), nesting, fc.boolean(), check), {
+  await fc.assert(fc.property(fc.array(field, { maxLength: 4 }), nesting, fc.boolean(), check), {
     numRuns: 150,
   })
 })

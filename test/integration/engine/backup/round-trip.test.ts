@@ -1,5 +1,5 @@
 /** Tests that a restore reproduces everything in the backup, and lists whatever it cannot restore. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { textOf, utf8 } from '../../../../src/base/bytes.ts'
@@ -134,7 +134,7 @@ async function restoreAndReport(fixture: TieredFixture) {
 }
 
 test('restore(backup(x)) equals x: records, transactions, start offsets, configuration and commits with their metadata', async () => {
-  const property = fc.asyncProperty(aTopic, async ({ config, writes, deletedCount, commits }) => {
+  const property = fc.property(aTopic, async ({ config, writes, deletedCount, commits }) => {
     let original: unknown
     await afterDisaster(
       async (fixture) => {

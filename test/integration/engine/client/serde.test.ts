@@ -1,5 +1,5 @@
 /** Tests the built-in string and JSON serdes, and the classification of SDK errors. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { utf8 } from '../../../../src/base/bytes.ts'
 import { recordOf } from '../../../../src/app/testkit/index.ts'
@@ -63,7 +63,7 @@ const stringFields: Readonly<Record<string, (text: string) => string | undefined
 
 test.each(Object.entries(stringFields))(
   '%s round-trips, or is rejected for a lone surrogate',
-  (_, readBack) => {
+  async (_, readBack) => {
     const unit = fc.constantFrom('a', 'é', '\uFFFD', '😀', '\uD83D', '\uDE00', 'long '.repeat(10))
     const property = fc.property(fc.string({ unit, maxLength: 4 }), (text) => {
       let read: string | undefined
@@ -74,7 +74,7 @@ test.each(Object.entries(stringFields))(
         expect(text).toMatch(/\p{Surrogate}/u)
       }
     })
-    fc.assert(property)
+    await fc.assert(property)
   },
 )
 
@@ -179,7 +179,7 @@ function plain(value: unknown): unknown {
   return Object.fromEntries(fields.map(([name, field]) => [name, plain(field)]))
 }
 
-test('a value either round-trips through serde.json or is rejected', () => {
+test('a value either round-trips through serde.json or is rejected', async () => {
   const rare = fc.constantFrom<unknown>(
     new Date(Number.NaN),
     Buffer.from('ab'),
@@ -209,7 +209,7 @@ test('a value either round-trips through serde.json or is rejected', () => {
     }
     expect(json.deserialize(bytes)).toEqual(plain(value))
   })
-  fc.assert(property, { numRuns: 2000 })
+  await fc.assert(property, { numRuns: 2000 })
 })
 
 test.each([

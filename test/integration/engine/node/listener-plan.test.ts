@@ -1,5 +1,5 @@
 /** Tests how listeners and advertised addresses are derived from a node's settings. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { addressText, parseAddresses } from '../../../../src/core/client/address.ts'
 import { settingOfListener } from '../../../../src/core/config/settings/listener-settings.ts'
@@ -40,10 +40,10 @@ test('a listener advertises its bound port, or its configured address', () => {
   expect(outside && advertise(outside, bound)).toEqual({ ...bound, host: 'me.example' })
 })
 
-test('settings may spell a listener name in any case, and it is advertised as spelled in listeners', () => {
+test('settings may spell a listener name in any case, and it is advertised as spelled in listeners', async () => {
   const spelt = (name: string): fc.Arbitrary<string> => fc.mixedCase(fc.constant(name))
   const names = fc.tuple(spelt('inside'), spelt('quorum'))
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.tuple(names, names, names, names, names),
       ([own, advertised, mapped, named, keyed]) => {
@@ -150,13 +150,13 @@ test('roles are broker, controller, or both', () => {
   expect(() => rolesOf(settingsWith({ 'process.roles': 'janitor' }))).toThrow('process.roles')
 })
 
-test('any listener round-trips, and so does its address in a bootstrap list', () => {
+test('any listener round-trips, and so does its address in a bootstrap list', async () => {
   const endpoint = fc.record({
     listener: fc.stringMatching(/^L[A-Z0-9_-]{0,8}$/),
     host: fc.oneof(fc.domain(), fc.ipV4(), fc.ipV6(), fc.constantFrom('fe80::1%eth0', 'my_host')),
     port: fc.integer({ min: 1, max: 65_535 }),
   })
-  fc.assert(
+  await fc.assert(
     fc.property(endpoint, ({ listener, host, port }) => {
       const address = addressText({ host, port })
       const text = `${listener}://${address}`

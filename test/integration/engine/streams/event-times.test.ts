@@ -2,7 +2,7 @@
  * Event-time processing: results do not depend on the order in which topics were written, and dropped records are
  * logged.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { type TestCluster } from '../../../../src/app/testkit/index.ts'
 import { StreamsBuilder } from '../../../../src/core/topology/builder/streams-builder.ts'
@@ -236,7 +236,7 @@ test('random events give the same results however their topics are interleaved',
   await using cluster = await startCluster(1)
   let runCount = 0
   const topicOrders = fc.shuffledSubarray([...sources], { minLength: sources.length })
-  const property = fc.asyncProperty(histories, topicOrders, async (events, topicOrder) => {
+  const property = fc.property(histories, topicOrders, async (events, topicOrder) => {
     const of = (selected: Source): Event[] => events.filter(({ source }) => source === selected)
     // Interleave the topics at random, preserving the order within each topic.
     const waiting = new Map(sources.map((source) => [source, of(source)]))

@@ -1,5 +1,5 @@
 /** Tests the file format and the plan of `sluice apply`. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { exportState } from '../../../../src/app/apply/export.ts'
 import { lockoutsOf, planChanges, type State } from '../../../../src/app/apply/plan.ts'
@@ -40,7 +40,7 @@ test('the plan from one export to another is their difference, without feature-o
     values,
   }))
   await fc.assert(
-    fc.asyncProperty(names, names, fc.boolean(), async (from, to, prunes) => {
+    fc.property(names, names, fc.boolean(), async (from, to, prunes) => {
       const spec = await parseSpec(JSON.stringify(exportState(stateOf(to))))
       const changes = planChanges(spec, stateOf([...from, ...owned], { configs }), prunes)
       expect(changes.map(({ text }) => /^. topic [^ :]+/.exec(text.join())?.[0])).toEqual([

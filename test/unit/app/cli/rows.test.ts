@@ -1,7 +1,7 @@
 /** Tests CSV and JSON Lines as the input of `sluice produce`, and as the output of `sluice consume`. */
 import { Readable } from 'node:stream'
 import { parse } from 'csv-parse/sync'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { toUtf8 } from '../../../../src/app/cli/records/record-lines.ts'
 import { RowInput } from '../../../../src/app/cli/records/rows/row-input.ts'
@@ -181,9 +181,9 @@ function printed(values: readonly (string | undefined)[], options: CsvOptions = 
   return parse(lines.join('\n'), { delimiter: options.delimiter ?? ',' })
 }
 
-test('no name or cell becomes a formula, and nothing else is changed', () => {
+test('no name or cell becomes a formula, and nothing else is changed', async () => {
   const text = fc.string({ unit: fc.constantFrom(...'=+-@\t\r\n ",;a'.split('')) })
-  fc.assert(
+  await fc.assert(
     fc.property(text, fc.constantFrom(',', ';', '\t'), (cell, delimiter) => {
       const safe = /^[\t\r\n]/.test(cell) || /^[=+@-]/.test(cell.trim()) ? `'${cell}` : cell
       expect(printed([JSON.stringify({ n: -1.5, [cell]: cell })], { delimiter })).toEqual([

@@ -17,30 +17,8 @@ test('V8 knows every flag that a node sets, and the thread pool has 16 threads',
   expect({ stdout, stderr }).toEqual({ stdout: '16\n', stderr: '' })
 })
 
-/** Returns V8's feedback for the computed keys of `process.nextTick`, after full collections between its calls. */
-function tickFeedback(setup: string): readonly string[] {
-  const script = `import { prepareProcess } from ${JSON.stringify(program)}
-    ${setup}
-    for (let round = 0; round < 4; round++) {
-      for (let count = 0; count < 20; count++) process.nextTick(() => undefined)
-      await new Promise((resolve) => setImmediate(resolve))
-      for (let count = 0; count < 3; count++) gc()
-    }
-    new Function('%DebugPrint(process.nextTick)')()`
-  const args = ['--expose-gc', '--allow-natives-syntax', '--input-type=module', '--eval', script]
-  const { stdout } = spawnSync(process.execPath, args, { encoding: 'utf8' })
-  const states = stdout.matchAll(/DefineKeyedOwnPropertyInLiteral (\w+)/g)
-  return [...new Set(Array.from(states, ([, state]) => state))]
-}
-
-test('full collections do not put process.nextTick on a slow path', () => {
-  expect(tickFeedback('prepareProcess()')).toEqual(['MONOMORPHIC'])
-  // If this fails, Node.js no longer needs `retainTickObject`.
-  expect(tickFeedback('')).toContain('MEGAMORPHIC')
-})
-
-/** Returns whether a function that reads a short-lived object is still optimized after V8's memory reducer has run. */
-function staysOptimized(setup: string): string {
+/** Returns whether a function that reads a short-lived object is still optimized after an idle period. */
+function staysOptimized(setup: string, idleMs: number): string {
   const script = `import { tuneV8 } from ${JSON.stringify(program)}
     import { constants, PerformanceObserver } from 'node:perf_hooks'
     ${setup}
@@ -54,19 +32,22 @@ function staysOptimized(setup: string): string {
     // The memory reducer starts once the old generation has grown.
     globalThis.retained = Array.from({ length: 100_000 }, (_, index) => ({ index }))
     setInterval(() => undefined, 100)
-    new PerformanceObserver((list) => {
-      if (!list.getEntries().some(({ detail }) => detail.kind === constants.NODE_PERFORMANCE_GC_MAJOR)) return
+    const report = () => {
       console.log(native('ActiveTierIsTurbofan', sizeOf))
       process.exit()
-    }).observe({ entryTypes: ['gc'] })`
+    }
+    new PerformanceObserver((list) => {
+      if (list.getEntries().some(({ detail }) => detail.kind === constants.NODE_PERFORMANCE_GC_MAJOR)) report()
+    }).observe({ entryTypes: ['gc'] })
+    setTimeout(report, ${idleMs})`
   // With the first flag, the reducer does not wait for a low allocation rate.
   const flags = ['--optimize-for-size', '--gc-memory-reducer-start-delay-ms=500']
   const args = [...flags, '--allow-natives-syntax', '--input-type=module', '--eval', script]
   return spawnSync(process.execPath, args, { encoding: 'utf8', timeout: 25_000 }).stdout.trim()
 }
 
-test('the full collections of an idle node keep its optimized code', { timeout: 60_000 }, () => {
-  expect(staysOptimized('tuneV8()')).toBe('true')
-  // If this fails, V8 no longer needs `--no-memory-reducer-favors-memory`.
-  expect(staysOptimized('')).toBe('false')
+test('an idle node keeps its optimized code', { timeout: 60_000 }, () => {
+  expect(staysOptimized('tuneV8()', 4000)).toBe('true')
+  // If this fails, V8 no longer needs `--memory-reducer-gc-count=0`.
+  expect(staysOptimized('', 20_000)).toBe('false')
 })

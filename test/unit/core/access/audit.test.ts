@@ -1,5 +1,5 @@
 /** Checks for every API that its administrative changes and authorization failures produce audit events. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { partitionIndex } from '../../../../src/base/id.ts'
 import { type ApiName } from '../../../../src/core/api/apis.ts'
@@ -35,7 +35,7 @@ function eventsOf(api: ApiName, request: object, response: object): readonly Aud
   return auditEvents({ api, request, outcome, ...caller }, undefined)
 }
 
-function samplesOf(api: ApiName): readonly (readonly [object, object])[] {
+async function samplesOf(api: ApiName): Promise<readonly (readonly [object, object])[]> {
   const { request, response } = arbitraries[api]
   return fc.sample(fc.tuple<[object, object]>(request, response), { seed: 1, numRuns: 25 })
 }
@@ -51,8 +51,8 @@ function withItems(response: object, change: (item: object) => object): object {
   return Object.fromEntries(fields) as object
 }
 
-test.each(changing)('%s produces audit events for its changes', (api) => {
-  const events = samplesOf(api).flatMap(([request, response]) =>
+test.each(changing)('%s produces audit events for its changes', async (api) => {
+  const events = (await samplesOf(api)).flatMap(([request, response]) =>
     eventsOf(
       api,
       { ...request, member: undefined, transaction: undefined }, // turns an offset commit into a reset
@@ -65,8 +65,8 @@ test.each(changing)('%s produces audit events for its changes', (api) => {
 
 test.each(apisOfBrokers())(
   '%s produces an audit event for a denied request and for each denied item',
-  (api) => {
-    for (const [request, response] of samplesOf(api).slice(0, 5)) {
+  async (api) => {
+    for (const [request, response] of (await samplesOf(api)).slice(0, 5)) {
       const outcome = { ok: false, ...error } as const
       expect(auditEvents({ api, request, outcome, ...caller }, undefined)).toEqual([deniedEvent])
       const expected: object[] = []

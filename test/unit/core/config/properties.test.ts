@@ -1,5 +1,5 @@
 /** Tests that the `.properties` format is read as Java reads it. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { readProperties, writeProperties } from '../../../../src/core/config/properties.ts'
 
@@ -44,7 +44,7 @@ test.each([
   expect({ ...readProperties(text) }).toEqual(values)
 })
 
-test('any keys and values survive a round trip', () => {
+test('any keys and values survive a round trip', async () => {
   const text = fc.string({
     unit: fc.oneof(
       fc.constantFrom('\\', '=', ':', ' ', '#', '!', '\n', '\r', '\t', '\f', '\u00a0', 'u'),
@@ -55,7 +55,7 @@ test('any keys and values survive a round trip', () => {
     text.filter((key) => key !== '' && key !== '__proto__'),
     text,
   )
-  fc.assert(
+  await fc.assert(
     fc.property(values, (written) => {
       expect({ ...readProperties(writeProperties(written)) }).toEqual({ ...written })
     }),

@@ -1,5 +1,5 @@
 /** Tests the parsing and validation of `listener.security.protocol.map`. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { protocolOf, validateProtocolMap } from '../../../../src/core/config/security-protocol.ts'
 
@@ -29,9 +29,9 @@ test('a map with an invalid, duplicate or missing entry is rejected', () => {
   expect(validateProtocolMap(controllers, ['CLIENT'])).toContain('the listener CONTROLLER')
 })
 
-test('a map entry is split at its last colon, as in Kafka, or is rejected', () => {
+test('a map entry is split at its last colon, as in Kafka, or is rejected', async () => {
   const unit = fc.constantFrom('a', 'B', ':', ':', ' ', 'SSL', 'plaintext', 'SASL_')
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.string({ unit, maxLength: 3 }),
       fc.constantFrom(':SSL', ': ssl', ':SSL:', ':SSL:a'),

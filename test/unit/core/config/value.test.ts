@@ -1,5 +1,5 @@
 /** Tests the parsing of single setting values, and the suggestions for misspelled keys. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { nearestWord } from '../../../../src/core/config/nearest.ts'
 import { settings } from '../../../../src/core/config/settings.ts'
@@ -36,7 +36,7 @@ test('lists are split at commas and trimmed', () => {
   expect(parseSettingValue(settings['ssl.cipher.suites'], '')).toEqual({ ok: true, value: [] })
 })
 
-test('any list survives a round trip, regardless of whitespace around its commas', () => {
+test('any list survives a round trip, regardless of whitespace around its commas', async () => {
   const unit = fc.oneof(
     fc.constantFrom(' ', ';', ':', '=', '\\', '#', '[', ']'),
     fc.string({ unit: 'grapheme', maxLength: 1 }),
@@ -46,7 +46,7 @@ test('any list survives a round trip, regardless of whitespace around its commas
     .string({ unit, minLength: 1 })
     .map((text) => text.trim())
     .filter((text) => text !== '' && !/,|^["'“”‘’`]|["“”`]$/.test(text))
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(item), fc.constantFrom(',', ', ', ' ,\t'), (value, comma) => {
       for (const text of [printSettingValue(value), value.join(comma)])
         expect(parseSettingValue(settings['ssl.cipher.suites'], text)).toEqual({ ok: true, value })

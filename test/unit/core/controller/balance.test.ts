@@ -1,5 +1,5 @@
 /** Tests the plans that balance replicas and leaders across brokers. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import {
   planBalanceMoves,
@@ -82,10 +82,10 @@ test('partitions stay spread across racks', () => {
     expect(new Set(replicas.map((id) => (id < 3 ? 'a' : 'b'))).size).toBe(2)
 })
 
-test('any layout is balanced by moving only the excess replicas', () => {
+test('any layout is balanced by moving only the excess replicas', async () => {
   const ids = [1, 2, 3, 4, 5]
   const replicas = fc.shuffledSubarray(ids, { minLength: 1, maxLength: 3 })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(replicas, { maxLength: 30 }), (layout) => {
       const partitions = topic(...layout)
       const next = after(partitions, planBalanceMoves({ brokers: brokers(...ids), partitions }))

@@ -1,5 +1,5 @@
 /** Tests that placement, balancing and registration account for several brokers on one host. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { nodeId } from '../../../../src/base/id.ts'
 import {
@@ -44,9 +44,9 @@ const named = (all: readonly (readonly number[])[]) =>
   all.map((replicas, partition) => ({ topic: 't', partition, replicas }))
 const spec = { partitionCount: 24, replicationFactor: 3, existing: [], seed: 's' }
 
-test('placement, balancing and draining never put two replicas on one host', () => {
+test('placement, balancing and draining never put two replicas on one host', async () => {
   const counts = fc.array(fc.integer({ min: 1, max: 4 }), { minLength: 4, maxLength: 6 })
-  fc.assert(
+  await fc.assert(
     fc.property(counts, fc.string(), (each, seed) => {
       const brokers = brokersOf(each)
       const placed = placeReplicas(brokers, { ...spec, seed })

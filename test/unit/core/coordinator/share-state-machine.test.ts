@@ -1,5 +1,5 @@
 /** Tests the share coordinator's state machine under arbitrary requests. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { epoch, offset, partitionIndex, topicId } from '../../../../src/base/id.ts'
 import {
@@ -32,7 +32,7 @@ test('a save with an empty claim ID does not undo a reset', () => {
   })
 })
 
-test('no sequence of requests fails an assertion, even with duplicate partitions', () => {
+test('no sequence of requests fails an assertion, even with duplicate partitions', async () => {
   const step = fc.record({
     kind: fc.constantFrom('claim', 'save', 'reset', 'delete'),
     claimId: fc.constantFrom('', 'a', 'b'),
@@ -64,5 +64,5 @@ test('no sequence of requests fails an assertion, even with duplicate partitions
       expect(() => apply(states, decide())).not.toThrow()
     }
   })
-  fc.assert(property, { seed: 1, numRuns: 200 })
+  await fc.assert(property, { seed: 1, numRuns: 200 })
 })

@@ -1,5 +1,5 @@
 /** Tests the transaction state machine: commits, aborts, retries, fencing, timeouts and epoch exhaustion. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { partitionIndex } from '../../../../src/base/id.ts'
@@ -255,7 +255,7 @@ test('an idle transactional ID expires, but one with an open transaction does no
   expect(coordinator.add(1)).toBe('INVALID_PRODUCER_ID_MAPPING')
 })
 
-test('in any order of requests, epochs never decrease, outcomes are final, and replay gives the same state', () => {
+test('in any order of requests, epochs never decrease, outcomes are final, and replay gives the same state', async () => {
   const call = fc.oneof(
     fc.constant({ type: 'init' } as const),
     fc.record({ type: fc.constant('add' as const), by: fc.nat(2) }),
@@ -263,7 +263,7 @@ test('in any order of requests, epochs never decrease, outcomes are final, and r
     fc.record({ type: fc.constant('complete' as const), isKnown: fc.boolean() }),
     fc.constant({ type: 'time-out' } as const),
   )
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(call, { maxLength: 40 }), (calls) => {
       const coordinator = new Coordinator()
       coordinator.init()
@@ -327,7 +327,7 @@ test('a record without the tagged fields lets a producer recover from a timeout'
   })
 })
 
-test('in any history, the newest instance can get an epoch and no older instance can', () => {
+test('in any history, the newest instance can get an epoch and no older instance can', async () => {
   const step = fc.record({
     type: fc.constantFrom('start', 'resume', 'add', 'end', 'complete', 'timeout', 'abort'),
     age: fc.nat(1),
@@ -335,7 +335,7 @@ test('in any history, the newest instance can get an epoch and no older instance
     flag: fc.boolean(),
   })
   const firstEpoch = fc.constantFrom(0, producerEpochMax - 3, producerEpochMax - 1)
-  fc.assert(
+  await fc.assert(
     fc.property(firstEpoch, fc.array(step, { maxLength: 30 }), (producerEpoch, steps) => {
       const coordinator = new Coordinator()
       coordinator.init()

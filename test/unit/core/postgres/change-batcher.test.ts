@@ -1,5 +1,5 @@
 /** The batcher against a model of a slot, which resends every transaction that commits at or after the requested LSN. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { ChangeBatcher, type Position } from '../../../../src/core/postgres/change-batcher.ts'
 import { type ChangeRecord } from '../../../../src/core/postgres/change-records.ts'
@@ -27,8 +27,8 @@ function* replay(
   }
 }
 
-test('a restart after any batch neither skips nor repeats a change, and only large transactions are split', () => {
-  fc.assert(
+test('a restart after any batch neither skips nor repeats a change, and only large transactions are split', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.nat(7)), fc.array(fc.nat(25)), (sizes, crashes) => {
       let position: Position = { lsn: 0n, changeCount: 0 }
       const written: unknown[] = []

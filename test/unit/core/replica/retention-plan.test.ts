@@ -1,5 +1,5 @@
 /** Tests which segments time-based and size-based retention delete. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { offset } from '../../../../src/base/id.ts'
@@ -48,7 +48,7 @@ test('only segments entirely below the high watermark are deleted', () => {
   expect(planRetention(segments, rules)).toBe(10)
 })
 
-test('for any log, the new start offset is a committed segment boundary and enough data is kept', () => {
+test('for any log, the new start offset is a committed segment boundary and enough data is kept', async () => {
   const aLog = fc.array(
     fc.record({
       count: fc.integer({ min: 1, max: 9 }),
@@ -56,7 +56,7 @@ test('for any log, the new start offset is a committed segment boundary and enou
       atMs: fc.integer({ min: -1, max: 99 }),
     }),
   )
-  fc.assert(
+  await fc.assert(
     fc.property(aLog, fc.nat(400), fc.nat(120), fc.nat(60), (drawn, bytesMin, ageMs, mark) => {
       let next = 0
       const log = drawn.map(({ count, bytes, atMs }): RetainedSegment => {

@@ -1,5 +1,5 @@
 /** Checks the rows of a schedule against a naive model, using random logs with transactions, rewrites and restarts. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { compareBytes, utf8 } from '../../../../src/base/bytes.ts'
 import { offset, partitionIndex, topicId } from '../../../../src/base/id.ts'
@@ -56,8 +56,8 @@ const steps = fc.oneof(
   fc.record({ type: fc.constant('restart') }),
 )
 
-test('an entry survives an encoding round trip, and its CRC detects any changed byte', () => {
-  fc.assert(
+test('an entry survives an encoding round trip, and its CRC detects any changed byte', async () => {
+  await fc.assert(
     fc.property(entries, fc.nat(), (entry, at) => {
       const bytes = encodeEntry({ ...entry, value: utf8('v') })
       expect([hasValidCrc(bytes), decodeEntry(bytes)]).toEqual([
@@ -71,8 +71,8 @@ test('an entry survives an encoding round trip, and its CRC detects any changed 
   )
 })
 
-test('lanes contain exactly the entries that are not held, in order, even after a restart', () => {
-  fc.assert(
+test('lanes contain exactly the entries that are not held, in order, even after a restart', async () => {
+  await fc.assert(
     fc.property(fc.array(steps, { maxLength: 60, size: 'max' }), (all) => {
       const rows = new Map<string, Row>()
       const sorted = (): Row[] =>

@@ -1,5 +1,5 @@
 /** Tests the parsing of credentials from `sasl.jaas.config`. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { readJaasCredentials } from '../../../../src/core/security/jaas-config.ts'
 
@@ -39,9 +39,9 @@ test.each([
   )
 })
 
-test('any quoted password with escaped quotes and backslashes is read unchanged', () => {
+test('any quoted password with escaped quotes and backslashes is read unchanged', async () => {
   const password = fc.string({ unit: 'grapheme' }).filter((text) => !/[\r\n]/.test(text))
-  fc.assert(
+  await fc.assert(
     fc.property(password, fc.constantFrom('"', "'"), (secret, quote) => {
       const quoted = quote + secret.replaceAll(/["'\\]/g, '\\$&') + quote
       const text = `${module} username="admin" password=${quoted};`

@@ -1,5 +1,5 @@
 /** The stored parts of a reorder buffer: its name, its records and its queues. Also the cases in which it gives up the order. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { Graph } from '../../../../src/core/topology/graph.ts'
@@ -41,10 +41,10 @@ test('the names of the stores stay the same in every release', () => {
   `)
 })
 
-test('plain data needs no serde', () => {
+test('plain data needs no serde', async () => {
   const codec = new HeldRecordCodec(new Graph().add(passThrough(), { name: 'node' }))
   const data = fc.anything({ withBigInt: true, withDate: true, withMap: true, withSet: true })
-  fc.assert(
+  await fc.assert(
     fc.property(data, fc.option(fc.uint8Array(), { nil: undefined }), (value, bytes) => {
       const record = { key: bytes, value, timestampMs: 5, headers: [{ name: 'h', value: bytes }] }
       expect(codec.decode(present(codec.encode(record), 'the bytes'))).toEqual(record)

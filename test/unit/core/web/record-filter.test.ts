@@ -1,5 +1,5 @@
 /** Tests of the record search language. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { utf8 } from '../../../../src/base/bytes.ts'
 import { hintsOf, noEvidence } from '../../../../src/core/web/filter-hints.ts'
@@ -119,7 +119,7 @@ test.each([
   expect(finds(text)).toContain(why)
 })
 
-test('any string is either parsed or rejected, and any quoted value matches itself', () => {
+test('any string is either parsed or rejected, and any quoted value matches itself', async () => {
   const piece = fc.constantFrom(
     'key',
     'value',
@@ -135,7 +135,7 @@ test('any string is either parsed or rejected, and any quoted value matches itse
     '<',
     'é',
   )
-  fc.assert(
+  await fc.assert(
     fc.property(fc.string({ unit: piece }), (text) => {
       expect(['boolean', 'string']).toContain(typeof finds(text))
       expect(finds(`value="${text.replaceAll(/["\\]/g, '\\$&')}"`, text)).toBe(true)

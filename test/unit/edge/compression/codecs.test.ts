@@ -1,6 +1,6 @@
 /** Round trips, size limits and corrupt input for every compression codec. */
 import { gzipSync } from 'node:zlib'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { compressionNames } from '../../../../src/core/record/compression.ts'
 import { nativeCompressor } from '../../../../src/edge/compression/codecs.ts'
@@ -19,7 +19,7 @@ test.each(codecs)('%s: text shrinks and survives a round trip', async (codec) =>
 
 test.each(codecs)('%s: arbitrary bytes survive a round trip', async (codec) => {
   await fc.assert(
-    fc.asyncProperty(fc.uint8Array({ maxLength: 100_000 }), async (uncompressed) => {
+    fc.property(fc.uint8Array({ maxLength: 100_000 }), async (uncompressed) => {
       const compressed = await compressor.compress(codec, uncompressed)
       const decompressed = await compressor.decompress(codec, compressed, 100_000)
       expect(Buffer.from(decompressed).equals(uncompressed)).toBe(true)
@@ -42,25 +42,20 @@ test.each(codecs)('%s: truncated or corrupt input never causes a crash', async (
     new Uint8Array(Buffer.from('abcdef'.repeat(500))),
   )
   await fc.assert(
-    fc.asyncProperty(
-      fc.nat(),
-      fc.nat({ max: 255 }),
-      fc.boolean(),
-      async (at, byte, isTruncated) => {
-        const corrupted = isTruncated
-          ? compressed.slice(0, at % compressed.length)
-          : new Uint8Array(compressed)
-        if (!isTruncated) corrupted[at % compressed.length] = byte
-        const outcome = await compressor
-          .decompress(codec, corrupted, 10_000)
-          .catch((cause: unknown) => cause)
-        if (outcome instanceof Error)
-          expect(outcome).toMatchObject({
-            code: expect.stringMatching(/^(corrupt|too-large)$/) as unknown,
-          })
-        else expect(outcome).toBeInstanceOf(Uint8Array)
-      },
-    ),
+    fc.property(fc.nat(), fc.nat({ max: 255 }), fc.boolean(), async (at, byte, isTruncated) => {
+      const corrupted = isTruncated
+        ? compressed.slice(0, at % compressed.length)
+        : new Uint8Array(compressed)
+      if (!isTruncated) corrupted[at % compressed.length] = byte
+      const outcome = await compressor
+        .decompress(codec, corrupted, 10_000)
+        .catch((cause: unknown) => cause)
+      if (outcome instanceof Error)
+        expect(outcome).toMatchObject({
+          code: expect.stringMatching(/^(corrupt|too-large)$/) as unknown,
+        })
+      else expect(outcome).toBeInstanceOf(Uint8Array)
+    }),
     { numRuns: 200 },
   )
 })
@@ -73,7 +68,7 @@ test.each(codecs)(
       return new Uint8Array(Buffer.concat(Array.from({ length: count }, () => part)))
     })
     await fc.assert(
-      fc.asyncProperty(texts, async (uncompressed) => {
+      fc.property(texts, async (uncompressed) => {
         const compressed = await compressor.compress(codec, uncompressed)
         expect(compressor.boundOf(codec, compressed)).toBeGreaterThanOrEqual(uncompressed.length)
       }),

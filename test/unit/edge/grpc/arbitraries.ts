@@ -2,7 +2,7 @@
  * fast-check generators for the request and response of every operation, derived from their shapes. Optional fields are
  * randomly present or absent.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { uuidFromBytes } from '../../../../src/base/uuid.ts'
 import { type ApiName, type Apis, apis } from '../../../../src/core/api/apis.ts'
 import { errorCodes } from '../../../../src/core/api/error-code.ts'

@@ -1,5 +1,5 @@
 /** Tests that a column holds what its name says, that a change of that is reported, and that one field cannot void a row. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { utf8 } from '../../../../src/base/bytes.ts'
 import { ParquetFileReader } from '../../../../src/edge/parquet/file-reader.ts'
@@ -18,7 +18,7 @@ function positional(names: readonly string[]): readonly [string, number[]] {
 test('a renumbered Protobuf field stays in the column of its name', async () => {
   const all = ['name', 'email', 'city', 'line', 'line_2']
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(fc.shuffledSubarray(all, { minLength: 1 }), { maxLength: 3 }),
       async (later) => {
         const versions = [all, ...later]

@@ -124,7 +124,7 @@ test('every wrong key password is reported as a wrong password', () => {
     cipher: 'aes-128-cbc',
     passphrase: 'secret',
   } as const
-  const key = createPrivateKey(text).export(options).toString()
+  const key = createPrivateKey(text).export(options)
   const both = write('any.pem', `${text.split('-----BEGIN PRIVATE')[0] ?? ''}${key}`)
   const results = Array.from({ length: 600 }, (_, index) =>
     resultOf(both, { keyPassword: `${index}` }),

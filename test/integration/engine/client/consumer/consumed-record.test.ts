@@ -1,7 +1,7 @@
 /** Checks that consumed records can be printed and compared, and that arbitrary bytes round-trip. */
 import { deepStrictEqual, notDeepStrictEqual } from 'node:assert/strict'
 import { inspect } from 'node:util'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { type Client } from '../../../../../src/app/sdk/client.ts'
 import { type ConsumedRecord } from '../../../../../src/engine/client/consumer/consumed-record.ts'
@@ -69,7 +69,7 @@ test('arbitrary bytes in keys, values and headers round-trip', async () => {
     name: fc.string({ unit: 'grapheme' }),
     value: fc.option(bytes, { nil: undefined }),
   })
-  const expected = fc.sample(
+  const expected = await fc.sample(
     fc.record({
       key: fc.option(bytes, { nil: undefined }),
       value: fc.option(bytes, { nil: undefined }),

@@ -2,7 +2,7 @@
  * Property test: a commit covers exactly the records that were marked done, for any marks in any order and however
  * consumption ends.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { type Client } from '../../../../../src/app/sdk/client.ts'
 import { type TestCluster } from '../../../../../src/app/testkit/index.ts'
@@ -204,7 +204,7 @@ test.each(Object.entries(endings))(
     expect(log.length).toBeLessThan((log.at(-1) ?? 0) - 10) // the log has gaps
     await client.admin.createTopic('other', { partitions: 1 })
     let groupCount = 0
-    const property = fc.asyncProperty(fc.array(step, { maxLength: 30 }), async (steps) => {
+    const property = fc.property(fc.array(step, { maxLength: 30 }), async (steps) => {
       const group = `g${groupCount++}`
       let isDisconnected = false
       await using own = interceptedClient(cluster, async (_, forward) => {

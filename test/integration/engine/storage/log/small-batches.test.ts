@@ -1,6 +1,6 @@
 /** Compares reads of many small batches, from the tail and from the read cache, with a list of those batches. */
 import { expect, test } from 'vitest'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { offset } from '../../../../../src/base/id.ts'
 import { createLog } from '../../../../../src/sim/storage/storage-fixture.ts'
 import { withFixture, Writer } from '../../../../sim/crash-matrix.ts'
@@ -28,7 +28,7 @@ test.each([0, mib])(
           const ranges = fc.noBias(
             fc.tuple(fc.nat(batches.length - 1), fc.nat(100), fc.nat(20_000)),
           )
-          for (const [from, count, bytesMax] of fc.sample(ranges, { seed, numRuns: 100 })) {
+          for (const [from, count, bytesMax] of await fc.sample(ranges, { seed, numRuns: 100 })) {
             const upTo = offset(from + count + 1)
             const read = await log.read({ from: offset(from), upTo, bytesMax })
             expect(read.nextOffset).toBeGreaterThan(from)

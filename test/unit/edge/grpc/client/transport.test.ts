@@ -1,6 +1,6 @@
 /** The gRPC transport over real sockets: responses, ordering, timeouts, cancellation and rejections. */
 import { createServer } from 'node:net'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { type ApiName, type Apis } from '../../../../../src/core/api/apis.ts'
 import { reject } from '../../../../../src/core/api/error-code.ts'
@@ -273,7 +273,11 @@ test('an operation that the listener does not serve is rejected', async () => {
   })
   expect(
     await faultCodeOf(
-      channel.request('fetch', fc.sample(arbitraries.fetch.request, 1)[0] as never, soon),
+      channel.request(
+        'fetch',
+        (await fc.sample(arbitraries.fetch.request, { numRuns: 1 }))[0] as never,
+        soon,
+      ),
     ),
   ).toBe('rejected')
   await channel.close()
@@ -294,9 +298,9 @@ test('concurrent 1 MiB frames with many partitions arrive intact in both directi
       const [entry] = produceOf(1024 * 1024, 9).partitions
       if (entry === undefined) return reject('INVALID_REQUEST', '')
       const { topicId, partition, records } = entry
-      const zero = fc.sample(
+      const zero = await fc.sample(
         arbitraries.fetch.response.map(({ partitions }) => partitions[0]?.highWatermark),
-        1,
+        { numRuns: 1 },
       )
       const highWatermark = zero[0] ?? (0 as never)
       const fetched = {
@@ -382,8 +386,8 @@ test('requests to a peer that does not read fail with overloaded instead of queu
 
 // eslint-disable-next-line @typescript-eslint/no-unnecessary-type-parameters -- A ties the parts inside together
 async function expectRoundTrip<A extends ApiName>(api: A): Promise<void> {
-  const [request] = fc.sample(arbitraries[api].request, { numRuns: 1, seed: 42 })
-  const [response] = fc.sample(arbitraries[api].response, { numRuns: 1, seed: 43 })
+  const [request] = await fc.sample(arbitraries[api].request, { numRuns: 1, seed: 42 })
+  const [response] = await fc.sample(arbitraries[api].response, { numRuns: 1, seed: 43 })
   if (request === undefined || response === undefined) throw new Error('no sample')
   const seen: unknown[] = []
   const handlers = {

@@ -1,6 +1,6 @@
 /** Checks the one-pass protobuf writer and the reader against Protobuf-ES, at every boundary of a length prefix or slab. */
 import { BinaryWriter } from '@bufbuild/protobuf/wire'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { MalformedBytesError } from '../../../../../src/base/bytes.ts'
 import {
@@ -79,8 +79,8 @@ function joinedWithReferences(message: EncodedMessage): Buffer {
   return Buffer.concat([...parts, out.subarray(references.at(-1)?.at ?? 0)])
 }
 
-test('messages equal those of Protobuf-ES, also when they are copied after later ones were encoded', () => {
-  fc.assert(
+test('messages equal those of Protobuf-ES, also when they are copied after later ones were encoded', async () => {
+  await fc.assert(
     fc.property(fc.array(fields, { maxLength: 4 }), (lists) => {
       const messages = lists.map((list) => encodeMessage(writeFields, list))
       for (const [index, message] of messages.entries()) {

@@ -1,6 +1,6 @@
 /** The reader delivers the ordinary messages of a stream, and passes everything from the first other one to grpc-js. */
 import { randomBytes } from 'node:crypto'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test, vi } from 'vitest'
 import { MessageReader } from '../../../../../src/edge/grpc/fast-path/message-reader.ts'
 
@@ -16,7 +16,7 @@ function decode(bytes: Buffer) {
   return bytes
 }
 
-test('no byte is lost, repeated or reordered, however the stream is split into chunks', () => {
+test('no byte is lost, repeated or reordered, however the stream is split into chunks', async () => {
   const message = fc.record({
     flag: fc.constantFrom(0, 0, 0, 0, 0, 0, 0, 1),
     body: fc.uint8Array({ maxLength: 20, size: 'max' }),
@@ -55,7 +55,7 @@ test('no byte is lost, repeated or reordered, however the stream is split into c
       expect(Buffer.concat(passedOn)).toEqual(Buffer.concat(messages.slice(count).map(frameOf)))
     },
   )
-  fc.assert(property, { numRuns: 500 })
+  await fc.assert(property, { numRuns: 500 })
 })
 
 test('only a chunk that is exactly the next message is recognized as one', () => {

@@ -1,6 +1,6 @@
 /** Round trips of every request and response, through both the hand-written and the proto-loader codecs. */
 import { isDeepStrictEqual } from 'node:util'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { type ApiName, type Apis } from '../../../../../src/core/api/apis.ts'
 import { concatBytes } from '../../../../../src/base/bytes.ts'
@@ -22,9 +22,12 @@ import { runsPerApi } from '../../../../tuning/run-count.ts'
 
 const runs = { numRuns: 200 }
 
-test.each(apiNames)('every field of a %s request and response survives a round trip', (api) => {
-  expectRoundTrip(api)
-})
+test.each(apiNames)(
+  'every field of a %s request and response survives a round trip',
+  async (api) => {
+    await expectRoundTrip(api)
+  },
+)
 
 test.each([
   ['add-partitions-to-transaction', 'AddPartitionsToTransactionRequest'],
@@ -38,8 +41,8 @@ test.each([
   expect(() => read(-5)).toThrow('a producer ID')
 })
 
-test('every field of a Hello survives a round trip', () => {
-  fc.assert(
+test('every field of a Hello survives a round trip', async () => {
+  await fc.assert(
     fc.property(hello, (value) => {
       expect(readHello('log', helloBytes('log', value))).toEqual(value)
     }),
@@ -55,10 +58,10 @@ test('the error code numbers match the enum in the .proto file exactly', () => {
   expect(Object.keys(errorNumbers).sort()).toEqual([...errorCodes].sort())
 })
 
-test('the hand-written codec agrees with proto-loader: produce request', () => {
+test('the hand-written codec agrees with proto-loader: produce request', async () => {
   const codec = messageCodec<object, Record<string, unknown>>('log', 'ProduceRequest')
   const names = { all: 'ACKS_ALL', 0: 'ACKS_NONE', 1: 'ACKS_LEADER' } as const
-  compare('produce', 'request', codec, ({ acks, partitions, ...transaction }) => ({
+  await compare('produce', 'request', codec, ({ acks, partitions, ...transaction }) => ({
     acks: names[acks],
     transactionalId: '',
     addsPartitions: false,
@@ -67,9 +70,9 @@ test('the hand-written codec agrees with proto-loader: produce request', () => {
   }))
 })
 
-test('the hand-written codec agrees with proto-loader: produce response', () => {
+test('the hand-written codec agrees with proto-loader: produce response', async () => {
   const codec = messageCodec<object, Record<string, unknown>>('log', 'ProduceResponse')
-  compare('produce', 'response', codec, ({ partitions }) => ({
+  await compare('produce', 'response', codec, ({ partitions }) => ({
     partitions: partitions.map((result) => ({
       ...result,
       error: errorOf(result.error),
@@ -78,10 +81,10 @@ test('the hand-written codec agrees with proto-loader: produce response', () => 
   }))
 })
 
-test('the hand-written codec agrees with proto-loader: fetch request', () => {
+test('the hand-written codec agrees with proto-loader: fetch request', async () => {
   const codec = messageCodec<object, Record<string, unknown>>('log', 'FetchRequest')
   const names = { committed: 'ISOLATION_COMMITTED', uncommitted: 'ISOLATION_UNCOMMITTED' } as const
-  compare('fetch', 'request', codec, (request) => ({
+  await compare('fetch', 'request', codec, (request) => ({
     ...request,
     isolation: names[request.isolation],
     ...('rack' in request && { _rack: 'rack' }),
@@ -95,9 +98,9 @@ test('the hand-written codec agrees with proto-loader: fetch request', () => {
   }))
 })
 
-test('the hand-written codec agrees with proto-loader: fetch response', () => {
+test('the hand-written codec agrees with proto-loader: fetch response', async () => {
   const codec = messageCodec<object, Record<string, unknown>>('log', 'FetchResponse')
-  compare('fetch', 'response', codec, ({ partitions }) => ({
+  await compare('fetch', 'response', codec, ({ partitions }) => ({
     partitions: partitions.map((fetched) => ({
       ...fetched,
       ...('preferredReadReplica' in fetched && { _preferredReadReplica: 'preferredReadReplica' }),
@@ -107,9 +110,9 @@ test('the hand-written codec agrees with proto-loader: fetch response', () => {
   }))
 })
 
-test('the hand-written codec agrees with proto-loader: replica fetch request', () => {
+test('the hand-written codec agrees with proto-loader: replica fetch request', async () => {
   const codec = messageCodec<object, Record<string, unknown>>('replication', 'ReplicaFetchRequest')
-  compare('replica-fetch', 'request', codec, (request) => ({
+  await compare('replica-fetch', 'request', codec, (request) => ({
     ...request,
     positions: request.positions.map((entry) => ({
       ...entry,
@@ -121,9 +124,9 @@ test('the hand-written codec agrees with proto-loader: replica fetch request', (
   }))
 })
 
-test('the hand-written codec agrees with proto-loader: replica fetch response', () => {
+test('the hand-written codec agrees with proto-loader: replica fetch response', async () => {
   const codec = messageCodec<object, Record<string, unknown>>('replication', 'ReplicaFetchResponse')
-  compare('replica-fetch', 'response', codec, ({ partitions }) => ({
+  await compare('replica-fetch', 'response', codec, ({ partitions }) => ({
     partitions: partitions.map((fetched) => ({
       ...fetched,
       error: errorOf(fetched.error),
@@ -134,9 +137,9 @@ test('the hand-written codec agrees with proto-loader: replica fetch response', 
   }))
 })
 
-test('records sent as several slices arrive concatenated', () => {
+test('records sent as several slices arrive concatenated', async () => {
   const { writeResponse, readResponse } = mappings.fetch
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(fc.uint8Array({ maxLength: 50 })),
       arbitraries.fetch.response,
@@ -154,10 +157,9 @@ test('records sent as several slices arrive concatenated', () => {
   )
 })
 
-test('the records of a fetch response are Buffers, like the header values that the SDK slices from them', () => {
+test('the records of a fetch response are Buffers, like the header values that the SDK slices from them', async () => {
   const { writeResponse, readResponse } = mappings.fetch
-  const partitions = fc
-    .sample(arbitraries.fetch.response, { numRuns: 10, seed: 1 })
+  const partitions = (await fc.sample(arbitraries.fetch.response, { numRuns: 10, seed: 1 }))
     .flatMap((response) => response.partitions)
     .map((fetched) => ({ ...fetched, records: [Uint8Array.of(1)] }))
   const read = readResponse(new ProtobufReader(bytesOf(writeResponse, { partitions })))
@@ -165,8 +167,8 @@ test('the records of a fetch response are Buffers, like the header values that t
   expect(new Set(slices.map((slice) => Buffer.isBuffer(slice)))).toEqual(new Set([true]))
 })
 
-test('records are views of the frame, not copies', () => {
-  const request = fc.sample(arbitraries.produce.request, { numRuns: 50, seed: 1 })
+test('records are views of the frame, not copies', async () => {
+  const request = await fc.sample(arbitraries.produce.request, { numRuns: 50, seed: 1 })
   for (const value of request) {
     const bytes = bytesOf(mappings.produce.writeRequest, value)
     for (const { records } of mappings.produce.readRequest(bytes).partitions) {
@@ -175,47 +177,50 @@ test('records are views of the frame, not copies', () => {
   }
 })
 
-test.each(apiNames)('a corrupt %s request either decodes or throws a decoding error', (api) => {
-  const { readRequest, writeRequest } = mappings[api] as Mapping<ApiName>
-  const request: fc.Arbitrary<Apis[ApiName]['request']> = arbitraries[api].request
-  const corrupted = fc
-    .tuple(request, fc.nat(), fc.nat(255), fc.boolean())
-    .map(([value, at, byte, isTruncated]) => {
-      const bytes = bytesOf(writeRequest, value)
-      if (bytes.length === 0) return bytes
-      if (isTruncated) return bytes.subarray(0, at % bytes.length)
-      bytes[at % bytes.length] = byte
-      return bytes
-    })
-  fc.assert(
-    fc.property(
-      fc.oneof(
-        corrupted,
-        fc.uint8Array({ maxLength: 60 }).map((bytes) => Buffer.from(bytes)),
+test.each(apiNames)(
+  'a corrupt %s request either decodes or throws a decoding error',
+  async (api) => {
+    const { readRequest, writeRequest } = mappings[api] as Mapping<ApiName>
+    const request: fc.Arbitrary<Apis[ApiName]['request']> = arbitraries[api].request
+    const corrupted = fc
+      .tuple(request, fc.nat(), fc.nat(255), fc.boolean())
+      .map(([value, at, byte, isTruncated]) => {
+        const bytes = bytesOf(writeRequest, value)
+        if (bytes.length === 0) return bytes
+        if (isTruncated) return bytes.subarray(0, at % bytes.length)
+        bytes[at % bytes.length] = byte
+        return bytes
+      })
+    await fc.assert(
+      fc.property(
+        fc.oneof(
+          corrupted,
+          fc.uint8Array({ maxLength: 60 }).map((bytes) => Buffer.from(bytes)),
+        ),
+        (bytes) => {
+          try {
+            readRequest(bytes)
+          } catch (cause) {
+            expect(['MalformedBytesError', 'RangeError', 'Error']).toContain((cause as Error).name)
+          }
+        },
       ),
-      (bytes) => {
-        try {
-          readRequest(bytes)
-        } catch (cause) {
-          expect(['MalformedBytesError', 'RangeError', 'Error']).toContain((cause as Error).name)
-        }
-      },
-    ),
-    runs,
-  )
-})
+      runs,
+    )
+  },
+)
 
 // eslint-disable-next-line @typescript-eslint/no-unnecessary-type-parameters -- A ties the parts inside together
-function expectRoundTrip<A extends ApiName>(api: A): void {
+async function expectRoundTrip<A extends ApiName>(api: A): Promise<void> {
   const mapping: Mapping<A> = mappings[api]
   const { request, response } = arbitraries[api]
-  fc.assert(
+  await fc.assert(
     fc.property(request, (value) => {
       expectSame(mapping.readRequest(bytesOf(mapping.writeRequest, value)), value)
     }),
     runsPerApi,
   )
-  fc.assert(
+  await fc.assert(
     fc.property(response, (value) => {
       expectSame(
         mapping.readResponse(new ProtobufReader(bytesOf(mapping.writeResponse, value))),
@@ -229,7 +234,7 @@ function expectRoundTrip<A extends ApiName>(api: A): void {
 /**
  * Checks that each codec decodes what the other encodes. `expected` returns the message as proto-loader represents it.
  */
-function compare<A extends ApiName, S extends 'request' | 'response'>(
+async function compare<A extends ApiName, S extends 'request' | 'response'>(
   api: A,
   side: S,
   codec: {
@@ -237,7 +242,7 @@ function compare<A extends ApiName, S extends 'request' | 'response'>(
     readonly deserialize: (bytes: Buffer) => object
   },
   expected: (value: Apis[A][S]) => object,
-): void {
+): Promise<void> {
   const mapping: Mapping<A> = mappings[api]
   const write = side === 'request' ? mapping.writeRequest : mapping.writeResponse
   const read =
@@ -245,7 +250,7 @@ function compare<A extends ApiName, S extends 'request' | 'response'>(
       ? mapping.readRequest
       : (bytes: Buffer) => mapping.readResponse(new ProtobufReader(bytes))
   const values = arbitraries[api][side] as fc.Arbitrary<Apis[A][S]>
-  fc.assert(
+  await fc.assert(
     fc.property(values, (value) => {
       const message = expected(value)
       expectSame(codec.deserialize(bytesOf(write, value as never)), message)

@@ -11,15 +11,15 @@ import { command } from '../processes/bundled.ts'
 import { outputOf } from './external-programs.ts'
 import { otherNode } from './other-node.ts'
 
-test('on Node.js 26, nodes warn once, print no error, and replicate large records of both protocols', async () => {
-  const dir = await mkdtemp(join(tmpdir(), 'sluice-newer-node-'))
+test('on Node.js 24, nodes warn once, print no error, and replicate large records of both protocols', async () => {
+  const dir = await mkdtemp(join(tmpdir(), 'sluice-older-node-'))
   const cluster = new LocalCluster(dir)
   onTestFinished(async () => {
     await cluster.wipe()
     await rm(dir, { recursive: true, force: true })
   })
   const up = [command, 'cluster', 'up', '--dir', dir, '--ports', 'auto']
-  await outputOf(await otherNode('26.15.0'), up, { limitMs: 200_000 })
+  await outputOf(await otherNode('24.21.0'), up, { limitMs: 200_000 })
   const { bootstrap } = await cluster.status()
   await using client = new Client({ bootstrap })
   const large = client.topic('large', { value: serde.string })
