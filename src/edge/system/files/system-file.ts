@@ -43,6 +43,26 @@ interface SystemFileOptions {
   readonly directIo: DirectIo | undefined
 }
 
+interface Descriptors {
+  readonly path: string
+  readonly handle: FileHandle
+  readonly directIo: DirectIo | undefined
+}
+
+/** Closes a file that its owner has dropped. If its `FileHandle` were collected while open, Node would end the process. */
+const unclosedFiles = new FinalizationRegistry<Descriptors>((descriptors) => {
+  process.emitWarning(`The file ${descriptors.path} was never closed.`)
+  closeDescriptors(descriptors).catch(() => undefined)
+})
+
+async function closeDescriptors({ handle, directIo }: Descriptors): Promise<void> {
+  try {
+    await directIo?.close()
+  } finally {
+    await handle.close()
+  }
+}
+
 export class SystemFile implements File {
   readonly #path: string
   readonly #handle: FileHandle
@@ -58,6 +78,11 @@ export class SystemFile implements File {
     this.#path = path
     this.#handle = handle
     this.#options = options
+    unclosedFiles.register(this, this.#descriptors(), this)
+  }
+
+  #descriptors(): Descriptors {
+    return { path: this.#path, handle: this.#handle, directIo: this.#options.directIo }
   }
 
   // eslint-disable-next-line @typescript-eslint/promise-function-async -- `async` would add promises to every read
@@ -163,13 +188,8 @@ export class SystemFile implements File {
     this.#isClosed = true
     // A call that is still queued would go to the next file that gets this descriptor.
     await this.#callEnded.until(() => this.#callCount === 0)
-    await withStorageFault(`close ${this.#path}`, async () => {
-      try {
-        await this.#options.directIo?.close()
-      } finally {
-        await this.#handle.close()
-      }
-    })
+    unclosedFiles.unregister(this)
+    await withStorageFault(`close ${this.#path}`, async () => closeDescriptors(this.#descriptors()))
   }
 
   /** Makes system calls until all slices are written, then calls `onDone`. */

@@ -1,4 +1,5 @@
 /** A file's descriptor stays open while reads and writes use it. */
+import { spawnSync } from 'node:child_process'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -35,4 +36,30 @@ test('closing a file waits for its reads in flight', async () => {
   await file.close()
   expect(readCount).toBe(64)
   await Promise.all(reads)
+})
+
+test('a file that is dropped without `close` is closed with a warning, and the process survives', async () => {
+  const directory = await mkdtemp(join(tmpdir(), 'sluice-close-'))
+  onTestFinished(async () => rm(directory, { recursive: true }))
+  const store = new URL('../../../../src/edge/system/files/system-file-store.ts', import.meta.url)
+  const script = `import { systemFileStore } from ${JSON.stringify(store.href)}
+    import { readdirSync } from 'node:fs'
+    import { setTimeout as pause } from 'node:timers/promises'
+    const files = systemFileStore()
+    const create = async (name) => {
+      const file = await files.open(name, { mode: 'create' })
+      await file.allocate(4096, 'uncached')
+      return file
+    }
+    await create('closed').then((file) => file.close())
+    const openCount = () => readdirSync('/dev/fd').length
+    const before = openCount()
+    await create('dropped').then(() => undefined)
+    while (openCount() > before) await pause(10, gc())
+    console.log('closed')`
+  const args = ['--expose-gc', '--input-type=module', '--eval', script]
+  const options = { cwd: directory, encoding: 'utf8', timeout: 20_000 } as const
+  const { status, stdout, stderr } = spawnSync(process.execPath, args, options)
+  expect({ status, stdout }).toEqual({ status: 0, stdout: 'closed\n' })
+  expect(stderr.match(/Warning: .*/g)).toEqual(['Warning: The file dropped was never closed.'])
 })
