@@ -280,7 +280,12 @@ test('a key keeps the order of its fields, and so its partition', () => {
 })
 
 test.each<[string, object, unknown, string]>([
-  ['a regular expression’s flag', z.object({ sku: z.string().regex(/^a$/i) }), { sku: 'A' }, 'sku'],
+  [
+    'a regular expression’s flag',
+    z.object({ sku: z.string().regex(/^a.b$/s) }),
+    { sku: 'a\nb' },
+    'sku',
+  ],
   [
     'a Date for an object',
     { properties: { at: { type: 'object' } } },
