@@ -92,21 +92,24 @@ interface Opened {
 async function openAndRead(path: string): Promise<Opened> {
   const directory = await LogDirectory.open({ ports, path, ...owner, settings })
   const ends: number[] = []
-  for (const topic of topics) {
-    const log = directory.find(topicId(topic.repeat(22)), partitionIndex(0))
-    let at = offset(0)
-    const end = log?.endOffset() ?? 0
-    ends.push(end)
-    while (log !== undefined && at < end) {
-      const { slices, nextOffset } = await log.read({ from: at, bytesMax: 1 })
-      expect(Buffer.concat(slices)).toEqual(
-        Buffer.from(createBatch({ base: at, tag: topic, bytes: 300 })),
-      )
-      at = nextOffset
+  try {
+    for (const topic of topics) {
+      const log = directory.find(topicId(topic.repeat(22)), partitionIndex(0))
+      let at = offset(0)
+      const end = log?.endOffset() ?? 0
+      ends.push(end)
+      while (log !== undefined && at < end) {
+        const { slices, nextOffset } = await log.read({ from: at, bytesMax: 1 })
+        expect(Buffer.concat(slices)).toEqual(
+          Buffer.from(createBatch({ base: at, tag: topic, bytes: 300 })),
+        )
+        at = nextOffset
+      }
+      await log?.append(createBatch({ base: end, tag: topic, bytes: 300 }))
     }
-    await log?.append(createBatch({ base: end, tag: topic, bytes: 300 }))
+  } finally {
+    await directory.close()
   }
-  await directory.close()
   const unclean = directory.report.uncleanLogs.map(
     ({ topicId, reason }) => `${topicId.slice(0, 1)} ${reason}`,
   )
