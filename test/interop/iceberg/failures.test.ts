@@ -204,7 +204,7 @@ def digest(rows):
     lines = pc.binary_join_element_wise(*[each.cast(pa.string()) for each in cells], " ")
     print(len(lines), hashlib.sha256("\\n".join(lines.to_pylist()).encode()).hexdigest())
 digest(table.scan(selected_fields=tuple(columns)).to_arrow())
-digest(pa.table(duckdb.connect().execute("SET enable_progress_bar = false;" + sys.stdin.read()).arrow()))`
+digest(duckdb.connect().execute("SET enable_progress_bar = false;" + sys.stdin.read()).to_arrow_table())`
   const input = `${setupOf(duckdb)} SELECT ${columns.join()} FROM sluice.topics.events`
   return (await runWithReaders(['-c', program], { input, env: s3Credentials })).trim().split('\n')
 }

@@ -37,9 +37,14 @@ export function canRunSpark(): boolean {
 async function sparkPackages(): Promise<{ python: string; jars: string[] }> {
   const [python, directory] = await Promise.all([
     installed('pyspark-4.1.4', 'pyspark==4.1.4'),
-    mavenJars(['org.apache.iceberg:iceberg-spark-runtime-4.1_2.13:1.12.0']),
+    mavenJars([
+      'org.apache.iceberg:iceberg-spark-runtime-4.1_2.13:1.12.0',
+      // Spark's own Hadoop does not run on JDK 25.
+      'org.apache.hadoop:hadoop-client-api:3.5.0',
+      'org.apache.hadoop:hadoop-client-runtime:3.5.0',
+    ]),
   ])
-  const names = (await readdir(directory)).filter((name) => name.endsWith('.jar'))
+  const names = (await readdir(directory)).filter((name) => /^(iceberg|hadoop)-.*\.jar$/.test(name))
   return { python, jars: names.map((name) => join(directory, name)) }
 }
 
@@ -52,7 +57,9 @@ export async function sparkSql(
   const cwd = await mkdtemp(join(tmpdir(), 'sluice-spark-'))
   const defaults = {
     'spark.driver.extraClassPath': jars.join(':'),
-    'spark.driver.extraJavaOptions': '-XX:TieredStopAtLevel=1 -XX:+UseSerialGC',
+    // Iceberg's vectorized reader needs `Unsafe`, which its Netty avoids on JDK 25 by default.
+    'spark.driver.extraJavaOptions':
+      '-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Dorg.apache.iceberg.shaded.io.netty.noUnsafe=false',
     'spark.ui.enabled': 'false',
     'spark.sql.shuffle.partitions': '1',
     'spark.sql.session.timeZone': 'UTC',
