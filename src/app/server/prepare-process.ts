@@ -24,8 +24,8 @@ export function prepareProcess(): void {
  *   the tail cache is promoted, and only a full collection frees those. Larger steps would cost idle nodes more memory.
  * - The young generation is collected when a quarter full. Under load it grows to 2 × 64 MiB, and the pages that are
  *   never touched do not become resident.
- * - V8's memory reducer runs no collections after a period of load. They discard the hidden classes of all short-lived
- *   objects, and with them the optimized code of the request path, which is then compiled again.
+ * - V8's memory reducer is off. After a period of load, it would discard the hidden classes of all short-lived objects,
+ *   and with them the optimized code of the request path.
  * - An inline cache tracks ten hidden classes instead of four. Node's stream code sees more than four kinds of socket
  *   and HTTP/2 stream, and would look up each of their properties in a shared table.
  */

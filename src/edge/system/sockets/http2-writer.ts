@@ -6,8 +6,8 @@ import type { Http2Stream } from 'node:http2'
 import { type NativeHandle, nativeHandleOf } from './native-handle.ts'
 
 /**
- * Whether native code creates the request of a write. Otherwise it expects one, and aborts the process without it. This
- * is unknown until Node has made one write itself.
+ * Whether a native write creates its own `WriteWrap`. Older versions of Node expect the caller to pass one, so this stays
+ * false until a write by Node itself has returned one.
  */
 let createsRequests = false
 
