@@ -4,6 +4,8 @@ import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { isTestedNode } from '../../edge/system/node-version.ts'
 
+const flagValueMax = 2 ** 31 - 1
+
 /**
  * Enables the compile cache, and makes the thread pool large enough for file I/O to run alongside compression. Call it
  * before loading the server's modules, because the pool's size is fixed at its first use.
@@ -24,8 +26,9 @@ export function prepareProcess(): void {
  *   the tail cache is promoted, and only a full collection frees those. Larger steps would cost idle nodes more memory.
  * - The young generation is collected when a quarter full. Under load it grows to 2 × 64 MiB, and the pages that are
  *   never touched do not become resident.
- * - V8's memory reducer is off. After a period of load, it would discard the hidden classes of all short-lived objects,
- *   and with them the optimized code of the request path.
+ * - V8's memory reducer waits for 24 days. After a period of load, it would discard the hidden classes of all short-lived
+ *   objects, and with them the optimized code of the request path. Do not lower `--memory-reducer-gc-count` instead: V8
+ *   aborts the process if the reducer is running then.
  * - An inline cache tracks ten hidden classes instead of four. Node's stream code sees more than four kinds of socket
  *   and HTTP/2 stream, and would look up each of their properties in a shared table.
  */
@@ -35,7 +38,8 @@ export function tuneV8(): void {
   setFlagsFromString('--heap-growing-percent=80')
   setFlagsFromString('--semi-space-growth-factor=16')
   setFlagsFromString('--minor-gc-task-trigger=25')
-  setFlagsFromString('--memory-reducer-gc-count=0')
+  setFlagsFromString(`--memory-reducer-delay-ms=${flagValueMax}`)
+  setFlagsFromString(`--gc-memory-reducer-start-delay-ms=${flagValueMax}`)
   setFlagsFromString('--max-valid-polymorphic-map-count=10')
 }
 
