@@ -4,7 +4,7 @@ import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { isTestedNode } from '../../edge/system/node-version.ts'
 
-const flagValueMax = 2 ** 31 - 1
+const delayMsMax = 2 ** 31 - 1
 
 /**
  * Enables the compile cache, and makes the thread pool large enough for file I/O to run alongside compression. Call it
@@ -38,8 +38,8 @@ export function tuneV8(): void {
   setFlagsFromString('--heap-growing-percent=80')
   setFlagsFromString('--semi-space-growth-factor=16')
   setFlagsFromString('--minor-gc-task-trigger=25')
-  setFlagsFromString(`--memory-reducer-delay-ms=${flagValueMax}`)
-  setFlagsFromString(`--gc-memory-reducer-start-delay-ms=${flagValueMax}`)
+  setFlagsFromString(`--memory-reducer-delay-ms=${delayMsMax}`)
+  setFlagsFromString(`--gc-memory-reducer-start-delay-ms=${delayMsMax}`)
   setFlagsFromString('--max-valid-polymorphic-map-count=10')
 }
 
