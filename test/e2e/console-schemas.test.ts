@@ -286,6 +286,8 @@ test.runIf(hasBrowser)(
     await page.getByText('set for this subject').waitFor()
     await expectSound('schemas/priced/references', 'money.json')
     await page.getByRole('link', { name: markup }).press('Enter')
+    // The previous subject's page has a link with the same name.
+    await page.getByRole('heading', { name: markup, level: 1 }).waitFor()
     await page.getByRole('link', { name: 'References (1)' }).press('Enter')
     await page.getByRole('table', { name: 'Referenced by' }).getByText('priced').waitFor()
   },

@@ -106,9 +106,12 @@ async function auditLooks(page: Page, kind: string): Promise<readonly string[]> 
 /** Navigates within the console, and waits until the page has loaded its data. */
 export async function openPage(page: Page, hash: string): Promise<void> {
   await page.evaluate(`new Promise((resolve) => {
+    const previous = location.href
     location.hash = ${JSON.stringify(hash)}
     const check = () => setTimeout(document.querySelector('.loading') ? check : resolve, 25)
-    setTimeout(() => requestAnimationFrame(check), 25)
+    const start = () => setTimeout(() => requestAnimationFrame(check), 25)
+    if (location.href === previous) start()
+    else addEventListener('hashchange', start, { once: true })
   })`)
 }
 
