@@ -57,7 +57,8 @@ const idle: ChildProcess[] = []
 
 /**
  * Runs `sluice` in a pooled process, which takes a tenth of the time, and resolves when the command ends. Use
- * `sluiceProcess` to test the behaviour of the process itself.
+ * `sluiceProcess` to test the behaviour of the process itself. Throws if the process crashes. The status is null if the
+ * command exceeds `limitMs`.
  */
 export async function sluice(
   args: readonly string[],
@@ -84,6 +85,8 @@ export async function sluice(
   await nextTurn() // lets log output that came with the last message arrive
   for (const event of ['message', 'exit']) host.removeAllListeners(event)
   host.stderr?.removeAllListeners('data')
+  if (host.signalCode !== null && !host.killed)
+    throw new Error(`sluice ${args[0] ?? ''} ended with ${host.signalCode}: ${texts.stderr.trim()}`)
   if (host.connected) idle.push(host)
   return { status, ...texts, elapsedMs: performance.now() - startedAtMs }
 }
