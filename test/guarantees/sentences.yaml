@@ -49,6 +49,10 @@
   tests:
     - file: integration/engine/node/durability
       title: with %j, an acknowledgement does not wait for a sync
+      mutant:
+        - engine/partitions/hosted-partition.ts
+        - 'flush: config.flush,'
+        - "flush: 'ack',"
 
 - sentence: Kafka's flush.messages with any value but 1 means flush=interval.
   tests:
@@ -113,11 +117,21 @@
   tests:
     - file: integration/engine/client/delivery
       title: a send whose %s is lost has an unknown outcome, and sending it again stores %j
+      mutant:
+        - engine/client/producer/produce-sender.ts
+        - "batch.mayHaveHappened ? 'unknown' : lastOutcome"
+        - "'refused'"
 
 - sentence: A failed file operation can fail requests and take a log directory offline.
   tests:
     - file: integration/engine/broker/replication/replication
       title: a failed write ends leadership and reports an unknown outcome
+    - file: integration/engine/broker/storage/directories
+      title: a failed directory takes only its own partitions offline, and their leadership moves
+      mutant:
+        - engine/storage/log-directory.ts
+        - 'failure?.code === ''poisoned'') return ''offline'''
+        - 'failure?.code === ''poisoned'') return ''online'''
 
 - sentence: With flush=ack it loses no acknowledged record, even if it hits every replica; see File systems.
   tests:
@@ -134,6 +148,10 @@
   tests:
     - file: sim/storage-file-errors
       title: if the pages of a sync that failed with %s are evicted, a flush=interval log reports its loss
+      mutant:
+        - engine/storage/recovery/recovery.ts
+        - '(isOtherBoot || lacksIntervalGroups(context))'
+        - 'isOtherBoot'
 
 - sentence: A copy of a stopped node's log directory has what the directory had at that time.
   tests:
@@ -351,6 +369,10 @@
   tests:
     - file: integration/engine/client/delivery
       title: a send whose %s is lost has an unknown outcome, and sending it again stores %j
+      mutant:
+        - engine/client/producer/produce-sender.ts
+        - "batch.mayHaveHappened ? 'unknown' : lastOutcome"
+        - "'refused'"
 
 - sentence: A retry is recognized while the partition remembers its producer.
   tests:
@@ -666,6 +688,10 @@
   tests:
     - file: integration/engine/streams/topology-changes
       title: an edit inside a function is not detected, and applies to later records
+      mutant:
+        - core/topology/builder/stream.ts
+        - "['filter', options, test], this.#plan)"
+        - '[`filter${String(test).length}`, options, test], this.#plan)'
 
 - sentence: Once a newer producer instance has initialized a transactional ID, no older instance can commit or get the ID back.
   tests:
@@ -875,6 +901,10 @@
   tests:
     - file: integration/engine/schedule/in-doubt
       title: an in-doubt record cannot be cancelled or delivered now, and only the dead-letter calls change it
+      mutant:
+        - core/schedule/round.ts
+        - 'skipsInDoubt === true && isInDoubt(entry)'
+        - "(skipsInDoubt === true || action !== 'cancel') && isInDoubt(entry)"
 
 - sentence: So can an outage during its delivery that outlasts producer.id.expiration.ms.
   noPromise: It states a limit.
@@ -885,6 +915,10 @@
       title: a leaderless target partition delays only its own records
     - file: integration/engine/schedule/delivery
       title: a forward clock jump triggers deliverAtMs only if the jump persists
+      mutant:
+        - core/schedule/schedule-clock.ts
+        - 'nowMs - (this.#jumpedAtMs ?? -Infinity) >= jumpConfirmMs'
+        - 'this.#jumpedAtMs === undefined'
 
 - sentence: Only records with deliverAtMs that are sent outside a transaction and not changed afterwards keep their order.
   tests:

@@ -379,16 +379,13 @@ test.each([
 
 test('an edit inside a function is not detected, and applies to later records', async () => {
   await using fixture = await appFixture(topics)
-  const countFrom =
-    (first: number): Define =>
+  const countIf =
+    (isCounted: (value: number) => boolean): Define =>
     (builder) =>
-      builder
-        .stream(input)
-        .filter((value) => value >= first)
-        .groupByKey()
-        .count(counts)
-  await runFirst(fixture, countFrom(0))
+      builder.stream(input).filter(isCounted).groupByKey().count(counts)
+  const [original, edited] = [countIf(() => true), countIf((value) => value >= 30)]
+  await runFirst(fixture, original)
   await fixture.send('in', pairs(20, 40))
-  expect(await rowsOf(await fixture.run(countFrom(30)), 'counts')).toEqual(each(3))
+  expect(await rowsOf(await fixture.run(edited), 'counts')).toEqual(each(3))
   expect(fixture.warnings).toEqual([])
 })
