@@ -108,13 +108,13 @@ export function windowAnnouncer(
 
 /**
  * Makes a paused stream buffer at most one message. By default Node reads ahead 16 messages, which can be 1 MiB each.
- * There is no public setter for the high-water mark.
+ * There is no public setter for the high-water mark. If a runtime lacks the private field, the stream keeps its default.
  */
 export function limitReadAhead(stream: Readable): void {
   const { _readableState: state } = stream as unknown as {
     readonly _readableState: { highWaterMark: number } | undefined
   }
-  present(state, 'node: _readableState').highWaterMark = 1
+  if (state !== undefined) state.highWaterMark = 1
 }
 
 /**

@@ -9,10 +9,11 @@ import {
   type ServerHttp2Session,
   type Settings,
 } from 'node:http2'
+import { PassThrough, type Readable } from 'node:stream'
 import { expect, test, vi } from 'vitest'
 import { helloFrame, requestFrame } from '../../../../src/edge/grpc/codec/frame.ts'
 import { mappings } from '../../../../src/edge/grpc/mapping/table.ts'
-import { windowAnnouncer } from '../../../../src/edge/grpc/http2-internals.ts'
+import { limitReadAhead, windowAnnouncer } from '../../../../src/edge/grpc/http2-internals.ts'
 import { clientHello, connect, waitTimeoutMs, produceOf, serve } from './fixture.ts'
 
 const mib = 1024 * 1024
@@ -116,3 +117,12 @@ function produceLarge(session: ClientHttp2Session): void {
     stream.write(bytes)
   }
 }
+
+test('the read-ahead limit applies to a stream of Node, and leaves a stream without the private state unchanged', () => {
+  const stream = new PassThrough({ objectMode: true })
+  limitReadAhead(stream)
+  expect(stream.readableHighWaterMark).toBe(1)
+  const foreign = { readableHighWaterMark: 16 }
+  limitReadAhead(foreign as Readable)
+  expect(foreign).toEqual({ readableHighWaterMark: 16 })
+})
