@@ -37,7 +37,12 @@ test('a new node formats itself once, and advertises the listener that the clien
   expect((await cli(['produce', 'kept'], 'before\n')).stderr).toContain('1 acknowledged')
   await end('SIGTERM')
 
-  expect(await start()).not.toContain('Formatted')
+  const log = await start()
+  expect(log).not.toContain('Formatted')
+  const selected = log.split('\n').filter((line) => line.includes('fast-paths-selected'))
+  expect(selected.map((line) => JSON.parse(line) as unknown)).toMatchObject([
+    { sockets: true, grpc: true, v8Flags: true, directIo: process.platform === 'linux' },
+  ])
   expect((await cli(['consume', 'kept', '--from', 'beginning'])).stdout).toBe('before\n')
 
   // Simulate a second node in another container, which cannot see the process that holds the lock.

@@ -45,5 +45,9 @@ test('on Node.js 24, nodes warn once, print no error, and replicate large record
   expect(found).toEqual([...values.keys(), ...values.keys()])
   const lines = (await readFile(join(dir, 'node-1/node.log'), 'utf8')).split('\n')
   expect(lines.filter((line) => line.includes('nodejs-version-untested'))).toHaveLength(1)
+  const selected = lines.filter((line) => line.includes('fast-paths-selected'))
+  expect(selected.map((line) => JSON.parse(line) as unknown)).toMatchObject([
+    { nodejs: '24.21.0', sockets: false, grpc: false, v8Flags: false },
+  ])
   expect(lines.filter((line) => /^Error|Warning:|"level":[56]0/.test(line))).toEqual([])
 })

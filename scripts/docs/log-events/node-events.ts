@@ -83,6 +83,9 @@ export const nodeEvents: LogEvents = {
     'The node does not run on the tested major version of Node.js, so its faster socket paths and its tuning of V8 are off. It uses more CPU time and memory.',
     'Run the node on the version in `tested`.',
   ),
+  'fast-paths-selected': info(
+    'Which optional fast paths are on: `sockets`, `grpc`, `v8Flags` and `directIo`. A file system without direct I/O uses the page cache even if `directIo` is true.',
+  ),
   'memory-sized': info(
     'The memory limits that the node found, and the buffer sizes that it chose.',
   ),

@@ -14,11 +14,11 @@ import { type Endpoint } from '../../core/api/endpoint.ts'
 import { type Telemetry } from '../../engine/ports/telemetry.ts'
 import { readConfig, type LoadedConfig } from '../config/read-config.ts'
 import { BrokerSupervisor } from './broker-supervisor.ts'
+import { logFastPaths } from './fast-paths.ts'
 import { isHeapSmall } from './heap-size.ts'
 import { HttpPort } from './http-port.ts'
 import { releaseStartMemory } from './prepare-process.ts'
 import { nodeTelemetry, startSystemNode } from './system-node.ts'
-import { isTestedNode, testedNodeMajor } from '../../edge/system/node-version.ts'
 
 /** The exit status after a bug or the loss of the node's storage. */
 const failedStatus = 70
@@ -62,11 +62,7 @@ export async function serve(
   const telemetry = await nodeTelemetry(settings)
   const buffers = Object.fromEntries(sizedSettings.map((key) => [key, settings[key]]))
   telemetry.log('info', 'memory-sized', { ...limits, processBytes, ...buffers })
-  if (!isTestedNode)
-    telemetry.log('warn', 'nodejs-version-untested', {
-      installed: process.versions.node,
-      tested: testedNodeMajor,
-    })
+  logFastPaths(settings, telemetry)
   for (const note of notes) telemetry.log('warn', 'settings-remark', { remark: note })
   const supervisor = new BrokerSupervisor(settings, telemetry, brokerHeapMib)
   const running: RunningNode = { telemetry, supervisor, isStopping: false }

@@ -8,6 +8,9 @@ import { constants } from 'node:fs'
 import { type FileHandle, open } from 'node:fs/promises'
 import { pageBytes } from '../../../engine/ports/file-store.ts'
 
+/** Whether the operating system has O_DIRECT. A file system may still lack it. */
+export const hasDirectIo: boolean = process.platform === 'linux'
+
 /** A checkpoint is a little larger than 3 MiB, and should take one system call. */
 const bufferBytes = 4 * 1024 * 1024
 const bufferCount = 8

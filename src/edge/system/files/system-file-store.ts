@@ -10,7 +10,7 @@ import { StorageFault } from '../../../engine/ports/fault.ts'
 import { type FileStore, type OpenFileOptions } from '../../../engine/ports/file-store.ts'
 import { type Histogram } from '../../../engine/runtime/histogram.ts'
 import { openFileCountMax } from '../../listener/open-files.ts'
-import { AlignedBuffers, DirectIo } from './direct-io.ts'
+import { AlignedBuffers, DirectIo, hasDirectIo } from './direct-io.ts'
 import { lockDirectory } from './directory-lock.ts'
 import { withStorageFault, systemCodeOf } from './file-fault.ts'
 import { PrivateDirectories } from './private-directories.ts'
@@ -34,7 +34,7 @@ export function systemFileStore({
   syncLatencyOf,
 }: SystemFileStoreOptions = {}): FileStore {
   const privateDirectories = new PrivateDirectories()
-  const buffers = usesDirectIo && process.platform === 'linux' ? new AlignedBuffers() : undefined
+  const buffers = usesDirectIo && hasDirectIo ? new AlignedBuffers() : undefined
   return {
     descriptorCountMax: openFileCountMax(),
     threadCount: threadPoolSize(),
