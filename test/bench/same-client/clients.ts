@@ -1,5 +1,6 @@
 /** The clients that drive both brokers: Kafka's Java tools in one long-lived JVM, and librdkafka. */
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process'
+import { randomUUID } from 'node:crypto'
 import { createInterface } from 'node:readline'
 import { confluentPython } from '../../interop/registry/python-packages.ts'
 import { run, stopChild } from '../child.ts'
@@ -95,9 +96,14 @@ export class JavaTools {
   async consume({ bootstrap }: KafkaServer, topic: string, count: number): Promise<ClientResult> {
     const [line = ''] = await this.#run(1, 'ConsumerPerformance', [
       ...['--bootstrap-server', bootstrap, '--topic', topic, '--num-records', String(count)],
-      ...['--timeout', '30000', '--hide-header'],
+      // The tool's own random ID can repeat, and that group would resume at the end of the topic.
+      ...['--group', randomUUID(), '--timeout', '30000', '--hide-header'],
     ])
-    return { recordsPerSecond: parseConsumerLine(line, count).recordsPerSecond }
+    try {
+      return { recordsPerSecond: parseConsumerLine(line, count).recordsPerSecond }
+    } catch (cause) {
+      throw new Error(`The consumer did not read all of ${topic}:\n${this.#stderr}`, { cause })
+    }
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
