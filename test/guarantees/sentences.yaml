@@ -130,8 +130,8 @@
       title: a failed directory takes only its own partitions offline, and their leadership moves
       mutant:
         - engine/storage/log-directory.ts
-        - 'failure?.code === ''poisoned'') return ''offline'''
-        - 'failure?.code === ''poisoned'') return ''online'''
+        - "failure?.code === 'poisoned') return 'offline'"
+        - "failure?.code === 'poisoned') return 'online'"
 
 - sentence: With flush=ack it loses no acknowledged record, even if it hits every replica; see File systems.
   tests:

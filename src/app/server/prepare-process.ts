@@ -18,12 +18,8 @@ export function prepareProcess(): void {
 /**
  * Sets V8's heap and compiler flags. Call it after loading the server's modules: V8 rejects code that was cached under
  * other flags, which includes Node's built-in modules and everything that the CLI has cached.
- * - External memory counts towards the heap limit, so that Buffers alone do not trigger full collections. V8
- *   collects too eagerly when there are many Buffers.
  * - The heap may grow to 1.8 times the live memory. With 1 MiB frames passing through a small heap, V8's own factor runs
  *   a full collection every 40 MB. With a factor of 2.5, a broker with 200 busy partitions exceeds 450 MB resident.
- * - The young generation grows sixteenfold at a time. While it is small, it is collected so often that every frame in
- *   the tail cache is promoted, and only a full collection frees those. Larger steps would cost idle nodes more memory.
  * - The young generation is collected when a quarter full. Under load it grows to 2 × 64 MiB, and the pages that are
  *   never touched do not become resident.
  * - V8's memory reducer waits for 24 days. After a period of load, it would discard the hidden classes of all short-lived
@@ -34,9 +30,7 @@ export function prepareProcess(): void {
  */
 export function tuneV8(): void {
   if (!isTestedNode) return
-  setFlagsFromString('--external-memory-accounted-in-global-limit')
   setFlagsFromString('--heap-growing-percent=80')
-  setFlagsFromString('--semi-space-growth-factor=16')
   setFlagsFromString('--minor-gc-task-trigger=25')
   setFlagsFromString(`--memory-reducer-delay-ms=${delayMsMax}`)
   setFlagsFromString(`--gc-memory-reducer-start-delay-ms=${delayMsMax}`)
