@@ -96,7 +96,7 @@ export class JavaTools {
   async consume({ bootstrap }: KafkaServer, topic: string, count: number): Promise<ClientResult> {
     const [line = ''] = await this.#run(1, 'ConsumerPerformance', [
       ...['--bootstrap-server', bootstrap, '--topic', topic, '--num-records', String(count)],
-      // The tool's own random ID can repeat, and that group would resume at the end of the topic.
+      // The tool's own ID is one of 100,000. A repeated one would read nothing, and look like a stalled broker.
       ...['--group', randomUUID(), '--timeout', '30000', '--hide-header'],
     ])
     try {
