@@ -32,7 +32,14 @@ function registerUnclean(
     lastEpoch: epoch(index),
     endOffset: offset(id * 10),
   }))
-  controller.register(id, { uncleanLogs })
+  const before = controller.image()
+  const outcome = controller.register(id, { uncleanLogs })
+  // The broker may be running on a replaced disk. This process is then a duplicate, and its logs do not count.
+  if (!outcome.ok) {
+    expect(outcome.code).toBe('DUPLICATE_BROKER_REGISTRATION')
+    expect(controller.image().topics).toBe(before.topics)
+    return
+  }
   for (const { topicId } of uncleanLogs) {
     const partition = controller.image().topics.get(topicId)?.partitions[0]
     expect(partition?.isr).not.toContain(id)
