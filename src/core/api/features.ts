@@ -58,7 +58,7 @@ export type UpdateFeaturesRequest = Value<typeof updateFeatures.request>
 export type UpdateFeaturesResponse = Value<typeof updateFeatures.response>
 
 /** The highest `metadata.version` of this build. A new cluster starts at it, and at the first level of other features. */
-export const metadataVersionMax = 9
+export const metadataVersionMax = 10
 
 /** The feature that versions the records of the metadata log. */
 export const metadataVersionFeature = 'metadata.version'

@@ -97,6 +97,9 @@ export function supportsDemotion(image: MetadataImage): boolean {
   return (image.features.get(metadataVersionFeature) ?? firstLevel.min) >= demotionLevel
 }
 
+/** Enables the defaults that nodes of 0.5.0 would not uphold, or whose state they cannot read. */
+export const safeDefaultsLevel = 10
+
 /** Whether the share coordinator keeps job statuses. */
 export function supportsJobStatus(image: MetadataImage): boolean {
   return (image.features.get(metadataVersionFeature) ?? firstLevel.min) >= jobStatusLevel

@@ -46,7 +46,7 @@ test('an unsupported level and an unknown feature are rejected', () => {
   const harness = new ControllerHarness()
   harness.startBrokers(1)
   expect(update(harness, 'transaction.version', 3)).toMatch(/^Unsupported level 3 of .*: 1 to 2/)
-  expect(update(harness, 'metadata.version', 10)).toMatch(/^Unsupported level 10 of .*: 1 to 9/)
+  expect(update(harness, 'metadata.version', 11)).toMatch(/^Unsupported level 11 of .*: 1 to 10/)
   expect(update(harness, 'nonsense', 1)).toMatch(
     /^Unknown feature "nonsense". Known features: metadata.version/,
   )

@@ -39,7 +39,7 @@ test('an image is a tree of brokers, topics, partitions, configs and features', 
   })
   expect(findNode(tree(), '/configs/topic/orders')?.value).toEqual({ flush: 'interval' })
   expect(findNode(tree(), '/features')?.value).toEqual({
-    'metadata.version': 9,
+    'metadata.version': 10,
     'transaction.version': 2,
   })
   expect(findNode(tree(), '/cluster')?.value).toMatchObject({ brokerCount: 3, partitionCount: 2 })

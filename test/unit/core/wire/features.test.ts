@@ -19,7 +19,7 @@ test('an upgrade to a release raises the mutable features and accepts the fixed 
   const levels = { 'metadata.version': 30, 'transaction.version': 2 }
   const fixed = { 'kraft.version': 1, 'group.version': 1, 'streams.version': 1, 'share.version': 1 }
   const updates = [
-    { name: 'metadata.version', level: 9, mayLower: false },
+    { name: 'metadata.version', level: 10, mayLower: false },
     { name: 'transaction.version', level: 2, mayLower: false },
   ]
   expect(runPlan(updateFeatures, updatesOf({ ...levels, ...fixed }), done)).toMatchObject([
