@@ -33,7 +33,6 @@ import { type TextTopic } from './clients/read-committed.ts'
 import { startReassignment, awaitReassignment, type Reassignment } from './clients/reassignments.ts'
 import { Workload } from './workload.ts'
 import { quietClient } from './clients/quiet-client.ts'
-import { demotionLevel } from '../../src/core/metadata/features.ts'
 
 /** The time limit for a failover, and for full recovery after a fault is healed. */
 const recoveryMsMax = 30_000
@@ -292,8 +291,6 @@ class ChaosRun {
     workload: Workload,
     sinceMs: number,
   ): Promise<readonly string[]> {
-    if (diskFaults.includes(fault.kind) && this.#hasUpgrade() && lastRelease.level < demotionLevel)
-      return ['no demotion at this metadata.version']
     const observations: string[] = []
     const elapsed = (): string => `after ${((performance.now() - sinceMs) / 1000).toFixed(1)} s`
     const forcesFailover = activeFaults.some((one) => one.forcesFailover)

@@ -24,8 +24,6 @@ interface ClusterShape {
   readonly build: Build
   readonly isSplit: boolean
   readonly hasStore?: boolean
-  /** Default 3. */
-  readonly brokerCount?: number
 }
 
 const recoveryMsMax = 90_000
@@ -35,7 +33,7 @@ const recoveryMsMax = 90_000
  * are kept and the error says where.
  */
 export async function onCluster<T>(
-  { build, isSplit, hasStore = false, brokerCount = 3 }: ClusterShape,
+  { build, isSplit, hasStore = false }: ClusterShape,
   scenario: (fixture: RollingFixture) => Promise<T>,
 ): Promise<T> {
   const parent = await mkdtemp(join(tmpdir(), 'sluice-rolling-'))
@@ -44,7 +42,7 @@ export async function onCluster<T>(
   let result: T
   try {
     await commandOf(build, [
-      ...['cluster', 'up', '--dir', dir, '--nodes', String(brokerCount), '--ports', 'auto'],
+      ...['cluster', 'up', '--dir', dir, '--nodes', '3', '--ports', 'auto'],
       ...(isSplit ? ['--split-roles'] : []),
       ...(hasStore
         ? ['--set', `remote.log.storage.url=${pathToFileURL(join(parent, 'store')).href}`]

@@ -8,7 +8,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type ClientOptions } from '../../src/app/sdk/index.ts'
 import { until } from '../chaos/until.ts'
-import { type Job } from './releases.ts'
+
+/** The kinds of work that a program does. */
+export const allJobs = ['write', 'read', 'commit', 'stream', 'queue', 'schedule'] as const
+export type Job = (typeof allJobs)[number]
 
 /** The topic that all programs write to. */
 export const loadTopic = 'numbers'

@@ -2,22 +2,21 @@
  * A client program that runs in a separate process with the SDK of any version. It catches no errors and never retries.
  * It exits if the SDK throws, or if a record is missing or duplicated.
  */
-import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import type * as Sdk from '../../src/app/sdk/index.ts'
 import type * as Streams from '../../src/app/streams/index.ts'
-import { type ProgramCommand, type ProgramStart, type Progress } from './load.ts'
-import { type Job } from './releases.ts'
+import { type Job, type ProgramCommand, type ProgramStart, type Progress } from './load.ts'
 
 const start = JSON.parse(process.argv[2] ?? '') as ProgramStart
 const { name, root, life } = start
 const entry = (path: string): string => pathToFileURL(join(root, 'src/app', path)).href
 const { Client, serde } = (await import(entry('sdk/index.ts'))) as typeof Sdk
 // Loaded before any request: when all programs load it at once, it blocks each for longer than a request's timeout.
-const streamsEntry = entry('streams/index.ts')
-if (existsSync(new URL(streamsEntry))) await import(streamsEntry)
+const { StreamsApp, StreamsBuilder, topic } = (await import(
+  entry('streams/index.ts')
+)) as typeof Streams
 
 /** Every program processes the records of all, so a fixed rate per writer would make the load quadratic. */
 const sendPauseMs = 100 * (start.writerCount ?? 1)
@@ -105,7 +104,6 @@ async function commit(): Promise<void> {
 
 /** Counts the records of each key with exactly-once semantics, and checks the counts as they grow. */
 async function stream(): Promise<void> {
-  const { StreamsApp, StreamsBuilder, topic } = (await import(streamsEntry)) as typeof Streams
   const counts = `${name}-counts`
   await client.admin.createTopic(counts, { partitions: 1, ifNotExists: true })
   const builder = new StreamsBuilder()

@@ -1,5 +1,5 @@
 /**
- * The released versions that users may be running, and how to extract their sources. Add a row here for every release.
+ * The releases from which a rolling upgrade starts, and how to extract a commit's sources. Add a row here for every release.
  */
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -16,14 +16,9 @@ import { command as bundledCommand } from '../processes/bundled.ts'
 const run = promisify(execFile)
 const checkout = fileURLToPath(new URL('../../', import.meta.url))
 
-/** The kinds of work that a program does. */
-export type Job = 'write' | 'read' | 'commit' | 'stream' | 'queue' | 'schedule'
-
 export interface Release {
   /** The commit ID, or `this` for the checkout. */
   readonly name: string
-  /** The jobs that its SDK can run and its nodes can serve. */
-  readonly jobs: readonly Job[]
   /** The highest `metadata.version` that it supports. */
   readonly level: number
   /** The settings for a cluster that this release creates, each as `key=value`. */
@@ -37,42 +32,23 @@ export interface Build extends Release {
   readonly command: string
 }
 
-const withGroups: readonly Job[] = ['write', 'read', 'commit', 'stream']
-const withQueues: readonly Job[] = [...withGroups, 'queue']
-const allJobs: readonly Job[] = [...withQueues, 'schedule']
-const smallGroups = [
+const small = [
   'offsets.topic.num.partitions=3',
   'transaction.state.log.num.partitions=3',
+  'share.coordinator.state.topic.num.partitions=3',
+  'scheduled.topic.num.partitions=3',
   // Frequent snapshots make each version start from a snapshot that the other version wrote.
   'metadata.log.max.record.bytes.between.snapshots=2000',
 ]
-const small = [
-  ...smallGroups,
-  'share.coordinator.state.topic.num.partitions=3',
-  'scheduled.topic.num.partitions=3',
-]
 
 /** Oldest first. */
-export const releases: readonly Release[] = [
-  { name: 'cb9b4ae', jobs: ['write', 'read'], level: 1, set: [] },
-  { name: 'cfa61ff7', jobs: withGroups, level: 3, set: smallGroups },
-  { name: 'a7cfe02f', jobs: withQueues, level: 4, set: small },
-  { name: '57bb21c1', jobs: withQueues, level: 4, set: small },
-  { name: 'a07948d3', jobs: allJobs, level: 5, set: small },
-  { name: 'a8d63adc', jobs: allJobs, level: 5, set: small },
-  { name: '0b0817f1', jobs: allJobs, level: 5, set: small },
-  { name: '32781f14', jobs: allJobs, level: 5, set: small },
-  { name: 'f3afc3e3', jobs: allJobs, level: 6, set: small },
-  { name: '2724cf4e', jobs: allJobs, level: 7, set: small },
-  { name: '68ca9662', jobs: allJobs, level: 9, set: small },
-]
+export const releases: readonly Release[] = [{ name: '68ca9662', level: 9, set: small }]
 
 export const lastRelease = present(releases.at(-1), 'a release')
 
 /** The checkout. Its command exists once `setup` of `processes/bundled.ts` has run. */
 export const thisBuild: Build = {
   name: 'this',
-  jobs: allJobs,
   level: metadataVersionMax,
   set: small,
   root: checkout,

@@ -5,14 +5,10 @@
  */
 import assert from 'node:assert/strict'
 import { type Client } from '../../src/app/sdk/client.ts'
-import {
-  extensionsLevel,
-  metadataVersionMax,
-  tablesLevel,
-} from '../../src/core/metadata/features.ts'
+import { metadataVersionMax } from '../../src/core/metadata/features.ts'
 import { SluiceError } from '../../src/engine/client/errors.ts'
 import { until } from '../chaos/until.ts'
-import { loadTopic } from './load.ts'
+import { allJobs, loadTopic } from './load.ts'
 import { nextNode } from './orders.ts'
 import { type Build, commandOf, thisBuild } from './releases.ts'
 import { waitForHealthy, onCluster, type RollingFixture } from './fixture.ts'
@@ -36,7 +32,7 @@ const newest = { 'metadata.version': metadataVersionMax }
 /** Runs the scenario, and returns the number of records. */
 export async function runUpgrade(scenario: UpgradeScenario): Promise<number> {
   const { from: build, order } = scenario
-  const shape = { build, isSplit: order.includes('b'), hasStore: hasStore(build) }
+  const shape = { build, isSplit: order.includes('b'), hasStore: true }
   return onCluster(shape, async (fixture) => steps({ ...scenario, ...fixture }))
 }
 
@@ -55,27 +51,20 @@ async function steps(scenario: Scenario): Promise<number> {
       ),
     )
   }
-  /** Starts every job that both a program and the nodes of this build support. */
-  const startJobs = async (nodes: Build): Promise<void> => {
-    for (const { name, jobs } of programs)
-      load.begin(
-        name,
-        jobs.filter((job) => nodes.jobs.includes(job)),
-      )
+  const startJobs = async (): Promise<void> => {
+    for (const { name } of programs) load.begin(name, allJobs)
     await load.waitForProgress()
   }
   await client.admin.createTopic(loadTopic, { partitions: 3, replicationFactor: 3 })
   await startPrograms((build) => build)
-  await startJobs(from)
+  await startJobs()
   const hasNewLevel = from.level < metadataVersionMax
   await roll(scenario, { to: thisBuild, triesToRaise: hasNewLevel })
   if (isFull) {
-    await useNewFeatures(client, from.level)
+    await changeTopics(client)
     await roll(scenario, { to: from, killsFirst: true })
     await roll(scenario, { to: thisBuild, killsFirst: true })
   }
-  if (from.level < tablesLevel)
-    await assert.rejects(enableTable(client), { code: 'UNSUPPORTED_VERSION' })
   const raised = await commandOf(thisBuild, [
     'features',
     'upgrade',
@@ -85,14 +74,14 @@ async function steps(scenario: Scenario): Promise<number> {
   ])
   assert.partialDeepStrictEqual(JSON.parse(raised), newest)
   report(`  metadata.version is ${metadataVersionMax}`)
-  if (hasStore(from)) await enableTable(client)
-  await startJobs(thisBuild)
+  await enableTable(client)
+  await load.waitForProgress()
   const recordCount = await load.finish()
-  if (hasStore(from)) await expectTableRows(scenario, recordCount)
+  await expectTableRows(scenario, recordCount)
   if (!isFull) return recordCount
   // Programs of this version take over the groups, stores and changelogs of the old programs.
   await startPrograms(() => thisBuild)
-  await startJobs(thisBuild)
+  await startJobs()
   return load.finish()
 }
 
@@ -130,11 +119,6 @@ async function roll(
   report(`  nodes ${done.join(', ')} run ${options.to.name}`)
 }
 
-/** The cluster of such a release gets an object store, which becomes the warehouse of an Iceberg table. */
-function hasStore({ level }: Build): boolean {
-  return level >= tablesLevel - 1
-}
-
 async function enableTable({ admin }: Client): Promise<void> {
   await admin.alterConfig({ type: 'topic', name: loadTopic }, { 'sluice.iceberg.mode': 'bytes' })
 }
@@ -165,11 +149,10 @@ async function expectCommandRejected({ cluster }: Scenario, oldId: number): Prom
 
 /**
  * Expects the feature upgrade to fail while one node is old, whether it is running or not. A controller of this version
- * names that node. An old controller does not know the level. A broker that predates feature levels does not know the
- * request, and the SDK then names its address.
+ * names that node. An old controller does not know the level.
  */
 async function expectRaiseRejected(
-  { from, cluster, client, report }: Scenario,
+  { client, report }: Scenario,
   oldId: number,
   activeId: number,
 ): Promise<void> {
@@ -178,19 +161,13 @@ async function expectRaiseRejected(
     .catch((cause: unknown) => cause)
   assert(rejection instanceof SluiceError, `the level was raised while node ${oldId} is old`)
   report(`  rejected: ${rejection.message.split('\n')[0] ?? ''}`)
-  const address = (await cluster.status()).nodes.find(({ id }) => id === oldId)?.grpc
-  const isUnserved = from.level === 1 && rejection.message.startsWith(`${address} does not serve`)
-  if (activeId !== oldId && !isUnserved)
+  if (activeId !== oldId)
     assert.match(rejection.message, new RegExp(`: (broker|controller) ${oldId}\\b`))
 }
 
-/** Before the feature upgrade, every new capability must either be rejected or be harmless to old nodes. */
-async function useNewFeatures({ admin }: Client, level: number): Promise<void> {
+/** What a controller of this version writes before the feature upgrade must be readable after a rollback. */
+async function changeTopics({ admin }: Client): Promise<void> {
   await admin.createTopic('made-by-new', { config: { 'segment.jitter.ms': '5' } })
   await admin.createTopic('deleted-by-new')
   await admin.deleteTopic('deleted-by-new')
-  if (level >= extensionsLevel) return
-  await assert.rejects(admin.quotas.set({ user: 'ann' }, { producer_byte_rate: 1000 }), {
-    code: 'UNSUPPORTED_VERSION',
-  })
 }

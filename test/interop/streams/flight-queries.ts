@@ -1,6 +1,6 @@
 /**
  * A Streams application over United States flights of 2001. Its arguments are the root of a Sluice source tree, the
- * bootstrap address, and `queries`, `upgrade` or `branches`. It prints a line once it runs, and closes on SIGTERM.
+ * bootstrap address, and `queries` or `upgrade`. It prints a line once it runs, and closes on SIGTERM.
  */
 import type * as Sdk from '../../../src/app/sdk/index.ts'
 import type * as Streams from '../../../src/app/streams/index.ts'
@@ -39,12 +39,10 @@ function write(name: string, table: Streams.KTable<Streams.Windowed<string>, num
 
 if (work !== 'queries') {
   const all = departures.repartition({ name: 'all', partitions: 6 })
-  // The join gets a reorder buffer, which older versions do not have.
+  // The join gets a reorder buffer.
   const arrivals = () => all.groupBy(({ destination }) => destination).count({ store: 'arrivals' })
-  const listed =
-    work === 'branches' ? builder.stream(input) : all.leftJoin(arrivals(), (flight) => flight)
+  const listed = all.leftJoin(arrivals(), (flight) => flight)
   listed.map(({ id }) => ['ids', `${id}`]).to(results)
-  // The grace period covers the whole input, so that older versions drop nothing.
   write(
     'daily',
     all

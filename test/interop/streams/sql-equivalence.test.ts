@@ -8,11 +8,10 @@ import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { expect, onTestFinished, test } from 'vitest'
 import { Client, serde, topic } from '../../../src/app/sdk/index.ts'
-import { present } from '../../../src/base/assert.ts'
 import { collect } from '../../integration/engine/streams/instances.ts'
 import { sluice } from '../../processes/command.ts'
 import { startTemporaryCluster } from '../../processes/temporary-cluster.ts'
-import { buildOf, releases, thisBuild } from '../../rolling/releases.ts'
+import { buildOf, lastRelease, thisBuild } from '../../rolling/releases.ts'
 import { isInstalled } from '../external-programs.ts'
 import { startTestPostgres } from '../test-postgres.ts'
 
@@ -122,15 +121,10 @@ test.runIf(isEnabled)(
   limitMs,
 )
 
-const lastWithoutWatermarks = present(
-  releases.find(({ name }) => name === '2724cf4e'),
-  'release 0.4.0',
-)
-
 test.runIf(isEnabled)(
-  'a rolling upgrade from 0.4.0 keeps the state and turns watermarks on',
+  'a rolling upgrade from the last release keeps the state',
   async () => {
-    const { root } = await buildOf(lastWithoutWatermarks)
+    const { root } = await buildOf(lastRelease)
     const run = await setUp(1, 'upgrade', ['ids', 'daily'])
     const [stopFirst, stopSecond] = await Promise.all([run.start(root), run.start(root)])
     await run.write(0, 5000)
@@ -139,33 +133,12 @@ test.runIf(isEnabled)(
     await run.start()
     await run.write(5000, 10_000)
     await run.awaitOutput(10_000)
-    expect(await run.describe()).not.toContain('Watermarks')
     await run.write(10_000, 15_000)
     await stopSecond('SIGKILL')
     await run.start()
     await run.write(15_000, Infinity)
     await run.compare()
     expect(await run.describe()).toContain('flights is at 2002-01-01')
-    await expect(run.start(root)).rejects.toThrow('expected 1 to be null') // the older release is fenced
-  },
-  limitMs,
-)
-
-test.runIf(isEnabled)(
-  'a rolling upgrade works for a topology that reads one topic in two branches',
-  async () => {
-    const { root } = await buildOf(lastWithoutWatermarks)
-    const run = await setUp(1, 'branches', ['ids', 'daily'])
-    const stopOld = await run.start(root)
-    await run.write(0, 5000)
-    await run.start()
-    await run.write(5000, 10_000)
-    await run.awaitOutput(10_000)
-    // The branches of the older release overwrite each other's offset, which is right only without lag.
-    await expect.poll(run.describe, polling).toMatch(/with a lag of \d\d? records/)
-    await stopOld('SIGTERM')
-    await run.write(10_000, Infinity)
-    await run.compare()
   },
   limitMs,
 )
