@@ -103,6 +103,10 @@ function entryOf(record: RecordView, { validator, sender, now }: Admission): Out
     const message = `a record for ${spec.topic} is due in ${waitMs} ms (${Math.round(waitMs / dayMs)} days), but scheduled.delay.max.ms is ${validator.delayMsMax()}: use a shorter delay or raise the limit`
     return reject('INVALID_RECORD', message)
   }
+  if (now.lacksOutage === true && startsTimer(spec)) {
+    const message = `the delay or deduplication window of a record for ${spec.topic} cannot start until the cluster time is confirmed: see sluice doctor`
+    return reject('NOT_READY', message)
+  }
   const timestampMs = spec.keepsTimestamp ? record.timestampMs : -1
   // An entry stores its timestamp with the same encoding as a delta.
   if (timestampMs < deltaMsMin || timestampMs > deltaMsMax) {
@@ -128,6 +132,12 @@ function entryOf(record: RecordView, { validator, sender, now }: Admission): Out
     validator.validateRecord(entry, now.timeOfDayMs + waitMs) ??
     withDeduplication(entry, spec, validator, now)
   )
+}
+
+/** Such a timer would end early once an earlier outage is added to the elapsed time. */
+function startsTimer({ kind, ms, deduplication }: ScheduleSpec): boolean {
+  if (kind === 'delay' && ms > 0) return true
+  return deduplication !== undefined && deduplication.scope !== 'unique'
 }
 
 /** The index may lag the log here, so a later round compares the deduplication ID with those of the pending entries. */

@@ -23,6 +23,8 @@ export interface DeliveryBatch extends Target {
 export interface ClockStamp {
   readonly elapsedMs: number
   readonly timeOfDayMs: number
+  /** Both times lack an outage whose length is unknown, because the cluster time is unconfirmed. */
+  readonly lacksOutage?: true
 }
 
 export type ScheduleRecord =
@@ -120,9 +122,10 @@ function encode(record: ScheduleRecord): KeyedRecord {
       return { key, ...(id !== undefined && { value: new ByteWriter(8).int64(id).finish() }) }
     }
     case 'stamp': {
-      const { elapsedMs, timeOfDayMs } = record.stamp
-      const value = new ByteWriter(16).int64(elapsedMs).int64(timeOfDayMs).finish()
-      return { key: Uint8Array.of(keyTypes.stamp), value }
+      const { elapsedMs, timeOfDayMs, lacksOutage } = record.stamp
+      const writer = new ByteWriter(17).int64(elapsedMs).int64(timeOfDayMs)
+      if (lacksOutage === true) writer.uint8(1)
+      return { key: Uint8Array.of(keyTypes.stamp), value: writer.finish() }
     }
   }
 }
@@ -147,5 +150,6 @@ function decode({ key, value }: KeyedRecord): ScheduleRecord | undefined {
     return { type: 'name', key, id: value && namedEntryId(value) }
   if (key[0] !== keyTypes.stamp || value === undefined) return undefined
   const reader = new ByteReader(value)
-  return { type: 'stamp', stamp: { elapsedMs: reader.int64(), timeOfDayMs: reader.int64() } }
+  const stamp = { elapsedMs: reader.int64(), timeOfDayMs: reader.int64() }
+  return { type: 'stamp', stamp: value[16] === 1 ? { ...stamp, lacksOutage: true } : stamp }
 }

@@ -8,7 +8,9 @@
  *   periodically writes it to the log as a stamp, and followers synchronize to those stamps. Only a replica that has
  *   not seen a stamp arrive, such as after a restart, uses the wall clock to estimate the age of the last one.
  *
- * While the cluster time is unconfirmed, nothing becomes due by the wall clock.
+ * While the cluster time is unconfirmed, nothing becomes due by the wall clock, and the age of a stored stamp is unknown.
+ * That outage is added once the time is confirmed. Until then, new stamps continue the wall clock of the old one, so that
+ * any later leader can add it.
  */
 import { type Moment } from '../../base/ages.ts'
 import { type Epoch } from '../../base/id.ts'
@@ -67,6 +69,8 @@ export class ScheduleClock {
   #elapsedOffsetMs: number
   /** The leader epoch in which this replica saw a stamp arrive, or was the leader. */
   #syncedEpoch: Epoch | undefined
+  /** While the elapsed time lacks an outage: how far the wall clock was ahead of it before that outage. */
+  #beforeOutageMs: number | undefined
 
   constructor(wallClock: AcceptedWallClock, moment: Moment) {
     this.#wallClock = wallClock
@@ -75,23 +79,29 @@ export class ScheduleClock {
 
   /** Reads both clocks to decide what is due. */
   read(moment: Moment): ClockReading {
-    const { elapsedMs, timeOfDayMs } = this.stamp(moment)
+    const stamp = this.stamp(moment)
+    const [{ elapsedMs }, timeOfDayMs] = [stamp, this.#wallClock.observe(moment)]
     if (moment.unconfirmedMs !== undefined)
-      return { elapsedMs, timeOfDayMs, acceptedMs: timeOfDayMs, isUnconfirmed: true }
+      return { ...stamp, timeOfDayMs, acceptedMs: timeOfDayMs, isUnconfirmed: true }
     return { elapsedMs, timeOfDayMs: Math.min(timeOfDayMs, moment.wallMs), acceptedMs: timeOfDayMs }
   }
 
   /** Reads both clocks for the log. Unlike `read`, it also ignores a backward jump that is not yet accepted. */
   stamp(moment: Moment): ClockStamp {
-    return {
-      elapsedMs: Math.floor(moment.nowMs + this.#elapsedOffsetMs),
-      timeOfDayMs: this.#wallClock.observe(moment),
-    }
+    this.#countOutage(moment)
+    const elapsedMs = Math.floor(moment.nowMs + this.#elapsedOffsetMs)
+    return this.#beforeOutageMs === undefined
+      ? { elapsedMs, timeOfDayMs: this.#wallClock.observe(moment) }
+      : { elapsedMs, timeOfDayMs: elapsedMs + this.#beforeOutageMs, lacksOutage: true }
   }
 
-  /** Marks this replica as the leader, so that its own stamps do not adjust its elapsed time. */
-  becomeLeader(epoch: Epoch): void {
+  /**
+   * Marks this replica as the leader, so that its own stamps do not adjust its elapsed time. An outage matters only if
+   * the partition `hasWaitingEntries`.
+   */
+  becomeLeader(epoch: Epoch, { hasWaitingEntries }: { readonly hasWaitingEntries: boolean }): void {
     this.#syncedEpoch = epoch
+    if (!hasWaitingEntries) this.#beforeOutageMs = undefined
   }
 
   /**
@@ -103,16 +113,25 @@ export class ScheduleClock {
     { epoch, isFresh }: { readonly epoch: Epoch | undefined; readonly isFresh: boolean },
     moment: Moment,
   ): void {
-    const { timeOfDayMs } = moment.unconfirmedMs === undefined ? this.stamp(moment) : stamp
     const minOffsetMs = stamp.elapsedMs - moment.nowMs
     if (epoch !== undefined && epoch === this.#syncedEpoch) {
       // The stamp that arrived with the least delay is the best estimate of the leader's clock.
       this.#elapsedOffsetMs = Math.max(this.#elapsedOffsetMs, minOffsetMs)
+      if (stamp.lacksOutage !== true) this.#beforeOutageMs = undefined
       return
     }
     this.#syncedEpoch = isFresh ? epoch : undefined
-    this.#elapsedOffsetMs =
-      minOffsetMs + (isFresh ? 0 : Math.max(0, timeOfDayMs - stamp.timeOfDayMs))
+    this.#elapsedOffsetMs = minOffsetMs
+    const isCurrent = isFresh && stamp.lacksOutage !== true
+    this.#beforeOutageMs = isCurrent ? undefined : stamp.timeOfDayMs - stamp.elapsedMs
+    this.#countOutage(moment)
+  }
+
+  #countOutage(moment: Moment): void {
+    if (this.#beforeOutageMs === undefined || moment.unconfirmedMs !== undefined) return
+    const elapsedMs = this.#wallClock.observe(moment) - this.#beforeOutageMs
+    this.#elapsedOffsetMs = Math.max(this.#elapsedOffsetMs, elapsedMs - moment.nowMs)
+    this.#beforeOutageMs = undefined
   }
 }
 

@@ -152,6 +152,12 @@ export class Schedule {
     return this.#held.get(producerId)?.[0]
   }
 
+  /** Whether any entry may have a delay or a deduplication window. */
+  hasWaitingEntries(): boolean {
+    const isWaiting = ({ kind }: Lane): boolean => kind !== 'repeat' && kind !== 'dead'
+    return this.#held.size > 0 || [...this.lanes.values()].some(isWaiting)
+  }
+
   /** Moves the entries of `firstHeld` into their lanes on commit, or deletes them on abort. */
   release(batch: HeldBatch, isCommit: boolean, draft: RowDraft): void {
     const batches = this.#held.get(batch.producerId)

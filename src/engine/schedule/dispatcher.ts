@@ -346,7 +346,7 @@ export class Dispatcher {
     const epoch = this.#options.log.partitionEpoch()
     if (epoch !== this.#replicas.epoch) this.#replicas = { epoch, sinceMs: now.elapsedMs }
     const last = this.#stamp
-    if (last === undefined) return true
+    if (last === undefined || last.lacksOutage !== now.lacksOutage) return true
     const sinceMs = now.elapsedMs - last.elapsedMs
     if (Math.abs(now.timeOfDayMs - last.timeOfDayMs - sinceMs) > stepMsMax) return true
     const steadyMs = last.elapsedMs - this.#replicas.sinceMs

@@ -180,7 +180,7 @@ export class ScheduleReplica {
       this.#stopDispatcher()
     if (epoch === undefined || this.#dispatcher !== undefined) return
     if (Math.max(index.position().end, log.startOffset()) < log.endOffset()) return
-    this.#clock.becomeLeader(epoch)
+    this.#clock.becomeLeader(epoch, { hasWaitingEntries: index.schedule.hasWaitingEntries() })
     this.#dispatcher = new Dispatcher({
       deps: this.#deps,
       log,

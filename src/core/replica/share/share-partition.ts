@@ -237,6 +237,16 @@ export class SharePartition {
     return this.#open.within(span)
   }
 
+  /** Shortens the redelivery delays that were restored from `saved` while the length of the outage was unknown. */
+  countOutage({ open, savedAtMs }: SavedShare, restoredAtWallMs: number): void {
+    for (const saved of open.filter(({ phase, waitMs }) => phase === 'free' && waitMs > 0))
+      this.#open.update(saved, (inFlight) => {
+        if (inFlight.phase !== 'free' || inFlight.deliveryCount !== saved.deliveryCount) return true
+        const outageMs = Math.max(0, restoredAtWallMs - savedAtMs)
+        return this.#unlock(inFlight, 'free', inFlight.untilMs - outageMs)
+      })
+  }
+
   /** Releases the records whose locks have expired. */
   expire(rules: ShareRules): void {
     this.#open.updateAll((inFlight) => {

@@ -28,7 +28,11 @@ import {
   type PermitRequest,
 } from '../../../core/replica/share/permit-allowance.ts'
 import { type GroupJobChanges, PendingJobChanges } from '../../../core/replica/share/job-changes.ts'
-import { decodeShare, encodeShare } from '../../../core/replica/share/saved-share.ts'
+import {
+  decodeShare,
+  encodeShare,
+  type SavedShare,
+} from '../../../core/replica/share/saved-share.ts'
 import {
   type ArchivedRange,
   SharePartition,
@@ -107,6 +111,8 @@ export class LeaderSharePartition {
   /** Keeps the testkit from skipping time while there are locks, or beyond the end of a redelivery delay. */
   #noSkips: Timer | undefined
   #isEnded = false
+  /** The state that was restored while the cluster time was unconfirmed, so that its delays lack the outage. */
+  #undated: { readonly saved: SavedShare; readonly atMs: number } | undefined
   /** The isolation level of the last fetch that requested permits. */
   #isolation: Isolation = 'uncommitted'
 
@@ -123,9 +129,11 @@ export class LeaderSharePartition {
     const saved = decodeShare(state)
     const { nowMs, isExclusive } = this.rules()
     const lockMs = claimed.config()['share.record.lock.duration.ms']
+    const { wallMs, unconfirmedMs } = momentOf(clock)
+    if (unconfirmedMs !== undefined) this.#undated = { saved, atMs: nowMs }
     this.state = new SharePartition(saved, {
       nowMs,
-      wallMs: momentOf(clock).wallMs,
+      wallMs,
       consumerLockMs: isExclusive === true ? lockMs : undefined,
       logEndOffset: hosted.log.endOffset(),
     })
@@ -438,6 +446,11 @@ export class LeaderSharePartition {
   #onTimer(): void {
     if (!this.isOwned()) return
     const rules = this.rules()
+    const { wallMs, unconfirmedMs } = momentOf(this.#deps.ports.clock)
+    if (this.#undated !== undefined && unconfirmedMs === undefined) {
+      this.state.countOutage(this.#undated.saved, wallMs - (rules.nowMs - this.#undated.atMs))
+      this.#undated = undefined
+    }
     this.state.expire(rules)
     const isIdle = this.#isIdle(this.state.nextDeadlineMs(rules.nowMs))
     if (isIdle && this.#deps.ports.clock.nowMs() >= this.#usedAtMs + idleMs) this.end()

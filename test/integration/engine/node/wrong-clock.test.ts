@@ -197,6 +197,63 @@ test.each([[[1]], [[1, 2, 3]]])(
   },
 )
 
+const dayMs = 86_400_000
+
+/** Starts timers of a day in a job queue, and returns a function that lists those which have ended. */
+async function beginDay({ client, on }: TableFixture): Promise<() => readonly string[]> {
+  const ended: string[] = []
+  let failedCount = 0
+  const retry = { attempts: 2, backoff: { initialMs: dayMs, maxMs: dayMs, jitter: false } }
+  const jobs = await client.jobs<string>('plain', { retry, deduplicationWindowMs: dayMs })
+  const ordered = await client.jobs<string>('ordered', { retry, orderBy: (name) => name })
+  for (const queue of [jobs, ordered])
+    queue.work(({ value: data }, { attempt }) => {
+      if (data.endsWith('backoff') && attempt === 1) throw new Error(`failure ${++failedCount}`)
+      if (data !== 'first') ended.push(data)
+    })
+  await jobs.add('delay', { delayMs: dayMs })
+  await jobs.add('first', { deduplicationId: 'window' })
+  await jobs.add('backoff')
+  await ordered.add('ordered backoff')
+  await on.until(() => failedCount === 2)
+  await on.sleep(2000)
+  return () => ended.toSorted()
+}
+
+test.each([
+  { verdict: 'comes at once', restartCount: 0 },
+  { verdict: 'is delayed', restartCount: 1 },
+  { verdict: 'is delayed beyond another restart', restartCount: 2 },
+])(
+  'an outage of all nodes counts toward delays, backoffs and windows when the first verdict $verdict',
+  async ({ restartCount }) => {
+    await withOneBroker(async (on) => {
+      const ended = await beginDay(on)
+      const jobs = await on.client.jobs<string>('plain')
+      for (const id of [1, 2, 3]) {
+        on.on.cluster.stop(on.node(id), 'kill')
+        on.node(id).machine.wallSkewMs = 2 * dayMs
+      }
+      on.node(2).machine.wallSkewMs = restartCount === 0 ? 2 * dayMs : monthMs
+      for (let left = restartCount; left > 0; left--) {
+        on.restart([1, 2])
+        await on.on.sleep(20_000)
+        expect(ended()).toEqual([])
+      }
+      if (restartCount === 0) on.restart([1, 2])
+      const added = [
+        jobs.add('new delay', { delayMs: 3_600_000 }),
+        jobs.add('window', { deduplicationId: 'window' }),
+      ]
+      await on.on.sleep(3000)
+      on.restart([3])
+      await Promise.all(added)
+      await on.on.sleep(30_000)
+      expect(ended()).toEqual(['backoff', 'delay', 'ordered backoff', 'window'])
+    })
+  },
+)
+
 test('the records that a node writes as a client have the cluster time', async () => {
   await withTieredCluster(
     3,
