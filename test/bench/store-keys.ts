@@ -59,7 +59,7 @@ for (const keyCount of counts.split(',').map(Number)) {
       rowsMax,
       continuesAfterError: false,
       isCaching: false,
-      rows: (store) => changeLoggingRows(state.rows(store), changelog, outputs),
+      rows: (store) => changeLoggingRows(state, store, changelog, outputs),
     },
     0,
   )

@@ -110,8 +110,15 @@ export function changelogTopic(applicationId: string, store: { readonly name: st
   return applicationTopic(applicationId, internalName(store.name, 'changelog'))
 }
 
-/** Records of a repartition topic are purged once processed, never because of their timestamps. */
-export const repartitionTopicConfig = { 'cleanup.policy': 'delete', 'retention.ms': '-1' } as const
+/** Records of a repartition topic are purged once processed, never because of their age or size. */
+export const repartitionTopicConfig = {
+  'cleanup.policy': 'delete',
+  'retention.ms': '-1',
+  'retention.bytes': '-1',
+} as const
+
+/** A row leaves a changelog only through its tombstone, because it expires by event time and not by the clock. */
+export const changelogTopicConfig = { 'cleanup.policy': 'compact' } as const
 
 export const connectorKinds = ['source', 'sink'] as const
 type ConnectorKind = (typeof connectorKinds)[number]

@@ -17,6 +17,12 @@ const entryBytesMax = 50
 /** The metadata that Streams applications committed before this format. A plain consumer never commits a count of 0. */
 const legacyMetadata = 'first 0'
 
+/**
+ * An entry of the offsets whose changelogs have no retention by the clock. Without it, the log start offset of a
+ * changelog of windows may have moved because they expired.
+ */
+export const eventTimeExpiryEntry = 'expiry:events'
+
 /** The offsets of a changelog partition that a task's state depends on. `end` is a lower bound of the log end offset. */
 export interface ChangelogRange {
   readonly start: number
@@ -85,6 +91,10 @@ export function entryOf(metadata: string, prefix: string): string | undefined {
     .split(' ')
     .find((entry) => entry.startsWith(prefix))
     ?.slice(prefix.length)
+}
+
+export function expiresByEventTime(metadata: string): boolean {
+  return entryOf(metadata, eventTimeExpiryEntry) !== undefined
 }
 
 /** True if an older version committed progress on these offsets. Its commits do not identify their changelogs. */

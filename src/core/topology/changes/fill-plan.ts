@@ -106,7 +106,7 @@ function readsSeveralTopics(flow: Dataflow, store: Target): boolean {
 function dependsOnHistory(node: GraphNode): boolean {
   return (
     node.kind === 'toStream' ||
-    node.stores().some(({ isOrdered, bucketLifeMs }) => isOrdered || bucketLifeMs !== undefined)
+    node.stores().some(({ isOrdered, hasBuckets = false }) => isOrdered || hasBuckets)
   )
 }
 

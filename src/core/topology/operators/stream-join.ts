@@ -115,9 +115,8 @@ export function joinStore<K, V>(
     new JoinStore(rows, { ...config, bucketMs: spanMs + 1 })
   const holds = storeFormat(`records of a join within ${spanMs} ms`, config)
   const retentionMs = spanMs + window.graceMs + 1
-  const bucketLifeMs = retentionMs + spanMs + 1
   const isOrdered = config.keepsUnmatched
-  return { name, isOrdered, holds, retentionMs, bucketLifeMs, open, written: config }
+  return { name, isOrdered, holds, retentionMs, hasBuckets: true, open, written: config }
 }
 
 export interface StreamJoinSide<K, V, VO, V2> {

@@ -5,7 +5,7 @@
  */
 import { assert } from '../../../base/assert.ts'
 import { compareBytes } from '../../../base/bytes.ts'
-import { pooledBytes } from '../../../base/deep-copy.ts'
+import { copyOfBytes, pooledBytes } from '../../../base/deep-copy.ts'
 
 const blockBytes = 1 << 20
 /** An entry's address has 32 bits: 15 for the block index and 17 for the offset in the block, in units of 8 bytes. */
@@ -115,13 +115,15 @@ export class ByteMap {
     this.#compact()
   }
 
-  /** Deletes the keys from `from` (inclusive) to `to` (exclusive). */
-  deleteRange(from: Uint8Array, to: Uint8Array): void {
-    const old: Uint8Array[] = []
-    for (const [key] of this.entries()) {
-      if (compareBytes(key, from) >= 0 && compareBytes(key, to) < 0) old.push(key)
+  /** Returns up to `countMax` keys from `from` (inclusive) to `to` (exclusive), except those with `skippedMark`. */
+  keysIn(from: Uint8Array, to: Uint8Array, countMax: number, skippedMark = -1): Uint8Array[] {
+    const keys: Uint8Array[] = []
+    for (const [key, , mark] of this.entries()) {
+      if (keys.length >= countMax) break
+      if (mark !== skippedMark && compareBytes(key, from) >= 0 && compareBytes(key, to) < 0)
+        keys.push(copyOfBytes(key))
     }
-    for (const key of old) this.delete(key)
+    return keys
   }
 
   /**

@@ -18,8 +18,8 @@ export interface Rows {
    */
   readonly putLast: (key: Uint8Array, value: Uint8Array) => void
   /**
-   * Deletes the expired rows from `from` (inclusive) to `to` (exclusive). No tombstones are written: the changelog's
-   * retention removes these rows.
+   * Allows the deletion of the expired rows from `from` (inclusive) to `to` (exclusive), which may happen later. The
+   * store must not write such a row again. All calls pass the same `from`, and `to` never decreases.
    */
   readonly deleteRange: (from: Uint8Array, to: Uint8Array) => void
   /**
@@ -84,7 +84,12 @@ export class MemoryRows implements Rows {
   }
 
   deleteRange(from: Uint8Array, to: Uint8Array): void {
-    this.#rows.deleteRange(from, to)
+    for (const key of this.keysIn(from, to)) this.#rows.delete(key)
+  }
+
+  /** Returns up to `countMax` keys from `from` (inclusive) to `to` (exclusive), in no particular order. */
+  keysIn(from: Uint8Array, to: Uint8Array, countMax = Infinity): readonly Uint8Array[] {
+    return this.#rows.keysIn(from, to, countMax)
   }
 
   *pageKeys(): Iterable<Uint8Array> {

@@ -61,8 +61,8 @@ export interface StoreSpec<S extends Store = Store> {
   readonly holds?: string
   /** How long rows are retained after their timestamp. If undefined, they are retained until deleted. */
   readonly retentionMs: number | undefined
-  /** A `TimeRows` bucket that starts this long before the stream time has expired. Absent in stores without buckets. */
-  readonly bucketLifeMs?: number
+  /** True if the store keeps rows in the time buckets of `TimeRows`. @internal */
+  readonly hasBuckets?: boolean
   readonly open: (rows: StoreBacking) => S
   /** Absent in stores that are internal to an operator and cannot be queried. */
   readonly serdes?: StoreSerdes

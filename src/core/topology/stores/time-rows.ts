@@ -35,7 +35,7 @@ interface Bucket<K, V> {
 // These two keys sort before the keys of every bucket.
 const streamTimeKey = new Uint8Array(1)
 const newestBucketKey = new Uint8Array(2)
-/** Holds `UndoLog.readerMs` unless that is Infinity. */
+/** Holds `UndoLog.readerMs` unless that is Infinity. Only processes of release 0.5 read it, while they restore. */
 const readerTimeKey = new Uint8Array(3)
 
 export class TimeRows<K, V> {
@@ -321,26 +321,6 @@ export class TimeRows<K, V> {
 
   #prefix(bucket: number): Uint8Array {
     return bytesFromText(timeSortKey(bucket * this.#bucketMs))
-  }
-}
-
-/**
- * Returns a function that deletes expired buckets from a restoring or standby store, based on the stream time found in
- * its rows. This is needed because `dropBefore` writes nothing to the changelog. Like `dropBefore`, it waits until an
- * eighth of the retention has expired.
- */
-export function expiredBucketDropper(rows: Rows, bucketLifeMs: number): () => void {
-  let droppedMs = 0
-  return () => {
-    const clock = rows.get(streamTimeKey)
-    if (clock === undefined) return
-    const [readerMs = Infinity] = timesOf(
-      textFromBytes(rows.get(readerTimeKey) ?? new Uint8Array(0)),
-    )
-    const oldMs = Math.min(Math.max(...timesOf(textFromBytes(clock))), readerMs) - bucketLifeMs
-    if (oldMs <= droppedMs + bucketLifeMs / 8) return
-    rows.deleteRange(bytesFromText(timeSortKey(0)), bytesFromText(timeSortKey(oldMs)))
-    droppedMs = oldMs
   }
 }
 

@@ -169,8 +169,7 @@ export function versionedStore<K, V>(
   const open = (rows: StoreBacking): VersionedStore<K, V> => new VersionedStore(rows, config)
   const serdes = storeSerdes(config.key, config.value)
   const holds = storeFormat(`versions of ${config.historyMs} ms`, config)
-  const bucketLifeMs = config.historyMs + bucketMsOf(config)
-  return { name, isOrdered: false, holds, retentionMs: undefined, bucketLifeMs, open, serdes }
+  return { name, isOrdered: false, holds, retentionMs: undefined, hasBuckets: true, open, serdes }
 }
 
 /**

@@ -265,9 +265,7 @@ export function windowStore<K, V>(config: WindowStoreConfig<K, V>): StoreSpec<Wi
   // `bucketMs` is part of the format, because it determines which row holds a window.
   const kind = sizeMs === undefined ? 'sessions' : `windows of ${sizeMs} ms`
   const holds = storeFormat(`${kind} in rows of ${bucketMs} ms`, config)
-  // The newest window starts at most one window size before the stream time.
-  const bucketLifeMs = retentionMs + (sizeMs ?? 0) + Math.max(1, bucketMs)
   const serdes = storeSerdes(config.key, config.value)
   const listsBuckets = sizeMs === undefined
-  return { name, isOrdered, listsBuckets, holds, retentionMs, bucketLifeMs, open, serdes }
+  return { name, isOrdered, listsBuckets, holds, retentionMs, hasBuckets: true, open, serdes }
 }

@@ -10,7 +10,6 @@ import { type InputChanges } from '../../../core/topology/changes/input-changes.
 import { type Lineage } from '../../../core/topology/changes/lineage.ts'
 import { type InputOffset } from '../../../core/topology/offset-metadata.ts'
 import { type BytesRecord, noHeaders } from '../../../core/topology/record.ts'
-import { type Rows } from '../../../core/topology/stores/rows.ts'
 import { type StoreSpec } from '../../../core/topology/stores/store.ts'
 import { Task } from '../../../core/topology/task.ts'
 import { type CommittedTimes, isTimeEntry } from '../../../core/topology/time/committed-times.ts'
@@ -27,7 +26,7 @@ import { AtLeastOnceWriter } from '../producer/at-least-once-writer.ts'
 import { RecordCollector } from '../producer/record-collector.ts'
 import { TransactionalWriter, TransactionUndone } from '../producer/transactional-writer.ts'
 import { createWriter } from '../producer/writers.ts'
-import { changeLoggingRows } from '../state/change-logging-rows.ts'
+import { type ChangeLoggingRows, changeLoggingRows } from '../state/change-logging-rows.ts'
 import { type ChangelogProgress } from '../state/changelog-progress.ts'
 import { type TaskState } from '../state/task-state.ts'
 import { type FailedRecord } from '../streams-options.ts'
@@ -59,6 +58,7 @@ export class StoreFill {
   readonly #context: TaskContext
   readonly #source: TaskSource
   readonly #turns: TimeSlicer
+  readonly #rows: ChangeLoggingRows[] = []
   #task: Task | undefined
   #uncommittedCount = 0
   /** The highest event time of the replayed records, by each time of the topic. */
@@ -204,6 +204,7 @@ export class StoreFill {
     const { partition } = this.#source
     if (signal.aborted) throw cancelled('filling a new store', 'refused')
     this.#uncommittedCount = 0
+    for (const rows of this.#rows) await rows.deleteExpired()
     this.#task?.commit()
     progress.commit()
     progress.setLineage(topic, lineage)
@@ -222,6 +223,7 @@ export class StoreFill {
       throw new TransactionUndone('the task has moved', {
         cause: cancelled('filling a new store', 'refused'),
       })
+    for (const rows of this.#rows) rows.markCommitted()
     await state.save()
   }
 
@@ -242,13 +244,12 @@ export class StoreFill {
     ]
   }
 
-  #rowsOf(store: StoreSpec): Rows {
+  #rowsOf(store: StoreSpec): ChangeLoggingRows {
     const { state, progress } = this.#deps
-    return changeLoggingRows(
-      state.rows(store),
-      progress.changelogOf(store),
-      this.#context.collector,
-    )
+    const { collector } = this.#context
+    const rows = changeLoggingRows(state, store, progress.changelogOf(store), collector)
+    this.#rows.push(rows)
+    return rows
   }
 
   async #scan(store: StoreSpec): Promise<{ key: Uint8Array; value: Uint8Array }[]> {

@@ -7,15 +7,17 @@ import { Dataflow } from '../../../core/topology/changes/dataflow.ts'
 import { type InputOffset } from '../../../core/topology/offset-metadata.ts'
 import { sluiceErrorOf } from '../../client/errors.ts'
 import { Notifier } from '../../runtime/notifier.ts'
+import { offAbort, onAbort } from '../../runtime/on-abort.ts'
 import { sleep } from '../../runtime/sleep.ts'
 import { type TaskGroup } from '../group/task-group.ts'
 import { type PlannedTask } from '../plan/task-plan.ts'
 import { TransactionUndone } from '../producer/transactional-writer.ts'
-import { checkChangelogs } from '../state/changelog-checks.ts'
+import { checkChangelogs, offsetsLostError, startOf } from '../state/changelog-checks.ts'
 import { ChangelogProgress } from '../state/changelog-progress.ts'
 import { type StoreRestorer } from '../state/store-restorer.ts'
 import { StreamTask } from '../tasks/stream-task.ts'
 import { type TaskContext } from '../tasks/task-context.ts'
+import { TaskSource } from '../tasks/task-inputs.ts'
 import { changesAt, throwIfRefused } from './offset-changes.ts'
 import { type FillDeps, StoreFill } from './store-fill.ts'
 
@@ -55,6 +57,7 @@ export class TaskStarter {
       start.committed.some(({ metadata }) => holdingStoresOf(metadata) !== undefined)
     )
       throw buffersDenial
+    if (start.committed.length === 0) await this.#beginWithoutOffsets(start, context)
     // Check before opening the stores, because opening deletes local rows that are ahead of their changelog.
     const changelogs = await checkChangelogs(planned, start.committed, context, signal)
     const progress = new ChangelogProgress(planned, changelogs, context)
@@ -84,6 +87,33 @@ export class TaskStarter {
       return undefined
     }
     return StreamTask.begin(await open(), progress, context, signal)
+  }
+
+  /**
+   * State without offsets means that the offsets are lost. Without transactions, a crash in the first commit would leave
+   * the same picture, so such a task commits its start offset before it writes any row.
+   */
+  async #beginWithoutOffsets({ planned, signal }: TaskStart, context: TaskContext): Promise<void> {
+    const { client, options } = this.#app
+    const { admin } = client
+    const deps = { ...options, cluster: client.connection(), admin, signal }
+    const error = await offsetsLostError(planned, deps)
+    const [topic] = planned.topics
+    if (error === undefined && (context.isTransactional || planned.changelogs.size === 0)) return
+    // This member may have been fenced, and the task's new owner may have committed.
+    if ((await this.#group.committed(planned, signal)).length > 0 || topic === undefined) return
+    if (error !== undefined) throw error
+    const source = new TaskSource(topic, planned.partition, context)
+    const first = await startOf(admin, topic.fullName, planned.partition, signal)
+    source.partition.phase = 'reading'
+    source.prepareCommit({ offset: first, entries: [] }, '')
+    const lose = (): void => {
+      source.partition.lose()
+    }
+    onAbort(signal, lose)
+    await this.#group.commitAlone(source.partition, undefined).finally(() => {
+      offAbort(signal, lose)
+    })
   }
 
   /** An aborted fill finishes the commit that it has begun, for which this member must still be in its group. */

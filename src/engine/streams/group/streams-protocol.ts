@@ -11,7 +11,11 @@ import {
   type TaskSets,
   type TopologySpec,
 } from '../../../core/api/streams-groups.ts'
-import { changelogTopic, repartitionTopicConfig } from '../../../core/ownership/names.ts'
+import {
+  changelogTopic,
+  changelogTopicConfig,
+  repartitionTopicConfig,
+} from '../../../core/ownership/names.ts'
 import { type Topology } from '../../../core/topology/topology.ts'
 import {
   type CoordinatorCallOptions,
@@ -24,7 +28,6 @@ import {
 } from '../../client/group/membership.ts'
 import { type ReportedOffsets } from './task-offset-tracker.ts'
 import { type PlannedTask } from '../plan/task-plan.ts'
-import { changelogConfig } from '../plan/task-planner.ts'
 
 /** The tasks assigned to one member, as indexes in the plan. */
 export interface TaskAssignment {
@@ -181,7 +184,7 @@ export function topologySpec(
       tasks.find(({ part }) => part === subtopology)?.changelogs.keys() ?? subtopology.stores,
       (store) => ({
         name: changelogTopic(applicationId, store),
-        configs: changelogConfig(store),
+        configs: changelogTopicConfig,
       }),
     ),
     copartitionGroups: topology.coPartitions

@@ -5,6 +5,7 @@
 import {
   applicationTopic,
   changelogTopic,
+  changelogTopicConfig,
   repartitionTopicConfig,
   tasksTopic,
   tasksTopicConfigs,
@@ -24,12 +25,11 @@ import { awaitTopic } from '../../client/cluster/topic-lookup.ts'
 import { mapBounded } from '../../runtime/semaphore.ts'
 import { checkTopologyChanges } from '../changes/startup-check.ts'
 import { fetchLimits } from './topic-limits.ts'
-import { ChangelogTopicCheck } from '../state/changelog-checks.ts'
+import { removeRetentionLimits } from './retention-limits.ts'
+import { ChangelogTopicCheck, checkOffsetsExist } from '../state/changelog-checks.ts'
 import { type PlannedTask, type PlanDeps, type TaskPlan, type TaskTopic } from './task-plan.ts'
 import { TimePlan } from '../../../core/topology/time/time-plan.ts'
 
-/** Changelogs retain windows for a day longer than stores do, because an application may be stopped for a while. */
-const extraRetentionMs = 86_400_000
 /** The maximum number of topic configurations that are described concurrently. */
 const concurrentDescribeMax = 8
 
@@ -94,6 +94,8 @@ export async function planTasks(topology: Topology, deps: PlanDeps): Promise<Tas
       ? one.part.id - other.part.id
       : one.partition - other.partition,
   )
+  await removeRetentionLimits(tasks, deps)
+  await checkOffsetsExist(tasks, deps)
   const ofTasks = await ensureTasksTopic(tasks.length, deps)
   const changelogs = tasks.flatMap((task) => [...task.changelogs.values()])
   const written = new Set([
@@ -178,23 +180,13 @@ async function ensureChangelog(
   deps: PlanDeps,
 ): Promise<TaskTopic> {
   const name = changelogTopic(deps.applicationId, store)
-  const config = changelogConfig(store)
-  const spec = { name, fullName: name, partitionCount, config }
+  const spec = { name, fullName: name, partitionCount, config: changelogTopicConfig }
   if (!check.isRequired(name)) return ensureTopic(spec, deps)
   const existing = await findTopic(name, name, deps).catch((cause: unknown) => {
     if (isUnknownTopic(cause)) return undefined
     throw cause
   })
   return checkPartitionCount(check.check(store, name, existing), partitionCount, deps)
-}
-
-/** Returns the topic configuration of a store's changelog. */
-export function changelogConfig({ retentionMs }: StoreSpec): Readonly<Record<string, string>> {
-  if (retentionMs === undefined || !Number.isFinite(retentionMs)) {
-    return { 'cleanup.policy': 'compact' }
-  }
-  const topicRetentionMs = retentionMs + extraRetentionMs
-  return { 'cleanup.policy': 'compact,delete', 'retention.ms': String(topicRetentionMs) }
 }
 
 async function ensureTopic(

@@ -453,6 +453,7 @@ export class StreamThread {
   async #commit(options: { readonly withCheckpoint: boolean }): Promise<void> {
     const active = [...this.#tasks] // a snapshot: more tasks may start during the commit
     if (this.#calls.isUsed && !(await this.#drainCalls())) return this.#discardTasks()
+    for (const [, task] of active) await task.deleteExpiredRows()
     // Without a transaction, a crash may preserve only some records. Output therefore precedes the store rows that
     // would keep it from being emitted again, and those rows precede the stream times that would reject the input as
     // late.

@@ -10,6 +10,8 @@ import { type StoreSpec } from '../../../core/topology/stores/store.ts'
 import { TopologyError } from '../../../core/topology/topology-error.ts'
 import { type RecordCollector } from '../producer/record-collector.ts'
 import { batchOverheadBytes } from '../plan/topic-limits.ts'
+import { type KeyRange } from '../../ports/key-value-store.ts'
+import { type TaskState } from './task-state.ts'
 
 /** The changelog partition of one store of one task. */
 export interface Changelog {
@@ -25,41 +27,71 @@ export interface Changelog {
   readonly onRow?: () => void
 }
 
+/** Each commit may delete this many expired rows, plus two for each row that was written since the last one. */
+const expiredRowCountMin = 32_768
+
 /**
- * Returns rows that log each write to the changelog. Range deletions are not logged: the changelog's retention removes
- * those rows.
+ * Expired rows get their tombstones one commit after they have expired. A crash without a transaction could otherwise
+ * preserve the tombstones but not the offsets, and the reprocessed records would find their windows empty.
  */
+export interface ChangeLoggingRows extends Rows {
+  /** Deletes rows that had expired at the last `markCommitted`. Call it before a commit. */
+  readonly deleteExpired: () => Promise<void>
+  readonly markCommitted: () => void
+}
+
+/** Returns the rows of `store`, which log each write and each deletion to the changelog. */
 export function changeLoggingRows(
-  rows: Rows,
+  state: TaskState,
+  store: StoreSpec,
   changelog: Changelog,
   collector: RecordCollector,
-): Rows {
+): ChangeLoggingRows {
+  const rows = state.rows(store)
   const { topic, partition, headers, recordBytesMax = Infinity, stage = 0, onRow } = changelog
   const headerBytes = headers.reduce(
     (sum, { name, value }) => sum + name.length + (value?.length ?? 0) + 4,
     0,
   )
+  let expired: KeyRange | undefined
+  let deletable: KeyRange | undefined
+  let writtenCount = 0
+  const put: Rows['put'] = (key, value) => {
+    const bytes = key.length + (value?.length ?? 0) + batchOverheadBytes
+    if (value !== undefined && bytes > recordBytesMax) {
+      const message = `has ${bytes} bytes, but ${topic} accepts at most ${recordBytesMax} (max.message.bytes)`
+      throw new RowTooLargeError(message, { key, value })
+    }
+    rows.put(key, value)
+    const headersFit = bytes + headerBytes <= recordBytesMax
+    const row = { topic, partition, key, value, headers: headersFit ? headers : noHeaders }
+    collector.addRow(row, stage)
+    if (value !== undefined) writtenCount++
+    onRow?.()
+  }
   return {
     get: (key) => rows.get(key),
-    put: (key, value) => {
-      const bytes = key.length + (value?.length ?? 0) + batchOverheadBytes
-      if (value !== undefined && bytes > recordBytesMax) {
-        const message = `has ${bytes} bytes, but ${topic} accepts at most ${recordBytesMax} (max.message.bytes)`
-        throw new RowTooLargeError(message, { key, value })
-      }
-      rows.put(key, value)
-      const headersFit = bytes + headerBytes <= recordBytesMax
-      const row = { topic, partition, key, value, headers: headersFit ? headers : noHeaders }
-      collector.addRow(row, stage)
-      onRow?.()
-    },
+    put,
     putLast: (key, value) => {
       rows.put(key, value)
       collector.addLast({ topic, partition, key, value, headers })
       onRow?.()
     },
     deleteRange: (from, to) => {
-      rows.deleteRange(from, to)
+      expired = { from, to }
+    },
+    deleteExpired: async () => {
+      const countMax = expiredRowCountMin + 2 * writtenCount
+      writtenCount = 0
+      if (deletable === undefined) return
+      const { keys, next } = await state.findKeys(store, deletable, countMax)
+      for (const key of keys) put(key, undefined)
+      deletable = next && { from: next, to: deletable.to }
+    },
+    markCommitted: () => {
+      if (expired !== undefined)
+        deletable = { from: deletable?.from ?? expired.from, to: expired.to }
+      expired = undefined
     },
     pageKeys: () => rows.pageKeys(),
     bucketStartsMs: () => rows.bucketStartsMs(),

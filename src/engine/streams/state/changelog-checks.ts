@@ -1,7 +1,7 @@
 /**
  * Prevents an application from resuming at committed offsets whose state is gone, because a changelog is missing, was
  * recreated or has lost records. `core/topology/offset-metadata.ts` records which changelog ranges each offset depends
- * on.
+ * on. Also prevents it from adding its input to its state again, because the offsets are gone.
  */
 import { isUnlimitedRetention } from '../../../core/config/value.ts'
 import { type FetchedOffset } from '../../../core/api/group-offsets.ts'
@@ -10,6 +10,7 @@ import { tasksTopic } from '../../../core/ownership/names.ts'
 import {
   type ChangelogRange,
   dependsOn,
+  expiresByEventTime,
   hasLegacyProgress,
   type InputOffset,
   isRecreated,
@@ -21,6 +22,7 @@ import { type Admin } from '../../client/admin/admin.ts'
 import { existingTopic } from '../../client/cluster/request-any-broker.ts'
 import { CoordinatorClient } from '../../client/cluster/coordinator-client.ts'
 import { readStableOffsets } from '../../client/group/stable-offsets.ts'
+import { readRange } from '../changes/read-range.ts'
 import { sleep } from '../../runtime/sleep.ts'
 import { type TaskContext } from '../tasks/task-context.ts'
 import { type PlannedTask, type PlanDeps, type TaskTopic } from '../plan/task-plan.ts'
@@ -137,8 +139,13 @@ export async function checkChangelogs(
       const problem = `${name} ends at offset ${end} but had reached offset ${requiredEnd}`
       throw stateLostError(context.applicationId, store, problem)
     }
-    const isTruncated = start > (required?.start ?? start) && store.retentionMs === undefined
-    if (isTruncated && !(await hasRetentionOverride(context.admin, fullName)))
+    const isTruncated = start > (required?.start ?? start)
+    // The newest record of such a store holds its stream time, which never expires.
+    const isLost = async (): Promise<boolean> =>
+      store.retentionMs === undefined
+        ? !(await hasRetentionOverride(context.admin, fullName))
+        : start >= requiredEnd || offsets.some(({ metadata }) => expiresByEventTime(metadata))
+    if (isTruncated && (await isLost()))
       throw stateLostError(
         context.applicationId,
         store,
@@ -147,6 +154,52 @@ export async function checkChangelogs(
     return [store, { start, end, requiredEnd }] as const
   })
   return new Map(await Promise.all(checked))
+}
+
+/** Throws if a task has state but no offsets. `TaskStarter` checks again, because offsets can also vanish later. */
+export async function checkOffsetsExist(
+  tasks: readonly PlannedTask[],
+  deps: PlanDeps,
+): Promise<void> {
+  const { cluster, applicationId } = deps
+  const { signal = new AbortController().signal } = deps.deadline
+  const calls = new CoordinatorClient(cluster, { type: 'group', key: applicationId })
+  const lacksOffsets = async (candidates: readonly PlannedTask[], isAwaited: boolean) => {
+    const options = { clock: cluster.ports.clock, signal, isAwaited: () => isAwaited }
+    const fetched = await readStableOffsets(calls, options)
+    return candidates.filter(({ topics, partition }) =>
+      inputOffsetsOf(fetched, topics).every((offset) => offset.partition !== partition),
+    )
+  }
+  for (const task of await lacksOffsets(tasks, false)) {
+    const error = await offsetsLostError(task, { ...deps, signal })
+    // Another process may have made the task's first commit in the meantime.
+    if (error !== undefined && (await lacksOffsets([task], true)).length > 0) throw error
+  }
+}
+
+/** For a task without offsets. Returns undefined if its stores are empty, or named in `acceptChanges`. */
+export async function offsetsLostError(
+  { changelogs, partition }: PlannedTask,
+  deps: Pick<PlanDeps, 'cluster' | 'admin' | 'applicationId' | 'acceptChanges'> & {
+    readonly signal: AbortSignal
+  },
+): Promise<TopologyError | undefined> {
+  const { cluster, admin, applicationId, acceptChanges, signal } = deps
+  const names: string[] = []
+  for (const [{ name }, { fullName: topic }] of changelogs) {
+    if (acceptChanges.includes(name)) continue
+    const options = { partitions: [partition], signal }
+    const [end] = await admin.listOffsets(topic, { type: 'latest' }, options)
+    // The end offset also counts aborted records.
+    const batches = readRange(cluster, { topic, partition, from: 0, to: end?.offset ?? 0 }, signal)
+    if ((await batches.next()).done !== true) names.push(name)
+    await batches.return(undefined)
+  }
+  if (names.length === 0) return undefined
+  return new TopologyError(
+    `Application ${applicationId} has state in ${names.join(', ')} but no committed offsets for partition ${partition}, so it would add the same input to that state again. Its group has expired or was deleted, or an input topic was replaced. If the state holds none of the current input, set acceptChanges: [${names.map((name) => `'${name}'`).join(', ')}]. Otherwise, rebuild the state from the input topics: sluice streams reset ${applicationId}`,
+  )
 }
 
 export async function startOf(

@@ -6,7 +6,10 @@
 import { present } from '../../../base/assert.ts'
 import { changelogStages } from '../../../core/topology/changelog-order.ts'
 import { encodeLineage, type Lineage } from '../../../core/topology/changes/lineage.ts'
-import { encodeOffsetMetadata } from '../../../core/topology/offset-metadata.ts'
+import {
+  encodeOffsetMetadata,
+  eventTimeExpiryEntry,
+} from '../../../core/topology/offset-metadata.ts'
 import { type StoreSpec } from '../../../core/topology/stores/store.ts'
 import { type Changelog, changelogHeaders } from './change-logging-rows.ts'
 import { type CheckedChangelog } from './changelog-checks.ts'
@@ -90,6 +93,11 @@ export class ChangelogProgress {
     const own = Array.from(this.#stores.values(), ({ topic, start, end }) => {
       return { ...topic, range: { start, end } }
     })
-    return encodeOffsetMetadata(input.id, [...own, ...this.#others], this.#lineages.get(input))
+    const expires = [...this.#stores.keys()].some(({ retentionMs }) => retentionMs !== undefined)
+    const entries = [
+      ...(this.#lineages.get(input) ?? []),
+      ...(expires ? [eventTimeExpiryEntry] : []),
+    ]
+    return encodeOffsetMetadata(input.id, [...own, ...this.#others], entries)
   }
 }

@@ -5,10 +5,10 @@
  *
  * Database key of a row: the byte 1, the store name, the byte 0, the row's key.
  */
-import { ByteReader, ByteWriter, compareBytes, concatBytes, utf8 } from '../../../base/bytes.ts'
+import { ByteReader, ByteWriter, concatBytes, utf8 } from '../../../base/bytes.ts'
 import { pooledBytes } from '../../../base/deep-copy.ts'
 import { ByteMap } from '../../../core/topology/stores/byte-map.ts'
-import { bucketStartOf, type Rows } from '../../../core/topology/stores/rows.ts'
+import { bucketStartOf } from '../../../core/topology/stores/rows.ts'
 import { bytesFromText, timeSortKey } from '../../../core/topology/stores/sort-key.ts'
 import {
   type KeyRange,
@@ -17,7 +17,7 @@ import {
   type KeyValueOperation,
   type KeyValueStore,
 } from '../../ports/key-value-store.ts'
-import { type RowVisitor } from './task-state.ts'
+import { type FoundKeys, type RowVisitor, type StoredRows } from './task-state.ts'
 
 /** The length-prefixed keys of committed rows that are not in the database yet. They are written as one batch. */
 export interface UnwrittenRows {
@@ -37,12 +37,11 @@ const batchCountMax = 8192
 /** The number of rows per cursor read, and between two checks of the time slice. */
 const stepCount = 1000
 
-export class DiskRows implements Rows {
+export class DiskRows implements StoredRows {
   readonly #database: KeyValueStore
   readonly #prefix: Uint8Array
   /** The rows written since the last commit. */
   #changes = new ByteMap()
-  #deletedRanges: KeyRange[] = []
   /** The committed rows that were read or changed. */
   #cached = new ByteMap()
   #pageKeys: readonly Uint8Array[] = []
@@ -78,13 +77,18 @@ export class DiskRows implements Rows {
     this.put(key, value)
   }
 
-  deleteRange(from: Uint8Array, to: Uint8Array): void {
-    // A window store always deletes from its start, so the latest range covers the earlier ones.
-    this.#deletedRanges = this.#deletedRanges.filter(
-      (range) => compareBytes(range.from, from) < 0 || compareBytes(range.to, to) > 0,
-    )
-    this.#deletedRanges.push({ from, to })
-    this.#changes.deleteRange(from, to)
+  /** See `TaskState.findKeys`. The cache is searched first, because its rows may not be in the database yet. */
+  async findKeys({ from, to }: KeyRange, countMax: number): Promise<FoundKeys> {
+    const keys = this.#cached.keysIn(from, to, countMax, deleted)
+    if (keys.length === countMax) return { keys, next: from }
+    for await (const entries of pagesOf(this.#cursor({ from, to }))) {
+      for (const entry of entries) {
+        const key = entry.key.subarray(this.#prefix.length)
+        if (keys.length >= countMax) return { keys, next: key }
+        if (this.#cached.markOf(key) === undefined) keys.push(key)
+      }
+    }
+    return { keys, next: undefined }
   }
 
   pageKeys(): Iterable<Uint8Array> {
@@ -121,15 +125,6 @@ export class DiskRows implements Rows {
     }
   }
 
-  /** Applies the pending range deletions to the cache and the database. Call this before `commit`. */
-  async deleteOldRows(): Promise<void> {
-    for (const range of this.#deletedRanges) {
-      this.#cached.deleteRange(range.from, range.to)
-      await this.#deleteAll(this.#cursor(range))
-    }
-    this.#deletedRanges = []
-  }
-
   /** Moves the uncommitted changes into the cache. Returns the rows that were not already pending a write. */
   *commit(): Generator<undefined, readonly UnwrittenRows[]> {
     const all: UnwrittenRows[] = []
@@ -154,7 +149,7 @@ export class DiskRows implements Rows {
     for (const reader = new ByteReader(keys); reader.remaining > 0;) {
       const key = reader.bytes(reader.varint())
       const value = this.#cached.get(key)
-      if (value === undefined) continue // removed by a range deletion
+      if (value === undefined) continue // an earlier batch has deleted it
       if (this.#cached.markOf(key) === deleted) {
         operations.push({ type: 'delete', key: this.#databaseKey(key) })
         deletedKeys.push(key)
@@ -175,7 +170,10 @@ export class DiskRows implements Rows {
 
   /** Deletes all of the store's rows from the database. */
   async clear(): Promise<void> {
-    await this.#deleteAll(this.snapshot())
+    for await (const entries of pagesOf(this.snapshot())) {
+      const operations = entries.map(({ key }) => ({ type: 'delete' as const, key }))
+      await this.#database.batch(operations, { sync: false })
+    }
   }
 
   /** Returns a cursor over the rows currently in the database, for `visit`. */
@@ -196,13 +194,6 @@ export class DiskRows implements Rows {
     const value = this.#database.getNow(this.#databaseKey(key))
     if (value !== undefined) this.#cached.set(key, value, clean)
     return value
-  }
-
-  async #deleteAll(cursor: KeyValueCursor): Promise<void> {
-    for await (const entries of pagesOf(cursor)) {
-      const operations = entries.map(({ key }) => ({ type: 'delete' as const, key }))
-      await this.#database.batch(operations, { sync: false })
-    }
   }
 
   #cursor({ from, to }: KeyRange): KeyValueCursor {

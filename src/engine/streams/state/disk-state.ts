@@ -22,6 +22,7 @@ import { type StoreSpec } from '../../../core/topology/stores/store.ts'
 import { type Clock } from '../../ports/clock.ts'
 import { StorageFault } from '../../ports/fault.ts'
 import {
+  type KeyRange,
   type KeyValueOperation,
   type KeyValueStore,
   type KeyValueStores,
@@ -31,7 +32,7 @@ import { Semaphore } from '../../runtime/semaphore.ts'
 import { TimeSlicer } from '../../runtime/time-slicer.ts'
 import { DiskRows, type UnwrittenRows } from './disk-rows.ts'
 import { withNumberedBatches } from './numbered-batches.ts'
-import { type RowVisitor, type TaskState } from './task-state.ts'
+import { type FoundKeys, type RowVisitor, type TaskState } from './task-state.ts'
 
 /** The memory budget for cached rows, divided equally among the active tasks of a thread. */
 export interface MemoryBudget {
@@ -144,6 +145,10 @@ class DiskState implements TaskState {
     return present(this.#rowsByStore.get(store), `the rows of ${store.name}`)
   }
 
+  async findKeys(store: StoreSpec, range: KeyRange, countMax: number): Promise<FoundKeys> {
+    return this.#exclusively(async () => this.rows(store).findKeys(range, countMax))
+  }
+
   checkpoint(store: StoreSpec): number | undefined {
     return this.#checkpoints.get(store)?.offset
   }
@@ -165,7 +170,6 @@ class DiskState implements TaskState {
     await this.#exclusively(async () => {
       const turns = new TimeSlicer(this.#context.clock)
       for (const rows of this.#rowsByStore.values()) {
-        await rows.deleteOldRows()
         for (const part of await turns.run(rows.commit()))
           this.#pending.push({ type: 'rows', rows, ...part })
       }

@@ -7,7 +7,6 @@ import { offset, partitionIndex } from '../../../base/id.ts'
 import { PartitionReader } from '../../../core/client/partition-reader.ts'
 import { CatchUp } from '../../../core/client/catch-up.ts'
 import { type StoreSpec } from '../../../core/topology/stores/store.ts'
-import { expiredBucketDropper } from '../../../core/topology/stores/time-rows.ts'
 import { cancelled } from '../../client/cluster/deadline.ts'
 import { TimeSlicer } from '../../runtime/time-slicer.ts'
 import { openDiskState } from './disk-state.ts'
@@ -37,7 +36,6 @@ export class StoreRestorer {
   readonly #turns: TimeSlicer
   readonly #checked = new Set<StoreSpec>()
   readonly #inputs: ReadonlyMap<StoreSpec, PartitionInput>
-  readonly #droppers: readonly (() => void)[]
   readonly #freshness: CatchUp
 
   private constructor(planned: PlannedTask, context: TaskContext, state: TaskState) {
@@ -45,11 +43,6 @@ export class StoreRestorer {
     this.#context = context
     this.#state = state
     this.#turns = new TimeSlicer(context.clock)
-    this.#droppers = [...planned.changelogs.keys()].flatMap((store) =>
-      store.bucketLifeMs === undefined
-        ? []
-        : expiredBucketDropper(state.rows(store), store.bucketLifeMs),
-    )
     this.#inputs = new Map(
       Array.from(planned.changelogs, ([store, { fullName }]) => {
         const reader = new PartitionReader(fullName, partitionIndex(planned.partition))
@@ -182,7 +175,6 @@ export class StoreRestorer {
     const { clock } = this.#context
     this.#freshness.update({ wallMs: clock.wallMs(), nowMs: clock.nowMs() }, isChanged)
     if (!isChanged || this.isOutdated) return
-    for (const dropOldBuckets of this.#droppers) dropOldBuckets()
     await this.#state.save(this.#positions(), this.#freshness.completeAtMs)
   }
 

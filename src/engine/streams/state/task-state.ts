@@ -4,12 +4,25 @@
  */
 import { MemoryRows, type Rows } from '../../../core/topology/stores/rows.ts'
 import { type StoreSpec } from '../../../core/topology/stores/store.ts'
+import { type KeyRange } from '../../ports/key-value-store.ts'
 
 export type RowVisitor = (key: Uint8Array, value: Uint8Array) => void
 
+/** The rows of one store. Expired rows are deleted one by one, because each needs a tombstone in the changelog. */
+export type StoredRows = Omit<Rows, 'deleteRange'>
+
+/** Some of the keys in a range. */
+export interface FoundKeys {
+  readonly keys: readonly Uint8Array[]
+  /** Where to search next, once these keys are deleted. Undefined if the range has no others. */
+  readonly next: Uint8Array | undefined
+}
+
 /** The rows and checkpoints of one task's stores. */
 export interface TaskState {
-  readonly rows: (store: StoreSpec) => Rows
+  readonly rows: (store: StoreSpec) => StoredRows
+  /** Finds about `countMax` rows in a range that has no uncommitted rows. */
+  readonly findKeys: (store: StoreSpec, range: KeyRange, countMax: number) => Promise<FoundKeys>
   /** Returns the changelog offset up to which the rows are complete, or undefined if there is no checkpoint. */
   readonly checkpoint: (store: StoreSpec) => number | undefined
   /** The wall-clock time as of which the oldest checkpoint is complete; Infinity without one. */
@@ -30,12 +43,20 @@ export interface TaskState {
   readonly close: () => Promise<void>
 }
 
+export interface MemoryState extends TaskState {
+  readonly rows: (store: StoreSpec) => MemoryRows
+}
+
 /** Returns in-memory state, which is lost when the task closes. */
-export function memoryState(stores: readonly StoreSpec[]): TaskState {
+export function memoryState(stores: readonly StoreSpec[]): MemoryState {
   const all = new Map(stores.map((store) => [store, new MemoryRows()]))
   const rowsOf = (store: StoreSpec): MemoryRows => all.get(store) ?? new MemoryRows()
   return {
     rows: rowsOf,
+    findKeys: async (store, { from, to }, countMax) => {
+      const keys = rowsOf(store).keysIn(from, to, countMax)
+      return Promise.resolve({ keys, next: keys.length < countMax ? undefined : from })
+    },
     checkpoint: () => undefined,
     checkpointAtMs: Infinity,
     storedFormat: () => undefined,

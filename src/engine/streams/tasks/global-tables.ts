@@ -12,12 +12,12 @@ import { readToEnd } from './read-to-end.ts'
 import { type TaskContext } from './task-context.ts'
 import { type FailedRecord } from '../streams-options.ts'
 import { type TaskTopic } from '../plan/task-plan.ts'
-import { memoryState, type TaskState } from '../state/task-state.ts'
+import { memoryState, type MemoryState } from '../state/task-state.ts'
 
 /** The global tables are loaded before any other task starts, and are updated continuously afterward. */
 export class GlobalTables {
   readonly task: Task
-  readonly state: TaskState
+  readonly state: MemoryState
   readonly #context: TaskContext
   readonly #droppedRecords: DroppedRecordLog
   /** The record being processed. */

@@ -12,6 +12,7 @@ import {
 } from '../../../core/topology/offset-metadata.ts'
 import { type OutputRecord } from '../../../core/topology/record.ts'
 import { RowSerializationError, RowTooLargeError } from '../../../core/topology/stores/rows.ts'
+import { type StoreSpec } from '../../../core/topology/stores/store.ts'
 import { Task } from '../../../core/topology/task.ts'
 import { SluiceError } from '../../client/errors.ts'
 import { type GroupPartition } from '../../client/group/group-partition.ts'
@@ -19,7 +20,7 @@ import { StorageFault } from '../../ports/fault.ts'
 import { type Tracer } from '../../ports/tracer.ts'
 import { type TimeSlicer } from '../../runtime/time-slicer.ts'
 import { type ChangelogProgress } from '../state/changelog-progress.ts'
-import { changeLoggingRows } from '../state/change-logging-rows.ts'
+import { type ChangeLoggingRows, changeLoggingRows } from '../state/change-logging-rows.ts'
 import { TaskCalls } from '../async/task-calls.ts'
 import { lookupWaits } from './lookup-wait.ts'
 import { StreamTimeInputs } from './stream-time-inputs.ts'
@@ -56,6 +57,7 @@ export class StreamTask {
   readonly #drainingClock: TaskClock | undefined
   readonly #sinks = new Map<string, SinkTopic>()
   readonly #progress: ChangelogProgress
+  readonly #expiring: ChangeLoggingRows[] = []
   readonly #flushesEachRecord: boolean
   #recordCount = 0
   /** `#recordCount` when the stores were last flushed, and when the last commit completed. */
@@ -85,7 +87,7 @@ export class StreamTask {
     this.#context = context
     this.#flushesEachRecord = context.flushEachRecord.has(planned.id)
     this.#discards = new TaskDiscards(planned, context)
-    const { collector, globals, time } = context
+    const { globals, time } = context
     const { part: subtopology, partition } = planned
     this.#latestMs = context.wallMs()
     const topics = time.plan?.tablesFirst(subtopology, planned.topics) ?? planned.topics
@@ -123,8 +125,7 @@ export class StreamTask {
         subtopology,
         partition,
         emit: this.#emit.bind(this),
-        rows: (store) =>
-          changeLoggingRows(state.rows(store), progress.changelogOf(store), collector),
+        rows: this.#rowsOf.bind(this),
         rowsMax: context.rowsMax,
         continuesAfterError: context.continuesAfterError,
         onDropped: (operator, reason) => {
@@ -153,6 +154,13 @@ export class StreamTask {
     return new StreamTask(restorer.planned, context, await restorer.finish(signal), progress)
   }
 
+  #rowsOf(store: StoreSpec): ChangeLoggingRows {
+    const changelog = this.#progress.changelogOf(store)
+    const rows = changeLoggingRows(this.state, store, changelog, this.#context.collector)
+    if (store.hasBuckets === true) this.#expiring.push(rows)
+    return rows
+  }
+
   #reportLag(topic: string): void {
     this.#discards.explain(`${topic}-source`, 'lagging-input')
   }
@@ -178,6 +186,11 @@ export class StreamTask {
     collector.add(output)
   }
 
+  /** Writes tombstones for the rows that had expired at the last commit. */
+  async deleteExpiredRows(): Promise<void> {
+    for (const rows of this.#expiring) await rows.deleteExpired()
+  }
+
   /** Fetches the end offsets of the task's changelogs, to pass to `save` after the commit. */
   async changelogEnds(signal: AbortSignal): Promise<ChangelogEnds> {
     return changelogEnds(this.planned, this.#context, signal)
@@ -190,6 +203,7 @@ export class StreamTask {
   async save(ends: ChangelogEnds | undefined): Promise<void> {
     assert(this.#flushedCount === this.#recordCount, 'offsets are committed ahead of their stores')
     this.#committedCount = this.#recordCount
+    for (const rows of this.#expiring) rows.markCommitted()
     await this.state.save(ends)
     this.task.buffers?.purge()
   }

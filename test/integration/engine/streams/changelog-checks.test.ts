@@ -107,6 +107,8 @@ interface Case {
   readonly change: (fixture: Awaited<ReturnType<typeof createFixture>>) => Promise<unknown>
 }
 
+const byClock = { 'cleanup.policy': 'compact,delete', 'retention.ms': '86400000' }
+const asRelease5 = (metadata: string): string => metadata.replace(' expiry:events', '')
 const exactlyOnce = { guarantee: 'exactly-once' } as const
 
 test.each<Case & { readonly message: string }>([
@@ -171,6 +173,22 @@ test.each<Case & { readonly message: string }>([
     message: 'below offset 1',
   },
   {
+    name: 'of windows lost its first records',
+    shape: 'windows',
+    change: async ({ truncate }) => truncate(byClock),
+    message: 'below offset 1',
+  },
+  {
+    name: 'of windows lost all records under an older version',
+    shape: 'windows',
+    change: async ({ recommit, admin, cluster }) => {
+      await recommit(asRelease5)
+      await admin.alterConfig({ type: 'topic', name: changelog }, byClock)
+      await cluster.advance(3 * 86_400_000)
+    },
+    message: 'has lost its records',
+  },
+  {
     name: 'lost its first records under the unlimited retention of a Kafka client',
     change: async ({ truncate }) =>
       truncate({ 'cleanup.policy': 'delete', 'retention.ms': String(Number.MAX_SAFE_INTEGER) }),
@@ -209,15 +227,14 @@ test.each<Case & { readonly next?: Shape; readonly values: readonly number[] }>(
   },
   { name: 'a complete migration', change: async ({ migrate }) => migrate(3), values: [4] },
   {
-    name: 'retention deleted old windows',
+    name: 'retention deleted old windows under an older version',
     shape: 'windows',
-    change: async ({ truncate }) => truncate({}),
+    change: async ({ recommit, truncate }) => recommit(asRelease5, async () => truncate(byClock)),
     values: [4],
   },
   {
     name: 'rows expired under a retention that an administrator set',
-    change: async ({ truncate }) =>
-      truncate({ 'cleanup.policy': 'compact,delete', 'retention.ms': '86400000' }),
+    change: async ({ truncate }) => truncate(byClock),
     values: [4],
   },
   {
@@ -245,4 +262,25 @@ test.each<Case & { readonly next?: Shape; readonly values: readonly number[] }>(
   await row.change(fixture)
   expect(await fixture.run(next)).toEqual(row.values)
   expect(await fixture.run(next, 0)).toEqual(row.values)
+})
+
+test.each([
+  { shape: 'count', guarantee: 'exactly-once' },
+  { shape: 'repartitioned', guarantee: 'exactly-once' },
+  { shape: 'windows', guarantee: 'at-least-once' },
+] as const)('an application with state but no offsets does not start: %o', async (row) => {
+  await using fixture = await createFixture({ guarantee: row.guarantee })
+  await fixture.run(row.shape, 3)
+  await fixture.admin.groups.delete('app')
+  for (const _ of [1, 2])
+    await expect(fixture.run(row.shape)).rejects.toThrow(
+      /state in counts but no committed offsets.*acceptChanges: \['counts'\].*streams reset app$/,
+    )
+})
+
+test('acceptChanges keeps the state when the input topic is replaced', async () => {
+  await using fixture = await createFixture({ acceptChanges: ['counts'] })
+  await fixture.run('count', 3)
+  await fixture.recreate('in', 0)
+  expect(await fixture.run('count')).toEqual([4])
 })

@@ -132,7 +132,7 @@ test('the rows of a large checkpoint are written incrementally, and the rest whe
   await reopened.close()
 })
 
-test('a range deletion removes rows from both the cache and the database', async () => {
+test('a search of a range finds each row once, in the cache or the database', async () => {
   await using directory = await newDirectory()
   const state = await directory.open(0)
   await state.prepare()
@@ -142,9 +142,16 @@ test('a range deletion removes rows from both the cache and the database', async
   }
   put(state, 'c', 'old')
   put(state, 'd', 'new')
-  state.rows(store).deleteRange(utf8('a'), utf8('b'))
-  state.rows(store).deleteRange(utf8('a'), utf8('d'))
   await state.save()
+  let foundCount = 0
+  for (let from: Uint8Array | undefined = utf8('a'); from !== undefined;) {
+    const { keys, next } = await state.findKeys(store, { from, to: utf8('d') }, 2)
+    for (const key of keys) state.rows(store).put(key, undefined)
+    await state.save()
+    foundCount += keys.length
+    from = next
+  }
+  expect(foundCount).toBe(3)
   expect(['a', 'b', 'c'].map((key) => get(state, key))).toEqual([undefined, undefined, undefined])
   expect(await all(state)).toEqual(new Map([['d', 'new']]))
   await state.close()

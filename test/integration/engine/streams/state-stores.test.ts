@@ -295,22 +295,6 @@ test('a query whose database closes mid-scan is retried and stops no process', a
   }
 })
 
-test('an application resumes when its input and changelog start after its last position', async () => {
-  await using fixture = await createFixture()
-  const first = await fixture.start(countsBy('window'), onDisk)
-  await fixture.send(['a', 'x', 0])
-  await first.close()
-  const elsewhere = await fixture.start(countsBy('window'), {})
-  await fixture.send(['b', 'x', 100])
-  await elsewhere.close()
-  await fixture.send(['c', 'x', 200])
-  for (const name of ['events', 'app-rows-changelog'])
-    await fixture.client.admin.deleteRecords(name, [{ partition: 0, before: 'end' }])
-  await using again = await fixture.start(countsBy('window'), onDisk)
-  await fixture.send(['d', 'x', 300], ['d', 'x', 301])
-  expect(await valuesOf(again)).toEqual([2])
-})
-
 test('a global table applies updates and tombstones that arrive after startup', async () => {
   await using fixture = await createFixture()
   await fixture.client.admin.createTopic('other', { partitions: 1 })

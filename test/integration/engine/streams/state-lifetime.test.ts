@@ -1,0 +1,130 @@
+/** State expires by event time: no stop deletes it, and changelogs do not keep what has expired. */
+import { expect, test } from 'vitest'
+import { windows } from '../../../../src/core/topology/builder/windows.ts'
+import { appFixture, type Define, numbers, pairs, serdes } from './app-fixture.ts'
+
+const hourMs = 3_600_000
+const dayMs = 24 * hourMs
+
+type Fixture = Awaited<ReturnType<typeof appFixture>>
+
+async function sendAt(fixture: Fixture, name: string, key: string, timestampMs: number) {
+  await using producer = fixture.client.producer()
+  await producer.send(numbers(name), { key, value: 1, timestampMs })
+}
+
+/** The number of rows that a fully compacted changelog would hold. */
+async function liveRowCount({ client }: Fixture, changelog: string): Promise<number> {
+  await using consumer = client.consumer({ from: 'earliest' })
+  const keys = new Set<string>()
+  for await (const record of consumer.subscribe(changelog, { until: 'end' })) {
+    const { key = [], value } = record.raw()
+    if (value === undefined) keys.delete(key.join())
+    else keys.add(key.join())
+  }
+  return keys.size
+}
+
+const hourly: Define = (builder) => {
+  builder
+    .stream(numbers('in'))
+    .groupBy(() => 'all', serdes)
+    .windowedBy(windows.tumbling({ sizeMs: hourMs, graceMs: 0 }), { emit: 'on-window-close' })
+    .count({ store: 'counts' })
+    .toStream()
+    .map((count) => ['hour', count ?? 0], serdes)
+    .to(numbers('out'))
+}
+
+test.each(['this release', 'release 0.5'])(
+  'an open window of a changelog from %s survives a stop of five days',
+  async (release) => {
+    await using fixture = await appFixture({ in: 1, out: 1 })
+    const { cluster, client } = fixture
+    if (release === 'release 0.5') {
+      const config = { 'cleanup.policy': 'compact,delete', 'retention.ms': String(2 * dayMs) }
+      await client.admin.createTopic('app-counts-changelog', { partitions: 1, config })
+    }
+    await fixture.send('in', pairs(0, 100))
+    await (await fixture.run(hourly)).close()
+    await cluster.advance(5 * dayMs)
+    await fixture.send('in', pairs(0, 1))
+    await fixture.run(hourly)
+    expect(await fixture.read('out')).toEqual([['hour', 100]])
+  },
+)
+
+test('the records of an open join survive a stop of five days', async () => {
+  await using fixture = await appFixture({ orders: 1, payments: 1, out: 1 })
+  const define: Define = (builder) => {
+    builder
+      .stream(numbers('orders'))
+      .leftJoin(builder.stream(numbers('payments')), (_order, paid) => paid ?? 0, {
+        store: 'paid',
+        beforeMs: 0,
+        afterMs: 600_000,
+        graceMs: 0,
+      })
+      .to(numbers('out'))
+  }
+  const startMs = fixture.cluster.nowMs()
+  for (const key of ['paid', 'unpaid']) await sendAt(fixture, 'orders', key, startMs)
+  await (await fixture.run(define)).close()
+  await sendAt(fixture, 'payments', 'paid', startMs + 60_000)
+  await fixture.cluster.advance(5 * dayMs)
+  for (const name of ['orders', 'payments']) await fixture.send(name, [[name, 1]])
+  await fixture.run(define)
+  expect(await fixture.read('out')).toEqual([
+    ['paid', 1],
+    ['unpaid', 0],
+  ])
+})
+
+const expiring: Record<string, Define> = {
+  windows: (builder) =>
+    builder
+      .stream(numbers('in'))
+      .groupByKey()
+      .windowedBy(windows.tumbling({ sizeMs: 1000, graceMs: 0 }))
+      .count({ store: 'rows', retentionMs: 3000 }),
+  sessions: (builder) =>
+    builder
+      .stream(numbers('in'))
+      .groupByKey()
+      .windowedBy(windows.session({ gapMs: 100, graceMs: 0 }))
+      .count({ store: 'rows', retentionMs: 3000 }),
+  versions: (builder) => builder.table(numbers('in'), { store: 'rows', historyMs: 3000 }),
+}
+
+test.each([
+  { kind: 'windows', options: {} },
+  { kind: 'windows', options: { stateDir: '/state', guarantee: 'at-least-once' } },
+  { kind: 'sessions', options: { stateDir: '/state', cachedBytesMax: 1024 } },
+  { kind: 'versions', options: {} },
+] as const)('expired rows leave the changelog, also across restarts: %o', async (row) => {
+  await using fixture = await appFixture({ in: 1 }, row.options)
+  await using producer = fixture.client.producer()
+  const counts: number[] = []
+  for (let round = 0; round < 10; round++) {
+    const records = pairs(100 * round, 100 * round + 100, 20).map(([key, value]) => {
+      return { key, value, timestampMs: value * 200 }
+    })
+    await producer.sendMany(numbers('in'), records)
+    await producer.flush()
+    await (await fixture.run(expiring[row.kind] as Define)).close()
+    counts.push(await liveRowCount(fixture, 'app-rows-changelog'))
+  }
+  expect(Math.min(...counts)).toBeGreaterThan(10)
+  expect(Math.max(...counts)).toBeLessThan(70)
+})
+
+test("a repartition topic does not inherit the cluster's size limit", async () => {
+  await using fixture = await appFixture({ in: 1, out: 1 })
+  const { admin } = fixture.client
+  const name = 'app-counts-repartition'
+  await admin.alterConfig({ type: 'broker', name: '1' }, { 'log.retention.bytes': '1000000' })
+  await admin.createTopic(name, { partitions: 1, config: { 'retention.ms': '-1' } })
+  await fixture.run(hourly)
+  const config = await admin.describeConfig({ type: 'topic', name })
+  expect(config.find(({ key }) => key === 'retention.bytes')?.value).toBe('-1')
+})
