@@ -107,7 +107,7 @@ test('delete-records advances the log start offset, and the remaining records ca
   writeFileSync(file, Array.from({ length: 10 }, (_, index) => `value ${index}\n`).join(''))
   await cli('produce', 'cut', file, '--partition', '0')
   const deleteRecords = async (...args: readonly string[]): Promise<CommandResult> =>
-    cli('topic', 'delete-records', 'cut', ...args)
+    cli('topic', 'delete-records', 'cut', '--yes', ...args)
   const deletion = [
     'topic',
     'delete-records',

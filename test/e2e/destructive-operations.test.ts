@@ -149,6 +149,7 @@ test('streams reset deletes the topics of one application, though another ID sta
       'streams',
       'reset',
       ...words,
+      '--yes',
       '--json',
       '--bootstrap',
       running.bootstrap,

@@ -59,8 +59,11 @@ test('a deleted queue is explained, found in an older restore point, and restore
   expect(described).toMatchObject({ owner: 'a retry topic of jobs' })
   const preview = await fetch(`${api}/topics/jobs?dryRun=true`, { method: 'DELETE' })
   expect(await preview.text()).toContain('jobs.work.retry')
-  expect((await cli('topic', 'delete', 'jobs')).stderr).toMatch(/jobs\.work\.retry[^]*1 job/)
+  expect((await cli('topic', 'delete', 'jobs', '--yes')).stderr).toMatch(
+    /jobs\.work\.retry[^]*1 job/,
+  )
   expect((await cli('topic', 'delete', 'jobs.work.retry')).stderr).toContain('1 record')
+  await cli('topic', 'delete', 'jobs.work.retry', '--yes')
   await nextPoint()
 
   const missing = await cli('backup', 'restore', 'jobs', ...store, '--point', series)

@@ -89,7 +89,7 @@ test('schemas are added, checked and shown, and their records are produced and c
   expect((await run('schema add lost-value new.json')).stdout).toContain('with ID 3.')
   for (const step of [
     'schema takeover --undo',
-    'topic delete _schemas',
+    'topic delete _schemas --yes',
     'topic create _schemas --partitions 1 --config cleanup.policy=compact',
     'produce _schemas --format json',
     'schema takeover',

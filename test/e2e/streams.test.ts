@@ -67,7 +67,8 @@ test('two threads count words, and the application can be reset once it has stop
     dryRun: true,
     deletedTopics: ['words-tasks', 'words-words-changelog', 'words-words-repartition'],
   })
-  expect((await command('streams', 'reset', 'words')).status).toBe(0)
+  expect((await command('streams', 'reset', 'words')).status).toBe(2)
+  expect((await command('streams', 'reset', 'words', '--yes')).status).toBe(0)
   const after = await command('streams', 'describe', 'words', '--json')
   expect(JSON.parse(after.stdout)).toMatchObject({ state: 'Empty', topics: [], members: [] })
   rmSync(directory, { recursive: true })

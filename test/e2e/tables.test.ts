@@ -217,7 +217,7 @@ test('rebuild and delete need a confirmation, and a table outlives its topic', a
     expect((await cli(line)).stderr).toContain('sluice.iceberg.mode=disabled')
   const { topicId } = await client.admin.tables.describe('orders')
   const name = `orders@${topicId}`
-  expect((await cli('topic delete orders')).stderr).toContain(`sluice table delete ${name}`)
+  expect((await cli('topic delete orders --yes')).stderr).toContain(`sluice table delete ${name}`)
   const list = async () => JSON.parse((await cli('table list --json')).stdout) as TableDescription[]
   await expect
     .poll(list, polling)

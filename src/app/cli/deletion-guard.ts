@@ -1,7 +1,4 @@
-/**
- * The guard of the commands that delete records and that scripts run without `--yes`. It asks on a terminal. In a script
- * it only warns, because exit statuses never change.
- */
+/** The guard of the commands that delete records. It asks on a terminal, and needs `--yes` in a script. */
 import { type ConfigResource } from '../../core/api/cluster-admin.ts'
 import { configChanges } from '../../engine/client/admin/admin-types.ts'
 import { CommandError } from '../operations/failure.ts'
@@ -10,7 +7,7 @@ import { confirm } from './confirm.ts'
 import { type Shell } from './shell.ts'
 import { escapeControls } from './terminal-escape.ts'
 
-export const yesOption = ['--yes', 'delete records without a prompt or a warning'] as const
+export const yesOption = ['--yes', 'delete records without a confirmation prompt'] as const
 
 export interface GuardOptions {
   readonly yes?: boolean
@@ -39,14 +36,10 @@ export class DeletionGuard {
   ): Promise<T> {
     const effect = this.#isConfirmed ? '' : (await describe()).join(' ')
     if (effect === '') return change()
-    if (this.asks) {
-      if ((await confirm(`${escapeControls(effect)} Continue?`)) === true) return change()
-      throw new CommandError('FAILED', 'Nothing was changed.')
-    }
-    const result = await change()
-    const message = `Warning: ${effect} The change was made. To omit this warning, add --yes.`
-    this.#shell.warn({ code: 'RECORDS_DELETED', message })
-    return result
+    if (!this.asks)
+      throw new CommandError('USAGE', `${effect} Nothing was changed. To confirm, add --yes.`)
+    if ((await confirm(`${escapeControls(effect)} Continue?`)) === true) return change()
+    throw new CommandError('FAILED', 'Nothing was changed.')
   }
 
   async alterConfig(

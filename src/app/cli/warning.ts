@@ -13,7 +13,6 @@ export interface Warning {
     | 'INPUT_IGNORED'
     | 'CONFIG_WARNING'
     | 'ROLLBACK_UNSAFE'
-    | 'RECORDS_DELETED'
   readonly message: string
 }
 
@@ -27,7 +26,7 @@ export function warn(command: Command, warning: Warning): void {
     return
   }
   const { json, quiet } = command.opts()
-  if (quiet === true && !['ROLLBACK_UNSAFE', 'RECORDS_DELETED'].includes(warning.code)) return
+  if (quiet === true && warning.code !== 'ROLLBACK_UNSAFE') return
   if (json !== true) {
     process.stderr.write(`${escapeControls(warning.message)}\n`)
     return
