@@ -186,10 +186,12 @@ test.each(cuts)(
       const loss: unknown = expect.stringContaining(`${key} deletes up to ${count} records`)
       expect(preview).toMatchObject({ warnings: [loss], confirmText: name })
       expect(await apply(file)).toMatchObject({ status: 2, stderr: loss })
-      for (const command of commands)
+      for (const command of commands) {
         expect(await typed(command, 'n')).toMatchObject({ status: 1, stderr: loss })
+        expect(await script(command)).toMatchObject({ status: 2, stderr: loss })
+      }
       expect(await configOf(name)).toEqual({ ...before, [protection]: 'false' })
-      expect(await script(commands[0])).toMatchObject({ status: 0, stderr: loss })
+      expect(await script(`${commands[0]} --yes`)).toMatchObject({ status: 0, stderr: '' })
     }
     expect(await configOf(name)).toMatchObject(input)
     await client.admin.deleteTopic(name)
@@ -217,20 +219,64 @@ test('an inherited default and a removed override have the same guards', async (
 })
 
 test.each(['delete NAME', 'delete-records NAME --before end'])(
-  'topic %s asks on a terminal and warns in a script',
+  'topic %s asks on a terminal and needs --yes in a script',
   async (words) => {
     const lineOf = async () => `topic ${words.replace('NAME', await fill(await newTopic()))}`
     const [line, loss] = [await lineOf(), expect.stringContaining('3 records') as unknown]
     expect(await typed(line, '')).toMatchObject({ status: 1, stderr: loss })
+    expect(await script(line)).toMatchObject({ status: 2, stderr: loss })
     expect(await typed(line, 'y')).toMatchObject({ status: 0, stderr: loss })
     expect(await typed(`${await lineOf()} --yes`, 'n')).toMatchObject({ status: 0, stderr: '' })
     const { status, stderr } = await script(`${await lineOf()} --json`)
     expect([status, JSON.parse(stderr)]).toEqual([
-      0,
-      { warning: { code: 'RECORDS_DELETED', message: loss } },
+      2,
+      { error: expect.objectContaining({ code: 'USAGE', message: loss }) as unknown },
     ])
   },
 )
+
+test('cluster wipe needs --yes in a script', async () => {
+  await using other = await startTemporaryCluster({ nodeCount: 1 })
+  expect(await sluice(['cluster', 'wipe', '--dir', other.dir])).toMatchObject({ status: 2 })
+  expect((await sluice(['topic', 'list', '--bootstrap', other.bootstrap])).status).toBe(0)
+})
+
+test('no path adds partitions to a compacted topic with records, unless it is forced', async () => {
+  const name = await newTopic(compacted)
+  await client.admin.createPartitions(name, 4)
+  await fill(name)
+  const plain = await fill(await newTopic())
+  const countOf = async (which: string): Promise<number> => {
+    await waitForMetadata(client)
+    return (await client.admin.describeTopic(which)).partitions.length
+  }
+  const grow = 'POST /topics/{topic}/partitions'
+  const reason = `The compacted topic ${name} has records`
+  for (const { status, stderr } of [
+    await script(`topic alter ${name} --partitions 5 --yes`),
+    await apply({ topics: { [name]: { partitions: 5 } } }, ' --yes'),
+  ])
+    expect([status === 0, stderr]).toEqual([false, expect.stringContaining(reason)])
+  await expect(client.admin.createPartitions(name, 5)).rejects.toThrow(reason)
+  await expect(api.call(grow, { name, input: { partitions: 5 } })).rejects.toThrow(reason)
+  await expect(
+    kafka.createPartitions({
+      topicPartitions: [name, plain].map((one) => ({ topic: one, count: 5 })),
+    }),
+  ).rejects.toMatchObject({ type: 'POLICY_VIOLATION' })
+  await expect(client.admin.createPartitions(name, 2)).rejects.toMatchObject({
+    code: 'INVALID_PARTITIONS',
+  })
+  expect([await countOf(name), await countOf(plain)]).toEqual([4, 5])
+
+  await script(`topic alter ${name} --partitions 5 --force`)
+  expect(await countOf(name)).toBe(5)
+  await apply({ topics: { [name]: { partitions: 6 } } }, ' --force')
+  expect(await countOf(name)).toBe(6)
+  await api.call(grow, { name, input: { partitions: 7, force: true } })
+  expect(await countOf(name)).toBe(7)
+  for (const one of [name, plain]) await client.admin.deleteTopic(one)
+})
 
 test('no path deletes a protected topic or its records, or lifts the protection by omitting it', async () => {
   const name = await fill(await newTopic({ [protection]: 'true' }))
@@ -252,7 +298,7 @@ test('no path deletes a protected topic or its records, or lifts the protection 
     kafka.deleteTopicRecords({ topic: name, partitions: [{ partition: 2, offset: '-1' }] }),
   ).rejects.toMatchObject({ cause: { partitions: [{ error: violation }] } })
   await protect(name, false)
-  expect((await script(`topic delete ${name}`)).stderr).toContain('its 3 records')
+  expect((await script(`topic delete ${name} --yes`)).status).toBe(0)
 })
 
 test('streams reset changes no offset if it is declined, or if a changelog is protected', async () => {
@@ -275,6 +321,7 @@ test('streams reset changes no offset if it is declined, or if a changelog is pr
     await expect.poll(committed, { timeout: 60_000 }).toBe(3)
   }
   expect((await typed('streams reset app', 'n')).stderr).toContain('app-n-changelog')
+  expect((await script('streams reset app')).status).toBe(2)
   await protect('app-n-changelog')
   expect((await script('streams reset app --yes')).stderr).toContain('is protected')
   expect(await committed()).toBe(3)

@@ -22,9 +22,12 @@ import { rejectIfProtected } from '../../core/config/deletion-protection.ts'
 export class Reconciler {
   readonly #client: Client
   readonly #timeoutMs: number
+  readonly #force: boolean
   readonly #passwords = new Map<string, string>()
 
-  constructor(client: Client, timeoutMs = 15_000) {
+  /** `force` adds partitions as the option of `createPartitions` does. */
+  constructor(client: Client, timeoutMs = 15_000, force = false) {
+    this.#force = force
     this.#client = client
     this.#timeoutMs = timeoutMs
   }
@@ -166,6 +169,7 @@ export class Reconciler {
           : await this.#request('create-partitions', {
               topics: [{ name, partitionCount: present(partitionCount, 'the new count') }],
               validateOnly,
+              ...(this.#force && { force: true }),
             })
       for (const warning of response.warnings ?? [])
         this.#client.connection().ignored.warnAmbiguous(warning)

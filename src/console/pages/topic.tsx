@@ -119,10 +119,15 @@ function Partitions({ topic: { name, partitions } }: { readonly topic: TopicView
             value: String(partitions.length + 1),
             isNeeded: true,
           },
+          force: {
+            label: 'If keys would miss their records, state or jobs',
+            options: ['reject', 'force'],
+            names: { reject: 'Reject the change', force: 'Force the change' },
+          },
         }}
-        request={({ total }) => ({
+        request={({ total, force }) => ({
           name,
-          input: { partitions: 0, ...numberField('partitions', total) },
+          input: { partitions: 0, ...numberField('partitions', total), force: force === 'force' },
         })}
       />
     </span>

@@ -84,7 +84,7 @@ export const createPartitions = {
       shape({ name: text, partitionCount: count, assignments: nonEmptyList(list(nodeId)) }),
     ),
     validateOnly: flag,
-    /** Overrides `sluice.share.key.strict`. */
+    /** Adds partitions although that separates keys from their records, state or jobs. */
     force: optional(trueOrAbsent),
     pausesAfterwards,
   }),

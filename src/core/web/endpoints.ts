@@ -246,7 +246,10 @@ export const endpoints = {
   'DELETE /topics/{topic}': changeEndpoint('Deletes a topic and its records', emptyObject),
   'POST /topics/{topic}/partitions': changeEndpoint(
     'Increases the number of partitions',
-    object({ partitions: index }),
+    object(
+      { partitions: index },
+      { force: described('Adds them although keys then miss their records, state or jobs.', flag) },
+    ),
   ),
   'POST /topics/{topic}/elect': changeEndpoint('Elects the preferred leaders', emptyObject),
   'GET /topics/{topic}/config': plainEndpoint(

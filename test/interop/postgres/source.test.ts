@@ -255,7 +255,7 @@ describe.runIf(isInterop)('the PostgreSQL source', () => {
   test('keeps each key in its partition when the topic grows, and ends when its client closes', async () => {
     const db = await create(table)
     const source = await db.source().reach('running')
-    await db.client.admin.createPartitions(db.topicOf('t'), 7)
+    await db.client.admin.createPartitions(db.topicOf('t'), 7, { force: true })
     await db.sql('UPDATE t SET n = 1')
     const sink = db.sink()
     await db.expectEqual()

@@ -76,9 +76,14 @@ export const topicHandlers = {
     }
   },
 
-  'POST /topics/{topic}/partitions': async ({ access, name, input: { partitions } }) => {
+  'POST /topics/{topic}/partitions': async ({ access, name, input }) => {
+    const { partitions, force = false } = input
     const before = (await topicOf(access, name)).partitions.length
-    const request = { topics: [{ name, partitionCount: partitions }], validateOnly: true }
+    const request = {
+      topics: [{ name, partitionCount: partitions }],
+      validateOnly: true,
+      ...(force && { force }),
+    }
     const { topics, warnings = [] } = unwrap(await access.request('create-partitions', request))
     throwFirstError(topics)
     return {
@@ -86,8 +91,10 @@ export const topicHandlers = {
         `Increases ${name} from ${before} to ${partitions} partitions. This cannot be undone, and existing keys may map to different partitions.`,
         ...warnings,
       ].join(' '),
-      command: commandLine('topic alter', [name], { partitions }),
-      run: withoutResult(async () => access.client().admin.createPartitions(name, partitions)),
+      command: commandLine('topic alter', [name], { partitions, ...(force && { force }) }),
+      run: withoutResult(async () =>
+        access.client().admin.createPartitions(name, partitions, { force }),
+      ),
     }
   },
 

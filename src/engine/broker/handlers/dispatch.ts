@@ -14,6 +14,7 @@ import { describeJobs } from '../share/describe-jobs.ts'
 import { awaitNewLeaders } from './addressed-partitions.ts'
 import { alterConfigs } from './admin/alter-configs.ts'
 import { createPartitions } from './admin/create-partitions.ts'
+import { guardKeyedState } from './admin/keyed-state.ts'
 import { deleteRecords } from './admin/delete-records.ts'
 import { deleteTopics } from './admin/delete-topics.ts'
 import { catchUp, requireCurrent, whenApplied } from './catch-up.ts'
@@ -199,8 +200,12 @@ function tableHandler<A extends TableApi>(api: A): Handler<A> {
 const handlerOf: { readonly [A in ApiName]?: Handler<A> } = {
   ...handlers,
   'alter-configs': alterConfigs,
-  'create-partitions': async (deps, request, context) =>
-    whenApplied(deps, await createPartitions(deps, request, context), context),
+  'create-partitions': async (deps, request, context) => {
+    const outcome = await guardKeyedState(deps, request, async (allowed) =>
+      createPartitions(deps, allowed, context),
+    )
+    return whenApplied(deps, outcome, context)
+  },
   'delete-topics': deleteTopics,
   'take-over-schemas': async (deps, request, context) =>
     whenApplied(deps, await forward(deps, 'take-over-schemas', request, context), context),

@@ -166,7 +166,7 @@ async function ensureTasksTopic(taskCount: number, deps: PlanDeps): Promise<Task
   await admin.createTopic(name, { partitions: taskCount, ifNotExists: true, config })
   const topic = await findTopic(name, name, deps)
   if (topic.partitionCount >= taskCount) return topic
-  await admin.createPartitions(name, taskCount).catch((cause: unknown) => {
+  await admin.createPartitions(name, taskCount, { force: true }).catch((cause: unknown) => {
     // Another process has added them first.
     if (!(cause instanceof SluiceError && cause.code === 'INVALID_PARTITIONS')) throw cause
   })

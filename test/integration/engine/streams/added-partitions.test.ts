@@ -59,6 +59,16 @@ test('windows wait for added partitions', async () => {
   expect((await app.store('counts').all()).map(({ value }) => value)).toEqual(Array(12).fill(5))
 })
 
+test('the input of a stopped application with state gets no partitions', async () => {
+  await using fixture = await appFixture({ in: 2 })
+  const app = await fixture.run((builder) =>
+    builder.stream(input).groupByKey().count({ store: 'n' }),
+  )
+  await app.close()
+  await fixture.cluster.advance(60_000)
+  await expect(fixture.client.admin.createPartitions('in', 3)).rejects.toThrow('keeps state')
+})
+
 test('a global table reads added partitions', async () => {
   await using fixture = await appFixture({ in: 1, rows: 1 })
   const app = await fixture.run((builder) => [builder.stream(input), builder.globalTable(rows)])
@@ -76,10 +86,19 @@ test.each<[string, Define]>([
     (builder) =>
       builder.stream(rows).selectKey(String).join(builder.table(input), Math.max, { name: 'join' }),
   ],
-])('an application stops when partitions are added to the input of %s', async (_, define) => {
+])('partitions must be forced on the input of %s, and stop the application', async (_, define) => {
   await using fixture = await appFixture({ in: 2, rows: 2 })
   const app = await fixture.run(define)
-  await fixture.client.admin.createPartitions('in', 3)
+  const { admin } = fixture.client
+  const internal = (await admin.listTopics())
+    .map(({ name }) => name)
+    .filter((name) => /-(changelog|repartition)$/.test(name))
+  expect(internal).not.toEqual([])
+  for (const name of ['in', ...internal])
+    await expect(admin.createPartitions(name, 3)).rejects.toMatchObject({
+      code: 'POLICY_VIOLATION',
+    })
+  await admin.createPartitions('in', 3, { force: true })
   await expect(app.finished).rejects.toThrow(/added to in\. .*sluice streams reset app$/)
   expect(await explainAddedPartitions(fixture.client, 'in')).toEqual([
     expect.stringMatching(/app keeps state .* stops.*sluice streams reset app$/),

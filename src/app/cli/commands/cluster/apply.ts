@@ -24,6 +24,7 @@ interface Options {
   readonly prune?: true
   readonly scope?: readonly string[]
   readonly yes?: true
+  readonly force?: true
   readonly allowLockout?: true
 }
 
@@ -51,6 +52,7 @@ export function addCommand(program: Command): void {
     .option('--prune', 'also delete what the sections of the files do not list')
     .option('--scope <prefix>', 'manage only the names with this prefix (repeatable)', collect)
     .option('--yes', 'delete resources and records without a confirmation prompt')
+    .option('--force', 'add partitions although keys then miss their records, state or jobs')
     .option('--allow-lockout', 'allow changes that take away your own or the nodes’ access')
     .addHelpText('after', help)
     .action(run)
@@ -65,7 +67,7 @@ async function run(options: Options, command: Command): Promise<void> {
   const login = credentials && 'username' in credentials ? credentials.username : undefined
   const file = { spec, passwordOf: (user: UserSpec) => passwordOf(user, shell) }
   await withClient(shell, async (client) => {
-    const reconciler = new Reconciler(client, timeoutMs)
+    const reconciler = new Reconciler(client, timeoutMs, options.force)
     const state = await reconciler.read(file)
     const changes = planChanges(spec, state, prune, scope)
     await reconciler.validate(changes, state, spec)

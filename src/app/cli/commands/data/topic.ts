@@ -83,7 +83,7 @@ export function addCommand(program: Command): void {
     .command('alter <name>')
     .description('Add partitions or change settings')
     .option('--partitions <n>', 'new total number of partitions')
-    .option('--force', 'add partitions although an ordered queue has unfinished jobs')
+    .option('--force', 'add partitions although keys then miss their records, state or jobs')
     .option('--config <key=value>', 'topic setting (repeatable)', collect)
     .option(...yesOption)
     .action(alter)
