@@ -47,9 +47,15 @@ export class LongWaits {
   /** Records a failed attempt, and logs it if the operation has been failing for long enough. */
   failed({ what, why, sinceMs, isOfHandler = false }: FailedAttempt): void {
     const nowMs = this.#clock.nowMs()
-    this.#latest = { why, atMs: nowMs }
-    if (!isOfHandler && isOutage(why)) this.#latestOfCluster = this.#latest
-    if (nowMs - sinceMs < warnAfterMs) return
+    const isLong = nowMs - sinceMs >= warnAfterMs
+    // As the cause of later timeouts, the errors of handlers would excuse each other indefinitely.
+    if (!isOfHandler) {
+      this.#latest = { why, atMs: nowMs }
+      // A short timeout is the caller's choice, and says nothing about the cluster.
+      const isUnresponsive = isLong && ['TIMED_OUT', 'REQUEST_TIMED_OUT'].includes(why.code)
+      if (isUnresponsive || isOutage(why)) this.#latestOfCluster = this.#latest
+    }
+    if (!isLong) return
     // Strips the partition prefix that brokers add and the system error suffix that sockets add, so that equal reasons
     // match.
     const reason = why.message
@@ -68,10 +74,7 @@ export class LongWaits {
     return this.#ifRecent(this.#latest, sinceMs)
   }
 
-  /**
-   * As `reason`, for outages only. Errors of handlers do not count: handlers that time out would excuse each other
-   * forever.
-   */
+  /** As `reason`, for outages only. */
   clusterReason(sinceMs: number): SluiceError | undefined {
     return this.#ifRecent(this.#latestOfCluster, sinceMs)
   }

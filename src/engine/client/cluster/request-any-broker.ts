@@ -77,13 +77,13 @@ async function requestWithRetries<A extends AnyBrokerApi>(
       const outcome = await sendOne(cluster, address, { api, request, deadline })
       if (outcome.ok) return outcome.value
       const { error } = outcome
+      if (error.isRetriable) cluster.waits.failed({ what, why: error, sinceMs })
       const isLost = error.code === 'UNKNOWN_OUTCOME' || error.code === 'BROKER_UNREACHABLE'
       if (isLost && error.outcome === 'unknown' && isIdempotent) attempts.wasResponseLost = true
       else if (error.outcome === 'unknown' || !error.isRetriable) throw error
       // Keeps the most informative error: a broker's error response says more than an unreachable broker or a timeout.
       const isNoResponse = error.code === 'BROKER_UNREACHABLE' || error.code === 'TIMED_OUT'
       if (last === undefined || !isNoResponse) last = error
-      cluster.waits.failed({ what, why: error, sinceMs })
       // With this little time left, another attempt would most likely just time out.
       if (deadline.signal?.aborted === true || remainingMs(clock, deadline) <= tooLateMs) break
     }

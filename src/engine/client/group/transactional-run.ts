@@ -17,7 +17,7 @@ import {
 import { SluiceError } from '../errors.ts'
 import { decode, runAttempt, startSpan } from '../handler/attempt.ts'
 import { reasonOf } from '../handler/dead-letter.ts'
-import { classifyError, type ErrorClass } from '../handler/error-classification.ts'
+import { classifyError, type ErrorClass, sluiceCauseOf } from '../handler/error-classification.ts'
 import {
   DeadLetterTooLarge,
   type FailureHandler,
@@ -288,7 +288,7 @@ export class TransactionalRun<K, V> {
     const { count, last, startedAtMs, partition, lastSpan: span } = progress
     const tookMs = ports.clock.nowMs() - startedAtMs
     // A delay by the cluster says nothing about the handler.
-    const isTimedOut = tookMs >= timeoutMs && waits.reason(startedAtMs) === undefined
+    const isTimedOut = tookMs >= timeoutMs && waits.clusterReason(startedAtMs) === undefined
     const isHandlerError = cause instanceof HandlerError
     const error = isTimedOut
       ? transactionTimeoutError(timeoutMs)
@@ -297,9 +297,11 @@ export class TransactionalRun<K, V> {
         : cause
     const isReassigned = error instanceof SluiceError && error.code === 'UNKNOWN_MEMBER_ID'
     if (isReassigned) return this.#backoff.nextMs()
+    // The run owns the transaction, so an abort from outside is no fault of the handler that notices it.
+    const isAborted = sluiceCauseOf(error)?.code === 'PRODUCER_FENCED'
     const errorClass = isTimedOut
       ? 'record'
-      : isHandlerError
+      : isHandlerError && !isAborted
         ? cause.errorClass
         : classifyError(error)
     if (errorClass === 'transient' || last === undefined) {

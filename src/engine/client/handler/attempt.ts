@@ -4,7 +4,7 @@ import { offAbort, onAbort } from '../../runtime/on-abort.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
 import { type ConsumedRecord } from '../consumer/consumed-record.ts'
 import { SluiceError } from '../errors.ts'
-import { classifyError, sluiceCauseOf } from './error-classification.ts'
+import { classifyHandlerError, sluiceCauseOf } from './error-classification.ts'
 import { type HandledRecord } from './options.ts'
 import { ProcessSpan, type TracedRecord } from './process-span.ts'
 import { type Failure } from './retry-policy.ts'
@@ -78,6 +78,7 @@ export function runAttempt<R extends object, C extends AttemptContext>(
   const attemptCount = context.attempt // the handler may modify its context
   const { timeoutMs, group } = rules
   const { diagnostics, clock } = rules.cluster.ports
+  const startedAtMs = clock.nowMs()
   const limited = (): unknown =>
     timeoutMs === undefined
       ? handler(record, context)
@@ -94,7 +95,8 @@ export function runAttempt<R extends object, C extends AttemptContext>(
   const failed = (error: unknown): Failure => {
     // A shutdown has closed a producer under the handler. That is no failure, and the next run repeats the attempt.
     const isShutdown = rules.isStopping() && sluiceCauseOf(error)?.code === 'CLOSED'
-    const errorClass = isShutdown ? 'transient' : classifyError(error)
+    const outage = rules.cluster.waits.clusterReason(startedAtMs)
+    const errorClass = isShutdown ? 'transient' : classifyHandlerError(error, outage)
     const failure: Failure = { error, errorClass, attemptCount, span }
     // A handler that was signaled to stop has not failed either.
     if (!isShutdown && !isAborted(context)) rules.onFailed(record, failure)

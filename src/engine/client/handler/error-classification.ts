@@ -36,7 +36,10 @@ const known: Readonly<Partial<Record<SluiceErrorCode, ErrorClass>>> = {
 /** A chain of causes may be a cycle. */
 const causeCountMax = 10
 
-/** Classifies an error as `consumer.run` does. It also recognizes a `SluiceError` that is the `cause` of another error. */
+/**
+ * Classifies an error by its code. It also recognizes a `SluiceError` that is the `cause` of another error. A handler's
+ * `transient` error still uses an attempt unless the cluster was unavailable.
+ */
 export function classifyError(error: unknown): ErrorClass {
   const cause = sluiceCauseOf(error)
   if (cause === undefined) return 'record'
@@ -44,12 +47,46 @@ export function classifyError(error: unknown): ErrorClass {
   return known[cause.code] ?? (cause.isRetriable ? 'transient' : 'record')
 }
 
-/** A deleted topic is reported with these codes to a client that still knows its ID. */
-const deletedTopicCodes: readonly SluiceErrorCode[] = ['UNKNOWN_TOPIC_ID', 'INCONSISTENT_TOPIC_ID']
+/**
+ * The codes with which a part of the cluster is unavailable. A healthy cluster can cause any other retriable code on
+ * every call: a wait that is too short, a quota, a full buffer, a slow transaction or a deleted topic.
+ */
+const outageCodes: ReadonlySet<SluiceErrorCode> = new Set([
+  'BROKER_NOT_AVAILABLE',
+  'BROKER_UNREACHABLE',
+  'COORDINATOR_LOAD_IN_PROGRESS',
+  'COORDINATOR_NOT_AVAILABLE',
+  'FENCED_LEADER_EPOCH',
+  'KAFKA_STORAGE_ERROR',
+  'LEADER_NOT_AVAILABLE',
+  'NOT_CONTROLLER',
+  'NOT_COORDINATOR',
+  'NOT_ENOUGH_REPLICAS',
+  'NOT_ENOUGH_REPLICAS_AFTER_APPEND',
+  'NOT_LEADER_OR_FOLLOWER',
+  'NOT_READY',
+  'STORAGE_FULL',
+  'UNKNOWN_LEADER_EPOCH',
+  'UNKNOWN_OUTCOME',
+])
 
-/** Whether an error shows that the cluster is unavailable. A missing topic or ACL concerns only the call that needs it. */
-export function isOutage(error: SluiceError): boolean {
-  return classifyError(error) === 'transient' && !deletedTopicCodes.includes(error.code)
+/** Whether an error, or one of its causes, shows that the cluster is unavailable. */
+export function isOutage(error: unknown): boolean {
+  return causeChainOf(error).some(
+    (cause) => cause instanceof SluiceError && cause.isRetriable && outageCodes.has(cause.code),
+  )
+}
+
+/**
+ * Classifies what a handler has thrown. A transient error repeats the handler without limit, so it needs evidence of an
+ * outage: in the error, or in `outage`, which is what the client has seen during the attempt.
+ */
+export function classifyHandlerError(error: unknown, outage: SluiceError | undefined): ErrorClass {
+  const errorClass = classifyError(error)
+  // The time limit has already looked for an outage, before the handler cleaned up.
+  const hasEvidence =
+    outage !== undefined || isOutage(error) || sluiceCauseOf(error)?.code === 'HANDLER_TIMED_OUT'
+  return errorClass === 'transient' && !hasEvidence ? 'record' : errorClass
 }
 
 /** The first `SluiceError` among an error and its causes. */

@@ -4,7 +4,7 @@ import { type AsyncCall, type CallOutcome } from '../../../core/topology/async/a
 import { type StreamRecord } from '../../../core/topology/record.ts'
 import { OperatorError } from '../../../core/topology/topology-error.ts'
 import { type TimeLimit, withTimeLimit } from '../../client/handler/attempt.ts'
-import { classifyError, sluiceCauseOf } from '../../client/handler/error-classification.ts'
+import { classifyHandlerError, sluiceCauseOf } from '../../client/handler/error-classification.ts'
 import { consumerPolicy, nextStep, type RetryStep } from '../../client/handler/retry-policy.ts'
 
 /** What differs between an application and the test driver. */
@@ -51,11 +51,12 @@ export async function runCall(
       if (!signal.aborted) result = returned
     }, limit)
   for (let earlierCount = 0; !stopping.aborted; earlierCount++) {
+    const startedAtMs = cluster.ports.clock.nowMs()
     try {
       await (cluster.ports.clock.virtual?.runHandler(run, true) ?? run())
       return { ok: true, result }
     } catch (error) {
-      const errorClass = classifyError(error)
+      const errorClass = classifyHandlerError(error, cluster.waits.clusterReason(startedAtMs))
       // Such an error would affect every record, so it bypasses `onError` and stops the application.
       if (errorClass === 'fatal') return { ok: false, error: sluiceCauseOf(error) }
       const step = nextStep({ error, errorClass, attemptCount: attempt }, policyOf(call))

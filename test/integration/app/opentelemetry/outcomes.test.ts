@@ -111,7 +111,7 @@ const cases: readonly (readonly [string, Handler, object, string?])[] = [
   ['throws', fail(new RangeError('no')), failedTwice('RangeError')],
   ['throws a string', fail('no'), failedTwice('_OTHER')],
   ['throws once', failOnce(new TypeError('no')), recovered('TypeError')],
-  ['meets an outage', failOnce(new SluiceError('TIMED_OUT', 'no')), recovered('TIMED_OUT')],
+  ['meets an outage', failOnce(new SluiceError('NOT_READY', 'no')), recovered('NOT_READY')],
   [
     'meets a fatal error',
     fail(new SluiceError('TOPIC_AUTHORIZATION_FAILED', 'no')),

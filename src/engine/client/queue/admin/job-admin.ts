@@ -124,9 +124,13 @@ export class JobAdmin {
   }
 
   async waitForResult(topic: NamedTopic, id: string, options: JobOptions): Promise<unknown> {
-    const query = this.#queryOf('waitForResult', topic, id, options)
+    const first = this.#queryOf('waitForResult', topic, id, options)
+    const { signal, timeoutMs } = options
+    // A handler passes its signal, and must not fail because the job that it awaits is slow.
+    const isOpenEnded = signal !== undefined && timeoutMs === undefined
+    const query = isOpenEnded ? { ...first, deadline: { atMs: Infinity, signal } } : first
     const sinceMs = this.#deps.cluster.ports.clock.nowMs()
-    let job = await this.#finder.find(query)
+    let job = await this.#finder.find(first)
     while (job !== undefined && isUnfinished(stateOf(job))) {
       const what = `waiting for job ${id}, which is ${stateOf(job)} in group ${query.group},`
       await this.#pause(sinceMs, query.deadline, what)

@@ -147,7 +147,10 @@ export class JobFinder {
   /** The options that end a call at this deadline. */
   callOf(deadline: Deadline): CallOptions {
     const timeoutMs = remainingMs(this.#cluster.ports.clock, deadline, 1)
-    return { timeoutMs, ...(deadline.signal && { signal: deadline.signal }) }
+    return {
+      ...(timeoutMs < Infinity && { timeoutMs }),
+      ...(deadline.signal && { signal: deadline.signal }),
+    }
   }
 
   /** The queue's own topic, then its priority levels. */

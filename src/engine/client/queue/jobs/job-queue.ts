@@ -253,6 +253,7 @@ export class JobQueue<T = unknown, R = unknown> {
   /**
    * Waits until a job is completed, and resolves with what its handler returned. The queue needs `results`. Rejects with
    * `JOB_FAILED`, `JOB_CANCELLED` or `JOB_NOT_FOUND`, and with `TIMED_OUT` after `timeoutMs`, which leaves the job as it is.
+   * With a `signal` and no `timeoutMs`, it waits until the signal aborts.
    */
   async result(id: string, options: CallOptions = {}): Promise<R> {
     if (this.#declared.definition.results === undefined)

@@ -88,7 +88,8 @@ describe.each(Object.entries(runners))('%s', (runner, run) => {
     await using fixture = await start(['a'])
     const attempts: number[] = []
     const handler: Handler = (_, { attempt }) => {
-      if (attempts.push(attempt) < 3) throw new SluiceError('TIMED_OUT', 'the send timed out')
+      if (attempts.push(attempt) < 3)
+        throw new SluiceError('NOT_ENOUGH_REPLICAS', 'the send failed')
     }
     const options = { deadLetter: 'dead', retry: { attempts: 2, backoff, when: () => false } }
     await fixture.finish(run(fixture.client, handler, options), () => attempts.length === 3)
@@ -280,7 +281,9 @@ describe.each(Object.entries(runners))('%s', (runner, run) => {
     await using fixture = await start(['bad'])
     const calls: unknown[] = []
     const handler = () => {
-      throw calls.length === 0 ? new SluiceError('TIMED_OUT', 'outage') : new Error('declined')
+      throw calls.length === 0
+        ? new SluiceError('NOT_ENOUGH_REPLICAS', 'outage')
+        : new Error('declined')
     }
     const running = run(fixture.client, handler, {
       retry: { attempts: 2, backoff },
