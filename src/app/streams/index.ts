@@ -84,3 +84,4 @@ export {
   type StreamsFailure,
   type StreamsOptions,
 } from '../../engine/streams/streams-options.ts'
+export { type TimeGap } from '../../core/topology/time/time-gaps.ts'

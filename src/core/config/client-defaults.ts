@@ -64,6 +64,7 @@ export const streamsDefaults = {
   time: 'watermarks',
   idlePartitionMs: 2000,
   whenIdle: 'wait',
+  acceptTimeGaps: [],
   standbyReplicas: 0,
   cachedRowsMax: 10_000,
   cachedBytesMax: 256 * mib,

@@ -5,6 +5,7 @@
  * Format: `d=OPERATOR:LATE:DROPPED:UNMATCHED:CAUSE,OPERATOR...`.
  */
 import { entryOf } from './offset-metadata.ts'
+import { type Gap, isTimeGap, timeGaps } from './time/time-gaps.ts'
 
 /** The first offset gives the counts this much space, even if that displaces changelog ranges. */
 const entryBytesMin = 700
@@ -12,41 +13,18 @@ const entryBytesMin = 700
 const overflowName = 'other.operators'
 const overflowBytesMax = 100
 
-/** The places in a topology that watermarks do not fully cross. `TimePlan.gaps` has those that are known at startup. */
-const timeGaps = {
-  'intermediate-topic':
-    'it has written a record out of event-time order to a topic that this topology reads again. The topic cannot carry its position, so a backlog can change what joins and suppress make of it. Keep writing the topic, but continue from repartition() instead of reading it',
-  'reread-timestamp':
-    'it reads a topic that this topology also writes, with a timestamp function. If that returns a time before the record timestamp, a backlog can make records late. Remove the function, and set the time before writing: in the first source, or in a processor with delayMsMax',
-  'topic-cycle':
-    'its records lead to further records in the topic that it reads, which may be late or change a table too late. Write each pass to a separate topic, or keep the state in an aggregate',
-  'chosen-topic':
-    'it reads a topic that a function in to() has chosen, so it does not wait for that writer, and a backlog can make records late. Separate those records with split(), and pass the topic itself to to()',
+/** The recognized causes of missing results, each with its explanation and remedy. */
+export const missCauses = {
+  ...timeGaps,
+  // Only release 0.5.0 commits this cause.
   'unknown-delay':
-    'its timestamps do not follow the watermark, so windows and joins from here on use stream time. They may drop records, or close only when newer records reach their task. Set delayMsMax on the processor that buffers records or changes their timestamps',
-  'unstorable-record':
-    'a record could not wait for its turn, so a backlog can change the results. It contains a class instance and has no serde that restores it. Use plain data, or pass such a serde to the operator that produces it',
+    'it has used stream time, because a processor before it buffers records or changes their timestamps. Set delayMsMax on each processor before it: its longest delay, or Infinity to keep stream time',
   'late-row':
     'a table row arrived after a newer record had looked up its key. To make the stream wait longer for the table, raise idlePartitionMs. For rows that are out of order, use historyMs and graceMs',
   'newer-row':
     'an out-of-order record has looked up a row that a newer record may have changed or deleted, so the result can depend on the partition count and the backlog. Read the table with builder.table(topic, { store, historyMs }). For reference data, use { timestamp: () => 0 }',
   'lagging-input':
     "its new records are more than 10 s older than those of a topic that it is joined with, so that topic waits. Let its producer catch up. For reference data, use builder.table(topic, { timestamp: () => 0 }). To join without waiting, set time: 'stream-time'",
-  'own-global-table':
-    'it looks up a global table that this topology writes, and does not wait for those rows, so a backlog can change the results. Read the topic with builder.table(), and set the lookup key with selectKey()',
-  'equal-times':
-    'more than 50,000 of its records have the same time, so those of different partitions are processed in arrival order. If their order matters, give them distinct timestamps',
-} as const
-
-export type TimeGap = keyof typeof timeGaps
-
-export function isTimeGap(cause: string | null): cause is TimeGap {
-  return Object.hasOwn(timeGaps, cause ?? '')
-}
-
-/** The recognized causes of missing results, each with its explanation and remedy. */
-export const missCauses = {
-  ...timeGaps,
   'newer-table':
     'its table rows have later timestamps than the records that look them up, and a record sees only older rows. For reference data, use builder.table(topic, { timestamp: () => 0 }) or globalTable',
   partitioner:
@@ -56,6 +34,11 @@ export const missCauses = {
 } as const
 
 export type MissCause = keyof typeof missCauses
+
+/** True for the causes that lie in the timing of the input, and not in the topology. */
+export function isObservedGap(cause: MissCause | null): boolean {
+  return cause === 'late-row' || cause === 'newer-row' || cause === 'lagging-input'
+}
 
 export interface OperatorDiscards {
   readonly operator: string
@@ -100,11 +83,15 @@ export class Discards {
   }
 
   /** Replaces the gaps of the topology that committed the counts with those of the current one. */
-  setGaps(
-    gaps: readonly { readonly node: { readonly name: string }; readonly cause: TimeGap }[],
-  ): void {
-    for (const counts of this.#operators.values()) if (isTimeGap(counts.cause)) counts.cause = null
-    for (const { node, cause } of gaps) this.of(node.name).cause = cause
+  setGaps(gaps: readonly Gap[]): void {
+    for (const counts of this.#operators.values())
+      if (
+        isTimeGap(counts.cause) ||
+        isObservedGap(counts.cause) ||
+        counts.cause === 'unknown-delay'
+      )
+        counts.cause = null
+    for (const { operator, cause } of gaps) this.of(operator).cause = cause
   }
 
   /**

@@ -52,7 +52,7 @@ export interface NodeTime {
   /** True in a foreign-key join, where a row's next update may have an earlier timestamp. */
   readonly mayGoBack?: boolean
   /** True in a processor that has not declared its delay. */
-  readonly mayRetime?: boolean
+  readonly isDelayUndeclared?: boolean
   /** True in a sink whose records are still partitioned by their keys, so that each key has one writer. */
   readonly keepsKeys?: boolean
 }

@@ -33,7 +33,7 @@ export interface Punctuation {
 
 /** An operator's event time. */
 export interface Watermark {
-  /** The time that all of the operator's inputs have reached, by which its state expires. Timers may be ahead of it (`TimeFallback`). */
+  /** The time that all of the operator's inputs have reached, by which its state expires. */
   readonly nowMs: () => number
   /** The time that the current record's source partition had reached, which decides whether the record is late. */
   readonly ofRecordMs: () => number
@@ -76,10 +76,11 @@ export interface OperatorContext<K, V> {
   readonly open: <S extends Store>(spec: StoreSpec<S>) => S
   /** Returns the writes to a table's store that this operator must not see yet. Undefined if it sees all. */
   readonly pastOf: (spec: StoreSpec) => PastRows | undefined
-  /** Runs a function that forwards a record with another timestamp than that of the operator's input. */
-  readonly retime: (forward: () => void) => void
   readonly time: TaskTime
-  /** If undefined, the operator uses stream time: the highest timestamp that it has received. */
+  /**
+   * If undefined, the operator uses stream time: the highest timestamp that it has received. A processor has one only if
+   * it must not forward records from before it (`TimePlan.hasUndeclaredDelay`).
+   */
   readonly watermark: Watermark | undefined
   /** False if watermarks show that the current record was in order at its source, even if an operator has delayed it since. */
   readonly mayBeOutOfOrder: (timestampMs: number) => boolean

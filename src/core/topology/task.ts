@@ -26,7 +26,6 @@ import { type TaskClock } from './time/task-clock.ts'
 import { toOperatorError, toRecordError, TopologyError } from './topology-error.ts'
 import { type Subtopology } from './topology.ts'
 import { TaskBuffers } from './reorder/task-buffers.ts'
-import { retimedStampMs } from './time/clock-input.ts'
 
 const keyLengthShown = 100
 /** How far an event time may be ahead of the wall clock. Equal to the default limit that topics put on timestamps. */
@@ -215,7 +214,7 @@ export class Task {
       const handler = this.buffers?.connect(node, child, own) ?? own
       return this.#options.queues?.connect(node, child, handler) ?? handler
     })
-    const run = this.#start(node, this.#contextOf(node, children))
+    const run = startOperator(node, this.#contextOf(node, children))
     const process: AnyHandler = (record) => {
       try {
         run(record)
@@ -237,16 +236,6 @@ export class Task {
     return process
   }
 
-  #start(node: GraphNode, context: OperatorContext<unknown, unknown>): AnyHandler {
-    if (context.watermark === undefined) return startOperator(node, context)
-    const fallback = this.#clockOf(node)?.fallbackOf(node, context.misses)
-    return (
-      fallback?.run(context.watermark, (watermark) =>
-        startOperator(node, { ...context, watermark }),
-      ) ?? startOperator(node, context)
-    )
-  }
-
   #clockOf(node: GraphNode): TaskClock | undefined {
     const { clock, queues } = this.#options
     return clock?.ofStage(queues?.stages.stageOf(node) ?? 0)
@@ -263,7 +252,7 @@ export class Task {
     const forward = forwardToAll(children)
     return {
       forward: timers?.guard(node, forward) ?? this.buffers?.sorting(node, forward) ?? forward,
-      watermark: timers?.watermarkOf(node),
+      watermark: (clock?.hasUndeclaredDelay(node) === true ? clock : timers)?.watermarkOf(node),
       mayBeOutOfOrder: (timestampMs) => clock?.isOutOfOrder(node, timestampMs) ?? true,
       tableDelayMs: clock?.tableDelayMsOf(node) ?? 0,
       forwardTo: (name, record) => {
@@ -277,7 +266,6 @@ export class Task {
       emit: this.#options.emit,
       open: (spec) => this.#open(spec),
       pastOf: (spec) => this.buffers?.pastOf(node, spec),
-      retime: retimerOf(node.time.mayRetime === true ? clock : undefined),
       time: stageTime === undefined ? this.#time : timeOfStage(this.#time, stageTime),
       advance: (timestampMs, isEventTime) => {
         onEventTime?.(isEventTime && !this.#isTooFarAhead(timestampMs) ? timestampMs : -1)
@@ -354,19 +342,6 @@ export class Task {
       const missedCount = Math.floor((nowMs - schedule.nextMs) / schedule.everyMs)
       schedule.nextMs += (missedCount + 1) * schedule.everyMs
       schedule.call(nowMs)
-    }
-  }
-}
-
-/** Returns `OperatorContext.retime`. Without a clock, the record is not marked. */
-function retimerOf(clock: { stampMs: number } = { stampMs: -1 }): (forward: () => void) => void {
-  return (forward) => {
-    const { stampMs } = clock
-    clock.stampMs = retimedStampMs
-    try {
-      forward()
-    } finally {
-      clock.stampMs = stampMs
     }
   }
 }

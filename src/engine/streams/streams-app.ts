@@ -8,6 +8,7 @@ import { streamsDefaults } from '../../core/config/client-defaults.ts'
 import { checkName } from '../../core/topology/graph.ts'
 import { type StoreHandle } from '../../core/topology/operators/processor.ts'
 import { type StoreSpec } from '../../core/topology/stores/store.ts'
+import { isTimeGap, timeGaps } from '../../core/topology/time/time-gaps.ts'
 import { Topology } from '../../core/topology/topology.ts'
 import { withDefaults } from '../client/client.ts'
 import { SluiceError } from '../client/errors.ts'
@@ -59,6 +60,7 @@ export class StreamsApp {
     const resolved = withDefaults<ProcessStreamsOptions>(streamsDefaults, options)
     if (typeof resolved.onError !== 'function') checkedDecision(resolved.onError)
     checkAcceptedNames(resolved.acceptChanges)
+    checkAcceptedGaps(resolved.acceptTimeGaps)
     this.#runner = runnerOf(client, topology, resolved)
     const resolvers: Resolvers = { resolve: () => undefined, reject: () => undefined }
     this.#finishedResolvers = resolvers
@@ -149,6 +151,12 @@ export interface ModuleUrl {
 function checkAcceptedNames(names: unknown): void {
   if (Array.isArray(names) && names.every((name) => typeof name === 'string')) return
   const message = `acceptChanges is ${String(names)}, it must be a list of store or topic names, such as ['counts']`
+  throw new SluiceError('INVALID_ARGUMENT', message)
+}
+
+function checkAcceptedGaps(names: unknown): void {
+  if (Array.isArray(names) && names.every(isTimeGap)) return
+  const message = `acceptTimeGaps is ${String(names)}, it must be a list of these names: ${Object.keys(timeGaps).join(', ')}`
   throw new SluiceError('INVALID_ARGUMENT', message)
 }
 

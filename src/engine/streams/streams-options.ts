@@ -1,4 +1,5 @@
 /** The public options of `StreamsApp`, and the types of the events and failures that it reports. */
+import { type TimeGap } from '../../core/topology/time/time-gaps.ts'
 import { type ConsumedRecord } from '../client/consumer/consumed-record.ts'
 import { type NamedTopic } from '../client/topic-handle.ts'
 import { type Admin } from '../client/admin/admin.ts'
@@ -101,6 +102,12 @@ export interface StreamsOptions {
    * `idlePartitionMs`, which closes them. Default: `wait`.
    */
   readonly whenIdle?: 'wait' | 'follow-clock'
+  /**
+   * The cases in which results may depend on the partition count or the backlog, such as
+   * `topic-cycle`. Any other such case stops the application with a `TopologyError` that names it.
+   * Default: none.
+   */
+  readonly acceptTimeGaps?: readonly TimeGap[]
   /**
    * Number of standby replicas of each task's stores in other processes. With 1, the tasks of a
    * killed process fail over in about a second, regardless of store size. Default: 0, so stores are

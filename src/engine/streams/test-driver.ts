@@ -16,12 +16,13 @@ import {
 import { MemoryRows } from '../../core/topology/stores/rows.ts'
 import { type StoreRow, type StoreSpec } from '../../core/topology/stores/store.ts'
 import { Task, type TaskOptions } from '../../core/topology/task.ts'
-import { type DriverStamp, DriverTime } from '../../core/topology/time/driver-time.ts'
+import { DriverTime } from '../../core/topology/time/driver-time.ts'
 import { TopologyError } from '../../core/topology/topology-error.ts'
 import { type Topology } from '../../core/topology/topology.ts'
 import { CallPool, checkRetryOptions } from './async/call-pool.ts'
 import { driverHost } from './async/driver-host.ts'
 import { TaskCalls } from './async/task-calls.ts'
+import { refuseGaps, type TimeGap } from '../../core/topology/time/time-gaps.ts'
 import { TimePlan } from '../../core/topology/time/time-plan.ts'
 
 /** The year 2100, so that a test can use any event time although its wall clock starts at 0. */
@@ -74,6 +75,8 @@ export interface DriverOptions {
   readonly time?: 'watermarks' | 'stream-time'
   /** With `follow-clock`, `advanceWallClock` moves the watermarks to the wall clock. Default: `wait`. */
   readonly whenIdle?: 'wait' | 'follow-clock'
+  /** As in `StreamsOptions`. The driver checks only the gaps that are known at startup. */
+  readonly acceptTimeGaps?: readonly TimeGap[]
 }
 
 /** The topics that a record has passed through, most recent first. */
@@ -88,7 +91,7 @@ interface Queue {
   readonly records: {
     readonly record: BytesRecord
     readonly path: TopicPath
-    readonly stamp: DriverStamp
+    readonly stampMs: number
   }[]
 }
 
@@ -121,7 +124,7 @@ export class TopologyTestDriver {
   /** The topics with queued records, ordered by the stamp and timestamp of their first record. */
   readonly #nonEmptyQueues = new Heap<Queue>(isBefore)
   /** Output for topics that the topology also reads. It is queued after the current record has been processed. */
-  #feedback: { readonly record: OutputRecord; readonly stamp: DriverStamp }[] = []
+  #feedback: { readonly record: OutputRecord; readonly stampMs: number }[] = []
   /** With `#isOrdered`, piped records wait here until they cannot overtake the previous one. */
   readonly #piped: { readonly topic: string; readonly record: BytesRecord }[] = []
   #unread: OutputRecord[] = []
@@ -157,6 +160,7 @@ export class TopologyTestDriver {
     checkRetryOptions(topology)
     this.#pool = new CallPool(topology, this.#host)
     const plan = new TimePlan(topology)
+    if (options.time !== 'stream-time') refuseGaps(plan.gaps, options.acceptTimeGaps ?? [])
     const isTimed =
       options.time !== 'stream-time' &&
       (plan.reorder.buffers.length > 0 || nodes.some(({ time }) => time.hasTimers === true))
@@ -302,15 +306,15 @@ export class TopologyTestDriver {
     this.#loopedCount = 0
   }
 
-  #stampOf(topic: string, record: BytesRecord): DriverStamp {
-    const stampMs =
+  #stampOf(topic: string, record: BytesRecord): number {
+    return (
       this.#time?.stamp(topic, (time) =>
         this.#task.eventTimeOf(topic, record, this.#nowMs, time),
       ) ?? -1
-    return { stampMs, isRetimed: this.#time?.isRetimed(topic) === true }
+    )
   }
 
-  #send(topic: string, record: BytesRecord, stamp = this.#stampOf(topic, record)): void {
+  #send(topic: string, record: BytesRecord, stampMs = this.#stampOf(topic, record)): void {
     const isGlobal = this.#isGlobal(topic)
     if (isGlobal && this.#globals !== undefined) {
       this.#globals.process(topic, record, this.#nowMs)
@@ -330,7 +334,7 @@ export class TopologyTestDriver {
     // A path that is longer than the number of topics has visited one of them twice.
     if (path.length > this.#sources.size && ++this.#loopedCount > this.#loopedCountMax)
       throw infiniteLoopError(path, this.#loopedCountMax)
-    queue.records.push({ record, path, stamp })
+    queue.records.push({ record, path, stampMs })
     if (queue.records.length === 1) this.#nonEmptyQueues.push(queue)
   }
 
@@ -344,7 +348,7 @@ export class TopologyTestDriver {
       }
       const [first] = queue.records
       if (first !== undefined)
-        this.#time?.advance(queue.topic, first.stamp, (time) =>
+        this.#time?.advance(queue.topic, first.stampMs, (time) =>
           this.#task.eventTimeOf(queue.topic, first.record, this.#nowMs, time),
         )
       this.#nonEmptyQueues.pop()
@@ -380,14 +384,14 @@ export class TopologyTestDriver {
     this.#task.buffers?.purge()
     const records = this.#feedback
     this.#feedback = []
-    for (const { record, stamp } of records) this.#send(record.topic, record, stamp)
+    for (const { record, stampMs } of records) this.#send(record.topic, record, stampMs)
   }
 
   #collectOutput(record: OutputRecord): void {
     const { topic } = record
     if (!this.#internal.has(topic)) this.#unread.push(record)
     if (this.#isGlobal(topic) || this.#sources.has(topic))
-      this.#feedback.push({ record, stamp: this.#stampOf(topic, record) })
+      this.#feedback.push({ record, stampMs: this.#stampOf(topic, record) })
   }
 
   #isGlobal(topic: string): boolean {
@@ -403,7 +407,7 @@ export class TopologyTestDriver {
 
 function isBefore({ records: [one] }: Queue, { records: [other] }: Queue): boolean {
   if (one === undefined || other === undefined) return one !== undefined
-  if (one.stamp.stampMs !== other.stamp.stampMs) return one.stamp.stampMs < other.stamp.stampMs
+  if (one.stampMs !== other.stampMs) return one.stampMs < other.stampMs
   return one.record.timestampMs < other.record.timestampMs
 }
 

@@ -228,9 +228,9 @@ export interface KStream<K, V> {
       readonly stores?: readonly Pick<StoreHandle<never, never>, 'name'>[]
       /**
        * How far the timestamp of a forwarded record may be behind the processor's input, in ms. Later
-       * windows and joins wait this much longer. By default, they do not wait, and switch to stream time
-       * if the processor forwards another timestamp than that of its input. With `Infinity`, they
-       * use stream time from the start.
+       * windows and joins wait this much longer. By default, they do not wait, and the application
+       * stops with a `TopologyError` if the processor moves a record behind their time. With
+       * `Infinity`, they use stream time.
        */
       readonly delayMsMax?: number
     },

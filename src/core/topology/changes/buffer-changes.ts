@@ -14,7 +14,7 @@ export function encodeHoldingStores(names: readonly string[]): readonly string[]
   return names.length === 0 ? [] : [`b=${names.join(',')}`, markersEntry]
 }
 
-export function holdingStoresOf(metadata: string): readonly string[] | undefined {
+function holdingStoresOf(metadata: string): readonly string[] | undefined {
   return entryOf(metadata, 'b=')?.split(',')
 }
 

@@ -4,12 +4,7 @@
  */
 import { copyOf } from '../../../base/deep-copy.ts'
 import { type NodeTime } from '../graph.ts'
-import {
-  type Operator,
-  type OperatorContext,
-  type Punctuation,
-  type TaskTime,
-} from '../operator.ts'
+import { type Operator, type Punctuation, type TaskTime, type Watermark } from '../operator.ts'
 import { noHeaders, type RecordHeader, type StreamRecord } from '../record.ts'
 import { type KeyValueStore } from '../stores/key-value-store.ts'
 import { type StoreSpec } from '../stores/store.ts'
@@ -89,12 +84,11 @@ export function process<K, V, K2, V2>(
     let timestampMs = 0
     let headers = noHeaders
     let isRunning = true
-    let isPunctuating = false
-    const send = senderOf(context)
     const forward = (record: Forwarded<K2, V2>, child?: string): void => {
       checkForward(name, record, isRunning)
       const forwardedMs = record.timestampMs ?? timestampMs
       if (forwardedMs !== timestampMs) checkTimestamp(forwardedMs)
+      if (forwardedMs < timestampMs) checkDelay(name, forwardedMs, context.watermark)
       // The input record's own timestamp was already accepted by its source, however far ahead it is.
       if (forwardedMs > timestampMs && context.isTooFarAhead(forwardedMs)) {
         context.drop('their timestamp is too far in the future')
@@ -107,7 +101,8 @@ export function process<K, V, K2, V2>(
         timestampMs: forwardedMs,
         headers: record.headers === undefined ? headers : copyOf(record.headers),
       }
-      send(output, child, isPunctuating || forwardedMs !== timestampMs)
+      if (child === undefined) context.forward(output)
+      else context.forwardTo(child, output)
     }
     const run: (record: StreamRecord<K, V>) => unknown = processor({
       forward,
@@ -122,7 +117,6 @@ export function process<K, V, K2, V2>(
           const punctuate: (nowMs: number) => unknown = call // it may return a promise despite its type
           timestampMs = nowMs
           headers = noHeaders
-          isPunctuating = true
           isRunning = true
           try {
             requireSync(punctuate(nowMs))
@@ -140,7 +134,6 @@ export function process<K, V, K2, V2>(
     return (record) => {
       timestampMs = record.timestampMs
       headers = record.headers
-      isPunctuating = false
       isRunning = true
       try {
         requireSync(run({ ...record, headers: copyOf(headers) }))
@@ -151,16 +144,14 @@ export function process<K, V, K2, V2>(
   }
 }
 
-function senderOf<K, V>({ forward, forwardTo, retime }: OperatorContext<K, V>) {
-  return function send(
-    record: StreamRecord<K, V>,
-    child: string | undefined,
-    isRetimed: boolean,
-  ): void {
-    if (isRetimed) retime(send.bind(undefined, record, child, false))
-    else if (child === undefined) forward(record)
-    else forwardTo(child, record)
-  }
+/** The windows and joins downstream may already have closed, so every such record could be late. */
+function checkDelay(name: string, forwardedMs: number, watermark: Watermark | undefined): void {
+  if (watermark === undefined) return
+  const delayMs = Math.max(watermark.nowMs(), watermark.ofRecordMs()) - forwardedMs
+  if (delayMs <= 0) return
+  throw new TopologyError(
+    `${name} forwarded a record that is ${delayMs} ms behind the watermark, so later windows and joins may have closed. Declare its longest delay, as in process(…, { delayMsMax: ${delayMs} }). With delayMsMax: Infinity, they use stream time`,
+  )
 }
 
 function checkHandler(name: string, handler: unknown): void {
@@ -172,7 +163,7 @@ function checkHandler(name: string, handler: unknown): void {
 
 /** Validates a processor's `delayMsMax`. */
 export function processorTime(name: string, delayMs: number | undefined): NodeTime {
-  if (delayMs === undefined) return { mayRetime: true }
+  if (delayMs === undefined) return { isDelayUndeclared: true }
   if (delayMs === Infinity || (Number.isSafeInteger(delayMs) && delayMs >= 0)) return { delayMs }
   throw new TopologyError(
     `${name} has delayMsMax ${String(delayMs)}: pass an integer of at least 0, in milliseconds`,

@@ -148,7 +148,7 @@ export function joinStreams<K, V, VO, V2>(
         dueMs: () =>
           Math.min(own.firstUnmatchedMs + afterMs, other.firstUnmatchedMs + beforeMs) + graceMs + 1,
         fire: (streamTimeMs) => {
-          advance(Math.min(streamTimeMs, watermark.nowMs()))
+          advance(streamTimeMs)
           emitUnmatched(context, side, { own, other, streamTimeMs }, noHeaders)
         },
       })

@@ -35,9 +35,7 @@ export function windowTime<K, A>(
     watermark.setTimer({
       dueMs: () => store.firstOpenMs + afterMs,
       fire: (timeMs) => {
-        const nowMs = Math.min(timeMs, watermark.nowMs())
-        store.rows.advance(nowMs, input)
-        if (nowMs < timeMs) store.allowReopening(timeMs - afterMs)
+        store.rows.advance(timeMs, input)
         sendFinal(timeMs - afterMs, noHeaders)
       },
     })

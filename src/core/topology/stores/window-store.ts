@@ -39,7 +39,6 @@ interface OpenWindow<K> {
 }
 
 const generationKey = new Uint8Array([2])
-const reopenableKey = new Uint8Array([2, 0])
 
 export class WindowStore<K, V> {
   /**
@@ -65,14 +64,9 @@ export class WindowStore<K, V> {
   #newestMs = -1
   /** Windows may be ahead of the watermark. They must not make open ones expire. */
   #watermarkMs = Infinity
-  /** The windows up to this time were emitted ahead of stream time. */
-  #reopenableMs = -1
-  #storedReopenableMs = -1
-  readonly #backing: StoreBacking['rows']
 
   constructor(open: StoreBacking, config: WindowStoreConfig<K, V>) {
     this.#config = config
-    this.#backing = open.rows
     this.rows = new TimeRows(open, {
       ...config,
       undoLog: this.undoLog,
@@ -84,9 +78,6 @@ export class WindowStore<K, V> {
     const last = open.rows.get(generationKey)
     this.#generation = timeSortKey(last === undefined ? 0 : timeOfSortKey(textFromBytes(last)) + 1)
     open.rows.put(generationKey, bytesFromText(this.#generation))
-    const reopenable = open.rows.get(reopenableKey)
-    if (reopenable !== undefined) this.#reopenableMs = timeOfSortKey(textFromBytes(reopenable))
-    this.#storedReopenableMs = this.#reopenableMs
   }
 
   /** A lower bound on the time of the windows that `takeClosed` has yet to return. */
@@ -107,11 +98,6 @@ export class WindowStore<K, V> {
     return this.rows.advance(timestampMs, input)
   }
 
-  /** If stream time updates one of the windows up to this time, its final result is emitted again. */
-  allowReopening(toMs: number): void {
-    this.#reopenableMs = Math.max(this.#reopenableMs, toMs)
-  }
-
   get(key: K, timeMs: number, past?: PastRows): TimeEntry<V> | undefined {
     const undo = past?.find(this.#idOf(key, timeMs))
     if (undo !== undefined) {
@@ -128,8 +114,6 @@ export class WindowStore<K, V> {
   /** Sets a window's value. `undefined` deletes the window. */
   put(key: K, timeMs: number, value: V | undefined, secondaryMs: number): void {
     if (this.undoLog.isUsed) this.#logUndo(key, timeMs)
-    if (timeMs <= this.#reopenableMs && this.#watermarkMs === Infinity)
-      this.trackOpen(key, timeMs, 0)
     if (timeMs > this.#newestMs) {
       this.#newestMs = timeMs
       this.rows.dropBefore(this.#expiredMs + 1)
@@ -184,9 +168,6 @@ export class WindowStore<K, V> {
   }
 
   flush(): void {
-    if (this.#reopenableMs > this.#storedReopenableMs)
-      this.#backing.put(reopenableKey, bytesFromText(timeSortKey(this.#reopenableMs)))
-    this.#storedReopenableMs = this.#reopenableMs
     for (const sortKey of this.#closed) this.#openWindows?.delete(sortKey)
     this.#closed.clear()
     this.#openWindows?.flush()

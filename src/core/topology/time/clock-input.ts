@@ -13,9 +13,6 @@ export interface ClockInput {
 /** The `passableMs` that lets no record pass, not even one from before the first watermark. */
 export const nothingPassableMs = -3
 
-/** The `TaskClock.stampMs` of a record whose timestamp a processor has changed, so that no watermark applies to it. */
-export const retimedStampMs = -2
-
 export function lowestMs(inputs: readonly ClockInput[]): number {
   let ms = Infinity
   for (const input of inputs) if (input.ms < ms) ms = input.ms

@@ -9,13 +9,12 @@ import { type TopicTime } from './topic-time.ts'
 import { TaskClock } from './task-clock.ts'
 import { type TimePlan } from './time-plan.ts'
 import { type WriterLimit } from './writer-limit.ts'
-import { nothingPassableMs, retimedStampMs } from './clock-input.ts'
+import { nothingPassableMs } from './clock-input.ts'
 
 interface Input {
   readonly isRepartition: boolean
   /** The stamp of the next record that the topology writes to the topic. */
   readonly writtenMs: () => number
-  readonly isRetimed: () => boolean
   /** The `ClockInput.passableMs` while no record is queued. */
   readonly passableMs: () => number
   readonly limit: WriterLimit | undefined
@@ -23,11 +22,6 @@ interface Input {
   readonly primaryTime: TopicTime | undefined
   readonly secondaryTimes: readonly TopicTime[]
   readMs: number
-}
-
-export interface DriverStamp {
-  readonly stampMs: number
-  readonly isRetimed: boolean
 }
 
 export class DriverTime {
@@ -56,7 +50,6 @@ export class DriverTime {
       const input = {
         isRepartition,
         writtenMs: () => Math.min(...stamps.map((stamp) => stamp())),
-        isRetimed: () => isRepartition && writers[0]?.clock.stampMs === retimedStampMs,
         passableMs: () => Math.min(...awaited.map(({ sink, clock }) => clock.passableMsAt(sink))),
         limit,
         domain: plan.domainOf(name),
@@ -79,22 +72,12 @@ export class DriverTime {
     return input.limit?.apply(input.readMs) ?? input.readMs
   }
 
-  /** True if the record that is being written to a topic is a retimed one. */
-  isRetimed(topic: string): boolean {
-    return this.#inputs.get(topic)?.isRetimed() === true
-  }
-
   /** Fires the timers that are due before a record with this stamp. */
-  advance(
-    topic: string,
-    { stampMs, isRetimed }: DriverStamp,
-    eventTimeOf: (time: TopicTime) => number,
-  ): void {
+  advance(topic: string, stampMs: number, eventTimeOf: (time: TopicTime) => number): void {
     for (const name of this.#inputs.keys()) this.clock.input(name).passableMs = nothingPassableMs
     for (const time of this.#inputs.get(topic)?.secondaryTimes ?? [])
       this.clock.input(time.name).targetMs = this.stamp(time.name, () => eventTimeOf(time))
     this.#advanceTo(topic, stampMs)
-    if (isRetimed) this.clock.stampMs = retimedStampMs
   }
 
   #advanceTo(topic: string, stampMs: number): void {

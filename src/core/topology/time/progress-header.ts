@@ -3,8 +3,8 @@
  * is removed before any operator sees it.
  *
  * Its value is the writer's number (uint16), then the stamp (float64) unless that equals the record's timestamp. In a
- * marker, which has no key or value, the number is followed by both times of `Progress` (float64 each). A retimed
- * record (`time-fallback.ts`) always has its stamp, followed by a zero byte.
+ * marker, which has no key or value, the number is followed by both times of `Progress` (float64 each). Release
+ * 0.5.0 adds a zero byte to some stamps, which is ignored.
  */
 import { utf8 } from '../../../base/bytes.ts'
 import { noHeaders, type RecordHeader } from '../record.ts'
@@ -13,7 +13,7 @@ import { noHeaders, type RecordHeader } from '../record.ts'
 const name = '~wm'
 const writerBytes = 2
 const stampBytes = 10
-const retimedBytes = 11
+const paddedStampBytes = 11
 const markerBytes = 18
 /** A record's encoded headers up to the writer's number, if this is the only one. Small varints are doubled. */
 const solePrefix = Uint8Array.of(2, 2 * name.length, ...utf8(name), 2 * writerBytes)
@@ -43,26 +43,14 @@ export function stamperOf(
   }
 }
 
-export function retimedHeaders(writer: number, stampMs: number): readonly RecordHeader[] {
-  return encode(writer, [stampMs, 0], retimedBytes)
-}
-
-export function isRetimed(value: Uint8Array): boolean {
-  return value.length === retimedBytes
-}
-
 export function markerHeaders(writer: number, progress: Progress): readonly RecordHeader[] {
   return encode(writer, [progress.watermarkMs, progress.throughMs])
 }
 
-function encode(
-  writer: number,
-  timesMs: readonly number[],
-  bytes = writerBytes + 8 * timesMs.length,
-): readonly RecordHeader[] {
+function encode(writer: number, timesMs: readonly number[]): readonly RecordHeader[] {
   scratchView.setUint16(0, writer)
   for (const [at, ms] of timesMs.entries()) scratchView.setFloat64(writerBytes + 8 * at, ms)
-  return [{ name, value: scratch.slice(0, bytes) }]
+  return [{ name, value: scratch.slice(0, writerBytes + 8 * timesMs.length) }]
 }
 
 /** Returns the value of the progress header, or undefined if the record has none. */
@@ -73,7 +61,7 @@ export function progressValueOf(headers: readonly RecordHeader[]): Uint8Array | 
   const isValid =
     length === writerBytes ||
     length === stampBytes ||
-    length === retimedBytes ||
+    length === paddedStampBytes ||
     length === markerBytes
   return isValid ? last.value : undefined
 }

@@ -5,11 +5,10 @@
  */
 import { assert, present } from '../../../base/assert.ts'
 import { type GraphNode } from '../graph.ts'
-import { type JoinMisses, type RecordHandler, type Timer, type Watermark } from '../operator.ts'
+import { type RecordHandler, type Timer, type Watermark } from '../operator.ts'
 import { toOperatorError, toRecordError } from '../topology-error.ts'
 import { type TimePlan } from './time-plan.ts'
 import { type ClockInput, lowestMs, lowestPassableMs, nothingPassableMs } from './clock-input.ts'
-import { TimeFallback } from './time-fallback.ts'
 import { type BufferPlan } from '../reorder/reorder-plan.ts'
 
 /** See `ReorderBuffer`. */
@@ -25,13 +24,12 @@ interface NodeTimer {
 }
 
 export class TaskClock {
-  /** The stamp of the record being processed, `retimedStampMs`, or -1. */
+  /** The stamp of the record being processed, or -1. */
   stampMs = -1
   /** True if the last `advance` has left due entries in a reorder buffer, because too many calls were in progress. */
   hasDueEntries = false
   readonly bufferPlans: readonly BufferPlan[]
   readonly #buffers: ClockedBuffer[] = []
-  readonly #fallbacks = new Map<object, TimeFallback>()
   readonly #plan: TimePlan
   readonly #topics: ReadonlyMap<string, ClockInput>
   readonly #inputs: ClockInput[]
@@ -117,13 +115,9 @@ export class TaskClock {
     return this.bufferPlans.length === 0 ? Infinity : lowestPassableMs(this.#inputsOf(node))
   }
 
-  /** Returns undefined if the node can rely on its watermark. */
-  fallbackOf(node: GraphNode, misses: JoinMisses | undefined): TimeFallback | undefined {
-    if (!this.#plan.mayBeRetimed(node)) return undefined
-    const operator = node.time.sides ?? node
-    const fallback = this.#fallbacks.get(operator) ?? new TimeFallback(this, misses)
-    this.#fallbacks.set(operator, fallback)
-    return fallback
+  /** See `TimePlan.hasUndeclaredDelay`. */
+  hasUndeclaredDelay(node: GraphNode): boolean {
+    return this.#plan.hasUndeclaredDelay(node)
   }
 
   /** True if the current record is further behind its stamp than the operators before the node can have delayed it. */

@@ -2,10 +2,10 @@
  * Derives from a topology how event time flows through it: which subtopologies need watermarks, which inputs determine
  * each operator's watermark, and which inputs wait for each other. Topics have their names in the topology.
  */
-import { type TimeGap } from '../discards.ts'
 import { type GraphNode } from '../graph.ts'
 import { type Subtopology, type Topology } from '../topology.ts'
 import { CommittedTimes, timeIdentity } from './committed-times.ts'
+import { type Gap, type TimeGap } from './time-gaps.ts'
 import { type TopicTime, topicTimes } from './topic-time.ts'
 import { listOf, reachable, TimeGraph, timersOf, topicsOf } from './time-graph.ts'
 import { ReorderPlan } from '../reorder/reorder-plan.ts'
@@ -18,14 +18,11 @@ import { WriterLimit } from './writer-limit.ts'
  */
 export type Wait = 'none' | 'order' | 'lookup' | 'watermark'
 
-interface Gap {
-  readonly node: GraphNode
-  readonly cause: TimeGap
-}
-
 export class TimePlan {
   /** The nodes at which watermarks lose some of their guarantee. */
   readonly gaps: readonly Gap[]
+  /** True if there is no gap, and no window or join uses stream time because of `delayMsMax: Infinity`. */
+  readonly isComplete: boolean
   readonly reorder: ReorderPlan
   readonly #topology: Topology
   readonly #graph: TimeGraph
@@ -86,6 +83,11 @@ export class TimePlan {
       ),
     )
     this.gaps = [...this.#findGaps(), ...this.#globalGaps((topic) => this.isOwnOutput(topic))]
+    this.isComplete =
+      this.gaps.length === 0 &&
+      [...this.#graph.originsOf(timersOf(topology.nodes))].every(
+        ({ time }) => time.delayMs !== Infinity,
+      )
     const timed = [...this.#timed]
     this.reorder = new ReorderPlan(this.#graph, {
       ordered: new Set(
@@ -144,11 +146,18 @@ export class TimePlan {
     )
   }
 
-  /** True if the node's records may come from a processor that has not declared its delay. */
-  mayBeRetimed(node: GraphNode): boolean {
-    return [...reachable([node], (each) => this.#feedersOf(each))].some(
-      ({ time }) => time.mayRetime === true,
-    )
+  /** True for a processor without `delayMsMax` whose records reach one of these nodes: by default, any window or join. */
+  hasUndeclaredDelay(node: GraphNode, timers = timersOf(this.#topology.nodes)): boolean {
+    if (node.time.isDelayUndeclared !== true) return false
+    return reachable(timers, (each) => [
+      ...this.#feedersOf(each),
+      ...((each.role.type === 'source' ? this.#intermediates.get(each.role.topic) : []) ?? []),
+    ]).has(node)
+  }
+
+  /** True if the node's records may come from a processor without `delayMsMax`. */
+  followsUndeclaredDelay(node: GraphNode): boolean {
+    return this.#topology.nodes.some((each) => this.hasUndeclaredDelay(each, [node]))
   }
 
   /** Returns the input topics that determine a node's watermark. */
@@ -287,14 +296,14 @@ export class TimePlan {
   gapsOfChoice(topic: string): readonly Gap[] {
     const sources = [...this.#beforeTimedOperators()]
       .filter(({ role }) => role.type === 'source' && role.topic === topic)
-      .map((node): Gap => ({ node, cause: 'chosen-topic' }))
+      .map((node): Gap => ({ operator: node.name, cause: 'chosen-topic' }))
     return [...sources, ...this.#globalGaps((each) => each === topic)]
   }
 
   #globalGaps(isWritten: (topic: string) => boolean): readonly Gap[] {
     return this.#topology.nodes
       .filter(({ time }) => time.globalTopic !== undefined && isWritten(time.globalTopic))
-      .map((node) => ({ node, cause: 'own-global-table' }))
+      .map((node) => ({ operator: node.name, cause: 'own-global-table' }))
   }
 
   #beforeTimedOperators(): ReadonlySet<GraphNode> {
@@ -307,13 +316,7 @@ export class TimePlan {
   }
 
   #findGaps(): readonly Gap[] {
-    const timers = timersOf(this.#topology.nodes)
-    const beforeTimers = this.#graph.originsOf(
-      timers.flatMap((node) => this.#graph.parentsOf(node)),
-    )
-    const causeAt = (node: GraphNode): TimeGap | undefined => {
-      const { role, time } = node
-      if (time.delayMs === Infinity && beforeTimers.has(node)) return 'unknown-delay'
+    const causeAt = ({ role }: GraphNode): TimeGap | undefined => {
       if (role.type !== 'source' || this.#sinks.has(role.topic)) return undefined
       if (!this.isOwnOutput(role.topic)) return undefined
       if (this.#graph.isCyclic(role.topic)) return 'topic-cycle'
@@ -321,7 +324,7 @@ export class TimePlan {
     }
     return [...this.#beforeTimedOperators()].flatMap((node) => {
       const cause = causeAt(node)
-      return cause === undefined ? [] : { node, cause }
+      return cause === undefined ? [] : { operator: node.name, cause }
     })
   }
 

@@ -64,8 +64,6 @@ interface Writer<T extends Stamped<T>> {
 }
 
 export class WriterMerge<T extends Stamped<T>> implements Progress {
-  /** True once records with equal stamps have stopped waiting for a lower writer. */
-  hasUnorderedTies = false
   readonly #writers: Writer<T>[] = []
   /** The writer whose record is next, or for which all records wait. Undefined if it must be determined again. */
   #next: Writer<T> | undefined
@@ -198,7 +196,6 @@ export class WriterMerge<T extends Stamped<T>> implements Progress {
     if (this.#next !== undefined) return this.#next
     const lowest = this.#findLowest(true)
     const isFull = lowest.count === 0 && this.#tiedCount(lowest.watermarkMs) >= tiedCountMax
-    if (isFull) this.hasUnorderedTies = true
     this.#next = isFull ? this.#findLowest(false) : lowest
     return this.#next
   }

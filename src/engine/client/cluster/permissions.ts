@@ -21,8 +21,8 @@ export interface UsedResources {
   readonly deadLetter?: string | undefined
   /** The topics that it writes. */
   readonly sinks?: readonly string[]
-  /** Changelogs of a Streams application, which it describes, writes and reads. */
-  readonly changelogs?: readonly string[]
+  /** Internal topics of a Streams application, which it describes, writes and reads. */
+  readonly internalTopics?: readonly string[]
   /** A queue's retry topic, which it both writes and reads. */
   readonly retryTopic?: string
   /** The `TOPIC.settled` topic of a dead-letter retry or deletion. It is read, written and, if new, created. */
@@ -89,14 +89,14 @@ function permissionsFor({
   transactionalId,
   deadLetter,
   sinks = [],
-  changelogs = [],
+  internalTopics = [],
   retryTopic,
   settled,
 }: UsedResources): CheckRightsRequest['rights'] {
   return [
     ...topics.map((name) => ({ operation: 'read', resourceType: 'topic', name }) as const),
     ...sinks.map((name) => ({ operation: 'write', resourceType: 'topic', name }) as const),
-    ...changelogs.flatMap((name) =>
+    ...internalTopics.flatMap((name) =>
       (['describe-configs', 'read', 'write'] as const).map(
         (operation) => ({ operation, resourceType: 'topic', name }) as const,
       ),

@@ -2,7 +2,6 @@
  * Creates an active task once its stores describe the same input as its committed offsets. Each start checks this again,
  * because another version of the application may have run the task in between.
  */
-import { holdingStoresOf } from '../../../core/topology/changes/buffer-changes.ts'
 import { Dataflow } from '../../../core/topology/changes/dataflow.ts'
 import { type InputOffset } from '../../../core/topology/offset-metadata.ts'
 import { sluiceErrorOf } from '../../client/errors.ts'
@@ -18,6 +17,7 @@ import { type StoreRestorer } from '../state/store-restorer.ts'
 import { StreamTask } from '../tasks/stream-task.ts'
 import { type TaskContext } from '../tasks/task-context.ts'
 import { TaskSource } from '../tasks/task-inputs.ts'
+import { checkDeclaredDelays } from '../tasks/task-discards.ts'
 import { changesAt, throwIfRefused } from './offset-changes.ts'
 import { type FillDeps, StoreFill } from './store-fill.ts'
 
@@ -51,13 +51,8 @@ export class TaskStarter {
     const { planned, open, signal } = start
     const [app, group] = [this.#app, this.#group]
     const { lossCount } = group
-    const { buffersDenial } = context.plan
-    if (
-      buffersDenial &&
-      start.committed.some(({ metadata }) => holdingStoresOf(metadata) !== undefined)
-    )
-      throw buffersDenial
     if (start.committed.length === 0) await this.#beginWithoutOffsets(start, context)
+    checkDeclaredDelays(planned, start.committed, context.time.plan)
     // Check before opening the stores, because opening deletes local rows that are ahead of their changelog.
     const changelogs = await checkChangelogs(planned, start.committed, context, signal)
     const progress = new ChangelogProgress(planned, changelogs, context)

@@ -7,6 +7,7 @@ import { type ClusterView } from '../../client/cluster/cluster-view.ts'
 import { type Deadline } from '../../client/cluster/deadline.ts'
 import { type AppSchemas } from './app-schemas.ts'
 import { type TopicLimits } from './topic-limits.ts'
+import { type TimeGap } from '../../../core/topology/time/time-gaps.ts'
 import { type TimePlan } from '../../../core/topology/time/time-plan.ts'
 
 /** A topic, with its name in the topology (`name`) and in the cluster (`fullName`). */
@@ -33,8 +34,6 @@ export interface PlannedTask {
 export interface TaskPlan {
   /** Also with stream time, whose tasks must empty the reorder buffers. */
   readonly time: TimePlan
-  /** Set if the ACLs do not cover the reorder buffers. The tasks then have none, and use stream time. */
-  readonly buffersDenial?: Error | undefined
   readonly tasks: readonly PlannedTask[]
   /**
    * A topic with one partition per task, which carries that task's interactive queries. In a consumer group, the member
@@ -58,4 +57,6 @@ export interface PlanDeps {
   /** The dead-letter topic. Undefined if there is none, or if `onError` chooses one per record. */
   readonly deadLetter: string | undefined
   readonly acceptChanges: readonly string[]
+  /** Undefined with stream time, to which gaps make no difference. */
+  readonly acceptTimeGaps: readonly TimeGap[] | undefined
 }

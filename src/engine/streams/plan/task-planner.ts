@@ -14,12 +14,8 @@ import { planPartitions } from '../../../core/topology/partitions.ts'
 import { type StoreSpec } from '../../../core/topology/stores/store.ts'
 import { TopologyError } from '../../../core/topology/topology-error.ts'
 import { type Subtopology, type Topology } from '../../../core/topology/topology.ts'
-import { SluiceError, sluiceErrorOf } from '../../client/errors.ts'
-import {
-  isAuthorizationError,
-  missingPermissions,
-  requirePermissions,
-} from '../../client/cluster/permissions.ts'
+import { SluiceError } from '../../client/errors.ts'
+import { requirePermissions } from '../../client/cluster/permissions.ts'
 import { existingTopic } from '../../client/cluster/request-any-broker.ts'
 import { awaitTopic } from '../../client/cluster/topic-lookup.ts'
 import { mapBounded } from '../../runtime/semaphore.ts'
@@ -28,6 +24,7 @@ import { fetchLimits } from './topic-limits.ts'
 import { removeRetentionLimits } from './retention-limits.ts'
 import { ChangelogTopicCheck, checkOffsetsExist } from '../state/changelog-checks.ts'
 import { type PlannedTask, type PlanDeps, type TaskPlan, type TaskTopic } from './task-plan.ts'
+import { refuseGaps } from '../../../core/topology/time/time-gaps.ts'
 import { TimePlan } from '../../../core/topology/time/time-plan.ts'
 
 /** The maximum number of topic configurations that are described concurrently. */
@@ -39,6 +36,8 @@ const concurrentDescribeMax = 8
  */
 export async function planTasks(topology: Topology, deps: PlanDeps): Promise<TaskPlan> {
   const { applicationId } = deps
+  const time = new TimePlan(topology)
+  if (deps.acceptTimeGaps !== undefined) refuseGaps(time.gaps, deps.acceptTimeGaps)
   const internal = new Set(topology.internalTopics.map(({ name }) => name))
   const fullNameOf = (name: string): string =>
     internal.has(name) ? applicationTopic(applicationId, name) : name
@@ -50,9 +49,14 @@ export async function planTasks(topology: Topology, deps: PlanDeps): Promise<Tas
       (name) => !internal.has(name),
     )
   const named = { topics: userTopics('sourceTopics'), sinks: userTopics('sinkTopics') }
+  const internalTopics = internalTopicsOf(topology, time, applicationId)
   // Transactional IDs end in a member ID, which is not known yet.
   const used = { group: applicationId, deadLetter: deps.deadLetter, transactionalId: undefined }
-  await requirePermissions(deps.cluster, { ...named, ...used }, deps.deadline.signal)
+  await requirePermissions(
+    deps.cluster,
+    { ...named, ...used, internalTopics },
+    deps.deadline.signal,
+  )
   for (const name of new Set([...named.topics, ...named.sinks])) {
     found.set(name, await findTopic(name, name, deps))
   }
@@ -66,15 +70,13 @@ export async function planTasks(topology: Topology, deps: PlanDeps): Promise<Tas
   const topicsOf = (subtopology: Subtopology): readonly TaskTopic[] =>
     subtopology.sourceTopics.flatMap((name) => found.get(name) ?? [])
   const check = await ChangelogTopicCheck.load(subtopologies.flatMap(topicsOf), deps)
-  const time = new TimePlan(topology)
-  const buffersDenial = await denialOfBuffers(time, check, deps)
   const tasks: PlannedTask[] = []
   for (const subtopology of subtopologies) {
     const topics = topicsOf(subtopology)
     const taskCount = Math.max(...topics.map(({ partitionCount }) => partitionCount))
     const changelogs = new Map<StoreSpec, TaskTopic>()
     const buffers = time.reorder.buffersAt(subtopology.nodes).map(({ store }) => store)
-    for (const store of [...subtopology.stores, ...(buffersDenial ? [] : buffers)])
+    for (const store of [...subtopology.stores, ...buffers])
       changelogs.set(store, await ensureChangelog(store, taskCount, check, deps))
     for (let partition = 0; partition < taskCount; partition++) {
       const own = topics.filter(({ partitionCount }) => partition < partitionCount)
@@ -97,42 +99,33 @@ export async function planTasks(topology: Topology, deps: PlanDeps): Promise<Tas
   await removeRetentionLimits(tasks, deps)
   await checkOffsetsExist(tasks, deps)
   const ofTasks = await ensureTasksTopic(tasks.length, deps)
-  const changelogs = tasks.flatMap((task) => [...task.changelogs.values()])
-  const written = new Set([
-    ...subtopologies.flatMap(({ sinkTopics }) => sinkTopics).map(fullNameOf),
-    ...changelogs.map(({ fullName }) => fullName),
-  ])
-  const limits = new Map(
-    await mapBounded(concurrentDescribeMax, [...written], async (name) => {
+  const limits = await limitsOf([...named.sinks, ...internalTopics], deps)
+  const globalTopics = globals ? topicsOf(globals) : []
+  return { tasks, tasksTopic: ofTasks, globalTopics, fullNameOf, limits, time }
+}
+
+async function limitsOf(written: readonly string[], deps: PlanDeps): Promise<TaskPlan['limits']> {
+  return new Map(
+    await mapBounded(concurrentDescribeMax, [...new Set(written)], async (name) => {
       return [name, await fetchLimits(name, deps.admin)] as const
     }),
   )
-  const globalTopics = globals ? topicsOf(globals) : []
-  return { tasks, tasksTopic: ofTasks, globalTopics, fullNameOf, limits, time, buffersDenial }
 }
 
-/** ACLs that name each internal topic of a release without reorder buffers must still let the application start. */
-async function denialOfBuffers(
+/** Returns the full names of the repartition topics and changelogs. */
+function internalTopicsOf(
+  { subtopologies, internalTopics }: Topology,
   { reorder }: TimePlan,
-  check: ChangelogTopicCheck,
-  { cluster, admin, applicationId, deadline }: PlanDeps,
-): Promise<Error | undefined> {
-  const topics = reorder.buffers.map(({ store }) => changelogTopic(applicationId, store))
-  if (topics.length === 0) return undefined
-  const denial = await missingPermissions(cluster, { changelogs: topics }, deadline.signal)
-  if (topics.some((name) => check.isRequired(name))) {
-    if (denial !== undefined) throw denial
-    return undefined
-  }
-  try {
-    // An ACL on the topic or on the cluster may allow this.
-    for (const name of topics)
-      await admin.createTopic(name, { validateOnly: true, ifNotExists: true })
-  } catch (cause) {
-    if (!isAuthorizationError(cause)) throw cause
-    return sluiceErrorOf(cause, 'creating a reorder buffer')
-  }
-  return denial
+  applicationId: string,
+): readonly string[] {
+  const stores = [
+    ...subtopologies.flatMap((part) => part.stores),
+    ...reorder.buffers.map(({ store }) => store),
+  ]
+  return [
+    ...internalTopics.map(({ name }) => applicationTopic(applicationId, name)),
+    ...stores.map((store) => changelogTopic(applicationId, store)),
+  ]
 }
 
 /**

@@ -252,7 +252,16 @@ export class LocalRunner implements AppRunner {
     const cluster = client.connection()
     const deadline = { atMs: cluster.ports.clock.nowMs() + prepareMsMax, signal }
     const deadLetter = typeof onError === 'object' ? nameOf(onError.deadLetter) : undefined
-    return { cluster, admin: client.admin, applicationId, deadline, deadLetter, acceptChanges }
+    const acceptTimeGaps = options.time === 'watermarks' ? options.acceptTimeGaps : undefined
+    return {
+      cluster,
+      admin: client.admin,
+      applicationId,
+      deadline,
+      deadLetter,
+      acceptChanges,
+      acceptTimeGaps,
+    }
   }
 
   async #lockStateDirectory(): Promise<KeyValueStore | undefined> {

@@ -97,13 +97,13 @@ export class StreamTask {
       own = time.plan?.primaryTimeOf(source.topic.name),
     ): number => this.task.eventTimeOf(source.topic.name, bytes, context.wallMs(), own)
     const onError = this.#handleTimerFailure.bind(this)
-    const hooks = { eventTimeOf, onError, onGap: this.#discards.explain.bind(this.#discards) }
+    const hooks = { eventTimeOf, onError }
     const watermarks =
       time.board?.plan.isTimed(subtopology) === true
         ? new WatermarkInputs(planned, this.#sources, time.board, hooks)
         : undefined
     this.#watermarks = watermarks
-    if (watermarks === undefined && context.plan.buffersDenial === undefined)
+    if (watermarks === undefined)
       this.#drainingClock = new TaskClock(
         context.plan.time,
         { nodes: subtopology.nodes, topics: [] },
@@ -176,8 +176,8 @@ export class StreamTask {
     }
     if (record.isChosen === true && !sink.wasChosen) {
       sink.wasChosen = true
-      for (const { node, cause } of time.plan?.gapsOfChoice(record.topic) ?? [])
-        this.#discards.explain(node.name, cause)
+      for (const { operator, cause } of time.plan?.gapsOfChoice(record.topic) ?? [])
+        this.#discards.explain(operator, cause)
     }
     const { key, value, timestampMs, partition } = record
     const headers = sink.progress?.stamp(record) ?? record.headers

@@ -22,12 +22,9 @@ import { type ThreadTime } from '../time/thread-time.ts'
 /** The services and settings that all tasks of a thread share. */
 export interface TaskContext {
   readonly applicationId: string
-  readonly plan: Pick<
-    TaskPlan,
-    'buffersDenial' | 'fullNameOf' | 'limits' | 'schemas' | 'tasks' | 'time'
-  >
+  readonly plan: Pick<TaskPlan, 'fullNameOf' | 'limits' | 'schemas' | 'tasks' | 'time'>
   readonly coPartitions: Topology['coPartitions']
-  readonly time: Pick<ThreadTime, 'plan' | 'board' | 'idlePartitionMs' | 'warnOfGaps'>
+  readonly time: Pick<ThreadTime, 'plan' | 'board' | 'idlePartitionMs' | 'acceptedGaps' | 'warn'>
   readonly admin: Admin
   /** True with exactly-once. */
   readonly isTransactional: boolean

@@ -1,9 +1,17 @@
 /** Counts and logs the records for which an active task gave no result, and warns of the causes that it recognizes. */
 import { partitionOfKey } from '../../../core/client/murmur2.ts'
-import { Discards, isTimeGap, type MissCause, missCauses } from '../../../core/topology/discards.ts'
+import {
+  Discards,
+  isObservedGap,
+  type MissCause,
+  missCauses,
+} from '../../../core/topology/discards.ts'
 import { type DropReason, type JoinMisses } from '../../../core/topology/operator.ts'
 import { PartitionerCheck } from '../../../core/topology/partitioner-check.ts'
-import { OperatorError } from '../../../core/topology/topology-error.ts'
+import { isTimeGap, refuseGaps } from '../../../core/topology/time/time-gaps.ts'
+import { type InputOffset } from '../../../core/topology/offset-metadata.ts'
+import { type TimePlan } from '../../../core/topology/time/time-plan.ts'
+import { OperatorError, TopologyError } from '../../../core/topology/topology-error.ts'
 import { type Telemetry } from '../../ports/telemetry.ts'
 import { type PlannedTask } from '../plan/task-plan.ts'
 import { type FailedRecord } from '../streams-options.ts'
@@ -30,18 +38,12 @@ export class TaskDiscards {
     this.#partitioners = joins.length === 0 ? undefined : new PartitionerCheck(joins)
   }
 
-  /** Resumes from the metadata of the committed offsets. An operator that has fallen back to stream time stays there. */
+  /** Resumes from the metadata of the committed offsets. */
   start(metadata: readonly string[]): void {
     const { plan } = this.#time
     for (const each of metadata) this.counts.addCommitted(each)
-    const retimed = this.#nodes.filter(
-      (node) =>
-        node.time.hasTimers === true &&
-        this.counts.of(node.name).cause === 'unknown-delay' &&
-        plan?.mayBeRetimed(node) === true,
-    )
-    this.counts.setGaps(plan?.gaps.filter(({ node }) => this.#nodes.includes(node)) ?? [])
-    for (const { name } of retimed) this.explain(name, 'unknown-delay')
+    const names = new Set(this.#nodes.map(({ name }) => name))
+    this.counts.setGaps(plan?.gaps.filter(({ operator }) => names.has(operator)) ?? [])
   }
 
   dropped(operator: string, reason: DropReason, record: FailedRecord | undefined): void {
@@ -78,16 +80,34 @@ export class TaskDiscards {
       this.explain(operator, 'partitioner')
   }
 
+  /** Throws if the cause is a gap that the application has not accepted. */
   explain(operator: string, cause: MissCause): void {
     const counts = this.counts.of(operator)
-    if (isTimeGap(cause)) {
+    if (isTimeGap(cause) || isObservedGap(cause)) {
       if (counts.cause === cause || this.#time.plan === undefined) return
+      if (isTimeGap(cause)) refuseGaps([{ operator, cause }], this.#time.acceptedGaps)
+      else this.#time.warn(operator, cause)
       counts.cause = cause
-      this.#time.warnOfGaps([{ node: { name: operator }, cause }])
       return
     }
     counts.cause = cause
     const reason = `${operator} is missing matches: ${missCauses[cause]}`
     this.#telemetry.log('warn', 'streams-join-misses', { operator, reason })
+  }
+}
+
+/** Release 0.5.0 let an operator switch to stream time. The watermark could now drop the records that it accepts. */
+export function checkDeclaredDelays(
+  { part }: PlannedTask,
+  committed: readonly InputOffset[],
+  plan: TimePlan | undefined,
+): void {
+  const counts = new Discards()
+  for (const { metadata } of committed) counts.addCommitted(metadata)
+  for (const node of part.nodes) {
+    const hasSwitched =
+      node.time.hasTimers === true && counts.of(node.name).cause === 'unknown-delay'
+    if (hasSwitched && plan?.followsUndeclaredDelay(node) === true)
+      throw new TopologyError(`${node.name}: ${missCauses['unknown-delay']}`)
   }
 }

@@ -147,7 +147,7 @@ export class ProgressBoard {
    * could make the topic idle and its next records late.
    */
   readersMs(name: string): number {
-    if (this.plan.gaps.length > 0) return Infinity
+    if (!this.plan.isComplete) return Infinity
     return present(this.#intermediates.get(name), name).pace.passedMs + this.#delaysMs(name)
   }
 

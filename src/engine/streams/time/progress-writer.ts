@@ -4,7 +4,6 @@ import { waitingBytesOf } from '../../../core/topology/time/lead-limit.ts'
 import {
   markerHeaders,
   type Progress,
-  retimedHeaders,
   stamperOf,
 } from '../../../core/topology/time/progress-header.ts'
 import { type RecordCollector } from '../producer/record-collector.ts'
@@ -19,7 +18,6 @@ export interface SinkTime {
   readonly stampMs: () => number
   /** See `TaskClock.passableMsAt`. */
   readonly passableMs: () => number
-  readonly isRetimed: () => boolean
 }
 
 export class ProgressWriter {
@@ -44,9 +42,7 @@ export class ProgressWriter {
   stamp(record: OutputRecord): readonly RecordHeader[] {
     const { headers, timestampMs } = record
     this.writtenBytes += waitingBytesOf(record)
-    const stampMs = this.#sink.stampMs()
-    if (this.#sink.isRetimed()) return [...headers, ...retimedHeaders(this.#writer, stampMs)]
-    return this.#stamp(headers, timestampMs, stampMs)
+    return this.#stamp(headers, timestampMs, this.#sink.stampMs())
   }
 
   /** Sends markers if anything has changed. `inputs` are those whose records reach this topic. */

@@ -11,7 +11,6 @@ import {
   markersEntry,
 } from '../../../core/topology/time/input-report.ts'
 import {
-  isRetimed,
   markedProgress,
   progressValueOf,
   soleWriterAt,
@@ -75,10 +74,6 @@ export class RepartitionInput implements TimedInput {
 
   get waitingCount(): number {
     return this.#merge.count + Number((this.#unstamped ?? this.#overdue) !== undefined)
-  }
-
-  get hasUnorderedTies(): boolean {
-    return this.#merge.hasUnorderedTies
   }
 
   fill(): void {
@@ -184,7 +179,6 @@ export class RepartitionInput implements TimedInput {
           offset,
           stampMs,
           next: undefined,
-          isRetimed: isRetimed(value),
         })
     }
   }

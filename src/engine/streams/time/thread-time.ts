@@ -4,7 +4,8 @@
  */
 import { type DescribedMember } from '../../../core/api/consumer-groups.ts'
 import { type FetchedOffset } from '../../../core/api/group-offsets.ts'
-import { missCauses, type TimeGap } from '../../../core/topology/discards.ts'
+import { type MissCause, missCauses } from '../../../core/topology/discards.ts'
+import { type TimeGap } from '../../../core/topology/time/time-gaps.ts'
 import { memberIdSuffixes, memberTimeOf } from '../../../core/topology/time/member-time.ts'
 import { type TimePlan } from '../../../core/topology/time/time-plan.ts'
 import { type Topology } from '../../../core/topology/topology.ts'
@@ -27,6 +28,7 @@ export class ThreadTime {
   /** Undefined with `time: 'stream-time'`. */
   readonly plan: TimePlan | undefined
   readonly idlePartitionMs: number
+  readonly acceptedGaps: readonly TimeGap[]
   readonly partitions: PartitionCheck
   readonly #ports: Pick<ClientPorts, 'clock' | 'telemetry'>
   readonly #board: ProgressBoard | undefined
@@ -45,12 +47,7 @@ export class ThreadTime {
   ) {
     const { ports } = cluster
     const { topology, options } = app
-    const isDenied = app.plan.buffersDenial !== undefined
-    if (isDenied && options.time === 'watermarks') {
-      const reason = `${streamTimeWarning}: its ACLs do not cover its reorder buffers. Grant create, describe-configs, read and write on the topic prefix ${options.applicationId}-reorder-, and restart it`
-      ports.telemetry.log('warn', 'streams-watermarks-off', { reason })
-    }
-    const plan = options.time === 'watermarks' && !isDenied ? app.plan.time : undefined
+    const plan = options.time === 'watermarks' ? app.plan.time : undefined
     const isTimed = plan !== undefined && topology.subtopologies.some((part) => plan.isTimed(part))
     this.plan = plan
     this.idlePartitionMs = options.idlePartitionMs
@@ -65,19 +62,15 @@ export class ThreadTime {
       : undefined
     this.#writerCount = Math.max(0, ...(this.#board?.writerCounts.values() ?? []))
     this.#mode = isTimed ? 'unknown' : 'stream-time'
-    this.warnOfGaps(plan?.gaps ?? [])
+    this.acceptedGaps = options.acceptTimeGaps
   }
 
-  /** Logs each gap once, however many tasks find it. */
-  warnOfGaps(
-    gaps: readonly { readonly node: { readonly name: string }; readonly cause: TimeGap }[],
-  ): void {
-    for (const { node, cause } of gaps) {
-      const fields = { operator: node.name, reason: `${node.name}: ${missCauses[cause]}` }
-      if (this.#loggedReasons.has(fields.reason)) continue
-      this.#loggedReasons.add(fields.reason)
-      this.#ports.telemetry.log('warn', 'streams-watermarks-interrupted', fields)
-    }
+  /** Logs each cause once for an operator, however many tasks find it. */
+  warn(operator: string, cause: MissCause): void {
+    const reason = `${operator}: ${missCauses[cause]}`
+    if (this.#loggedReasons.has(reason)) return
+    this.#loggedReasons.add(reason)
+    this.#ports.telemetry.log('warn', 'streams-watermarks-interrupted', { operator, reason })
   }
 
   get memberIdSuffix(): string {
@@ -106,7 +99,7 @@ export class ThreadTime {
     if (mode === this.#mode) return false
     this.#mode = mode
     if (obstacle !== undefined) {
-      const reason = `${streamTimeWarning}: ${obstacle.clientId} at ${obstacle.host} runs an older version or topology, lacks ACLs or has time: 'stream-time'. Upgrade or reconfigure it`
+      const reason = `${streamTimeWarning}: ${obstacle.clientId} at ${obstacle.host} runs an older version or topology, or has time: 'stream-time'. Upgrade or reconfigure it`
       this.#ports.telemetry.log('warn', 'streams-watermarks-off', { reason })
     }
     return true

@@ -12,7 +12,6 @@ export interface WaitingRecord extends Stamped<WaitingRecord> {
   readonly record: FailedRecord
   /** The user's headers. */
   readonly headers: readonly RecordHeader[]
-  readonly isRetimed?: boolean
 }
 
 export interface TimedInput extends OrderedInput {

@@ -25,9 +25,7 @@ import { ProgressWriter, type SinkTime } from './progress-writer.ts'
 import { RepartitionInput } from './repartition-input.ts'
 import { SourceInput } from './source-input.ts'
 import { type TimedInput } from './timed-input.ts'
-import { type TimeGap } from '../../../core/topology/discards.ts'
 import { type TaskBuffers } from '../../../core/topology/reorder/task-buffers.ts'
-import { retimedStampMs } from '../../../core/topology/time/clock-input.ts'
 
 /**
  * How far a task may lead the slowest backlog in its own thread, where waiting costs no round trip. Its records then
@@ -39,7 +37,6 @@ interface TaskHooks {
   readonly eventTimeOf: (next: NextRecord, time?: TopicTime) => number
   /** Handles the error of a timer. Throws if the task must stop. */
   readonly onError: (error: unknown) => void
-  readonly onGap: (operator: string, cause: TimeGap) => void
 }
 
 /** A topic that the task writes, with the input topics whose records reach it, and their times. */
@@ -90,12 +87,11 @@ export class WatermarkInputs implements TaskInputs {
         name: sink.name,
         stampMs: clock.stampsOf(sink),
         passableMs: () => clock.passableMsAt(sink),
-        isRetimed: () => clock.stampMs === retimedStampMs,
       }
     }
     for (const [name, sinks] of plan.intermediateSinks(part))
       this.#intermediates.set(name, {
-        writer: new IntermediateWriter(name, sinks.map(timeOf), board, hooks.onGap),
+        writer: new IntermediateWriter(name, sinks.map(timeOf), board),
         topics: sinks.flatMap((sink) => plan.inputsOf(sink)),
         times: sinks.flatMap((sink) => plan.timesOf(sink)),
       })
@@ -168,8 +164,6 @@ export class WatermarkInputs implements TaskInputs {
     for (const [input, { lead, time }] of this.#leads) {
       const { name } = input.source.topic
       if (input instanceof SourceInput) input.observe(nowMs)
-      if (input instanceof RepartitionInput && input.hasUnorderedTies)
-        this.#hooks.onGap(`${name}-source`, 'equal-times')
       for (const each of input.secondaryTimes)
         this.clock.input(each.name).targetMs = each.watermarkMs
       let bytes = 0
@@ -206,7 +200,7 @@ export class WatermarkInputs implements TaskInputs {
     this.#chosen = input
     this.#advance()
     if (input?.head === undefined) return undefined
-    const { record, headers, stampMs, isRetimed } = input.head
+    const { record, headers, stampMs } = input.head
     const next = { source: input.source, record, bytes: bytesRecordOf(record, headers) }
     if (input.secondaryTimes.length > 0) {
       for (const time of input.secondaryTimes)
@@ -215,7 +209,7 @@ export class WatermarkInputs implements TaskInputs {
         )
       this.#advance()
     }
-    this.clock.stampMs = isRetimed === true ? retimedStampMs : stampMs
+    this.clock.stampMs = stampMs
     return next
   }
 

@@ -26,6 +26,14 @@ test('all missing ACLs are reported in one error', async () => {
   const options = { applicationId: 'billing', onError: { deadLetter: 'dead' } }
   await expect(new StreamsApp(client, builder.build(), options).start()).rejects.toMatchObject({
     code: 'TOPIC_AUTHORIZATION_FAILED',
-    message: 'read in\nwrite out\nread billing\nwrite dead',
+    message: [
+      'read in',
+      'write out',
+      'describe-configs billing-spread-repartition',
+      'read billing-spread-repartition',
+      'write billing-spread-repartition',
+      'read billing',
+      'write dead',
+    ].join('\n'),
   })
 })

@@ -28,7 +28,6 @@ const ownCount: Definition = ({ stream }) => {
 }
 const closed = (from: Texts): Texts =>
   counted(from).map((value) => ['k', value], { key: serde.string, value: serde.string })
-const middle = textTopic('middle')
 
 test.each<[string, string[], Definition, number[]]>([
   ['an out-of-order record', ['newer-row'], lookup(same), [30, 15, 16]],
@@ -38,22 +37,6 @@ test.each<[string, string[], Definition, number[]]>([
   ['a table with a constant time', [], lookup(same, { timestamp: () => 0 }), [30, 15]],
   ['an aggregate of the same partition', [], ownCount, [30, 15]],
   ['a closed window', [], lookup(closed), [15, 150]],
-  [
-    'a global table that is written',
-    ['own-global-table'],
-    globalLookup((from) => {
-      from.to(middle)
-    }),
-    [30],
-  ],
-  [
-    'a global table that is chosen',
-    ['own-global-table'],
-    globalLookup((from) => {
-      from.to(() => middle)
-    }),
-    [30],
-  ],
   ['another global table', [], globalLookup(same), [30, 15]],
 ])('a lookup with %s reports %j', async (_, causes, define, timesMs) => {
   await using run = await scenario({ in: 1, rows: 1, middle: 1 })

@@ -84,13 +84,16 @@ test('rows that result from the join do not restart the wait', async () => {
   await using run = await scenario({ in: 1, rows: 1 })
   await run.write('in', 0, times(100, 1))
   const { clock } = run.client.connection().ports
-  run.start((dsl) => {
-    const joined = lookup(dsl).filterAsync(async () => sleep(clock, 20).then(() => true), {
-      concurrency: 1,
-    })
-    joined.to(() => textTopic('rows'))
-    return joined
-  })
+  run.start(
+    (dsl) => {
+      const joined = lookup(dsl).filterAsync(async () => sleep(clock, 20).then(() => true), {
+        concurrency: 1,
+      })
+      joined.to(() => textTopic('rows'))
+      return joined
+    },
+    { acceptTimeGaps: ['chosen-topic'] },
+  )
   expect(await run.outputAfter(6000)).toHaveLength(100)
 })
 

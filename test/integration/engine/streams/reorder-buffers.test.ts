@@ -43,23 +43,18 @@ const denyBuffers: Interceptor = async (api, send, request) => {
   return { ok: true, value: { results: [{ error }] } }
 }
 
-test('without ACLs for its buffers, an application uses stream time and warns', async () => {
-  await using run = await scenario({ in: 1 })
-  await run.write('in', 0, [10])
-  const denied = run.start(withOwnCount, {}, denyBuffers)
-  expect(await run.outputAfter(2000)).toEqual(['10:undefined'])
-  expect(denied.warnings.join()).toMatch(/streams-watermarks-off.*app-reorder-/)
-  const granted = run.start(withOwnCount)
-  await run.cluster.advance(1000)
-  await denied.app.close()
-  await run.cluster.advance(3000)
-  await run.write('in', 0, [20])
-  expect(await run.outputAfter(4000)).toEqual(['10:undefined', '20:2'])
-  await granted.app.close()
-  const revoked = run.start(withOwnCount, {}, denyBuffers)
-  await run.cluster.advance(1000)
-  expect(revoked.tasks).toThrow('no ACL')
-})
+test.each(['watermarks', 'stream-time'] as const)(
+  'without ACLs for its buffers, an application does not start with %s',
+  async (time) => {
+    await using run = await scenario({ in: 1 })
+    await run.write('in', 0, [10])
+    await expect(run.start(withOwnCount, { time }, denyBuffers).app.start()).rejects.toThrow(
+      'no ACL',
+    )
+    run.start(withOwnCount)
+    expect(await run.outputAfter(4000)).toEqual(['10:1'])
+  },
+)
 
 test('a full buffer pauses its input, and a topology without it is refused', async () => {
   await using run = await scenario({ in: 1 })
@@ -151,13 +146,13 @@ test.each([true, false])('a class instance waits only if it has a serde: %s', as
     serialize: ({ source }: RegExp) => serde.string.serialize(source),
     deserialize: (bytes?: Uint8Array) => new RegExp(serde.string.deserialize(bytes)),
   }
-  const { warnings } = run.start(({ stream }) =>
+  const { tasks } = run.start(({ stream }) =>
     stream('in')
       .mapValues((source) => new RegExp(source), hasSerde ? { value } : {})
       .leftJoin(ownCounts(stream('in')), ({ source }, count = 0) => `${source}:${count}`),
   )
-  expect(await run.outputAfter(4000)).toEqual([hasSerde ? '10:1' : '10:0'])
-  expect(warnings.join().includes('has no serde')).toBe(!hasSerde)
+  expect(await run.outputAfter(4000)).toEqual(hasSerde ? ['10:1'] : [])
+  if (!hasSerde) expect(tasks).toThrow(/has no serde.*acceptTimeGaps: \['unstorable-record'\]/)
 })
 
 class Price {
@@ -182,15 +177,19 @@ test.each([
   ['a nested instance with serde.json', held([new Price()], String, serde.json()), '$2.5:0'],
   ['an array with properties', held({ match: /b/.exec('ab') }, ({ match }) => match?.index), '1:0'],
   ['a symbol property', held({ [tag]: 'x' }, (value) => value[tag]), 'x:0'],
-])('%s reaches the join unchanged, and warns unless it waits', async (_, define, expected) => {
-  await using run = await scenario({ in: 1 })
-  await run.write('in', 0, [10])
-  const { warnings } = run.start(define)
-  expect(await run.outputAfter(4000)).toEqual([expected])
-  expect(warnings.join().includes('has no serde')).toBe(expected.endsWith(':0'))
-})
+])(
+  '%s reaches the join unchanged, and the gap is shown unless it waits',
+  async (_, define, expected) => {
+    await using run = await scenario({ in: 1 })
+    await run.write('in', 0, [10])
+    run.start(define, { acceptTimeGaps: ['unstorable-record'] })
+    expect(await run.outputAfter(4000)).toEqual([expected])
+    const causes = (await run.status()).operators.map(({ cause }) => cause)
+    expect(causes.includes('unstorable-record')).toBe(expected.endsWith(':0'))
+  },
+)
 
-test('a table keeps the offset order of a key with one writer, and the disorder is reported', async () => {
+test('a table keeps the offset order of a key with one writer', async () => {
   await using run = await scenario({ in: 1, rows: 1, middle: 1 })
   await run.write('rows', 0, [20, 10])
   await run.write('in', 0, [30])
@@ -199,7 +198,6 @@ test('a table keeps the offset order of a key with one writer, and the disorder 
     return stream('in').join(builder.table(textTopic('middle')), (_, row) => row)
   })
   expect(await run.outputAfter(6000)).toEqual(['10'])
-  expect((await run.status()).operators).toMatchObject([{ cause: 'intermediate-topic' }])
 })
 
 test('a record that is larger than a changelog record waits across a restart', async () => {

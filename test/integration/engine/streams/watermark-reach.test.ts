@@ -1,9 +1,9 @@
-/** Watermarks cross a user's topic and any number of writers. Where they cannot cross, the application says so. */
+/** Watermarks cross a user's topic and any number of writers. Where they cannot cross, the application stops. */
 import { expect, test } from 'vitest'
+import { type TimeGap } from '../../../../src/core/topology/time/time-gaps.ts'
 import { textTopic } from '../../../property/streams/query-topology.ts'
 import { counted, type Definition, rekeyed, scenario, through, times } from './scenario.ts'
 
-const text = { key: textTopic('in').key, value: textTopic('in').value }
 const throughCount: Definition = ({ stream }) => counted(through(rekeyed(stream('in')), stream))
 
 test.each(['at-least-once', 'exactly-once'] as const)(
@@ -103,40 +103,31 @@ test('the records of 257 writers are merged in order and once, across restarts',
 })
 
 test.each([
-  ['middle', 1],
-  ['other', 0],
-])('a sink that chooses the topic %s per record reports %i gaps', async (chosen, gapCount) => {
-  await using run = await scenario({ in: 2, middle: 1, other: 1 })
-  for (const partition of [0, 1]) await run.write('in', partition, [10])
-  const { warnings } = run.start(({ stream }) => {
-    stream('in').to(() => textTopic(chosen))
-    return counted(stream('middle'))
-  })
-  await run.cluster.advance(2500)
-  expect(warnings.filter((line) => line.includes('streams-watermarks-interrupted'))).toHaveLength(
-    gapCount,
-  )
-  expect((await run.status()).operators).toMatchObject(
-    times(gapCount).map(() => ({ cause: 'chosen-topic' })),
-  )
-})
+  ['middle', [], /stream-2: .*acceptTimeGaps: \['chosen-topic'\]/],
+  ['middle', ['chosen-topic'], undefined],
+  ['other', [], undefined],
+] as const)(
+  'a sink that chooses the topic %s per record, with the accepted gaps %j, fails with %s',
+  async (chosen, acceptTimeGaps, error) => {
+    await using run = await scenario({ in: 2, middle: 1, other: 1 })
+    for (const partition of [0, 1]) await run.write('in', partition, [10])
+    const { tasks, warnings } = run.start(
+      ({ stream }) => {
+        stream('in').to(() => textTopic(chosen))
+        return counted(stream('middle'))
+      },
+      { acceptTimeGaps, onError: 'skip' },
+    )
+    await run.cluster.advance(2500)
+    if (error === undefined) expect(tasks()).toHaveLength(3)
+    else expect(tasks).toThrow(error)
+    const ends = await run.client.admin.listOffsets(chosen, { type: 'latest' })
+    expect(ends[0]?.offset === 0).toBe(error !== undefined)
+    expect(warnings.join()).not.toContain('streams-')
+  },
+)
 
-test.each<[string, Definition]>([
-  [
-    'unknown-delay',
-    ({ stream }) =>
-      counted(stream('in').process(({ forward }) => forward, { ...text, delayMsMax: Infinity })),
-  ],
-  [
-    'unknown-delay',
-    ({ stream, builder }) => {
-      builder
-        .addSource('source', textTopic('in'))
-        .addProcessor('copy', ({ forward }) => forward, { from: 'source', delayMsMax: Infinity })
-        .addSink('sink', textTopic('middle'), { from: 'copy' })
-      return counted(stream('middle'))
-    },
-  ],
+test.each<[TimeGap, Definition]>([
   ['topic-cycle', ({ stream }) => through(counted(stream('middle')), stream).filter(() => false)],
   [
     'reread-timestamp',
@@ -145,14 +136,30 @@ test.each<[string, Definition]>([
         through(stream('in'), (name) => builder.stream(textTopic(name), { timestamp: Number })),
       ),
   ],
-])('the gap %s is logged and shown until it no longer applies', async (cause, define) => {
-  await using run = await scenario({ in: 1, middle: 1 })
-  const { app, warnings } = run.start(define)
-  await run.cluster.advance(1500)
-  expect(warnings.join()).toContain('streams-watermarks-interrupted')
-  expect((await run.status()).operators).toMatchObject([{ cause }])
-  await app.close()
-  run.start(define, { time: 'stream-time' })
-  await run.cluster.advance(1500)
-  expect((await run.status()).operators).toEqual([])
-})
+  [
+    'own-global-table',
+    ({ stream, builder }) => {
+      stream('in').to(textTopic('middle'))
+      const rows = builder.globalTable(textTopic('middle'))
+      return stream('in').join(rows, (_, row) => row, { key: () => 'k' })
+    },
+  ],
+])(
+  'the gap %s fails the start, unless it is accepted or time is stream time',
+  async (cause, define) => {
+    await using run = await scenario({ in: 1, middle: 1 })
+    await expect(run.start(define).app.start()).rejects.toMatchObject({
+      name: 'TopologyError',
+      message: expect.stringContaining(`acceptTimeGaps: ['${cause}']`) as unknown,
+    })
+    const { app, warnings } = run.start(define, { acceptTimeGaps: [cause] })
+    await run.write('in', 0, [10])
+    await run.cluster.advance(3000)
+    expect(warnings.join()).not.toContain('streams-')
+    expect((await run.status()).operators).toContainEqual(expect.objectContaining({ cause }))
+    await app.close()
+    run.start(define, { time: 'stream-time' })
+    await run.cluster.advance(1500)
+    expect((await run.status()).operators.flatMap((each) => each.cause ?? [])).toEqual([])
+  },
+)

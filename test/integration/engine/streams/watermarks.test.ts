@@ -159,7 +159,7 @@ test.each([false, true])(
   },
 )
 
-test.each([{}, { delayMsMax: 5000 }])(
+test.each([{ delayMsMax: Infinity }, { delayMsMax: 5000 }])(
   'records are not late after a processor sets older timestamps: %j',
   async (options) => {
     await using run = await scenario({ in: 2 })

@@ -94,6 +94,5 @@ test.each([
       merge.add(1, { writer: 1, stampMs: 5 + offset * stepMs, offset, next: undefined })
     }
     expect(merge.peek()?.offset).toBe(released)
-    expect(merge.hasUnorderedTies).toBe(released !== undefined)
   },
 )
