@@ -243,7 +243,7 @@ test('a trailing transaction marker does not make a group stuck, an open transac
   ])
   await api.call('POST /topics/{topic}/queue/retry', {
     name: 'pay.dead',
-    input: { reason: 'late' },
+    input: { reason: 'late', allGroups: true },
   })
   await expect
     .poll(async () => (await readAll('pay', {})).map(({ value }) => value), polling)

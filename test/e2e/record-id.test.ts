@@ -137,9 +137,9 @@ const steps = {
   },
   'a dead-letter retry': async (journey, values) => {
     await journey.work(values, { group: 'dying', failure: 'dead' })
-    await journey.admin.deadLetters.retry('jobs.dead')
+    await journey.admin.deadLetters.retry('jobs.dead', { allGroups: true })
     await journey.work(values, { group: 'dying', failure: 'dead' })
-    await journey.admin.deadLetters.retry('jobs.dead')
+    await journey.admin.deadLetters.retry('jobs.dead', { allGroups: true })
     await journey.work(values, { group: 'dying' })
   },
   'a cluster restore': async (journey) => {
@@ -157,7 +157,7 @@ const steps = {
   'a cluster restore of dead-letter records': async (journey, values) => {
     await journey.work(values, { group: 'dead', failure: 'dead' })
     await steps['a cluster restore'](journey, values)
-    await journey.admin.deadLetters.retry('jobs.dead')
+    await journey.admin.deadLetters.retry('jobs.dead', { allGroups: true })
     await journey.work(values, { group: 'dead' })
   },
   'a topic restore from a restore point': async (journey) => {
@@ -263,7 +263,7 @@ test('a retried dead-letter record is a new record with a new ID', async () => {
   await using journey = await Journey.start({})
   const values = await journey.send()
   await journey.work(values, { group: 'workers', failure: 'dead' })
-  await journey.admin.deadLetters.retry('jobs.dead')
+  await journey.admin.deadLetters.retry('jobs.dead', { allGroups: true })
   await journey.work(values, { group: 'workers' })
   expect(new Set([...journey.idsByRecord.values()].flatMap((ids) => [...ids])).size).toBe(4)
 })

@@ -235,6 +235,45 @@ test.runIf(hasBrowser)(
   },
 )
 
+test('the CLI and the JSON API retry a dead job for other readers only on request', async () => {
+  await using client = new Client({ bootstrap: running.bootstrap })
+  const queue = await client.jobs('audited', { retry: { attempts: 1 }, results: true })
+  await client.admin.alterConfig(
+    { type: 'topic', name: 'audited' },
+    { 'sluice.iceberg.mode': 'string' },
+  )
+  await client.admin.groups.resetOffsets('audit', 'latest', { topic: 'audited' })
+  const worker = queue.work(async () => Promise.reject(new Error('down')))
+  const added = await queue.addMany([1, 2, 3, 4])
+  await Promise.allSettled(added.map(async (job) => job.result()))
+  await worker.close()
+  const run = async (isForAll: boolean, ...args: string[]) => {
+    const { status, stderr } = await cli(...args, ...(isForAll ? ['--all-groups'] : []))
+    if (status !== 0) throw new Error(stderr)
+  }
+  const paths: ((id: string, allGroups: boolean) => Promise<unknown>)[] = [
+    async (id, allGroups) => run(allGroups, 'dlq', 'retry', 'audited.dead', id),
+    async (id, allGroups) => run(allGroups, 'job', 'retry', 'audited', id),
+    async (id, allGroups) =>
+      api.call('POST /topics/{topic}/queue/retry', {
+        name: 'audited.dead',
+        input: { id, allGroups },
+      }),
+    async (id, allGroups) =>
+      api.call('POST /topics/{topic}/jobs/retry', {
+        name: 'audited',
+        input: { group: 'audited', id, allGroups },
+      }),
+  ]
+  for (const [index, retry] of paths.entries()) {
+    const job = added[index]
+    await expect(retry(job.id, false)).rejects.toThrow('group audit, the Iceberg table of audited')
+    expect(await job.state()).toBe('dead')
+    await retry(job.id, true)
+    expect(await job.state()).toBe('waiting')
+  }
+})
+
 test('the CLI and the JSON API encode a schedule’s record with the topic’s schemas, as the SDK does', async () => {
   await using client = new Client({ bootstrap: running.bootstrap })
   const { admin } = client

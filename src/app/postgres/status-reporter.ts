@@ -3,7 +3,7 @@ import { commandLine } from '../../base/command-line.ts'
 import { connectorTopic, connectorTopicConfigs } from '../../core/ownership/names.ts'
 import { type Client, type Producer } from '../sdk/index.ts'
 import { connectorError } from './errors.ts'
-import { type ConnectorOptions } from './options.ts'
+import { type ConnectorOptions, nameOf, type PostgresSinkOptions } from './options.ts'
 import { entryRecord, stateEntries } from './state-topic.ts'
 import { type ConnectorStatus, unknownStatus } from './status.ts'
 
@@ -12,7 +12,7 @@ const samplesMax = 10_000
 
 export class StatusReporter {
   readonly #client: Client
-  readonly #options: ConnectorOptions
+  readonly #options: ConnectorOptions | PostgresSinkOptions
   readonly #producer: Producer
   readonly #topic: string
   #status: ConnectorStatus
@@ -87,8 +87,11 @@ export class StatusReporter {
     this.#hasTopic ||= (await this.#client.admin.listTopics({ timeoutMs })).some(
       ({ name }) => name === this.#topic,
     )
-    if (this.#hasTopic)
-      await this.#producer.send(this.#topic, entryRecord('status', status), { timeoutMs })
+    if (!this.#hasTopic) return
+    // A dead-letter retry must know which topic a sink reads.
+    const options = this.#options
+    const entry = { ...('topic' in options && { topic: nameOf(options.topic) }), ...status }
+    await this.#producer.send(this.#topic, entryRecord('status', entry), { timeoutMs })
   }
 
   async close(): Promise<void> {

@@ -133,6 +133,7 @@ export {
   type JobQueueOptions,
   type JobSchedule,
   type JobWorker,
+  type RetryOptions,
   type RunningJob,
   type WorkOptions,
 } from '../../engine/client/queue/jobs/job-queue-types.ts'
@@ -190,6 +191,7 @@ export {
   type DeadLetterAdmin,
   type DeadLetterSelector,
   type DeadLetterList,
+  type DeadLetterRetryOptions,
   type DeadLetterRetryResult,
 } from '../../engine/client/queue/admin/dead-letter-admin.ts'
 export {

@@ -26,6 +26,13 @@ export interface Field {
   readonly isShown?: (values: Values) => boolean
 }
 
+/** The field of a retry that chooses who receives the records. */
+export const retryAudience: Field = {
+  label: 'Send to',
+  options: ['failed', 'all'],
+  names: { failed: 'Only the group that failed', all: 'Every group that reads the topic' },
+}
+
 type Values<N extends string = string> = Readonly<Record<N, string>>
 
 export interface Change<E extends ChangeName = ChangeName, N extends string = string> {

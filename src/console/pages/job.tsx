@@ -2,7 +2,7 @@
 import type { VNode } from 'preact'
 import type { JobView } from '../../core/web/job-views.ts'
 import { Badge, Loaded, Note, PageHeader, Section, type Tone } from '../components/basics.tsx'
-import { ChangeButton } from '../components/change.tsx'
+import { ChangeButton, retryAudience } from '../components/change.tsx'
 import { Code } from '../components/code.tsx'
 import { Facts } from '../components/facts.tsx'
 import { count, dateTime, escapeControls, size } from '../format.ts'
@@ -79,7 +79,11 @@ export function JobActions({
         <ChangeButton
           title={state === 'scheduled' ? 'Run now' : 'Retry job'}
           endpoint="POST /topics/{topic}/jobs/retry"
-          request={() => request}
+          fields={{ audience: { ...retryAudience, isShown: () => state === 'dead' } }}
+          request={({ audience }) => ({
+            ...request,
+            input: { ...request.input, allGroups: audience === 'all' },
+          })}
         />
       )}
       {state !== 'dead' && (

@@ -6,7 +6,7 @@ import type { EndpointRequest } from '../../core/web/endpoints.ts'
 import type { QueueView } from '../../core/web/queue-views.ts'
 import type { GroupRow } from '../../core/web/views.ts'
 import { PageHeader, Loaded, Meter, ResourceLink, Section } from '../components/basics.tsx'
-import { ChangeButton } from '../components/change.tsx'
+import { ChangeButton, retryAudience } from '../components/change.tsx'
 import { type Column, Table } from '../components/table.tsx'
 import { EmptyText, UnresponsiveBrokers } from '../components/unresponsive-brokers.tsx'
 import { link, recordLink } from '../route.ts'
@@ -353,7 +353,7 @@ function reasonColumns(
 
 function RecordActions(props: {
   readonly name: string
-  readonly input: EndpointRequest<'POST /topics/{topic}/queue/retry'>
+  readonly input: EndpointRequest<'POST /topics/{topic}/queue/delete'>
   readonly labels?: readonly [string, string]
 }): VNode {
   const { name, input: requested, labels: [retryLabel, deleteLabel] = ['Retry', 'Delete'] } = props
@@ -362,7 +362,11 @@ function RecordActions(props: {
       <ChangeButton
         title={retryLabel}
         endpoint="POST /topics/{topic}/queue/retry"
-        request={() => ({ name, input: requested })}
+        fields={{ audience: retryAudience }}
+        request={({ audience }) => ({
+          name,
+          input: { ...requested, allGroups: audience === 'all' },
+        })}
       />
       <ChangeButton
         isDangerous

@@ -32,7 +32,19 @@ export function retryNameOf(recordId: string, group: string): string {
   return `${recordId} ${crc32c(utf8(group))}`
 }
 
-export function ownerHeaderOf({ retryTopicId, topicId, topic, group }: RetryOwner): RecordHeader {
+/** The headers to append to those of a job. `id` is the record ID of its position. */
+export function retryHeadersOf(retry: {
+  readonly id: string
+  readonly priorAttempts: number
+  readonly timestampMs: number
+  readonly owner: RetryOwner | undefined
+}): readonly RecordHeader[] {
+  const { id, priorAttempts, timestampMs, owner } = retry
+  const header = { name: retryHeaderName, value: utf8(`${id} ${priorAttempts} ${timestampMs}`) }
+  return owner === undefined ? [header] : [header, ownerHeaderOf(owner)]
+}
+
+function ownerHeaderOf({ retryTopicId, topicId, topic, group }: RetryOwner): RecordHeader {
   const ids = topicId === undefined ? retryTopicId : `${retryTopicId}/${topicId}`
   return { name: ownerHeaderName, value: utf8(`${ids} ${topic} ${group}`) }
 }

@@ -146,16 +146,13 @@ const snapshot = described(
   text,
 )
 
-const deadLetterSelector = object(
-  {},
-  {
-    id: described('The ID of one dead-letter record or scheduled record.', text),
-    reason: described('Selects the dead-letter records whose reason contains this string.', text),
-    exactReason: described('Selects the dead-letter records with exactly this reason.', text),
-    all: described('Selects all dead-letter records.', flag),
-    snapshot,
-  },
-)
+const deadLetterSelector = {
+  id: described('The ID of one dead-letter record or scheduled record.', text),
+  reason: described('Selects the dead-letter records whose reason contains this string.', text),
+  exactReason: described('Selects the dead-letter records with exactly this reason.', text),
+  all: described('Selects all dead-letter records.', flag),
+  snapshot,
+}
 
 export const endpoints = {
   'GET /openapi.json': plainEndpoint('This API as an OpenAPI document', emptyObject, anything),
@@ -312,11 +309,11 @@ export const endpoints = {
   ),
   'POST /topics/{topic}/queue/retry': changeEndpoint(
     'Retries dead-letter records, or delivers a scheduled record now',
-    deadLetterSelector,
+    object({}, { ...deadLetterSelector, allGroups: jobViews.allGroups }),
   ),
   'POST /topics/{topic}/queue/delete': changeEndpoint(
     'Deletes dead-letter records, or cancels a scheduled record',
-    deadLetterSelector,
+    object({}, deadLetterSelector),
   ),
 
   'GET /topics/{topic}/jobs': recordsEndpoint(
@@ -341,7 +338,7 @@ export const endpoints = {
   ),
   'POST /topics/{topic}/jobs/retry': changeEndpoint(
     'Runs a scheduled, retrying or dead job now',
-    jobViews.jobSelector,
+    jobViews.jobRetry,
   ),
   'POST /topics/{topic}/jobs/cancel': changeEndpoint('Cancels a job', jobViews.jobSelector),
 

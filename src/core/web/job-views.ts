@@ -25,10 +25,14 @@ const jobState = enumOf([
 ])
 const group = described('The share group. Each group has its own state for every job.', text)
 
-export const jobSelector = object({
-  group,
-  id: described('The ID that add or send returned.', text),
-})
+const jobFields = { group, id: described('The ID that add or send returned.', text) }
+export const jobSelector = object(jobFields)
+
+export const allGroups = described(
+  'Retries even if groups that did not fail receive the records again. Default: false.',
+  flag,
+)
+export const jobRetry = object(jobFields, { allGroups })
 
 export const jobsQuery = object(
   { group, state: jobState },

@@ -59,7 +59,7 @@ export const jobHandlers = {
   },
 
   'POST /topics/{topic}/jobs/retry': async ({ access, name: topic, input }) => {
-    const { group, id } = input
+    const { group, id, allGroups = false } = input
     await requirePermission(access, 'read', 'group', [group])
     const { state, topic: level } = await jobOf(access, topic, input)
     const notRetried = (current = 'gone'): SluiceError =>
@@ -72,11 +72,11 @@ export const jobHandlers = {
     return {
       summary:
         state === 'dead'
-          ? `Adds the dead job ${id} to ${level} again, with the same ID. Every group that reads that topic receives it.`
+          ? `Adds the dead job ${id} to ${level} again, with the same ID. ${allGroups ? 'Every group that reads that topic receives it.' : 'It is rejected if another group would receive it.'}`
           : `Ends the wait of job ${id}, which is ${state}.`,
-      command: commandLine('job retry', [topic, id], { group }),
+      command: commandLine('job retry', [topic, id], { group, 'all-groups': allGroups }),
       run: withoutResult(async () => {
-        const done = await access.client().admin.queues.retryJob(topic, id, { group })
+        const done = await access.client().admin.queues.retryJob(topic, id, { group, allGroups })
         if (!done.isRetried) throw notRetried(done.state)
       }),
     }

@@ -87,7 +87,7 @@ async function planDeadLetterChange(
     input: requested,
   }: Omit<EndpointCall<'POST /topics/{topic}/queue/retry'>, 'request'>,
 ): Promise<PlannedChange> {
-  const { id, reason, exactReason, all = false } = requested
+  const { id, reason, exactReason, all = false, allGroups = false } = requested
   const given = [id, reason, exactReason].filter((each) => each !== undefined)
   if (given.length + Number(all) !== 1 || reason === '') {
     const message = 'Select the records in exactly one way: by id, reason, exactReason or all.'
@@ -100,7 +100,7 @@ async function planDeadLetterChange(
     snapshot: requested.snapshot,
   })
   const choice = { ...selection, snapshot }
-  const flags = { reason, 'exact-reason': exactReason, all }
+  const flags = { reason, 'exact-reason': exactReason, all, 'all-groups': allGroups }
   const command = commandLine(`queue ${verb}`, [name, ...(choice.ids ?? [])], flags)
   if (count === 0 && id?.includes('-') === true) {
     const run = async (): Promise<undefined> => {
@@ -127,7 +127,7 @@ async function planDeadLetterChange(
   return {
     summary:
       verb === 'retry'
-        ? `Resends ${which} to ${origins}${count > records.length ? ' and any other source topics' : ''}. Every group that consumes those topics receives them.`
+        ? `Resends ${which} to ${origins}${count > records.length ? ' and any other source topics' : ''}. ${allGroups ? 'Every group that consumes those topics receives them.' : 'Nothing is sent if a group that did not fail would receive one.'}`
         : `Deletes ${which}.`,
     command,
     snapshot,
@@ -136,7 +136,7 @@ async function planDeadLetterChange(
         return {
           summary: `Deleted ${counted(await deadLetters.delete(name, choice), 'dead-letter record')}.`,
         }
-      const done = await deadLetters.retry(name, choice)
+      const done = await deadLetters.retry(name, { ...choice, allGroups })
       const summary = `Retried ${counted(done.count, 'dead-letter record')}.`
       if (done.incompleteCount === 0) return { summary }
       throw new SluiceError(

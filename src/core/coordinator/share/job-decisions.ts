@@ -309,6 +309,10 @@ function changed(
     return { ...emptyStatus, ...times, generation: before.generation, outcome: event, retry }
   }
   const isOfRetry = report.job !== undefined
+  // A dead-letter retry for one group starts the job again in the retry topic, where it has no attempts yet.
+  const isRevived = before.outcome === 'dead' && event === 'updated' && isOfRetry && attempts === 1
+  if (isRevived && (before.retry === undefined || jobKey(before.retry) !== jobKey(context.at)))
+    return changed({ ...emptyStatus, generation: before.generation }, change, context)
   const dueAtMs = wallMs + Math.min(report.delayMs ?? 0, delayMsMax)
   const retry =
     event === 'moved'

@@ -25,6 +25,7 @@ interface SelectionOptions {
   readonly reason?: string
   readonly exactReason?: string
   readonly all?: boolean
+  readonly allGroups?: boolean
   readonly yes?: boolean
 }
 
@@ -70,12 +71,16 @@ export function addCommand(program: Command): void {
     .option('--exact-reason <text>', 'only records with exactly this reason')
     .option('--max <n>', 'maximum number of rows in each table', '20')
     .action(list)
-  addRetryCommand(dlq).description('Send dead-letter records back to their original topics')
+  addRetryCommand(dlq).description(
+    'Send dead-letter records back to the groups that failed on them',
+  )
   addDeleteCommand(dlq).description('Delete dead-letter records')
 }
 
 export function addRetryCommand(parent: Command, changeOthers?: ChangeOthers): Command {
-  return withSelection(parent.command('retry <topic> [ids...]')).action(retryAction(changeOthers))
+  return withSelection(parent.command('retry <topic> [ids...]'))
+    .option('--all-groups', 'retry even if groups that did not fail receive the records again')
+    .action(retryAction(changeOthers))
 }
 
 export function addDeleteCommand(parent: Command, changeOthers?: ChangeOthers): Command {
@@ -165,7 +170,12 @@ function retryAction(changeOthers: ChangeOthers | undefined): Action {
     const selection = selectionOf(topic, ids, options)
     const { count, incompleteCount } = await withTopicAdmin(shell, topic, async (admin) => {
       const { ids, reason, exactReason } = selection
-      const retried = await admin.deadLetters.retry(topic, { ids, reason, exactReason })
+      const retried = await admin.deadLetters.retry(topic, {
+        ids,
+        reason,
+        exactReason,
+        allGroups: options.allGroups,
+      })
       const otherCount = (await changeOthers?.(admin, selection, retried.count)) ?? 0
       return { ...retried, count: retried.count + otherCount }
     })

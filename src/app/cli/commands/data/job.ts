@@ -66,6 +66,7 @@ export function addCommand(program: Command): void {
     .description('Run a scheduled, retrying or dead job now')
     .option(...groupOption)
     .option('--dead-letter <topic>', 'the deadLetter topic of its workers (default: TOPIC.dead)')
+    .option('--all-groups', 'retry a dead job even if other groups receive it again')
     .action(retry)
   job
     .command('cancel <topic> <id>')
@@ -164,12 +165,16 @@ async function counts(
 async function retry(
   topic: string,
   id: string,
-  { group = topic, deadLetter }: GroupFlag & { readonly deadLetter?: string },
+  {
+    group = topic,
+    deadLetter,
+    allGroups,
+  }: GroupFlag & { readonly deadLetter?: string; readonly allGroups?: boolean },
   command: Command,
 ): Promise<void> {
   const shell = Shell.of(command)
   const { isRetried, state } = await withQueue(shell, group, async ({ admin }) =>
-    admin.queues.retryJob(topic, id, { group, deadLetter }),
+    admin.queues.retryJob(topic, id, { group, deadLetter, allGroups }),
   )
   if (state === undefined) throw notFound(topic, id, group)
   if (!isRetried)

@@ -21,7 +21,9 @@ import { type CallOptions } from '../../records.ts'
 import { type ScheduledClient } from '../schedules/scheduled-admin.ts'
 import { nameOf, type NamedTopic } from '../../topic-handle.ts'
 import { deadlineOf, type Deadline } from '../../cluster/deadline.ts'
-import { requeue, type DeadRecord } from './requeue.ts'
+import { requeue, sendToGroup, type DeadRecord } from './requeue.ts'
+import { uniqueIdIn } from '../../../../core/record/job-id-header.ts'
+import { RetryRouter } from './retry-router.ts'
 import { deadJobsTopic, queueOf } from '../../../../core/ownership/names.ts'
 
 export { type DeadLetterSelector } from './dead-letter-selection.ts'
@@ -69,6 +71,12 @@ export interface DeadLetterList {
   readonly snapshot: string
 }
 
+/** Options of `retry`. */
+export interface DeadLetterRetryOptions extends DeadLetterSelector, CallOptions {
+  /** Writes the records to their original topics even if other groups, sinks or a table read those. Default false. */
+  readonly allGroups?: boolean | undefined
+}
+
 /** The result of `retry`. */
 export interface DeadLetterRetryResult {
   /** Number of records that were retried. */
@@ -88,6 +96,11 @@ type FoundRecord =
       readonly stored: StoredDeadLetter
       readonly topic: DeadLetterTopic
     }
+
+interface Writers {
+  readonly producer: Producer
+  readonly router: RetryRouter
+}
 
 type Selector = ReturnType<typeof selectorOf>
 
@@ -154,13 +167,14 @@ export class DeadLetterAdmin {
 
   /**
    * Writes dead-letter records back to their original or target topics, with their keys, values and original headers.
-   * Every group that consumes such a topic receives them. A scheduled record is delivered once, unless its reason
+   * Only the group that failed receives a record. If others read its topic, it goes to `TOPIC.GROUP.retry`, and unless
+   * that group reads this topic, the call rejects with `POLICY_VIOLATION` and retries nothing. A scheduled record is delivered once, unless its reason
    * states that an earlier attempt may have succeeded. A record from a dead-letter topic is written before it is marked
    * as handled, so the next call duplicates it if this call is interrupted in between.
    */
   async retry(
     topic: NamedTopic,
-    options: DeadLetterSelector & CallOptions = {},
+    options: DeadLetterRetryOptions = {},
   ): Promise<DeadLetterRetryResult> {
     return this.#change(nameOf(topic), 'retry', options)
   }
@@ -176,7 +190,7 @@ export class DeadLetterAdmin {
   async #change(
     name: string,
     action: 'retry' | 'cancel',
-    options: DeadLetterSelector & CallOptions,
+    options: DeadLetterRetryOptions,
   ): Promise<DeadLetterRetryResult> {
     const isSelected = selectorOf(action === 'retry' ? 'retry' : 'delete', options)
     const { countMax, signal, timeoutMs } = options
@@ -188,8 +202,12 @@ export class DeadLetterAdmin {
     let leftCount = countMax ?? Infinity
     const deliveryTimeoutMs = options.timeoutMs ?? this.#timeoutMs
     const producer = new Producer(this.#cluster, { ...producerDefaults, deliveryTimeoutMs })
+    const deps = { cluster: this.#cluster, deadline: () => this.#deadline(options) }
+    const writers = { producer, router: new RetryRouter(deps, options) }
     let [count, incompleteCount] = [0, 0]
     try {
+      if (action === 'retry' && options.allGroups !== true)
+        await checkRoutes(writers.router, this.#pages(name, isSelected, options), leftCount)
       for await (const matching of this.#pages(name, isSelected, options)) {
         if (leftCount === 0) break
         const chunk = matching.slice(0, leftCount)
@@ -199,15 +217,14 @@ export class DeadLetterAdmin {
         const all = chunk.filter((found) => found.type === 'topic')
         const selected = all.filter(({ stored }) => action === 'cancel' || stored.hasContent)
         const incomplete = all.filter(({ stored }) => action === 'retry' && !stored.hasContent)
-        const recovered = await this.#republishOriginals(producer, incomplete, options)
+        const recovered = await this.#republishOriginals(writers, incomplete, options)
         count += recovered.count
         incompleteCount += recovered.incompleteCount
         const topic = selected[0]?.topic
         if (topic === undefined) continue
         const records = selected.map(({ stored }) => ({ ...stored, ...stored.record.raw() }))
         await topic.prepare()
-        if (action === 'retry')
-          count += await this.#republish(producer, { topic, records }, options)
+        if (action === 'retry') count += await this.#republish(writers, { topic, records }, options)
         else {
           await topic.markHandled(producer, 'delete', records)
           count += records.length
@@ -240,7 +257,7 @@ export class DeadLetterAdmin {
 
   /** Retries records without content by reading their originals, one at a time because each is large. */
   async #republishOriginals(
-    producer: Producer,
+    writers: Writers,
     records: readonly { readonly topic: DeadLetterTopic; readonly stored: StoredDeadLetter }[],
     options: CallOptions,
   ): Promise<DeadLetterRetryResult> {
@@ -251,7 +268,7 @@ export class DeadLetterAdmin {
       if (original === undefined) continue
       await topic.prepare()
       const records = [{ ...stored, ...original.raw(), headers: original.headers }]
-      count += await this.#republish(producer, { topic, records }, options)
+      count += await this.#republish(writers, { topic, records }, options)
       incompleteCount -= 1
     }
     return { count, incompleteCount }
@@ -259,7 +276,7 @@ export class DeadLetterAdmin {
 
   /** Writes records back to their source topics, and marks the written ones as handled even if others failed. Returns their number. */
   async #republish(
-    producer: Producer,
+    { producer, router }: Writers,
     {
       topic,
       records,
@@ -278,10 +295,9 @@ export class DeadLetterAdmin {
       for (const [group, own] of groupBy(ofSource, (one) => one.group)) {
         // These are the names that `client.jobs` uses. Other programs expect a new ID and their own headers.
         const keepsIds = group === queueOf(source) && own[0]?.record.topic === deadJobsTopic(group)
-        const outcomes = await requeue(
-          { cluster, keepsIds, writer, deadline, topic: source, group },
-          own,
-        )
+        const call = { cluster, keepsIds, writer, deadline, topic: source, group }
+        const to = await router.route({ ...call, isUnique: own.some(isUnique) })
+        const outcomes = await (to === source ? requeue(call, own) : sendToGroup(call, to, own))
         const written = own.filter(
           (_, index) => outcomes[index]?.status === 'fulfilled' && outcomes[index].value,
         )
@@ -336,6 +352,25 @@ export class DeadLetterAdmin {
   #deadline(options: CallOptions): Deadline {
     return deadlineOf(this.#cluster.ports.clock, options, this.#timeoutMs)
   }
+}
+
+/** Rejects before anything is written, unless each of the first `countMax` records can reach its group alone. */
+async function checkRoutes(
+  router: RetryRouter,
+  pages: AsyncIterable<readonly FoundRecord[]>,
+  countMax: number,
+): Promise<void> {
+  let count = 0
+  for await (const page of pages)
+    for (const found of page) {
+      if (count++ >= countMax) return
+      if (found.type === 'topic')
+        await router.route({ ...found.letter, isUnique: isUnique(found.stored) })
+    }
+}
+
+function isUnique({ headers }: Pick<DeadRecord, 'headers'>): boolean {
+  return uniqueIdIn(headers) !== undefined
 }
 
 function fromScheduled(

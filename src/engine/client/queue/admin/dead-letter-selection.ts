@@ -83,7 +83,10 @@ export function selectorOf(
   action: 'list' | 'retry' | 'delete',
   options: DeadLetterSelector,
 ): (record: Candidate, topicId: string | undefined) => boolean {
-  checkSelector(`deadLetters.${action}`, options, optionNames)
+  checkSelector(`deadLetters.${action}`, options, [
+    ...optionNames,
+    ...(action === 'retry' ? ['allGroups'] : []),
+  ])
   const { reason, exactReason, ids, snapshot, countMax = Infinity } = options
   for (const [name, value] of Object.entries<unknown>({ reason, exactReason, snapshot }))
     if (value !== undefined && typeof value !== 'string') throw invalid(`${name} must be a string`)

@@ -38,7 +38,7 @@ import { retryJob } from './retry-job.ts'
 const optionNames: Readonly<Record<string, readonly string[]>> = {
   getJob: ['wholeRecord'],
   cancelJob: ['allowNewGroup', 'releaseDeduplicationId'],
-  retryJob: ['deadLetter', 'retryTopic'],
+  retryJob: ['deadLetter', 'retryTopic', 'allGroups'],
 }
 /** A caller polls at a fifth of the time that it has waited, within these limits. */
 const pollMs = { min: 2, max: 500 }

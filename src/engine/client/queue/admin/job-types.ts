@@ -121,6 +121,8 @@ export interface RetryJobOptions extends JobOptions {
   readonly deadLetter?: NamedTopic | undefined
   /** The `retry.topic` of the group's workers. Default: `TOPIC.GROUP.retry`. */
   readonly retryTopic?: NamedTopic | undefined
+  /** Retries a dead job even if other groups, sinks or a table read its topic, and receive it again. Default false. */
+  readonly allGroups?: boolean | undefined
 }
 
 /** The result of `queues.retryJob`. */

@@ -7,6 +7,7 @@ import { type JobDescription } from '../../../../core/api/jobs.ts'
 import { partitionOfKey } from '../../../../core/client/murmur2.ts'
 import { type RecordHeader } from '../../../../core/record/batch-writer.ts'
 import { parseRecordId, recordIdOf } from '../../../../core/record/record-id.ts'
+import { retryHeadersOf } from '../../../../core/record/retry-headers.ts'
 import { sleep } from '../../../runtime/sleep.ts'
 import { type ClusterView } from '../../cluster/cluster-view.ts'
 import { type Deadline } from '../../cluster/deadline.ts'
@@ -112,6 +113,39 @@ export async function requeue(
     )
   }
   return outcomes
+}
+
+/**
+ * Writes records to the retry topic of the group that failed on them. A job becomes a retry record without attempts, so
+ * its handler sees the original, and its status leaves `dead` when a worker starts it.
+ */
+export async function sendToGroup(
+  call: RequeueCall,
+  retryTopic: string,
+  records: readonly DeadRecord[],
+): Promise<readonly PromiseSettledResult<boolean>[]> {
+  const { cluster, writer, topic, group = '', deadline } = call
+  const topicId = (await existingTopic(cluster, topic, deadline()))?.id
+  const retryTopicId = (await existingTopic(cluster, retryTopic, deadline()))?.id
+  if (topicId === undefined || retryTopicId === undefined)
+    throw new SluiceError('UNKNOWN_TOPIC_OR_PARTITION', `${topic} or ${retryTopic} was deleted`)
+  const { jobs } = await describeDead(call, topicId, records)
+  const sent = records.map(async (record) => {
+    const { key, value, partition, offset: at, jobId } = record
+    const job = jobs.get(record)
+    if (job?.successor !== undefined && jobId !== undefined) return true
+    const originId = job?.originId ?? parseRecordId(jobId ?? '')?.originId ?? topicId
+    const retry = {
+      id: recordIdOf(originId, partition, at),
+      priorAttempts: 0,
+      timestampMs: Math.floor(cluster.ports.clock.wallMs()),
+      owner: { retryTopicId, topicId, topic, group },
+    }
+    const headers = [...record.headers, ...(jobId === undefined ? [] : retryHeadersOf(retry))]
+    await writer.send(retryTopic, { key, value, headers })
+    return true
+  })
+  return Promise.allSettled(sent)
 }
 
 async function write(

@@ -21,6 +21,7 @@ import { retryJobs } from './discard-jobs.ts'
 import { type FoundJob, type JobQuery, type LoggedJob } from './job-finder.ts'
 import { type RetryJobOptions } from './job-types.ts'
 import { requeue, type RequeueCall } from './requeue.ts'
+import { RetryRouter } from './retry-router.ts'
 
 interface RetryCall extends JobQuery {
   readonly cluster: ClusterView
@@ -71,6 +72,7 @@ async function retryDead(
   const deps = { cluster, deadline: () => retry.deadline }
   const original = await readRecordAt(deps, { topic, partition, offset })
   const name = nameOf(options.deadLetter ?? deadJobsTopic(queueOf(topic)))
+  await new RetryRouter(deps, options).requireSoleReader({ topic, group }, name, id)
   const { letters = [], from } = await lettersOf(
     deps,
     name,

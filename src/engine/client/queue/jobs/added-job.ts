@@ -1,6 +1,7 @@
 /** The result of `add`: a job's ID, with shortcuts to the calls of its queue that take one. */
 import { type CallOptions, type SendResult } from '../../records.ts'
 import { type CancelledJob, type JobState, type RetriedJob } from '../admin/job-types.ts'
+import { type RetryOptions } from './job-queue-types.ts'
 
 interface JobCalls<R> {
   readonly get: (
@@ -9,7 +10,7 @@ interface JobCalls<R> {
   ) => Promise<{ readonly state: JobState } | undefined>
   readonly result: (id: string, options?: CallOptions) => Promise<R>
   readonly cancel: (id: string, options?: CallOptions) => Promise<CancelledJob>
-  readonly retry: (id: string, options?: CallOptions) => Promise<RetriedJob>
+  readonly retry: (id: string, options?: RetryOptions) => Promise<RetriedJob>
 }
 
 /** A job that the cluster has stored. As JSON it is `{ id, isDuplicate }`. */
@@ -42,7 +43,7 @@ export class AddedJob<R = unknown> {
   }
 
   /** Calls the queue's `retry` with this job's ID. */
-  async retry(options?: CallOptions): Promise<RetriedJob> {
+  async retry(options?: RetryOptions): Promise<RetriedJob> {
     return this.#queue.retry(this.id, options)
   }
 }

@@ -3,7 +3,7 @@ import { type AttemptInfo } from '../../handler/options.ts'
 import { type Transaction } from '../../producer/transaction.ts'
 import { type CallOptions } from '../../records.ts'
 import { type StandardSchema } from '../../validated-json.ts'
-import { type JobInfo } from '../admin/job-types.ts'
+import { type JobInfo, type RetryJobOptions } from '../admin/job-types.ts'
 import { type ScheduleInput } from '../schedules/schedule-admin.ts'
 import {
   type QueueOptions,
@@ -61,6 +61,9 @@ export interface AddJobOptions extends CallOptions {
   /** Adds the job only if this transaction commits. */
   readonly transaction?: Transaction | undefined
 }
+
+/** Options of `retry`. */
+export type RetryOptions = CallOptions & Pick<RetryJobOptions, 'allGroups'>
 
 /** A job as its handler receives it. */
 export interface RunningJob<T> {

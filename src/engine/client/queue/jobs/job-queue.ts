@@ -30,6 +30,7 @@ import {
   type JobQueueOptions,
   type JobSchedule,
   type JobWorker,
+  type RetryOptions,
   type RunningJob,
   type WorkOptions,
 } from './job-queue-types.ts'
@@ -267,8 +268,9 @@ export class JobQueue<T = unknown, R = unknown> {
   }
 
   /** Runs a scheduled or retrying job now, or gives a dead job its attempts again. The job keeps its ID. */
-  async retry(id: string, options: CallOptions = {}): Promise<RetriedJob> {
-    return this.#deps.admin.queues.retryJob(this.name, id, this.#inGroup('retry', options))
+  async retry(id: string, options: RetryOptions = {}): Promise<RetriedJob> {
+    checkSelector('retry', options, ['allGroups'])
+    return this.#deps.admin.queues.retryJob(this.name, id, { ...options, group: this.name })
   }
 
   /** Cancels an unfinished job. If it is running, its handler's `signal` aborts. */

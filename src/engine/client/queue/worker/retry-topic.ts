@@ -3,7 +3,7 @@
  * accepted, which frees its in-flight slot. One header holds the record's identity and attempt count, and a second
  * one names its queue. The worker strips both, so handlers and dead-letter records see the original record.
  */
-import { textOf, utf8 } from '../../../../base/bytes.ts'
+import { textOf } from '../../../../base/bytes.ts'
 import { epoch, offset, partitionIndex } from '../../../../base/id.ts'
 import { type NewTopic } from '../../../../core/api/cluster-admin.ts'
 import { type TopicDescription } from '../../../../core/api/metadata.ts'
@@ -11,9 +11,9 @@ import { retryTopicConfigs } from '../../../../core/ownership/names.ts'
 import { nextOffset } from '../../../../core/record/batch-header.ts'
 import { encodeBatch } from '../../../../core/record/batch-writer.ts'
 import {
-  ownerHeaderOf,
   ownerOf,
   retryHeaderName,
+  retryHeadersOf,
   type RetryOwner,
 } from '../../../../core/record/retry-headers.ts'
 import { type Notifier } from '../../../runtime/notifier.ts'
@@ -49,13 +49,9 @@ export function retryOf<K, V>(
   { id, record, owner }: OriginalRecord<K, V>,
   next: { readonly priorAttempts: number; readonly delayMs: number },
 ): ProducerRecord<Uint8Array, Uint8Array | undefined> {
-  const header = {
-    name: retryHeaderName,
-    value: utf8(`${id} ${next.priorAttempts} ${record.timestampMs}`),
-  }
-  const headers = [...record.headers, header]
-  if (owner !== undefined) headers.push(ownerHeaderOf(owner))
-  return { ...record.raw(), headers, delayMs: next.delayMs }
+  const { priorAttempts, delayMs } = next
+  const added = retryHeadersOf({ id, priorAttempts, timestampMs: record.timestampMs, owner })
+  return { ...record.raw(), headers: [...record.headers, ...added], delayMs }
 }
 
 /** Reconstructs the original record from a retry record. Returns undefined if no worker wrote the retry record. */

@@ -118,7 +118,7 @@ async function runQueues(fixture: TieredFixture): Promise<void> {
     if (value !== 'done') throw new Error(value)
   }
   for (const group of ['resize', 'mail'] as const) await work(fixture, { group, handle })
-  await admin.deadLetters.retry('jobs.dead', { reason: 'fixed' })
+  await admin.deadLetters.retry('jobs.dead', { reason: 'fixed', allGroups: true })
   await admin.deadLetters.delete('undeliverable', { reason: 'fixed' })
   for (const group of ['resize', 'mail'] as const) await work(fixture, { group })
   for (const name of ['jobs.resize.retry', 'mail-later']) await deliverNext(fixture, name)
