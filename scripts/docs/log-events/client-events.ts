@@ -39,8 +39,8 @@ export const clientEvents: LogEvents = {
     'Follow `reason`.',
   ),
   'offset-out-of-range': warn(
-    "A consumer's offset is no longer in the log, usually because of retention. It continues at `to`.",
-    "Raise the retention, or consume faster. `outOfRange: 'fail'` makes this an error.",
+    "A reader's offset is no longer in the log, usually because of retention. It continues at `to`, because its `outOfRange` option says so or because it wants only the records that remain.",
+    'Raise the retention, or consume faster. Without `outOfRange`, a consumer fails instead.',
   ),
   'topic-was-recreated': warn(
     'A topic was deleted and recreated. The consumer reads the new topic from its beginning.',

@@ -157,7 +157,7 @@ function commits({ topic }: NoLossInfo, { name, partitions }: GroupInfo): Findin
   if (uncommitted.length === 0)
     return ok(check, `Group ${name} has committed offsets for all non-empty partitions.`)
   const why = `Group ${name} has no committed offset for ${partitionsText(topic, uncommitted)}, and skips existing records if it starts at the latest offset`
-  const advice = `start its consumers with from: 'earliest' (Kafka clients: auto.offset.reset=earliest)`
+  const advice = `keep the SDK's default from: 'earliest', and give Kafka clients auto.offset.reset=earliest`
   return bad(check, `${why}: ${advice}.`)
 }
 

@@ -48,12 +48,13 @@ export class TopicReader {
     )
   }
 
-  /** Reads a partition to its current end. */
+  /** Reads what a partition still has at or after `from`, to its current end. */
   async *batches(
     partition: number,
     from = 0,
   ): AsyncGenerator<RecordBatch<Uint8Array, Uint8Array | undefined>> {
-    const consumer = this.#client.consumer({ bufferBytesMax: 4_194_304, fetchWaitMsMax: 10 })
+    const limits = { bufferBytesMax: 4_194_304, fetchWaitMsMax: 10 }
+    const consumer = this.#client.consumer({ ...limits, outOfRange: 'earliest' })
     try {
       yield* consumer.batches(this.#topic, {
         partitions: [partition],

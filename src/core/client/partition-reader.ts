@@ -123,6 +123,20 @@ export class PartitionReader {
     return undefined
   }
 
+  /**
+   * The position, or the end of the buffered batches without records that follow it. A group commits this offset.
+   * Otherwise, the deletion of a transaction marker would later look like the loss of a record.
+   */
+  resumeOffset(): Offset | undefined {
+    let resume = this.#position
+    for (let index = this.#head; resume !== undefined; index++) {
+      const batch = this.#stored[index]
+      if (batch === undefined || hasRecords(batch)) break
+      if (batch.nextOffset > resume) resume = batch.nextOffset
+    }
+    return resume
+  }
+
   /** Returns the batch with the next records to deliver. Skips control batches and batches emptied by compaction. */
   peek(): StoredBatch | undefined {
     for (;;) {

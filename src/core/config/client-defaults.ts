@@ -27,16 +27,20 @@ export const producerDefaults = {
 export const consumerDefaults = {
   from: 'latest',
   isolation: 'committed',
-  outOfRange: 'earliest',
+  outOfRange: 'fail',
   fetchBytesMax: mib,
   bufferBytesMax: 32 * mib,
   fetchWaitMsMax: 500,
   requestTimeoutMs: 30_000,
 } as const
 
+/** For internal readers that want the records that a log still has, such as listings and changelog restorers. */
+export const remainingRecordsOptions = { ...consumerDefaults, outOfRange: 'earliest' } as const
+
 /** Defaults of a consumer in a group. An empty string means that the option is not set. */
 export const groupConsumerDefaults = {
   ...consumerDefaults,
+  from: 'earliest',
   group: '',
   instanceId: '',
   assignor: 'uniform',
@@ -65,6 +69,7 @@ export const streamsDefaults = {
   idlePartitionMs: 2000,
   whenIdle: 'wait',
   acceptTimeGaps: [],
+  outOfRange: 'fail',
   standbyReplicas: 0,
   cachedRowsMax: 10_000,
   cachedBytesMax: 256 * mib,

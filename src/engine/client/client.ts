@@ -136,7 +136,7 @@ export class ClusterClient {
       return this.#track(new GroupConsumer(this.#cluster, full, newProducer))
     }
     const full = withDefaults<ConsumerOptions>(consumerDefaults, options)
-    return this.#track(new Consumer(this.#cluster, full))
+    return this.#track(new Consumer(this.#cluster, { ...full, from: options.from }))
   }
 
   /** Opens a topic as a queue, processed by any number of workers in a share group. */

@@ -109,6 +109,11 @@ export interface StreamsOptions {
    */
   readonly acceptTimeGaps?: readonly TimeGap[]
   /**
+   * What happens if input records were deleted before the application read them. `fail` stops it with
+   * `OFFSET_OUT_OF_RANGE`. `earliest` and `latest` continue there, so the results lack those records. Default `fail`.
+   */
+  readonly outOfRange?: 'earliest' | 'latest' | 'fail'
+  /**
    * Number of standby replicas of each task's stores in other processes. With 1, the tasks of a
    * killed process fail over in about a second, regardless of store size. Default: 0, so stores are
    * restored from their changelogs.

@@ -192,7 +192,11 @@ export class WorkloadConsumer {
   /** Reads one topic until `close` is called. */
   async run(topic: string): Promise<void> {
     const { signal } = this.#abort
-    const consumer = this.#client.consumer({ from: 'beginning', requestTimeoutMs: 1000 })
+    const consumer = this.#client.consumer({
+      from: 'beginning',
+      outOfRange: 'earliest',
+      requestTimeoutMs: 1000,
+    })
     this.#consumers.push(consumer)
     while (!signal.aborted) {
       try {

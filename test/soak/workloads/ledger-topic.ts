@@ -114,7 +114,8 @@ export class LedgerTopic {
   async scan(follower: Cursor, client: Client = this.#soak.worker): Promise<number> {
     const positions = follower.positions()
     const cursor = new Cursor(`a scan of ${this.handle.name}`, this.ledger, { isScan: true })
-    await using consumer = client.consumer(readerOptions)
+    // Retention may delete the oldest records during the scan.
+    await using consumer = client.consumer({ ...readerOptions, outOfRange: 'earliest' })
     let count = 0
     for await (const record of consumer.subscribe(this.handle, { until: 'end' })) {
       cursor.see(record)

@@ -37,7 +37,7 @@ export async function runSink(session: Session<PostgresSinkOptions>): Promise<vo
   const guard = new TombstoneGuard(await observeRetention(session), rows)
   await status.register()
   await status.enter('running')
-  const consumer = client.consumer({ outOfRange: 'fail', bufferBytesMax: 8_388_608 })
+  const consumer = client.consumer({ bufferBytesMax: 8_388_608 })
   const producer = client.producer()
   try {
     await new Sink(session, {

@@ -25,7 +25,7 @@ import { retryUnknownTopic } from '../cluster/topic-lookup.ts'
 import { type Deadline, deadlineOf } from '../cluster/deadline.ts'
 import { alterShareOffsets } from '../queue/admin/alter-share-offsets.ts'
 import { checkReset } from './check-reset.ts'
-import { type GroupOffsetTarget, selectPartitions, targetOf } from './reset-plan.ts'
+import { type GroupOffsetTarget, keepsMetadata, selectPartitions, targetOf } from './reset-plan.ts'
 import { type ScheduledAdmin } from '../queue/schedules/scheduled-admin.ts'
 import {
   readScheduledBacklogs,
@@ -117,10 +117,13 @@ export interface ResetOffset extends TopicPartition {
   readonly from?: Offset
   /** The committed offset after the reset. */
   readonly to: Offset
+  /** The metadata that is committed with it. Only a shift by 0 keeps the offset's metadata. */
+  readonly metadata?: string
 }
 
 type Committed = TopicPartition & {
   readonly committed: Offset
+  readonly metadata?: string
 } & Partial<Pick<GroupProgress, 'lag' | 'shared'>>
 
 interface TypedGroup {
@@ -185,7 +188,8 @@ export class GroupAdmin {
     const topicPartitions = new Map<string, TopicPartition>([...owners, ...committed])
     const partitions = await this.#progress([...topicPartitions.values()], options, (entry) => {
       const memberId = isShare ? undefined : owners.get(keyOf(entry))?.memberId
-      return { ...committed.get(keyOf(entry)), ...(memberId !== undefined && { memberId }) }
+      const { metadata: _, ...progress } = committed.get(keyOf(entry)) ?? {}
+      return { ...progress, ...(memberId !== undefined && { memberId }) }
     })
     const { type, state, assignor: protocol } = described
     const backlogOf = isShare
@@ -219,7 +223,9 @@ export class GroupAdmin {
       const targets = await this.#targets(topic, from, to, options)
       for (const [partition, target] of targets) {
         const previous = from.get(partition)
-        const reset = { topic, partition, to: target }
+        const { metadata = '' } = committed.get(keyOf({ topic, partition })) ?? {}
+        const kept = keepsMetadata(to) && metadata !== '' && { metadata }
+        const reset = { topic, partition, to: target, ...kept }
         resets.push({ ...reset, ...(previous !== undefined && { from: previous }) })
       }
     }
@@ -352,7 +358,12 @@ export class GroupAdmin {
       partitions.flatMap(({ topicId, partition, committed }) => {
         const topic = topics.get(topicId)?.name
         if (topic === undefined || committed === undefined) return []
-        const entry = { topic, partition, committed: committed.offset }
+        const entry = {
+          topic,
+          partition,
+          committed: committed.offset,
+          metadata: committed.metadata,
+        }
         return [[keyOf(entry), entry] as const]
       }),
     )
@@ -422,9 +433,9 @@ export class GroupAdmin {
     deadline: Deadline,
   ): Promise<void> {
     const ids = new Map([...topics.values()].map(({ id, name }) => [name, id]))
-    const partitions = resets.flatMap(({ topic, partition, to }) => {
+    const partitions = resets.flatMap(({ topic, partition, to, metadata = '' }) => {
       const topicId = ids.get(topic)
-      const commit = { partition: partitionIndex(partition), offset: to, metadata: '' }
+      const commit = { partition: partitionIndex(partition), offset: to, metadata }
       return topicId === undefined ? [] : [{ topicId, ...commit }]
     })
     const request = { groupId: group, partitions }

@@ -1,5 +1,5 @@
 /** Reads the records of a topic for an admin call, without a group. */
-import { consumerDefaults } from '../../../core/config/client-defaults.ts'
+import { remainingRecordsOptions } from '../../../core/config/client-defaults.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
 import { type Deadline, withDeadline } from '../cluster/deadline.ts'
 import { type ConsumedRecord } from '../consumer/consumed-record.ts'
@@ -18,7 +18,7 @@ export async function* readTopic(
   from: SubscribeOptions['from'] = 'earliest',
 ): AsyncGenerator<ConsumedRecord<Uint8Array, Uint8Array | undefined>> {
   const { clock } = cluster.ports
-  const consumer = new Consumer(cluster, consumerDefaults, 'inspect')
+  const consumer = new Consumer(cluster, remainingRecordsOptions, 'inspect')
   const batches = consumer.batches(name, { from, until: 'end' })
   const why = (): unknown => cluster.waits.reason()
   try {

@@ -42,3 +42,11 @@ export function targetOf(
   if (typeof to === 'string' || 'timestampMs' in to) return offsets.end
   return 'offset' in to ? to.offset : offsets.from + to.shift
 }
+
+/**
+ * A shift by 0 only moves offsets into their logs. The group then continues as before, so it needs what it committed
+ * with them, such as the watermarks and changelogs of a Streams application.
+ */
+export function keepsMetadata(to: GroupOffsetTarget): boolean {
+  return typeof to === 'object' && 'shift' in to && to.shift === 0
+}

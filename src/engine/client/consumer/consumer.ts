@@ -9,6 +9,7 @@ import { offset, partitionIndex, type Offset } from '../../../base/id.ts'
 import { type ConsumedRecord, type RecordBatch } from './consumed-record.ts'
 import { type Isolation } from '../../../core/api/fetch.ts'
 import { PartitionReader } from '../../../core/client/partition-reader.ts'
+import { consumerDefaults } from '../../../core/config/client-defaults.ts'
 import { Lifecycle } from '../../runtime/lifecycle.ts'
 import { retryUntilDone } from '../cluster/request-leaders.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
@@ -44,11 +45,17 @@ export type StartFrom =
 
 /** Consumer options. Every field has a default. */
 export interface ConsumerOptions {
-  /** Start position for partitions that have no other position. Default `latest`, as in Kafka. */
+  /**
+   * Start position for partitions that have no other position. Default: `earliest` in a group and with `until: 'end'`,
+   * otherwise `latest`.
+   */
   readonly from?: StartFrom
   /** Isolation level. `committed` excludes records of open and aborted transactions. Default `committed`. */
   readonly isolation?: Isolation
-  /** Reset policy for an offset that is out of range. Default `earliest`; the reset is logged. */
+  /**
+   * What happens if records were deleted before they were read. `fail` rejects with `OFFSET_OUT_OF_RANGE`. `earliest`
+   * and `latest` log a warning and continue there. Default `fail`.
+   */
   readonly outOfRange?: 'earliest' | 'latest' | 'fail'
   /** Maximum size of a fetch response, in bytes. A larger batch is still returned whole. Default 1 048 576. */
   readonly fetchBytesMax?: number
@@ -71,7 +78,10 @@ export interface SubscribeOptions {
   readonly from?: StartFrom | ((topicPartition: TopicPartition) => StartFrom)
   /** Ends the iteration with `CANCELLED`. */
   readonly signal?: AbortSignal
-  /** `end`: stop at the end offsets as of the start of the iteration. Default: wait for new records. */
+  /**
+   * `end`: stop at the end offsets as of the start of the iteration. `from` then defaults to `earliest`. Default: wait
+   * for new records.
+   */
   readonly until?: 'end'
 }
 
@@ -99,6 +109,11 @@ export interface TopicPartition {
   readonly partition: number
 }
 
+/** The default of `from` depends on the iteration, so it is not filled in. */
+type FullOptions = Required<Omit<ConsumerOptions, 'from'>> & {
+  readonly from: StartFrom | undefined
+}
+
 /** The consumer's state for one topic. */
 interface Subscription {
   readonly partitions: readonly number[] | undefined
@@ -118,7 +133,7 @@ interface Subscription {
  */
 export class Consumer {
   readonly #cluster: ClusterView
-  readonly #options: Required<ConsumerOptions>
+  readonly #options: FullOptions
   readonly #purpose: TopicPurpose
   readonly #lifecycle: Lifecycle
   readonly #collector: FetchCollector
@@ -127,12 +142,8 @@ export class Consumer {
   /** If true, newly assigned partitions start paused. */
   #isPaused = false
 
-  constructor(
-    cluster: ClusterView,
-    options: Required<ConsumerOptions>,
-    purpose: TopicPurpose = 'consume',
-  ) {
-    startSpecOf(options.from) // validates `from` early
+  constructor(cluster: ClusterView, options: FullOptions, purpose: TopicPurpose = 'consume') {
+    if (options.from !== undefined) startSpecOf(options.from) // validates `from` early
     this.#cluster = cluster
     this.#options = options
     this.#purpose = purpose
@@ -310,7 +321,8 @@ export class Consumer {
       const topic = await awaitTopic(this.#cluster, name, deadline)
       checkPartitions(name, options.partitions, topic.partitions.length)
       const selected = options.partitions ?? [...topic.partitions.keys()]
-      starts = startsOf(name, selected, options.from ?? this.#options.from)
+      const fallback = options.until === undefined ? consumerDefaults.from : 'earliest'
+      starts = startsOf(name, selected, options.from ?? this.#options.from ?? fallback)
     } catch (cause) {
       if (isNew) this.#cluster.release(name, this.#purpose)
       throw cause

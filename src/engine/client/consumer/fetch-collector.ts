@@ -64,7 +64,7 @@ export class FetchCollector {
 
   constructor(
     cluster: ClusterView,
-    options: FetcherOptions & { readonly group?: string },
+    options: FetcherOptions,
     host: {
       /** True once the consumer is closed. */
       readonly isClosed: () => boolean

@@ -6,7 +6,7 @@
  * Invariants: a reader is in at most one request. A response is accepted only if its reader has not been repositioned
  * since the request. A non-retriable error is reported through `takeFailure`.
  */
-import { offset, type NodeId, type TopicId } from '../../../base/id.ts'
+import { type NodeId, type TopicId } from '../../../base/id.ts'
 import { concatBytes } from '../../../base/bytes.ts'
 import { isRetriable, type ErrorCode, type Outcome } from '../../../core/api/error-code.ts'
 import {
@@ -20,7 +20,6 @@ import {
   type FetchGroup,
   type FetchInFlight,
 } from '../../../core/client/fetch-planner.ts'
-import { planOffsetReset } from '../../../core/client/offset-reset.ts'
 import { type PartitionReader } from '../../../core/client/partition-reader.ts'
 import { retryBackoffMs, needsMetadataRefresh } from '../../../core/client/retry-policy.ts'
 import { TransportFault } from '../../ports/fault.ts'
@@ -29,17 +28,15 @@ import { Notifier } from '../../runtime/notifier.ts'
 import { Lifecycle } from '../../runtime/lifecycle.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
 import { startOfRecreated, type StartSpec } from './start-spec.ts'
+import { type OutOfRangeOptions, resolveOutOfRange } from './out-of-range.ts'
 import { SluiceError } from '../errors.ts'
 import { requestOffsets, type FoundOffset } from '../cluster/list-offsets.ts'
 
-export interface FetcherOptions {
+export interface FetcherOptions extends OutOfRangeOptions {
   readonly isolation: Isolation
   readonly fetchBytesMax: number
   readonly bufferBytesMax: number
   readonly fetchWaitMsMax: number
-  readonly requestTimeoutMs: number
-  /** Reset policy for an offset that is out of range. */
-  readonly outOfRange: 'earliest' | 'latest' | 'fail'
 }
 
 /** A request to a leader that is in flight. */
@@ -105,7 +102,7 @@ export class Fetcher {
   remove(reader: PartitionReader): void {
     this.#readers.delete(reader)
     this.#starting.delete(reader)
-    reader.seek(reader.position)
+    reader.seek(reader.resumeOffset())
   }
 
   /** Repositions a reader. Responses to its in-flight fetches are dropped. */
@@ -178,7 +175,7 @@ export class Fetcher {
       limits: this.#options,
       nowMs,
     })
-    for (const reader of plan.releases) reader.seek(reader.position)
+    for (const reader of plan.releases) reader.seek(reader.resumeOffset())
     for (const { broker, isHot, abort } of this.#inFlight) {
       if (!isHot && plan.cancels.includes(broker)) abort.abort()
     }
@@ -373,7 +370,7 @@ export class Fetcher {
       ? nowMs - reader.failingSinceMs < missingTopicMs
       : isRetriableError
     if (!shouldRetry) {
-      this.#fail(reader, why.code, why.message)
+      this.#fail(reader, why.code, `reading ${reader.topic}-${reader.partition}: ${why.message}`)
       return
     }
     this.#reportWait(reader, why)
@@ -388,8 +385,7 @@ export class Fetcher {
   }
 
   #fail(reader: PartitionReader, code: ErrorCode, message: string): void {
-    const partitionName = `${reader.topic}-${reader.partition}`
-    const error = new SluiceError(code, `reading ${partitionName}: ${message}`)
+    const error = new SluiceError(code, message)
     if (isStale(this.#failure)) this.#failure = undefined
     this.#failure ??= { reader, generation: reader.generation, error }
     this.arrived.notify()
@@ -398,25 +394,8 @@ export class Fetcher {
   /** Handles an offset outside the leader's log: either retention has deleted it, or it does not exist yet. */
   async #outOfRange(reader: PartitionReader, signal: AbortSignal): Promise<void> {
     const { topic, partition, generation, fetchOffset } = reader
-    const [start, end] = await requestOffsets(
-      this.#cluster,
-      [
-        { topic, partition, question: { type: 'earliest' } },
-        { topic, partition, question: { type: 'latest' } },
-      ],
-      { timeoutMs: this.#options.requestTimeoutMs, signal },
-    )
-    if (reader.generation !== generation || fetchOffset === undefined) return
-    if (start?.ok !== true || end?.ok !== true) return
-    const startOffset = start.value.offset ?? offset(0)
-    const plan = planOffsetReset({
-      partitionName: `${topic}-${partition}`,
-      fetchOffset,
-      startOffset,
-      endOffset: end.value.offset ?? startOffset,
-      failureCount: reader.failureCount,
-      policy: this.#options.outOfRange,
-    })
+    const plan = await resolveOutOfRange(this.#cluster, reader, this.#options, signal)
+    if (reader.generation !== generation) return
     if (plan.type === 'fail') this.#fail(reader, 'OFFSET_OUT_OF_RANGE', plan.message)
     if (plan.type !== 'reset') return
     const { to, reason } = plan

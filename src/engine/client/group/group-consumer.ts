@@ -68,7 +68,7 @@ export type GroupBatchOptions = Omit<BatchOptions, 'partitions' | 'from' | 'unti
  * processing time.
  *
  * @example
- * await using consumer = client.consumer({ group: 'billing', from: 'earliest' })
+ * await using consumer = client.consumer({ group: 'billing' })
  * for await (const record of consumer.subscribe(orders)) {
  *   await bill(record.value)
  *   record.done()

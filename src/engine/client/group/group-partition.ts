@@ -102,7 +102,7 @@ export class GroupPartition {
    */
   committable(): Offset | undefined {
     if (this.phase === 'lost') return undefined
-    return this.unfinished ?? this.reader.position
+    return this.unfinished ?? this.reader.resumeOffset()
   }
 
   /** The metadata that is committed with its offset. */

@@ -5,7 +5,7 @@
  * Invariants: a partition is released only when no record is in progress and its offset is committed, or after the
  * rebalance timeout. Until then, the member reports it as owned.
  */
-import { partitionIndex, type TopicId, partitionKey } from '../../../base/id.ts'
+import { offset, partitionIndex, type TopicId, partitionKey } from '../../../base/id.ts'
 import { type TopicPartitionList } from '../../../core/api/consumer-groups.ts'
 import { type Rejection } from '../../../core/api/error-code.ts'
 import { type FetchedOffset } from '../../../core/api/group-offsets.ts'
@@ -447,7 +447,8 @@ export class GroupSession implements MemberHost {
       return { type: 'offset', offset: own.committed.offset }
     }
     // The partition was added after the group first consumed the topic, so none of its records may be skipped.
-    if (reader.partition >= partition.firstPartitionCount) return { type: 'earliest' }
+    if (reader.partition >= partition.firstPartitionCount)
+      return { type: 'offset', offset: offset(0) }
     if (isRecreated) return startOfRecreated(this.#cluster.ports.telemetry, reader.topic)
     return startSpecOf(this.#options.from)
   }

@@ -39,7 +39,7 @@ export class TransactionalOffsets {
     this.#deps = deps
     this.#ranges = [...deps.partitions()].flatMap((partition) => {
       const from = partition.committable()
-      const to = partition.reader.position
+      const to = partition.reader.resumeOffset()
       if (from === undefined || to === undefined || partition.phase === 'starting') return []
       return from === to && from === partition.committed ? [] : [{ partition, from, to }]
     })

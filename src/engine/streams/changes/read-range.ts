@@ -1,7 +1,7 @@
 /** Reads the committed records in an offset range of one partition, independently of any task's input. */
 import { offset, partitionIndex } from '../../../base/id.ts'
 import { PartitionReader } from '../../../core/client/partition-reader.ts'
-import { consumerDefaults } from '../../../core/config/client-defaults.ts'
+import { remainingRecordsOptions } from '../../../core/config/client-defaults.ts'
 import { type ClusterView } from '../../client/cluster/cluster-view.ts'
 import { cancelled } from '../../client/cluster/deadline.ts'
 import { FetchCollector } from '../../client/consumer/fetch-collector.ts'
@@ -25,7 +25,9 @@ export async function* readRange(
   signal: AbortSignal,
 ): AsyncGenerator<readonly FailedRecord[]> {
   if (from >= to) return
-  const reading = new FetchCollector(cluster, consumerDefaults, { isClosed: () => signal.aborted })
+  const reading = new FetchCollector(cluster, remainingRecordsOptions, {
+    isClosed: () => signal.aborted,
+  })
   const reader = new PartitionReader(topic, partitionIndex(partition))
   const input = new PartitionInput(reading, reader, schemas)
   cluster.use(topic)

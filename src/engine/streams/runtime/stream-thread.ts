@@ -10,7 +10,7 @@
  */
 import { assert, present } from '../../../base/assert.ts'
 import { copyOf } from '../../../base/deep-copy.ts'
-import { consumerDefaults } from '../../../core/config/client-defaults.ts'
+import { remainingRecordsOptions } from '../../../core/config/client-defaults.ts'
 import { type Topology } from '../../../core/topology/topology.ts'
 import { type ClusterView } from '../../client/cluster/cluster-view.ts'
 import { sluiceErrorOf } from '../../client/errors.ts'
@@ -50,7 +50,7 @@ import {
 const turnStepCountMax = 16
 const sliceMsMax = 20 // then the loop yields to heartbeats, timers and signals
 /** Changelog and query readers are mostly idle, so they long-poll for longer than input readers do. */
-const longPollOptions = { ...consumerDefaults, fetchWaitMsMax: 5000 } as const
+const longPollOptions = { ...remainingRecordsOptions, fetchWaitMsMax: 5000 } as const
 /** The longest sleep while no records arrive, and so the maximum delay of a wall-clock punctuation. */
 const idleMsMax = 100
 /** The application fails if no transaction has committed for this long. */
@@ -153,7 +153,9 @@ export class StreamThread {
     this.#collector = new RecordCollector(writer, client.admin, isExactlyOnce && this.#calls.isUsed)
     this.#starter = new TaskStarter(deps, this.#group)
     const isClosed = (): boolean => this.#lifecycle.isClosing
-    this.#reading = new FetchCollector(cluster, consumerDefaults, { isClosed })
+    const { outOfRange, applicationId: group } = options
+    const inputOptions = { ...remainingRecordsOptions, outOfRange, group }
+    this.#reading = new FetchCollector(cluster, inputOptions, { isClosed })
     const isolation = isExactlyOnce ? 'committed' : 'uncommitted'
     this.#restoring = new FetchCollector(cluster, { ...longPollOptions, isolation }, { isClosed })
     this.#standbys = new StandbyTasks(this.#lifecycle, this.#openRestorer.bind(this))

@@ -119,7 +119,7 @@ async function read(
   const countMax = parseInteger(records, { what: '--records', min: 1 })
   const figures = await withClient(shell, async (client) => {
     await client.admin.listOffsets(topic, { type: 'latest' }) // connects to the leaders before timing starts
-    await using consumer = client.consumer({ from: 'earliest' })
+    await using consumer = client.consumer({ from: 'earliest', outOfRange: 'earliest' })
     const startedAtMs = performance.now()
     let count = 0
     let bytes = 0

@@ -175,7 +175,7 @@ async function consume(topic: string, options: ConsumeOptions, shell: Shell): Pr
 async function read(client: Client, shell: Shell, run: ConsumeRun): Promise<void> {
   const { topic, subscribe, ends, countMax, isolation, signal } = run
   if (ends.size === 0 || countMax === 0) return
-  await using consumer = client.consumer({ isolation, outOfRange: 'fail', from: 'earliest' })
+  await using consumer = client.consumer({ isolation, from: 'earliest' })
   let count = 0
   let lastBatchAtMs = performance.now()
   const over = new AbortController()

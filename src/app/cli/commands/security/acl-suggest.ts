@@ -31,7 +31,9 @@ export async function suggest(
     const suggestions = new Suggestions(await client.admin.acls.list(), principal)
     const topic = await auditTopic(client)
     if (!(await exists(client, topic))) return []
-    const records = client.consumer().subscribe(topic, { from: { timestampMs }, until: 'end' })
+    const records = client
+      .consumer({ outOfRange: 'earliest' })
+      .subscribe(topic, { from: { timestampMs }, until: 'end' })
     for await (const { value } of records) if (value !== undefined) suggestions.add(textOf(value))
     return suggestions.all()
   })

@@ -27,7 +27,7 @@ export async function readRecordAt(
   { topic, partition, offset }: Pick<StoredDeadLetter, 'topic' | 'partition' | 'offset'>,
 ): Promise<StoredDeadLetter['record'] | undefined> {
   if (!Number.isSafeInteger(offset) || offset < 0) return undefined
-  const options = { ...consumerDefaults, isolation: 'uncommitted', outOfRange: 'fail' } as const
+  const options = { ...consumerDefaults, isolation: 'uncommitted' } as const
   const consumer = new Consumer(cluster, options, 'inspect')
   try {
     const described = await existingTopic(cluster, topic, deadline())

@@ -341,7 +341,7 @@ test('buffered records are delivered even if the following ones were deleted in 
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await fill(client, 'held', 10)
-  const consumer = client.consumer({ from: 'beginning' })
+  const consumer = client.consumer({ from: 'beginning', outOfRange: 'earliest' })
   const offsets: number[] = []
   for await (const { offset } of consumer.subscribe('held')) {
     offsets.push(offset)

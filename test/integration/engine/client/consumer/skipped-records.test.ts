@@ -41,7 +41,7 @@ const causes: Readonly<Record<string, readonly [(parts: Fixture) => Promise<unkn
 }
 
 test.each(Object.entries(causes))(
-  '%s: the consumer warns about what it skipped',
+  '%s: with outOfRange earliest, the consumer warns about what it skipped',
   async (_, cause) => {
     const [skip, warning] = cause
     await using cluster = await startCluster(1)
@@ -50,7 +50,7 @@ test.each(Object.entries(causes))(
     await using client = cluster.client({ logger })
     await client.admin.createTopic('t', { partitions: 1 })
     await fill(client, 5)
-    const consumer = client.consumer({ group: 'g', from: 'earliest' })
+    const consumer = client.consumer({ group: 'g', outOfRange: 'earliest' })
     let count = 0
     const running = consumer.run('t', () => (count += 1))
     await cluster.waitUntil(() => count === 5)
