@@ -61,7 +61,7 @@ const computingOptions = {
   maxWorkers: 2,
   hookTimeout: 480_000,
   execArgv: [
-    // Clients warn about records that are too old for their topic, and these tests produce many of them.
+    // These tests inject faults, of which clients without a logger warn.
     '--disable-warning=SluiceWarning',
     ...computingFlags,
   ],

@@ -158,7 +158,7 @@ test('list shows the age of the newest records, however recently they were uploa
   await client.admin.deleteTopic('behind')
 })
 
-test('list flags future timestamps, and list and restore warn of expired records before the restore', async () => {
+test('list flags future timestamps, and old ones are no reason to warn of a restore', async () => {
   await using client = new Client({ bootstrap: running.bootstrap })
   const config = { 'remote.storage.enable': 'true', 'retention.ms': '-1' }
   await client.admin.createTopic('aged', { partitions: 2, config })
@@ -172,12 +172,11 @@ test('list flags future timestamps, and list and restore warn of expired records
       return pattern.exec(stdout)?.[0]
     })
   await listed(/aged .* 2 +2 .* [1-9]\d* s to 3 hours ago/)
-  // The broker applies this only at its next retention check, minutes from now.
   await client.admin.alterConfig({ type: 'topic', name: 'aged' }, { 'retention.ms': '3600000' })
-  const row = await listed(/aged .*expired.*/)
-  expect(row).toMatch(/has timestamps in the future, \d+ bytes expired: restore with --config/)
-  const { stderr } = await cli('backup', 'restore', 'aged', '--store', url, '--as', 'aged-again')
-  expect(stderr).toMatch(/^\d+ bytes of aged-again are older .* run the command again with/)
+  await listed(/aged .*has timestamps in the future$/m)
+  const restored = await cli('backup', 'restore', 'aged', '--store', url, '--as', 'aged-again')
+  expect(restored.status).toBe(0)
+  expect(restored.stderr).not.toContain('retention.ms')
 })
 
 test('a corrupt backup does not block other topics, and the deprecated --skip-damaged completes its restore', async () => {

@@ -22,10 +22,6 @@ export const clientEvents: LogEvents = {
     'Records of `sendMany` failed after the call had resolved.',
     'Await `flush`, which rejects with the error, and check its [`outcome`](../guides/error-handling.md#did-the-operation-happen) before you send them again.',
   ),
-  'records-expire-at-once': warn(
-    "Record timestamps are older than the topic's retention.",
-    'Check that `timestampMs` is in milliseconds, or raise `retention.ms`.',
-  ),
   'transaction-not-aborted': warn(
     'A failed transaction could not be aborted. It stays open until its timeout at the latest.',
     'Nothing, or run `sluice transaction abort ID` to unblock consumers sooner.',

@@ -1,13 +1,9 @@
 /** Summarizes the topic backups in an object store, for `sluice backup` and the HTTP API. */
 import { restoreKey } from '../../core/config/settings/remote-settings.ts'
 import { bytesOf, endOf } from '../../core/tiered/manifest.ts'
-import {
-  type BackupLoss,
-  type BackupReader,
-  type TopicBackup,
-} from '../../engine/restore/backup-reader.ts'
+import { type BackupLoss, type TopicBackup } from '../../engine/restore/backup-reader.ts'
 import { describeBackupLoss } from '../../engine/restore/restore.ts'
-import { formatBytes, formatDuration } from '../doctor/format-units.ts'
+import { formatDuration } from '../doctor/format-units.ts'
 
 /** Timestamps up to this far in the future are treated as ordinary clock skew. */
 const skewMsMax = 60_000
@@ -26,8 +22,6 @@ export interface BackupSummary {
   readonly newestRecordAtMs: number | null
   readonly deletedAtMs: number | null
   readonly hasSetAside: boolean
-  /** The bytes that are older than the topic's `retention.ms`. */
-  readonly expiredBytes: number
   /** Partitions without a manifest: their leaders never reached the store, or the manifest is lost or corrupt. */
   readonly missingPartitions: readonly number[]
   /** The deprecated JSON key of `missingPartitions`. */
@@ -42,23 +36,7 @@ export interface BackupSummary {
   }[]
 }
 
-/** Returns one summary for each backup, in the same order. */
-export async function summarizeBackups(
-  reader: BackupReader,
-  backups: readonly TopicBackup[],
-): Promise<readonly BackupSummary[]> {
-  const summaries: BackupSummary[] = []
-  for (const backup of backups) {
-    const { topicDefaults = {} } = (await reader.inventory(backup.clusterId)) ?? {}
-    summaries.push(summaryOf(backup, topicDefaults))
-  }
-  return summaries
-}
-
-function summaryOf(
-  backup: TopicBackup,
-  topicDefaults: Readonly<Record<string, string>>,
-): BackupSummary {
+export function summarizeBackup(backup: TopicBackup): BackupSummary {
   const { spec, topicId, clusterId, manifests, deletedAtMs } = backup
   const all = [...manifests.values()]
   const indexes = Array.from({ length: spec.partitionCount }, (_, partition) => partition)
@@ -81,7 +59,6 @@ function summaryOf(
     ...timesOf(all),
     deletedAtMs: deletedAtMs ?? null,
     hasSetAside: hasSetAside(backup),
-    expiredBytes: expiredBytes(backup, { ...topicDefaults, ...spec.configs }),
     missingPartitions,
     partitionsWithoutCopy: missingPartitions,
     partitions: indexes.map((partition) => {
@@ -108,9 +85,6 @@ export function remarksOf(row: BackupSummary): readonly string[] {
     ...((row.newestRecordAtMs ?? 0) > (row.uploadedAtMs ?? 0) + skewMsMax
       ? ['has timestamps in the future']
       : []),
-    ...(row.expiredBytes === 0
-      ? []
-      : [`${formatBytes(row.expiredBytes)} expired: restore with --config retention.ms=-1`]),
     ...(restoreKey in row.config ? ['being restored'] : []),
   ]
 }
@@ -128,23 +102,6 @@ function missingPartitionsText({ missingPartitions: missing }: BackupSummary): s
 
 export function describeLoss(name: string, corruption: BackupLoss): string {
   return `The backup of ${name} has lost ${describeBackupLoss(corruption)}.`
-}
-
-/**
- * The bytes of a backup that a topic with this configuration would delete immediately, because restored records keep
- * their timestamps.
- */
-export function expiredBytes(
-  { manifests }: TopicBackup,
-  config: Readonly<Record<string, string>>,
-): number {
-  const { 'retention.ms': retention = '-1', 'cleanup.policy': policy = 'delete' } = config
-  if (Number(retention) < 0 || !policy.includes('delete')) return 0
-  const beforeMs = Date.now() - Number(retention)
-  const objects = [...manifests.values()].flatMap((manifest) => manifest.objects)
-  return bytesOf(
-    objects.filter(({ maxTimestampMs }) => maxTimestampMs >= 0 && maxTimestampMs < beforeMs),
-  )
 }
 
 export function hasSetAside({ manifests }: TopicBackup): boolean {

@@ -15,7 +15,7 @@ import {
   type BackupSummary,
   describeLoss,
   remarksOf,
-  summarizeBackups,
+  summarizeBackup,
 } from '../operations/backup-summary.ts'
 import { type PointSummaries, summarizePoints } from '../operations/restore-point-status.ts'
 import { type WebContext } from './cluster-access.ts'
@@ -96,7 +96,7 @@ export class BackupLister {
         damaged.map((loss) => ({ clusterId, name, message: describeLoss(name, loss) })),
       ),
     ]
-    const backups = (await summarizeBackups(reader, topics)).map((row) => this.#viewOf(row))
+    const backups = topics.map((backup) => this.#viewOf(summarizeBackup(backup)))
     const restorePoints = await listSeries(bucket)
       .then(async (found) => summarizePoints(found, 'newest'))
       .catch((cause: unknown) => {

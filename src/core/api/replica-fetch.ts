@@ -11,6 +11,7 @@ import {
   list,
   trueOrAbsent,
   nodeId,
+  nonEmptyList,
   offset,
   optional,
   partition,
@@ -66,6 +67,8 @@ export const replicaFetched = shape({
   records,
   /** No committed data depends on this follower now, so it may truncate its corrupt range and fetch it again. */
   mayRebuild: optional(trueOrAbsent),
+  /** When the records were first appended, unless they are new. A rebuilt replica would otherwise restart their retention. */
+  appendTimes: nonEmptyList(shape({ next: offset, atMs: count })),
 })
 export type ReplicaFetched = Value<typeof replicaFetched>
 

@@ -8,14 +8,13 @@
  */
 import { type AgeOf, storedTimeOf } from '../../base/ages.ts'
 import { offset, type Offset } from '../../base/id.ts'
+import { type RetainedSegment, segmentAgeMs } from './retention-plan.ts'
 
-export interface PlannedSegment {
-  readonly base: Offset
-  readonly next: Offset
-  readonly bytes: number
+export interface PlannedSegment extends RetainedSegment {
   /** The timestamp of the segment's first records, in ms since the Unix epoch. */
   readonly firstTimestampMs: number
-  readonly maxTimestampMs: number
+  /** A time by which those records were appended. */
+  readonly firstAppendedAtMs?: number
   /** The active segment receives appends and is never compacted. */
   readonly isActive: boolean
 }
@@ -57,11 +56,10 @@ export function planCompaction(
       continue
     }
     // Without a minimum lag, timestamps are ignored, because a producer's clock may be ahead.
-    const newestMs = storedTimeOf(segment.maxTimestampMs)
-    if (minLagMs > 0 && ageOf(`newest/${segment.next}`, newestMs) < minLagMs) break
+    if (minLagMs > 0 && segmentAgeMs(segment, ageOf) < minLagMs) break
     dirtyBytes += segment.bytes
     upTo = segment.next
-    const firstMs = storedTimeOf(segment.firstTimestampMs)
+    const firstMs = firstRecordMs(segment)
     if (maxLagMs < Infinity) isOverdue ||= ageOf(`first/${segment.base}`, firstMs) >= maxLagMs
   }
   if (upTo <= cleanedTo) return undefined
@@ -71,29 +69,43 @@ export function planCompaction(
   return { from: offset(Math.max(start, cleanedTo)), upTo, dirtyRatio }
 }
 
+/** The earlier of a segment's first timestamp and its first append. It starts the deadlines that delete no last value. */
+export function firstRecordMs({
+  firstTimestampMs,
+  firstAppendedAtMs = Infinity,
+}: PlannedSegment): number {
+  return Math.min(storedTimeOf(firstTimestampMs), firstAppendedAtMs)
+}
+
 /** Merging delays the expiry of a record by at most one such period. */
 const periodsPerRetention = 16
 
 /**
  * Groups the adjacent segments below `upTo`, oldest first. Each group is rewritten as one segment. A segment expires by
- * its newest record, so with a `retentionMs` other than -1, a group has segments of one period. A segment without
- * timestamps then stays alone, because merging would restart its age.
+ * its newest timestamp and its last append, so with a `retentionMs` other than -1, a group has segments of one period. A
+ * segment without either then stays alone, because merging would restart its age.
  */
 export function groupSegments<S extends Pick<PlannedSegment, 'next' | 'bytes' | 'maxTimestampMs'>>(
   segments: readonly S[],
-  limits: { readonly upTo: Offset; readonly segmentBytes: number; readonly retentionMs?: number },
+  limits: {
+    readonly upTo: Offset
+    readonly segmentBytes: number
+    readonly retentionMs?: number
+    readonly appendedByMs?: ((next: Offset) => number) | undefined
+  },
 ): readonly (readonly S[])[] {
-  const { upTo, segmentBytes, retentionMs = -1 } = limits
+  const { upTo, segmentBytes, retentionMs = -1, appendedByMs } = limits
   const periodMs = Math.max(1, retentionMs / periodsPerRetention)
-  const periodOf = ({ maxTimestampMs }: S): number => Math.floor(maxTimestampMs / periodMs)
+  const periodOf = ({ next, maxTimestampMs }: S): number =>
+    Math.floor(Math.max(maxTimestampMs, appendedByMs?.(next) ?? -1) / periodMs)
   const groups: S[][] = []
   let bytes = 0
   for (const segment of segments) {
     if (segment.next > upTo) break
     const group = groups.at(-1)
-    const expiresAlike =
-      retentionMs < 0 ||
-      (segment.maxTimestampMs >= 0 && periodOf(segment) === periodOf(group?.[0] ?? segment))
+    const period = periodOf(segment)
+    const isDated = period >= 0 && period < Infinity
+    const expiresAlike = retentionMs < 0 || (isDated && period === periodOf(group?.[0] ?? segment))
     if (group === undefined || !expiresAlike || bytes + segment.bytes > segmentBytes) {
       groups.push([segment])
       bytes = segment.bytes

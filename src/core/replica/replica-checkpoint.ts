@@ -32,6 +32,8 @@ export interface ReplicaCheckpoint {
   readonly writtenBy?: IncarnationId
   /** That incarnation acknowledged nothing afterwards. */
   readonly isFinal?: boolean
+  /** That incarnation kept append times. Older releases neither write nor keep this field. */
+  readonly hasAppendTimes?: boolean
   /** The end of the committed entries in this node's metadata log. */
   readonly metadataEnd?: EpochEnd | undefined
   /** By topic ID and partition. */

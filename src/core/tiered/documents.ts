@@ -161,6 +161,7 @@ function storedObjectOf(fields: JsonObject): StoredObject {
     bytes: kinds.readNumber(kinds.count, numberAt(fields, 'bytes')),
     indexBytes: kinds.readNumber(kinds.count, numberAt(fields, 'indexBytes')),
     maxTimestampMs: numberAt(fields, 'maxTimestampMs'),
+    ...('appendedAtMs' in fields && { appendedAtMs: numberAt(fields, 'appendedAtMs') }),
   }
 }
 

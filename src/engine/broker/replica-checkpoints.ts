@@ -1,6 +1,7 @@
 /**
  * Reads and writes the replica checkpoint of each log directory (`core/replica/replica-checkpoint.ts`), and knows which
- * logs are in doubt: those that were found at startup, and whose replica has not been in the ISR since.
+ * logs are in doubt: those that were found at startup, and whose replica has not been in the ISR since. It also stores
+ * their append times, in a second file that is larger and written less often.
  */
 import { type DirectoryId, type IncarnationId, type NodeId, partitionKey } from '../../base/id.ts'
 import { type LogDoubt } from '../../core/api/broker-heartbeat.ts'
@@ -18,6 +19,7 @@ import {
   type ReplicaCheckpoint,
   type ReplicaEntry,
 } from '../../core/replica/replica-checkpoint.ts'
+import { type FoundAppendTimes, type StoredAppendTime } from '../partitions/append-time-tracker.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
 import { CheckpointFile, type CheckpointPorts } from '../storage/checkpoint-file.ts'
 import { type LogDirectories } from '../storage/log-directories.ts'
@@ -30,11 +32,16 @@ interface CheckpointsOptions {
   readonly directories: LogDirectories
 }
 
+/** By topic ID and partition. */
+type ByPartition<T> = Readonly<Record<string, Readonly<Record<number, T>>>>
+type StoredTimes = ByPartition<readonly StoredAppendTime[]>
+
 interface DirectoryCheckpoint {
   readonly directory: ParentDirectory
   readonly file: CheckpointFile<ReplicaCheckpoint>
   /** As found at startup. */
   readonly stored: ReplicaCheckpoint | undefined
+  readonly timesFile: CheckpointFile<StoredTimes>
   /** Whether the file names this incarnation. */
   readonly isOpened: boolean
   doubt: LogDoubt | undefined
@@ -42,30 +49,43 @@ interface DirectoryCheckpoint {
 
 /** A checkpoint lists every replica, so a broker with many writes it less often. */
 const intervalMs = { min: 1000, perReplica: 1, max: 60_000 }
+/** A crash loses the append times of this many checkpoints, and those records count as appended at the restart. */
+const checkpointsPerTimesFile = 10
 
 export class ReplicaCheckpoints {
   readonly #options: CheckpointsOptions
   readonly #directories: ReadonlyMap<DirectoryId | undefined, DirectoryCheckpoint>
   /** The stored entries of the logs that were found at startup. A log that replaces one has none. */
   readonly #entries = new WeakMap<PartitionLog, ReplicaEntry>()
+  readonly #foundTimes = new WeakMap<PartitionLog, FoundAppendTimes>()
   /** The replicas that have been in the ISR in this incarnation. */
   readonly #verified = new Set<string>()
   /** The other replicas, if they are in the ELR. */
   readonly #eligible = new Map<string, PartitionId>()
   #isRegistered = false
+  #saveCount = 0
 
-  private constructor(options: CheckpointsOptions, directories: readonly DirectoryCheckpoint[]) {
+  private constructor(
+    options: CheckpointsOptions,
+    directories: readonly DirectoryCheckpoint[],
+    times: ReadonlyMap<DirectoryId, StoredTimes | undefined>,
+  ) {
     this.#options = options
     this.#directories = new Map(directories.map((one) => [one.directory.directoryId, one]))
     for (const log of options.directories.logs()) {
       const { stored } = this.#directories.get(log.directory().directoryId) ?? {}
       const entry = stored?.replicas[log.topicId]?.[log.partition]
       if (entry !== undefined) this.#entries.set(log, checkedEntry(entry, log.endOffset()))
+      const isOfOlderRelease = entry !== undefined && stored?.hasAppendTimes !== true
+      const found = times.get(log.directory().directoryId)?.[log.topicId]?.[log.partition]
+      // After a rollback, the stored times are still right, and later records count as appended now.
+      this.#foundTimes.set(log, found ?? (isOfOlderRelease ? 'none' : []))
     }
   }
 
   /** Reads the checkpoints, and adds the new incarnation to each. */
   static async open(options: CheckpointsOptions): Promise<ReplicaCheckpoints> {
+    const times = new Map<DirectoryId, StoredTimes | undefined>()
     const opening = options.directories
       .all()
       .map(async (directory): Promise<DirectoryCheckpoint> => {
@@ -73,9 +93,12 @@ export class ReplicaCheckpoints {
         const file = new CheckpointFile<ReplicaCheckpoint>(options.ports, path)
         const stored = await file.load()
         const isOpened = await file.save(openedCheckpoint(stored, options.incarnationId))
-        return { directory, file, stored, isOpened, doubt: 'unverified' }
+        const timesPath = `${directory.path}/append-times`
+        const timesFile = new CheckpointFile<StoredTimes>(options.ports, timesPath)
+        times.set(directory.directoryId, await timesFile.load())
+        return { directory, file, timesFile, stored, isOpened, doubt: 'unverified' }
       })
-    return new ReplicaCheckpoints(options, await Promise.all(opening))
+    return new ReplicaCheckpoints(options, await Promise.all(opening), times)
   }
 
   /** The pause between two checkpoints. */
@@ -146,27 +169,50 @@ export class ReplicaCheckpoints {
     return entry && { endOffset: entry[0], lossCount: entry[1], divergedFrom: entry[3] }
   }
 
+  /** The append times that an earlier incarnation stored. They are valid only until the log changes. */
+  takeAppendTimes(log: PartitionLog): FoundAppendTimes | undefined {
+    const found = this.#foundTimes.get(log)
+    this.#foundTimes.delete(log)
+    return found
+  }
+
   /** Writes the checkpoints. `hosted` must have all replicas of an up-to-date image. */
   async save(
     hosted: readonly HostedPartition[],
     state: Pick<ReplicaCheckpoint, 'isFinal' | 'metadataEnd'>,
   ): Promise<void> {
     const { incarnationId } = this.#options
-    const saving = [...this.#directories.values()].map(async ({ directory, file, stored }) => {
+    const savesTimes = this.#saveCount++ % checkpointsPerTimesFile === 0 || state.isFinal === true
+    for (const { appendTimes } of hosted) appendTimes.catchUp()
+    const saving = [...this.#directories.values()].map(async (checkpoint) => {
+      const { directory, file, timesFile, stored } = checkpoint
       if (directory.state() === 'offline') return
-      const replicas = this.#entriesOf(hosted.filter(({ log }) => log.directory() === directory))
+      const own = hosted.filter(({ log }) => log.directory() === directory)
+      const replicas = byPartition(own, (one) =>
+        replicaEntry(one.state.committed(), this.doubtOf(one)),
+      )
+      const times = savesTimes
+        ? byPartition(own, ({ appendTimes }) => appendTimes.stored())
+        : undefined
       const { openedBy } = openedCheckpoint(stored, incarnationId)
-      await file.save({ openedBy, writtenBy: incarnationId, ...state, replicas })
+      await file.save({
+        openedBy,
+        writtenBy: incarnationId,
+        hasAppendTimes: true,
+        ...state,
+        replicas,
+      })
+      if (times !== undefined) await timesFile.save(times)
     })
     await Promise.all(saving)
   }
+}
 
-  #entriesOf(hosted: readonly HostedPartition[]): ReplicaCheckpoint['replicas'] {
-    const replicas: Record<string, Record<number, ReplicaEntry>> = {}
-    for (const one of hosted) {
-      const topic = (replicas[one.topicId] ??= {})
-      topic[one.partition] = replicaEntry(one.state.committed(), this.doubtOf(one))
-    }
-    return replicas
-  }
+function byPartition<T>(
+  hosted: readonly HostedPartition[],
+  valueOf: (hosted: HostedPartition) => T,
+): ByPartition<T> {
+  const topics: Record<string, Record<number, T>> = {}
+  for (const one of hosted) (topics[one.topicId] ??= {})[one.partition] = valueOf(one)
+  return topics
 }

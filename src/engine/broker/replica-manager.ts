@@ -386,6 +386,7 @@ export class ReplicaManager {
       topicName,
       log,
       committed: this.#deps.checkpoints.committedOf(log),
+      appendTimes: this.#deps.checkpoints.takeAppendTimes(log),
       isInDoubt: () => this.#deps.checkpoints.doubtOf(log) !== undefined,
       config,
       clock,

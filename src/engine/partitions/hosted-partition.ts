@@ -25,6 +25,7 @@ import { isInternalTopic } from '../../core/api/internal-topics.ts'
 import { type ReplicaPosition } from '../../core/api/replica-fetch.ts'
 import { isCompacted, type TopicConfig } from '../../core/config/settings/topic-settings.ts'
 import { type ParsedBatches } from '../../core/record/parsed-batches.ts'
+import { type AppendTime } from '../../core/replica/append-times.ts'
 import { Partition, type PartitionUpdate } from '../../core/replica/partition.ts'
 import { type CommittedPrefix } from '../../core/replica/replica-checkpoint.ts'
 import { type Clock } from '../ports/clock.ts'
@@ -33,6 +34,7 @@ import { sleep } from '../runtime/sleep.ts'
 import { type LogPolicy } from '../storage/log-policy.ts'
 import { type AppendListener } from '../storage/log-query.ts'
 import { type PartitionLog } from '../storage/partition-log.ts'
+import { AppendTimeTracker, type FoundAppendTimes } from './append-time-tracker.ts'
 import { type RemoteRecords } from './remote-records.ts'
 import { ProducerStateManager } from './producer-state-manager.ts'
 import { type WritePolicy } from './write-policy.ts'
@@ -49,6 +51,7 @@ export interface HostedPartitionOptions {
   readonly clock: Clock
   /** What an earlier incarnation knew to be committed. */
   readonly committed?: CommittedPrefix | undefined
+  readonly appendTimes?: FoundAppendTimes | undefined
   /** Whether the log may be an older copy. */
   readonly isInDoubt?: () => boolean
   /** True if consumers may fetch from followers. */
@@ -76,6 +79,7 @@ export class HostedPartition {
   readonly log: PartitionLog
   readonly state: Partition
   readonly producers: ProducerStateManager
+  readonly appendTimes: AppendTimeTracker
   /** Metrics counters, since this broker began hosting the partition. */
   readonly counts = { records: 0, bytes: 0, isrShrinks: 0, isrExpands: 0 }
   /** The `uncleanElectionCount` at which this follower's log was last checked. */
@@ -135,6 +139,7 @@ export class HostedPartition {
     this.#tiers = options.tiers
     this.#isInDoubt = options.isInDoubt
     this.producers = new ProducerStateManager(options.log, options.clock)
+    this.appendTimes = new AppendTimeTracker(options.log, options.clock, options.appendTimes)
     this.#config = options.config
   }
 
@@ -280,13 +285,18 @@ export class HostedPartition {
     this.log.cacheUntilCommitted(this.state)
     this.log.submit(batches, mayHaveGaps, listener)
     this.producers.appended(batches)
+    this.appendTimes.appended(endBefore)
     this.counts.records += this.log.endOffset() - endBefore
     this.counts.bytes += batches.end
     leader.appended(endBefore, nowMs)
   }
 
   /** Appends fetched batches as a follower. */
-  appendAsFollower(batches: ParsedBatches, listener: AppendListener): void {
+  appendAsFollower(
+    batches: ParsedBatches,
+    listener: AppendListener,
+    times?: readonly AppendTime[],
+  ): void {
     assert(this.producers.isCurrent(), 'a follower appended before its producer state was loaded')
     this.#isAsFound = false
     this.followerAppendAtMs = this.#clock.nowMs()
@@ -294,7 +304,9 @@ export class HostedPartition {
     this.log.setRarelyRead(
       !this.#hasFollowerReads && !this.isInternal && !isCompacted(this.#config),
     )
+    const endBefore = this.log.endOffset()
     this.log.submit(batches, true, listener)
+    this.appendTimes.appended(endBefore, times)
     this.producers.appended(batches)
   }
 

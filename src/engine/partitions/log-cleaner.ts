@@ -136,7 +136,7 @@ export class LogCleaner {
 
   #isInScope(hosted: HostedPartition, scope: CompactionScope): boolean {
     if (!isCompacted(hosted.config()) || hosted.isDropped()) return false
-    const segments = hosted.log.segments().map((segment) => ({ ...segment, isActive: false }))
+    const segments = hosted.appendTimes.segments().map((one) => ({ ...one, isActive: false }))
     if (scope === 'all') return segments.length > 0
     return this.#planToEnd(hosted, segments, scope === 'dirty' ? 0 : Infinity) !== undefined
   }
@@ -159,7 +159,8 @@ export class LogCleaner {
     signal: AbortSignal,
   ): Promise<string | undefined> {
     const { log } = hosted
-    const upTo = this.#planToEnd(hosted, await log.roll(), 0)?.upTo ?? log.cleanedTo()
+    const sealed = hosted.appendTimes.dated(await log.roll())
+    const upTo = this.#planToEnd(hosted, sealed, 0)?.upTo ?? log.cleanedTo()
     while (!signal.aborted && !hosted.isDropped() && isCompacted(hosted.config())) {
       while (hosted.compaction !== undefined) await hosted.compaction
       const isReady = this.#mayCompact(hosted) && this.#rulesOf(hosted).highWatermark >= upTo
@@ -227,7 +228,7 @@ export class LogCleaner {
 
   #planOf(hosted: HostedPartition): CompactionPlan | undefined {
     return this.#mayCompact(hosted)
-      ? planCompaction(hosted.log.segments(), this.#rulesOf(hosted))
+      ? planCompaction(hosted.appendTimes.segments(), this.#rulesOf(hosted))
       : undefined
   }
 
@@ -276,6 +277,7 @@ export class LogCleaner {
         keepsTombstonesFrom: this.#mustKeepTombstones(hosted) ? offset(0) : hosted.replayedTo?.(),
         segmentBytes: config['segment.bytes'],
         retentionMs: config['cleanup.policy'].includes('delete') ? config['retention.ms'] : -1,
+        appendedByMs: (next) => hosted.appendTimes.appendedByMs(next),
         keysBytesMax: Math.floor(
           this.#setting('log.cleaner.dedupe.buffer.size') / this.#directoryCount,
         ),

@@ -89,7 +89,7 @@ function planLogStart(
   // For a tiered log, `engine/tiered` advances the start offset, because it knows what has been uploaded.
   if (hosted.remote() !== undefined) return undefined
   const committed = leader.highWatermark()
-  return deps.plan(hosted, hosted.log.segments(), {
+  return deps.plan(hosted, hosted.appendTimes.segments(), {
     retentionMs: config['retention.ms'],
     retentionBytes: config['retention.bytes'],
     highWatermark: deps.limitRemoval?.(hosted, committed) ?? committed,

@@ -28,7 +28,6 @@ export interface NotRestored {
     | 'record-ids'
     | 'tables'
     | 'partial-point'
-    | 'expired-records'
     | 'streams-state'
     | 'compacted-topics'
     | 'topics'

@@ -32,7 +32,6 @@ import {
   type NotRestored,
   orUnchecked,
   partialGaps,
-  type RestoredBackup,
   storeDifference,
 } from './not-restored.ts'
 import { type RestorePoint, topicBackupOf } from './point-reader.ts'
@@ -59,11 +58,6 @@ export interface ClusterRestoreOptions extends Pick<
   readonly onSkipped?: (topic: string, loss: BackupLoss) => void
   /** Called at once, because a resumed restore cannot distinguish these users from the ones that it has created. */
   readonly onUsersKept?: (kept: NotRestored) => void
-  /** Called with a topic's backup and its effective configuration before any record is copied. */
-  readonly onConfigured?: (
-    backup: RestoredBackup['backup'],
-    config: Parameters<NonNullable<RestoreOptions['onConfigured']>>[0],
-  ) => void
 }
 
 /** The backup state of the cluster that receives a restore. */
@@ -232,8 +226,7 @@ class ClusterRestore {
   }
 
   async #restoreTopic(topic: PointTopic): Promise<void> {
-    const { timeoutMs, replicationFactor, config, onCopied, onSkipped, onConfigured } =
-      this.#options
+    const { timeoutMs, replicationFactor, config, onCopied, onSkipped } = this.#options
     const { name } = topic
     const [backups, backup] = [this.#backups, await topicBackupOf(this.#point, topic)]
     const restored = await restoreTopic(
@@ -247,7 +240,6 @@ class ClusterRestore {
           this.#point.document.configs.find(({ resource }) => resource.type === 'cluster')
             ?.values ?? {},
         ...this.#newIds.optionsFor(backup),
-        onConfigured: (entries) => onConfigured?.(backup, entries),
         ...(replicationFactor !== undefined && { replicationFactor }),
         ...(config !== undefined && name !== scheduledTopic && name !== schemasTopic && { config }),
         ...(onCopied && { onCopied }),

@@ -46,7 +46,7 @@ export interface UnitOptions extends Pick<
   readonly callbacksFor?: (
     backup: TopicBackup,
     name: string,
-  ) => Pick<RestoreOptions, 'onConfigured' | 'onCopied' | 'onSkipped'>
+  ) => Pick<RestoreOptions, 'onCopied' | 'onSkipped'>
 }
 
 export interface TopicOutcome extends RestoredBackup {

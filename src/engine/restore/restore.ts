@@ -63,8 +63,6 @@ export interface RestoreOptions {
   readonly isDryRun?: boolean
   /** The cluster settings that the caller restores first, which a dry run must assume. */
   readonly clusterConfig?: Readonly<Record<string, string>>
-  /** Called with the topic's effective configuration before any record is copied. */
-  readonly onConfigured?: (config: readonly ConfigValue[]) => void
   /** Called with the size in bytes of each run of batches that the cluster has accepted. */
   readonly onCopied?: (bytes: number) => void
   /** If set, the restore skips corrupt or missing data. It is called for each loss before that loss is skipped. */
@@ -356,12 +354,7 @@ class Restore {
       const isOtherPolicy = key === 'cleanup.policy' && source !== 'topic' && value !== before
       return isShorter || isOtherPolicy ? [[key, before] as const] : []
     })
-    const changes: Readonly<Record<string, string>> = {
-      ...Object.fromEntries(inherited),
-      ...options.config,
-    }
-    options.onConfigured?.(config.map((one) => ({ ...one, value: changes[one.key] ?? one.value })))
-    return changes
+    return { ...Object.fromEntries(inherited), ...options.config }
   }
 
   /** A broker that has not yet replayed the topic's creation reports it as unknown. */

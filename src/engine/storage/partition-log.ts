@@ -210,6 +210,11 @@ export class PartitionLog {
     this.#log.deps.checkpointer.checkpointSoon(this.#log.state)
   }
 
+  /** Starts a new segment with the next records that leave the journal. */
+  rollSoon(): void {
+    this.#log.state.writer.expire()
+  }
+
   /** Ends the active segment without waiting for an append, so that it can be compacted. Returns the sealed segments. */
   async roll(): Promise<readonly SegmentView[]> {
     const log = this.#log

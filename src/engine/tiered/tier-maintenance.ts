@@ -173,7 +173,7 @@ export class TierMaintenance {
     if (nowMs < this.#retentionAtMs && !hasGoneBack) return manifest
     this.#retentionAtMs = nowMs + nodeConfig.settings['log.retention.check.interval.ms']
     const ageOf = this.#totalAges.at(time.now())
-    const parts = retainedParts(manifest, hosted.log.segments())
+    const parts = retainedParts(manifest, hosted.appendTimes.segments())
     const highWatermark = this.#deps.limitRemoval(hosted, leader.highWatermark())
     const start =
       this.#deps.planRetention(hosted, parts, { ...total, highWatermark, ageOf }) ?? manifest.start
@@ -240,7 +240,8 @@ export class TierMaintenance {
     manifests.assertLeader(leader)
     const from = hosted.log.startOffset()
     const highWatermark = minOffset(leader.highWatermark(), endOf(manifest))
-    const planned = planRetention(hosted.log.segments(), { ...policy.local, highWatermark, ageOf })
+    const segments = hosted.appendTimes.segments()
+    const planned = planRetention(segments, { ...policy.local, highWatermark, ageOf })
     // Until the metadata marks the store as required, a later leader without a store would treat the local start offset
     // as the log start offset.
     const retained = isStoreRequired(image()) ? planned : undefined

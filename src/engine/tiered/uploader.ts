@@ -85,7 +85,9 @@ export class Uploader {
     this.#last = { name, producers }
     const maxTimestampMs = Math.max(...blocks.map((block) => block.maxTimestampMs))
     const sizes = { bytes: bytesOf(blocks), indexBytes: index.length }
-    return { object: { name, base, next, ...sizes, maxTimestampMs }, epochs }
+    const knownMs = hosted.appendTimes.appendedByMs(next)
+    const appendedAtMs = knownMs < Infinity ? knownMs : ports.clock.wallMs()
+    return { object: { name, base, next, ...sizes, maxTimestampMs, appendedAtMs }, epochs }
   }
 
   async #producersAfter(manifest: Manifest): Promise<ProducerState> {

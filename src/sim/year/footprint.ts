@@ -48,7 +48,7 @@ export function storedSizes(nodes: readonly ClusterNode[], objectStore: SimObjec
 
 /** A checkpoint is one line that is overwritten in place, so its file keeps the size of the longest one. */
 function usedBytes(path: string, inode: SimInode): number {
-  if (!/replica-checkpoint\.[01]$/.test(path)) return inode.size
+  if (!/(replica-checkpoint|append-times)\.[01]$/.test(path)) return inode.size
   return inode.read(0, inode.size).indexOf(0x0a) + 1
 }
 

@@ -50,7 +50,6 @@ export class RecordInput {
   #readBytes = 0
   #lineCount = 0
   #keyedCount = 0
-  #oldestMs: number | undefined
 
   /** Throws for conflicting options, before any input is read. */
   constructor(options: RecordOptions) {
@@ -136,11 +135,6 @@ export class RecordInput {
     return this.#readBytes
   }
 
-  /** The earliest explicit timestamp in the input, if any. */
-  get oldestMs(): number | undefined {
-    return this.#oldestMs
-  }
-
   /** Warnings about likely mistakes in the input. */
   warnings(): readonly string[] {
     const warnings = this.#inspector.warnings()
@@ -177,9 +171,6 @@ export class RecordInput {
   }
 
   #completed(record: RecordToSend): RecordToSend {
-    const { timestampMs } = record
-    if (timestampMs !== undefined)
-      this.#oldestMs = Math.min(timestampMs, this.#oldestMs ?? Infinity)
     const headers = [record.headers ?? [], this.#headers ?? []].flat() as readonly RecordHeader[]
     return {
       ...record,

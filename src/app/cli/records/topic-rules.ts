@@ -4,12 +4,10 @@ import { describeFailure } from '../../operations/failure.ts'
 import { awaitTopic } from '../../../engine/client/cluster/topic-lookup.ts'
 import { type TopicPurpose } from '../../../core/client/topic-uses.ts'
 
-/** The topic settings that determine which records are accepted and retained. */
+/** The topic settings that determine which records are accepted. */
 export interface TopicRules {
   /** If true, every record needs a key. */
   readonly isCompacted: boolean
-  /** Infinity if time-based retention is off. */
-  readonly retentionMs: number
 }
 
 /** After this timeout the command continues anyway, and its next request reports the problem. */
@@ -46,17 +44,11 @@ async function appears(client: Client, name: string, purpose: TopicPurpose): Pro
   return topic !== undefined
 }
 
-/** The topic's effective settings. If the request fails, assumes no compaction and unlimited retention. */
+/** The topic's effective settings. If the request fails, assumes no compaction. */
 export async function rulesOf({ admin }: Client, name: string): Promise<TopicRules> {
   const entries = await admin
     .describeConfig({ type: 'topic', name }, { timeoutMs: requestTimeoutMs })
     .catch(() => [])
-  const valueOf = (setting: string): string | undefined =>
-    entries.find(({ key }) => key === setting)?.value
-  const policy = valueOf('cleanup.policy') ?? ''
-  const retentionMs = policy.includes('delete') ? Number(valueOf('retention.ms') ?? -1) : -1
-  return {
-    isCompacted: policy.includes('compact'),
-    retentionMs: retentionMs < 0 ? Infinity : retentionMs,
-  }
+  const policy = entries.find(({ key }) => key === 'cleanup.policy')?.value ?? ''
+  return { isCompacted: policy.includes('compact') }
 }

@@ -136,7 +136,7 @@ export const logSettings = {
   'log.retention.ms': int(
     'topic',
     7 * day,
-    'Time for which records are retained, in ms. A segment is deleted when its newest record is this old. -1 retains records indefinitely.',
+    'Time for which records are retained, in ms. A segment is deleted this long after the later of its newest timestamp and its last append. -1 retains records indefinitely.',
     {
       min: -1,
     },

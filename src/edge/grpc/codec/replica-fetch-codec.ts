@@ -25,6 +25,7 @@ import { cleared, intFieldsUpTo, ProtobufReader } from './protobuf-reader.ts'
 import { type ProtobufWriter } from './protobuf-writer.ts'
 
 type Forgotten = ReplicaFetchRequest['forgotten'][number]
+type AppendTime = NonNullable<ReplicaFetched['appendTimes']>[number]
 type Diverging = NonNullable<ReplicaFetched['diverging']>
 
 /** The decoder stops at the first entry without a valid topic ID, and an entry with one takes this many bytes. */
@@ -146,6 +147,8 @@ function writeReplicaFetched(writer: ProtobufWriter, fetched: ReplicaFetched): v
   writer.int(6, fetched.logStartOffset)
   writer.storedRecords(7, fetched.records)
   if (fetched.mayRebuild === true) writer.int(8, 1)
+  if (fetched.appendTimes !== undefined)
+    for (const time of fetched.appendTimes) writer.message(9, writeAppendTime, time)
 }
 
 function readReplicaFetched(reader: ProtobufReader): ReplicaFetched {
@@ -154,11 +157,13 @@ function readReplicaFetched(reader: ProtobufReader): ReplicaFetched {
   let error: ItemError | undefined
   let diverging: Diverging | undefined
   let records: Uint8Array | undefined
+  let appendTimes: AppendTime[] | undefined
   for (let field; (field = reader.next(ints)) !== 0;) {
     if (field === 1) id = reader.topicId()
     else if (field === 3) error = reader.message(readItemError)
     else if (field === 4) diverging = reader.message(readDiverging)
     else if (field === 7) records = reader.records()
+    else if (field === 9) (appendTimes ??= []).push(reader.message(readAppendTime))
   }
   const fetched: Writable<ReplicaFetched> = {
     topicId: id ?? missingTopicId(),
@@ -170,7 +175,19 @@ function readReplicaFetched(reader: ProtobufReader): ReplicaFetched {
   if (error !== undefined) fetched.error = error
   if (diverging !== undefined) fetched.diverging = diverging
   if ((ints[8] ?? 0) !== 0) fetched.mayRebuild = true
+  if (appendTimes !== undefined) fetched.appendTimes = appendTimes
   return fetched
+}
+
+function writeAppendTime(writer: ProtobufWriter, { next, atMs }: AppendTime): void {
+  writer.int(1, next)
+  writer.int(2, atMs)
+}
+
+function readAppendTime(reader: ProtobufReader): AppendTime {
+  const ints = intFieldsUpTo(2)
+  while (reader.next(ints) !== 0) continue
+  return { next: readOffset(ints[1]), atMs: ints[2] ?? 0 }
 }
 
 function writeDiverging(writer: ProtobufWriter, { epoch, endOffset }: Diverging): void {

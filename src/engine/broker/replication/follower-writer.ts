@@ -167,7 +167,7 @@ export class FollowerWriter {
       pendingCount -= 1
       if (pendingCount === 0) this.#onDurable(update, isBehind, firstFailure)
     }
-    for (const run of runs) hosted.appendAsFollower(run, onDurable)
+    for (const run of runs) hosted.appendAsFollower(run, onDurable, fetched.appendTimes)
     // This may commit records that this broker appended when it was the leader.
     if (state.updateFollowerHighWatermark(fetched.highWatermark))
       this.#deps.purgatory.checkAndComplete(hosted)

@@ -14,15 +14,16 @@ export interface UpdateDeps {
   readonly throttle: ReplicationQuotaManager
 }
 
+interface Follower {
+  readonly position: ReplicaPosition
+  readonly followerId: NodeId
+}
+
 /** Returns the records or offsets that a follower lacks, or undefined if it has everything. */
 export function readUpdate(
   deps: UpdateDeps,
   hosted: HostedPartition,
-  target: {
-    readonly position: ReplicaPosition
-    readonly bytesMax: number
-    readonly followerId: NodeId
-  },
+  target: Follower & { readonly bytesMax: number },
 ): ReplicaFetched | Promise<ReplicaFetched> | undefined {
   const { fetchOffset } = target.position
   if (hosted.log.endOffset() <= fetchOffset)
@@ -34,7 +35,7 @@ export function readUpdate(
     const query = { from: fetchOffset, bytesMax: target.bytesMax, verifiesBodies: true }
     const read = hosted.log.read(query)
     if (read instanceof Promise) return awaitRead(deps, hosted, read, target)
-    return withRecords(deps, hosted, target.followerId, read)
+    return withRecords(deps, hosted, target, read)
   } catch (cause) {
     return readError(deps, hosted, cause)
   }
@@ -44,15 +45,13 @@ async function awaitRead(
   deps: UpdateDeps,
   hosted: HostedPartition,
   reading: Promise<LogRead>,
-  {
-    position: { leaderEpoch },
-    followerId,
-  }: { readonly position: ReplicaPosition; readonly followerId: NodeId },
+  follower: Follower,
 ): Promise<ReplicaFetched> {
+  const { leaderEpoch } = follower.position
   try {
     const read = await reading
     if (hosted.state.checkEpoch(leaderEpoch) === 'right')
-      return withRecords(deps, hosted, followerId, read)
+      return withRecords(deps, hosted, follower, read)
     const message = `leader epoch ${leaderEpoch} ended`
     return fetchedOf(hosted, { error: { code: 'NOT_LEADER_OR_FOLLOWER', message } })
   } catch (cause) {
@@ -63,11 +62,13 @@ async function awaitRead(
 function withRecords(
   deps: UpdateDeps,
   hosted: HostedPartition,
-  followerId: NodeId,
+  { position, followerId }: Follower,
   read: LogRead,
 ): ReplicaFetched {
   deps.throttle.count('leader', hosted, { followerId, bytes: read.bytes })
-  return recordsOf(hosted, read.slices)
+  const fetched = recordsOf(hosted, read.slices)
+  const appendTimes = hosted.appendTimes.forFollower(position.fetchOffset, read.nextOffset)
+  return appendTimes === undefined ? fetched : { ...fetched, appendTimes }
 }
 
 function readError(deps: UpdateDeps, hosted: HostedPartition, cause: unknown): ReplicaFetched {

@@ -19,7 +19,6 @@ import {
 } from '../errors.ts'
 import { KeySequencer } from './key-sequencer.ts'
 import { ScheduledRouter } from './scheduled-router.ts'
-import { RetentionWarner } from './retention-warner.ts'
 import { RecordFieldChecker } from './record-field-checker.ts'
 import { ProduceSender, type WriteGuard } from './produce-sender.ts'
 import {
@@ -81,7 +80,6 @@ export class Producer {
   readonly #topics: ProducerTopics
   readonly #waiting: WaitingCalls
   readonly #waitReason = (): unknown => this.#cluster.waits.reason()
-  readonly #retentionWarner: RetentionWarner
   readonly #fields: RecordFieldChecker
   readonly #sequencer: KeySequencer
   readonly #outcomes: SendOutcomes
@@ -119,7 +117,6 @@ export class Producer {
     this.#waiting = new WaitingCalls(options)
     const lifecycle = new Lifecycle(cluster.ports.telemetry)
     this.#lifecycle = lifecycle
-    this.#retentionWarner = new RetentionWarner(cluster)
     this.#fields = new RecordFieldChecker(cluster.ignored)
     this.#sender = new ProduceSender(cluster, options, { lifecycle, ...(guard && { guard }) })
     this.#topics = new ProducerTopics(cluster, {
@@ -399,7 +396,6 @@ export class Producer {
     this.#topics.end(error)
     this.#sequencer.end(error)
     this.#sender.stop()
-    await this.#retentionWarner.idle()
     await this.#lifecycle.close()
     if (failure !== undefined) throw sluiceErrorOf(failure, 'closing the producer')
   }
@@ -436,7 +432,6 @@ export class Producer {
     this.#fields.observeTopic(topic)
     const input = encodeRecord(topic, record, atMs, added)
     this.#fields.observe(record)
-    this.#retentionWarner.observe(topic.name, input.timestampMs, atMs)
     return input
   }
 

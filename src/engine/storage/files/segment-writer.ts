@@ -156,6 +156,12 @@ export class SegmentWriter {
     this.#isUnbounded = atAnySize
   }
 
+  /** Treats the current segment as older than `segment.ms`. */
+  expire(): void {
+    if (this.#current?.bytes !== 0 && this.#current !== undefined)
+      this.#current.begunAtMs = -Infinity
+  }
+
   /** Ends the current segment, so that the next bytes go to a new one. */
   abandon(): void {
     this.#abandonCount += 1

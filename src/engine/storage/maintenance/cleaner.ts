@@ -92,7 +92,7 @@ class Compaction {
   }
 
   async run(): Promise<CompactionResult> {
-    const { from, segmentBytes, retentionMs = -1 } = this.#task
+    const { from, segmentBytes, retentionMs = -1, appendedByMs } = this.#task
     // `log.table` may already list segments whose rows are not yet readable. Exclude them.
     const upTo = Math.min(this.#task.upTo, this.#log.tableEnd)
     const sealed = this.#log.table.sealedSegments().filter(({ next }) => next <= upTo)
@@ -100,7 +100,12 @@ class Compaction {
     if (last === undefined) return { cleanedTo: from, bytesBefore: 0, bytesAfter: 0 }
     const mappedTo = await this.#buildOffsetMap(sealed, from)
     const rewritten = sealed.filter(({ base }) => base < mappedTo)
-    const groups = groupSegments(rewritten, { upTo: last.next, segmentBytes, retentionMs })
+    const groups = groupSegments(rewritten, {
+      upTo: last.next,
+      segmentBytes,
+      retentionMs,
+      appendedByMs,
+    })
     let bytesAfter = 0
     for (const [index, segments] of groups.entries()) {
       const isLast = index === groups.length - 1

@@ -16,6 +16,8 @@ export interface CompactionTask extends Pick<CompactionPlan, 'from' | 'upTo'> {
   readonly segmentBytes: number
   /** The time after which the log's segments are deleted, which limits merging. Default -1: never. */
   readonly retentionMs?: number
+  /** A time by which the records below an offset were appended. */
+  readonly appendedByMs?: (next: Offset) => number
   /** The memory limit of the map from keys to offsets. */
   readonly keysBytesMax: number
   /** The seed for key hashes. Producers do not know it, so they cannot choose keys that collide. */

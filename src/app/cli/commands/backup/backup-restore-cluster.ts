@@ -13,7 +13,7 @@ import { restoreMissingUsers, targetOf } from '../../../../engine/restore/restor
 import { type RestoreOptions, type RestoringClient } from '../../../../engine/restore/restore.ts'
 import { ObjectStoreFault } from '../../../../engine/ports/object-store.ts'
 import { formatBytes } from '../../../doctor/format-units.ts'
-import { agoText, describeLoss, expiredBytes } from '../../../operations/backup-summary.ts'
+import { agoText, describeLoss } from '../../../operations/backup-summary.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import { withClient } from '../../connect.ts'
 import { type Shell } from '../../shell.ts'
@@ -141,7 +141,7 @@ function callbacks(
   { document }: RestorePoint,
   { skipCorrupt = false }: ClusterRestoreFlags,
   lost: NotRestored[],
-): Pick<ClusterRestoreOptions, 'onCopied' | 'onSkipped' | 'onConfigured' | 'onUsersKept'> {
+): Pick<ClusterRestoreOptions, 'onCopied' | 'onSkipped' | 'onUsersKept'> {
   const total = formatBytes(bytesOf(document.topics.flatMap(({ partitions }) => partitions)))
   const add = (kind: NotRestored['kind'], name: string, message: string): void => {
     shell.endProgress()
@@ -155,15 +155,6 @@ function callbacks(
   return {
     onCopied: (bytes) => {
       shell.progress(`${formatBytes((copiedBytes += bytes))} of ${total}`)
-    },
-    onConfigured: (backup, config) => {
-      const { name } = backup.spec
-      const bytes = expiredBytes(
-        backup,
-        Object.fromEntries(config.map(({ key, value }) => [key, value])),
-      )
-      const message = `${formatBytes(bytes)} of ${name} are older than its retention.ms, so the cluster deletes them. To keep them, restore with --config retention.ms=-1.`
-      if (bytes > 0) add('expired-records', name, message)
     },
     onUsersKept: ({ message }) => {
       shell.note(message)

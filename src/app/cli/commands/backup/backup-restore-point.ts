@@ -99,17 +99,15 @@ async function restoreOne(
   from: Parameters<typeof restoreUnit>[1],
   { flags, options }: PointRestore,
 ): Promise<readonly TopicOutcome[] | string> {
-  const expired: NotRestored[] = []
   let current = from.topic.name
   try {
     const outcomes = await restoreUnit(client, from, {
       ...options,
       callbacksFor: (backup, name) => {
         current = name
-        return progressCallbacks(shell, { backup, name }, flags, expired)
+        return progressCallbacks(shell, backup, flags)
       },
     })
-    outcomes[0]?.notRestored.unshift(...expired)
     return outcomes
   } catch (cause) {
     if (!(cause instanceof ObjectStoreFault) || cause.code !== 'damaged') throw cause

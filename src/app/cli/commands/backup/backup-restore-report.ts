@@ -8,7 +8,7 @@ import { type RestoredSchemas } from '../../../../engine/restore/restore-schemas
 import { type TopicOutcome } from '../../../../engine/restore/restore-unit.ts'
 import { type ObjectStoreFault } from '../../../../engine/ports/object-store.ts'
 import { formatBytes } from '../../../doctor/format-units.ts'
-import { describeLoss, expiredBytes } from '../../../operations/backup-summary.ts'
+import { describeLoss } from '../../../operations/backup-summary.ts'
 import { type Shell } from '../../shell.ts'
 
 interface ReportFlags {
@@ -50,38 +50,18 @@ export function noteNotRestored(
  */
 export function progressCallbacks(
   shell: Shell,
-  { backup, name }: { readonly backup: TopicBackup; readonly name: string },
-  { skipCorrupt = false, dryRun = false }: ReportFlags & { readonly skipCorrupt?: boolean },
-  notRestored: NotRestored[],
-): Pick<RestoreOptions, 'onConfigured' | 'onCopied' | 'onSkipped'> {
+  backup: TopicBackup,
+  { skipCorrupt = false }: { readonly skipCorrupt?: boolean },
+): Pick<RestoreOptions, 'onCopied' | 'onSkipped'> {
   const total = formatBytes(
     bytesOf([...backup.manifests.values()].flatMap(({ objects }) => objects)),
   )
-  const onConfigured: RestoreOptions['onConfigured'] = (config) => {
-    const bytes = expiredBytes(
-      backup,
-      Object.fromEntries(config.map(({ key, value }) => [key, value])),
-    )
-    if (bytes === 0) return
-    const expired = `${formatBytes(bytes)} of ${name} are older than its retention.ms, so the cluster deletes them.`
-    if (dryRun) {
-      const message = `${expired} To keep them, add --config retention.ms=-1.`
-      notRestored.push({ kind: 'expired-records', names: [name], message })
-      return
-    }
-    shell.note(
-      `${expired} To keep them, press Ctrl-C and run the command again with --config retention.ms=-1.`,
-    )
-    const message = `${expired} To keep them, delete the topic and restore it with --config retention.ms=-1.`
-    notRestored.push({ kind: 'expired-records', names: [name], message })
-  }
   const onSkipped = (corruption: BackupLoss): void => {
     shell.endProgress()
     shell.note(describeLoss(backup.spec.name, corruption))
   }
   let copiedBytes = 0
   return {
-    onConfigured,
     onCopied: (more) => {
       shell.progress(`${backup.spec.name}: ${formatBytes((copiedBytes += more))} of ${total}`)
     },

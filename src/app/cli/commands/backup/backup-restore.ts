@@ -9,11 +9,7 @@ import {
 } from '../../../../engine/restore/backup-reader.ts'
 import { chooseBackups, describeUnreadable } from '../../../../engine/restore/choose-backups.ts'
 import { inRestoreOrder, NewTopicIds } from '../../../../engine/restore/new-topic-ids.ts'
-import {
-  clusterDifferences,
-  type NotRestored,
-  topicDifferences,
-} from '../../../../engine/restore/not-restored.ts'
+import { clusterDifferences, topicDifferences } from '../../../../engine/restore/not-restored.ts'
 import { type RestoreOptions, restoreTopic } from '../../../../engine/restore/restore.ts'
 import { restoreSchemas } from '../../../../engine/restore/restore-schemas.ts'
 import { type TopicOutcome } from '../../../../engine/restore/restore-unit.ts'
@@ -114,18 +110,17 @@ async function restoreOne(
   const { backups } = found
   const backup = flags.setAside === true ? await backups.withPreservedManifests(chosen) : chosen
   const name = options.name ?? backup.spec.name
-  const notRestored: NotRestored[] = []
   try {
     const reported = {
       ...options,
-      ...progressCallbacks(shell, { backup, name }, flags, notRestored),
+      ...progressCallbacks(shell, backup, flags),
       ...newIds.optionsFor(backup),
     }
     const restored = await restoreTopic(client, { backups, backup }, reported)
     noteChosenBackup(shell, backup, found)
-    notRestored.push(
+    const notRestored = [
       ...(await topicDifferences({ admin: client.admin, backups }, { backup, restored })),
-    )
+    ]
     return { backup, restored, queues: [], notRestored }
   } catch (cause) {
     if (cause instanceof ObjectStoreFault && cause.code === 'damaged')

@@ -16,7 +16,7 @@ import {
   type BackupSummary,
   describeLoss,
   remarksOf,
-  summarizeBackups,
+  summarizeBackup,
 } from '../../../operations/backup-summary.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import { collect, Shell } from '../../shell.ts'
@@ -35,7 +35,7 @@ Examples:
   sluice backup restore --whole-cluster --store s3://records/main --key-file backup.key
   sluice backup list --store s3://records/main
   sluice backup restore --store s3://records/main --all
-  sluice backup restore orders --store file:///var/lib/sluice-store --as orders-again --config retention.ms=-1`
+  sluice backup restore orders --store file:///var/lib/sluice-store --as orders-again`
 
 const atHelp =
   'use the last restore point that began at or before this time (ISO 8601, UTC by default)'
@@ -153,7 +153,7 @@ async function list(options: StoreOptions, command: Command): Promise<void> {
   const shell = Shell.of(command)
   const store = await openBackupStore(shell, options)
   const { topics, unreadable } = await store.topics()
-  const rows = await summarizeBackups(store.backups, topics)
+  const rows = topics.map(summarizeBackup)
   await shell.printTable(rows, {
     head: [
       'TOPIC',

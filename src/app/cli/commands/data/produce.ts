@@ -214,7 +214,7 @@ async function produce(
     // Records that are still in flight after the timeout fail.
     await producer.close({ timeoutMs: closeTimeoutMs }).catch(() => undefined)
     for (const warning of rows?.warnings ?? []) shell.note(warning)
-    await printWarnings(run)
+    printWarnings(run)
     if (failure !== undefined || report.sentCount > 0 || stop.aborted) return failure
     // No record was sent, so nothing has checked that the topic exists.
     return requireTopic(client, name, 'produce').then(() => undefined, errorOf)
@@ -330,19 +330,12 @@ function missingKeyError({ topic }: ProduceRun): SluiceError {
 }
 
 /** Warns about records that were sent but are probably not what the user intended. */
-async function printWarnings({ shell, input, report, rules, due }: ProduceRun): Promise<void> {
+function printWarnings({ shell, input, due }: ProduceRun): void {
   if (due.deliverAtMs !== undefined && due.deliverAtMs < Date.now())
     shell.note(
       `${new Date(due.deliverAtMs).toISOString()} is in the past: the records are delivered immediately.`,
     )
   for (const note of input.warnings()) shell.note(note)
-  const { oldestMs } = input
-  if (oldestMs === undefined || report.sentCount === 0) return
-  const { retentionMs } = await rules()
-  if (Date.now() - oldestMs <= retentionMs) return
-  shell.note(
-    `The oldest record is from ${new Date(oldestMs).toISOString()}, and the topic has retention.ms=${retentionMs}: expired records will be deleted soon.`,
-  )
 }
 
 function send(run: ProduceRun, number: number, record: RecordToSend): void {

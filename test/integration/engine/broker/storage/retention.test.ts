@@ -40,30 +40,30 @@ test('a change to a topic’s retention applies without a restart', async () => 
   )
 })
 
-test('a segment rolls by the age of its first record, so retention deletes only the old records', async () => {
+test('a segment rolls by the age of its first record, so old records do not share it with current ones', async () => {
   const hourMs = 3_600_000
   const nowMs = Date.UTC(2026, 0, 1)
   const value = 'x'.repeat(70_000)
-  const startAfter = async (segmentMs: number): Promise<number | undefined> => {
-    let start: number | undefined
+  const lastBaseAfter = async (segmentMs: number): Promise<number | undefined> => {
+    let base: number | undefined
     await withBrokers(
       1,
       async (fixture) => {
-        const configs = { 'segment.ms': String(segmentMs), 'retention.ms': String(hourMs) }
+        const configs = { 'segment.ms': String(segmentMs) }
         const id = await fixture.topic('t', [1], configs)
         for (const hoursAgo of [5, 5, 5, 0, 0]) {
           await fixture.produce(1, id, { bytes: batchOf([value], nowMs - hoursAgo * hourMs) })
           await fixture.sleep(1100) // Records that wait in the journal together would end up in the same segment.
         }
         await fixture.sleep(4000)
-        start = fixture.replica(1, 't')?.log.startOffset()
+        base = fixture.replica(1, 't')?.log.segments().at(-1)?.base
       },
       { 'log.retention.check.interval.ms': '8000' },
     )
-    return start
+    return base
   }
-  expect(await startAfter(hourMs)).toBe(3)
-  expect(await startAfter(24 * hourMs)).toBe(0)
+  expect(await lastBaseAfter(hourMs)).toBe(3)
+  expect(await lastBaseAfter(24 * hourMs)).toBe(0)
 })
 
 test.each([
@@ -119,7 +119,7 @@ test.each(['current', 'once ahead'])(
       await client.admin.createTopic('t', { partitions: 1, config })
       const producer = client.producer()
       const wallMs = Math.floor(fixture.cluster.clientPorts().clock.wallMs())
-      const ahead = kind === 'once ahead' && { timestampMs: wallMs + 1_800_000 }
+      const ahead = kind === 'once ahead' && { timestampMs: wallMs + 10_000 }
       const startAfter = async (seconds: number): Promise<number> => {
         for (let count = 0; count < seconds; count++) {
           await producer.send('t', { key: 'busy', value: 'x' })
@@ -128,7 +128,7 @@ test.each(['current', 'once ahead'])(
         return (await client.admin.listOffsets('t', { type: 'earliest' }))[0].offset
       }
       await producer.send('t', { key: 'stale', value: 'x', ...ahead })
-      expect(await startAfter(18)).toBe(0)
+      expect(await startAfter(kind === 'once ahead' ? 28 : 18)).toBe(0)
       expect(await startAfter(8)).toBeGreaterThan(0)
     }
     const intervals = { 'log.retention.check.interval.ms': '500', 'log.cleaner.backoff.ms': '500' }

@@ -145,22 +145,6 @@ test('close fails after ten seconds without an acknowledgement, or earlier on it
     expect(['CLOSED', 'BROKER_UNREACHABLE']).toContain(code)
 })
 
-test('records that are already past retention cause one warning that names the setting', async () => {
-  await using cluster = await startCluster(1)
-  const warnings: string[] = []
-  const logger = warningsTo(({ message }) => warnings.push(String(message)))
-  const client = cluster.client({ logger })
-  await client.admin.createTopic('short', { config: { 'retention.ms': '86400000' } })
-  await client.admin.createTopic('long', { config: { 'retention.ms': '-1' } })
-  const timestampMs = cluster.nowMs() - 2 * 86_400_000
-  const producer = client.producer()
-  for (const topic of ['short', 'long', 'short'])
-    await producer.send(topic, { value: 'old', timestampMs })
-  await producer.sendMany('short', [{ value: 'older', timestampMs: 0 }])
-  await client.close()
-  expect(warnings).toEqual([expect.stringMatching(/^a record for short .*retention\.ms=86400000/)])
-})
-
 test.each(['refused', 'timeout'] as const)(
   'a first connection that fails with %s for seconds times out early only if it is refused',
   async (code) => {

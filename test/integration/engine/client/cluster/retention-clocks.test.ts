@@ -53,8 +53,10 @@ interface Case {
   readonly timestampOf?: (nowMs: number) => number
   /** How far the wall clock jumps after the records are written, and whether it jumps back. */
   readonly jump?: { readonly byMs: number; readonly returns: boolean }
-  /** The settings whose period expires immediately, as it does in Kafka. */
+  /** The settings whose period expires immediately. */
   readonly expired?: readonly string[]
+  /** The settings whose period has not started by the end of the test. */
+  readonly pending?: readonly string[]
 }
 
 const cases: readonly Case[] = [
@@ -62,16 +64,14 @@ const cases: readonly Case[] = [
   {
     name: 'timestamps of 0',
     timestampOf: () => 0,
-    expired: [
-      'retention.ms',
-      'remote-retention.ms',
-      'local.retention.ms',
-      'min.compaction.lag.ms',
-      'max.compaction.lag.ms',
-    ],
+    expired: ['max.compaction.lag.ms'],
   },
   { name: 'timestamps of -1', timestampOf: () => -1 },
-  { name: 'timestamps in the future', timestampOf: (nowMs) => nowMs + 3_000_000 },
+  {
+    name: 'timestamps in the future',
+    timestampOf: (nowMs) => nowMs + 3_000_000,
+    pending: ['retention.ms', 'remote-retention.ms', 'local.retention.ms', 'min.compaction.lag.ms'],
+  },
   { name: 'a clock that jumps ahead', jump: { byMs: yearMs, returns: false } },
   { name: 'a clock that jumps ahead and back', jump: { byMs: yearMs, returns: true } },
   { name: 'a clock that is set back', jump: { byMs: -yearMs, returns: false } },
@@ -153,7 +153,7 @@ async function write(
 }
 
 test.each(cases)('every retention setting holds with $name', async (testCase) => {
-  const { timestampOf = (nowMs) => nowMs, jump, expired = [] } = testCase
+  const { timestampOf = (nowMs) => nowMs, jump, expired = [], pending = [] } = testCase
   const scenario = async (fixture: TieredFixture): Promise<void> => {
     const { admin, on } = fixture
     const { machine } = fixture.node(1)
@@ -225,7 +225,7 @@ test.each(cases)('every retention setting holds with $name', async (testCase) =>
     ]
     expect(await retained(fixture, id)).toEqual(all.filter((key) => !expired.includes(key)))
     await pass(periodMs)
-    expect(await retained(fixture, id)).toEqual([])
+    expect(await retained(fixture, id)).toEqual(pending)
   }
   await withTieredCluster(1, scenario, settings)
 })

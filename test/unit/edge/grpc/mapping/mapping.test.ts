@@ -132,6 +132,7 @@ test('the hand-written codec agrees with proto-loader: replica fetch response', 
       error: errorOf(fetched.error),
       diverging: fetched.diverging ?? null,
       mayRebuild: fetched.mayRebuild ?? false,
+      appendTimes: fetched.appendTimes ?? [],
       records: Buffer.from(concatBytes(fetched.records)),
     })),
   }))
