@@ -73,6 +73,7 @@ const options: TypeDocOptions & PluginOptions = {
   intentionallyNotExported: [
     // Helpers of type inference, and the tables that types are derived from.
     ...[
+      'AfterToJson',
       'Avro',
       'AvroSchema',
       'Branded',

@@ -10,7 +10,6 @@ import type * as Export from '../../src/app/apply/export.ts'
 import type * as Plan from '../../src/app/apply/plan.ts'
 import type * as Spec from '../../src/app/apply/spec.ts'
 import type * as Sdk from '../../src/app/sdk/index.ts'
-import { StreamsApp, StreamsBuilder } from '../../src/app/streams/index.ts'
 import type * as Testkit from '../../src/app/testkit/index.ts'
 import { retryTopicConfigs, settledTopicConfigs } from '../../src/core/ownership/names.ts'
 import { warningsTo } from '../integration/engine/client/start-cluster.ts'
@@ -45,21 +44,6 @@ function loggingClient({ cluster }: Program): { client: Sdk.Client; warnings: st
   return { client: cluster.client({ logger }), warnings }
 }
 
-class User {
-  readonly name = 'ann'
-  readonly #password = 'secret'
-  get password(): string {
-    return this.#password
-  }
-}
-
-class Connection {
-  readonly #url = 'db'
-  describe(): string {
-    return this.#url
-  }
-}
-
 type Key = readonly [serde: Sdk.Serde<never>, key: unknown]
 
 const email = z.object({ email: z.string().toLowerCase() })
@@ -68,11 +52,9 @@ const ann = { email: 'Ann@example.com' }
 const validated: readonly (readonly [z.ZodType, unknown])[] = [
   [email, ann],
   [id, { region: 'north', id: 1 }],
-  [id, { id: 1, connection: new Connection() }],
   [z.object({ a: z.number(), b: z.number() }), { b: 1, a: 2 }],
   [id.extend({ tenant: z.string().default('main') }), { id: 1 }],
   [z.array(z.string().trim()), [' a ']],
-  [z.object({ name: z.string() }), new User()],
   [z.iso.datetime().transform((at) => new Date(at)), '2030-01-01T00:00:00Z'],
   [z.number().transform((euros) => euros * 100), 3],
   [z.object({ at: z.unknown() }), { at: new Date(0) }],
@@ -103,12 +85,7 @@ function keysOf({ serde }: Program, options: Sdk.ValidatorOptions): Record<strin
       window,
     ]),
     json: [
-      ...[
-        tagged,
-        { at: new Date(0), none: undefined },
-        new User(),
-        { users: [new User()] },
-      ].flatMap((key) => [
+      ...[tagged, { at: new Date(0), none: undefined }].flatMap((key) => [
         [serde.json(), key],
         [serde.json({ type: 'object' }, { registry: true }), key],
       ]),
@@ -284,76 +261,17 @@ for (const release of compared)
     })
   })
 
-test.each([false, true])(
-  'each writer of keys warns once if a validator changes one and the form is not chosen (registry: %s)',
-  async (registry) => {
-    const { serde, topic, cluster } = current
-    const { admin } = cluster.client()
-    const [input, output] = [`in-${registry}`, `out-${registry}`]
-    for (const name of [input, output]) await admin.createTopic(name, { partitions: 1 })
-    await cluster.client().producer().send(input, { value: '' })
-    if (registry) await admin.schemas.takeOver()
-    const json = (options: Sdk.ValidatorOptions) =>
-      serde.nullable(serde.json(email, { ...options, ...(registry && { registry }) }))
-    type Write = (
-      client: Sdk.Client,
-      key: ReturnType<typeof json>,
-      sent: typeof ann,
-    ) => Promise<unknown>
-    let appCount = 0
-    const writers: readonly Write[] = [
-      async (client, key, sent) => {
-        const producer = client.producer()
-        for (const value of [ann, ann])
-          await producer.send(topic(output, { key, value: json({}) }), { key: sent, value })
-      },
-      async (client, key, sent) =>
-        client.admin.schedules.upsert(topic(output, { key }), 'a', {
-          cron: '@yearly',
-          key: sent,
-          value: undefined,
-        }),
-      async (client, key, sent) => {
-        const builder = new StreamsBuilder()
-        builder
-          .stream(topic(input))
-          .selectKey(() => sent)
-          .to(topic(output, { key }))
-        await using app = new StreamsApp(client, builder.build(), {
-          applicationId: `${input}-${++appCount}`,
-        })
-        await app.start()
-        await cluster.advance(1000)
-      },
-    ]
-    const cases = [
-      [{}, ann, 1],
-      [{}, { email: 'ann' }, 0],
-      [{ writes: 'input' }, ann, 0],
-      [{ writes: 'output' }, ann, 0],
-    ] as const
-    for (const write of writers)
-      for (const [options, sent, count] of cases) {
-        const { client, warnings } = loggingClient(current)
-        await write(client, json(options), sent)
-        expect(warnings).toEqual(
-          Array.from({ length: count }, (): unknown => expect.stringContaining("writes: 'input'")),
-        )
-      }
-  },
-)
-
-test('a private field, an overdue deduplication ID and an ambiguous schedule get a warning', async () => {
+test('an overdue deduplication ID and an ambiguous schedule get a warning', async () => {
   const { client, warnings } = loggingClient(current)
   const users = current.topic('users', { value: current.serde.json() })
   await client.admin.createTopic(users)
-  await client.producer().send(users, { value: new User(), deduplicationId: 'a', delayMs: 0 })
+  await client.producer().send(users, { value: 1, deduplicationId: 'a', delayMs: 0 })
   await client.admin.schedules.upsert(users, 'a', {
     cron: '0 0 9 ? * 1-5',
     timeZone: 'CET',
     value: 1,
   })
-  expect(warnings.join('\n')).toMatch(/^.*password.*\n.*delayMs of 0.*\n.*Quartz.*\n.*"CET".*$/)
+  expect(warnings.join('\n')).toMatch(/^.*delayMs of 0.*\n.*Quartz.*\n.*"CET".*$/)
 })
 
 test('writes needs a validator and one of its two values', () => {

@@ -228,7 +228,7 @@ export {
   type ValidatorOptions,
   serde,
 } from './serde.ts'
-export { type AvroValue, type JsonSchemaValue } from './schema-types.ts'
+export { type AvroValue, type JsonOf, type JsonSchemaValue } from './schema-types.ts'
 export { type WriterSchema } from '../../engine/ports/schema-codec.ts'
 export { type RegistryOptions } from '../../engine/client/schemas/schema-serde.ts'
 export {

@@ -186,3 +186,20 @@ type Kind<S, All, Mode> =
           : [Defined<S, All>] extends [never]
             ? S
             : Kind<Defined<S, All>, never, Mode>
+
+/** The type in which JSON returns a `T`: an object with `toJSON`, such as a `Date`, becomes that method's result. */
+export type JsonOf<T> = [T] extends [AfterToJson<T>] ? T : AfterToJson<T>
+
+type AfterToJson<T> = unknown extends T
+  ? T
+  : T extends { toJSON: () => infer Result }
+    ? Result
+    : T extends string | number | boolean | null | undefined | ((...values: never[]) => unknown)
+      ? T
+      : T extends readonly [unknown, ...unknown[]]
+        ? { [Index in keyof T]: AfterToJson<T[Index]> }
+        : T extends (infer Item)[]
+          ? AfterToJson<Item>[]
+          : T extends readonly (infer Item)[]
+            ? readonly AfterToJson<Item>[]
+            : { [Name in keyof T]: AfterToJson<T[Name]> }

@@ -12,8 +12,7 @@ import { type RegistryOptions, schemaSerde } from '../../engine/client/schemas/s
 import { serde as plain } from '../../engine/client/serde.ts'
 import { type StandardSchema, validatedJsonWriter } from '../../engine/client/validated-json.ts'
 import { type SchemaCodec } from '../../engine/ports/schema-codec.ts'
-import { type AvroValue, type JsonSchemaValue } from './schema-types.ts'
-import { SerdeWarnings } from '../../engine/client/serde-warnings.ts'
+import { type AvroValue, type JsonOf, type JsonSchemaValue } from './schema-types.ts'
 import { jsonCodec } from '../../edge/schema/json-codec.ts'
 
 /** Options common to all schema-based serdes. */
@@ -61,7 +60,7 @@ export interface ProtobufOptions extends SchemaOptions {
 export interface ValidatorOptions extends SchemaOptions {
   /**
    * What a record holds: the validator's `output`, or its `input`, as in releases up to 0.3.3. The input includes the
-   * fields that the validator strips. Default `output`, with a warning if the two differ for a key.
+   * fields that the validator strips. Default `output`.
    */
   readonly writes?: 'input' | 'output'
 }
@@ -134,7 +133,8 @@ function protobuf<T>(type: unknown, options: ProtobufOptions = {}): Serde<T> {
   })
 }
 
-function json<T>(schema?: StandardSchema<T>, options?: ValidatorOptions): Serde<T>
+function json<T>(): Serde<JsonOf<T>>
+function json<T>(schema: StandardSchema<T> | undefined, options?: ValidatorOptions): Serde<T>
 function json<const S extends object>(
   schema: S,
   options: JsonSchemaOptions,
@@ -151,7 +151,6 @@ function json<T>(
     throw new SluiceError('INVALID_ARGUMENT', message)
   }
   if (Object.keys(options).length === 0) return plain.json(validator, writes)
-  const warnings = new SerdeWarnings()
   const createCodec = (): SchemaCodec<T> => {
     if (validator === undefined)
       throw new Error('the registry needs a JSON Schema, or a validator that has one')
@@ -159,11 +158,11 @@ function json<T>(
     if (!isValidator)
       return jsonSchemaCodec<T>(JSON.stringify(schema), options, {
         deserialize: plain.json<T>().deserialize,
-        checkedJson: (value) => checkedJson(value, warnings),
+        checkedJson,
       })
     const text = jsonSchemaOf(validator)
     const functions = {
-      write: validatedJsonWriter(validator, writes, warnings),
+      write: validatedJsonWriter(validator, writes),
       read: plain.json(validator).deserialize,
     }
     // The schema describes the output, which the input need not match. Another schema would change the ID in each key.
@@ -172,7 +171,7 @@ function json<T>(
       : validatorCodec(text, functions)
   }
   const names = isValidator ? [] : ['imports', 'largeIntegers']
-  return warnings.attachTo(registered('json', createCodec, { options, names }))
+  return registered('json', createCodec, { options, names })
 }
 
 function checkChoice(name: string, value: unknown, choices: readonly unknown[]): void {
@@ -239,10 +238,9 @@ export const serde = {
   string: plain.string,
   /**
    * JSON, optionally checked by a Standard Schema validator. A value that JSON cannot represent, such as a `Set`,
-   * `Headers` or an invalid `Date`, is rejected with its path. An object with `toJSON` is read back as that method's
-   * result: a `Date` as a string, a `Buffer` as `{ type: 'Buffer', data: [1, 2] }`. Integers beyond 2^53 are rounded
-   * when read, so encode them as strings. Equal keys map to the same partition only if their fields are in the same
-   * order.
+   * `Headers`, an invalid `Date` or an object with `#private` fields, is rejected with its path. An object with `toJSON`
+   * is written as that method's result, such as a string for a `Date`, and the serde's type says so. Integers beyond 2^53
+   * are rounded when read, so encode them as strings. Keys that differ only in the order of their fields are one key.
    *
    * With a validator, the record holds its output: stripped fields are not written, and defaults are. A value that the
    * validator would reject or change when it is read back, such as a `Date` for `z.date()`, is rejected with its path.

@@ -75,6 +75,9 @@ export const jobOptionsLevel = 6
  */
 export const jobQueuesLevel = 9
 
+/** Enables the defaults that nodes of 0.5.0 would not uphold, or whose state they cannot read. */
+export const safeDefaultsLevel = 10
+
 /** The error for something that needs a higher `metadata.version`. */
 export function levelRejection(level: number, what: string): Rejection {
   return reject(

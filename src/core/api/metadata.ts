@@ -76,6 +76,8 @@ export const topicDescription = shape({
   /** Absent on error. */
   id: optional(topicId),
   partitions: list(partitionDescription),
+  /** Writers sort the fields of JSON keys (`sluice.json.key.order`). */
+  sortsJsonKeys: optional(trueOrAbsent),
 })
 export type TopicDescription = Value<typeof topicDescription>
 

@@ -49,6 +49,8 @@ export interface RecordInput {
   readonly bytesMax: number
   /** Set on a scheduled record until the producer has routed it to `__scheduled`. */
   readonly due?: Due | undefined
+  /** Where the JSON of a key with fields begins, until the producer has given them the topic's order. */
+  readonly jsonKeyStart?: number | undefined
 }
 
 /** Consecutive batches of one partition and their bytes. */

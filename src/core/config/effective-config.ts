@@ -7,6 +7,7 @@
  * leader uses it to decide when a record is committed, so both must see the same value. It therefore comes only from
  * the image, never from a node's config file. The first controller copies the value in its file into the image.
  */
+import { jsonKeyOrderKey, jsonKeyOrderSetting } from './json-key-order.ts'
 import { present } from '../../base/assert.ts'
 import { originsKey, originsSetting } from './record-origins.ts'
 import { type Setting } from './define.ts'
@@ -219,7 +220,11 @@ export function describeTopicConfig(
   const origins = [overrides[originsKey] ?? []]
     .flat()
     .map((value) => effective([{ key: originsKey, value, source: 'default' }], originsSetting))
-  return [...known, ...ignored, ...origins]
+  const keyOrder = [overrides[jsonKeyOrderKey] ?? []].flat().map((value) => {
+    const source = value === jsonKeyOrderSetting.default ? 'default' : 'topic'
+    return effective([{ key: jsonKeyOrderKey, value, source }], jsonKeyOrderSetting)
+  })
+  return [...known, ...ignored, ...origins, ...keyOrder]
 }
 
 /**

@@ -5,12 +5,13 @@ import {
   levelRejection,
   metadataVersionFeature,
   metadataVersionMax,
+  safeDefaultsLevel,
   type FeatureDescription,
 } from '../api/features.ts'
 import { type BrokerRegistration, type FeatureLevels, type MetadataImage } from './image/image.ts'
 
 // Clients need these too.
-export { jobOptionsLevel, metadataVersionFeature, metadataVersionMax }
+export { jobOptionsLevel, metadataVersionFeature, metadataVersionMax, safeDefaultsLevel }
 
 /**
  * Enables partition reassignment and unregistering brokers. Older builds count adding replicas when they compute
@@ -96,9 +97,6 @@ export const demotionLevel = 9
 export function supportsDemotion(image: MetadataImage): boolean {
   return (image.features.get(metadataVersionFeature) ?? firstLevel.min) >= demotionLevel
 }
-
-/** Enables the defaults that nodes of 0.5.0 would not uphold, or whose state they cannot read. */
-export const safeDefaultsLevel = 10
 
 /** Whether the share coordinator keeps job statuses. */
 export function supportsJobStatus(image: MetadataImage): boolean {

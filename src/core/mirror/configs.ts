@@ -1,5 +1,6 @@
 /** Decides which configs of a source topic are applied to its mirror topic, and explains each one that is not. */
 import { type ScannedTopic } from '../api/mirrors.ts'
+import { jsonKeyOrderKey } from '../config/json-key-order.ts'
 import { isTopicSettingKey } from '../config/settings/topic-settings.ts'
 import { checkConfig, settingOf } from '../controller/config/check.ts'
 
@@ -34,6 +35,7 @@ const alwaysCopiedKeys: readonly string[] = [
   'max.message.bytes',
   'message.timestamp.type',
   'message.timestamp.after.max.ms',
+  jsonKeyOrderKey,
 ]
 
 /**
@@ -92,7 +94,7 @@ export function planConfigs(topic: string, described: readonly SourceConfig[]): 
 function withTimestampLimits(described: readonly SourceConfig[]): readonly SourceConfig[] {
   const configs = new Map(described.map((config) => [config.name, config]))
   const difference = configs.get('message.timestamp.difference.max.ms')
-  if (difference === undefined) return described
+  if (difference === undefined) return [...configs.values()]
   const isDefault = (config: SourceConfig): boolean => config.configSource === configSources.default
   for (const name of ['message.timestamp.after.max.ms', 'message.timestamp.before.max.ms']) {
     const own = configs.get(name)

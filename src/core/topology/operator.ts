@@ -3,6 +3,7 @@
  * with a context, and the operator returns its record handler. Operators reach their children and the time only through
  * that context: they never wait, read a clock or use randomness.
  */
+import { type FieldOrderCheck } from '../../base/json-key.ts'
 import { type MissCause } from './discards.ts'
 import { type OutputRecord, type StreamRecord } from './record.ts'
 import { type Store, type StoreSpec } from './stores/store.ts'
@@ -97,6 +98,8 @@ export interface OperatorContext<K, V> {
   readonly misses: JoinMisses | undefined
   /** The same for another node, such as the other side of a join. */
   readonly missesOf: ((operator: string) => JoinMisses) | undefined
+  /** Shared by the sources of a task that keeps state. */
+  readonly keyOrder: FieldOrderCheck | undefined
   /** The partition that the task processes. */
   readonly partition: number
   /** False if no operator consumes the records that this one forwards. */

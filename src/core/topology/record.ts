@@ -54,7 +54,7 @@ export interface OutputRecord extends BytesRecord {
   /** True if a user's function chose the topic, so that the topology does not name it. */
   readonly isChosen?: boolean | undefined
   /** The serdes that serialized the record. The test driver uses them to deserialize it. */
-  readonly serdes: object
+  readonly serdes: { readonly key: object }
   /** An explicit partition, used by foreign-key join responses. If undefined, the key determines the partition. */
   readonly partition: number | undefined
 }

@@ -6,6 +6,7 @@
  * A thrown `OperatorError` names the operator that failed. The record's earlier changes are not rolled back, so an
  * exactly-once runtime must abort and recreate the task.
  */
+import { FieldOrderCheck } from '../../base/json-key.ts'
 import { textOf } from '../../base/bytes.ts'
 import { copyOf } from '../../base/deep-copy.ts'
 import { type StageQueues } from './async/stage-queues.ts'
@@ -40,6 +41,8 @@ export interface TaskOptions {
   readonly rows: (store: StoreSpec) => Rows
   /** The maximum number of deserialized rows that each store caches. */
   readonly rowsMax: number
+  /** See `StoreBacking`. Undefined if the task sees all partitions, so that equal keys meet in any order of fields. */
+  readonly hasUnsortedKeys?: boolean
   /** True if tables emit only the last change per key, when the task commits. */
   readonly isCaching: boolean
   /** Called for each record that is dropped with a reason. */
@@ -75,6 +78,7 @@ export class Task {
   /** Undefined if the task has no reorder buffer. */
   readonly buffers: TaskBuffers | undefined
   readonly #options: TaskOptions
+  readonly #keyOrder: FieldOrderCheck | undefined
   readonly #sources = new Map<string, AnyHandler[]>()
   readonly #timestampExtractors = new Map<string, (record: BytesRecord) => number>()
   readonly #handlers = new Map<GraphNode, AnyHandler>()
@@ -89,6 +93,8 @@ export class Task {
   /** Opens the stores and initializes the processors. */
   constructor(options: TaskOptions, nowMs: number) {
     this.#options = options
+    const isStateful = options.subtopology.nodes.some(({ stores }) => stores().length > 0)
+    if (isStateful && options.hasUnsortedKeys !== undefined) this.#keyOrder = new FieldOrderCheck()
     this.#time.nowMs = nowMs
     const clock = options.clock ?? options.drainingClock
     if (clock !== undefined && clock.bufferPlans.length > 0)
@@ -195,8 +201,8 @@ export class Task {
   #open<S extends Store>(spec: StoreSpec<S>): S {
     const opened = this.#stores.get(spec) ?? this.#options.globals?.openedStore(spec)
     if (opened !== undefined) return opened as S // this same spec opened the store
-    const { rows, rowsMax } = this.#options
-    const store = spec.open({ rows: rows(spec), rowsMax })
+    const { rows, rowsMax, hasUnsortedKeys } = this.#options
+    const store = spec.open({ rows: rows(spec), rowsMax, hasUnsortedKeys })
     this.#stores.set(spec, store)
     return store
   }
@@ -277,6 +283,7 @@ export class Task {
         this.#droppedCount++
         if (reason !== undefined) this.#options.onDropped?.(node.name, reason)
       },
+      keyOrder: this.#keyOrder,
       misses: this.#options.missesOf?.(node.name),
       missesOf: this.#options.missesOf,
       isTooFarAhead: (timestampMs) => this.#isTooFarAhead(timestampMs),

@@ -6,13 +6,8 @@
 import { builtinNameOf, isDate, isError } from '../../base/builtin-types.ts'
 import { SluiceError } from './errors.ts'
 
-/** How to treat the data in `#private` fields, which JSON omits. */
-export interface PrivateFieldPolicy {
-  /** Called with the name of a getter that exposes such a field. */
-  readonly onOmitted?: (getter: string) => void
-  /** Accepts an object that is written as `{}`, for a caller that checks whether readers would get it. */
-  readonly allowsEmpty?: boolean
-}
+/** JSON omits `#private` fields. They are accepted only if the caller checks that readers miss nothing. */
+type PrivateFieldPolicy = 'rejected' | 'validated'
 
 /** Serializes a value as JSON. Throws `SERIALIZATION_FAILED` if JSON cannot represent it. */
 export function checkedJsonText(value: unknown, policy?: PrivateFieldPolicy): string {
@@ -20,7 +15,7 @@ export function checkedJsonText(value: unknown, policy?: PrivateFieldPolicy): st
 }
 
 /** Like `checkedJsonText`. `isVerbatim` is false if parsing the text may give another value, as for a `Date`. */
-export function checkedJson(value: unknown, policy: PrivateFieldPolicy = {}): WrittenJson {
+export function checkedJson(value: unknown, policy: PrivateFieldPolicy = 'rejected'): WrittenJson {
   if (value === undefined)
     throw new SluiceError('SERIALIZATION_FAILED', 'undefined is not JSON: use serde.nullable(…)')
   const written = jsonTextOf(value, policy)
@@ -101,10 +96,8 @@ function findInvalidValue(
   if (Array.isArray(value)) return findInvalidItem(value, depth, policy)
   const kind = kindOf(value)
   if (kind !== undefined) return { path: '', what: kind }
-  if (policy.allowsEmpty !== true && hasOnlyPrivateFields(value))
-    return { path: '', what: 'an object with only #private fields and no toJSON' }
-  const { getter } = privateFieldsOf(Reflect.getPrototypeOf(value))
-  if (getter !== undefined && !Object.hasOwn(value, getter)) policy.onOmitted?.(getter)
+  if (policy === 'rejected' && hasPrivateFields(Reflect.getPrototypeOf(value)))
+    return { path: '', what: 'an object with #private fields and no toJSON' }
   for (const name in value) {
     if (!Object.hasOwn(value, name)) continue
     const field = (value as Readonly<Record<string, unknown>>)[name]
@@ -141,39 +134,22 @@ function kindOf(value: object): string | undefined {
   return isIterable(value) && Object.keys(value).length === 0 ? 'a non-array iterable' : undefined
 }
 
-/** What the source of a class shows of its `#private` fields, which no reflection can read. */
-interface PrivateFields {
-  readonly exist: boolean
-  /** A getter that only returns such a field. */
-  readonly getter: string | undefined
-}
-
-const privateFieldsByPrototype = new WeakMap<object, PrivateFields>()
+const privateFieldsByPrototype = new WeakMap<object, boolean>()
 
 /** Whether `JSON.stringify` would write an object as `{}`, because all of its content is in `#private` fields. */
 export function hasOnlyPrivateFields(value: object): boolean {
-  return privateFieldsOf(Reflect.getPrototypeOf(value)).exist && Object.keys(value).length === 0
+  return hasPrivateFields(Reflect.getPrototypeOf(value)) && Object.keys(value).length === 0
 }
 
-function privateFieldsOf(prototype: object | null): PrivateFields {
-  if (prototype === null) return { exist: false, getter: undefined }
+/** No reflection can read `#private` fields, so this searches the source of the class. */
+function hasPrivateFields(prototype: object | null): boolean {
+  if (prototype === null) return false
   const known = privateFieldsByPrototype.get(prototype)
   if (known !== undefined) return known
-  const sourceOf = (name: string, part: 'value' | 'get'): string => {
-    const member: unknown = Reflect.get(
-      Object.getOwnPropertyDescriptor(prototype, name) ?? {},
-      part,
-    )
-    return typeof member === 'function' ? Function.prototype.toString.call(member) : ''
-  }
-  const inherited = privateFieldsOf(Reflect.getPrototypeOf(prototype))
-  const getter = Object.getOwnPropertyNames(prototype).find((name) =>
-    /\{\s*return this\.#[\w$]+;?\s*\}$/.test(sourceOf(name, 'get')),
-  )
-  const found = {
-    exist: inherited.exist || /\bthis\.#[\w$]+(?![\w$(])/.test(sourceOf('constructor', 'value')),
-    getter: getter ?? inherited.getter,
-  }
+  const created: unknown = Object.getOwnPropertyDescriptor(prototype, 'constructor')?.value
+  const source = typeof created === 'function' ? Function.prototype.toString.call(created) : ''
+  const found =
+    /\bthis\.#[\w$]+(?![\w$(])/.test(source) || hasPrivateFields(Reflect.getPrototypeOf(prototype))
   privateFieldsByPrototype.set(prototype, found)
   return found
 }

@@ -3,6 +3,7 @@
  * and from bytes. `serde.json` accepts any Standard Schema validator, which `validated-json.ts` applies
  * to both writes and reads.
  */
+import { markJson } from '../../base/json-key.ts'
 import { textOf, utf8 } from '../../base/bytes.ts'
 import {
   registerWrapper,
@@ -24,7 +25,6 @@ import {
   validatedValue,
   type WrittenForm,
 } from './validated-json.ts'
-import { SerdeWarnings } from './serde-warnings.ts'
 
 function present(bytes: Uint8Array | undefined): Uint8Array {
   if (bytes !== undefined) return bytes
@@ -61,11 +61,10 @@ const utf8Serde: Serde<string> = {
 const stringSerde = withFormat('text', markReadOnly(withTextWriter(checkedText, utf8Serde)))
 
 function jsonSerde<T>(schema?: StandardSchema<T>, writes?: WrittenForm): Serde<T> {
-  const warnings = new SerdeWarnings()
   const write =
     schema === undefined
-      ? (value: T): string => checkedJsonText(value, warnings)
-      : validatedJsonWriter(schema, writes, warnings)
+      ? (value: T): string => checkedJsonText(value)
+      : validatedJsonWriter(schema, writes)
   const created = withFormat<T>('JSON', {
     serialize: (value) => utf8(write(value)),
     deserialize: (bytes) => {
@@ -74,7 +73,7 @@ function jsonSerde<T>(schema?: StandardSchema<T>, writes?: WrittenForm): Serde<T
       return schema === undefined ? (value as T) : validatedValue(schema, value)
     },
   })
-  warnings.attachTo(withTextWriter(write, created))
+  markJson(withTextWriter(write, created), 0)
   return schema === undefined ? markReadOnly(created) : created // a validator may modify its input
 }
 

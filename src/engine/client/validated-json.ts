@@ -8,7 +8,6 @@
 import { builtinNameOf, isPlainObject, isPromise } from '../../base/builtin-types.ts'
 import { SluiceError } from './errors.ts'
 import { checkedJsonText, hasOnlyPrivateFields } from './json-text.ts'
-import { type SerdeWarnings } from './serde-warnings.ts'
 
 /** The subset of Standard Schema (v1) that the SDK uses. Asynchronous validators are rejected. */
 export interface StandardSchema<T> {
@@ -51,15 +50,11 @@ export type WrittenForm = 'input' | 'output'
 export function validatedJsonWriter(
   schema: StandardSchema<unknown>,
   writes: WrittenForm | undefined,
-  warnings: SerdeWarnings,
 ): (value: unknown) => string {
-  const policy = { onOmitted: warnings.onOmitted, allowsEmpty: true }
-  return (value) => {
-    const given = checkedJsonText(value, policy)
-    const text = (writes === 'input' ? inputText : outputText)(schema, value, given)
-    if (text !== given && writes === undefined) warnings.onChanged()
-    return text
-  }
+  // The validator decides which fields matter, and `outputText` rejects a value that loses one of them.
+  if (writes !== 'input')
+    return (value) => outputText(schema, value, checkedJsonText(value, 'validated'))
+  return (value) => inputText(schema, value, checkedJsonText(value))
 }
 
 /** Readers validate the JSON, so a value whose JSON is invalid is rejected in this form too. */

@@ -2,6 +2,7 @@
  * Queries the source for everything that a mirror copies besides records: topics and their configs, ACLs, user names
  * and committed offsets.
  */
+import { jsonKeyOrderKey } from '../../core/config/json-key-order.ts'
 import {
   type MirrorDifference,
   type PromotionReport,
@@ -179,8 +180,8 @@ async function scanTopics(
   const differences: MirrorDifference[] = []
   const sourceOnly: { readonly topic: string; readonly key: string }[] = []
   const described = await describeConfigs(link, 'topic', names)
-  // Sluice describes a topic's origins only on request, and Kafka ignores a key that it does not know.
-  const ofOrigins = await describeConfigs(link, 'topic', names, [originsKey])
+  // Sluice describes a topic's origins and key order only on request, and Kafka ignores a key that it does not know.
+  const ofOrigins = await describeConfigs(link, 'topic', names, [originsKey, jsonKeyOrderKey])
   const originsByName = new Map(ofOrigins.map((result) => [result.resourceName, result]))
   for (const { resourceName: name, errorCode: ownError, configs } of described) {
     const withOrigins = originsByName.get(name)
@@ -193,7 +194,8 @@ async function scanTopics(
       skipped.push({ name, reason })
       continue
     }
-    const planned = planConfigs(name, configs)
+    const keyOrder = withOrigins?.configs.filter((config) => config.name === jsonKeyOrderKey) ?? []
+    const planned = planConfigs(name, [...configs, ...keyOrder])
     for (const one of planned.skipped) differences.push({ kind: 'config', topic: name, ...one })
     for (const key of planned.sourceOnlyKeys) sourceOnly.push({ topic: name, key })
     const origins =

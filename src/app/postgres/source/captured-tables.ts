@@ -1,4 +1,5 @@
 /** Compares the tables that a source has captured with the database and the topics as they are now. */
+import { unsortedKeysConfig } from '../../../engine/client/producer/json-keys.ts'
 import { isDeepStrictEqual } from 'node:util'
 import { commandLine } from '../../../base/command-line.ts'
 import { changeTopic, changeTopicConfigs } from '../../../core/ownership/names.ts'
@@ -129,7 +130,8 @@ export async function prepareTopics(
     const config = changeTopicConfigs(table.key.length > 0)
     if (!existing.has(topic))
       await client.admin.createTopic(topic, {
-        config,
+        // The fields of a key have the order of the table's key, as in Debezium.
+        config: { ...config, ...(await unsortedKeysConfig(client.admin)) },
         ifNotExists: true,
         ...(partitions !== undefined && { partitions }),
       })

@@ -3,6 +3,7 @@
  * and leader changes go into the same batch (KIP-966): a lower min ISR lets the high watermark advance without the ELR,
  * and enabling unclean election gives a leaderless partition a leader.
  */
+import { rejectKeyOrderChange } from './json-key-order.ts'
 import {
   type AlterConfigsRequest,
   type AlterConfigsResponse,
@@ -96,6 +97,7 @@ function alter(draft: Draft, { resource, changes }: ResourceChange): Rejection |
   const rejection =
     resource.type === 'topic'
       ? (validateCompactionLags(after) ??
+        rejectKeyOrderChange(image, { before: current, after }) ??
         validateScheduledTopic(resource.name, after) ??
         rejectTable(draft.view(), { name: resource.name, before: current, after }) ??
         rejectRemote(draft.view(), { before: current, after }))

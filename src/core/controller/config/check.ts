@@ -2,6 +2,7 @@
  * Validates dynamic configs: whether a key can be set on a resource, whether its value is valid, and what canonical
  * string to store.
  */
+import { jsonKeyOrderKey, jsonKeyOrderSetting } from '../../config/json-key-order.ts'
 import { ownEntry } from '../../../base/own-entry.ts'
 import { type ConfigResource } from '../../api/cluster-admin.ts'
 import { reject, type Rejection } from '../../api/error-code.ts'
@@ -56,6 +57,7 @@ export function settingOf(
 ): { readonly ok: true; readonly setting: Setting } | Rejection {
   if (resource.type === 'topic') {
     if (key === originsKey) return { ok: true, setting: originsSetting }
+    if (key === jsonKeyOrderKey) return { ok: true, setting: jsonKeyOrderSetting }
     const setting = isTopicSettingKey(key)
       ? settings[topicSettings[key]]
       : ownEntry(ignoredTopicSettings, key)

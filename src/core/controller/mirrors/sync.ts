@@ -148,7 +148,7 @@ function create(
   const { name, partitionCount, configs, sourceTopicId } = scanned
   const values = Object.fromEntries(configs.map(({ key, value }) => [key, value]))
   const request = { topics: [{ name, partitionCount, configs: values }], validateOnly: false }
-  const decision = decideCreateTopics(draft.view(), request, context)
+  const decision = decideCreateTopics(draft.view(), request, { ...context, isMirror: true })
   if (!decision.ok) return [`${name} is not mirrored: ${decision.message}`]
   const { error, topicId } = present(
     decision.reply(draft.view().image.offset).topics[0],

@@ -1,4 +1,6 @@
 /** Handles CreateTopics. Each topic is created atomically, with all its partitions and configs. */
+import { jsonKeyOrderKey } from '../../config/json-key-order.ts'
+import { rejectUnsupportedKeyOrder, sortsByDefault } from '../config/json-key-order.ts'
 import {
   type CreateTopicsRequest,
   type CreateTopicsResponse,
@@ -30,7 +32,7 @@ type TopicResult = CreateTopicsResponse['topics'][number]
 export function decideCreateTopics(
   view: ClusterView,
   request: CreateTopicsRequest,
-  context: Pick<SoftState, 'newTopicId'>,
+  context: Omit<CreateContext, 'addedCount'>,
 ): Decision<CreateTopicsResponse> {
   const draft = new Draft(view)
   let addedCount = 0
@@ -48,6 +50,7 @@ export function decideCreateTopics(
 interface CreateContext extends Pick<SoftState, 'newTopicId'> {
   /** The number of partitions that this request has already created. */
   readonly addedCount: number
+  readonly isMirror?: boolean
 }
 
 function create(draft: Draft, topic: NewTopic, context: CreateContext): TopicResult | Rejection {
@@ -79,11 +82,16 @@ function create(draft: Draft, topic: NewTopic, context: CreateContext): TopicRes
   const conflict =
     validateCompactionLags(topic.configs) ??
     rejectUnsupportedProtection(view.image, after) ??
+    rejectUnsupportedKeyOrder(view.image, after) ??
     rejectRemote(view, { after }) ??
     rejectTable(view, { name: topic.name, after })
   if (conflict !== undefined) return conflict
   const changes = Object.entries(topic.configs).map(([key, value]) => ({ key, value }))
   configs.push(...flushCountRecords(view.image, topic.name, changes))
+  if (sortsByDefault(view.image, topic, context.isMirror === true)) {
+    const resource = topicResource(topic.name)
+    configs.push({ type: 'config', resource, key: jsonKeyOrderKey, value: 'sorted' })
+  }
   const topicId = context.newTopicId()
   const plan = planAssignment(view.image, {
     topicName: topic.name,

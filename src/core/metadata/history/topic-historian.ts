@@ -1,4 +1,5 @@
 /** Builds a topic's history for `sluice why`: its creation, config changes, leader changes and ISR changes. */
+import { jsonKeyOrderKey } from '../../config/json-key-order.ts'
 import { type NodeId, type TopicId } from '../../../base/id.ts'
 import { type PastEvent } from '../../api/explain.ts'
 import { type PartitionChangeRecord, type PartitionRecord } from '../records/partition.ts'
@@ -67,7 +68,12 @@ export class TopicHistorian implements Historian {
       this.#topicId = undefined
       return `topic ${name} was deleted`
     }
-    if (record.type === 'config' && record.resource === `topic/${name}`)
+    // The key order is part of creating a topic.
+    if (
+      record.type === 'config' &&
+      record.resource === `topic/${name}` &&
+      record.key !== jsonKeyOrderKey
+    )
       return record.value === undefined
         ? `${record.key} was unset`
         : `${record.key} was set to ${record.value}`

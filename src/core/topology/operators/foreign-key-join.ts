@@ -17,7 +17,7 @@ import { textFromBytes } from '../stores/sort-key.ts'
 import { OrderedRows } from '../stores/ordered-rows.ts'
 import { bytesOf, identityOf } from '../stores/row-cache.ts'
 import { type StoreSpec } from '../stores/store.ts'
-import { type StoreBacking } from '../stores/time-rows.ts'
+import { storedKeySerde, type StoreBacking } from '../stores/time-rows.ts'
 import { requireSync } from '../topology-error.ts'
 import { readOptional, writeOptional } from './record-serde.ts'
 import { type MaterializationPlan, type ValueGetterSupplier } from './table.ts'
@@ -144,7 +144,7 @@ export function subscriptionStore<K, KO>(
   foreignKey: Serde<KO>,
 ): StoreSpec<SubscriptionStore<K, KO>> {
   const open = (rows: StoreBacking): SubscriptionStore<K, KO> =>
-    new SubscriptionStore(rows, key, foreignKey)
+    new SubscriptionStore(rows, storedKeySerde(rows, key), storedKeySerde(rows, foreignKey))
   return {
     name,
     isOrdered: true,

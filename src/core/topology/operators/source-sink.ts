@@ -2,6 +2,7 @@
  * The source and sink operators. They deserialize the records that a task reads from topics, and serialize those that
  * it writes.
  */
+import { jsonStartOf } from '../../../base/json-key.ts'
 import { copyOf, copyOfBytes } from '../../../base/deep-copy.ts'
 import { isReadOnlySerde, type Serde } from '../../../base/serde.ts'
 import { type Operator } from '../operator.ts'
@@ -44,12 +45,15 @@ export function readTopic<K, V>(
   const { isTable, timestamp } = options
   const decode = decoderOf(topic, isTable)
   const isReadOnly = isReadOnlySerde(topic.key) && isReadOnlySerde(topic.value)
-  return ({ forward, advance, drop, isForgiving: continuesAfterError, isTooFarAhead }) =>
+  const jsonKeyStart = jsonStartOf(topic.key)
+  return ({ keyOrder, forward, advance, drop, isForgiving: continuesAfterError, isTooFarAhead }) =>
     (bytes) => {
       let record: StreamRecord<K | undefined, V>
       try {
         // A failed record may be dead-lettered, so its bytes must survive a serde that modifies its input.
         record = decode(continuesAfterError && !isReadOnly ? copyOfRecord(bytes) : bytes)
+        if (jsonKeyStart !== undefined && bytes.key !== undefined)
+          rejectKeyOrder(keyOrder?.conflictOf(bytes.key, jsonKeyStart))
         record = timestamp === undefined ? record : withEventTime(record, timestamp, isTable)
       } catch (error) {
         throw toOperatorError(name, 'read', error)
@@ -61,6 +65,13 @@ export function readTopic<K, V>(
       advance(record.timestampMs, isTable || timestamp === undefined || record.value !== undefined)
       forward(record)
     }
+}
+
+function rejectKeyOrder(conflict: string | undefined): void {
+  if (conflict === undefined) return
+  throw new Error(
+    `${conflict}, so equal keys do not meet. Before the stateful operator, use selectKey to build each key with its fields in one order`,
+  )
 }
 
 /** Returns a function that extracts a record's event time, or -1, so that the runtime can order its inputs. */

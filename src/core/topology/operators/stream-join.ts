@@ -25,7 +25,7 @@ import { storeFormat } from '../stores/store-format.ts'
 import { OrderedRows } from '../stores/ordered-rows.ts'
 import { bytesOf } from '../stores/row-cache.ts'
 import { type StoreSpec } from '../stores/store.ts'
-import { TimeRows, type StoreBacking } from '../stores/time-rows.ts'
+import { TimeRows, storedKeySerde, type StoreBacking } from '../stores/time-rows.ts'
 import { requireSync } from '../topology-error.ts'
 import { ByteReader, ByteWriter } from '../../../base/bytes.ts'
 
@@ -112,7 +112,7 @@ export function joinStore<K, V>(
 ): StoreSpec<JoinStore<K, V>> {
   const spanMs = window.beforeMs + window.afterMs
   const open = (rows: StoreBacking): JoinStore<K, V> =>
-    new JoinStore(rows, { ...config, bucketMs: spanMs + 1 })
+    new JoinStore(rows, { ...config, key: storedKeySerde(rows, config.key), bucketMs: spanMs + 1 })
   const holds = storeFormat(`records of a join within ${spanMs} ms`, config)
   const retentionMs = spanMs + window.graceMs + 1
   const isOrdered = config.keepsUnmatched

@@ -18,7 +18,7 @@ import { storeFormat } from '../stores/store-format.ts'
 import { OrderedRows } from '../stores/ordered-rows.ts'
 import { bytesOf, RowCache } from '../stores/row-cache.ts'
 import { type Store, type StoreSpec } from '../stores/store.ts'
-import { type StoreBacking } from '../stores/time-rows.ts'
+import { storedKeySerde, type StoreBacking } from '../stores/time-rows.ts'
 import { recordSerde } from './record-serde.ts'
 import { changeSerde } from './table-aggregate.ts'
 import { type MaterializationPlan } from './table.ts'
@@ -152,7 +152,8 @@ export function suppressBuffer<K, V>(
   key: Serde<K>,
   value: Serde<V>,
 ): StoreSpec<SuppressBuffer<K, V>> {
-  const open = (rows: StoreBacking): SuppressBuffer<K, V> => new SuppressBuffer(rows, key, value)
+  const open = (rows: StoreBacking): SuppressBuffer<K, V> =>
+    new SuppressBuffer(rows, storedKeySerde(rows, key), value)
   const holds = storeFormat('changes that wait', { key, value })
   const written = { key, value }
   return {

@@ -6,7 +6,7 @@ import { bytesFromText, textFromBytes } from './sort-key.ts'
 import { OrderedRows } from './ordered-rows.ts'
 import { bytesOf } from './row-cache.ts'
 import { storeSerdes, type StoreRow, type StoreSpec } from './store.ts'
-import { type StoreBacking } from './time-rows.ts'
+import { storedKeySerde, type StoreBacking } from './time-rows.ts'
 
 /** A processor's key-value state store, ordered by serialized key. */
 export class KeyValueStore<K, V> {
@@ -94,7 +94,8 @@ export function keyValueStore<K, V>(
   key: Serde<K>,
   value: Serde<V>,
 ): StoreSpec<KeyValueStore<K, V>> {
-  const open = (rows: StoreBacking): KeyValueStore<K, V> => new KeyValueStore(rows, key, value)
+  const open = (rows: StoreBacking): KeyValueStore<K, V> =>
+    new KeyValueStore(rows, storedKeySerde(rows, key), value)
   const holds = storeFormat('entries of a processor', { key, value })
   const serdes = storeSerdes(key, value)
   return { name, isOrdered: true, holds, retentionMs: undefined, open, serdes }

@@ -9,7 +9,7 @@ import { type ValueAndTimestamp } from '../record.ts'
 import { storeFormat } from './store-format.ts'
 import { bytesOf, RowCache, type RowCodec } from './row-cache.ts'
 import { storeSerdes, type StoreRow, type StoreSpec } from './store.ts'
-import { type StoreBacking } from './time-rows.ts'
+import { storedKeySerde, type StoreBacking } from './time-rows.ts'
 import { type PastRows, UndoLog } from './undo-log.ts'
 import { textFromBytes } from './sort-key.ts'
 
@@ -98,7 +98,8 @@ export function tableStore<K, V>(
   key: Serde<K>,
   value: Serde<V>,
 ): StoreSpec<TableStore<K, V>> {
-  const open = (rows: StoreBacking): TableStore<K, V> => new TableStore(rows, key, value)
+  const open = (rows: StoreBacking): TableStore<K, V> =>
+    new TableStore(rows, storedKeySerde(rows, key), value)
   const holds = storeFormat('rows', { key, value })
   const serdes = storeSerdes(key, value)
   return { name, isOrdered: false, holds, retentionMs: undefined, open, serdes }

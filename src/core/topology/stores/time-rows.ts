@@ -3,6 +3,7 @@
  * entries within one time bucket, in time order, so a range of one bucket's length takes at most two reads. Expired
  * buckets are dropped as a unit, like segments in Kafka Streams.
  */
+import { sortingFields } from '../../../base/json-key.ts'
 import { ByteReader, ByteWriter } from '../../../base/bytes.ts'
 import { defensiveSerde } from '../../../base/deep-copy.ts'
 import { type Serde } from '../../../base/serde.ts'
@@ -22,6 +23,13 @@ export interface TimeEntry<V> {
 export interface StoreBacking {
   readonly rows: Rows
   readonly rowsMax: number
+  /** True if the rows have JSON keys with their fields in the order in which they were written. */
+  readonly hasUnsortedKeys?: boolean | undefined
+}
+
+/** The serde with which a store writes its keys, so that equal keys have one row. */
+export function storedKeySerde<K>({ hasUnsortedKeys }: StoreBacking, key: Serde<K>): Serde<K> {
+  return hasUnsortedKeys === true ? key : sortingFields(key)
 }
 
 interface Bucket<K, V> {

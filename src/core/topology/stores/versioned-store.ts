@@ -9,7 +9,7 @@ import { storeFormat } from './store-format.ts'
 import { bytesOf, RowCache, type RowCodec } from './row-cache.ts'
 import { storeSerdes, type StoreRow, type StoreSpec } from './store.ts'
 import { timestampedCodec } from './table-store.ts'
-import { TimeRows, type StoreBacking } from './time-rows.ts'
+import { TimeRows, storedKeySerde, type StoreBacking } from './time-rows.ts'
 import { type PastRows, UndoLog } from './undo-log.ts'
 import { textFromBytes } from './sort-key.ts'
 
@@ -166,7 +166,8 @@ export function versionedStore<K, V>(
   name: string,
   config: VersionedStoreConfig<K, V>,
 ): StoreSpec<VersionedStore<K, V>> {
-  const open = (rows: StoreBacking): VersionedStore<K, V> => new VersionedStore(rows, config)
+  const open = (rows: StoreBacking): VersionedStore<K, V> =>
+    new VersionedStore(rows, { ...config, key: storedKeySerde(rows, config.key) })
   const serdes = storeSerdes(config.key, config.value)
   const holds = storeFormat(`versions of ${config.historyMs} ms`, config)
   return { name, isOrdered: false, holds, retentionMs: undefined, hasBuckets: true, open, serdes }

@@ -11,7 +11,7 @@ import { storeFormat } from './store-format.ts'
 import { OrderedRows } from './ordered-rows.ts'
 import { bytesOf } from './row-cache.ts'
 import { storeSerdes, type StoreRow, type StoreSpec, type TimeRange } from './store.ts'
-import { TimeRows, type StoreBacking, type TimeEntry } from './time-rows.ts'
+import { TimeRows, storedKeySerde, type StoreBacking, type TimeEntry } from './time-rows.ts'
 import { type PastRows, UndoLog } from './undo-log.ts'
 import { timestampedCodec } from './table-store.ts'
 
@@ -240,7 +240,8 @@ function windowOf<K>(key: K, entry: TimeEntry<unknown>, sizeMs: number | undefin
 }
 
 export function windowStore<K, V>(config: WindowStoreConfig<K, V>): StoreSpec<WindowStore<K, V>> {
-  const open = (rows: StoreBacking): WindowStore<K, V> => new WindowStore(rows, config)
+  const open = (rows: StoreBacking): WindowStore<K, V> =>
+    new WindowStore(rows, { ...config, key: storedKeySerde(rows, config.key) })
   const { name, isFinal: isOrdered, retentionMs } = config
   const { sizeMs, bucketMs } = config
   // `bucketMs` is part of the format, because it determines which row holds a window.

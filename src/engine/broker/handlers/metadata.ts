@@ -1,4 +1,6 @@
 /** Handles Metadata requests from this broker's latest image. */
+import { topicResource } from '../../../core/config/effective-config.ts'
+import { sortsJsonKeys } from '../../../core/config/json-key-order.ts'
 import { partitionIndex } from '../../../base/id.ts'
 import { findListener } from '../../../base/listener-name.ts'
 import { reject, type Outcome, type Rejection } from '../../../core/api/error-code.ts'
@@ -122,13 +124,15 @@ function topicsOf(image: MetadataImage, request: MetadataRequest): readonly Topi
   if (request.topics === 'none') return []
   if (request.topics === 'all') {
     const topics = [...image.topics.values()]
-    return topics.sort((left, right) => (left.name < right.name ? -1 : 1)).map(describeTopic)
+    return topics
+      .sort((left, right) => (left.name < right.name ? -1 : 1))
+      .map((topic) => describeTopic(image, topic))
   }
   // As in Kafka, a topic is described once even if the request repeats it.
   return Array.from(new Set(request.topics), (name) => {
     const id = image.topicIds.get(name)
     const topic = id === undefined ? undefined : image.topics.get(id)
-    if (topic !== undefined) return describeTopic(topic)
+    if (topic !== undefined) return describeTopic(image, topic)
     const message = `there is no topic ${name}`
     // Producers wait for an unknown topic, so a topic that can never exist needs a different error.
     const unsupported =
@@ -159,10 +163,11 @@ function describeBroker(broker: BrokerDescription, listener: string): BrokerDesc
   }
 }
 
-function describeTopic(topic: TopicImage): TopicDescription {
+function describeTopic(image: MetadataImage, topic: TopicImage): TopicDescription {
   return {
     name: topic.name,
     id: topic.id,
+    ...(sortsJsonKeys(image.configs.get(topicResource(topic.name))) && { sortsJsonKeys: true }),
     partitions: topic.partitions.map((registration, index) => {
       const { leader, leaderEpoch, partitionEpoch, replicas, isr, elr } = registration
       const { addingReplicas, removingReplicas } = registration

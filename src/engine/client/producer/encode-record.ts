@@ -1,4 +1,5 @@
 /** Validates and serializes an application's record, and chooses its partition. */
+import { isComposite, jsonStartOf } from '../../../base/json-key.ts'
 import { isBytes, isError } from '../../../base/builtin-types.ts'
 import { loneSurrogateMessage, isWellFormed } from '../../../base/well-formed.ts'
 import { partitionOfKey } from '../../../core/client/murmur2.ts'
@@ -66,7 +67,15 @@ export function encodeRecord<K, V>(
       record.deduplicationId === undefined
         ? undefined
         : dueOf(record),
+    jsonKeyStart: keyBytes && compositeStartOf(topic.key, keyBytes),
   }
+}
+
+function compositeStartOf(serde: object, key: Uint8Array): number | undefined {
+  // Most keys begin with neither a bracket nor a schema ID, which is cheaper to test than the serde.
+  if (!isComposite(key, 0) && key[0] !== 0) return undefined
+  const start = jsonStartOf(serde)
+  return start !== undefined && isComposite(key, start) ? start : undefined
 }
 
 /** Appends the headers whose names the record does not have yet. */

@@ -17,6 +17,7 @@ import {
   SluiceError,
   sluiceErrorOf,
 } from '../errors.ts'
+import { withOrderedKey } from './json-keys.ts'
 import { KeySequencer } from './key-sequencer.ts'
 import { ScheduledRouter } from './scheduled-router.ts'
 import { RecordFieldChecker } from './record-field-checker.ts'
@@ -429,7 +430,6 @@ export class Producer {
 
   #encode<K, V>(topic: TopicHandle<K, V>, record: ProducerRecord<K, V>, atMs: number): RecordInput {
     const added = this.#cluster.ports.diagnostics?.sending(topic.name, record)
-    this.#fields.observeTopic(topic)
     const input = encodeRecord(topic, record, atMs, added)
     this.#fields.observe(record)
     return input
@@ -481,12 +481,14 @@ export class Producer {
    */
   #append(
     queues: TopicQueues<Delivery>,
-    input: RecordInput,
+    encoded: RecordInput,
     explicit: number | undefined,
     delivery: Delivery | undefined,
   ): boolean {
     let partition: number | undefined
+    let input: RecordInput
     try {
+      input = withOrderedKey(this.#cluster, queues.name, encoded)
       partition = partitionFor(input.key, explicit, queues.name, queues.partitionCount)
       if (input.due !== undefined || this.#sequencer.isActive)
         return this.#sequencer.accept({ topic: queues, partition, input, delivery })

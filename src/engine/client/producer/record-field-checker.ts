@@ -5,8 +5,6 @@
 import { SluiceError } from '../errors.ts'
 import { hintFor } from '../option-checks.ts'
 import { callOptionNames, type IgnoredArguments } from '../ignored-arguments.ts'
-import { reportSerdeWarnings } from '../serde-warnings.ts'
-import { type TopicHandle } from '../topic-handle.ts'
 
 const known = [
   'key',
@@ -69,19 +67,9 @@ interface CheckedRecord {
 export class RecordFieldChecker {
   readonly #ignored: IgnoredArguments
   readonly #reported = new Set<string>()
-  #keySerde: object | undefined
-  #valueSerde: object | undefined
 
   constructor(ignored: IgnoredArguments) {
     this.#ignored = ignored
-  }
-
-  /** Called for each record before it is serialized. */
-  observeTopic<K, V>(topic: TopicHandle<K, V>): void {
-    if (topic.key === this.#keySerde && topic.value === this.#valueSerde) return
-    this.#keySerde = topic.key
-    this.#valueSerde = topic.value
-    reportSerdeWarnings(topic, { name: topic.name, log: this.#ignored })
   }
 
   /** Called for each record before it is sent. Allocates nothing for a valid record. */

@@ -4,6 +4,7 @@
  * topology's operators keep the original serde, so a Streams application binds that serde itself for as long as it
  * runs. An unbound serde throws, except in the test driver.
  */
+import { markJson } from '../../../base/json-key.ts'
 import {
   isOfflineAllowed,
   innermostSerde,
@@ -11,7 +12,7 @@ import {
   withInnermostSerde,
   type Serde,
 } from '../../../base/serde.ts'
-import { schemaIdAt, subjectOf } from '../../../core/schema/wire-format.ts'
+import { schemaHeaderBytes, schemaIdAt, subjectOf } from '../../../core/schema/wire-format.ts'
 import { type SchemaCodec } from '../../ports/schema-codec.ts'
 import { SluiceError } from '../errors.ts'
 import { type SchemaCache } from './schema-cache.ts'
@@ -93,10 +94,14 @@ export class SchemaBinding<T> {
     this.codec = codec
     this.registers = register
     this.#subject = subject
-    this.serde = {
+    this.serde = this.#marked({
       serialize: (value) => this.#effective('SERIALIZATION_FAILED').serialize(value),
       deserialize: (bytes) => this.#effective('DESERIALIZATION_FAILED').deserialize(bytes),
-    }
+    })
+  }
+
+  #marked(serde: Serde<T>): Serde<T> {
+    return this.codec.type === 'JSON' ? markJson(serde, schemaHeaderBytes) : serde
   }
 
   subjectFor(topic: string, side: 'key' | 'value'): string {
@@ -110,7 +115,7 @@ export class SchemaBinding<T> {
   bound(idOf: () => number, known: readonly SchemaCache[], isValue = false): Serde<T> {
     const { codec } = this
     const readers = new Map<number, (bytes: Uint8Array) => T>()
-    return {
+    return this.#marked({
       serialize: (value) => codec.write(value, idOf(), isValue),
       deserialize: (bytes) => {
         if (bytes === undefined)
@@ -126,7 +131,7 @@ export class SchemaBinding<T> {
         readers.set(id, created)
         return created(bytes)
       },
-    }
+    })
   }
 
   /** Binds the serde itself to an application's cluster, until the returned function is called. */

@@ -3,6 +3,7 @@
  * thread's other tasks keep running. The input's committed offset never moves: the progress is committed in its
  * metadata, with the application's guarantee.
  */
+import { jsonStartOf } from '../../../base/json-key.ts'
 import { present } from '../../../base/assert.ts'
 import { compareBytes } from '../../../base/bytes.ts'
 import { type FillStep } from '../../../core/topology/changes/fill-plan.ts'
@@ -166,9 +167,10 @@ export class StoreFill {
         emit: (record) => {
           const topic = plan.fullNameOf(record.topic)
           checkLimits(record, { topic, limits: plan.limits.get(topic) }, clock.wallMs(), clock)
-          collector.add({ ...record, topic })
+          collector.add({ ...record, topic }, jsonStartOf(record.serdes.key))
         },
         rows: (store) => this.#rowsOf(store),
+        hasUnsortedKeys: plan.hasUnsortedKeys,
         rowsMax,
         continuesAfterError,
         globals,

@@ -35,6 +35,8 @@ export interface TaskPlan {
   /** Also with stream time, whose tasks must empty the reorder buffers. */
   readonly time: TimePlan
   readonly tasks: readonly PlannedTask[]
+  /** True if the stores and repartition topics keep the fields of JSON keys in the order in which they were written. */
+  readonly hasUnsortedKeys: boolean
   /**
    * A topic with one partition per task, which carries that task's interactive queries. In a consumer group, the member
    * that is assigned partition 5 runs task 5.
@@ -59,4 +61,6 @@ export interface PlanDeps {
   readonly acceptChanges: readonly string[]
   /** Undefined with stream time, to which gaps make no difference. */
   readonly acceptTimeGaps: readonly TimeGap[] | undefined
+  /** Added to the config of each new changelog and repartition topic. */
+  readonly topicConfig?: Readonly<Record<string, string>>
 }

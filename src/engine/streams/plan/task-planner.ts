@@ -20,6 +20,7 @@ import { existingTopic } from '../../client/cluster/request-any-broker.ts'
 import { awaitTopic } from '../../client/cluster/topic-lookup.ts'
 import { mapBounded } from '../../runtime/semaphore.ts'
 import { checkTopologyChanges } from '../changes/startup-check.ts'
+import { hasUnsortedKeys, keyOrderConfig } from './key-order.ts'
 import { fetchLimits } from './topic-limits.ts'
 import { removeRetentionLimits } from './retention-limits.ts'
 import { ChangelogTopicCheck, checkOffsetsExist } from '../state/changelog-checks.ts'
@@ -35,6 +36,14 @@ const concurrentDescribeMax = 8
  * topics up to date afterward.
  */
 export async function planTasks(topology: Topology, deps: PlanDeps): Promise<TaskPlan> {
+  const topicConfig = await keyOrderConfig(topology, deps)
+  const plan = await planTopics(topology, { ...deps, topicConfig })
+  return { ...plan, hasUnsortedKeys: hasUnsortedKeys(plan.tasks, deps) }
+}
+
+type TopicPlan = Omit<TaskPlan, 'hasUnsortedKeys'>
+
+async function planTopics(topology: Topology, deps: PlanDeps): Promise<TopicPlan> {
   const { applicationId } = deps
   const time = new TimePlan(topology)
   if (deps.acceptTimeGaps !== undefined) refuseGaps(time.gaps, deps.acceptTimeGaps)
@@ -187,7 +196,11 @@ async function ensureTopic(
   deps: PlanDeps,
 ): Promise<TaskTopic> {
   const { name, fullName, partitionCount, config } = spec
-  const options = { partitions: partitionCount, config, ifNotExists: true }
+  const options = {
+    partitions: partitionCount,
+    config: { ...config, ...deps.topicConfig },
+    ifNotExists: true,
+  }
   await deps.admin.createTopic(fullName, options)
   return checkPartitionCount(await findTopic(name, fullName, deps), partitionCount, deps)
 }

@@ -4,6 +4,7 @@
  *
  * Without transactions, a changelog record is sent only after the output records before it are acknowledged.
  */
+import { markJson } from '../../../base/json-key.ts'
 import { type BytesRecord } from '../../../core/topology/record.ts'
 import { type Admin } from '../../client/admin/admin.ts'
 import { SluiceError } from '../../client/errors.ts'
@@ -18,6 +19,12 @@ const rowsBytesMax = 8 * 1024 * 1024
 const rowOverheadBytes = 256
 
 type BytesInput = ProducerRecord<Uint8Array, Uint8Array | undefined>
+
+/** Consecutive records of one topic, whose keys have the same format. */
+interface Run {
+  readonly jsonKeyStart: number | undefined
+  readonly records: BytesInput[]
+}
 
 /** A record that a task writes. */
 export type Output = Pick<BytesRecord, 'key' | 'value'> &
@@ -46,7 +53,7 @@ export interface OutputWriter {
 /** Buffers the records of all tasks in a thread. */
 export class RecordCollector {
   readonly #writer: OutputWriter
-  #pending = new Map<string, BytesInput[]>()
+  #pending = new Map<string, Run[]>()
   #pendingCount = 0
   /** Changelog records, grouped by the stage of their store (`changelogStages`). */
   #rows = new Map<number, Output[]>()
@@ -78,9 +85,17 @@ export class RecordCollector {
     return this.#pendingCount
   }
 
-  add({ topic: name, key, value, timestampMs, headers, partition }: Output): void {
-    const records = this.#pending.get(name) ?? []
-    if (records.length === 0) this.#pending.set(name, records)
+  /** With `jsonKeyStart`, the key is JSON from that byte on, and gets the field order of its topic. */
+  add(
+    { topic: name, key, value, timestampMs, headers, partition }: Output,
+    jsonKeyStart?: number,
+  ): void {
+    const runs = this.#pending.get(name) ?? []
+    if (runs.length === 0) this.#pending.set(name, runs)
+    let run = runs.at(-1)
+    if (run === undefined || (key !== undefined && run.jsonKeyStart !== jsonKeyStart))
+      runs.push((run = { jsonKeyStart, records: [] }))
+    const { records } = run
     if (this.#holdsOutput)
       this.#heldBytes += (key?.length ?? 0) + (value?.length ?? 0) + rowOverheadBytes
     else this.#pendingCount += 1
@@ -161,7 +176,8 @@ export class RecordCollector {
     this.#pending = new Map()
     this.#pendingCount = 0
     this.#heldBytes = 0
-    for (const [name, records] of pending) await this.#writer.sendMany(untracedTopic(name), records)
+    for (const [name, runs] of pending)
+      for (const run of runs) await this.#writer.sendMany(topicOf(name, run), run.records)
   }
 
   /** Drops the records that have not been passed to the producer. */
@@ -221,4 +237,11 @@ export class RecordCollector {
     for (const output of last) this.add(output)
     await this.flush()
   }
+}
+
+function topicOf(name: string, { jsonKeyStart }: Run): BytesTopic {
+  const topic = untracedTopic(name)
+  if (jsonKeyStart === undefined) return topic
+  const key: BytesTopic['key'] = { ...topic.key, serialize: (bytes) => topic.key.serialize(bytes) }
+  return { ...topic, key: markJson(key, jsonKeyStart) }
 }

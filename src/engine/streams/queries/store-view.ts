@@ -2,6 +2,7 @@
  * Interactive queries. Routes each query to the tasks that own the store, whether they run in this process or in
  * another one.
  */
+import { sortingFields } from '../../../base/json-key.ts'
 import { compareBytes } from '../../../base/bytes.ts'
 import { partitionOfKey } from '../../../core/client/murmur2.ts'
 import { type StoreRow, type StoreSpec } from '../../../core/topology/stores/store.ts'
@@ -37,6 +38,7 @@ export interface StoreView<K, V> {
 /** Locates the tasks of an application. */
 export interface TaskLocator {
   readonly planned: () => readonly PlannedTask[]
+  readonly hasUnsortedKeys: () => boolean
   /** Returns the task with this index in the plan, if it runs in this process. */
   readonly localTask: (task: number) => QueryableTask | undefined
   /** Returns the global tables, which every process has. */
@@ -57,7 +59,12 @@ export function createStoreView(
       `the store ${store.name} is internal to its operator and cannot be queried`,
     )
   }
-  const bytesOf = (key: unknown): Uint8Array => store.serdes.key.serialize(key) ?? new Uint8Array(0)
+  const sorting = sortingFields(store.serdes.key)
+  const bytesOf = (key: unknown): Uint8Array => {
+    const isSorted =
+      !locator.hasUnsortedKeys() || locator.globals()?.task.openedStore(store) !== undefined
+    return (isSorted ? sorting : store.serdes.key).serialize(key) ?? new Uint8Array(0)
+  }
   const find = async (query: StoreQuery): Promise<readonly StoreRow[]> =>
     findEverywhere(store, locator, query)
   return {

@@ -25,7 +25,6 @@ import { type TaskMetrics } from '../tasks/task-context.ts'
 import { planTasks } from '../plan/task-planner.ts'
 import { type PlanDeps, type TaskPlan } from '../plan/task-plan.ts'
 import { registerSchemas, usesSchemas } from '../plan/app-schemas.ts'
-import { reportSerdeWarnings } from '../../client/serde-warnings.ts'
 
 /** The time limit for validating and creating topics. */
 const prepareMsMax = 60_000
@@ -109,6 +108,7 @@ export class LocalRunner implements AppRunner {
     }
     return createStoreView(spec, {
       planned: () => this.#plan?.tasks ?? [],
+      hasUnsortedKeys: () => this.#plan?.hasUnsortedKeys === true,
       localTask: (task) => worker().task(task),
       globals: () => worker().globals,
       queryRemote: async (task, query) => this.#query(worker(), task, query),
@@ -136,8 +136,6 @@ export class LocalRunner implements AppRunner {
     const directory = await this.#lockStateDirectory()
     let plan: TaskPlan
     try {
-      for (const serdes of topology.serdes())
-        reportSerdeWarnings(serdes, { name: parts.applicationId, log: parts.cluster.ignored })
       plan = await planTasks(topology, parts)
       if (usesSchemas(topology))
         plan = { ...plan, schemas: await registerSchemas(topology, { ...parts, ...plan }) }

@@ -2,6 +2,7 @@
  * An active task: a `Task` from `core/topology`, connected to its input partitions, its stores and the record
  * collector. `TaskInputs` decides the order of its records.
  */
+import { jsonStartOf } from '../../../base/json-key.ts'
 import { assert } from '../../../base/assert.ts'
 import { isError } from '../../../base/builtin-types.ts'
 import { consumerDefaults } from '../../../core/config/client-defaults.ts'
@@ -127,6 +128,7 @@ export class StreamTask {
         emit: this.#emit.bind(this),
         rows: this.#rowsOf.bind(this),
         rowsMax: context.rowsMax,
+        hasUnsortedKeys: context.plan.hasUnsortedKeys,
         continuesAfterError: context.continuesAfterError,
         onDropped: (operator, reason) => {
           this.#discards.dropped(operator, reason, this.#current ?? this.calls?.queues.origin)
@@ -183,7 +185,7 @@ export class StreamTask {
     const headers = sink.progress?.stamp(record) ?? record.headers
     const output = { topic: sink.topic, key, value, timestampMs, headers, partition }
     checkLimits(output, sink, this.#latestMs, clock)
-    collector.add(output)
+    collector.add(output, key && jsonStartOf(record.serdes.key))
   }
 
   /** Writes tombstones for the rows that had expired at the last commit. */

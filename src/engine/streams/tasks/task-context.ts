@@ -22,7 +22,10 @@ import { type ThreadTime } from '../time/thread-time.ts'
 /** The services and settings that all tasks of a thread share. */
 export interface TaskContext {
   readonly applicationId: string
-  readonly plan: Pick<TaskPlan, 'fullNameOf' | 'limits' | 'schemas' | 'tasks' | 'time'>
+  readonly plan: Pick<
+    TaskPlan,
+    'fullNameOf' | 'hasUnsortedKeys' | 'limits' | 'schemas' | 'tasks' | 'time'
+  >
   readonly coPartitions: Topology['coPartitions']
   readonly time: Pick<ThreadTime, 'plan' | 'board' | 'idlePartitionMs' | 'acceptedGaps' | 'warn'>
   readonly admin: Admin

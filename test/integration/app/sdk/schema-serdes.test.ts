@@ -451,3 +451,18 @@ test('keys and values with schemas pass through a foreign-key join, a global tab
   await app.start()
   expect(await valuesOf(client, totals, 1)).toEqual([3])
 })
+
+test('serde.json has the type in which JSON returns a value', () => {
+  interface Order {
+    readonly id: string
+    readonly lines: readonly { readonly count?: number }[]
+    readonly next?: Order
+  }
+  const read = <T>({ deserialize }: { deserialize: (bytes: Uint8Array) => T }, text: string): T =>
+    deserialize(Buffer.from(text))
+  expectTypeOf(read(serde.json<Order>(), '{}')).toEqualTypeOf<Order>()
+  expectTypeOf(read(serde.json(), '{}')).toBeUnknown()
+  const dated = read(serde.json<{ at: Date; links: URL[] }>(), JSON.stringify({ at: new Date(0) }))
+  expectTypeOf(dated).toEqualTypeOf<{ at: string; links: string[] }>()
+  expect(dated.at).toBe('1970-01-01T00:00:00.000Z')
+})

@@ -226,7 +226,7 @@ test.each([
   expect(() => serde.json().serialize({ field })).toThrow(`field is ${kind}`)
 })
 
-test('without a validator, an object with only #private fields is rejected by name, and other private state is left out', () => {
+test('without a validator, an object with #private fields and no toJSON is rejected by name', () => {
   class Price {
     readonly currency = 'EUR'
     readonly #cents = 1999
@@ -249,12 +249,12 @@ test('without a validator, an object with only #private fields is rejected by na
   }
   const encoded = Object.assign(new Price(), { toJSON: () => 1999 })
   const json = serde.json()
-  expect(json.deserialize(json.serialize(new Price()))).toEqual({ currency: 'EUR' })
   expect(() => serde.json<unknown>(z.any()).serialize([new Token()])).toThrow(
     '[0] would be read back',
   )
-  expect(() => json.serialize([new Token()])).toThrow('[0] is an object with only #private fields')
-  expect(json.deserialize(json.serialize([new Cached(), encoded]))).toEqual([{ id: 'a' }, 1999])
+  for (const value of [new Price(), new Token(), new Cached()])
+    expect(() => json.serialize([value])).toThrow('[0] is an object with #private fields')
+  expect(json.deserialize(json.serialize([encoded]))).toEqual([1999])
 })
 
 test('a default that differs each time is stored, so that all readers agree', () => {
@@ -402,8 +402,9 @@ describe.each([false, true])('on a cluster, with registry: %s', (registry) => {
         const bytes = Buffer.from((way === 'a key' ? record.key : record.value) ?? [])
         const text = bytes.toString('latin1')
         expect(text).not.toContain('SECRET')
-        const stored = text.slice(text.lastIndexOf('{"user"'), text.lastIndexOf(':1}') + 3)
-        expect(stored).toBe('{"user":{"id":"ann"},"count":1}')
+        const stored =
+          way === 'a key' ? '{"count":1,"user":{"id":"ann"}}' : '{"user":{"id":"ann"},"count":1}'
+        expect(text).toContain(stored)
         if (!registry) break
         const subject = `${typeof holder === 'string' && way.includes('store') ? holder : name}-${way === 'a key' ? 'key' : 'value'}`
         const { schema } = await client.admin.schemas.version(subject)

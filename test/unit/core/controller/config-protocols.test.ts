@@ -10,6 +10,9 @@ import { createTopics } from '../../../../src/core/wire/apis/topics.ts'
 import { ControllerHarness } from '../../../golden/controller/controller-harness.ts'
 import { runPlan } from '../wire/run-plan.ts'
 
+/** The controller gives every new topic this config. */
+const keyOrder = { 'sluice.json.key.order': 'sorted' }
+
 const protocols = ['the SDK', 'the Kafka protocol'] as const
 type Protocol = (typeof protocols)[number]
 
@@ -83,7 +86,7 @@ test.each(protocols)(
 test.each(inherited)('a topic may be named %s', (name) => {
   const harness = withTopic()
   harness.create(name, { configs: { 'retention.ms': '5' } })
-  expect(harness.image().configs.get(`topic/${name}`)).toEqual({ 'retention.ms': '5' })
+  expect(harness.image().configs.get(`topic/${name}`)).toEqual({ 'retention.ms': '5', ...keyOrder })
 })
 
 test.each([
@@ -103,10 +106,10 @@ test.each([
     const harness = withTopic()
     expect(create(harness, protocol, name, value)).toBe('ok')
     expect(alter(harness, protocol, 'topic', { name, value })).toBe('ok')
-    expect(harness.image().configs.get('topic/new')).toEqual(stored)
-    expect(harness.image().configs.get('topic/t')).toEqual(stored)
+    expect(harness.image().configs.get('topic/new')).toEqual({ ...stored, ...keyOrder })
+    expect(harness.image().configs.get('topic/t')).toEqual({ ...stored, ...keyOrder })
     expect(alter(harness, protocol, 'topic', { name, value: null })).toBe('ok')
-    expect(harness.image().configs.get('topic/t') ?? {}).toEqual({})
+    expect(harness.image().configs.get('topic/t') ?? {}).toEqual(keyOrder)
   }
 })
 
@@ -120,7 +123,7 @@ test.each([
   const harness = withTopic()
   alter(harness, 'the Kafka protocol', 'topic', { name: 'flush.messages', value: '10000' })
   expect(alter(harness, 'the SDK', 'topic', { name, value })).toBe('ok')
-  expect(harness.image().configs.get('topic/t') ?? {}).toEqual(stored)
+  expect(harness.image().configs.get('topic/t') ?? {}).toEqual({ ...stored, ...keyOrder })
 })
 
 test.each(protocols)(

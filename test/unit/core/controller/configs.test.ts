@@ -131,7 +131,7 @@ test('an unknown key, an invalid value, a static key and an unknown resource are
   expect(codeOf(harness, { type: 'cluster', name: 'x' }, 'fetch.max.bytes', '4096')).toBe(
     'INVALID_REQUEST',
   )
-  expect(harness.image().configs.size).toBe(0)
+  expect([...harness.image().configs.values()]).toEqual([{ 'sluice.json.key.order': 'sorted' }])
 })
 
 test('a minimum compaction lag above the maximum is rejected on create and on alter', () => {
@@ -177,7 +177,7 @@ test('one invalid key rejects all changes to the resource', () => {
       },
     ],
   })
-  expect(harness.image().configs.size).toBe(0)
+  expect([...harness.image().configs.values()]).toEqual([{ 'sluice.json.key.order': 'sorted' }])
 })
 
 test.each([cluster, broker])(

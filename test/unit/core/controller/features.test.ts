@@ -245,5 +245,8 @@ test('a topic’s flush.messages is kept only from level 6, and blocks a downgra
   harness.configure(topic, 'flush', 'interval')
   expect(update(harness, 'metadata.version', 5, true)).toBe('ok')
   harness.configure(topic, 'flush.messages', '500')
-  expect(harness.image().configs.get('topic/t')).toEqual({ flush: 'interval' })
+  expect(harness.image().configs.get('topic/t')).toEqual({
+    flush: 'interval',
+    'sluice.json.key.order': 'sorted',
+  })
 })

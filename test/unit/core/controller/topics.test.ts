@@ -128,7 +128,7 @@ test('deleting a topic removes its configs, and recreating it assigns a new ID',
   expect(harness.image().topics.size).toBe(0)
   harness.create('t')
   expect(harness.image().topicIds.get('t')).not.toBe(before)
-  expect(harness.image().configs.size).toBe(0)
+  expect([...harness.image().configs.values()]).toEqual([{ 'sluice.json.key.order': 'sorted' }])
   expect(harness.request('delete-topics', { names: ['other'] })).toMatchObject({
     value: { topics: [{ name: 'other', error: { code: 'UNKNOWN_TOPIC_OR_PARTITION' } }] },
   })

@@ -37,7 +37,10 @@ test('an image is a tree of brokers, topics, partitions, configs and features', 
     leader: 2,
     isr: [2, 1],
   })
-  expect(findNode(tree(), '/configs/topic/orders')?.value).toEqual({ flush: 'interval' })
+  expect(findNode(tree(), '/configs/topic/orders')?.value).toEqual({
+    flush: 'interval',
+    'sluice.json.key.order': 'sorted',
+  })
   expect(findNode(tree(), '/features')?.value).toEqual({
     'metadata.version': 10,
     'transaction.version': 2,

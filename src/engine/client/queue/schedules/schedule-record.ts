@@ -11,7 +11,7 @@ import { type ProducerRecord } from '../../records.ts'
 import { schemaCacheOf } from '../../schemas/schema-cache.ts'
 import { bindingOf, boundSerde, noId, type SchemaBinding } from '../../schemas/schema-serde.ts'
 import { type TopicHandle } from '../../topic-handle.ts'
-import { reportSerdeWarnings } from '../../serde-warnings.ts'
+import { withOrderedKey } from '../../producer/json-keys.ts'
 
 type Side = 'key' | 'value'
 
@@ -39,8 +39,11 @@ export async function scheduleRecordOf<K, V>(
     key: await bind(topic.key, 'key'),
     value: await bind(topic.value, 'value'),
   }
-  reportSerdeWarnings(topic, { name: topic.name, log: lookup.cluster.ignored })
-  const { key, value, headers } = encodeRecord(bound, record, 0)
+  const { key, value, headers } = withOrderedKey(
+    lookup.cluster,
+    topic.name,
+    encodeRecord(bound, record, 0),
+  )
   return {
     ...(key && { key }),
     ...(value && { value }),
