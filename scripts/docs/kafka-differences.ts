@@ -44,6 +44,8 @@ export const defaultNotes: Readonly<Record<string, string>> = {
     'Leadership returns to the preferred replica soon after a restart.',
   'log.cleaner.io.max.bytes.per.second': 'Compaction is throttled.',
   'min.insync.replicas': '2 for a replication factor of 3 or more, otherwise 1.',
+  'offsets.retention.minutes':
+    'Committed offsets do not expire, so a stopped group neither skips nor repeats records. Delete unused groups.',
   'remote.log.manager.task.interval.ms': 'Uploads start sooner.',
   'replica.fetch.response.max.bytes': 'Followers fetch in smaller responses.',
   'replica.fetch.wait.max.ms':

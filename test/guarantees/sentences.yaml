@@ -541,7 +541,7 @@
     - file: integration/engine/client/group/offset-expiry
       title: offsets expire some time after the last member leaves, and never while the group has members
       mutant:
-        - core/coordinator/group/offsets.ts
+        - core/coordinator/group/offset-expiry.ts
         - if (group?.type === 'share') return decided([], { expiredCount
         - if (true) return decided([], { expiredCount
 

@@ -203,7 +203,9 @@ export const groupsEvents: LogEvents = {
   ),
   'coordinator-inactive': info('This broker is no longer that coordinator.'),
   'group-member-removed': info('The coordinator removed a group member. `why` has the cause.'),
-  'group-offsets-expired': info('Committed offsets of a group expired.'),
+  'group-offsets-expired': info(
+    'Committed offsets of a group expired, because their topic was deleted or a retention was configured.',
+  ),
 }
 
 export const schedulesEvents: LogEvents = {

@@ -42,8 +42,6 @@ export interface NoLossInfo {
 
 type Check = (info: NoLossInfo) => Finding
 
-const weekMs = 7 * 24 * 3_600_000
-
 /** Runs all checks. */
 export function checkNoLoss(info: NoLossInfo): readonly Finding[] {
   const checks = [replicas, minInSync, inSync, uncleanElection, flush, sizeLimit]
@@ -53,7 +51,7 @@ export function checkNoLoss(info: NoLossInfo): readonly Finding[] {
     ...checks.map((check) => check(info)),
     unreadRecords(info, group),
     commits(info, group),
-    offsetsRetention(info, group),
+    offsetsRetention(group),
     offsetsReplicas(group),
   ]
 }
@@ -161,17 +159,12 @@ function commits({ topic }: NoLossInfo, { name, partitions }: GroupInfo): Findin
   return bad(check, `${why}: ${advice}.`)
 }
 
-function offsetsRetention(
-  { config }: NoLossInfo,
-  { name, offsetsRetentionMs }: GroupInfo,
-): Finding {
+function offsetsRetention({ name, offsetsRetentionMs }: GroupInfo): Finding {
   const check = 'offsets.retention.minutes'
-  const neededMs = Math.min(retentionMsOf(config), weekMs)
-  const time = timeOf(offsetsRetentionMs)
-  if (offsetsRetentionMs >= neededMs)
-    return ok(check, `Group ${name} keeps its committed offsets for ${time} of inactivity.`)
-  const why = `Group ${name} loses its committed offsets after ${time} of inactivity, but records are retained longer`
-  return bad(check, `${why}: set ${check}=${neededMs / 60_000} on the brokers.`)
+  if (offsetsRetentionMs === Infinity)
+    return ok(check, `The committed offsets of group ${name} do not expire.`)
+  const why = `Group ${name} loses its committed offsets after ${timeOf(offsetsRetentionMs)} of inactivity, and then skips or repeats records`
+  return bad(check, `${why}: remove ${check} from the brokers' settings.`)
 }
 
 function offsetsReplicas({ name, offsetsReplicaCount: count }: GroupInfo): Finding {

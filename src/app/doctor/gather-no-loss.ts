@@ -34,7 +34,7 @@ export async function gatherNoLoss(
     name: groupName,
     partitions: read,
     offsetsReplicaCount: fewestReplicas(offsets.partitions),
-    offsetsRetentionMs: Number(minutes) * 60_000,
+    offsetsRetentionMs: minutes === '-1' ? Infinity : Number(minutes) * 60_000,
   }
   return { ...info, group }
 }

@@ -3,6 +3,7 @@
  * unfence a producer, so new ones are rejected instead, starting with the client that has created the most.
  *
  * The logs do not record who created an entry. A client's share therefore starts at zero when the broker starts.
+ * Groups with generated IDs outlast any number of restarts, so those with one pattern also have a share, from the log.
  */
 import { hasShare } from '../../base/fair-share.ts'
 import { RecentMap } from '../../base/recent-map.ts'
@@ -17,10 +18,20 @@ export interface StateGrowth {
   readonly bytes: number
   /** False if an existing group gains a member or an offset. Running applications are rejected last. */
   readonly isNew: boolean
+  /** What the entries with IDs like the new one take. */
+  readonly familyBytes?: number
 }
 
+const remedies = {
+  groups:
+    'Reuse existing groups, delete unused ones (sluice group list, sluice group delete GROUP), let them expire with offsets.retention.minutes',
+  'transactional IDs': 'Reuse existing transactional IDs, remove unused ones',
+} as const
+
+/** The first client is rejected at a half. */
+const shortRatio = 0.4
 const ownerCountMax = 10_000
-/** A user's clients together may take three quarters of what is free. */
+/** A user's clients together, and the IDs of one pattern, may take three quarters of what is free. */
 const userWeight = 1 / 3
 /** Beyond the budget, existing groups grow only for clients with less than this fraction, up to this multiple. */
 const overdraft = { ownFraction: 1 / 8, multiple: 3 }
@@ -28,7 +39,7 @@ const overdraft = { ownFraction: 1 / 8, multiple: 3 }
 export class StateBudget {
   readonly #usedBytes: () => number
   readonly #bytesMax: number
-  readonly #what: string
+  readonly #what: keyof typeof remedies
   readonly #createdBytes = new RecentMap<string, number>(ownerCountMax)
 
   constructor(what: 'groups' | 'transactional IDs', bytesMax: number, usedBytes: () => number) {
@@ -41,20 +52,29 @@ export class StateBudget {
     return this.#usedBytes() / this.#bytesMax
   }
 
+  /** Whether a client may soon be rejected. */
+  isShort(): boolean {
+    return this.usedRatio() >= shortRatio
+  }
+
   /** Charges the growth to the caller, or rejects it. */
   admit(
     { principal, clientId }: Pick<RequestContext, 'principal' | 'clientId'>,
-    { bytes, isNew }: StateGrowth,
+    { bytes, isNew, familyBytes = 0 }: StateGrowth,
   ): Rejection | undefined {
     const [used, max] = [this.#usedBytes(), this.#bytesMax]
     const client = JSON.stringify([principal, clientIdPattern(clientId)])
     const [ofClient = 0, ofUser = 0] = [client, principal].map((key) => this.#createdBytes.get(key))
     // Entries that were deleted since cannot be told apart, but no client holds more than all together.
     const fits = isNew
-      ? hasShare(Math.min(used, Math.max(ofClient, ofUser * userWeight)), used, max)
+      ? hasShare(
+          Math.min(used, Math.max(ofClient, Math.max(ofUser, familyBytes) * userWeight)),
+          used,
+          max,
+        )
       : used < max * (ofClient < max * overdraft.ownFraction ? overdraft.multiple : 1)
     if (!fits) {
-      const message = `This broker's ${this.#what} take ${used} of ${max} bytes (coordinator.state.max.bytes), and this client has no share left. Reuse existing ${this.#what}, remove unused ones, or raise the setting.`
+      const message = `This broker's ${this.#what} take ${used} of ${max} bytes (coordinator.state.max.bytes), and this client has no share left. ${remedies[this.#what]}, or raise the setting.`
       return reject('THROTTLED', message)
     }
     this.#createdBytes.set(client, Math.min(max, ofClient + bytes))

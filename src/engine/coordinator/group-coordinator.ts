@@ -35,6 +35,7 @@ import {
   decideFetchOffsets,
   type TransactionEnd,
 } from '../../core/coordinator/group/offsets.ts'
+import { isAbandoned } from '../../core/coordinator/group/offset-expiry.ts'
 import { groupRecordCodec } from '../../core/coordinator/group/record-codec.ts'
 import { type GroupRecord } from '../../core/coordinator/group/records.ts'
 import { groupSettingsOf } from '../../core/coordinator/group/settings.ts'
@@ -169,6 +170,7 @@ export class GroupCoordinator {
       const found = this.#serviceForPartition(this.#partitionOf(id))
       return 'value' in found ? found.value.storeReports : undefined
     },
+    familyBytesOf: (id) => this.#options.coordinator.sum((groups) => groups.familyBytes(id)),
     nameOf: (id) => this.#options.image().topics.get(id)?.name,
   }
 
@@ -203,9 +205,15 @@ export class GroupCoordinator {
     return this.#handlers[api](request, context)
   }
 
-  /** Returns up to `countMax` committed offsets of this coordinator's groups. */
+  /** Returns up to `countMax` committed offsets of this coordinator's groups. Those of abandoned groups come last. */
   async positions(countMax: number, timeoutMs: number): Promise<readonly CommittedPosition[]> {
-    return [...(await this.positionsByShard(countMax, timeoutMs)).values()].flat()
+    const read = async (count: number, isSelected?: typeof isAbandoned) =>
+      [...(await this.positionsByShard(count, timeoutMs, isSelected)).values()].flat()
+    const all = await read(countMax)
+    if (all.length < countMax) return all
+    const used = await read(countMax, (view, groupId) => !isAbandoned(view, groupId))
+    const usedGroups = new Set(used.map(({ group }) => group))
+    return [...used, ...all.filter(({ group }) => !usedGroups.has(group))].slice(0, countMax)
   }
 
   /** Returns, for each shard that responds, a value that changes with this part of its state and with its epoch. */
@@ -224,6 +232,7 @@ export class GroupCoordinator {
   async positionsByShard(
     countMax: number,
     timeoutMs: number,
+    isSelected?: typeof isAbandoned,
   ): Promise<ReadonlyMap<PartitionIndex, readonly CommittedPosition[]>> {
     const found = new Map<PartitionIndex, readonly CommittedPosition[]>()
     let foundCount = 0
@@ -233,7 +242,7 @@ export class GroupCoordinator {
       if (!service.ok) continue
       const remainingCount = countMax - foundCount
       const positions = await service.value.executeUnconfirmed(
-        (view) => decided([], committedPositions(view, remainingCount)),
+        (view) => decided([], committedPositions(view, remainingCount, isSelected)),
         deadlineAtMs,
       )
       if (!positions.ok) continue
@@ -362,7 +371,7 @@ export class GroupCoordinator {
       if (signal.aborted) return
       for (const opening of this.#shards.all()) {
         const service = await opening
-        if (service.ok) await service.value.expireOffsets()
+        if (service.ok) await service.value.expireOffsets(this.budget.isShort())
       }
     }
   }

@@ -55,7 +55,6 @@ import {
   decideCommitOffsets,
   decideCompleteTransaction,
   decideDeleteOffsets,
-  decideExpireOffsets,
   rejectStaleEnd,
   type TransactionEnd,
 } from '../../core/coordinator/group/offsets.ts'
@@ -63,6 +62,7 @@ import {
   fencedMirrorCommit,
   offsetsOnMirrorTopics,
 } from '../../core/coordinator/group/mirror-offsets.ts'
+import { decideExpireOffsets } from '../../core/coordinator/group/offset-expiry.ts'
 import { type GroupRecord } from '../../core/coordinator/group/records.ts'
 import {
   type GroupDecision,
@@ -103,7 +103,7 @@ export class GroupShardService {
     this.#shard = shard
     this.#groups = groups
     this.#deps = deps
-    this.#expiry = new OffsetExpiryTracker(() => groups.ids(), deps.settings.offsetsRetentionMs)
+    this.#expiry = new OffsetExpiryTracker(() => groups.ids(), deps.settings)
     this.#endedTransactions = new EndedTransactions(deps.ports.clock)
     this.#classic = new ClassicGroupService({
       ...deps,
@@ -354,11 +354,12 @@ export class GroupShardService {
   }
 
   /** Deletes expired offsets, and drops deleted classic groups from memory. */
-  async expireOffsets(): Promise<void> {
+  async expireOffsets(isShortOfMemory: boolean): Promise<void> {
     const { ports, time, topics, history } = this.#deps
+    this.#expiry.setShortOfMemory(isShortOfMemory)
     await this.#expiry.check(time.now(), topics(), async (groupId, ageOf) => {
       const outcome = await this.executeUnconfirmed(
-        (view) => decideExpireOffsets(view, groupId, ageOf),
+        (view) => decideExpireOffsets(view, groupId, ageOf, isShortOfMemory),
         ports.clock.nowMs() + commitTimeoutMs,
       )
       if (!outcome.ok) return 'failed'

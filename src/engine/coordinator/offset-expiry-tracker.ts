@@ -4,6 +4,8 @@
  */
 import { type AgeOf, Ages, type Moment } from '../../base/ages.ts'
 import { Heap } from '../../base/heap.ts'
+import { emptyGroupRetentionMs } from '../../core/coordinator/group/offset-expiry.ts'
+import { type GroupSettings } from '../../core/coordinator/group/settings.ts'
 import { type SubscriptionResolver } from '../../core/coordinator/group/subscription-resolver.ts'
 
 /**
@@ -34,15 +36,25 @@ export class OffsetExpiryTracker {
   /** The smallest offset of the wall clock from the monotonic clock since the last full scan. */
   #clockOffsetMsMin = Infinity
   #topics: SubscriptionResolver | undefined
+  #isShortOfMemory = false
 
-  constructor(allGroupIds: () => Iterable<string>, retentionMs: number) {
+  constructor(
+    allGroupIds: () => Iterable<string>,
+    settings: Pick<GroupSettings, 'offsetsRetentionMs'>,
+  ) {
     this.#allGroupIds = allGroupIds
-    this.#retentionMs = retentionMs
+    this.#retentionMs = emptyGroupRetentionMs(settings)
   }
 
   /** Includes a group in the next check. Must be called for every record that the shard appends. */
   markChanged(groupId: string): void {
     this.#changed.add(groupId)
+  }
+
+  /** Groups without offsets are due sooner once memory is short. */
+  setShortOfMemory(isShort: boolean): void {
+    if (isShort && !this.#isShortOfMemory) this.#fullScanAtMs = -Infinity
+    this.#isShortOfMemory = isShort
   }
 
   /** Calls `expire` for each group that may have expired offsets. Calls must not overlap. */

@@ -264,7 +264,7 @@ rules:
   offsets.commit.timeout.ms: {}
   offsets.load.buffer.size: {}
   offsets.retention.check.interval.ms: {"expected":"an integer of at least 1","pattern":"^-?\\d{1,16}$","min":1,"max":9007199254740991,"allowsUnlimited":true}
-  offsets.retention.minutes: {"expected":"an integer of at least 1","pattern":"^-?\\d{1,16}$","min":1,"max":9007199254740991,"allowsUnlimited":true}
+  offsets.retention.minutes: {"expected":"an integer of at least 1, or -1","pattern":"^-?\\d{1,16}$","min":1,"max":9007199254740991,"also":-1,"allowsUnlimited":true}
   offsets.topic.compression.codec: {}
   offsets.topic.num.partitions: {"expected":"an integer from 1 to 10000","pattern":"^-?\\d{1,16}$","min":1,"max":10000}
   offsets.topic.replication.factor: {"expected":"an integer from 1 to 100","pattern":"^-?\\d{1,16}$","min":1,"max":100}

@@ -80,9 +80,9 @@ export const coordinatorSettings = {
   ),
   'offsets.retention.minutes': int(
     'static',
-    7 * 24 * 60,
-    'Time for which the committed offsets of an empty group are retained, in minutes.',
-    { min: 1 },
+    -1,
+    'Time for which the committed offsets of an empty group are retained, in minutes. With -1, they are retained until the group or their topic is deleted.',
+    { min: 1, also: -1 },
   ),
   'offsets.retention.check.interval.ms': int(
     'static',

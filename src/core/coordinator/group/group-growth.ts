@@ -11,6 +11,8 @@ export interface GrowthLookups {
   /** Returns undefined if this broker does not coordinate the group. */
   readonly stateOf: (groupId: string) => GroupStateMachine | undefined
   readonly reportsOf: (groupId: string) => StoreReports | undefined
+  /** `GroupStateMachine.familyBytes` of all shards. */
+  readonly familyBytesOf: (groupId: string) => number
   readonly nameOf: (id: TopicId) => string | undefined
 }
 
@@ -78,6 +80,7 @@ export function groupGrowthOf<A extends ApiName>(
   const groups = lookups.stateOf(groupId)
   const bytes = groups === undefined ? 0 : estimate(request, groups, lookups)
   if (groups === undefined || bytes === 0) return undefined
-  const isNew = !groups.has(groupId)
-  return { isNew, bytes: isNew ? bytes + entryBytes.group + groupId.length : bytes }
+  if (groups.has(groupId)) return { isNew: false, bytes }
+  const familyBytes = lookups.familyBytesOf(groupId)
+  return { isNew: true, bytes: bytes + entryBytes.group + groupId.length, familyBytes }
 }

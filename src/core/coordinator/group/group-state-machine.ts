@@ -4,6 +4,7 @@
  * starts without them.
  */
 import { type PartitionIndex } from '../../../base/id.ts'
+import { clientIdPattern } from '../../access/client-usage.ts'
 import { type StateMachine } from '../../state-machine/state-machine.ts'
 import { type ConsumerGroup, newConsumerGroup, replayConsumer } from './consumer/consumer-group.ts'
 import { isStreamsRecord } from '../streams/records.ts'
@@ -48,19 +49,32 @@ export class GroupStateMachine implements StateMachine<GroupRecord> {
   readonly #negative = new Map<string, Map<string, NegativeOffsetRecord>>()
   readonly #revisions: Record<RevisedState, number> = { offsets: 0, shareGroups: 0 }
   #bytes = 0
+  /** By the pattern of the group IDs. */
+  readonly #familyBytes = new Map<string, number>()
 
   /** The estimated memory of the state. */
   bytes(): number {
     return this.#bytes
   }
 
+  /** The memory of the groups whose IDs differ from this one only in counters and random parts. */
+  familyBytes(groupId: string): number {
+    return this.#familyBytes.get(clientIdPattern(groupId)) ?? 0
+  }
+
   replay(record: GroupRecord): void {
+    const before = this.#bytes
     this.#bytes -= this.#bytesOf(record)
     if (record.type === 'offset') this.#replayOffset(record)
     else if (record.type === 'pending-offset') replayInto(this.#pending, record.producerId, record)
     else if (record.type === 'negative-offset') replayInto(this.#negative, record.groupId, record)
     else this.#replayGroup(record)
     this.#bytes += this.#bytesOf(record)
+    if (this.#bytes === before) return
+    const family = clientIdPattern(record.groupId)
+    const bytes = (this.#familyBytes.get(family) ?? 0) + this.#bytes - before
+    if (bytes === 0) this.#familyBytes.delete(family)
+    else this.#familyBytes.set(family, bytes)
   }
 
   /** The memory of the entries that a record can change. */

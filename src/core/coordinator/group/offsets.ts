@@ -1,9 +1,8 @@
 /**
- * Commits, fetches, deletes and expires the offsets of groups, like Kafka's `OffsetMetadataManager`. A commit is tied
+ * Commits, fetches and deletes the offsets of groups, like Kafka's `OffsetMetadataManager`. A commit is tied
  * to a topic ID, so a topic that is recreated under the same name starts without offsets.
  */
 import { fitsKafkaString, stringBytesMax } from '../../api/request-limits.ts'
-import { type AgeOf } from '../../../base/ages.ts'
 import { type Offset, type PartitionIndex, type TopicId } from '../../../base/id.ts'
 import { type ItemError, type Rejection, reject } from '../../api/error-code.ts'
 import {
@@ -21,21 +20,11 @@ import { decided } from '../../state-machine/state-machine.ts'
 import { ownerOf } from './consumer/consumer-group.ts'
 import { sourceTopicsOf } from '../streams/plan-topology.ts'
 import { consumerProtocolType, readSubscribedTopics } from './classic/consumer-protocol.ts'
-import { commitsOf, groupTombstones } from './group-admin.ts'
 import { validateCommitter, validateMemberClaim } from './member-claims.ts'
 import { acceptsMirroredOffset } from './mirror-offsets.ts'
 import { type GroupRecord, type NegativeOffsetRecord, type StoredOffset } from './records.ts'
-import {
-  type GroupDecision,
-  type GroupsView,
-  hasGroup,
-  hasMembers,
-  hasStoredMembers,
-} from './view.ts'
+import { type GroupDecision, type GroupsView, hasGroup, hasMembers } from './view.ts'
 import { rejectShareGroupId } from '../share/share-decisions.ts'
-
-/** How long offsets of an unknown topic are kept, in case this broker's metadata is stale. */
-const unknownTopicGraceMs = 600_000
 
 /**
  * Handles an offset commit. If the caller may not commit for the group, no offset is stored. `coordinatorEpoch` is the
@@ -342,13 +331,16 @@ export interface CommittedPosition {
   readonly isFromStart?: true
 }
 
-/** Returns up to `countMax` committed offsets across all groups, skipping those of deleted topics. */
+/** Returns up to `countMax` committed offsets of the selected groups, skipping those of deleted topics. */
 export function committedPositions(
-  { groups, topics }: GroupsView,
+  view: GroupsView,
   countMax: number,
+  isSelected?: (view: GroupsView, groupId: string) => boolean,
 ): readonly CommittedPosition[] {
+  const { groups, topics } = view
   const positions: CommittedPosition[] = []
   for (const group of groups.ids()) {
+    if (isSelected?.(view, group) === false) continue
     for (const stored of groups.offsets(group)) {
       const {
         topic,
@@ -440,49 +432,4 @@ function offsetTombstones(
   if (groups.negativeOffset(groupId, topic, partition) !== undefined)
     records.push({ type: 'negative-offset', groupId, topic, partition })
   return records
-}
-
-/**
- * Expires the offsets of an empty group after the retention period, and its offsets for deleted topics after a grace
- * period. `dueInMs` is the time until more expires if nothing changes. It is absent while the group has members.
- */
-export function decideExpireOffsets(
-  view: GroupsView,
-  groupId: string,
-  ageOf: AgeOf,
-): GroupDecision<{ readonly expiredCount: number; readonly dueInMs?: number }> {
-  // A rebalancing group is not empty, even while its members own no partitions.
-  if (hasMembers(view, groupId)) return decided([], { expiredCount: 0 })
-  const { groups, settings, topics } = view
-  // Until a classic group is persisted as empty, its timestamp is that of the last rebalance, which may be long ago.
-  if (hasStoredMembers(groups, groupId)) return decided([], { expiredCount: 0 })
-  const group = groups.group(groupId)
-  // Queued records must wait for workers indefinitely, so a share group is kept until it is deleted.
-  if (group?.type === 'share') return decided([], { expiredCount: 0, dueInMs: Infinity })
-  const emptySinceMs = (group?.type === 'classic' ? group.changedAtMs : group?.assignedAtMs) ?? 0
-  const emptyMs = ageOf(JSON.stringify([groupId]), emptySinceMs)
-  const records: GroupRecord[] = []
-  let dueInMs = Infinity
-  let count = 0
-  for (const { type, ...stored } of commitsOf(groups, groupId)) {
-    const { topic, partition, committedAtMs, expiresAtMs } = stored
-    const key = [groupId, topic, partition, ...(type === 'offset' ? [] : [type])]
-    const ageMs = ageOf(JSON.stringify(key), committedAtMs)
-    const unusedMs = Math.min(ageMs, emptyMs)
-    const expiresInMs =
-      expiresAtMs === undefined
-        ? settings.offsetsRetentionMs - unusedMs
-        : expiresAtMs - committedAtMs - ageMs
-    const isOrphan = stored.topicId !== undefined && topics.byName(topic)?.id !== stored.topicId
-    const remainingMs = Math.min(expiresInMs, isOrphan ? unknownTopicGraceMs - unusedMs : Infinity)
-    count += 1
-    if (remainingMs <= 0) records.push({ type, groupId, topic, partition })
-    else dueInMs = Math.min(dueInMs, remainingMs)
-  }
-  const expiredCount = records.length
-  if (group !== undefined && expiredCount === count) {
-    if (emptyMs >= settings.offsetsRetentionMs) records.push(...groupTombstones(group))
-    else dueInMs = settings.offsetsRetentionMs - emptyMs
-  }
-  return decided(records, { expiredCount, dueInMs })
 }

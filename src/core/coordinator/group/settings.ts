@@ -9,19 +9,20 @@ export interface GroupSettings {
   readonly classicSessionTimeoutMaxMs: number
   /** How long an empty classic group waits for more members before its first rebalance. */
   readonly initialRebalanceDelayMs: number
-  /** How long the offsets of an empty group are kept. */
+  /** How long the offsets of an empty group are kept. `Infinity` by default. */
   readonly offsetsRetentionMs: number
   readonly offsetMetadataBytesMax: number
   readonly transactionTimeoutMsMax: number
 }
 
 export function groupSettingsOf(settings: Settings): GroupSettings {
+  const retentionMinutes = settings['offsets.retention.minutes']
   return {
     memberCountMax: settings['group.max.size'],
     classicSessionTimeoutMinMs: settings['group.min.session.timeout.ms'],
     classicSessionTimeoutMaxMs: settings['group.max.session.timeout.ms'],
     initialRebalanceDelayMs: settings['group.initial.rebalance.delay.ms'],
-    offsetsRetentionMs: settings['offsets.retention.minutes'] * 60_000,
+    offsetsRetentionMs: retentionMinutes === -1 ? Infinity : retentionMinutes * 60_000,
     offsetMetadataBytesMax: settings['offset.metadata.max.bytes'],
     transactionTimeoutMsMax: settings['transaction.max.timeout.ms'],
   }

@@ -10,7 +10,7 @@ const all = ['a', 'b', 'c']
 /** Returns a tracker after its first check. Its groups are due after 10, 20 and 30 s of wall-clock time. */
 async function startTracker() {
   const dueAtMs = new Map(all.map((groupId, index) => [groupId, (index + 1) * 10_000]))
-  const tracker = new OffsetExpiryTracker(() => dueAtMs.keys(), 100_000)
+  const tracker = new OffsetExpiryTracker(() => dueAtMs.keys(), { offsetsRetentionMs: 100_000 })
   const visitedAt = async (nowMs: number, { wallMs = nowMs, fails = false } = {}) => {
     const visited: string[] = []
     await tracker.check({ nowMs, wallMs }, topics, async (groupId) => {

@@ -19,7 +19,7 @@ const group = {
   name: 'billing',
   partitions: [read],
   offsetsReplicaCount: 3,
-  offsetsRetentionMs: 7 * dayMs,
+  offsetsRetentionMs: Infinity,
 }
 
 const safe: NoLossInfo = {
@@ -102,7 +102,7 @@ test.each<[string, NoLossInfo, string, RegExp]>([
     'offset retention shorter than record retention',
     withGroup({ offsetsRetentionMs: dayMs }),
     'offsets.retention.minutes',
-    /after 24 hours of inactivity.*offsets\.retention\.minutes=10080/,
+    /after 24 hours of inactivity.*remove offsets\.retention\.minutes/,
   ],
   [
     'an unreplicated offsets topic',

@@ -7,10 +7,8 @@ import {
   decideConsumerGroupHeartbeat,
   decideRemoveMember,
 } from '../../../../src/core/coordinator/group/consumer/consumer-decisions.ts'
-import {
-  decideCommitOffsets,
-  decideExpireOffsets,
-} from '../../../../src/core/coordinator/group/offsets.ts'
+import { decideCommitOffsets } from '../../../../src/core/coordinator/group/offsets.ts'
+import { decideExpireOffsets } from '../../../../src/core/coordinator/group/offset-expiry.ts'
 import { CoordinatorFixture, groupSettings, topicIdOf } from './coordinator-fixture.ts'
 
 const dayMs = 86_400_000
@@ -73,6 +71,19 @@ test('offsets are kept during a classic rebalance, although its members are not 
   fixture.classic.set('g', group)
   expect(group.state()).toBe('PreparingRebalance')
   expect(expiredAfter(fixture, 10 * retentionMs)).toBe(0)
+})
+
+test('when memory is short, an empty group is deleted early only if it has no offsets', () => {
+  for (const hasOffsets of [true, false]) {
+    const fixture = hasOffsets ? committed() : new CoordinatorFixture()
+    const join = { ...member, memberEpoch: 0, owned: [] }
+    fixture.execute((view) => decideConsumerGroupHeartbeat(view, join, caller))
+    fixture.execute((view) => decideRemoveMember(view, 'g', 'm'))
+    fixture.execute((view) => decideExpireOffsets(view, 'g', () => 3_600_000))
+    expect(fixture.groups.has('g')).toBe(true)
+    fixture.execute((view) => decideExpireOffsets(view, 'g', () => 3_600_000, true))
+    expect(fixture.groups.has('g')).toBe(hasOffsets)
+  }
 })
 
 test('offsets of a deleted topic expire after a short grace period', () => {

@@ -8,9 +8,9 @@ import { reject } from '../../../../src/core/api/error-code.ts'
 import { decideDeleteGroups } from '../../../../src/core/coordinator/group/group-admin.ts'
 import {
   decideCommitOffsets,
-  decideExpireOffsets,
   decideFetchOffsets,
 } from '../../../../src/core/coordinator/group/offsets.ts'
+import { decideExpireOffsets } from '../../../../src/core/coordinator/group/offset-expiry.ts'
 import { groupRecordCodec } from '../../../../src/core/coordinator/group/record-codec.ts'
 import { offsetCommit, offsetFetch } from '../../../../src/core/wire/apis/group-offsets.ts'
 import { CoordinatorFixture, topicIdOf } from '../coordinator/coordinator-fixture.ts'

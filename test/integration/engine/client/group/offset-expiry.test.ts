@@ -1,4 +1,4 @@
-/** Tests, in virtual time, that the coordinator expires the offsets of empty groups. */
+/** Tests, in virtual time, that the coordinator keeps offsets by default, and expires them if configured. */
 import { expect, test } from 'vitest'
 import { offset, partitionIndex } from '../../../../../src/base/id.ts'
 import { CoordinatorClient } from '../../../../../src/engine/client/cluster/coordinator-client.ts'
@@ -32,6 +32,71 @@ test('offsets expire some time after the last member leaves, and never while the
   expect(await groupsNow()).toEqual(['busy'])
   await cluster.advance(60_000)
   expect(await groupsNow()).toEqual([])
+})
+
+test('by default, offsets outlast a stop of two months, also those of an empty or unsubscribed topic', async () => {
+  await using cluster = await startCluster(1)
+  await using client = cluster.client()
+  const { admin } = client
+  await admin.createTopic('kept', { partitions: 1, config: { 'retention.ms': '-1' } })
+  for (const topic of ['empty', 'deleted']) await admin.createTopic(topic, { partitions: 1 })
+  const producer = client.producer()
+  const read = async (group: string, topics: readonly string[]): Promise<readonly string[]> => {
+    const seen: string[] = []
+    const consumer = client.consumer({ group, from: 'latest' })
+    const running = consumer.run(topics, (one) => seen.push(`${one.topic}@${one.offset}`))
+    await cluster.advance(3000)
+    await consumer.close()
+    await running
+    return seen.toSorted()
+  }
+  await producer.send('kept', { value: 'before' })
+  await read('billing', ['kept', 'empty'])
+  await read('billing', ['kept'])
+  await read('gone', ['deleted'])
+  await admin.deleteTopic('deleted')
+  await producer.send('kept', { value: 'waiting' })
+  await cluster.advance(60 * 86_400_000)
+  await producer.send('empty', { value: 'waiting' })
+
+  expect((await admin.groups.list()).map(({ groupId }) => groupId)).toEqual(['billing'])
+  expect(await read('billing', ['kept', 'empty'])).toEqual(['empty@0', 'kept@1'])
+})
+
+test('abandoned groups with generated IDs leave room for others across restarts, and none loses its offsets', async () => {
+  await using cluster = await startCluster(1, {
+    settings: { 'coordinator.state.max.bytes': 1_048_576, 'offsets.topic.num.partitions': 2 },
+  })
+  await using client = cluster.client()
+  const { admin } = client
+  await admin.createTopic('orders', { partitions: 1 })
+  const { id: topicId } = await admin.describeTopic('orders')
+  const partitions = [{ topicId, partition: partitionIndex(0), offset: offset(0), metadata: '' }]
+  const padding = 'x'.repeat(20_000)
+  const create = async (name: string): Promise<string> => {
+    const groupId = `${name}-${padding}`
+    const coordinator = new CoordinatorClient(client.connection(), { type: 'group', key: groupId })
+    const deadline = { atMs: client.connection().ports.clock.nowMs() + 10_000 }
+    const outcome = await coordinator.request('commit-offsets', { groupId, partitions }, deadline)
+    return outcome.ok ? 'ok' : outcome.message
+  }
+  let count = 0
+  for (let restart = 0; restart < 8; restart++) {
+    while ((await create(`pod-${10 + count}`)) === 'ok') count += 1
+    await cluster.kill(1)
+    await cluster.start(1)
+    await cluster.advance(5000)
+    expect(await admin.groups.list()).toHaveLength(count)
+  }
+  // The budget holds 48 such groups, and the last one starts below three quarters.
+  expect(count).toBe(37)
+  expect(await create(`pod-${10 + count}`)).toContain('sluice group delete')
+  for (const name of ['billing', 'mail', 'shipping']) expect(await create(name)).toBe('ok')
+  await cluster.advance(30 * 86_400_000)
+  expect(await admin.groups.list()).toHaveLength(count + 3)
+
+  for (let index = 0; index < 10; index++) await admin.groups.delete(`pod-${10 + index}-${padding}`)
+  expect(await create(`pod-${10 + count}`)).toBe('ok')
 })
 
 test('offsets that become due after a check expire without waiting for offsets.retention.minutes', async () => {
