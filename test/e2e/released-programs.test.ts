@@ -129,8 +129,11 @@ const timings = [
     '0 9 1 7 ? *',
   ].map((cron) => ({ cron })),
 ]
-/** Release 0.3.3 ran these at other times than their authors meant. */
-const misread = ['ACT', 'ART', 'AST', 'BST', 'ECT', 'NST', 'SST', '0 9 1 7 ? *']
+/** Earlier releases ran these at other times than some of their authors meant. */
+const misread = [
+  'ACT AET ART AST BST CST ECT EST IST MST NST PST SST'.split(' '),
+  ['0 9 1 7 ? *', '0 0 9 ? 7 1-5', '0 0 9 ? 7 6#3', '0 0 */2 7 MON', '0 0 9 7 */7', '0 9 1 ? *'],
+].flat()
 
 let current: Program
 beforeAll(async () => {
@@ -261,17 +264,12 @@ for (const release of compared)
     })
   })
 
-test('an overdue deduplication ID and an ambiguous schedule get a warning', async () => {
+test('an overdue deduplication ID gets a warning', async () => {
   const { client, warnings } = loggingClient(current)
   const users = current.topic('users', { value: current.serde.json() })
   await client.admin.createTopic(users)
   await client.producer().send(users, { value: 1, deduplicationId: 'a', delayMs: 0 })
-  await client.admin.schedules.upsert(users, 'a', {
-    cron: '0 0 9 ? * 1-5',
-    timeZone: 'CET',
-    value: 1,
-  })
-  expect(warnings.join('\n')).toMatch(/^.*delayMs of 0.*\n.*Quartz.*\n.*"CET".*$/)
+  expect(warnings.join('\n')).toMatch(/^.*delayMs of 0.*$/)
 })
 
 test('writes needs a validator and one of its two values', () => {

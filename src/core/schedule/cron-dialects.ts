@@ -1,6 +1,6 @@
 /**
- * Recognizes cron expressions that are written for another scheduler, or that schedulers read differently. A new
- * schedule cannot use the former. The latter have croner's reading, and a warning offers a spelling for each meaning.
+ * Recognizes cron expressions that are written for another scheduler, or that schedulers read differently. The broker
+ * rejects the former in a new schedule. The SDK rejects the latter, with a spelling for each meaning. Stored ones have croner's reading.
  */
 
 const weekdays = ['SUN', 'MON', 'TUE', 'WED', 'THU', 'FRI', 'SAT']
@@ -26,11 +26,11 @@ export function cronDialectProblem(expression: string): string | undefined {
 }
 
 /** Returns how another scheduler would read a valid expression, if that differs. */
-export function cronDialectWarning(expression: string): string | undefined {
+export function cronAmbiguity(expression: string): string | undefined {
   const fields = expression.trim().split(/\s+/)
-  if (fields.length < 5) return undefined
-  const warning = questionMark(fields) ?? quartzWeekday(fields) ?? dayAndWeekday(fields)
-  return warning === undefined ? undefined : `cron ${JSON.stringify(expression)} ${warning}`
+  if (fields.length < 5 || cronDialectProblem(expression) !== undefined) return undefined
+  const problem = questionMark(fields) ?? quartzWeekday(fields) ?? dayAndWeekday(fields)
+  return problem === undefined ? undefined : `cron ${JSON.stringify(expression)} ${problem}`
 }
 
 function foreignSyntax(text: string): string | undefined {

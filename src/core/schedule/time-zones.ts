@@ -80,12 +80,13 @@ export function timeZoneProblem(timeZone: string): string | undefined {
   return `${subject} is unknown: use an IANA name, such as ${near ?? 'Europe/Berlin'}`
 }
 
-/** Returns how an accepted abbreviation is read. */
-export function timeZoneWarning(timeZone: string): string | undefined {
-  if (!/^(?!gmt|uct)[a-z]{2,3}t$/i.test(timeZone)) return undefined
-  const name = canonicalTimeZone(timeZone) ?? timeZone
-  const meant = zonesMeantBy(timeZone)
-  return `timeZone ${JSON.stringify(timeZone)} is an abbreviation, which systems read differently. Here it means ${name}: prefer a name such as ${meant.length > 0 ? meant.join(' or ') : name}`
+/**
+ * Returns why the SDK rejects an abbreviation that the broker would accept: it names several zones, or `Intl` gives it
+ * no daylight-saving time.
+ */
+export function timeZoneAmbiguity(timeZone: string): string | undefined {
+  if (!/^(AET|CST|EST|IST|MST|PST)$/i.test(timeZone)) return undefined
+  return `timeZone ${JSON.stringify(timeZone)} is an abbreviation, which systems read differently: use an IANA name, such as ${zonesMeantBy(timeZone).join(' or ')}`
 }
 
 function zonesMeantBy(timeZone: string): readonly string[] {

@@ -22,7 +22,6 @@ import { type ClusterAccess } from '../cluster-access.ts'
 import { requirePermission } from '../status/visible-status.ts'
 import { type EndpointCall, type Handlers, type PlannedChange, withoutResult } from './handlers.ts'
 import { encodeFields } from './produce.ts'
-import { timingWarnings } from '../../../core/schedule/timing-warnings.ts'
 
 type NewSchedule = EndpointRequest<'PUT /topics/{topic}/schedules'>
 
@@ -49,11 +48,7 @@ export const scheduleHandlers = {
     const preview = await schedules.upsert(topic, name, definition, { validateOnly: true })
     const before = preview.outcome === 'created' ? undefined : await readable(access, preview)
     const changed = before && changedParts(before, preview, record)
-    const warnings = [
-      ...replacementWarnings(preview, changed, input),
-      ...ownerWarnings(preview),
-      ...timingWarnings(definition),
-    ]
+    const warnings = [...replacementWarnings(preview, changed, input), ...ownerWarnings(preview)]
     const list =
       changed === undefined || changed.length === 0
         ? ''

@@ -1,6 +1,6 @@
 /**
  * Tests the time zones and cron expressions that systems read differently. Each is used with its one meaning, or
- * gets an error or a warning with candidates that are accepted. A schedule that an earlier release stored keeps its meaning.
+ * gets an error with candidates that are accepted. A schedule that an earlier release stored keeps its meaning.
  */
 import { expect, test } from 'vitest'
 import { offset, partitionIndex } from '../../../../src/base/id.ts'
@@ -14,12 +14,11 @@ import { withRepeat } from '../../../../src/core/schedule/repeating.ts'
 import { occurrenceAfter } from '../../../../src/core/schedule/timing.ts'
 import { type SluiceError } from '../../../../src/engine/client/errors.ts'
 import { onSchedule } from './schedule-fixture.ts'
-import { timingWarnings } from '../../../../src/core/schedule/timing-warnings.ts'
 
 /** A Thursday in northern summer. */
 const fromMs = Date.parse('2027-07-01T00:00Z')
 
-/** The UTC time of 09:00 on that day, or the candidates in the error or warning. */
+/** The UTC time of 09:00 on that day, or the candidates in the error. */
 // prettier-ignore
 const zones: Readonly<Record<string, string | readonly string[]>> = {
   UTC: '09:00', utc: '09:00', GMT: '09:00', 'Etc/UTC': '09:00', 'Etc/GMT+0': '09:00', UCT: '09:00',
@@ -28,15 +27,15 @@ const zones: Readonly<Record<string, string | readonly string[]>> = {
   'Etc/GMT+5': '14:00', 'etc/gmt-3': '06:00',
   BST: ['Europe/London', 'Asia/Dhaka'], bst: ['Europe/London'], IST: ['Asia/Kolkata', 'Europe/Dublin'],
   CST: ['America/Chicago', 'Asia/Shanghai'], AST: ['America/Halifax'], PST: ['America/Los_Angeles'],
-  EST: ['America/New_York', 'America/Panama'], MST: ['America/Denver', 'America/Phoenix'], HST: ['Pacific/Honolulu'],
-  CET: ['Europe/Berlin'], EET: ['Europe/Athens'], WET: ['Europe/Lisbon'], JST: ['Asia/Tokyo'],
+  EST: ['America/New_York', 'America/Panama'], MST: ['America/Denver', 'America/Phoenix'], HST: '19:00',
+  CET: '07:00', EET: '06:00', WET: '08:00', JST: '00:00',
   EDT: ['America/New_York'], CEST: ['Europe/Berlin'], PT: ['America/Los_Angeles'],
   'Etc/UTC+5': ['+05:00', '-05:00'], 'GMT+1': ['+01:00', '-01:00'],
   'UTC+5:30': ['+05:30', '-05:30'], 'GMT-0800': ['-08:00', '+08:00'],
   'New York': ['America/New_York'], 'Europe/London ': ['Europe/London'], 'SystemV/EST5EDT': [], local: [],
 }
 
-/** The next two occurrences in UTC, or the candidates in the error or warning. */
+/** The next two occurrences in UTC, or the candidates in the error. */
 // prettier-ignore
 const expressions: Readonly<Record<string, string | readonly string[]>> = {
   '0 12 * * *': '01 12:00, 02 12:00', '0 12 * * * *': '01 00:12, 01 01:12', '0 0 12 * * ?': '01 12:00, 02 12:00',
@@ -55,13 +54,6 @@ const expressions: Readonly<Record<string, string | readonly string[]>> = {
   'cron(0 12 * * ? *)': [], 'H * * * *': [], '0 22-2 * * *': [], '0 0 * * FRI-MON': [], '*/90 * * * *': [], '@reboot': [],
 }
 
-/** The spellings above that are accepted with a warning. */
-// prettier-ignore
-const warned = [
-  'IST', 'CST', 'PST', 'EST', 'MST', 'HST', 'CET', 'EET', 'WET', 'JST',
-  '0 0 12 ? * 2', '0 0 12 ? * 6#3', '0 0 12 ? * 6L', '? ? * * *', '0 0 */2 * MON', '0 0 1-7 * */7', '0 0 *,5 * MON',
-]
-
 function occurrences(cron: string, timeZone: string, count: number): readonly string[] {
   let atMs = fromMs
   return Array.from({ length: count }, () => {
@@ -71,13 +63,13 @@ function occurrences(cron: string, timeZone: string, count: number): readonly st
   })
 }
 
-test('each spelling has one meaning, or gets an error or a warning with candidates that are accepted', async () => {
+test('each spelling has one meaning, or gets an error with candidates that are accepted', async () => {
   await onSchedule(1, async ({ client: { admin } }) => {
     const problemOf = async (timing: object): Promise<string | undefined> =>
       admin.schedules
         .upsert('jobs', 'a', { cron: '0 9 * * *', value: 'x', ...timing }, { validateOnly: true })
         .then(
-          () => timingWarnings(timing)[0],
+          () => undefined,
           (error: unknown) => `${(error as SluiceError).code} ${(error as SluiceError).message}`,
         )
     const tables = [
@@ -91,9 +83,7 @@ test('each spelling has one meaning, or gets an error or a warning with candidat
           expect.soft([problem, meaningOf(spelling)], spelling).toEqual([undefined, expected])
           continue
         }
-        expect
-          .soft(problem ?? '', spelling)
-          .toMatch(new RegExp(`^${warned.includes(spelling) ? '' : 'INVALID_ARGUMENT '}${option} `))
+        expect.soft(problem ?? '', spelling).toMatch(new RegExp(`^INVALID_ARGUMENT ${option} `))
         for (const candidate of expected) {
           expect
             .soft(problem ?? '', spelling)
@@ -108,11 +98,11 @@ test('each spelling has one meaning, or gets an error or a warning with candidat
       .filter(
         (zone) => occurrenceAfter({ type: 'cron', cron: '@daily', timeZone: zone }, fromMs).ok,
       )
-    const accepted: string[] = []
+    const rejected: string[] = []
     for (const timeZone of known)
-      if ((await problemOf({ timeZone })) === undefined) accepted.push(timeZone)
+      if ((await problemOf({ timeZone })) !== undefined) rejected.push(timeZone)
     expect(known.length).toBeGreaterThan(30)
-    expect(accepted).toEqual(['GMT', 'UCT'])
+    expect(rejected.join(' ')).toBe('ACT AET ART AST BST CST ECT EST IST MST NST PST SST')
   })
 })
 

@@ -34,7 +34,8 @@ import { allowsNewGroup, requireShareGroup } from '../admin/require-share-group.
 import { handleOf, nameOf, type NamedTopic, type TopicHandle } from '../../topic-handle.ts'
 import { scheduleRecordOf } from './schedule-record.ts'
 import { type ScheduledClient } from './scheduled-admin.ts'
-import { timingWarnings } from '../../../../core/schedule/timing-warnings.ts'
+import { cronAmbiguity } from '../../../../core/schedule/cron-dialects.ts'
+import { timeZoneAmbiguity } from '../../../../core/schedule/time-zones.ts'
 
 /** When a schedule produces a record, and which. Exactly one of `cron` and `everyMs` is required. */
 export interface ScheduleInput<K, V> {
@@ -205,6 +206,8 @@ export class ScheduleAdmin {
     checkIsObject(input, "{ cron: '0 9 * * *', value }")
     checkNames('a schedule', input, inputNames, hints)
     throwProblem(timingProblem(input))
+    const { cron = '', timeZone = 'UTC' } = timingIn(input)
+    throwProblem(cronAmbiguity(cron) ?? timeZoneAmbiguity(timeZone))
     const allowsNew = allowsNewGroup(options)
     const cluster = this.#cluster
     const deadline = this.#client.deadline(options)
@@ -234,9 +237,7 @@ export class ScheduleAdmin {
       const request = { ...change, definition, metadataOffset: cluster.cache.offsetOf(handle.name) }
       const isFirst = validateOnly && (await this.#client.partitionCount(options)) === 0
       const preview = isFirst ? await this.#validateFirst(request, deadline) : undefined
-      const changed = changedSchedule(change, preview ?? (await this.#create(request, deadline)))
-      for (const warning of timingWarnings(definition)) cluster.ignored.warnAmbiguous(warning)
-      return changed
+      return changedSchedule(change, preview ?? (await this.#create(request, deadline)))
     } catch (cause) {
       if (!(cause instanceof SluiceError) || cause.code !== 'INVALID_REQUEST') throw cause
       throw new SluiceError('INVALID_ARGUMENT', cause.message, { cause })
