@@ -121,16 +121,19 @@ export function referringTo(
     .filter((one) => !isTarget(one) && one.schema.references.some(isTarget))
 }
 
-/**
- * Returns the schema with an ID. If the log assigns the ID to several schemas, prefers that of `subject`, then that of
- * the first subject by name.
- */
+/** Returns the schema with an ID. If the log assigns the ID to several schemas, only `subject` can choose one. */
 export function schemaWithId(
   registry: Registry,
   { id, subject }: { readonly id: number; readonly subject?: string },
 ): Outcome<SchemaText> {
   const versions = registry.withId(id)
-  const found = versions.find((one) => one.subject === subject) ?? versions[0]
+  const ofSubject = versions.find((one) => one.subject === subject)
+  if (ofSubject === undefined && isAmbiguous(registry, id))
+    return reject(
+      'INVALID_SCHEMA',
+      `ID ${id} is used by different schemas, so the schema of its records is unknown. Permanently delete the wrong versions. To list them: sluice schema config`,
+    )
+  const found = ofSubject ?? versions[0]
   return found === undefined ? unknownId(registry, id) : { ok: true, value: found.schema }
 }
 
@@ -227,7 +230,7 @@ export function findingsOf(registry: Registry): readonly string[] {
       .withId(id)
       .slice(0, 5)
       .map((one) => `version ${one.version} of ${one.subject}`)
-    return `ID ${id} is used by different schemas: ${usages.join(', ')}. Readers that specify no subject get the first.`
+    return `ID ${id} is used by different schemas: ${usages.join(', ')}. Readers that specify no subject get an error.`
   })
   const more = ambiguous.length - conflicts.length
   const reasons = {

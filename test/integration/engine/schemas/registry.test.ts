@@ -82,6 +82,9 @@ test('after a takeover, another registry’s schemas are served and only the clu
   await expect(producer.send(log, { key: 'k', value: 'v' })).rejects.toMatchObject(
     failing('INVALID_TOPIC_EXCEPTION', 'schema registry only'),
   )
+  await expect(admin.schemas.get(8)).rejects.toMatchObject(
+    failing('INVALID_SCHEMA', 'used by different schemas'),
+  )
   await expect(admin.schemas.get(9)).rejects.toMatchObject(
     failing('INVALID_SCHEMA', 'form a cycle'),
   )
