@@ -122,6 +122,9 @@ test('delete-records advances the log start offset, and the remaining records ca
     partitions: [{ partition: 0, lowWatermark: 4 }],
   })
   const left = (await cli('consume', 'cut')).stdout.trimEnd().split('\n')
+  const gone = await cli('consume', 'cut', '--partition', '0', '--from', '3')
+  expect(gone).toMatchObject({ status: 1, stdout: '' })
+  expect(gone.stderr).toContain('offset 3 has been deleted')
   expect(left).toEqual([4, 5, 6, 7, 8, 9].map((index) => `value ${index}`))
   expect(await json(...deletion, '2020-01-01T00:00:00Z')).toMatchObject({
     partitions: [{ lowWatermark: 4 }],

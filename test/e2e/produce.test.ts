@@ -49,7 +49,7 @@ async function createTopic(name: string): Promise<void> {
 test('records contain exactly the bytes of the input', async () => {
   await createTopic('bytes')
   const odd = Buffer.concat([Buffer.from('k\r:a\u2028b\u2029c\r'), Buffer.of(0xff, 0xc3)])
-  const input = Buffer.concat([odd, Buffer.from('\n\nlast')])
+  const input = Buffer.concat([odd, Buffer.from('\n:\n:last')])
   expect((await cli(['produce', 'bytes', '--key-separator', ':'], input)).status).toBe(0)
   await using client = new Client({ bootstrap: running.bootstrap })
   const key = serde.nullable(serde.bytes)
@@ -63,8 +63,8 @@ test('records contain exactly the bytes of the input', async () => {
   }
   expect(seen).toEqual([
     ['k\r', text(odd.subarray(3))],
-    [undefined, ''],
-    [undefined, 'last'],
+    ['', ''],
+    ['', 'last'],
   ])
 })
 

@@ -104,7 +104,7 @@ export function prepareOutput(options: MemberOptions, shell: Shell): MemberOutpu
     )
   }
   const format = options.format ?? (shell.options.json ? 'json' : 'value')
-  const print = outputPrinter(format, options, shell)
+  const print = outputPrinter(format, options)
   checkLogicalTypes(format, options)
   const { logicalTypes } = options
   const isEscaped = process.stdout.isTTY && options.raw !== true

@@ -129,7 +129,10 @@ async function startsOf(
       const start = first.get(partition) ?? 0
       const end = last?.get(partition) ?? Infinity
       if (offset < start && !isRelative)
-        note(`${topic}-${partition} starts at ${start}: earlier records have been deleted.`)
+        throw new CommandError(
+          'FAILED',
+          `${topic}-${partition} starts at ${start}, so the record at offset ${offset} has been deleted. To read what remains, use --from earliest.`,
+        )
       if (offset > end) note(`${topic}-${partition} ends at ${end}: following from there.`)
       return [partition, Math.min(Math.max(offset, start), end)]
     }),

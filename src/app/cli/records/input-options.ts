@@ -15,7 +15,7 @@ export function withInputOptions(command: Command): Command {
     )
     .option(
       '--key-separator <text>',
-      'split each line into key and value at this text; \\t is a tab',
+      'split each line into key and value at this text, which each line needs; \\t is a tab',
     )
     .option('--null-marker <text>', 'treat this value as null (a tombstone), or this CSV cell')
     .option('--keep-cr', 'keep a carriage return at the end of a line, or inside a CSV cell')

@@ -6,7 +6,7 @@ import { formatTimestamp } from '../../../base/timestamp.ts'
 import { utf8 } from '../../../base/bytes.ts'
 import { CommandError } from '../../operations/failure.ts'
 import { jsonOf, type PrintableRecord } from '../../operations/json-record.ts'
-import { type Shell, unescaped } from '../shell.ts'
+import { unescaped } from '../shell.ts'
 import { checkFormatOptions, type CsvOptions, rowFormats } from './rows/row-options.ts'
 import { csvPrinter, type OutputPrinter, printJsonLine } from './rows/row-output.ts'
 import { type SchemaLines, type SchemaLinesDeps } from './schema-lines.ts'
@@ -19,17 +19,13 @@ const empty = new Uint8Array(0)
 const formatsWithSchemas = ['json', ...rowFormats]
 
 /** The printer of `sluice consume`. Throws for an option that the format would ignore. */
-export function outputPrinter(
-  format: string,
-  options: CsvOptions,
-  shell: Pick<Shell, 'note'>,
-): OutputPrinter {
+export function outputPrinter(format: string, options: CsvOptions): OutputPrinter {
   checkFormatOptions(format, [
     ['--columns', options.columns, ['csv']],
     ['--delimiter', options.delimiter, ['csv']],
   ])
   if (format === 'jsonl') return printJsonLine
-  if (format === 'csv') return csvPrinter(options, shell.note.bind(shell))
+  if (format === 'csv') return csvPrinter(options)
   const print = recordPrinter(format)
   return (record, schemas) => schemas?.print(record) ?? print(record)
 }

@@ -48,8 +48,6 @@ export class RecordInput {
   readonly #partition: number | undefined
   readonly #inspector = new LineInspector()
   #readBytes = 0
-  #lineCount = 0
-  #keyedCount = 0
 
   /** Throws for conflicting options, before any input is read. */
   constructor(options: RecordOptions) {
@@ -137,11 +135,7 @@ export class RecordInput {
 
   /** Warnings about likely mistakes in the input. */
   warnings(): readonly string[] {
-    const warnings = this.#inspector.warnings()
-    if (this.#keySeparator === undefined || this.#lineCount === 0 || this.#keyedCount > 0)
-      return warnings
-    const separator = JSON.stringify(Buffer.from(this.#keySeparator).toString())
-    return [...warnings, `No line contains the key separator ${separator}, so no record has a key.`]
+    return this.#inspector.warnings()
   }
 
   #linesOf(chunks: AsyncIterable<Uint8Array>, name: string): AsyncIterable<Uint8Array | undefined> {
@@ -189,9 +183,12 @@ export class RecordInput {
   #plain(bytes: Uint8Array): RecordToSend {
     if (this.#format === 'file') return { value: bytes }
     const { key, value } = splitLine(bytes, this.#keySeparator)
-    this.#lineCount += 1
     this.#inspector.inspect(value)
-    if (key !== undefined) this.#keyedCount += 1
+    if (this.#keySeparator !== undefined && key === undefined) {
+      const separator = JSON.stringify(Buffer.from(this.#keySeparator).toString())
+      const message = `the line has no key, because it lacks the --key-separator ${separator}`
+      throw new SluiceError('INVALID_RECORD', message)
+    }
     const isNull = this.#nullMarker !== undefined && equalBytes(value, this.#nullMarker)
     return { key, value: isNull ? undefined : value }
   }

@@ -126,18 +126,14 @@ async function recordsOf(
   return seen
 }
 
-test('a key separator may be an escape sequence, and one that never occurs causes a warning', async () => {
+test('a key separator may be an escape sequence, and a line without it fails', async () => {
   const file = join(scratch, 'tabs')
-  writeFileSync(file, 'ann\ttea\n')
-  for (const [keySeparator, warning] of [
-    ['\\t', []],
-    [';', ['No line contains the key separator ";", so no record has a key.']],
-  ] as const) {
-    const input = new RecordInput({ format: 'lines', keySeparator })
-    for await (const { record } of input.read([file], new AbortController().signal))
-      expect(record).toMatchObject({ value: expect.any(Uint8Array) as unknown })
-    expect(input.warnings()).toEqual(warning)
-  }
+  writeFileSync(file, 'ann\ttea\nbob;jam\n')
+  const input = new RecordInput({ format: 'lines', keySeparator: '\\t' })
+  const records: unknown[] = []
+  for await (const { record } of input.read([file], new AbortController().signal))
+    records.push(record)
+  expect(records).toMatchObject([{ key: Buffer.from('ann') }, { code: 'INVALID_RECORD' }])
   expect(() => new RecordInput({ format: 'lines', keySeparator: '' })).toThrow('at least one')
   expect(() => new RecordInput({ format: 'json', keySeparator: ':' })).toThrow('--format lines')
 })

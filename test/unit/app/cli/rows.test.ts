@@ -165,7 +165,7 @@ test('a JSON line is the value unchanged, and its key keeps every digit', async 
 })
 
 function printed(values: readonly (string | undefined)[], options: CsvOptions = {}): string[][] {
-  const print = csvPrinter(options, () => undefined)
+  const print = csvPrinter(options)
   const lines = values.flatMap((value, offset) => {
     const record = {
       topic: 't',
@@ -194,9 +194,10 @@ test('no name or cell becomes a formula, and nothing else is changed', async () 
   )
 })
 
-test('a field that the header lacks is an error, unless the columns were chosen', () => {
+test('a tombstone or a field that the header lacks is an error, unless the columns were chosen', () => {
   const values = [undefined, '{"a":"-1+1"}', '{"b":{"c":2}}']
-  expect(() => printed(values)).toThrow('Offset 2 of t-0 has the field "b"')
+  expect(() => printed(values)).toThrow('Offset 0 of t-0 is a tombstone')
+  expect(() => printed(values.slice(1))).toThrow('Offset 1 of t-0 has the field "b"')
   expect(printed(values, { columns: '_kafka_key,_kafka_tombstone,a,b.c' }).slice(1)).toEqual([
     ["'=k", 'true', '', ''],
     ["'=k", 'false', "'-1+1", ''],

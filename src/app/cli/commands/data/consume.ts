@@ -125,7 +125,7 @@ const pollIntervalMs = 50
 
 async function consume(topic: string, options: ConsumeOptions, shell: Shell): Promise<void> {
   const format = options.format ?? (shell.options.json ? 'json' : 'value')
-  const printer = outputPrinter(format, options, shell)
+  const printer = outputPrinter(format, options)
   checkLogicalTypes(format, options)
   let schemas: SchemaLines | undefined
   const isEscaped = process.stdout.isTTY && options.raw !== true

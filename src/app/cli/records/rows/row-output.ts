@@ -36,21 +36,17 @@ export const printJsonLine: OutputPrinter = ({ value }, schemas) =>
   utf8(printJson(valueOf(value, schemas)))
 
 /** Without `columns`, the fields of the first value are the columns. */
-export function csvPrinter(options: CsvOptions, note: (text: string) => void): OutputPrinter {
+export function csvPrinter(options: CsvOptions): OutputPrinter {
   const [delimiter = ',', chosen] = [delimiterOf(options), columnsOf(options)]
   const lineOf = (cells: readonly Json[]): string =>
     cells.map((cell) => cellOf(cell, delimiter)).join(delimiter)
   let columns: ReadonlySet<string> | undefined
-  let hasSkipped = false
   return (record, schemas) => {
-    if (record.value === undefined && chosen === undefined) {
-      if (!hasSkipped)
-        note(
-          'Tombstones have no row. To include them, add _kafka_key and _kafka_tombstone with --columns.',
-        )
-      hasSkipped = true
-      return undefined
-    }
+    if (record.value === undefined && chosen === undefined)
+      throw new CommandError(
+        'FAILED',
+        `Offset ${record.offset} of ${record.topic}-${record.partition} is a tombstone, which has no row, so the output is incomplete. List the fields with --columns, and include _kafka_key and _kafka_tombstone.`,
+      )
     const value = valueOf(record.value, schemas)
     const row = isObject(value)
       ? value
