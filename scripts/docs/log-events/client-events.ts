@@ -7,8 +7,8 @@ export const clientEvents: LogEvents = {
     'Read `reason`. If it continues, run `sluice doctor`.',
   ),
   'argument-passed-over': warn(
-    'An unknown option or record field was ignored.',
-    'Correct the name that `reason` gives.',
+    'An argument has no effect, and would not change any record.',
+    'Correct or remove the argument that `reason` names.',
   ),
   'ambiguous-argument': warn(
     'A key, value, delay, cron expression or time zone was accepted, but may not have the intended effect. Logged once per client and reason.',

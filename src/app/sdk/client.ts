@@ -129,7 +129,7 @@ export class Client {
       },
       clientOptions,
     )
-    this.admin = withOptionChecks(this.#client.admin, this.#client.connection().ignored)
+    this.admin = withOptionChecks(this.#client.admin)
   }
 
   /**

@@ -159,7 +159,7 @@ export class ClusterClient {
   ): Promise<JobQueue<T, R>> {
     const [cluster, admin] = [this.connection(), this.admin]
     checkQueueName(name)
-    const definition = definitionOf(options, cluster.ignored)
+    const definition = definitionOf(options)
     const deadline = deadlineOf(cluster.ports.clock, options, this.#requestTimeoutMs)
     const declaration = { name, definition, partitions: options.partitions, deadline }
     const declared = await new QueueDeclarer(cluster, admin, declaration).declare()

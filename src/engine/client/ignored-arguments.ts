@@ -1,6 +1,6 @@
 /**
- * Warns about arguments that have no effect, or that may not have the intended one. They are not rejected, because a program that passes one still works. Each
- * distinct message is logged once, at `warn`.
+ * Warns about arguments that have no effect on records or results. An argument that would have one is rejected instead.
+ * Each distinct message is logged once, at `warn`.
  */
 import { type Telemetry } from '../ports/telemetry.ts'
 import { unknownOptionMessage } from './option-checks.ts'
@@ -37,24 +37,14 @@ export class IgnoredArguments {
     return true
   }
 
-  /** Warns about the other options of `owner`, and omits them so that inner calls do not warn again. */
+  /** Warns about the other options of `owner`, and omits them. They are not rejected, because a shutdown must proceed. */
   callOptionsOf(owner: string, options: CallOptions): CallOptions {
     // A `close` that is registered as a signal listener receives the name of the signal.
     if (typeof (options as unknown) !== 'object' || (options as unknown) === null) return {}
-    this.warnUnknown(owner, options, callOptionNames)
+    for (const [name, value] of Object.entries(options))
+      if (value !== undefined && !callOptionNames.includes(name))
+        this.warn(`${name} is ignored: ${unknownOptionMessage(owner, name, callOptionNames, {})}`)
     const { signal, timeoutMs } = options
     return { ...(signal && { signal }), ...(timeoutMs !== undefined && { timeoutMs }) }
-  }
-
-  /** Warns about each unknown option of `owner` that has a value. `hints` is as in `checkNames`. */
-  warnUnknown(
-    owner: string,
-    options: object,
-    known: readonly string[],
-    hints: Readonly<Record<string, string>> = {},
-  ): void {
-    for (const [name, value] of Object.entries(options))
-      if (value !== undefined && !known.includes(name))
-        this.warn(`${name} is ignored: ${unknownOptionMessage(owner, name, known, hints)}`)
   }
 }

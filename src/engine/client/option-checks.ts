@@ -133,6 +133,18 @@ export function checkFields(owner: string, fields: object, known: readonly strin
   throw new SluiceError('INVALID_ARGUMENT', `${owner} has no option ${name}, ${hint}`)
 }
 
+/** Like `checkNames`, but an unknown option may be `undefined`. */
+export function rejectUnknown(
+  owner: string,
+  options: object,
+  known: readonly string[],
+  hints: Readonly<Record<string, string>> = {},
+): void {
+  for (const [name, value] of Object.entries(options))
+    if (value !== undefined && !known.includes(name))
+      throw new SluiceError('INVALID_ARGUMENT', unknownOptionMessage(owner, name, known, hints))
+}
+
 /** The message that `owner` has no such option, with a hint at what to use instead. */
 export function unknownOptionMessage(
   owner: string,

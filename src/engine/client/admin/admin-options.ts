@@ -1,15 +1,12 @@
-/**
- * Warns about unknown options of admin calls. Destructive calls are not listed here, because they reject every unknown
- * option themselves (`checkSelector`).
- */
-import { callOptionNames, type IgnoredArguments } from '../ignored-arguments.ts'
-import { checkNames } from '../option-checks.ts'
+/** Rejects unknown options of admin calls. Destructive calls are not listed here, because they use `checkSelector`. */
+import { callOptionNames } from '../ignored-arguments.ts'
+import { rejectUnknown } from '../option-checks.ts'
 import { type Admin } from './admin.ts'
 
 /** The index of a method's options argument, and its option names besides `signal` and `timeoutMs`. */
 type Signature = readonly [index: number, ...names: string[]]
 
-const reads: Readonly<Record<string, Signature>> = {
+const signatures: Readonly<Record<string, Signature>> = {
   listTopics: [0, 'internal'],
   describeTopic: [1],
   describeConfig: [1],
@@ -40,9 +37,6 @@ const reads: Readonly<Record<string, Signature>> = {
   'schemas.resolve': [1],
   'schemas.lookUp': [2, 'normalize'],
   'schemas.check': [2],
-}
-
-const writes: Readonly<Record<string, Signature>> = {
   createTopic: [
     1,
     'partitions',
@@ -69,26 +63,23 @@ const writes: Readonly<Record<string, Signature>> = {
   'schemas.register': [2, 'normalize'],
 }
 
-/** If one of these were ignored, the call would make a change that the caller only wanted to preview. */
-const previewNames = ['dryRun', 'validateOnly']
-
 /**
  * Returns the admin client that applications use. Only their calls are checked: admin methods also call each other,
  * and pass their own options on.
  */
-export function withOptionChecks(admin: Admin, ignored: IgnoredArguments): Admin {
-  return facadeOf(admin, '', ignored)
+export function withOptionChecks(admin: Admin): Admin {
+  return facadeOf(admin, '')
 }
 
-function facadeOf<T extends object>(target: T, prefix: string, ignored: IgnoredArguments): T {
+function facadeOf<T extends object>(target: T, prefix: string): T {
   const prototype = Reflect.getPrototypeOf(target) ?? {}
   const facade = Object.create(prototype) as T // every member is defined below
   for (const [name, part] of Object.entries(target) as [string, object][])
-    Reflect.set(facade, name, facadeOf(part, `${name}.`, ignored))
+    Reflect.set(facade, name, facadeOf(part, `${name}.`))
   for (const name of Object.getOwnPropertyNames(prototype)) {
     if (name === 'constructor') continue
     const value = async (...args: readonly unknown[]): Promise<unknown> => {
-      checkCall(prefix + name, args, ignored)
+      checkCall(prefix + name, args)
       const method = Reflect.get(target, name) as (...all: readonly unknown[]) => Promise<unknown>
       return method.apply(target, [...args])
     }
@@ -97,15 +88,11 @@ function facadeOf<T extends object>(target: T, prefix: string, ignored: IgnoredA
   return facade
 }
 
-function checkCall(method: string, args: readonly unknown[], ignored: IgnoredArguments): void {
-  const signature = reads[method] ?? writes[method]
+function checkCall(method: string, args: readonly unknown[]): void {
+  const signature = signatures[method]
   if (signature === undefined) return
   const [index, ...names] = signature
   const options = args[index]
   if (typeof options !== 'object' || options === null) return
-  const known = [...names, ...callOptionNames]
-  if (method in writes)
-    for (const name of previewNames)
-      if (Reflect.get(options, name) === true) checkNames(method, { [name]: true }, known)
-  ignored.warnUnknown(method, options, known)
+  rejectUnknown(method, options, [...names, ...callOptionNames])
 }

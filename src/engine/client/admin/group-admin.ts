@@ -205,7 +205,7 @@ export class GroupAdmin {
     to: GroupOffsetTarget,
     options: ResetOffsetsOptions = {},
   ): Promise<readonly ResetOffset[]> {
-    checkReset(to, options, this.#deps.cluster.ignored)
+    checkReset(to, options)
     const deadline = this.#deadline(options)
     const required = options.topic === undefined ? [] : [nameOf(options.topic)]
     const topics = await topicsById(this.#deps.cluster, deadline, required)

@@ -17,7 +17,7 @@ import { isCancelledOrClosed, SluiceError, sluiceErrorOf } from '../errors.ts'
 import { type StartSpec } from './start-spec.ts'
 import { requestOffsets } from '../cluster/list-offsets.ts'
 import { withMissingPermissions } from '../cluster/permissions.ts'
-import { rejectForeignOptions } from '../option-checks.ts'
+import { rejectForeignOptions, rejectUnknown } from '../option-checks.ts'
 import { type EndOffsets, FetchCollector } from './fetch-collector.ts'
 import { RecordIterator } from './record-iterator.ts'
 import {
@@ -173,8 +173,7 @@ export class Consumer {
     let ends: EndOffsets | undefined
     return new RecordIterator(handles, {
       begin: async () => {
-        ends = await this.#begin(handles, options)
-        this.#cluster.ignored.warnUnknown('subscribe', options, loopOptionNames.subscribe)
+        ends = await this.#begin(handles, options, 'subscribe')
         ending = combineSignals(loopExit.signal, options.signal) // `end` is called, and releases this, only if `begin` succeeded
       },
       reading: this.#collector,
@@ -197,8 +196,7 @@ export class Consumer {
     options: BatchOptions = {},
   ): AsyncIterableIterator<RecordBatch<K, V>> {
     const handles = handlesOf<K, V>(topics)
-    const ends = await this.#begin(handles, options)
-    this.#cluster.ignored.warnUnknown('batches', options, loopOptionNames.batches)
+    const ends = await this.#begin(handles, options, 'batches')
     try {
       for (;;) {
         const batch = await this.#collector.nextBatch(handles, { ...options, ends })
@@ -282,8 +280,10 @@ export class Consumer {
   async #begin<K, V>(
     handles: Handles<K, V>,
     options: SubscribeOptions,
+    method: keyof typeof loopOptionNames,
   ): Promise<EndOffsets | undefined> {
     rejectForeignOptions(options)
+    rejectUnknown(method, options, loopOptionNames[method])
     const until: unknown = options.until // untyped callers may pass anything
     if (until !== undefined && until !== 'end')
       throw new SluiceError('INVALID_ARGUMENT', "until can only be 'end'")

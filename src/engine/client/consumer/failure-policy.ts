@@ -5,7 +5,7 @@ import { type RecordHandler, type RunOptions } from '../group/run-options.ts'
 import { FailureHandler } from '../handler/failure-handler.ts'
 import { checkFailureOptions, failureNames, rejectOption, retryNames } from '../handler/options.ts'
 import { consumerPolicy } from '../handler/retry-policy.ts'
-import { checkFields } from '../option-checks.ts'
+import { checkFields, rejectUnknown } from '../option-checks.ts'
 import { type Producer } from '../producer/producer.ts'
 import { nameOf } from '../topic-handle.ts'
 import { SluiceError } from '../errors.ts'
@@ -31,8 +31,8 @@ export class FailurePolicy<K, V> {
 
   constructor(cluster: ClusterView, options: FailurePolicyOptions<K, V>) {
     checkFields('failurePolicy', options, ['name', 'signal', ...failureNames])
-    checkFailureOptions(options, cluster.ignored)
-    cluster.ignored.warnUnknown('retry', options.retry ?? {}, retryNames)
+    checkFailureOptions(options)
+    rejectUnknown('retry', options.retry ?? {}, retryNames)
     const { name, deadLetter, signal = new AbortController().signal } = options
     if (typeof (name as unknown) !== 'string' || name === '')
       rejectOption("failurePolicy requires a name, such as { name: 'billing' }")

@@ -16,8 +16,7 @@ import { isCancelledOrClosed, SluiceError } from '../errors.ts'
 import { FailureHandler } from '../handler/failure-handler.ts'
 import { consumerPolicy } from '../handler/retry-policy.ts'
 import { instrumentHandler } from '../handler/instrument-handler.ts'
-import { rejectForeignOptions } from '../option-checks.ts'
-import { type IgnoredArguments } from '../ignored-arguments.ts'
+import { rejectForeignOptions, rejectUnknown } from '../option-checks.ts'
 import { compressingWriter } from '../producer/compressing-writer.ts'
 import { type Producer } from '../producer/producer.ts'
 import { RecordIterator } from '../consumer/record-iterator.ts'
@@ -106,7 +105,7 @@ export class GroupConsumer {
     topics: Topics<K, V>,
     options: GroupSubscribeOptions = {},
   ): AsyncIterableIterator<ConsumedRecord<K, V>> {
-    checkLoopOptions('subscribe', options, this.#cluster.ignored)
+    checkLoopOptions('subscribe', options)
     const handles = handlesOf<K, V>(topics)
     const loopExit = new AbortController()
     let ending: CombinedSignal | undefined
@@ -136,7 +135,7 @@ export class GroupConsumer {
     topics: Topics<K, V>,
     options: GroupBatchOptions = {},
   ): AsyncIterableIterator<RecordBatch<K, V>> {
-    checkLoopOptions('batches', options, this.#cluster.ignored)
+    checkLoopOptions('batches', options)
     const handles = handlesOf<K, V>(topics)
     await this.#begin(handles, options.signal)
     let isInBody = false
@@ -439,22 +438,17 @@ export class GroupConsumer {
   }
 }
 
-/** Rejects the options of other Kafka clients, and warns about options that apply only to standalone consumers. */
-function checkLoopOptions(
-  method: keyof typeof loopOptionNames,
-  options: object,
-  ignored: IgnoredArguments,
-): void {
+/** Rejects unknown options, and those that apply only to standalone consumers. */
+function checkLoopOptions(method: keyof typeof loopOptionNames, options: object): void {
   rejectForeignOptions(options)
-  ignored.warnUnknown(method, options, loopOptionNames[method])
-  for (const name of ['from', 'until', 'partitions']) {
-    if (Reflect.get(options, name) === undefined) continue
-    const hint =
-      name === 'from'
-        ? '. Set the start position of a new group with client.consumer({ group, from })'
-        : ''
-    ignored.warn(`${name} is ignored: it is for consumers without a group${hint}`)
+  const standalone = 'it is for consumers without a group'
+  const hints = {
+    from: `${standalone}. Set the start position of a new group with client.consumer({ group, from })`,
+    until: standalone,
+    partitions: standalone,
   }
+  const known = loopOptionNames[method].filter((name) => !Object.hasOwn(hints, name))
+  rejectUnknown(method, options, known, hints)
 }
 
 function topicPartitionOf({ topic, partition }: TopicPartition): TopicPartition {

@@ -10,7 +10,7 @@ import {
   rejectOption,
   retryNames,
 } from '../handler/options.ts'
-import { checkNames } from '../option-checks.ts'
+import { checkNames, rejectUnknown } from '../option-checks.ts'
 import { type IgnoredArguments } from '../ignored-arguments.ts'
 import { type Producer } from '../producer/producer.ts'
 import { type NamedTopic } from '../topic-handle.ts'
@@ -115,10 +115,7 @@ const knownNames: readonly (keyof RunOptions | keyof TransactionalRunOptions)[] 
 
 const hints = { ...failureHints, rateLimit: 'only queue.run has a rate limit' }
 
-/**
- * Throws `INVALID_ARGUMENT` for an invalid handler or invalid options, before any record is read. Unknown fields of
- * `retry` and `concurrency` only log a warning.
- */
+/** Throws `INVALID_ARGUMENT` for an invalid handler or invalid options, before any record is read. */
 export function checkRun<K, V>(
   handler: unknown,
   options: RunOptions<K, V> | TransactionalRunOptions<K, V>,
@@ -129,24 +126,21 @@ export function checkRun<K, V>(
   checkNames('run', options, knownNames, hints)
   const retry: unknown = options.retry ?? {}
   if (typeof retry === 'object' && retry !== null)
-    ignored.warnUnknown('retry', retry, retryNames, {
+    rejectUnknown('retry', retry, retryNames, {
       retries: 'use retry: { attempts }',
     })
   // `false` is accepted as "no retries", because `isWanted && { attempts }` evaluates to it.
-  else if (retry !== false)
-    ignored.warn(
-      'retry is ignored, and a record is tried once: it must be an object, such as retry: { attempts: 5 }',
-    )
+  else if (retry !== false) rejectOption('retry must be an object, such as retry: { attempts: 5 }')
   const concurrency = 'concurrency' in options ? options.concurrency : undefined
   const by: unknown = concurrency?.by
   if (concurrency !== undefined && by !== 'key' && by !== 'partition')
     rejectOption(`concurrency.by is ${String(by)}, it must be 'key' or 'partition'`)
-  ignored.warnUnknown('concurrency', concurrency ?? {}, ['by', 'max'])
+  rejectUnknown('concurrency', concurrency ?? {}, ['by', 'max'])
   const isTransactional = 'transaction' in options
   if (isTransactional && concurrency !== undefined)
     ignored.warn('concurrency is ignored: the handlers of a transactional run are sequential')
   if (!isTransactional && Reflect.get(options, 'recordCountMax') !== undefined)
     ignored.warn('recordCountMax is ignored: it applies only to a run with a transaction')
   checkCount('concurrency.max', concurrency?.max)
-  checkFailureOptions(options, ignored)
+  checkFailureOptions(options)
 }

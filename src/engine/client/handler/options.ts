@@ -3,7 +3,7 @@ import { type Offset, type PartitionIndex } from '../../../base/id.ts'
 import { type RecordHeader } from '../../../core/record/batch-writer.ts'
 import { type BackoffOptions } from '../../runtime/backoff.ts'
 import { SluiceError } from '../errors.ts'
-import { type IgnoredArguments } from '../ignored-arguments.ts'
+import { rejectUnknown } from '../option-checks.ts'
 import { type NamedTopic } from '../topic-handle.ts'
 
 /**
@@ -72,10 +72,7 @@ export const failureHints: Readonly<Record<string, string>> = {
 export const retryNames = ['attempts', 'backoff', 'when']
 
 /** Throws `INVALID_ARGUMENT` for failure options that cannot work. They may come from untyped code or from a file. */
-export function checkFailureOptions(
-  options: FailureOptions,
-  ignored: Pick<IgnoredArguments, 'warnUnknown'>,
-): void {
+export function checkFailureOptions(options: FailureOptions): void {
   const { retry, onFailure, onAttemptFailed, handlerTimeoutMs } = options
   checkCount('retry.attempts', retry?.attempts)
   checkCount('handlerTimeoutMs', handlerTimeoutMs)
@@ -93,7 +90,7 @@ export function checkFailureOptions(
   const jitter: unknown = retry?.backoff?.jitter
   if (jitter !== undefined && typeof jitter !== 'boolean')
     rejectOption(`retry.backoff.jitter is ${shown(jitter)}, it must be true or false`)
-  ignored.warnUnknown('retry.backoff', retry?.backoff ?? {}, ['initialMs', 'maxMs', 'jitter'])
+  rejectUnknown('retry.backoff', retry?.backoff ?? {}, ['initialMs', 'maxMs', 'jitter'])
 }
 
 /** Throws `INVALID_ARGUMENT` unless `count` is undefined or a positive integer. */

@@ -431,7 +431,7 @@ export class Producer {
   #encode<K, V>(topic: TopicHandle<K, V>, record: ProducerRecord<K, V>, atMs: number): RecordInput {
     const added = this.#cluster.ports.diagnostics?.sending(topic.name, record)
     const input = encodeRecord(topic, record, atMs, added)
-    this.#fields.observe(record)
+    this.#fields.observe(record, topic.name)
     return input
   }
 

@@ -1,9 +1,6 @@
-/**
- * Checks the fields of every record, and the options of `send` and `sendMany`. An unknown one gets a warning. A delay
- * under a wrong name or in the wrong place is rejected, because the record would be delivered immediately.
- */
+/** Checks the fields of every record, and the options of `send` and `sendMany`. An unknown one is rejected, because it would be lost. */
 import { SluiceError } from '../errors.ts'
-import { hintFor } from '../option-checks.ts'
+import { hintFor, rejectUnknown } from '../option-checks.ts'
 import { callOptionNames, type IgnoredArguments } from '../ignored-arguments.ts'
 
 const known = [
@@ -51,9 +48,6 @@ const delayFields: ReadonlyMap<string, string> = new Map([
   ['deliverAtMs', 'deliverAtMs'],
 ])
 
-/** Field names may come from a program's input, so the number of remembered names is limited. */
-const reportedCountMax = 100
-
 interface CheckedRecord {
   readonly headers?: unknown
   readonly delayMs?: unknown
@@ -66,25 +60,24 @@ interface CheckedRecord {
 /** Checks the records of one producer. */
 export class RecordFieldChecker {
   readonly #ignored: IgnoredArguments
-  readonly #reported = new Set<string>()
 
   constructor(ignored: IgnoredArguments) {
     this.#ignored = ignored
   }
 
   /** Called for each record before it is sent. Allocates nothing for a valid record. */
-  observe(record: CheckedRecord): void {
+  observe(record: CheckedRecord, topic: string): void {
     const { headers } = record
     // `false` is accepted as "no headers", because `isTraced && { trace }` evaluates to it.
     if (typeof headers !== 'object' && headers !== undefined && headers !== false)
-      this.#ignored.warn('headers of a record are ignored: they must be { name: value }')
+      throw new SluiceError('INVALID_ARGUMENT', 'the headers of a record must be { name: value }')
     if (record.deduplicationId !== undefined && isForgottenAtOnce(record))
       this.#ignored.warnAmbiguous(
         'A record with a deduplicationId and a delayMs of 0 is discarded if that ID is pending, but its own later duplicates are delivered. To discard those too, add deduplicationWindowMs.',
       )
     for (const name in record) {
       if (isCommon(name)) continue
-      if (!known.includes(name)) this.#unknown(record, name)
+      if (!known.includes(name)) rejectUnknownField(record, name, topic)
       else if (record.deduplicationId === undefined) rejectWithoutId(record, name)
     }
   }
@@ -93,28 +86,23 @@ export class RecordFieldChecker {
   checkOptions(owner: string, options: object): void {
     for (const name in options) {
       if (callOptionNames.includes(name)) continue
-      rejectDelay(`${owner} has no option ${name}`, name, Reflect.get(options, name))
-      if (name === 'ttlMs' || deduplicationFields.includes(name))
-        throw new SluiceError(
-          'INVALID_ARGUMENT',
-          `${owner} has no option ${name}: it is a field of the record`,
-        )
-      this.#ignored.warnUnknown(owner, options, callOptionNames, optionHints)
+      const value: unknown = Reflect.get(options, name)
+      rejectDelay(`${owner} has no option ${name}`, name, value)
+      rejectUnknown(owner, { [name]: value }, callOptionNames, optionHints)
     }
   }
+}
 
-  #unknown(record: CheckedRecord, name: string): void {
-    const value: unknown = Reflect.get(record, name)
-    // A consumed record that is forwarded has extra fields, which the application does not expect to have an effect.
-    const isForwarded = 'offset' in record && 'timestampMs' in record
-    if (value === undefined || !Object.hasOwn(record, name)) return
-    if (record.delayMs === undefined && record.deliverAtMs === undefined)
-      rejectDelay(`a record has no field ${name}`, name, value)
-    if (isForwarded || this.#reported.has(name) || this.#reported.size >= reportedCountMax) return
-    this.#reported.add(name)
-    const hint = hints.get(name) ?? hintFor(name, known) ?? `valid fields: ${known.join(', ')}`
-    this.#ignored.warn(`The field ${name} of a record is ignored, ${hint}`)
-  }
+function rejectUnknownField(record: CheckedRecord, name: string, topic: string): void {
+  const value: unknown = Reflect.get(record, name)
+  if (value === undefined || !Object.hasOwn(record, name)) return
+  if (name === 'topic' && value === topic) return
+  if (record.delayMs === undefined && record.deliverAtMs === undefined)
+    rejectDelay(`a record has no field ${name}`, name, value)
+  // A consumed record that is forwarded has extra fields, which the application does not expect to have an effect.
+  if ('offset' in record && 'timestampMs' in record) return
+  const hint = hints.get(name) ?? hintFor(name, known) ?? `valid fields: ${known.join(', ')}`
+  throw new SluiceError('INVALID_ARGUMENT', `a record has no field ${name}, ${hint}`)
 }
 
 /** Spares most records the search in `known`. */

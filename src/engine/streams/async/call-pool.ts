@@ -47,12 +47,12 @@ export class CallPool {
   }
 }
 
-/** Throws `TopologyError` for a `retry` option that `consumer.run` would reject or ignore. */
+/** Throws `TopologyError` for a `retry` option that `consumer.run` would reject. */
 export function checkRetryOptions({ nodes }: Topology): void {
   for (const call of nodes.flatMap((node) => node.call ?? [])) {
     try {
       rejectUnknown('retry', call.retry ?? {}, retryNames)
-      checkFailureOptions(call, { warnUnknown: rejectUnknown })
+      checkFailureOptions(call)
     } catch (cause) {
       throw new TopologyError(`${call.name} has an invalid option: ${reasonOf(cause)}`, { cause })
     }

@@ -1,4 +1,4 @@
-/** Checks that no call ignores an option silently: it warns, or rejects if ignoring it would give a wrong result. */
+/** Checks that no call ignores an option silently: it rejects it, or warns if it could not affect any record. */
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type Client } from '../../../../src/app/sdk/client.ts'
 import { type TestCluster } from '../../../../src/app/testkit/index.ts'
@@ -49,13 +49,15 @@ const sends: Record<string, Call> = {
       .transaction(async (tx) => tx.send('later', record, extra)),
 }
 const from = 'earliest'
-const calls: Record<string, Call> = {
-  ...sends,
+const lenientCalls: Record<string, Call> = {
   flush: async (client, extra) => client.producer().flush(extra),
   transaction: async (client, extra) =>
     client.producer({ transactionalId: 'x' }).transaction(async () => Promise.resolve(), extra),
   'producer.close': async (client, extra) => client.producer().close(extra),
   'client.close': async (client, extra) => client.close(extra),
+}
+const calls: Record<string, Call> = {
+  ...sends,
   subscribe: async (client, extra) => client.consumer({ from }).subscribe('jobs', extra).next(),
   batches: async (client, extra) => client.consumer({ from }).batches('jobs', extra).next(),
   'subscribe in a group': async (client, extra) =>
@@ -69,18 +71,28 @@ const calls: Record<string, Call> = {
   'admin.groups.list': async ({ admin }, extra) => admin.groups.list(extra),
 }
 
-test.each(Object.entries(calls))('%s: an unknown option gets one warning', async (_, call) => {
-  const { client, warnings } = newClient()
-  await call(client, { jobId: 7, priority: undefined })
-  await client.close()
-  expect(warnings).toEqual([expect.stringContaining('jobId')])
+test.each(Object.entries(calls))('%s: an unknown option is rejected', async (_, call) => {
+  await using client = cluster.client()
+  await expect(call(client, { jobId: 7 })).rejects.toMatchObject({
+    code: 'INVALID_ARGUMENT',
+    message: expect.stringContaining('jobId') as unknown,
+  })
+  await call(client, { priority: undefined })
 })
 
-test.each(Object.entries(sends))('%s: the warning for repeat names schedules', async (_, call) => {
-  const { client, warnings } = newClient()
-  await call(client, { repeat: { every: 1000 } })
-  await client.close()
-  expect(warnings).toEqual([expect.stringContaining('client.admin.schedules.upsert')])
+test.each(Object.entries(lenientCalls))(
+  '%s: an unknown option gets one warning',
+  async (_, call) => {
+    const { client, warnings } = newClient()
+    await call(client, { jobId: 7, priority: undefined })
+    await client.close()
+    expect(warnings).toEqual([expect.stringContaining('jobId')])
+  },
+)
+
+test.each(Object.entries(sends))('%s: the error for repeat names schedules', async (_, call) => {
+  await using client = cluster.client()
+  await expect(call(client, { repeat: { every: 1000 } })).rejects.toThrow('schedules.upsert')
 })
 
 test.each(Object.entries(sends))(
@@ -96,7 +108,6 @@ test.each(Object.entries(sends))(
         message: expect.stringMatching(/value, (delayMs|deliverAtMs)/) as unknown,
       })
     expect(await ends()).toEqual(before)
-    await call(client, { delay: 0 })
     await client.close()
   },
 )
@@ -130,6 +141,6 @@ test('the logger gets the released name of the warning, and its standard name in
   const names: unknown[] = []
   const logger = warningsTo((fields, event) => names.push([event, fields['event']]))
   await using client = cluster.client({ logger })
-  await client.producer().send('later', record, { timeout: 1000 } as object)
+  await client.producer().flush({ timeout: 1000 } as object)
   expect(names).toContainEqual(['argument-passed-over', 'unknown-option-ignored'])
 })

@@ -2,7 +2,7 @@
 import { durationProblem } from '../../../../core/api/scheduled.ts'
 import { priorityParentOf } from '../../../../core/ownership/names.ts'
 import { checkCount, rejectOption, retryNames } from '../../handler/options.ts'
-import { callOptionNames, type IgnoredArguments } from '../../ignored-arguments.ts'
+import { callOptionNames } from '../../ignored-arguments.ts'
 import { checkIsObject, checkNames } from '../../option-checks.ts'
 import { configsOf, type QueueLimitChanges } from '../admin/queue-limit-configs.ts'
 import { checkPriorities } from '../worker/priorities.ts'
@@ -57,10 +57,7 @@ export function checkQueueName(name: unknown): void {
 }
 
 /** Returns undefined if the options declare nothing. Throws `INVALID_ARGUMENT`. */
-export function definitionOf<T>(
-  options: JobQueueOptions<T>,
-  ignored: IgnoredArguments,
-): QueueDefinition | undefined {
+export function definitionOf<T>(options: JobQueueOptions<T>): QueueDefinition | undefined {
   checkIsObject(options, '{ retry: { attempts: 8 } }')
   checkNames(
     'client.jobs',
@@ -87,7 +84,7 @@ export function definitionOf<T>(
     )
   if (priorities !== undefined) checkPriorities(priorities)
   configsOf({ concurrency, rateLimit })
-  checkQueueRun(() => undefined, runOptionsOf(options), ignored)
+  checkQueueRun(() => undefined, runOptionsOf(options))
   checkNames('retry', retry ?? {}, retryNames)
   const problem = durationProblem('deduplicationWindowMs', deduplicationWindowMs, 1)
   if (problem !== undefined) rejectOption(problem)

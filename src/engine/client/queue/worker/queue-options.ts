@@ -12,7 +12,6 @@ import {
   rejectOption,
   retryNames,
 } from '../../handler/options.ts'
-import { type IgnoredArguments } from '../../ignored-arguments.ts'
 import { checkIsObject, checkNames } from '../../option-checks.ts'
 import { type NamedTopic } from '../../topic-handle.ts'
 import { checkPriorities } from './priorities.ts'
@@ -153,11 +152,7 @@ export function checkQueue(options: QueueOptions): void {
 }
 
 /** Throws `INVALID_ARGUMENT` for an invalid handler or invalid options, before any record is read. */
-export function checkQueueRun<K, V>(
-  handler: unknown,
-  options: QueueRunOptions<K, V>,
-  ignored: IgnoredArguments,
-): void {
+export function checkQueueRun<K, V>(handler: unknown, options: QueueRunOptions<K, V>): void {
   if (typeof handler !== 'function')
     rejectOption('run requires a handler function: queue.run(async (record) => …)')
   checkIsObject(options, '{ concurrency: 32 }')
@@ -169,7 +164,7 @@ export function checkQueueRun<K, V>(
   checkCount('ttlMs', options.ttlMs)
   if (options.results !== undefined) checkResults(options.results)
   if (rateLimit !== undefined) checkRateLimit(rateLimit)
-  checkFailureOptions(options, ignored)
+  checkFailureOptions(options)
   // A long delay becomes the due time of a scheduled record, so a queue also needs a real upper limit.
   const { initialMs, maxMs } = retry.backoff ?? { initialMs: 0, maxMs: 0 }
   if (!Number.isFinite(maxMs) || maxMs < initialMs)

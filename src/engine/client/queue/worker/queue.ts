@@ -77,7 +77,7 @@ export class Queue<K, V> {
     options: QueueRunOptions<K, V> = {},
   ): Promise<void> {
     const handler = given as QueueHandler<K, V> // only a run with `results` is given one that needs more
-    checkQueueRun(handler, options, this.#cluster.ignored)
+    checkQueueRun(handler, options)
     if (this.#isClosed) throw new SluiceError('CLOSED', 'the queue is closed')
     const { signal } = options
     if (signal?.aborted === true) return

@@ -233,10 +233,9 @@ const sending =
     for (const more of fields) await producer.send(jobs, { value: 'd', ...more })
   }
 const resetting =
-  (to: unknown, options: object, expected: number): Use =>
+  (to: unknown, options: object = {}): Use =>
   async ({ admin }) => {
-    const resets = await admin.groups.resetOffsets('g', to as never, { topic: 'jobs', ...options })
-    expect(resets).toMatchObject([{ to: expected }])
+    await admin.groups.resetOffsets('g', to as never, { topic: 'jobs', ...options })
   }
 const runningOnNothing: Use = async (client, fixture) => {
   const consumer = client.consumer(group)
@@ -251,21 +250,28 @@ test.each<[string, Use]>([
   ['no option retries, use retry: { attempts }', runningWith({ retry: { retries: 3 } })],
   ['no option maxx, did you mean max', runningWith({ concurrency: { by: 'key', maxx: 1 } })],
   ['client.consumer({ group, from })', looping('subscribe', { from: 'earliest' })],
-  ['until is ignored', looping('subscribe', { until: 'end' })],
-  ['partitions is ignored', looping('batches', { partitions: [0] })],
-  ['its topic list is empty', runningOnNothing],
-  ['timestamp of a record is ignored, use timestampMs', sending({}, { timestamp: '5' })],
-  ['header of a record is ignored, did you mean headers', sending({ header: {} })],
-  ['headers of a record are ignored', sending({ headers: false }, { headers: 0 })],
-  ['resetOffsets has no option reason', resetting({ offset: '1' }, { reason: 'replay' }, 1)],
-  ["treats 'LATEST' as 'latest'", resetting('LATEST', {}, 3)],
-  ["a negative offset as 'earliest'", resetting({ offset: -97 }, {}, 0)],
-])('an argument that has no effect is ignored, with one warning: %s', async (expected, use) => {
+  ['no option until, it is for consumers without a group', looping('subscribe', { until: 'end' })],
+  ['no option partitions', looping('batches', { partitions: [0] })],
+  ['no field timestamp, use timestampMs', sending({}, { timestamp: '5' })],
+  ['no field header, did you mean headers', sending({ header: {} })],
+  ['headers of a record must be', sending({ headers: false }, { headers: 0 })],
+  ['resetOffsets has no option reason', resetting({ offset: '1' }, { reason: 'replay' })],
+  ["must be 'earliest', 'latest'", resetting('LATEST')],
+  ['Only a shift may be negative', resetting({ offset: -1 })],
+])('an argument that would be ignored is rejected: %s', async (expected, use) => {
+  await withJobs(async (client, fixture) => {
+    await expect(use(client, fixture)).rejects.toMatchObject({
+      code: 'INVALID_ARGUMENT',
+      message: expect.stringContaining(expected) as unknown,
+    })
+  })
+})
+
+test('an empty topic list gets one warning', async () => {
   await withJobs(async (client, fixture, warnings) => {
-    await use(client, fixture)
-    await fixture.sleep(1)
-    await use(client, fixture)
-    expect(warnings).toEqual([expect.stringContaining(expected)])
+    await runningOnNothing(client, fixture)
+    await runningOnNothing(client, fixture)
+    expect(warnings).toEqual([expect.stringContaining('its topic list is empty')])
   })
 })
 
