@@ -87,6 +87,11 @@ export const anyRecord: fc.Arbitrary<MetadataRecord> = fc.oneof(
     name: fc.string(),
     topicId: topicPartition.topicId,
   }),
+  fc.record({
+    type: fc.constant('topic-target-factor' as const),
+    topicId: topicPartition.topicId,
+    replicationFactor: fc.nat(1000),
+  }),
   fc.record({ type: fc.constant('remove-topic' as const), topicId: topicPartition.topicId }),
   pruned(
     fc.record({

@@ -216,7 +216,7 @@ export const quorumEvents: LogEvents = {
   'leaders-changed': info('Partitions got new leaders.'),
   'leaders-returned': info('Leaderships moved back to their preferred replicas.'),
   'replicas-added': info(
-    'The controller added replicas to internal topics that were below their replication factor.',
+    'The controller added replicas to topics that were created while the cluster was too small for their replication factor.',
   ),
   'partitions-moved': info('Partition reassignments completed.'),
 }

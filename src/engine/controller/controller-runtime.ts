@@ -290,7 +290,7 @@ export class ControllerRuntime {
     }
   }
 
-  /** Adds replicas of internal topics to newly joined brokers, one per partition at a time. */
+  /** Adds missing replicas to newly joined brokers, one per partition at a time. */
   async #addReplicas(term: ControllerTerm): Promise<void> {
     const { ports, settings } = this.#options
     const intervalMs = settings['leader.imbalance.check.interval.ms']

@@ -16,7 +16,7 @@ export const replicationSettings = {
   'default.replication.factor': int(
     'dynamic',
     -1,
-    'Default replication factor of a new topic. -1 means 3, or the number of brokers if that is smaller.',
+    'Default replication factor of a new topic. -1 means 3. In a smaller cluster, the topic then gains replicas as brokers join.',
     { min: 1, max: 1000, also: -1 },
   ),
   'min.insync.replicas': int(

@@ -4,7 +4,7 @@
  * is in the image, so a reassignment survives controller failover.
  */
 import { present } from '../../../base/assert.ts'
-import { partitionIndex, type NodeId } from '../../../base/id.ts'
+import { partitionIndex, type NodeId, type TopicId } from '../../../base/id.ts'
 import { reject, type Rejection } from '../../api/error-code.ts'
 import {
   type AlterReassignmentsRequest,
@@ -42,6 +42,8 @@ export function decideAlterReassignments(
   const directories = new DirectoryPlacement(view.image)
   const seen = new Set<string>()
   const records: PartitionChangeRecord[] = []
+  /** Topics for which the operator lowers the replication factor, so that they must not grow again. */
+  const resized = new Set<TopicId>()
   const partitions = reassignments.map((reassignment): ReassignmentResult => {
     const { topic, partition } = reassignment
     const name = `${topic}-${partition}`
@@ -53,9 +55,17 @@ export function decideAlterReassignments(
       return { topic, partition, error: { code: outcome.code, message: outcome.message } }
     const change = planChange(view, outcome.imagePartition, { assignment: outcome.assignment })
     if (change !== undefined) records.push(change)
+    const { id, targetFactor } = outcome.imagePartition.topic
+    const count = originalReplicas(registrationAt(outcome.imagePartition)).length
+    if (targetFactor !== undefined && (reassignment.replicas?.length ?? count) < count)
+      resized.add(id)
     return { topic, partition }
   })
-  return decided(records, { partitions })
+  const cleared = Array.from(
+    resized,
+    (topicId) => ({ type: 'topic-target-factor', topicId }) as const,
+  )
+  return decided([...records, ...cleared], { partitions })
 }
 
 /** Lists the reassignments in progress. */

@@ -1,6 +1,7 @@
 /**
- * Raises the replication factor of internal topics as brokers join. Such a topic is created with the brokers available
- * at first use, so a cluster that starts node by node would otherwise lose its groups when the first broker fails.
+ * Raises the replication factor of internal topics, and of topics that took the default, as brokers join. Such a topic is
+ * created with the brokers available at the time, so a cluster that starts node by node would otherwise lose it when the
+ * first broker fails.
  *
  * A partition gains one replica at a time, and only while all its replicas are in sync and it is not being reassigned.
  * Writes therefore continue even at a `metadata.version` without adding replicas: the default `min.insync.replicas` is
@@ -40,6 +41,9 @@ const factorKeys = {
   [scheduledTopic]: 'scheduled.topic.replication.factor',
 } as const satisfies Readonly<Record<string, keyof Settings>>
 
+/** Limits one batch of the metadata log. Later checks continue with the other topics. */
+const recordCountMax = 1000
+
 /** Adds missing replicas. `isWaiting` means that a broker has only just joined and may receive replicas soon. */
 export function decideAddReplicas(
   view: ClusterView,
@@ -51,19 +55,21 @@ export function decideAddReplicas(
   const brokers = active
     .filter(({ id }) => isStable(id))
     .toSorted((left, right) => left.id - right.id)
-  const records = Object.entries(factorKeys).flatMap(([name, key]) => {
+  const internal = Object.entries(factorKeys).flatMap(([name, key]) => {
     const id = image.topicIds.get(name)
     const topic = id === undefined ? undefined : image.topics.get(id)
     if (topic === undefined || (name === schemasTopic && takeoverOf(image) === undefined)) return []
-    const replicationFactor = nodeConfig.settings[key]
-    return grow(topic, {
-      image,
-      brokers,
-      directories,
-      replicationFactor,
-      isReassignment: supportsReassignment(image),
-    })
+    return [{ ...topic, targetFactor: nodeConfig.settings[key] }]
   })
+  const others = [...image.topics.values()].filter(({ name }) => !Object.hasOwn(factorKeys, name))
+  const by = { image, brokers, directories, isReassignment: supportsReassignment(image) }
+  const records: PartitionChangeRecord[] = []
+  for (const topic of [...internal, ...others]) {
+    const replicationFactor = topic.targetFactor ?? 0
+    if (topic.partitions.some(({ replicas }) => replicas.length < replicationFactor))
+      records.push(...grow(topic, { ...by, replicationFactor }))
+    if (records.length >= recordCountMax) break
+  }
   const isWaiting = active.some(({ id }) => !isStable(id))
   return decided(records, { addedCount: records.length, isWaiting })
 }

@@ -10,6 +10,7 @@ import { reject, type Rejection } from '../../api/error-code.ts'
 import { dynamicSetting, isCordoned, topicResource } from '../../config/effective-config.ts'
 import { topicConfigOf } from '../../config/kafka-names.ts'
 import { type ConfigRecord } from '../../metadata/records/config.ts'
+import { requireLevel, safeDefaultsLevel } from '../../metadata/features.ts'
 import { countHosts } from '../../metadata/hosts.ts'
 import { checkConfig, validateScheduledTopic, validateCompactionLags } from '../config/check.ts'
 import { flushCountRecords } from '../config/flush-count.ts'
@@ -25,6 +26,9 @@ import { validatePartitionCount, validateRequestSize } from '../../api/partition
 import { rejectReceipts } from '../config/receipts.ts'
 import { rejectSchemaConfigs } from './schema-rules.ts'
 import { rejectUnsupportedProtection } from '../config/protection.ts'
+
+/** A topic that gets fewer replicas by default gains the rest as hosts join (`add-replicas.ts`). */
+const defaultFactor = 3
 
 type TopicResult = CreateTopicsResponse['topics'][number]
 
@@ -55,7 +59,7 @@ interface CreateContext extends Pick<SoftState, 'newTopicId'> {
 
 function create(draft: Draft, topic: NewTopic, context: CreateContext): TopicResult | Rejection {
   const view = draft.view()
-  const { partitionCount, replicationFactor } = sizeOf(view, topic)
+  const { partitionCount, replicationFactor, grows } = sizeOf(view, topic)
   const rejection =
     validateTopicName(topic.name) ??
     rejectExisting(view, topic.name) ??
@@ -104,6 +108,7 @@ function create(draft: Draft, topic: NewTopic, context: CreateContext): TopicRes
   if (!plan.ok) return plan
   // Configs come first, because min ISR determines the ELR of a new partition.
   draft.add([{ type: 'topic', name: topic.name, topicId }, ...configs])
+  if (grows) draft.add([{ type: 'topic-target-factor', topicId, replicationFactor: defaultFactor }])
   const { image } = draft.view()
   const directories = new DirectoryPlacement(image)
   const partitionContext = { topicId, topicName: topic.name, directories }
@@ -118,11 +123,16 @@ function create(draft: Draft, topic: NewTopic, context: CreateContext): TopicRes
 function sizeOf(
   view: ClusterView,
   topic: NewTopic,
-): { readonly partitionCount: number; readonly replicationFactor: number } {
+): {
+  readonly partitionCount: number
+  readonly replicationFactor: number
+  readonly grows: boolean
+} {
   if (topic.assignments !== undefined) {
     return {
       partitionCount: topic.assignments.length,
       replicationFactor: topic.assignments[0]?.length ?? 0,
+      grows: false,
     }
   }
   const partitionCount =
@@ -135,7 +145,11 @@ function sizeOf(
   const machineCount = countHosts(brokers.filter(({ id }) => !isCordoned(view.image, id)))
   return {
     partitionCount,
-    replicationFactor: takesDefault ? Math.max(1, Math.min(3, machineCount)) : factor,
+    replicationFactor: takesDefault ? Math.max(1, Math.min(defaultFactor, machineCount)) : factor,
+    grows:
+      takesDefault &&
+      machineCount < defaultFactor &&
+      requireLevel(view.image, safeDefaultsLevel, 'A target factor') === undefined,
   }
 }
 

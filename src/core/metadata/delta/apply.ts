@@ -39,7 +39,7 @@ import {
 } from '../records/security.ts'
 import { type MetadataRecord } from '../records/record.ts'
 import { type BrokerStateRecord, type PartitionStateRecord } from '../records/state.ts'
-import { type TopicRecord } from '../records/topic.ts'
+import { type TopicRecord, type TopicTargetFactorRecord } from '../records/topic.ts'
 import { aclKey } from '../../security/acl.ts'
 import { type ScramCredential } from '../../security/scram.ts'
 import { type MetadataDelta } from './delta.ts'
@@ -103,6 +103,9 @@ class ImageBuilder {
         return
       case 'topic':
         this.#addTopic(record)
+        return
+      case 'topic-target-factor':
+        this.#setTargetFactor(record)
         return
       case 'partition':
         this.#addPartition(record)
@@ -234,6 +237,14 @@ class ImageBuilder {
       topicIds: topicIds.set(record.name, record.topicId),
     }
     this.#partitions.set(record.topicId, [])
+  }
+
+  #setTargetFactor({ topicId, replicationFactor }: TopicTargetFactorRecord): void {
+    const { topics } = this.#image
+    const { id, name, partitions } = present(topics.get(topicId), `topic ${topicId}`)
+    const target = replicationFactor !== undefined && { targetFactor: replicationFactor }
+    this.#image = { ...this.#image, topics: topics.set(id, { id, name, partitions, ...target }) }
+    this.#mutablePartitions(id) // lists the topic in the delta
   }
 
   #removeTopic(id: TopicId): void {

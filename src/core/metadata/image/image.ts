@@ -99,6 +99,8 @@ export interface TopicImage {
   readonly id: TopicId
   readonly name: string
   readonly partitions: readonly PartitionRegistration[]
+  /** The replication factor to grow to as hosts join, if the topic took the default while the cluster was too small. */
+  readonly targetFactor?: number
 }
 
 /** A user's credentials, at most one per mechanism. */

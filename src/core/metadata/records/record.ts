@@ -18,7 +18,7 @@ import {
   userScramCredential,
 } from './security.ts'
 import { brokerState, partitionState } from './state.ts'
-import { removeTopic, topic } from './topic.ts'
+import { removeTopic, topic, topicTargetFactor } from './topic.ts'
 
 export const recordTypes = [
   registerBroker,
@@ -27,6 +27,7 @@ export const recordTypes = [
   brokerRegistrationChange,
   unregisterBroker,
   topic,
+  topicTargetFactor,
   newPartition,
   partitionChange,
   removeTopic,

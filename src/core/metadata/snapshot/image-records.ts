@@ -80,8 +80,15 @@ function* brokerRecords(broker: BrokerRegistration): Generator<MetadataRecord> {
   }
 }
 
-function* topicRecords({ id: topicId, name, partitions }: TopicImage): Generator<MetadataRecord> {
+function* topicRecords({
+  id: topicId,
+  name,
+  partitions,
+  targetFactor,
+}: TopicImage): Generator<MetadataRecord> {
   yield { type: 'topic', topicId, name }
+  if (targetFactor !== undefined)
+    yield { type: 'topic-target-factor', topicId, replicationFactor: targetFactor }
   for (const [index, registration] of partitions.entries()) {
     const topicPartition = { topicId, partition: partitionIndex(index) }
     const { leaderEpoch, partitionEpoch, uncleanElectionCount, ...rest } = registration

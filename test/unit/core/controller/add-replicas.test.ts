@@ -1,4 +1,4 @@
-/** Tests that internal topics gain replicas as a cluster is started node by node. */
+/** Tests that topics gain replicas as a cluster is started node by node. */
 import { expect, test } from 'vitest'
 import { nodeId } from '../../../../src/base/id.ts'
 import { ControllerHarness } from '../../../golden/controller/controller-harness.ts'
@@ -64,4 +64,36 @@ test('a broker gets no replicas while it is fenced or has only just joined', () 
   harness.unstable.clear()
   harness.addReplicas()
   for (const { replicas } of all(harness)) expect([...replicas].sort()).toEqual([1, 2])
+})
+
+function growAll(harness: ControllerHarness, topic: string): number {
+  for (let round = 0; round < 3; round++) {
+    harness.addReplicas()
+    harness.alterIsr(topic, 0, { isr: harness.partition(topic, 0).replicas })
+  }
+  return harness.partition(topic, 0).replicas.length
+}
+
+function withDefaultTopic(): ControllerHarness {
+  const harness = new ControllerHarness()
+  harness.startBrokers(1, 2)
+  const topics = [{ name: 'orders', partitionCount: 1, configs: {} }]
+  harness.request('create-topics', { topics, validateOnly: false })
+  return harness
+}
+
+test('a topic that took the default replication factor in a small cluster grows to three replicas', () => {
+  const harness = withDefaultTopic()
+  expect(growAll(harness, 'orders')).toBe(2)
+  harness.startBrokers(3, 4)
+  expect(growAll(harness, 'orders')).toBe(3)
+})
+
+test('a topic stops growing once an operator has lowered its replication factor', () => {
+  const harness = withDefaultTopic()
+  const { leader } = harness.partition('orders', 0)
+  const partitions = [{ topic: 'orders', partition: 0, replicas: [leader] }]
+  harness.request('alter-reassignments', { partitions } as never)
+  harness.startBrokers(3)
+  expect(growAll(harness, 'orders')).toBe(1)
 })

@@ -134,6 +134,10 @@ const golden: readonly (readonly [string, MetadataRecord])[] = [
       atMs: 7,
     },
   ],
+  [
+    '01 03ec 01 000102030405060708090a0b0c0d0e0f 01 06',
+    { type: 'topic-target-factor', topicId: topic, replicationFactor: 3 },
+  ],
   ['01 03ea 01 d20f 02', { type: 'broker-machine', brokerId: nodeId(1001), machine: nodeId(1) }],
   [
     '01 03e8 01 02 0000000000000007 01 00 0000000000000009',
