@@ -28,6 +28,9 @@ interface FormatOptions extends BootstrapOptions {
   readonly ignoreFormatted?: boolean
 }
 
+/** How long a node with an empty disk waits for other controllers that were started with it. */
+const othersStartMs = 3000
+
 const help = `
 Generate each ID with sluice random-uuid. Give every node the same --initial-controllers list.
 
@@ -96,13 +99,14 @@ export async function formatIfNew(
   shell: Shell,
 ): Promise<void> {
   if ((await formattedClusterId(settings)) !== undefined) return
-  const { cluster, formatted } = await formatWith(settings, quorum, shell)
+  const options = { ...quorum, waitMs: othersStartMs }
+  const { cluster, formatted } = await formatWith(settings, options, shell)
   shell.note(`Formatted. ${describe(settings, cluster, formatted)}`)
 }
 
 async function formatWith(
   settings: Settings,
-  options: BootstrapOptions & Pick<FormatOptions, 'ignoreFormatted'>,
+  options: BootstrapOptions & Pick<FormatOptions, 'ignoreFormatted'> & { readonly waitMs?: number },
   shell: Shell,
 ): Promise<{ readonly cluster: string; readonly formatted: FormattedNode }> {
   const { systemEntropy } = await import('../../../../edge/system/system-entropy.ts')
@@ -116,16 +120,7 @@ async function formatWith(
       `--cluster-id takes 22 characters of base64url, not '${cluster}'. To generate one: sluice random-uuid`,
     )
   const isJoining = options.initialControllers === false
-  if (isJoining && options.standalone === true)
-    throw new CommandError(
-      'USAGE',
-      '--standalone creates a quorum and --no-initial-controllers joins an existing one. Use only one of them.',
-    )
-  if (typeof options.initialControllers === 'string' && options.standalone === true)
-    throw new CommandError(
-      'USAGE',
-      '--standalone makes this node the only voter, and --initial-controllers lists the voters. Use only one of them.',
-    )
+  rejectTwoQuorums(options)
   const initialControllers =
     options.standalone === true
       ? [standalone(settings, entropy.uuid())]
@@ -141,14 +136,61 @@ async function formatWith(
       'USAGE',
       'A controller needs --initial-controllers, --standalone for a single-node quorum, or --no-initial-controllers to join a running cluster.',
     )
+  const isReplacement =
+    isNew && (await replacesVoter(settings, { cluster, initialControllers }, options.waitMs))
   const formatted = await formatDirectories(settings, {
     cluster,
-    initialControllers,
+    initialControllers: isReplacement ? [] : initialControllers,
     ignoreFormatted: isAdding,
     users: options.addScram ?? [],
     note: shell.note.bind(shell),
   })
+  if (isReplacement) shell.note(replacementNote(settings['node.id']))
   return { cluster, formatted }
+}
+
+function rejectTwoQuorums({
+  initialControllers,
+  standalone: isStandalone,
+}: BootstrapOptions): void {
+  if (isStandalone !== true) return
+  if (initialControllers === false)
+    throw new CommandError(
+      'USAGE',
+      '--standalone creates a quorum and --no-initial-controllers joins an existing one. Use only one of them.',
+    )
+  if (typeof initialControllers === 'string')
+    throw new CommandError(
+      'USAGE',
+      '--standalone makes this node the only voter, and --initial-controllers lists the voters. Use only one of them.',
+    )
+}
+
+/** Whether this node's initial directory ID belonged to a disk that is gone. */
+async function replacesVoter(
+  settings: Settings,
+  {
+    cluster,
+    initialControllers,
+  }: { readonly cluster: string; readonly initialControllers: readonly InitialController[] },
+  waitMs = 0,
+): Promise<boolean> {
+  const self = initialControllers.find((one) => one.nodeId === settings['node.id'])
+  const others = initialControllers.filter((one) => one !== self)
+  if (self === undefined || others.length === 0) return false
+  const [{ hasBeenVoter }, { quorumPorts }] = await Promise.all([
+    import('../../../../engine/node/used-directory-id.ts'),
+    import('../../../server/quorum-ports.ts'),
+  ])
+  const ports = quorumPorts(settings)
+  return (
+    ports !== undefined &&
+    hasBeenVoter(ports, { clusterId: clusterId(cluster), self, others, waitMs })
+  )
+}
+
+function replacementNote(id: number): string {
+  return `Node ${id} was a voter with a disk that is gone, so it joins as an observer with a new directory ID. Once it runs, make it a voter again: sluice quorum remove-voter ${id} && sluice quorum add-voter ${id}`
 }
 
 /** The cluster ID of the node's metadata directory, or undefined if the directory is not formatted. */
