@@ -140,7 +140,7 @@ export const streamsEvents: LogEvents = {
     'Read `operator` and `cause`. `place` identifies the record.',
   ),
   'streams-records-left-out': warn(
-    'An operator drops records that are late or lack a key.',
+    'An operator cannot use records that are late or lack a key. They are kept in the topic `APPLICATION-dropped-records`, unless `droppedRecords` is `discard`.',
     'Read `reason`. Raise `graceMs`, or fix the keys or timestamps.',
   ),
   'streams-join-misses': warn(
@@ -148,8 +148,8 @@ export const streamsEvents: LogEvents = {
     'Apply the remedy in `reason`, then reset the application.',
   ),
   'streams-watermarks-interrupted': warn(
-    'Watermarks do not fully reach a window or join, so its results can depend on the partition count or the backlog.',
-    'Change the topology as `reason` says.',
+    'A join waits for a side that lags, or a table row has arrived after a newer record looked it up.',
+    'Apply the remedy in `reason`.',
   ),
   'streams-upgrade-waiting': warn(
     'This instance runs no tasks until the instances of an older release have stopped, because they divide the topology into other tasks.',

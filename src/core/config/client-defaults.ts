@@ -68,6 +68,7 @@ export const streamsDefaults = {
   time: 'watermarks',
   idlePartitionMs: 2000,
   whenIdle: 'wait',
+  droppedRecords: 'keep',
   acceptTimeGaps: [],
   outOfRange: 'fail',
   standbyReplicas: 0,
@@ -115,4 +116,5 @@ export const clientChoices = {
   guarantee: ['at-least-once', 'exactly-once'],
   time: ['watermarks', 'stream-time'],
   whenIdle: ['wait', 'follow-clock'],
+  droppedRecords: ['keep', 'discard'],
 } as const satisfies Readonly<Record<string, readonly (string | number)[]>>

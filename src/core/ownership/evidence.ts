@@ -40,6 +40,7 @@ export const topicRoles = [
   'settled',
   'priority',
   'tasks',
+  'dropped-records',
   ...streamsRoles,
 ] as const
 export type TopicRole = (typeof topicRoles)[number]

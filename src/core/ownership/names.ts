@@ -96,6 +96,18 @@ export function tasksTopic(applicationId: string): string {
 /** Query requests and responses are useless after a minute. */
 export const tasksTopicConfigs = { 'retention.ms': '600000' } as const
 
+/** The topic that keeps the records that a Streams application's operators drop. Like a dead-letter topic, it outlives a reset. */
+export function droppedRecordsTopic(applicationId: string): string {
+  return applicationTopic(applicationId, 'dropped-records')
+}
+
+/** A dropped record stays until someone deletes it, and is larger than its input by its headers. */
+export const droppedRecordsTopicConfigs = {
+  ...retryTopicConfigs,
+  'retention.ms': '-1',
+  'retention.bytes': '-1',
+} as const
+
 /** The name that an internal topic has within its topology, such as `totals-repartition`. */
 export function internalName(operator: string, role: StreamsRole): string {
   return `${operator}-${role}`

@@ -6,6 +6,8 @@ import { groupBy } from '../../base/group-by.ts'
 import { type Evidence, prefixesOf, type TopicFacts, type TopicOwner } from './evidence.ts'
 import {
   applicationTopic,
+  droppedRecordsTopic,
+  droppedRecordsTopicConfigs,
   internalName,
   repartitionTopicConfig,
   type StreamsRole,
@@ -89,6 +91,13 @@ export function streamsOwners({ topics, groups = [] }: Evidence): Map<string, To
         (isConfigured && groupTypes.has(prefix) && groupTypes.get(prefix) !== 'share'),
     )
     if (id !== undefined || (isConfigured && isOfKafkaStreams(configs))) own(name, role, id)
+  }
+
+  // It is no part of the application's state, so it names no group: a reset keeps it, and a restore does not need it.
+  for (const { name, configs = droppedRecordsTopicConfigs } of topics) {
+    const isNamed = prefixesOf(name, '-').some((id) => name === droppedRecordsTopic(id))
+    if (isNamed && configs['max.message.bytes'] === droppedRecordsTopicConfigs['max.message.bytes'])
+      own(name, 'dropped-records', undefined)
   }
 
   // Kafka Streams may declare a table's source topic as its changelog.

@@ -170,6 +170,8 @@ function describeOwner({ role, parents, groups: [id] }: TopicOwner): string {
       return `a ${role} topic of ${ofQueue}`
     case 'settled':
       return `the list of retried and deleted records of ${parents[0] ?? 'a dead-letter topic'}`
+    case 'dropped-records':
+      return 'the topic of the records that a Streams application has dropped'
     case 'tasks':
       return `the tasks topic of ${ofApplication}`
     case 'changelog':

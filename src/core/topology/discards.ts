@@ -21,8 +21,6 @@ export const missCauses = {
     'it has used stream time, because a processor before it buffers records or changes their timestamps. Set delayMsMax on each processor before it: its longest delay, or Infinity to keep stream time',
   'late-row':
     'a table row arrived after a newer record had looked up its key. To make the stream wait longer for the table, raise idlePartitionMs. For rows that are out of order, use historyMs and graceMs',
-  'newer-row':
-    'an out-of-order record has looked up a row that a newer record may have changed or deleted, so the result can depend on the partition count and the backlog. Read the table with builder.table(topic, { store, historyMs }). For reference data, use { timestamp: () => 0 }',
   'lagging-input':
     "its new records are more than 10 s older than those of a topic that it is joined with, so that topic waits. Let its producer catch up. For reference data, use builder.table(topic, { timestamp: () => 0 }). To join without waiting, set time: 'stream-time'",
   'newer-table':
@@ -37,7 +35,7 @@ export type MissCause = keyof typeof missCauses
 
 /** True for the causes that lie in the timing of the input, and not in the topology. */
 export function isObservedGap(cause: MissCause | null): boolean {
-  return cause === 'late-row' || cause === 'newer-row' || cause === 'lagging-input'
+  return cause === 'late-row' || cause === 'lagging-input'
 }
 
 export interface OperatorDiscards {

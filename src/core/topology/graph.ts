@@ -43,9 +43,9 @@ export interface NodeTime {
   readonly table?: GraphNode
   /** The topic of the global table in which a join looks up rows. */
   readonly globalTopic?: string
-  /** True in a table-table join, an `ordered` aggregation and `suppress` with a time limit, whose updates depend on the order of their input. */
+  /** True in a table-table join, an ordered aggregation without windows, `toTable` and `suppress` with a time limit, whose updates depend on the order of their input. */
   readonly needsOrder?: boolean
-  /** True in an `ordered` aggregation, whose final rows depend on it too. */
+  /** True in an ordered aggregation and `toTable`, whose final rows depend on the order of their input. */
   readonly isOrderedAggregate?: boolean
   /** The table in which a node of a table-table or foreign-key join looks up rows. */
   readonly reads?: GraphNode

@@ -83,8 +83,8 @@ export interface OperatorContext<K, V> {
    * it must not forward records from before it (`TimePlan.hasUndeclaredDelay`).
    */
   readonly watermark: Watermark | undefined
-  /** False if watermarks show that the current record was in order at its source, even if an operator has delayed it since. */
-  readonly mayBeOutOfOrder: (timestampMs: number) => boolean
+  /** See `TimePlan.lookupDelayMs`. Undefined with stream time. */
+  readonly lookupDelayMs: number | undefined
   /** How long the operators before the table that this one looks up may hold its rows back, in event time. */
   readonly tableDelayMs: number
   /** True if the timestamp is implausibly far in the future. One such record would permanently close all windows. */
@@ -92,8 +92,11 @@ export interface OperatorContext<K, V> {
   /** Advances the task's stream time. Only source nodes call this. See `Task.eventTimeOf` for `isEventTime`. */
   readonly advance: (timestampMs: number, isEventTime: boolean) => void
   readonly schedule: (punctuation: Punctuation, call: (nowMs: number) => void) => { cancel(): void }
-  /** Counts a dropped record and reports the reason. Omit the reason if the drop does not affect the result. */
-  readonly drop: (reason?: DropReason) => void
+  /**
+   * Counts a dropped record and reports the reason. Omit the reason if the drop does not affect the result. Pass the
+   * record if it is not the one that the operator has just received.
+   */
+  readonly drop: (reason?: DropReason, record?: StreamRecord<unknown, unknown>) => void
   /** Undefined if the runtime does not report them. */
   readonly misses: JoinMisses | undefined
   /** The same for another node, such as the other side of a join. */
@@ -117,6 +120,14 @@ export type DropReason =
   | 'they have no value'
   | 'they have no foreign key'
   | 'they arrived too late'
+  | 'their table no longer has the row of their time'
   | 'their timestamp is too far in the future'
+
+/** A record as the operator that drops it has received it. */
+export interface DroppedRecord {
+  readonly record: StreamRecord<unknown, unknown> | undefined
+  /** False for the result of a timer, and for a record that has waited in a store. */
+  readonly isFromInput: boolean
+}
 
 export type Operator<K1, V1, K2, V2> = (context: OperatorContext<K2, V2>) => RecordHandler<K1, V1>

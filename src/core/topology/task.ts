@@ -12,6 +12,7 @@ import { copyOf } from '../../base/deep-copy.ts'
 import { type StageQueues } from './async/stage-queues.ts'
 import { type GraphNode } from './graph.ts'
 import {
+  type DroppedRecord,
   type DropReason,
   type JoinMisses,
   type OperatorContext,
@@ -19,10 +20,13 @@ import {
   type Punctuation,
   type TaskTime,
 } from './operator.ts'
-import { type BytesRecord, type OutputRecord } from './record.ts'
+import { type BytesRecord, type OutputRecord, type StreamRecord } from './record.ts'
 import { type Rows, RowTooLargeError } from './stores/rows.ts'
 import { type Store, type StoreSpec } from './stores/store.ts'
 import { type TopicTime } from './time/topic-time.ts'
+import { type TimePlan } from './time/time-plan.ts'
+import { TableStore } from './stores/table-store.ts'
+import { type RowHistory } from './stores/row-history.ts'
 import { type TaskClock } from './time/task-clock.ts'
 import { toOperatorError, toRecordError, TopologyError } from './topology-error.ts'
 import { type Subtopology } from './topology.ts'
@@ -46,7 +50,7 @@ export interface TaskOptions {
   /** True if tables emit only the last change per key, when the task commits. */
   readonly isCaching: boolean
   /** Called for each record that is dropped with a reason. */
-  readonly onDropped?: (operator: string, reason: DropReason) => void
+  readonly onDropped?: (operator: string, reason: DropReason, dropped: DroppedRecord) => void
   readonly missesOf?: (operator: string) => JoinMisses
   /** The time to check future timestamps against, if `nowMs` may be far in the past, as in the test driver. */
   readonly presentMs?: number
@@ -54,6 +58,8 @@ export interface TaskOptions {
   readonly continuesAfterError: boolean
   /** The task that maintains the global tables, if there are any. */
   readonly globals?: Task | undefined
+  /** Undefined with stream time, where a join finds the current row of a table that is not versioned. */
+  readonly timePlan?: TimePlan | undefined
   /** The source of watermarks. Without it, operators use stream time. */
   readonly clock?: TaskClock | undefined
   /** Without `clock`, a clock that has no inputs. It releases what watermarks have left in the reorder buffers. */
@@ -118,6 +124,13 @@ export class Task {
   /** The highest timestamp read so far, or -1 before the first record. */
   get streamTimeMs(): number {
     return this.#time.streamTimeMs
+  }
+
+  /** The histories of the tables that streams look up. */
+  histories(): readonly RowHistory<unknown>[] {
+    return [...this.#stores.values()].flatMap((store) =>
+      store instanceof TableStore ? (store.history ?? []) : [],
+    )
   }
 
   /** True if a wall-clock punctuation is due, so that the caller should call `punctuate`. */
@@ -220,8 +233,16 @@ export class Task {
       const handler = this.buffers?.connect(node, child, own) ?? own
       return this.#options.queues?.connect(node, child, handler) ?? handler
     })
-    const run = startOperator(node, this.#contextOf(node, children))
+    let received: StreamRecord<unknown, unknown> | undefined
+    const drop: OperatorContext<unknown, unknown>['drop'] = (reason, record = received) => {
+      this.#droppedCount++
+      if (reason === undefined) return
+      const isFromInput = record === received && this.#clockOf(node)?.isFiring !== true
+      this.#options.onDropped?.(node.name, reason, { record, isFromInput })
+    }
+    const run = startOperator(node, { ...this.#contextOf(node, children), drop })
     const process: AnyHandler = (record) => {
+      received = record
       try {
         run(record)
       } catch (error) {
@@ -247,7 +268,10 @@ export class Task {
     return clock?.ofStage(queues?.stages.stageOf(node) ?? 0)
   }
 
-  #contextOf(node: GraphNode, children: readonly AnyHandler[]): OperatorContext<unknown, unknown> {
+  #contextOf(
+    node: GraphNode,
+    children: readonly AnyHandler[],
+  ): Omit<OperatorContext<unknown, unknown>, 'drop'> {
     const names = new Map(node.children.map((child, at) => [child.name, children[at]]))
     const { onEventTime, queues } = this.#options
     const clock = this.#clockOf(node)
@@ -259,7 +283,7 @@ export class Task {
     return {
       forward: timers?.guard(node, forward) ?? this.buffers?.sorting(node, forward) ?? forward,
       watermark: (clock?.hasUndeclaredDelay(node) === true ? clock : timers)?.watermarkOf(node),
-      mayBeOutOfOrder: (timestampMs) => clock?.isOutOfOrder(node, timestampMs) ?? true,
+      lookupDelayMs: this.#options.timePlan?.lookupDelayMs(node),
       tableDelayMs: clock?.tableDelayMsOf(node) ?? 0,
       forwardTo: (name, record) => {
         const child = names.get(name)
@@ -279,10 +303,6 @@ export class Task {
         if (stageTime !== undefined) stageTime.streamTimeMs = this.#time.streamTimeMs
       },
       schedule: (punctuation, call) => this.#schedule(node.name, { ...punctuation, stage }, call),
-      drop: (reason) => {
-        this.#droppedCount++
-        if (reason !== undefined) this.#options.onDropped?.(node.name, reason)
-      },
       keyOrder: this.#keyOrder,
       misses: this.#options.missesOf?.(node.name),
       missesOf: this.#options.missesOf,

@@ -103,6 +103,12 @@ export interface StreamsOptions {
    */
   readonly whenIdle?: 'wait' | 'follow-clock'
   /**
+   * What happens to a record that an operator drops because it is late, too far in the future or
+   * without a key. `keep` writes it to the topic `APPLICATION-dropped-records`, with the headers
+   * of a dead-letter record. `discard` only counts it. Default: `keep`.
+   */
+  readonly droppedRecords?: 'keep' | 'discard'
+  /**
    * The cases in which results may depend on the partition count or the backlog, such as
    * `topic-cycle`. Any other such case stops the application with a `TopologyError` that names it.
    * Default: none.

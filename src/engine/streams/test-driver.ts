@@ -181,6 +181,7 @@ export class TopologyTestDriver {
         subtopology: { nodes },
         globals: this.#globals,
         queues: this.#calls?.queues,
+        timePlan: options.time === 'stream-time' ? undefined : plan,
         clock,
       },
       this.#nowMs,

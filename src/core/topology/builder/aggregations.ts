@@ -75,6 +75,7 @@ export function aggregateInputs<K, A, O extends AggregateOptions<A>>(
     window === undefined
       ? unwindowedAggregation(store, key, value)
       : windowedAggregation(name, { ...options, window, store }, key, value)
+  const isOrdered = options.ordered ?? kind !== 'count'
   const sides = streams.map((stream) => stream.node)
   const nodes = inputs.map(({ aggregation, functions }, at) =>
     graph.add(spec.operator(aggregation, isShared ? at : undefined), {
@@ -85,7 +86,7 @@ export function aggregateInputs<K, A, O extends AggregateOptions<A>>(
       time: {
         ...spec.time,
         sides,
-        ...(options.ordered === true && { needsOrder: true, isOrderedAggregate: true }),
+        ...(isOrdered && { needsOrder: window === undefined, isOrderedAggregate: true }),
       },
     }),
   )

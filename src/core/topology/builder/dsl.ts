@@ -157,11 +157,12 @@ export interface KStream<K, V> {
   ): void
   /** Converts the stream to a table. Each record upserts its key; a tombstone deletes it. */
   toTable(
-    options?: Named & {
-      readonly store?: string
-      readonly key?: Serde<Present<K>>
-      readonly value?: Serde<Present<V>>
-    },
+    options?: Named &
+      Ordered & {
+        readonly store?: string
+        readonly key?: Serde<Present<K>>
+        readonly value?: Serde<Present<V>>
+      },
   ): KTable<Present<K>, Present<V>>
   /** Groups the records by their current key, for aggregation. */
   groupByKey(): KGroupedStream<Present<K>, V>
@@ -341,11 +342,12 @@ export interface StateStored<A> extends Stored {
   readonly value: Serde<A>
 }
 
-/** Options of an aggregation whose result depends on the order of its records. */
+/** Options of an aggregation whose result may depend on the order of its records. */
 export interface Ordered {
   /**
-   * After a key change, merges the input partitions by event time, and keeps the order within each.
-   * Results then wait for the slowest partition. Ignored with `time: 'stream-time'`. Default: false.
+   * After a key change or a merge, applies the records of all input partitions in event-time order,
+   * and keeps the order within each. Results then wait for the slowest partition. Pass `false` if the
+   * order cannot matter, as in a sum. Ignored with `time: 'stream-time'`. Default: true.
    */
   readonly ordered?: boolean
 }
@@ -405,13 +407,13 @@ export interface WindowedKStream<K, V> {
   /** Combines the values of each key and window with `fn`. The first value is the initial result. */
   reduce(
     fn: (state: Present<V>, value: V) => V,
-    options: WindowStored & { readonly value?: Serde<Present<V>> },
+    options: WindowStored & Ordered & { readonly value?: Serde<Present<V>> },
   ): KTable<Windowed<K>, Present<V>>
   /** Aggregates the values of each key and window, starting from `init()`. */
   aggregate<A>(
     init: () => A,
     fn: (state: A, value: V, key: K) => A | undefined,
-    options: WindowStored & StateStored<A>,
+    options: WindowStored & Ordered & StateStored<A>,
   ): KTable<Windowed<K>, A>
 }
 
@@ -421,7 +423,7 @@ export interface SessionWindowedKStream<K, V> extends Omit<WindowedKStream<K, V>
   aggregate<A>(
     init: () => A,
     fn: (state: A, value: V, key: K) => A | undefined,
-    options: WindowStored & StateStored<A> & Merge<K, A>,
+    options: WindowStored & Ordered & StateStored<A> & Merge<K, A>,
   ): KTable<Windowed<K>, A>
 }
 
@@ -449,7 +451,10 @@ export interface CogroupedKStream<K, A> {
 /** A cogroup that is grouped by key and window, ready for aggregation. */
 export interface WindowedCogroup<K, A, M> {
   /** Aggregates all of the streams per key and window. Session windows require `options.merge`. */
-  aggregate(init: () => A, options: WindowStored & StateStored<A> & M): KTable<Windowed<K>, A>
+  aggregate(
+    init: () => A,
+    options: WindowStored & Ordered & StateStored<A> & M,
+  ): KTable<Windowed<K>, A>
 }
 
 /** A regrouped table, ready for aggregation. */

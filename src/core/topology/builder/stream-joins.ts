@@ -113,8 +113,7 @@ function withTable(
       })
     : stream
   const view = table.rows.view()
-  const hasOneInput = new Set([...plan.topics, ...table.topics]).size === 1
-  const lookup = { view, keyOf: (_: unknown, key: unknown) => key, joiner, isLeft, hasOneInput }
+  const lookup = { view, keyOf: (_: unknown, key: unknown) => key, joiner, isLeft }
   const buffer = options.graceMs === undefined ? undefined : bufferOf(name, plan, table, options)
   const stores = () => [...view.stores(), ...(buffer === undefined ? [] : [buffer.store])]
   const operator = joinStreamTable(lookup, buffer)

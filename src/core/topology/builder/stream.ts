@@ -20,6 +20,7 @@ import {
   type KTable,
   type NewValueSerde,
   type Named,
+  type Ordered,
   type NewSerdes,
 } from './dsl.ts'
 import {
@@ -248,11 +249,12 @@ export class Stream<K, V> implements KStream<K, V> {
   }
 
   toTable(
-    options: Named & {
-      readonly store?: string
-      readonly key?: Serde<Present<K>>
-      readonly value?: Serde<Present<V>>
-    } = {},
+    options: Named &
+      Ordered & {
+        readonly store?: string
+        readonly key?: Serde<Present<K>>
+        readonly value?: Serde<Present<V>>
+      } = {},
   ): KTable<Present<K>, Present<V>> {
     const { graph } = this.#plan
     const name = graph.nameFor('toTable', options.name)
@@ -274,8 +276,9 @@ export class Stream<K, V> implements KStream<K, V> {
       requireSerde(value, name, 'values')
     })
     const source = tableSource(rows, plan.key) as Operator<K, V, Present<K>, never> // same key and value types
+    const time = options.ordered === false ? {} : { needsOrder: true, isOrderedAggregate: true }
     const stores = (): StoreSpec[] => [rows.store()].filter((spec) => spec !== undefined)
-    const node = graph.add(source, { name, parents: [plan.node], stores })
+    const node = graph.add(source, { name, parents: [plan.node], stores, time })
     const { topics } = plan
     const table = { type: 'table', graph, node, key: plan.key, value, topics, rows } as const
     return this.#dsl.table({ ...table, closesAfterMs: undefined })

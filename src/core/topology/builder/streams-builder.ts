@@ -48,8 +48,8 @@ export interface TableOptions<K = unknown, V = unknown> extends Named {
   /** Name of the state store in which to materialize the table. Required with `historyMs`. */
   readonly store?: string
   /**
-   * Makes the table versioned, with this history retention. A record is then joined with the row
-   * version that was current at the record's timestamp.
+   * Makes the table versioned, with this history retention. A join then finds the row of a record's
+   * time also after a restart. Default: only the last 10,000 writes are remembered, in memory.
    */
   readonly historyMs?: number
   /** Extracts the event time from a record. A tombstone keeps its record timestamp, except in a table with `() => 0`. */
@@ -82,8 +82,8 @@ export class StreamsBuilder {
 
   /**
    * Reads a topic as a stream. `timestamp` extracts the event time, which also determines the
-   * processing order across topics (oldest first). Records more than one hour in the future are
-   * dropped.
+   * processing order across topics (oldest first). Records more than one hour in the future go
+   * to the topic of dropped records.
    */
   stream<K, V>(
     topic: Topic<K, V>,

@@ -16,7 +16,7 @@ export type StoreHandle<K, V> = StoreSpec<KeyValueStore<K, V>>
 /**
  * A record that a processor forwards. Its timestamp and headers default to those of the current
  * input record. The timestamp must be an integer in milliseconds. Records more than one hour in the
- * future are dropped.
+ * future go to the topic of dropped records.
  */
 export interface Forwarded<K, V> {
   /** The key of the forwarded record. */
@@ -89,11 +89,6 @@ export function process<K, V, K2, V2>(
       const forwardedMs = record.timestampMs ?? timestampMs
       if (forwardedMs !== timestampMs) checkTimestamp(forwardedMs)
       if (forwardedMs < timestampMs) checkDelay(name, forwardedMs, context.watermark)
-      // The input record's own timestamp was already accepted by its source, however far ahead it is.
-      if (forwardedMs > timestampMs && context.isTooFarAhead(forwardedMs)) {
-        context.drop('their timestamp is too far in the future')
-        return
-      }
       const output: StreamRecord<K2, V2> = {
         // The processor may keep using the record after forwarding it.
         key: copyOf(record.key),
@@ -101,7 +96,10 @@ export function process<K, V, K2, V2>(
         timestampMs: forwardedMs,
         headers: record.headers === undefined ? headers : copyOf(record.headers),
       }
-      if (child === undefined) context.forward(output)
+      // The input record's own timestamp was already accepted by its source, however far ahead it is.
+      if (forwardedMs > timestampMs && context.isTooFarAhead(forwardedMs))
+        context.drop('their timestamp is too far in the future', output)
+      else if (child === undefined) context.forward(output)
       else context.forwardTo(child, output)
     }
     const run: (record: StreamRecord<K, V>) => unknown = processor({

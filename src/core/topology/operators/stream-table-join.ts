@@ -4,19 +4,21 @@
  */
 import { copyOf } from '../../../base/deep-copy.ts'
 import { type Serde } from '../../../base/serde.ts'
-import { type Operator } from '../operator.ts'
-import { type StreamRecord } from '../record.ts'
+import { type Operator, type OperatorContext } from '../operator.ts'
+import { type StreamRecord, type ValueAndTimestamp } from '../record.ts'
 import { textFromBytes, timeOfEntry, timeSortKey } from '../stores/sort-key.ts'
 import { storeFormat } from '../stores/store-format.ts'
 import { OrderedRows } from '../stores/ordered-rows.ts'
 import { bytesOf } from '../stores/row-cache.ts'
 import { type StoreSpec } from '../stores/store.ts'
-import { TableStore } from '../stores/table-store.ts'
+import { RowHistory } from '../stores/row-history.ts'
+import { type Lookup, TableStore } from '../stores/table-store.ts'
+import { VersionedStore } from '../stores/versioned-store.ts'
 import { type StoreBacking } from '../stores/time-rows.ts'
 import { requireSync } from '../topology-error.ts'
 import { lookupMisses } from './lookup-misses.ts'
 import { recordSerde } from './record-serde.ts'
-import { type ValueGetterSupplier } from './table.ts'
+import { type ValueGetter, type ValueGetterSupplier } from './table.ts'
 
 export interface StreamTableJoin<K, V, KT, VT, V2> {
   readonly view: ValueGetterSupplier<KT, VT>
@@ -25,8 +27,6 @@ export interface StreamTableJoin<K, V, KT, VT, V2> {
   readonly joiner: (value: V, row: VT | undefined, key: K) => V2
   readonly isLeft: boolean
   readonly isGlobal?: boolean
-  /** True if both sides come from one topic, whose order then decides which row a record sees. */
-  readonly hasOneInput?: boolean
 }
 
 export function joinStreamTable<K, V, KT, VT, V2>(
@@ -37,22 +37,16 @@ export function joinStreamTable<K, V, KT, VT, V2>(
     const { get, getAsOf } = join.view.open(context)
     const graceBuffer = buffer && context.open(buffer.store)
     const onLookup = lookupMisses(context, join.isGlobal === true ? undefined : get)
-    const isOrderedByTime = join.isGlobal !== true && join.hasOneInput !== true
-    const misses = isOrderedByTime ? context.misses : undefined
-    // A tombstone or a filter hides the newer row from the lookup, but not from the stores.
-    const tables = join.view
-      .stores()
-      .map((spec) => context.open(spec))
-      .filter((store) => store instanceof TableStore)
+    const rowOf = lookupOf(context, join.view, { get, getAsOf })
     const joinRecord = (record: StreamRecord<K, V>): void => {
       const { key, value, timestampMs, headers } = record
       const rowKey = join.keyOf(value, key)
-      const row =
-        rowKey === undefined ? undefined : getAsOf ? getAsOf(rowKey, timestampMs) : get(rowKey)
+      const row = rowKey === undefined ? undefined : rowOf(rowKey, timestampMs)
+      if (row === 'forgotten') {
+        context.drop('their table no longer has the row of their time', record)
+        return
+      }
       onLookup(rowKey, timestampMs, row)
-      const isRowNewer = (row?.timestampMs ?? -1) > timestampMs || hasReadAfter(tables, timestampMs)
-      if (isRowNewer && misses?.cause() === null && context.mayBeOutOfOrder(timestampMs))
-        misses.explain('newer-row')
       if (row === undefined && !join.isLeft) return
       forwardJoined(requireSync(join.joiner(value, row?.value, copyOf(key))))
       function forwardJoined(joined: V2): void {
@@ -85,12 +79,33 @@ export function joinStreamTable<K, V, KT, VT, V2>(
   }
 }
 
-function hasReadAfter(
-  tables: readonly { readonly readMs: number }[],
-  timestampMs: number,
-): boolean {
-  for (const { readMs } of tables) if (readMs > timestampMs) return true
-  return false
+/**
+ * Returns the function that finds a record's row. With watermarks, all stores from which the table is computed answer as
+ * of the record's time, or say that they cannot.
+ */
+function lookupOf<K, V>(
+  { open, lookupDelayMs }: Pick<OperatorContext<never, never>, 'open' | 'lookupDelayMs'>,
+  view: ValueGetterSupplier<K, V>,
+  { get, getAsOf }: ValueGetter<K, V>,
+): (key: K, timestampMs: number) => ValueAndTimestamp<V> | undefined | 'forgotten' {
+  const rowOf = (key: K, timestampMs: number): ValueAndTimestamp<V> | undefined =>
+    getAsOf ? getAsOf(key, timestampMs) : get(key)
+  if (lookupDelayMs === undefined) return rowOf
+  const stores = view
+    .stores()
+    .map((spec) => open(spec))
+    .filter((store) => store instanceof TableStore || store instanceof VersionedStore)
+  for (const store of stores) if (store instanceof TableStore) store.history ??= new RowHistory()
+  return (key, timestampMs) => {
+    const lookup: Lookup = { timeMs: timestampMs + lookupDelayMs, isForgotten: false }
+    for (const store of stores) store.lookup = lookup
+    try {
+      const row = rowOf(key, timestampMs)
+      return lookup.isForgotten ? 'forgotten' : row
+    } finally {
+      for (const store of stores) store.lookup = undefined
+    }
+  }
 }
 
 function canMatch<K, V, KT, VT, V2>(

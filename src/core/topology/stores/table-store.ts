@@ -7,7 +7,8 @@ import { int64At, setInt64 } from '../../../base/big-endian.ts'
 import { type Serde } from '../../../base/serde.ts'
 import { type ValueAndTimestamp } from '../record.ts'
 import { storeFormat } from './store-format.ts'
-import { bytesOf, RowCache, type RowCodec } from './row-cache.ts'
+import { bytesOf, identityOf, RowCache, type RowCodec } from './row-cache.ts'
+import { type RowHistory } from './row-history.ts'
 import { storeSerdes, type StoreRow, type StoreSpec } from './store.ts'
 import { storedKeySerde, type StoreBacking } from './time-rows.ts'
 import { type PastRows, UndoLog } from './undo-log.ts'
@@ -19,11 +20,21 @@ interface MemoryRow<V> {
   timestampMs: number
 }
 
+/** One record's lookup in all stores from which a table is computed. */
+export interface Lookup {
+  readonly timeMs: number
+  /** Set by a store that no longer has the row of that time. */
+  isForgotten: boolean
+}
+
 export class TableStore<K, V> {
   readonly undoLog = new UndoLog()
-  /** The timestamp of the row that `read` last returned. If it found none, that of the newest tombstone of any key. */
-  readMs = -1
-  #deletedMs = -1
+  /** Present if a stream looks up the rows by time. */
+  history: RowHistory<V> | undefined
+  /** While this is set, `read` returns the rows of its time. */
+  lookup: Lookup | undefined
+  /** With a history, a copy of the row that `get` has last returned, which its caller may modify. */
+  #original: { readonly key: K; readonly row: ValueAndTimestamp<V> | undefined } | undefined
   readonly #key: Serde<K>
   readonly #value: Serde<V>
   readonly #codec: RowCodec<ValueAndTimestamp<V>>
@@ -38,22 +49,29 @@ export class TableStore<K, V> {
 
   /** Returns the cached row itself, which is valid until the next `put`. */
   get(key: K): ValueAndTimestamp<V> | undefined {
-    return this.#cache.get(key)
+    const row = this.#cache.get(key)
+    if (this.history !== undefined) this.#original = { key, row: this.#copied(row) }
+    return row
   }
 
   /** Returns a copy of the row. */
   read(key: K, past?: PastRows): ValueAndTimestamp<V> | undefined {
     const undo = past?.find(this.#idOf(key))
     const row = undo === undefined ? this.#cache.get(key) : undo.row && this.#codec.read(undo.row)
-    this.readMs = row?.timestampMs ?? this.#deletedMs
-    return this.#copied(row)
+    const { history, lookup } = this
+    if (!history || !lookup || (row !== undefined && row.timestampMs <= lookup.timeMs))
+      return this.#copied(row)
+    const earlier = history.rowAt(identityOf(this.#key, key), lookup.timeMs, row)
+    if (earlier !== 'forgotten') return this.#copied(earlier)
+    lookup.isForgotten = true
+    return undefined
   }
 
   /** Sets the row. `undefined` deletes it. */
   put(key: K, value: V | undefined, timestampMs: number): void {
     if (this.undoLog.isUsed) this.#logUndo(key)
+    if (this.history !== undefined) this.#remember(this.history, key, value, timestampMs)
     if (value === undefined) {
-      this.#deletedMs = Math.max(this.#deletedMs, timestampMs)
       this.#cache.put(key, undefined)
       return
     }
@@ -75,6 +93,15 @@ export class TableStore<K, V> {
 
   readRow(key: Uint8Array, value: Uint8Array): readonly StoreRow[] {
     return [{ key: this.#key.deserialize(key), ...this.#codec.read(value) }]
+  }
+
+  #remember(history: RowHistory<V>, key: K, value: V | undefined, timestampMs: number): void {
+    const original = this.#original
+    this.#original = undefined
+    if (timestampMs === 0) return // no record precedes it, and reference data has this time
+    const row = original?.key === key ? original.row : this.#cache.get(key)
+    const replaced = row && { value: row.value, timestampMs: row.timestampMs }
+    history.add(identityOf(this.#key, key), timestampMs, value === undefined, replaced)
   }
 
   #logUndo(key: K): void {

@@ -8,8 +8,8 @@ import { type ValueAndTimestamp } from '../record.ts'
 import { storeFormat } from './store-format.ts'
 import { bytesOf, RowCache, type RowCodec } from './row-cache.ts'
 import { storeSerdes, type StoreRow, type StoreSpec } from './store.ts'
-import { timestampedCodec } from './table-store.ts'
 import { TimeRows, storedKeySerde, type StoreBacking } from './time-rows.ts'
+import { type Lookup, timestampedCodec } from './table-store.ts'
 import { type PastRows, UndoLog } from './undo-log.ts'
 import { textFromBytes } from './sort-key.ts'
 
@@ -17,6 +17,8 @@ const latestPrefix = new Uint8Array([2])
 
 export class VersionedStore<K, V> {
   readonly undoLog = new UndoLog()
+  /** While this is set, `read` returns the rows of its time. */
+  lookup: Lookup | undefined
   readonly #key: Serde<K>
   readonly #value: Serde<V>
   readonly #historyMs: number
@@ -47,6 +49,7 @@ export class VersionedStore<K, V> {
 
   /** Returns a copy of the latest version. */
   read(key: K, past?: PastRows): ValueAndTimestamp<V> | undefined {
+    if (this.lookup !== undefined) return this.readAsOf(key, this.lookup.timeMs, past)
     return this.#copied(existing(this.#getLatest(key, past)))
   }
 
@@ -70,7 +73,11 @@ export class VersionedStore<K, V> {
     const latest = this.#getLatest(key, past)
     if (latest !== undefined && latest.timestampMs <= timeMs) return existing(latest)
     const nowMs = Math.min(this.#history.streamTimeMs(), past?.timeMs() ?? Infinity)
-    if (latest === undefined || timeMs < nowMs - this.#historyMs) return undefined
+    if (latest === undefined) return undefined
+    if (timeMs < nowMs - this.#historyMs) {
+      if (this.lookup !== undefined) this.lookup.isForgotten = true
+      return undefined
+    }
     const undo = past?.find(this.#idOf(key), timeMs)
     if (undo !== undefined) return existing(undo.row && this.#codec.read(undo.row))
     const version = this.#history.range(key, timeMs + 1, latest.timestampMs)[0]

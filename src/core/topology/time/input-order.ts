@@ -47,6 +47,8 @@ export class InputOrder<T extends OrderedInput> {
         const throughMs = passableMs(other, wait)
         targetMs = Math.min(targetMs, throughMs + 1)
         if (throughMs < (winsTie ? watermarkMs : watermarkMs - 1)) isFree = false
+        // The record's stamp is the lower watermark of the two, and would tie with older records of other tasks.
+        if (wait === 'watermark' && other.watermarkMs < watermarkMs) isFree = false
       }
       if (targetMs > clock.targetMs) clock.targetMs = targetMs
       if (!isFree || watermarkMs >= nextMs) continue

@@ -3,6 +3,9 @@
  * confirmed for the idle timeout that it has no further record. It then follows the other partitions, but only to
  * records that have themselves existed for the timeout. A burst that reaches the partitions at slightly different times
  * therefore makes none of its records late.
+ *
+ * A time in the future raises no watermark until the clock reaches it, and never if the partition's next records show it
+ * to be an outlier. A producer with a fast clock therefore makes no record late, and its own windows still close.
  */
 
 /** What a source partition reports to the others. */
@@ -25,15 +28,21 @@ export interface SourceSummary {
 /** What the partition's reader knows. Times are those of a monotonic clock. */
 export interface SourceObservation {
   readonly nowMs: number
+  /** The exception: the wall clock. */
+  readonly wallMs: number
   readonly readOffset: number
   readonly endOffset: number
-  /** When the leader last confirmed the end of the log. Undefined while records remain to be processed. */
+  /** When the leader last confirmed the end of the log. Undefined while records remain to be read. */
   readonly atEndMs: number | undefined
+  /** True if records that have been read still wait for their turn. */
+  readonly hasWaiting?: boolean
 }
 
 /** An older confirmation proves nothing: the process was suspended, or the leader is unreachable. Four long polls. */
 const confirmationAgeMsMax = 2000
 const sampleCountMax = 32
+/** The clocks of two hosts may differ by this much without one's records being in the other's future. */
+const skewMsMax = 1000
 
 export class SourceWatermark implements SourceState {
   readMs: number
@@ -51,6 +60,10 @@ export class SourceWatermark implements SourceState {
   /** When a record last raised the watermark, and when the last record was read. */
   #raisedAtMs: number | undefined
   #readAtMs: number | undefined
+  /** The highest time that is known not to be in the future. It stays when the wall clock steps backward. */
+  #presentMs = -1
+  /** The range of the future times that have been read since the last record with another time. */
+  #future: { readonly firstMs: number; lastMs: number; readonly sinceMs: number } | undefined
 
   constructor(idleMs: number, committedMs: number, isOwnOutput: boolean) {
     this.#isOwnOutput = isOwnOutput
@@ -73,12 +86,25 @@ export class SourceWatermark implements SourceState {
     return offset < this.#agedOffset
   }
 
+  /** True if `read` needs the wall clock for this time. Most records of a backlog are spared reading it. */
+  mayBeFuture(timeMs: number): boolean {
+    return timeMs > this.#presentMs
+  }
+
+  setWallClock(wallMs: number): void {
+    const skewMs = Math.min(skewMsMax, Math.floor(this.#idleMs / 2))
+    this.#presentMs = Math.max(this.#presentMs, Math.floor(wallMs) + skewMs)
+  }
+
   /** Accounts for a record and returns its stamp. */
   read(timeMs: number): number {
     this.#readAtMs = this.#observedAtMs
-    if (timeMs > this.readMs) {
-      this.readMs = timeMs
-      this.#raisedAtMs = this.#observedAtMs
+    if (this.mayBeFuture(timeMs)) {
+      this.#future ??= { firstMs: timeMs, lastMs: timeMs, sinceMs: this.#observedAtMs ?? 0 }
+      this.#future.lastMs = Math.max(this.#future.lastMs, timeMs)
+    } else if (timeMs >= 0) {
+      this.#future = undefined
+      this.#raise(timeMs)
     }
     this.isIdle = false
     this.throughMs = this.readMs - 1
@@ -89,13 +115,28 @@ export class SourceWatermark implements SourceState {
     const { nowMs, readOffset, atEndMs } = seen
     this.#observedAtMs = nowMs
     this.#raisedAtMs ??= nowMs
+    this.setWallClock(seen.wallMs)
+    const future = this.#future
+    // The records that remain to be read may show the future ones to be outliers.
+    if (future !== undefined && future.firstMs <= seen.wallMs && atEndMs !== undefined)
+      this.#raise(Math.min(future.lastMs, Math.floor(seen.wallMs)))
     this.#age(seen)
-    this.#isAtEnd = atEndMs !== undefined && nowMs - atEndMs <= confirmationAgeMsMax
+    const isReadToEnd = atEndMs !== undefined && nowMs - atEndMs <= confirmationAgeMsMax
+    // The timeout runs while the last records wait. Otherwise, the partitions would become idle one after another.
+    this.#isAtEnd = isReadToEnd && seen.hasWaiting !== true
     // After an outage, producers get the whole timeout to deliver what they could not send.
-    if (!this.#isAtEnd) this.#quiet = undefined
+    if (!isReadToEnd) this.#quiet = undefined
     else if (this.#quiet?.offset !== readOffset)
       this.#quiet = { offset: readOffset, sinceMs: nowMs }
-    this.isIdle = this.#quiet !== undefined && nowMs - this.#quiet.sinceMs >= this.#idleMs
+    // A partition that gets only future times would otherwise hold the others back until the first one has come.
+    const sinceMs = Math.min(this.#quiet?.sinceMs ?? nowMs, future?.sinceMs ?? nowMs)
+    this.isIdle = this.#isAtEnd && nowMs - sinceMs >= this.#idleMs
+  }
+
+  #raise(timeMs: number): void {
+    if (timeMs <= this.readMs) return
+    this.readMs = timeMs
+    this.#raisedAtMs = this.#observedAtMs
   }
 
   /**

@@ -120,11 +120,6 @@ export class TaskClock {
     return this.#plan.hasUndeclaredDelay(node)
   }
 
-  /** True if the current record is further behind its stamp than the operators before the node can have delayed it. */
-  isOutOfOrder(node: GraphNode, timestampMs: number): boolean {
-    return timestampMs < this.stampMs - this.#plan.delayMsBefore(node)
-  }
-
   tableDelayMsOf({ time: { table } }: GraphNode): number {
     const ms = table === undefined ? 0 : this.#plan.delayMsBefore(table) + (table.time.delayMs ?? 0)
     return ms === Infinity ? 0 : ms

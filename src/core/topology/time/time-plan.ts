@@ -221,6 +221,26 @@ export class TimePlan {
     return ms
   }
 
+  /**
+   * Returns how much newer than its record the row of a stream-table join may be: as much as operators may have held the
+   * record back. Undefined if the join reads the current row, because both sides stem from one topic, whose order decides.
+   */
+  lookupDelayMs(node: GraphNode): number | undefined {
+    const { table } = node.time
+    if (table === undefined) return undefined
+    const originsOf = (from: GraphNode): readonly string[] =>
+      topicsOf(
+        reachable([from], (each) =>
+          each.role.type === 'source'
+            ? this.#graph.sinksOf(each.role.topic)
+            : this.#graph.parentsOf(each),
+        ),
+      )
+    const ofTable = originsOf(table)
+    if (originsOf(node).some((topic) => ofTable.includes(topic))) return undefined
+    return this.delayMsBefore(node)
+  }
+
   /** Returns the source topics whose watermarks an idle partition of this topic follows. */
   domainOf(topic: string): readonly string[] {
     return connected(topic, this.#domains)
@@ -287,7 +307,8 @@ export class TimePlan {
       return 'order'
     const timed = this.#beforeTimedOperators()
     const meetings = part.nodes
-      .filter((node) => this.#ordered.has(node) && timed.has(node))
+      .filter((node) => this.#ordered.has(node) || node.time.isOrderedAggregate === true)
+      .filter((node) => timed.has(node))
       .map((node) => topicsOf(new Set(this.#graph.meetingAt(node))))
     return meetings.some((all) => all.includes(topic) && all.includes(other)) ? 'lookup' : 'order'
   }

@@ -42,6 +42,8 @@ export interface TaskPlan {
    * that is assigned partition 5 runs task 5.
    */
   readonly tasksTopic: TaskTopic
+  /** Undefined if dropped records are discarded, or no operator can drop one. */
+  readonly droppedTopic: string | undefined
   readonly globalTopics: readonly TaskTopic[]
   /** The limits of the output and changelog topics, by full name. */
   readonly limits: ReadonlyMap<string, TopicLimits>
@@ -59,6 +61,7 @@ export interface PlanDeps {
   /** The dead-letter topic. Undefined if there is none, or if `onError` chooses one per record. */
   readonly deadLetter: string | undefined
   readonly acceptChanges: readonly string[]
+  readonly keepsDropped: boolean
   /** Undefined with stream time, to which gaps make no difference. */
   readonly acceptTimeGaps: readonly TimeGap[] | undefined
   /** Added to the config of each new changelog and repartition topic. */

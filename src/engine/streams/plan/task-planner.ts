@@ -5,17 +5,20 @@
 import {
   applicationTopic,
   changelogTopic,
+  droppedRecordsTopic,
+  droppedRecordsTopicConfigs,
   changelogTopicConfig,
   repartitionTopicConfig,
   tasksTopic,
   tasksTopicConfigs,
 } from '../../../core/ownership/names.ts'
+import { type GraphNode } from '../../../core/topology/graph.ts'
 import { planPartitions } from '../../../core/topology/partitions.ts'
 import { type StoreSpec } from '../../../core/topology/stores/store.ts'
 import { TopologyError } from '../../../core/topology/topology-error.ts'
 import { type Subtopology, type Topology } from '../../../core/topology/topology.ts'
 import { SluiceError } from '../../client/errors.ts'
-import { requirePermissions } from '../../client/cluster/permissions.ts'
+import { isAuthorizationError, requirePermissions } from '../../client/cluster/permissions.ts'
 import { existingTopic } from '../../client/cluster/request-any-broker.ts'
 import { awaitTopic } from '../../client/cluster/topic-lookup.ts'
 import { mapBounded } from '../../runtime/semaphore.ts'
@@ -108,9 +111,10 @@ async function planTopics(topology: Topology, deps: PlanDeps): Promise<TopicPlan
   await removeRetentionLimits(tasks, deps)
   await checkOffsetsExist(tasks, deps)
   const ofTasks = await ensureTasksTopic(tasks.length, deps)
+  const droppedTopic = await ensureDroppedTopic(topology, deps)
   const limits = await limitsOf([...named.sinks, ...internalTopics], deps)
   const globalTopics = globals ? topicsOf(globals) : []
-  return { tasks, tasksTopic: ofTasks, globalTopics, fullNameOf, limits, time }
+  return { tasks, tasksTopic: ofTasks, droppedTopic, globalTopics, fullNameOf, limits, time }
 }
 
 async function limitsOf(written: readonly string[], deps: PlanDeps): Promise<TaskPlan['limits']> {
@@ -173,6 +177,32 @@ async function ensureTasksTopic(taskCount: number, deps: PlanDeps): Promise<Task
     if (!(cause instanceof SluiceError && cause.code === 'INVALID_PARTITIONS')) throw cause
   })
   return { ...topic, partitionCount: taskCount }
+}
+
+/** Returns undefined if the application needs no topic for dropped records. */
+async function ensureDroppedTopic(topology: Topology, deps: PlanDeps): Promise<string | undefined> {
+  const mayDrop = ({ role, kind, table, time, stores }: GraphNode): boolean =>
+    (role.type === 'source' && role.timestamp !== undefined) ||
+    kind === 'process' ||
+    table !== undefined ||
+    time.globalTopic !== undefined ||
+    stores().length > 0
+  if (!deps.keepsDropped || !topology.subtopologies.some(({ nodes }) => nodes.some(mayDrop)))
+    return undefined
+  const name = droppedRecordsTopic(deps.applicationId)
+  const { cluster, admin, deadline } = deps
+  try {
+    await requirePermissions(cluster, { sinks: [name] }, deadline.signal)
+    const config = droppedRecordsTopicConfigs
+    if ((await existingTopic(cluster, name, deadline)) === undefined)
+      await admin.createTopic(name, { partitions: 1, config, ifNotExists: true })
+  } catch (cause) {
+    if (!(cause instanceof SluiceError) || !isAuthorizationError(cause)) throw cause
+    const message = `${cause.message}\nThe application keeps its late and other dropped records in ${name}. Grant create and write on that topic, or set droppedRecords: 'discard'`
+    throw new SluiceError(cause.code, message, { cause })
+  }
+  await findTopic(name, name, deps)
+  return name
 }
 
 async function ensureChangelog(

@@ -259,6 +259,7 @@ export class LocalRunner implements AppRunner {
       deadLetter,
       acceptChanges,
       acceptTimeGaps,
+      keepsDropped: options.droppedRecords === 'keep',
     }
   }
 

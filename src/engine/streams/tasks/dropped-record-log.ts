@@ -4,6 +4,7 @@ import { reasonOf } from '../../client/handler/dead-letter.ts'
 import { type Clock } from '../../ports/clock.ts'
 import { type Telemetry } from '../../ports/telemetry.ts'
 import { type FailedRecord } from '../streams-options.ts'
+import { dropCodes } from './error-handler.ts'
 
 interface DropStats {
   /** The location of the first dropped record. */
@@ -14,9 +15,11 @@ interface DropStats {
 export class DroppedRecordLog {
   readonly #telemetry: Telemetry
   readonly #clock: Clock | undefined
+  readonly #droppedTopic: string | undefined
   readonly #causes = new Map<string, DropStats>()
 
-  constructor(telemetry: Telemetry, clock?: Clock) {
+  constructor(telemetry: Telemetry, clock?: Clock, droppedTopic?: string) {
+    this.#droppedTopic = droppedTopic
     this.#clock = clock
     this.#telemetry = telemetry
   }
@@ -44,12 +47,14 @@ export class DroppedRecordLog {
     const advice = cause.includes('in the future')
       ? this.#clock?.virtual?.adviceFor(Infinity)
       : undefined
-    const reason = `${operator} is dropping records: ${description}; ${count} so far, first: ${first}${advice ?? ''}`
+    const isKept = this.#droppedTopic !== undefined && Object.hasOwn(dropCodes, cause)
+    const kept = isKept ? `. They are kept in the topic ${this.#droppedTopic}` : ''
+    const reason = `${operator} is dropping records: ${description}; ${count} so far, first: ${first}${kept}${advice ?? ''}`
     this.#telemetry.log('warn', 'streams-records-left-out', { operator, count, first, reason })
   }
 }
 
 function positionText(record: FailedRecord | undefined): string {
-  if (record === undefined) return 'a punctuation record'
+  if (record === undefined) return 'the result of a timer or punctuation'
   return `${record.topic}-${record.partition} at offset ${record.offset}`
 }

@@ -5,6 +5,7 @@
 import { isBytes, isMap, isPromise, isSet } from '../../../base/builtin-types.ts'
 import { utf8 } from '../../../base/bytes.ts'
 import { copyOf } from '../../../base/deep-copy.ts'
+import { type DroppedRecord, type DropReason } from '../../../core/topology/operator.ts'
 import { type BytesRecord, type StreamRecord } from '../../../core/topology/record.ts'
 import { withoutProgress } from '../../../core/topology/time/progress-header.ts'
 import { failedInputOf, OperatorError } from '../../../core/topology/topology-error.ts'
@@ -32,7 +33,7 @@ export function handleFailure(
 ): void {
   if (!(error instanceof OperatorError)) throw error
   const { phase, operator, cause } = error
-  const { applicationId, onError, telemetry, outputs: collector, clock } = context
+  const { applicationId, onError, telemetry } = context
   // A copy, because the handler may modify the record.
   const original = record && copyOf(bytesRecordOf(record, withoutProgress(record.headers)))
   const readAt = { offset: record?.offset }
@@ -46,12 +47,61 @@ export function handleFailure(
   const input = failedInputOf(error)
   const content = original ?? (input && resultRecordOf(input))
   if (content === undefined) return // a punctuation failed before it had a result
-  const location = record ?? noLocation
   const origin = { error: cause, operator, group: applicationId }
+  addDeadLetter(decision.deadLetter, { content, location: record ?? noLocation, origin }, context)
+}
+
+/** The header `dead-letter-reason` of a dropped record. A record without a value or a foreign key has nothing to contribute. */
+export const dropCodes: Readonly<Partial<Record<DropReason, string>>> = {
+  'they arrived too late': 'late',
+  'their table no longer has the row of their time': 'row-replaced',
+  'their timestamp is too far in the future': 'future',
+  'they have no key': 'no-key',
+}
+
+/** Writes a dropped record to `topic`: the task's `input` that it stems from, or else the operator's record as JSON. */
+export function keepDropped(
+  topic: string,
+  drop: {
+    readonly operator: string
+    readonly reason: DropReason
+    readonly record: DroppedRecord['record']
+    readonly input: FailedRecord | undefined
+  },
+  context: DeadLetterContext & { readonly applicationId: string },
+): void {
+  const { operator, reason, record, input } = drop
+  const code = dropCodes[reason]
+  if (code === undefined) return
+  const content =
+    input === undefined
+      ? record && resultRecordOf(record)
+      : copyOf(bytesRecordOf(input, withoutProgress(input.headers)))
+  if (content === undefined) return
+  const time = record?.timestampMs ?? content.timestampMs
+  const origin = { error: code, operator, time, group: context.applicationId }
+  addDeadLetter(topic, { content, location: input ?? noLocation, origin }, context)
+}
+
+interface DeadLetterContext {
+  readonly outputs: RecordCollector
+  readonly clock: Pick<Clock, 'wallMs'>
+}
+
+function addDeadLetter(
+  topic: string,
+  letter: {
+    readonly content: BytesRecord
+    readonly location: Parameters<typeof deadLetterHeaders>[0]
+    readonly origin: Parameters<typeof deadLetterHeaders>[1]
+  },
+  { outputs, clock }: DeadLetterContext,
+): void {
+  const { content, location, origin } = letter
   const headers = [...content.headers, ...deadLetterHeaders(location, origin)]
   const shortHeaders = locationOnlyHeaders(location, origin)
-  const complete = { ...content, headers, topic: decision.deadLetter }
-  collector.addDeadLetter({ complete, shortHeaders, failedAtMs: clock.wallMs() })
+  const complete = { ...content, headers, topic }
+  outputs.addDeadLetter({ complete, shortHeaders, failedAtMs: clock.wallMs() })
 }
 
 /** A record between two operators need not have serdes, so its key and value are written as JSON. */

@@ -44,8 +44,13 @@ export class LookupWait {
     if (readOffset === undefined) return
     const endOffset = Math.max(readOffset, highWatermark ?? 0)
     const atEndMs = isBehind || readOffset < endOffset ? undefined : confirmedAtMs
-    this.watermark.observe({ nowMs, readOffset, endOffset, atEndMs })
+    this.watermark.observe({ nowMs, wallMs: this.#host.wallMs(), readOffset, endOffset, atEndMs })
     for (const other of this.#awaited) if (other.watermark.isIdle) other.releasedOffset = endOffset
+  }
+
+  read(timeMs: number): void {
+    if (this.watermark.mayBeFuture(timeMs)) this.watermark.setWallClock(this.#host.wallMs())
+    this.watermark.read(timeMs)
   }
 
   /** True if another input may still get a record that precedes this one. */

@@ -11,9 +11,11 @@ import {
   type InputOffset,
   withEntries,
 } from '../../../core/topology/offset-metadata.ts'
+import { type DroppedRecord, type DropReason } from '../../../core/topology/operator.ts'
 import { type OutputRecord } from '../../../core/topology/record.ts'
 import { RowSerializationError, RowTooLargeError } from '../../../core/topology/stores/rows.ts'
 import { type StoreSpec } from '../../../core/topology/stores/store.ts'
+import { encodeHistories } from '../../../core/topology/stores/row-history.ts'
 import { Task } from '../../../core/topology/task.ts'
 import { SluiceError } from '../../client/errors.ts'
 import { type GroupPartition } from '../../client/group/group-partition.ts'
@@ -110,16 +112,9 @@ export class StreamTask {
         { nodes: subtopology.nodes, topics: [] },
         onError,
       )
-    this.#inputs =
-      watermarks ??
-      new StreamTimeInputs(
-        this.#sources,
-        eventTimeOf,
-        lookupWaits(subtopology, this.#sources, {
-          ...context,
-          onLagging: this.#reportLag.bind(this),
-        }),
-      )
+    const waitHost = { ...context, onLagging: this.#reportLag.bind(this) }
+    const waits = lookupWaits(subtopology, this.#sources, waitHost)
+    this.#inputs = watermarks ?? new StreamTimeInputs(this.#sources, eventTimeOf, waits)
     this.calls = TaskCalls.of(subtopology.nodes, context.calls, watermarks?.clock)
     this.task = new Task(
       {
@@ -130,12 +125,11 @@ export class StreamTask {
         rowsMax: context.rowsMax,
         hasUnsortedKeys: context.plan.hasUnsortedKeys,
         continuesAfterError: context.continuesAfterError,
-        onDropped: (operator, reason) => {
-          this.#discards.dropped(operator, reason, this.#current ?? this.calls?.queues.origin)
-        },
+        onDropped: this.#reportDropped.bind(this),
         isCaching: false,
         globals,
         missesOf: (operator) => this.#discards.missesOf(operator),
+        timePlan: time.plan,
         clock: watermarks?.clock,
         drainingClock: this.#drainingClock,
         queues: this.calls?.queues,
@@ -161,6 +155,10 @@ export class StreamTask {
     const rows = changeLoggingRows(this.state, store, changelog, this.#context.collector)
     if (store.hasBuckets === true) this.#expiring.push(rows)
     return rows
+  }
+
+  #reportDropped(operator: string, reason: DropReason, dropped: DroppedRecord): void {
+    this.#discards.dropped(operator, reason, dropped, this.#current ?? this.calls?.queues.origin)
   }
 
   #reportLag(topic: string): void {
@@ -225,6 +223,8 @@ export class StreamTask {
     for (const source of this.#sources)
       source.start(offsets.find(({ topicId }) => topicId === source.topic.id))
     this.#discards.start(this.#sources.map(({ metadata }) => metadata))
+    for (const history of this.task.histories())
+      for (const { metadata } of this.#sources) history.resume(metadata)
     this.#inputs.start()
   }
 
@@ -412,13 +412,16 @@ export class StreamTask {
     this.#flushedCount = this.#recordCount
     this.markProgress()
     this.#progress.commit()
-    const holding = encodeHoldingStores(this.task.buffers?.holdingStores() ?? [])
+    const shared = [
+      ...encodeHoldingStores(this.task.buffers?.holdingStores() ?? []),
+      ...encodeHistories(this.task.histories()),
+    ]
     const commits = this.#sources.flatMap((source) => {
       const { offset, entries } = this.#inputs.positionOf(source)
       const stores = this.#progress.metadataFor(source.topic)
       return offset === undefined
         ? []
-        : { source, offset, entries: [...new Set([...entries, ...holding])], stores }
+        : { source, offset, entries: [...new Set([...entries, ...shared])], stores }
     })
     const counts = this.#discards.counts.entries(
       commits.map(({ stores, entries }) => freeBytesAfter(withEntries(stores, entries))),

@@ -86,7 +86,7 @@ export class StreamTimeInputs implements TaskInputs {
       }
       if (lane.timeMs === undefined) {
         lane.timeMs = this.#eventTimeOf(next)
-        lane.wait?.watermark.read(lane.timeMs)
+        lane.wait?.read(lane.timeMs)
       }
       if (lane.timeMs >= oldestMs) continue
       oldest = lane

@@ -24,7 +24,7 @@ export interface TaskContext {
   readonly applicationId: string
   readonly plan: Pick<
     TaskPlan,
-    'fullNameOf' | 'hasUnsortedKeys' | 'limits' | 'schemas' | 'tasks' | 'time'
+    'droppedTopic' | 'fullNameOf' | 'hasUnsortedKeys' | 'limits' | 'schemas' | 'tasks' | 'time'
   >
   readonly coPartitions: Topology['coPartitions']
   readonly time: Pick<ThreadTime, 'plan' | 'board' | 'idlePartitionMs' | 'acceptedGaps' | 'warn'>

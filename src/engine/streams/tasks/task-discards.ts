@@ -6,7 +6,11 @@ import {
   type MissCause,
   missCauses,
 } from '../../../core/topology/discards.ts'
-import { type DropReason, type JoinMisses } from '../../../core/topology/operator.ts'
+import {
+  type DroppedRecord,
+  type DropReason,
+  type JoinMisses,
+} from '../../../core/topology/operator.ts'
 import { PartitionerCheck } from '../../../core/topology/partitioner-check.ts'
 import { isTimeGap, refuseGaps } from '../../../core/topology/time/time-gaps.ts'
 import { type InputOffset } from '../../../core/topology/offset-metadata.ts'
@@ -16,22 +20,28 @@ import { type Telemetry } from '../../ports/telemetry.ts'
 import { type PlannedTask } from '../plan/task-plan.ts'
 import { type FailedRecord } from '../streams-options.ts'
 import { DroppedRecordLog } from './dropped-record-log.ts'
+import { keepDropped } from './error-handler.ts'
 import { type TaskContext } from './task-context.ts'
 import { type NextRecord } from './task-inputs.ts'
 
 export class TaskDiscards {
   readonly counts = new Discards()
   readonly #log: DroppedRecordLog
+  readonly #context: TaskContext
+  /** The record that each operator has last dropped, so that one that misses several windows is kept once. */
+  readonly #lastDropped = new Map<string, object | undefined>()
   readonly #telemetry: Telemetry
   readonly #time: TaskContext['time']
   readonly #nodes: PlannedTask['part']['nodes']
   readonly #partitioners: PartitionerCheck | undefined
 
-  constructor({ part }: PlannedTask, { telemetry, clock, coPartitions, time }: TaskContext) {
+  constructor({ part }: PlannedTask, context: TaskContext) {
+    const { telemetry, clock, coPartitions, time } = context
+    this.#context = context
     this.#time = time
     this.#nodes = part.nodes
     this.#telemetry = telemetry
-    this.#log = new DroppedRecordLog(telemetry, clock)
+    this.#log = new DroppedRecordLog(telemetry, clock, context.plan.droppedTopic)
     const joins = coPartitions.filter(({ topics }) =>
       topics.every((topic) => part.sourceTopics.includes(topic)),
     )
@@ -46,9 +56,25 @@ export class TaskDiscards {
     this.counts.setGaps(plan?.gaps.filter(({ operator }) => names.has(operator)) ?? [])
   }
 
-  dropped(operator: string, reason: DropReason, record: FailedRecord | undefined): void {
-    this.counts.of(operator)[reason === 'they arrived too late' ? 'lateCount' : 'droppedCount']++
-    this.#log.dropped(operator, reason, record)
+  /** `current` is the input record that the task is processing. */
+  dropped(
+    operator: string,
+    reason: DropReason,
+    { record, isFromInput }: DroppedRecord,
+    current: FailedRecord | undefined,
+  ): void {
+    const input = isFromInput ? current : undefined
+    this.counts.of(operator)[isLate(reason) ? 'lateCount' : 'droppedCount']++
+    this.#log.dropped(operator, reason, input)
+    const { plan, applicationId, collector: outputs, clock } = this.#context
+    if (plan.droppedTopic === undefined || this.#lastDropped.get(operator) === (input ?? record))
+      return
+    this.#lastDropped.set(operator, input ?? record)
+    keepDropped(
+      plan.droppedTopic,
+      { operator, reason, record, input },
+      { applicationId, outputs, clock },
+    )
   }
 
   /** Counts a record that failed and was skipped or dead-lettered. */
@@ -110,4 +136,11 @@ export function checkDeclaredDelays(
     if (hasSwitched && plan?.followsUndeclaredDelay(node) === true)
       throw new TopologyError(`${node.name}: ${missCauses['unknown-delay']}`)
   }
+}
+
+function isLate(reason: DropReason): boolean {
+  return (
+    reason === 'they arrived too late' ||
+    reason === 'their table no longer has the row of their time'
+  )
 }

@@ -164,6 +164,10 @@ export class ProgressBoard {
     return present(this.#summaries.get(name), `the progress of ${name}`)
   }
 
+  wallMs(): number {
+    return this.#clock.wallMs()
+  }
+
   /** Returns the wall-clock time, if idle inputs follow it. */
   followedWallMs(): number | undefined {
     if (this.options.whenIdle === 'wait') return undefined

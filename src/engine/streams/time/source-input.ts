@@ -103,7 +103,7 @@ export class SourceInput implements TimedInput {
 
   /** Updates the idleness, and follows the other partitions. */
   observe(nowMs: number): void {
-    const isAtEnd = this.#isDrained() // skips transaction markers, so it precedes the position
+    const isAtEnd = this.source.input.isAtEnd() // skips transaction markers, so it precedes the position
     const { position: readOffset, highWatermark, confirmedAtMs } = this.source.input.reader
     if (readOffset === undefined) return
     // The records of an open transaction are a backlog too.
@@ -111,7 +111,14 @@ export class SourceInput implements TimedInput {
     const atEndMs = isAtEnd && endOffset <= readOffset ? confirmedAtMs : undefined
     const writers = this.#board.writersOf(this.source.topic.name)
     if (writers !== undefined) this.#writers?.observe(writers, nowMs)
-    const seen = { nowMs, readOffset, endOffset, atEndMs }
+    const seen = {
+      nowMs,
+      wallMs: this.#board.wallMs(),
+      readOffset,
+      endOffset,
+      atEndMs,
+      hasWaiting: this.head !== undefined,
+    }
     this.#time.observe(seen)
     for (const time of this.secondaryTimes)
       time.observe({ ...seen, readOffset: this.head?.offset ?? readOffset })

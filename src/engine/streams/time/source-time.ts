@@ -61,6 +61,7 @@ export class SourceTime implements Progress {
 
   /** Accounts for a record's event time, and returns its stamp. */
   stamp(timeMs: number): number {
+    if (this.#watermark.mayBeFuture(timeMs)) this.#watermark.setWallClock(this.#board.wallMs())
     this.#watermark.read(timeMs)
     return this.watermarkMs
   }

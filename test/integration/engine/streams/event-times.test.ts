@@ -263,9 +263,9 @@ test('dropped records are logged at the 1st, 10th and 100th occurrence of each c
     droppedRecords.dropped('sums', 'they have no key', undefined)
   droppedRecords.failed(new OperatorError('names', 'process', new Error('no name')), undefined)
   expect(reasons).toEqual([
-    'sums is dropping records: they have no key; 1 so far, first: a punctuation record',
-    'sums is dropping records: they have no key; 10 so far, first: a punctuation record',
-    'names is dropping records: it could not process them: no name; 1 so far, first: a punctuation record',
+    'sums is dropping records: they have no key; 1 so far, first: the result of a timer or punctuation',
+    'sums is dropping records: they have no key; 10 so far, first: the result of a timer or punctuation',
+    'names is dropping records: it could not process them: no name; 1 so far, first: the result of a timer or punctuation',
   ])
 })
 

@@ -77,7 +77,9 @@ test('any process can query a store by key, by range and by window', async () =>
   for (const app of apps) await app.start()
   await cluster.waitUntil(() => apps.every((app) => app.taskIds().length === 2))
   for (const app of apps) {
-    await cluster.waitUntil(() => app.metrics().every(({ lag }) => lag === 0))
+    await cluster.waitUntil(() =>
+      apps.every((each) => each.metrics().every(({ watermarkMs }) => watermarkMs === 61_000)),
+    )
     const sums = await Promise.all(cities.map(async (city) => app.store(total).get(city)))
     expect(sums).toEqual(cities.map((_, index) => index + 10))
     expect(await app.store(total).get('nowhere')).toBeUndefined()

@@ -1,6 +1,7 @@
 /** Runs instances of a Streams application on simulated machines that a test can kill, and collects their output. */
 import { type Client } from '../../../../src/app/sdk/client.ts'
 import { type TestCluster } from '../../../../src/app/testkit/index.ts'
+import { textOf } from '../../../../src/base/bytes.ts'
 import { type Topology } from '../../../../src/core/topology/topology.ts'
 import { ClusterClient } from '../../../../src/engine/client/client.ts'
 import { type ConsumedRecord } from '../../../../src/engine/client/consumer/consumed-record.ts'
@@ -69,4 +70,22 @@ export function collect<K, V>(
   }
   read().catch(() => records.splice(0))
   return records
+}
+
+/** Reads `app-dropped-records` as strings. Each header becomes a field, without the prefix `dead-letter-`. */
+export async function droppedRecords(
+  client: Client,
+): Promise<readonly Readonly<Record<string, unknown>>[]> {
+  await using consumer = client.consumer({ from: 'earliest' })
+  const found = []
+  for await (const record of consumer.subscribe('app-dropped-records', { until: 'end' })) {
+    const { key, value, timestampMs, headers } = record
+    const fields = headers.map(
+      (header) =>
+        [header.name.replace('dead-letter-', ''), header.value && textOf(header.value)] as const,
+    )
+    const content = { key: key && textOf(key), value: value && textOf(value), timestampMs }
+    found.push({ ...content, ...Object.fromEntries(fields) })
+  }
+  return found
 }

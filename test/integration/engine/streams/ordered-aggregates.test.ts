@@ -1,6 +1,8 @@
-/** With `ordered`, an aggregate after a key change receives its records in event-time order. */
+/** By default, an aggregate after a key change receives its records in event-time order. */
 import { expect, test } from 'vitest'
+import { windows } from '../../../../src/core/topology/builder/windows.ts'
 import { serde } from '../../../../src/engine/client/serde.ts'
+import { textTopic } from '../../../property/streams/query-topology.ts'
 import { rekeyed, scenario, type Texts, times } from './scenario.ts'
 
 const append = (all: string, value: string): string => `${all} ${value}`.trim()
@@ -27,7 +29,7 @@ test.each(Object.entries(aggregates))(
       run.start(({ stream }) => aggregate(stream('in'), ordered).toStream())
     await run.write('in', 0, [0])
     const { app } = start(false)
-    expect(await run.outputAfter(1000)).toEqual(['0']) // by default, nothing waits
+    expect(await run.outputAfter(1000)).toEqual(['0']) // nothing waits
     await app.close()
     for (const partition of times(3))
       await run.write(
@@ -41,25 +43,83 @@ test.each(Object.entries(aggregates))(
   },
 )
 
-test.each(['merge', 'cogroup'])(
-  'an ordered %s waits for a topic that is written later',
-  async (kind) => {
-    await using run = await scenario({ a: 1, b: 1 })
-    const options = { ...stored, ordered: true }
-    run.start(({ stream }) =>
-      (kind === 'merge'
-        ? stream('a').merge(stream('b')).groupByKey().reduce(append, options)
-        : grouped(stream('a'))
-            .cogroup(append)
-            .cogroup(stream('b').groupByKey(), append)
-            .aggregate(() => '', options)
-      ).toStream(),
+test.each(['merge', 'cogroup'])('a %s waits for a topic that is written later', async (kind) => {
+  await using run = await scenario({ a: 1, b: 1 })
+  run.start(({ stream }) =>
+    (kind === 'merge'
+      ? stream('a').merge(stream('b')).groupByKey().reduce(append, stored)
+      : grouped(stream('a'))
+          .cogroup(append)
+          .cogroup(stream('b').groupByKey(), append)
+          .aggregate(() => '', stored)
+    ).toStream(),
+  )
+  for (const ms of [10, 20, 30]) {
+    await run.write('a', 0, [ms + 5])
+    await run.cluster.advance(600)
+    await run.write('b', 0, [ms])
+  }
+  expect((await run.outputAfter(5000)).at(-1)).toBe('10 15 20 25 30 35')
+})
+
+const tumbling = windows.tumbling({ sizeMs: 1000, graceMs: 0 })
+
+test('a windowed reduce waits for a merged topic that is written later', async () => {
+  await using run = await scenario({ a: 1, b: 1 })
+  run.start(({ stream }) =>
+    stream('a')
+      .merge(stream('b'))
+      .groupByKey()
+      .windowedBy(tumbling)
+      .reduce(append, stored)
+      .toStream((_, { key }) => key),
+  )
+  for (const ms of [10, 20, 30]) {
+    await run.write('a', 0, [ms + 5])
+    await run.cluster.advance(600)
+    await run.write('b', 0, [ms])
+  }
+  expect((await run.outputAfter(5000)).at(-1)).toBe('10 15 20 25 30 35')
+})
+
+test.each([
+  ['reduce', (from: Texts) => grouped(from).reduce((_, next) => next, stored)],
+  ['toTable', (from: Texts) => rekeyed(from).toTable({ store: 'all' })],
+])('after a key change, %s gets a backlog in event-time order', async (_, tableOf) => {
+  await using run = await scenario({ in: 4 })
+  for (const partition of times(4))
+    await run.write(
+      'in',
+      partition,
+      times(200).filter((ms) => ms % 4 === partition),
     )
-    for (const ms of [10, 20, 30]) {
-      await run.write('a', 0, [ms + 5])
-      await run.cluster.advance(600)
-      await run.write('b', 0, [ms])
-    }
-    expect((await run.outputAfter(5000)).at(-1)).toBe('10 15 20 25 30 35')
+  run.start(({ stream }) => tableOf(stream('in')).toStream())
+  expect(await run.outputAfter(6000)).toEqual(times(200).map(String))
+})
+
+test.each([
+  [3, 4000],
+  [3, 50],
+  [6, 50],
+  [6, 333],
+])(
+  'two merged topics of %i partitions are in order up to the last of %i records',
+  async (partitions, count) => {
+    await using run = await scenario({ a: partitions, b: partitions })
+    for (const [odd, name] of ['a', 'b'].entries())
+      await run.producer.sendMany(
+        textTopic(name),
+        times(count).map((at) => ({
+          key: `${name}${at}`,
+          value: `${2 * at + odd}`,
+          timestampMs: 2 * at + odd,
+        })),
+      )
+    run.start(({ stream }) =>
+      grouped(stream('a').merge(stream('b')))
+        .reduce((_, next) => next, stored)
+        .toStream(),
+    )
+    expect(await run.outputAfter(8000)).toEqual(times(2 * count).map(String))
   },
 )

@@ -11,7 +11,7 @@ import { fetchAppStatus } from '../../../../src/engine/streams/plan/app-status.t
 import { type StreamsOptions } from '../../../../src/engine/streams/streams-options.ts'
 import { textTopic } from '../../../property/streams/query-topology.ts'
 import { type Interceptor, startCluster } from '../client/start-cluster.ts'
-import { collect, type Instance, startInstance } from './instances.ts'
+import { collect, droppedRecords, type Instance, startInstance } from './instances.ts'
 
 export type Texts = KStream<string | undefined, string>
 
@@ -39,6 +39,8 @@ interface Scenario extends AsyncDisposable {
   ) => Instance
   /** Advances virtual time, and returns all values written so far. */
   readonly outputAfter: (ms: number) => Promise<readonly string[]>
+  /** Returns the records of `app-dropped-records`. Each header is a field, without the prefix `dead-letter-`. */
+  readonly dropped: () => Promise<readonly Readonly<Record<string, unknown>>[]>
   readonly status: () => Promise<ApplicationStatus>
 }
 
@@ -78,6 +80,7 @@ export async function scenario(
       await cluster.advance(ms)
       return output.map(({ value }) => value)
     },
+    dropped: async () => droppedRecords(client),
     status: async () => fetchAppStatus(client.connection(), 'app'),
     [Symbol.asyncDispose]: async () => {
       for (const { kill } of instances) kill()

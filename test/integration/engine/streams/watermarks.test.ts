@@ -101,7 +101,7 @@ test('a table of today does not close the windows of an old stream that is joine
   await run.write('rows', 0, [run.cluster.nowMs()])
   run.start(({ stream }) => {
     const rows = rekeyed(stream('rows')).toTable({ store: 'rows' })
-    return counted(rekeyed(stream('in')).join(rows, (value) => value, { name: 'with-row' }))
+    return counted(rekeyed(stream('in')).leftJoin(rows, (value) => value, { name: 'with-row' }))
   })
   await run.cluster.advance(4000)
   await run.write('in', 0, [10, 110])

@@ -24,6 +24,7 @@ export const lookalikes: Record<string, Record<string, string>> = {
   'product-changelog': compact,
   'billing-price-changelog': {},
   'shipping-tasks': {},
+  'shipping-dropped-records': {},
   'disk-a-repartition': {},
   'quiz-1-answers': {},
   'quiz-1-subscriptions': {},

@@ -107,7 +107,10 @@ describe.each(['producer', 'gzip'])('with compression.type=%s', (compression) =>
       state = await stateOf(fixture)
       image = present(fixture.node(1).node, 'the node').internals().metadata.current()
       streamsTopics = namesOf(state.topics).filter(
-        (name) => name.startsWith('billing-') && !(name in userTopics),
+        (name) =>
+          name.startsWith('billing-') &&
+          !(name in userTopics) &&
+          name !== 'billing-dropped-records',
       )
       for (const name of ['jobs.dead', 'jobs.dead.settled', 'undeliverable'])
         await fixture.alter({ 'remote.storage.enable': 'true' }, name)

@@ -1,0 +1,119 @@
+/** A stream-table join finds the row of the record's time. If the table no longer has it, the record is kept. */
+import { expect, test } from 'vitest'
+import { serde } from '../../../../src/engine/client/serde.ts'
+import { textTopic } from '../../../property/streams/query-topology.ts'
+import { counted, type Definition, rekeyed, scenario, type Texts, times } from './scenario.ts'
+
+const rowOf = (_: string, row: unknown): string => String(row)
+const same = (from: Texts): Texts => from
+
+function lookup(before: (from: Texts) => Texts, options = {}): Definition {
+  return ({ stream, builder }) => {
+    const rows = builder.table(textTopic('rows'), { store: 'rows', ...options })
+    return before(stream('in')).leftJoin(rows, rowOf, { name: 'j' })
+  }
+}
+
+const ownCount: Definition = ({ stream }) => {
+  const all = stream('in')
+  return all.leftJoin(all.groupByKey().count({ store: 'counts' }), rowOf)
+}
+const closed = (from: Texts): Texts =>
+  counted(from).map((value) => ['k', value], { key: serde.string, value: serde.string })
+
+const listed: Definition = ({ stream }) => {
+  const lists = stream('rows')
+    .groupByKey()
+    .aggregate(
+      (): string[] => [],
+      (list, value) => {
+        list.push(value)
+        return list
+      },
+      { store: 'lists', value: serde.json<string[]>() },
+    )
+  return stream('in').leftJoin(lists, rowOf)
+}
+const joined: Definition = ({ stream, builder }) => {
+  const rows = builder.table(textTopic('rows'))
+  return stream('in').leftJoin(
+    rows.join(rows.mapValues(Number), (one, other) => `${one}/${other}`),
+    rowOf,
+  )
+}
+
+test.each<[string, Definition, number[], string[]]>([
+  ['out-of-order records', lookup(same), [30, 15, 20, 5], ['20', '10', '20', 'undefined']],
+  ['a new key', lookup(rekeyed), [30, 15, 16], ['20', '10', '10']],
+  ['a versioned table', lookup(same, { historyMs: 100 }), [30, 15], ['20', '10']],
+  ['a table with a constant time', lookup(same, { timestamp: () => 0 }), [30, 15], ['20', '20']],
+  ['an aggregate that is modified in place', listed, [30, 15], ['10,20', '10']],
+  ['a table join', joined, [30, 15], ['20/20', '10/10']],
+  ['an aggregate of the same records', ownCount, [30, 15], ['1', '2']],
+  ['a closed window', lookup(closed), [15, 150], ['20']],
+])('a lookup finds the row of its time with %s', async (_, define, timesMs, expected) => {
+  await using run = await scenario({ in: 1, rows: 1 })
+  await run.write('rows', 0, [10, 20])
+  await run.write('in', 0, timesMs)
+  const { warnings } = run.start(define, { idlePartitionMs: 300 })
+  expect(await run.outputAfter(3500)).toEqual(expected)
+  expect(warnings.join()).not.toContain('streams-')
+})
+
+test('a record of a stream that was idle finds the row of its time', async () => {
+  await using run = await scenario({ in: 1, rows: 1 })
+  await run.write('rows', 0, [10, 20])
+  run.start(lookup(same))
+  await run.cluster.advance(5000)
+  await run.write('in', 0, [15])
+  expect(await run.outputAfter(3000)).toEqual(['10'])
+})
+
+test.each([
+  ['replaced', 'new', 'new'],
+  ['deleted', undefined, 'undefined'],
+  ['filtered out', 'hidden', 'undefined'],
+])(
+  'a row that was %s is found by an older record, which is kept instead after a restart',
+  async (_, value, newer) => {
+    await using run = await scenario({ in: 1, rows: 1 })
+    await run.write('rows', 0, [10])
+    await run.producer.send('rows', { key: 'k', value, timestampMs: 20 })
+    await run.write('in', 0, [30, 15])
+    const define: Definition = ({ stream, builder }) => {
+      const rows = builder.table(textTopic('rows')).filter((row) => row !== 'hidden')
+      return stream('in').leftJoin(rows, rowOf)
+    }
+    const { app } = run.start(define)
+    expect(await run.outputAfter(5000)).toEqual([newer, '10'])
+    await app.close()
+    await run.write('in', 0, [16, 25])
+    run.start(define)
+    expect(await run.outputAfter(5000)).toEqual([newer, '10', newer])
+    expect(await run.dropped()).toMatchObject([{ value: '16', reason: 'row-replaced' }])
+  },
+)
+
+test.each([
+  ['10,000 writes', {}],
+  ['historyMs', { historyMs: 1000 }],
+])('a record that is older than %s is kept', async (_, options) => {
+  await using run = await scenario({ in: 1, rows: 1 })
+  await run.write('rows', 0, times(10_100, 1))
+  await run.write('in', 0, [20_000, 10_050, 50])
+  run.start(lookup(same, options))
+  expect(await run.outputAfter(5000)).toEqual(['10100', '10050'])
+  expect(await run.dropped()).toMatchObject([{ value: '50', reason: 'row-replaced' }])
+})
+
+test('the result of a window is not a late row for the records that precede its end', async () => {
+  await using run = await scenario({ in: 1, rows: 1 })
+  await run.write('rows', 0, [10, 150])
+  await run.write('in', 0, [50, 120])
+  const { warnings } = run.start(
+    ({ stream }) => stream('in').leftJoin(closed(stream('rows')).toTable({ store: 'last' }), rowOf),
+    { idlePartitionMs: 300 },
+  )
+  expect(await run.outputAfter(3500)).toEqual(['undefined', '0=1'])
+  expect(warnings.join()).not.toContain('interrupted')
+})
