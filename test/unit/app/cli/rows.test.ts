@@ -98,7 +98,7 @@ test.each(['Sales report,2026-06-01', 'Acme,North', 'Shop:,Acme\nPrinted:,today\
 
 test.each<[string, Options?]>([
   ['who,score\nAnn,n/a\nBo,3'],
-  ['Region,2025,2026\nNorth,1,2\nSouth,3,4'],
+  ['Region,2025,2026\nNorth,1,2\nSouth,3,4', { skipLines: '0' }],
   ['Who,Says\nAnn,yes\nBo,no'],
   ['city,zip\nLondon,SW1A\nOslo,0150'],
   ['user,channel\nann,email\nbo,web'],
@@ -143,7 +143,16 @@ test.each<[string, Options, string]>([
   expect(await read(`a;b\n${cell};x`, options)).toEqual([expect.stringContaining(text)])
 })
 
-test.each(['1,tea\n2,cake', 'Sales, May\nwho,what', 'sales,may\nid,item\n1,tea'])(
+test('a first line with a number is the header only if that is confirmed', async () => {
+  const read = async (skipLines?: string): Promise<unknown[]> => {
+    const input = new RowInput({ format: 'csv', ...(skipLines !== undefined && { skipLines }) })
+    return Readable.from(input.read(Readable.from([Buffer.from('1,tea\n2,cake')]), 'f')).toArray()
+  }
+  await expect(read()).rejects.toThrow('the header has a number or date')
+  expect(await read('0')).toHaveLength(1)
+})
+
+test.each(['Sales, May\nwho,what', 'sales,may\nid,item\n1,tea'])(
   'a doubtful header causes a warning: %j',
   async (file) => {
     const input = new RowInput({ format: 'csv' })

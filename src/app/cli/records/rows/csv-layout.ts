@@ -86,7 +86,8 @@ export async function layoutOf(
   const problem =
     titleProblem(names, best, readings) ??
     (areIdentifiers(names) ? undefined : doubt) ??
-    nameProblem(names, rows)
+    nameProblem(names, rows) ??
+    (isConfirmed ? undefined : valueProblem(names))
   if (problem !== undefined) throw fail(problem)
   return {
     delimiter: chosen,
@@ -96,6 +97,13 @@ export async function layoutOf(
   }
 }
 
+/** The first row of a file without a header would be lost. */
+function valueProblem(names: readonly string[]): string | undefined {
+  return names.some((name) => /^[-+]?\d[\d\s.,:/TZ-]*$/.test(name))
+    ? 'the header has a number or date: use --columns for a file without a header, --skip-lines N for a title, or --skip-lines 0 if it is the header'
+    : undefined
+}
+
 function warningOf(
   { line, cells }: CsvRow,
   file: string,
@@ -103,8 +111,6 @@ function warningOf(
 ): string | undefined {
   const start = `Line ${line} of ${file} was used as the header, but`
   if (doubt !== undefined) return `${start} ${doubt}.`
-  if (cells.some((name) => /^[-+]?\d[\d\s.,:/TZ-]*$/.test(name)))
-    return `${start} has a number or date. For a file without a header use --columns, and for a title --skip-lines.`
   if (!cells.slice(1).some((name) => /^ +\S/.test(name))) return undefined
   return `${start} has a space after a delimiter. Cells keep such spaces. If the line is a title, use --skip-lines.`
 }
