@@ -107,3 +107,18 @@ test('a transaction imports no row of a file with a malformed one, and a group m
     'a;b\n4;5\n',
   )
 })
+
+test.each([
+  ['sorted', '{"id":"1","shop":"a"}'],
+  ['unsorted', '{"shop":"a","id":"1"}'],
+])(
+  'a key of several fields has the order that the SDK writes to a %s topic',
+  async (order, key) => {
+    await client.admin.createTopic(order, {
+      partitions: 1,
+      config: { 'sluice.json.key.order': order },
+    })
+    await cli(`produce ${order} --format csv --key-field shop --key-field id`, 'shop,id\na,1\n')
+    expect((await cli(`consume ${order} --format {key}`)).stdout).toBe(`${key}\n`)
+  },
+)

@@ -193,7 +193,7 @@ async function produce(
     const rules = async (): Promise<TopicRules> => (cachedRules ??= rulesOf(client, name))
     const run: ProduceRun = { shell, producer, topic, report, input, due, ackedLog, rules, stop }
     const deps = { client, shell, topic: name, logicalTypes: options.logicalTypes }
-    await rows?.loadSchemas(deps)
+    await rows?.loadTopic(deps)
     const records =
       rows === undefined
         ? input.read(files, stop, await schemaLines(options.format, deps))

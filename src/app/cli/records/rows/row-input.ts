@@ -1,6 +1,7 @@
 /** Converts CSV and JSON Lines into records. A row becomes the value, and its fields can give the key and the timestamp. */
 import { isUtf8 } from 'node:buffer'
 import { textOf, utf8 } from '../../../../base/bytes.ts'
+import { withSortedFields } from '../../../../base/json-key.ts'
 import { isWellFormed, loneSurrogateMessage } from '../../../../base/well-formed.ts'
 import {
   isObject,
@@ -10,6 +11,7 @@ import {
   printJson,
 } from '../../../../core/schema/json-value.ts'
 import { quoted, SchemaError } from '../../../../core/schema/limits.ts'
+import { existingTopic } from '../../../../engine/client/cluster/request-any-broker.ts'
 import { SluiceError } from '../../../../engine/client/errors.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import { parseInteger } from '../../../operations/integers.ts'
@@ -39,6 +41,7 @@ interface LineRecord {
 /** Gives a field the type that a schema has for it. */
 type Typing = (name: string, field: Json, type: CellType | undefined) => Json
 
+const lookupTimeoutMs = 30_000
 const lineBytesMax = 16 * 1024 * 1024
 
 export class RowInput {
@@ -46,6 +49,7 @@ export class RowInput {
   readonly #options: RowInputOptions
   readonly #csv: CsvSettings
   readonly #types: ReadonlyMap<string, CellType>
+  #sortsKeys = false
   #keySchema: RowSchema | undefined
   #valueSchema: RowSchema | undefined
 
@@ -69,8 +73,14 @@ export class RowInput {
     }
   }
 
-  async loadSchemas(deps: Pick<SchemaLinesDeps, 'client' | 'topic'>): Promise<void> {
+  /** Looks up the topic's schemas, and the field order of its JSON keys. */
+  async loadTopic(deps: Pick<SchemaLinesDeps, 'client' | 'topic'>): Promise<void> {
     const { schemas, keyField, format, logicalTypes = format === 'csv' } = this.#options
+    if (keyField !== undefined) {
+      const cluster = deps.client.connection()
+      const deadline = { atMs: cluster.ports.clock.nowMs() + lookupTimeoutMs }
+      this.#sortsKeys = (await existingTopic(cluster, deps.topic, deadline))?.sortsJsonKeys === true
+    }
     if (schemas === false) return
     this.#valueSchema = await rowSchemaOf({ ...deps, logicalTypes }, 'value')
     if (keyField !== undefined)
@@ -176,9 +186,11 @@ export class RowInput {
     }
     const [first = ''] = names
     const isScalar = names.length === 1 && schema?.types.has(first) !== true
-    const key = isScalar
+    const given = isScalar
       ? partOf(first, 'value')
       : new Map(names.map((name) => [name, partOf(name)]))
+    const isSorted = this.#sortsKeys && (isObject(given) || Array.isArray(given))
+    const key = isSorted ? parseJson(textOf(withSortedFields(utf8(printJson(given)), 0))) : given
     if (schema !== undefined) return schema.encode(key)
     if (typeof key === 'string' && !isWellFormed(key))
       throw invalidRow(`the key field ${first} ${loneSurrogateMessage}`)
