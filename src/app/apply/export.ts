@@ -1,5 +1,6 @@
 /** Writes a cluster's state as the file of `sluice apply`. The output is sorted, so that exports can be compared. */
 import { aclKey, clusterName } from '../../core/security/acl.ts'
+import { jsonKeyOrderKey, sortsJsonKeys } from '../../core/config/json-key-order.ts'
 import { isOperationalKey, ownershipOf, type State } from './plan.ts'
 import { aclFields, formatVersionMax, labelOf } from './spec.ts'
 
@@ -11,7 +12,7 @@ export function exportState(state: State): object {
   const configs = sorted(state.configs, ({ resource }) => labelOf(resource)).flatMap(
     ({ resource, values }) => {
       const entries = sorted(Object.entries(values), ([key]) => key).filter(
-        ([key]) => !isOperationalKey(key),
+        ([key]) => !isOperationalKey(key) && !(key === jsonKeyOrderKey && sortsJsonKeys(values)),
       )
       return entries.length === 0 ? [] : { ...resource, values: Object.fromEntries(entries) }
     },

@@ -3,6 +3,7 @@ import { isBackupStateKey } from '../../core/config/settings/backup-settings.ts'
 import { formatAcl } from '../../core/access/changes.ts'
 import { type ConfigResource } from '../../core/api/cluster-admin.ts'
 import { type DescribeResourcesResponse } from '../../core/api/describe-resources.ts'
+import { jsonKeyOrderKey } from '../../core/config/json-key-order.ts'
 import { originsKey } from '../../core/config/record-origins.ts'
 import { restoreKey, topicMarkerSetting } from '../../core/config/settings/remote-settings.ts'
 import { validateAcl } from '../../core/controller/security/validate-acl.ts'
@@ -148,7 +149,9 @@ function planConfigs(spec: Spec, state: State, prunes: boolean, scope: Scope): r
     const set = Object.entries(values).filter(([key, value]) => now[key] !== value)
     // Omitting the protection must not lift it, or the next prune could delete the topic.
     const isKept = (key: string): boolean =>
-      isOperationalKey(key) || (key === protectionKey && now[key] === 'true')
+      isOperationalKey(key) ||
+      key === jsonKeyOrderKey ||
+      (key === protectionKey && now[key] === 'true')
     const unset = Object.keys(now).filter((key) => prunes && !(key in values) && !isKept(key))
     const changes = [
       ...set.map(([key, value]) => ({ key, value })),
