@@ -32,7 +32,7 @@ test('commands mark the job counts that are only upper limits', async () => {
   await using cluster = await TestCluster.start({ brokers: 1, ports: 'auto' })
   await using client = cluster.client()
   await client.admin.updateFeatures({ 'metadata.version': 8 }, { mayLower: true })
-  const mails = await client.jobs('mails')
+  const mails = await client.jobs('mails', { partitions: 1 })
   await client
     .producer({ transactionalId: 'sender' })
     .transaction(async (transaction) => mails.addMany(['a', 'b'], { transaction }))

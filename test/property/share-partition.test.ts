@@ -56,8 +56,12 @@ class Model {
 
   take(holder: Holder, countMax: number): readonly string[] {
     const due = [...this.open].filter(([, one]) => !one.holder && one.untilMs <= this.nowMs)
-    const taken = due.slice(0, countMax)
-    while (taken.length < countMax && this.open.size < openCountMax && this.cursor < logEndOffset) {
+    // A record that was only returned takes no lock until it is acquired again.
+    let room = openCountMax - [...this.open.values()].filter(({ count }) => count > 0).length
+    const taken: typeof due = []
+    for (const entry of due)
+      if (taken.length < countMax && (entry[1].count > 0 || room-- > 0)) taken.push(entry)
+    while (taken.length < countMax && room-- > 0 && this.cursor < logEndOffset) {
       const fresh = { count: 0, holder, untilMs: 0 }
       this.open.set(this.cursor, fresh)
       taken.push([this.cursor++, fresh])
@@ -77,7 +81,11 @@ class Model {
       if (type === 'renew') one.untilMs = this.nowMs + lockMs
       if (type === 'release') this.#fail(at, one, waitMs)
       if (type === 'return')
-        Object.assign(one, { count: one.count - 1, holder: undefined, untilMs: 0 })
+        Object.assign(one, {
+          count: one.count - 1,
+          holder: undefined,
+          untilMs: this.nowMs + waitMs,
+        })
     }
   }
 
@@ -90,7 +98,7 @@ class Model {
   failOver(): void {
     for (const one of this.open.values()) {
       if (one.holder?.isWorker === true) one.untilMs = this.nowMs + lockMs
-      else if (one.holder) Object.assign(one, { holder: undefined, untilMs: 0 })
+      else if (one.holder || one.count === 0) Object.assign(one, { holder: undefined, untilMs: 0 })
     }
   }
 

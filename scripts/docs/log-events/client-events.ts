@@ -93,6 +93,10 @@ export const handlersEvents: LogEvents = {
     'The locks of running jobs expired, so other workers may receive them.',
     'Do not block the event loop for longer than `lockMs`, or raise it. Check the connection to the brokers.',
   ),
+  'queue-job-too-new': warn(
+    'A job was added with a higher `version` than this worker has. It waits for a newer worker, and uses no attempt.',
+    'Finish the deployment. After a rollback, start a worker of that `version` until those jobs are done.',
+  ),
   'queue-end-not-told': warn(
     'A stopping worker could not send its last acknowledgements. Those jobs are redelivered.',
     'Nothing, if handlers are idempotent. Run `sluice doctor`.',

@@ -160,7 +160,8 @@ export class Client {
 
   /**
    * Opens a job queue with values of type `T` and results of type `R`, and creates it if necessary. Without options, it
-   * uses those that the queue has. Rejects with `INVALID_CONFIG` if the queue has other options of the same `version`.
+   * uses those that the queue has, and only `work` and `schedule` create a missing queue. Rejects with `INVALID_CONFIG` if
+   * the queue has other options of the same `version`, and with `TOPIC_ALREADY_EXISTS` for a topic that is no queue.
    *
    * @example
    * const mails = await client.jobs<Mail>('mails', { retry: { attempts: 8 } })

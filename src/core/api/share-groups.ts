@@ -76,7 +76,7 @@ const acknowledgement = shape({
   type: enumOf(['accept', 'release', 'reject', 'renew', 'return', 'start', 'discard', 'retry']),
   /** The delivery being acknowledged, so that a duplicate request does not affect the next delivery. */
   deliveryCount: optional(count),
-  /** Delay before released records are redelivered, at most `releaseWaitMsMax` or `orderedWaitMsMax`. */
+  /** Delay before released records are redelivered, at most `releaseWaitMsMax` or `orderedWaitMsMax`. A `return` may have one too. */
   waitMs: optional(count),
   /** Only for a single record. It has no effect if the acknowledgement comes too late. */
   report: optional(jobReport),

@@ -160,18 +160,23 @@ export class ClusterClient {
     const [cluster, admin] = [this.connection(), this.admin]
     checkQueueName(name)
     const definition = definitionOf(options)
-    const deadline = deadlineOf(cluster.ports.clock, options, this.#requestTimeoutMs)
-    const declaration = { name, definition, partitions: options.partitions, deadline }
-    const declared = await new QueueDeclarer(cluster, admin, declaration).declare()
+    const { partitions, schema, adopt: adopts = false } = options
+    const declarer = (call: CallOptions): QueueDeclarer => {
+      const deadline = deadlineOf(cluster.ports.clock, call, this.#requestTimeoutMs)
+      return new QueueDeclarer(cluster, admin, { name, definition, partitions, adopts, deadline })
+    }
+    const creates = adopts || (definition ?? partitions ?? schema) !== undefined
+    const declared = await (creates ? declarer(options).declare() : declarer(options).open())
     // A job must not wait for a batch to fill. The jobs of one turn of the event loop still share one.
     const producer = (): Producer => (this.#jobProducer ??= this.producer({ lingerMs: 0 }))
     const deps = {
       admin,
+      declarer,
       producer,
       queue: this.queue.bind(this),
       telemetry: cluster.ports.telemetry,
     }
-    return new JobQueue(deps, declared, options)
+    return new JobQueue(deps, { name, declared }, options)
   }
 
   /** The shared cluster view, on which Streams applications also run. */

@@ -51,7 +51,8 @@ export function savedRanges(
       continue
     }
     const isWorker = holder?.isWorker === true
-    const leftMs = phase === 'free' ? Math.max(0, Math.ceil(untilMs - nowMs)) : 0
+    // The delay of a returned record would apply to all that are saved with it.
+    const leftMs = phase === 'free' && !isUndelivered ? Math.max(0, Math.ceil(untilMs - nowMs)) : 0
     const waitMs = isWorker ? holder.lockMs : leftMs
     const workerId = isWorker ? holder.memberId : ''
     const one: (typeof saved)[number] = { first, last, deliveryCount, phase, waitMs, workerId }

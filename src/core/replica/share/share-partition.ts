@@ -18,6 +18,7 @@ import {
   isMove,
   type OffsetRange,
   isAdministrative,
+  releaseWaitMsMax,
 } from '../../api/share-groups.ts'
 import { type Availability, type AvailabilityRules, unorderedAvailability } from './availability.ts'
 import {
@@ -50,6 +51,9 @@ export interface ShareRules extends AvailabilityRules {
 export interface ArchivedRange extends AcquiredRange {
   readonly phase: 'rejected' | 'exhausted'
 }
+
+/** Records that were returned with a delay take no record lock, but each range of them enlarges every save. */
+const unlockedRangeCountMax = 10_000
 
 export class SharePartition {
   readonly #open = new OpenRanges((range) => {
@@ -319,7 +323,8 @@ export class SharePartition {
 
   /** How many records could be acquired from the cursor on. */
   #freshRoom(rules: ShareRules): number {
-    return this.#availability.takesFresh ? this.#availability.lockRoom(rules) : 0
+    const isFull = this.#open.all.length >= rules.openCountMax + unlockedRangeCountMax
+    return this.#availability.takesFresh && !isFull ? this.#availability.lockRoom(rules) : 0
   }
 
   /** Moves the cursor forward over records that stay undelivered. */
@@ -348,7 +353,12 @@ export class SharePartition {
           rules,
         )
       case 'return':
-        return this.#undoDelivery(inFlight)
+        return this.#undoDelivery(
+          inFlight,
+          ack.waitMs === undefined
+            ? -Infinity
+            : rules.nowMs + Math.min(ack.waitMs, releaseWaitMsMax),
+        )
       case 'renew':
         inFlight.holder = holder
         inFlight.untilMs = rules.nowMs + holder.lockMs
@@ -392,9 +402,9 @@ export class SharePartition {
     return this.#unlock(inFlight, 'free', rules.nowMs + Math.min(waitMs, waitMsMax))
   }
 
-  #undoDelivery(inFlight: InFlightRange): boolean {
+  #undoDelivery(inFlight: InFlightRange, untilMs = -Infinity): boolean {
     inFlight.deliveryCount -= 1
-    return this.#unlock(inFlight, 'free', -Infinity)
+    return this.#unlock(inFlight, 'free', untilMs)
   }
 
   #archive(

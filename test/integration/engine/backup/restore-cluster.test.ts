@@ -309,7 +309,7 @@ test('a restore of one topic names its lost deduplication windows, and delayed I
 test('a restored queue knows its purged jobs, and retention spares its waiting ones', async () => {
   const check = async (fixture: TieredFixture): Promise<void> => {
     const { admin, client, on } = fixture
-    const queue = await client.jobs('jobs')
+    const queue = await client.jobs('jobs', { partitions: 1 })
     const purged = await queue.add('purged')
     await queue.purge()
     const waiting = await queue.add('waiting')

@@ -107,7 +107,7 @@ test.each([...services])('a broker survives random requests to %s', async (servi
     { type: 'topic', name: 'orders' },
     { 'sluice.iceberg.mode': 'bytes' },
   )
-  await (await client.jobs('mails')).addMany(['a', 'b', 'c'])
+  await (await client.jobs('mails', { partitions: 1 })).addMany(['a', 'b', 'c'])
   isFuzzing = true
   const served = apiNames.filter((api) => operationOf(api).service === service)
   let acceptedCount = 0

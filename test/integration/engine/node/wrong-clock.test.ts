@@ -229,7 +229,7 @@ test.each([
   async ({ restartCount }) => {
     await withOneBroker(async (on) => {
       const ended = await beginDay(on)
-      const jobs = await on.client.jobs<string>('plain')
+      const jobs = await on.client.jobs<string>('plain', { partitions: 1 })
       for (const id of [1, 2, 3]) {
         on.on.cluster.stop(on.node(id), 'kill')
         on.node(id).machine.wallSkewMs = 2 * dayMs

@@ -2,6 +2,7 @@
 import { lenientTextOf } from '../../../../base/bytes.ts'
 import { nameProblem, shownNumber } from '../../../../core/api/scheduled.ts'
 import { normalPriority, priorityOf } from '../../../../core/ownership/names.ts'
+import { type RecordHeader } from '../../../../core/record/batch-writer.ts'
 import { jobIdPlaceholder, uniqueIdHeader } from '../../../../core/record/job-id-header.ts'
 import { SluiceError } from '../../errors.ts'
 import { checkCount, rejectOption } from '../../handler/options.ts'
@@ -11,6 +12,7 @@ import { dueOf, type JobRecord, jobScope, uniqueFields } from '../../producer/sc
 import { serde } from '../../serde.ts'
 import { topic, type TopicHandle } from '../../topic-handle.ts'
 import { type JobInfo } from '../admin/job-types.ts'
+import { jobVersionHeaders } from '../worker/newer-jobs.ts'
 import { withPriority } from '../worker/priorities.ts'
 import { type QueuedRecord } from '../worker/queue-options.ts'
 import {
@@ -48,15 +50,23 @@ const hints = {
 }
 
 export class JobCodec<T> {
-  readonly #queue: DeclaredQueue
+  readonly queue: DeclaredQueue
+  /** The highest version of a job that this process understands. */
+  readonly workerVersion: number
+  /** The headers of every job that this process adds. */
+  readonly headers: readonly RecordHeader[] | undefined
   readonly #orderBy: JobQueueOptions<T>['orderBy']
   readonly #topics: ReadonlyMap<string, TopicHandle<string, T>>
   readonly #priorities: ReadonlyMap<string, string>
 
-  constructor(queue: DeclaredQueue, { orderBy, schema }: JobQueueOptions<T>) {
+  constructor(queue: DeclaredQueue, { orderBy, schema, version }: JobQueueOptions<T>) {
     const own = topic(queue.name, { key: serde.string, value: serde.json<T>(schema) })
     const levels = Object.keys(queue.definition.priorities ?? { [normalPriority]: 1 })
-    this.#queue = queue
+    this.queue = queue
+    // A `schema` belongs to this program, so without a `version` it is that of version 1, whatever the cluster has.
+    this.workerVersion =
+      version ?? (schema === undefined ? Math.max(1, queue.definition.version) : 1)
+    this.headers = jobVersionHeaders(version)
     this.#orderBy = orderBy
     this.#topics = new Map(levels.map((level) => [level, withPriority(own, level)]))
     this.#priorities = new Map(Array.from(this.#topics, ([level, { name }]) => [name, level]))
@@ -67,14 +77,14 @@ export class JobCodec<T> {
     return (
       this.#topics.get(priority) ??
       rejectOption(
-        `queue ${this.#queue.name} has no priority ${priority}: use one of ${[...this.#topics.keys()].join(', ')}, or add it to the queue's priorities`,
+        `queue ${this.queue.name} has no priority ${priority}: use one of ${[...this.#topics.keys()].join(', ')}, or add it to the queue's priorities`,
       )
     )
   }
 
   /** Throws `INVALID_ARGUMENT` if an ordered queue would get a job without a key, which would have no order. */
   keyOf(value: T): string | undefined {
-    const { name, definition } = this.#queue
+    const { name, definition } = this.queue
     if (definition.orderBy !== true) return undefined
     if (this.#orderBy === undefined)
       rejectOption(
@@ -100,14 +110,14 @@ export class JobCodec<T> {
       (delayMs ?? deliverAtMs ?? uniqueId ?? deduplicationId ?? ifPending ?? debounceMsMax) ===
       undefined
     )
-      return { key, value, ttlMs }
+      return this.headers ? { key, value, ttlMs, headers: this.headers } : { key, value, ttlMs }
     const record = {
       key,
       value,
       ttlMs,
       delayMs,
       deliverAtMs,
-      headers: [jobIdPlaceholder],
+      headers: [jobIdPlaceholder, ...(this.headers ?? [])],
       ...this.#deduplicationOf(options),
     }
     dueOf(record) // Validates it, so that `addMany` rejects before it has added anything.
@@ -150,7 +160,7 @@ export class JobCodec<T> {
   }
 
   #deduplicationOf(options: AddJobOptions): Omit<JobRecord<string, T>, 'value'> {
-    const { name, definition } = this.#queue
+    const { name, definition } = this.queue
     const { uniqueId, deduplicationId, ifPending, debounceMsMax, transaction } = options
     if (deduplicationId === undefined && (ifPending ?? debounceMsMax) !== undefined)
       rejectOption('ifPending and debounceMsMax need a deduplicationId')
@@ -165,7 +175,10 @@ export class JobCodec<T> {
           ? nameProblem('uniqueId', uniqueId)
           : 'a job can have uniqueId or deduplicationId, not both'
       if (problem !== undefined) rejectOption(problem)
-      return { ...uniqueFields(uniqueId), headers: [jobIdPlaceholder, uniqueIdHeader(uniqueId)] }
+      return {
+        ...uniqueFields(uniqueId),
+        headers: [jobIdPlaceholder, uniqueIdHeader(uniqueId), ...(this.headers ?? [])],
+      }
     }
     if ((definition.deduplicationWindowMs ?? options.delayMs ?? options.deliverAtMs) === undefined)
       rejectOption(

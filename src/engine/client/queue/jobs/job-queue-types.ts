@@ -16,7 +16,10 @@ import {
  * Functions, `schema` and `partitions` are not compared.
  */
 export interface JobQueueOptions<T = unknown> extends CallOptions {
-  /** Raise it to change the options of an existing queue. A process with a lower one changes nothing. Default 1. */
+  /**
+   * Raise it to change the options of an existing queue, or the form of its values. A process with a lower one changes
+   * nothing, and its workers leave the jobs of this version to others. Default 1.
+   */
   readonly version?: number | undefined
   /** Returns a job's key. The jobs of one key run one at a time, and in order within a priority level. Default: no order. */
   readonly orderBy?: ((value: T) => string | number) | undefined
@@ -38,6 +41,8 @@ export interface JobQueueOptions<T = unknown> extends CallOptions {
   readonly schema?: StandardSchema<T> | undefined
   /** The partitions of each topic that the call creates, which spread a queue over brokers. Default: `num.partitions`. */
   readonly partitions?: number | undefined
+  /** Makes an existing topic of this name a queue. Its records become jobs. Default false. */
+  readonly adopt?: boolean | undefined
 }
 
 /** Options of one job. */

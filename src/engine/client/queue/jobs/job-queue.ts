@@ -4,6 +4,7 @@ import { deadJobsTopic, queueOf } from '../../../../core/ownership/names.ts'
 import { type Telemetry } from '../../../ports/telemetry.ts'
 import { mapBounded } from '../../../runtime/semaphore.ts'
 import { type Admin } from '../../admin/admin.ts'
+import { isCancelledOrClosed } from '../../errors.ts'
 import { rejectOption } from '../../handler/options.ts'
 import { checkIsObject, checkNames, checkSelector } from '../../option-checks.ts'
 import { type Producer } from '../../producer/producer.ts'
@@ -21,6 +22,7 @@ import {
 } from '../admin/job-types.ts'
 import { type ChangedSchedule, type Schedule } from '../schedules/schedule-admin.ts'
 import { type QueueOptions, type ResultContext } from '../worker/queue-options.ts'
+import { workerVersion } from '../worker/newer-jobs.ts'
 import { allowsLinger, type Queue } from '../worker/queue.ts'
 import { AddedJob } from './added-job.ts'
 import { JobCodec } from './job-codec.ts'
@@ -34,11 +36,12 @@ import {
   type RunningJob,
   type WorkOptions,
 } from './job-queue-types.ts'
-import { type DeclaredQueue } from './queue-declarer.ts'
+import { type DeclaredQueue, type QueueDeclarer } from './queue-declarer.ts'
 import { runOptionsOf } from './queue-definition.ts'
 
 interface JobQueueDeps {
   readonly admin: Admin
+  readonly declarer: (call: CallOptions) => QueueDeclarer
   readonly telemetry: Pick<Telemetry, 'log'>
   /** The producer that all job queues of a client share. */
   readonly producer: () => Producer
@@ -78,19 +81,27 @@ export class JobQueue<T = unknown, R = unknown> {
   /** The name of the queue, which is also that of its topic and its share group. */
   readonly name: string
   readonly #deps: JobQueueDeps
-  readonly #declared: DeclaredQueue
-  readonly #codec: JobCodec<T>
+  readonly #options: JobQueueOptions<T>
+  /** Undefined until the queue is known to exist. */
+  #codec: JobCodec<T> | undefined
+  /** The lookup or creation in progress. Calls share it, so that jobs keep their order. */
+  #opening: Promise<JobCodec<T>> | undefined
 
-  constructor(deps: JobQueueDeps, declared: DeclaredQueue, options: JobQueueOptions<T>) {
-    this.name = declared.name
+  constructor(
+    deps: JobQueueDeps,
+    { name, declared }: { readonly name: string; readonly declared: DeclaredQueue | undefined },
+    options: JobQueueOptions<T>,
+  ) {
+    this.name = name
     this.#deps = deps
-    this.#declared = declared
-    this.#codec = new JobCodec(declared, options)
+    this.#options = options
+    this.#codec = declared && new JobCodec(declared, options)
   }
 
   /** Adds a job, and resolves once the cluster has stored it. */
   async add(value: T, options: AddJobOptions = {}): Promise<AddedJob<R>> {
-    return new AddedJob(this, await this.#send(this.#codec.recordOf(value, options), options))
+    const codec = this.#codec ?? (await this.#open(options))
+    return new AddedJob(this, await this.#send(codec, codec.recordOf(value, options), options))
   }
 
   /**
@@ -103,10 +114,11 @@ export class JobQueue<T = unknown, R = unknown> {
   ): Promise<readonly AddedJob<R>[]> {
     if (typeof values !== 'object' || !(Symbol.iterator in Object(values)))
       rejectOption('addMany takes an array of values')
+    const codec = this.#codec ?? (await this.#open({}))
     const jobs = Array.from(values, (value, index) => {
       const own = typeof options === 'function' ? options(value, index) : options
-      const record = this.#codec.recordOf(value, own)
-      this.#codec.topicOf(own.priority)
+      const record = codec.recordOf(value, own)
+      codec.topicOf(own.priority)
       if (own === options && record.deduplicationId !== undefined)
         rejectOption(
           'addMany would discard all jobs but one, because they have the same ID: pass a function, such as (value) => ({ uniqueId: value.id })',
@@ -117,7 +129,7 @@ export class JobQueue<T = unknown, R = unknown> {
     while (added.length < jobs.length) {
       const sends = jobs
         .slice(added.length, added.length + addConcurrency)
-        .map(async ({ record, own }) => this.#send(record, own))
+        .map(async ({ record, own }) => this.#send(codec, record, own))
       await Promise.allSettled(sends) // No job may still be on its way when the call rejects.
       for (const result of await Promise.all(sends)) added.push(new AddedJob(this, result))
     }
@@ -136,8 +148,17 @@ export class JobQueue<T = unknown, R = unknown> {
       rejectOption('work requires a handler function: work(async (job) => …)')
     checkIsObject(options, '{ concurrency: 20 }')
     checkNames('work', options, workNames, workHints)
-    const codec = this.#codec
-    const { name: group, definition, weights: priorities } = this.#declared
+    return this.#codec === undefined
+      ? deferredWorker(this.#create({}), (codec) => this.#startWorker(codec, handler, options))
+      : this.#startWorker(this.#codec, handler, options)
+  }
+
+  #startWorker(
+    codec: JobCodec<T>,
+    handler: (job: RunningJob<T>, context: ResultContext) => R | Promise<R>,
+    options: WorkOptions<T>,
+  ): JobWorker {
+    const { name: group, definition, weights: priorities } = codec.queue
     const {
       lockMs = queueDefaults.lockMs,
       stopTimeoutMs = queueDefaults.stopTimeoutMs,
@@ -152,7 +173,7 @@ export class JobQueue<T = unknown, R = unknown> {
       stopTimeoutMs,
       stuckAfterMs,
     })
-    const internal = { [allowsLinger]: true }
+    const internal = { [allowsLinger]: true, [workerVersion]: codec.workerVersion }
     // Without `results`, `reportProgress` logs a warning that names the option.
     const done = queue.run(
       (record, context): unknown => handler(codec.runningJobOf(record), context as ResultContext),
@@ -185,12 +206,14 @@ export class JobQueue<T = unknown, R = unknown> {
   ): Promise<ChangedSchedule> {
     checkIsObject(schedule, "{ cron: '0 3 * * *', value }")
     checkSelector('schedule', options)
+    const codec = this.#codec ?? (await this.#create(options))
     const { schedules } = this.#deps.admin
     const { priority, skipIfUnfinished = false, ...given } = schedule
-    const topic = this.#codec.topicOf(priority)
+    const topic = codec.topicOf(priority)
     const input = {
       ...given,
-      key: this.#codec.keyOf(given.value),
+      key: codec.keyOf(given.value),
+      ...(codec.headers && { headers: codec.headers }),
       ...(skipIfUnfinished && { skipIfUnfinishedIn: this.name }),
     }
     let changed = await schedules.upsert<string, T>(topic, name, input, {
@@ -222,11 +245,12 @@ export class JobQueue<T = unknown, R = unknown> {
 
   /** Returns a job, or undefined if the queue has no such job or no longer keeps its status. */
   async get(id: string, options: CallOptions = {}): Promise<JobDetails<T, R> | undefined> {
+    const codec = await this.#open(options)
     const job = await this.#deps.admin.queues.getJob(this.name, id, {
       ...this.#inGroup('get', options),
       wholeRecord: true,
     })
-    return job && this.#codec.detailsOf(job)
+    return job && codec.detailsOf(job)
   }
 
   /** Lists the jobs in one state: the oldest unfinished ones, or the newest finished ones. */
@@ -235,19 +259,21 @@ export class JobQueue<T = unknown, R = unknown> {
     options: Omit<JobListOptions, 'group' | 'state'> = {},
   ): Promise<readonly JobDetails<T, R>[]> {
     checkSelector('list', options, ['countMax', 'key'])
+    const codec = await this.#open(options)
     const { queues } = this.#deps.admin
     const { countMax, key, ...call } = { ...options, group: this.name }
     const jobs = await queues.listJobs(this.name, { ...call, state, countMax, key })
     return mapBounded(lookupConcurrency, jobs, async (job) => {
-      if ((job.value?.length ?? 0) === (job.valueBytes ?? 0)) return this.#codec.detailsOf<R>(job)
+      if ((job.value?.length ?? 0) === (job.valueBytes ?? 0)) return codec.detailsOf<R>(job)
       const whole = await queues.getJob(this.name, job.id, { ...call, wholeRecord: true })
-      return this.#codec.detailsOf<R>({ ...job, key: whole?.key, value: whole?.value })
+      return codec.detailsOf<R>({ ...job, key: whole?.key, value: whole?.value })
     })
   }
 
   /** Counts the jobs in each state. */
   async counts(options: JobCountOptions = {}): Promise<JobCounts> {
     checkSelector('counts', options, ['exact', 'quick'])
+    await this.#open(options)
     return this.#deps.admin.queues.countJobs(this.name, { ...options, group: this.name })
   }
 
@@ -257,7 +283,7 @@ export class JobQueue<T = unknown, R = unknown> {
    * With a `signal` and no `timeoutMs`, it waits until the signal aborts.
    */
   async result(id: string, options: CallOptions = {}): Promise<R> {
-    if (this.#declared.definition.results === undefined)
+    if ((await this.#open(options)).queue.definition.results === undefined)
       rejectOption(`queue ${this.name} stores no results: declare it with results: true`)
     // decoder: the caller vouches for the type, as with JSON.parse
     return (await this.#deps.admin.queues.waitForResult(
@@ -270,11 +296,13 @@ export class JobQueue<T = unknown, R = unknown> {
   /** Runs a scheduled or retrying job now, or gives a dead job its attempts again. The job keeps its ID. */
   async retry(id: string, options: RetryOptions = {}): Promise<RetriedJob> {
     checkSelector('retry', options, ['allGroups'])
+    await this.#open(options)
     return this.#deps.admin.queues.retryJob(this.name, id, { ...options, group: this.name })
   }
 
   /** Cancels an unfinished job. If it is running, its handler's `signal` aborts. */
   async cancel(id: string, options: CallOptions = {}): Promise<CancelledJob> {
+    await this.#open(options)
     return this.#deps.admin.queues.cancelJob(this.name, id, {
       ...this.#inGroup('cancel', options),
       allowNewGroup: true,
@@ -299,6 +327,7 @@ export class JobQueue<T = unknown, R = unknown> {
   /** Discards all unfinished jobs, including delayed ones, and resolves with their number. Dead jobs and schedules stay. */
   async purge(options: CallOptions = {}): Promise<number> {
     const { admin } = this.#deps
+    await this.#open(options)
     const selection = { ...this.#inGroup('purge', options), scheduled: true, keepFinished: true }
     const exact = ['waiting', 'running', 'retrying'] as const
     const {
@@ -316,8 +345,27 @@ export class JobQueue<T = unknown, R = unknown> {
     return count
   }
 
+  /** Rejects unless the queue exists by now. */
+  async #open(call: CallOptions): Promise<JobCodec<T>> {
+    return this.#codec ?? (this.#opening ??= this.#load('require', call))
+  }
+
+  async #create(call: CallOptions): Promise<JobCodec<T>> {
+    return (this.#opening = this.#load('declare', call))
+  }
+
+  async #load(how: 'require' | 'declare', call: CallOptions): Promise<JobCodec<T>> {
+    try {
+      const declared = await this.#deps.declarer(call)[how]()
+      return (this.#codec ??= new JobCodec(declared, this.#options))
+    } finally {
+      this.#opening = undefined
+    }
+  }
+
   // oxlint-disable-next-line typescript/promise-function-async -- `async` would add promises to every job
   #send(
+    codec: JobCodec<T>,
     record: ProducerRecord<string, T>,
     { priority, transaction, signal, timeoutMs }: AddJobOptions,
   ): Promise<SendResult> {
@@ -326,7 +374,7 @@ export class JobQueue<T = unknown, R = unknown> {
         ? undefined
         : { ...(signal && { signal }), ...(timeoutMs !== undefined && { timeoutMs }) }
     const sender: Pick<TransactionWriter, 'send'> = transaction ?? this.#deps.producer()
-    return sender.send<string, T>(this.#codec.topicOf(priority), record, call)
+    return sender.send<string, T>(codec.topicOf(priority), record, call)
   }
 
   #isLevel(topic: string): boolean {
@@ -336,5 +384,37 @@ export class JobQueue<T = unknown, R = unknown> {
   #inGroup(method: string, options: CallOptions): JobOptions {
     checkSelector(method, options)
     return { ...options, group: this.name }
+  }
+}
+
+/** A worker that starts once its queue is created. */
+function deferredWorker<Q>(created: Promise<Q>, start: (queue: Q) => JobWorker): JobWorker {
+  const state: { worker?: JobWorker; isPaused?: boolean; isClosed?: true } = {}
+  const started = created.then(
+    (queue) => {
+      if (state.isClosed) return
+      state.worker = start(queue)
+      if (state.isPaused === true) state.worker.pause()
+    },
+    (cause: unknown) => {
+      if (!isCancelledOrClosed(cause)) throw cause
+    },
+  )
+  const close = async (): Promise<void> => {
+    state.isClosed = true
+    await (state.worker?.close() ?? Promise.allSettled([started]))
+  }
+  return {
+    done: started.then(async () => state.worker?.done),
+    pause: () => {
+      state.isPaused = true
+      state.worker?.pause()
+    },
+    resume: () => {
+      state.isPaused = false
+      state.worker?.resume()
+    },
+    close,
+    [Symbol.asyncDispose]: close,
   }
 }

@@ -12,8 +12,11 @@ import {
 } from '../../../../core/ownership/names.ts'
 import { sleep } from '../../../runtime/sleep.ts'
 import { type Admin } from '../../admin/admin.ts'
+import { readOverrides } from '../../admin/ownership-facts.ts'
+import { findReaders } from '../../admin/topic-readers.ts'
 import { type ClusterView } from '../../cluster/cluster-view.ts'
 import { checkDeadline, type Deadline, remainingMs } from '../../cluster/deadline.ts'
+import { existingTopic } from '../../cluster/request-any-broker.ts'
 import { retryUnknownTopic } from '../../cluster/topic-lookup.ts'
 import { SluiceError } from '../../errors.ts'
 import { type CallOptions } from '../../records.ts'
@@ -39,6 +42,8 @@ interface Declaration {
   /** Undefined to use the queue as it is. */
   readonly definition: QueueDefinition | undefined
   readonly partitions: number | undefined
+  /** Whether an existing topic that is no queue becomes one. */
+  readonly adopts: boolean
   readonly deadline: Deadline
 }
 
@@ -64,6 +69,21 @@ export class QueueDeclarer {
     this.#declaration = declaration
   }
 
+  /** As `declare`, but returns undefined instead of creating a queue that does not exist. */
+  async open(): Promise<DeclaredQueue | undefined> {
+    const { name, deadline } = this.#declaration
+    const topic = await existingTopic(this.#cluster, name, deadline)
+    return topic && this.declare()
+  }
+
+  /** As `open`, but rejects if the queue does not exist. A mistyped name must not accept jobs that no worker expects. */
+  async require(): Promise<DeclaredQueue> {
+    const { name } = this.#declaration
+    if (await this.#awaitTopic(name)) return this.declare()
+    const message = `there is no queue ${name}: correct the name, or create the queue by starting a worker or by passing options to client.jobs, such as { version: 1 }`
+    throw new SluiceError('UNKNOWN_TOPIC_OR_PARTITION', message)
+  }
+
   async declare(): Promise<DeclaredQueue> {
     const cluster = this.#cluster
     const { name, definition: declared, deadline } = this.#declaration
@@ -72,12 +92,54 @@ export class QueueDeclarer {
       const text = configs[queueDefinitionKey] ?? ''
       const stored = text === '' ? undefined : (JSON.parse(text) as QueueDefinition) // decoder: an SDK wrote it
       const limits = declared && this.#planLimits(declared, stored, queueLimitsOf(configs))
+      if (stored === undefined) await this.#requireQueueOrNew()
       const definition = declared ?? stored ?? { version: 0 }
       const weights = await this.#prepare(definition, limits !== undefined || stored === undefined)
       if (limits === undefined || (await this.#store(definition, limits)))
         return { name, definition, weights }
       await sleep(cluster.ports.clock, rereadMs, deadline.signal)
       checkDeadline(cluster.ports.clock, deadline, { what: `declaring queue ${name}` })
+    }
+  }
+
+  /** As a queue, an event topic would turn its records into jobs, which retention then spares. */
+  async #requireQueueOrNew(): Promise<void> {
+    const { name, adopts, deadline } = this.#declaration
+    if (adopts || (await existingTopic(this.#cluster, name, deadline)) === undefined) return
+    if (await this.#isUndeclaredQueue()) return
+    const message = `topic ${name} exists and is not a job queue: give the queue another name, or read the topic with client.queue. To make its records jobs, which retention keeps until they are finished, pass adopt: true`
+    throw new SluiceError('TOPIC_ALREADY_EXISTS', message)
+  }
+
+  /**
+   * Recognizes a queue without a stored definition by its share group. Until that exists, the queue is known by topics
+   * that nothing else reads, and that this class has configured or an operator has prepared.
+   */
+  async #isUndeclaredQueue(): Promise<boolean> {
+    const cluster = this.#cluster
+    const { name, deadline } = this.#declaration
+    if ((await lookUpShareGroup(cluster, name, deadline)) === 'accepted') return true
+    const names = [name, deadJobsTopic(name)]
+    if (!(await this.#awaitTopic(deadJobsTopic(name)))) return false
+    const { readers } = await findReaders({ cluster, deadline: () => deadline }, name)
+    if (readers.some((reader) => reader.name !== name || reader.type !== 'group')) return false
+    const overrides = await readOverrides(cluster, { type: 'topic', names }, deadline)
+    if (names.every((one) => overrides.get(one)?.['cleanup.policy'] === 'delete')) return true
+    const ends = await this.#admin.listOffsets(name, { type: 'latest' }, this.#call())
+    return ends.every(({ offset }) => offset === 0)
+  }
+
+  /** Whether a topic exists. A broker gets time to learn of one that another process has just created. */
+  async #awaitTopic(name: string): Promise<boolean> {
+    const [cluster, { deadline }] = [this.#cluster, this.#declaration]
+    try {
+      return await retryUnknownTopic(cluster.ports.clock, deadline, async () => {
+        if ((await existingTopic(cluster, name, deadline)) !== undefined) return true
+        throw new SluiceError('UNKNOWN_TOPIC_OR_PARTITION', name)
+      })
+    } catch (cause) {
+      if (cause instanceof SluiceError && cause.code === 'UNKNOWN_TOPIC_OR_PARTITION') return false
+      throw cause
     }
   }
 
@@ -137,7 +199,8 @@ export class QueueDeclarer {
     }
     checkPriorities(weights)
     const levels = Object.keys(weights).map((level) => priorityTopic(name, level))
-    const topics = [...levels, deadJobsTopic(name)]
+    // With the dead-letter topic first, an interrupted or concurrent creation is recognized as a queue.
+    const topics = [deadJobsTopic(name), ...levels]
     for (const topic of topics) {
       if (existing.includes(topic)) await this.#checkTopic(topic)
       else {

@@ -62,7 +62,7 @@ export function definitionOf<T>(options: JobQueueOptions<T>): QueueDefinition | 
   checkNames(
     'client.jobs',
     options,
-    [...sharedNames, 'version', 'schema', 'partitions', ...callOptionNames],
+    [...sharedNames, 'version', 'schema', 'partitions', 'adopt', ...callOptionNames],
     hints,
   )
   const {
@@ -77,6 +77,8 @@ export function definitionOf<T>(options: JobQueueOptions<T>): QueueDefinition | 
     ttlMs,
   } = options
   checkCount('version', version)
+  if (typeof ((options.adopt as unknown) ?? false) !== 'boolean')
+    rejectOption('adopt must be true or false')
   checkCount('partitions', options.partitions)
   if (orderBy !== undefined && typeof (orderBy as unknown) !== 'function')
     rejectOption(

@@ -32,6 +32,7 @@ import { type TopicHandle } from '../../topic-handle.ts'
 import { type Admission } from './admission.ts'
 import { type Job, JobContext } from './job.ts'
 import { failureReport, JobReporter } from './job-reporter.ts'
+import { deferralMs, jobVersionOf, workerVersion } from './newer-jobs.ts'
 import { type QueueHandler, type QueueRunOptions } from './queue-options.ts'
 import { type OriginalRecord, originalOf, retryOf } from './retry-topic.ts'
 import { jobIdIn } from '../../../../core/record/job-id-header.ts'
@@ -54,7 +55,7 @@ export interface JobProcessorDeps<K, V> {
   readonly requireRetryTopic: () => Promise<void>
   readonly admission: Admission
   readonly handler: QueueHandler<K, V>
-  readonly options: QueueRunOptions<K, V>
+  readonly options: QueueRunOptions<K, V> & { readonly [workerVersion]?: number }
   /** Writes dead-letter and retry records. */
   readonly producer: () => RecordWriter
   /** Aborts when no more handlers may start. */
@@ -89,6 +90,9 @@ export class JobProcessor<K, V> {
   /** Notified when `ending` aborts. With one abort listener per waiting record, Node.js 20 would warn of a leak. */
   readonly #ended = new Notifier()
   #hasLoggedOtherQueue = false
+  #loggedVersion = 0
+  /** Shared by the jobs that are set aside together, so that their returns merge. */
+  #jitter = { ms: 0, untilMs: -Infinity }
 
   constructor(deps: JobProcessorDeps<K, V>) {
     const { cluster, group, options } = deps
@@ -125,6 +129,8 @@ export class JobProcessor<K, V> {
       const read = repeatCount === 0 ? job.record : job.restore()
       const original = this.#originalOf(job, read)
       const { id, record, priorAttempts, owner } = original
+      const deferral = this.#deferralOf(record)
+      if (deferral !== undefined) return deferral
       // Jobs from the queue's own topic must reach the handler synchronously.
       if (owner !== undefined && !this.#isOfCurrentTopic(id, owner)) {
         const decision = await this.#divert(job, original, owner)
@@ -180,6 +186,25 @@ export class JobProcessor<K, V> {
       await this.#ended.until(() => ending.aborted, { timeout })
       if (ending.aborted || job.isAborted()) return returnUncounted
     }
+  }
+
+  /** Returns the acknowledgement that leaves a job to a newer worker, or undefined if this one understands it. */
+  #deferralOf(record: ConsumedRecord<K, V>): AckDecision | undefined {
+    const { cluster, group, options } = this.#deps
+    const own = options[workerVersion]
+    const version = own === undefined ? 1 : jobVersionOf(record.headers)
+    if (own === undefined || version <= own) return undefined
+    if (version > this.#loggedVersion) {
+      this.#loggedVersion = version
+      const reason = `Jobs of version ${version} of queue ${group} wait for a worker of that version, because this one has version ${own}. Deploy the workers, or pass them the queue's options.`
+      cluster.ports.telemetry.log('warn', 'queue-job-too-new', { group, reason })
+    }
+    const { clock, entropy } = cluster.ports
+    // In step with its own fetches, this worker would always be the first to receive the job again.
+    if (clock.nowMs() >= this.#jitter.untilMs)
+      this.#jitter = { ms: Math.floor(entropy.random() * 1000), untilMs: clock.nowMs() + 500 }
+    const waitMs = deferralMs(clock.wallMs() - record.timestampMs) + this.#jitter.ms
+    return { type: 'return', waitMs }
   }
 
   #ttlMsOf({ headers, timestampMs }: Pick<HandledRecord<K, V>, 'headers' | 'timestampMs'>): number {

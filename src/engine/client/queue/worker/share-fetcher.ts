@@ -133,7 +133,7 @@ export class ShareFetcher<K, V> {
     const { offset } = job.record
     if (partition === undefined) return
     if (partition.held.get(offset) === job) partition.held.delete(offset)
-    if (type === 'return') partition.isSkipped = true
+    if (type === 'return' && waitMs === undefined) partition.isSkipped = true
     const ack = { first: offset, last: offset, deliveryCount: job.deliveryCount, type }
     // A job that fails without a start, such as an expired one, must not count toward the group's rate limit.
     if (type === 'reject' && job.reportsStart) partition.addAck({ ...ack, type: 'return' })

@@ -35,7 +35,7 @@ const shared = {
   deduplicationWindowMs: 1000,
   ttlMs: 60_000,
 } satisfies Required<
-  Omit<JobQueueOptions, 'version' | 'schema' | 'partitions' | 'signal' | 'timeoutMs'>
+  Omit<JobQueueOptions, 'version' | 'schema' | 'partitions' | 'adopt' | 'signal' | 'timeoutMs'>
 >
 
 const limitsOf = async (name: string) => client.admin.queues.limits(name)
@@ -126,7 +126,7 @@ test('invalid input is rejected by name, and adds nothing', async () => {
   const value = { key: 'a' }
   const producer = client.producer({ transactionalId: 'strict' })
   const cases: Record<string, () => Promise<unknown>> = {
-    'is compacted': async () => client.jobs('compacted'),
+    'is compacted': async () => client.jobs('compacted', { adopt: true }),
     'not a queue name': async () => client.jobs('a b'),
     reserved: async () => client.jobs('strict.dead'),
     'use rateLimit': async () => client.jobs('other', { limiter: {} } as never),

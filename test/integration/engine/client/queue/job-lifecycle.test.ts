@@ -239,7 +239,7 @@ test.each(['client.jobs', 'admin.queues'])(
   'jobs that %s has purged are cancelled in lookups, lists and counts, through a restart and a second purge',
   async (api) => {
     await using on = await startQueue()
-    const queue = await on.client.jobs<string>('mails')
+    const queue = await on.client.jobs<string>('mails', { partitions: 1 })
     const worker = queue.work(
       ({ value }) => {
         if (value !== 'done') throw new RetryAfterError(value === 'long' ? hourMs : 50_000)
@@ -287,7 +287,7 @@ test.each(['new', 'declared again after its group was deleted'])(
 
 test('in a steady stream of single jobs, completions share the writes of later locks', async () => {
   await using on = await startQueue()
-  const queue = await on.client.jobs('mails')
+  const queue = await on.client.jobs('mails', { partitions: 1 })
   queue.work(() => undefined, { concurrency: 10 })
   await on.cluster.advance(2000)
   for (const value of numbers(50)) await Promise.all([queue.add(value), on.sleep(10)])

@@ -193,7 +193,7 @@ test.each(['by ID', 'as a dead letter'])(
 )
 
 test('an undeliverable job that is retried takes its uniqueId again, or yields to the job that has it', async () => {
-  const queue = await client.jobs<string>('undeliverable')
+  const queue = await client.jobs<string>('undeliverable', { partitions: 1 })
   const limit = async (bytes: number) =>
     client.admin.alterConfig(
       { type: 'topic', name: queue.name },
@@ -214,7 +214,7 @@ test('an undeliverable job that is retried takes its uniqueId again, or yields t
 })
 
 test('transaction markers and aborted jobs are neither counted nor in the way of a list, however old', async () => {
-  const queue = await client.jobs<string>('atomic')
+  const queue = await client.jobs<string>('atomic', { partitions: 1 })
   const producer = client.producer({ transactionalId: 'atomic' })
   const many = (length: number) => Array.from({ length }, () => 'x')
   const commit = async () =>

@@ -25,7 +25,7 @@ async function startOffsets(cluster: TestCluster): Promise<readonly unknown[]> {
 
 async function declareAndFill(cluster: TestCluster): Promise<void> {
   const client = cluster.client()
-  await client.jobs('mails', { partitions: 3 })
+  await client.jobs('mails', { partitions: 3, adopt: true })
   for (const partition of [0, 1, 2])
     await client.producer().send('mails', { partition, value: '1' })
 }
