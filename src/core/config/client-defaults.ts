@@ -63,8 +63,9 @@ export const queueDefaults = {
 export const streamsDefaults = {
   applicationId: '',
   stateDir: '',
-  guarantee: 'at-least-once',
+  guarantee: 'exactly-once',
   commitIntervalMs: 1000,
+  caughtUpCommitIntervalMs: 100,
   time: 'watermarks',
   idlePartitionMs: 2000,
   whenIdle: 'wait',

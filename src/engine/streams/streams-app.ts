@@ -31,8 +31,7 @@ interface Resolvers {
 
 /**
  * Runs a topology. Processes with the same application ID share its tasks. When one stops, the
- * others take over its tasks and their state. Processing is at-least-once or exactly-once,
- * depending on `guarantee`.
+ * others take over its tasks and their state. Processing is exactly-once by default.
  *
  * @example
  * await using app = new StreamsApp(client, builder.build(), { applicationId: 'billing' })
@@ -57,7 +56,10 @@ export class StreamsApp {
    */
   constructor(client: StreamsClient, topology: Topology | ModuleUrl, options: StreamsOptions) {
     checkName((options as StreamsOptions | undefined)?.applicationId, 'the application')
-    const resolved = withDefaults<ProcessStreamsOptions>(streamsDefaults, options)
+    const caughtUpCommitIntervalMs =
+      options.commitIntervalMs ?? streamsDefaults.caughtUpCommitIntervalMs
+    const defaults = { ...streamsDefaults, caughtUpCommitIntervalMs }
+    const resolved = withDefaults<ProcessStreamsOptions>(defaults, options)
     if (typeof resolved.onError !== 'function') checkedDecision(resolved.onError)
     checkAcceptedNames(resolved.acceptChanges)
     checkAcceptedGaps(resolved.acceptTimeGaps)

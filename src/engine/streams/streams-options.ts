@@ -76,13 +76,16 @@ export interface StreamsOptions {
    */
   readonly stateDir?: string
   /**
-   * The processing guarantee, which must be the same in all processes of an application.
-   * `exactly-once` commits output records, state and input offsets in one transaction. Consumers
-   * that read committed records (the default) see results after the commit. Default:
-   * `at-least-once`, which may process records again after a crash.
+   * The processing guarantee. `exactly-once` commits output records, state and input offsets in one
+   * transaction. Consumers that read committed records (the default) see results after the commit.
+   * `at-least-once` shows results sooner, but may count records twice after a crash or an exception.
+   * The weaker guarantee applies while the processes of an application differ. Default: `exactly-once`.
    */
   readonly guarantee?: 'at-least-once' | 'exactly-once'
-  /** Interval between commits, in ms. Default: 1000. */
+  /**
+   * Interval between commits, in ms. Default: 1000, or 100 while an exactly-once application keeps up
+   * with its input, because each repartition topic delays results until the next commit.
+   */
   readonly commitIntervalMs?: number
   /**
    * How windows and joins measure time. With `watermarks`, they wait for the slowest input
@@ -163,6 +166,8 @@ export interface StreamsOptions {
 export interface ProcessStreamsOptions extends StreamsOptions {
   /** Shared by all threads of a process, so that no thread is a standby for another. Default: a random ID. */
   readonly processId?: string
+  /** The interval after which a thread without waiting input commits its open transaction. */
+  readonly caughtUpCommitIntervalMs?: number
 }
 
 /** A record whose processing failed, with its key and value as bytes. */

@@ -13,8 +13,8 @@ export const streamsMutants: readonly Mutant[] = [
     name: 'stores are restored with the writes of aborted transactions',
     inGate: true,
     file: worker,
-    find: "const isolation = isExactlyOnce ? 'committed' : 'uncommitted'",
-    replacement: "const isolation = isExactlyOnce ? 'uncommitted' : 'committed'",
+    find: "const isolation = 'committed'",
+    replacement: "const isolation = 'uncommitted'",
   },
   {
     ...defaults,

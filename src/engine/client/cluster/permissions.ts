@@ -18,6 +18,8 @@ export interface UsedResources {
   readonly topics?: readonly string[]
   readonly group?: string
   readonly transactionalId?: string | undefined
+  /** The start of a Streams application's transactional IDs, which end in member IDs. */
+  readonly transactionalIdPrefix?: string | undefined
   readonly deadLetter?: string | undefined
   /** The topics that it writes. */
   readonly sinks?: readonly string[]
@@ -80,13 +82,19 @@ export async function missingPermissions(
   const missing = response.results.flatMap(({ error }) => (error === undefined ? [] : [error]))
   const [first] = missing
   if (first === undefined) return undefined
-  return new SluiceError(first.code, missing.map(({ message }) => message).join('\n'))
+  const lines = missing.map(({ code, message }) =>
+    code === 'TRANSACTIONAL_ID_AUTHORIZATION_FAILED' && used.transactionalIdPrefix !== undefined
+      ? `${message} --prefixed\nExactly-once processing needs that permission. To run without it, and count records twice after a failure, pass guarantee: 'at-least-once'.`
+      : message,
+  )
+  return new SluiceError(first.code, lines.join('\n'))
 }
 
 function permissionsFor({
   topics = [],
   group,
-  transactionalId,
+  transactionalIdPrefix,
+  transactionalId = transactionalIdPrefix,
   deadLetter,
   sinks = [],
   internalTopics = [],

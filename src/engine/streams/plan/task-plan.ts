@@ -66,4 +66,6 @@ export interface PlanDeps {
   readonly acceptTimeGaps: readonly TimeGap[] | undefined
   /** Added to the config of each new changelog and repartition topic. */
   readonly topicConfig?: Readonly<Record<string, string>>
+  /** True with exactly-once. */
+  readonly isTransactional: boolean
 }

@@ -62,8 +62,8 @@ async function planTopics(topology: Topology, deps: PlanDeps): Promise<TopicPlan
     )
   const named = { topics: userTopics('sourceTopics'), sinks: userTopics('sinkTopics') }
   const internalTopics = internalTopicsOf(topology, time, applicationId)
-  // Transactional IDs end in a member ID, which is not known yet.
-  const used = { group: applicationId, deadLetter: deps.deadLetter, transactionalId: undefined }
+  const transactionalIdPrefix = deps.isTransactional ? `${applicationId}-` : undefined
+  const used = { group: applicationId, deadLetter: deps.deadLetter, transactionalIdPrefix }
   await requirePermissions(
     deps.cluster,
     { ...named, ...used, internalTopics },

@@ -260,6 +260,7 @@ export class LocalRunner implements AppRunner {
       acceptChanges,
       acceptTimeGaps,
       keepsDropped: options.droppedRecords === 'keep',
+      isTransactional: options.guarantee === 'exactly-once',
     }
   }
 

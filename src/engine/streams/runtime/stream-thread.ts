@@ -156,7 +156,8 @@ export class StreamThread {
     const { outOfRange, applicationId: group } = options
     const inputOptions = { ...remainingRecordsOptions, outOfRange, group }
     this.#reading = new FetchCollector(cluster, inputOptions, { isClosed })
-    const isolation = isExactlyOnce ? 'committed' : 'uncommitted'
+    // Also with at-least-once, because an earlier run with transactions may have left aborted rows.
+    const isolation = 'committed'
     this.#restoring = new FetchCollector(cluster, { ...longPollOptions, isolation }, { isClosed })
     this.#standbys = new StandbyTasks(this.#lifecycle, this.#openRestorer.bind(this))
     this.#queryReading = new FetchCollector(cluster, longPollOptions, { isClosed })
@@ -278,6 +279,7 @@ export class StreamThread {
         if (this.#globals?.isOutdated === true) await this.#reloadGlobals(signal)
         await this.#processTasks()
         const isFull = this.#collector.isFull() || this.tasks().some(({ state }) => state.isFull())
+        commitAtMs = Math.min(commitAtMs, this.#caughtUpCommitAtMs())
         if (clock.nowMs() >= commitAtMs || isFull || this.#time.isCommitDue(this.#committedAtMs)) {
           await this.#commit({ withCheckpoint: clock.nowMs() >= this.#purgeAtMs })
           commitAtMs = clock.nowMs() + this.#deps.options.commitIntervalMs
@@ -296,6 +298,13 @@ export class StreamThread {
         timeout: { clock, ms },
       })
     }
+  }
+
+  /** Results are invisible until their transaction commits, so a thread without a backlog commits sooner. */
+  #caughtUpCommitAtMs(): number {
+    if (this.#transactions?.isOpen !== true || this.#isReady()) return Infinity
+    if (this.tasks().some((task) => task.isBehind())) return Infinity
+    return this.#committedAtMs + this.#deps.options.caughtUpCommitIntervalMs
   }
 
   async #loadGlobals(signal: AbortSignal): Promise<void> {

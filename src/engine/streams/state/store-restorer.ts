@@ -171,6 +171,7 @@ export class StoreRestorer {
         isChanged = true
         if (this.#turns.isPauseDueAfterStep()) await this.#turns.pause()
       }
+      input.reader.peek() // skips the marker that ends a transaction
     }
     const { clock } = this.#context
     this.#freshness.update({ wallMs: clock.wallMs(), nowMs: clock.nowMs() }, isChanged)

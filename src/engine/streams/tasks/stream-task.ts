@@ -265,6 +265,11 @@ export class StreamTask {
     await this.state.close()
   }
 
+  /** True if the leaders have records that the task can fetch. */
+  isBehind(): boolean {
+    return this.#sources.some(({ input: { reader } }) => reader.isBehind && !reader.isBlocked)
+  }
+
   /** True if `process` can make progress. */
   isReady(): boolean {
     if (this.calls?.queues.isReady === true) return true

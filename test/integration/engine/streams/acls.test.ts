@@ -33,6 +33,7 @@ test('all missing ACLs are reported in one error', async () => {
       'read billing-spread-repartition',
       'write billing-spread-repartition',
       'read billing',
+      'write billing-',
       'write dead',
     ].join('\n'),
   })

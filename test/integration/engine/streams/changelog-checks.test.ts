@@ -158,6 +158,7 @@ test.each<Case & { readonly message: string }>([
   },
   {
     name: 'was copied without its last record',
+    options: { guarantee: 'at-least-once' },
     change: async ({ migrate }) => migrate(2),
     message: 'ends at offset 2 but had reached offset 3',
   },
@@ -225,7 +226,7 @@ test.each<Case & { readonly next?: Shape; readonly values: readonly number[] }>(
     change: async ({ remove }) => remove(changelog),
     values: [],
   },
-  { name: 'a complete migration', change: async ({ migrate }) => migrate(3), values: [4] },
+  { name: 'a complete migration', change: async ({ migrate }) => migrate(5), values: [4] },
   {
     name: 'retention deleted old windows under an older version',
     shape: 'windows',

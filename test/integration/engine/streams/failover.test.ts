@@ -11,6 +11,9 @@ import { StreamsApp } from '../../../../src/engine/streams/streams-app.ts'
 import { type Interceptor, interceptedClient, startCluster } from '../client/start-cluster.ts'
 import { counts, trackCounts, createTopics, wordCount, writeLines } from './word-count.ts'
 
+/** Without transactions, only the process itself keeps its writes from following those of a new owner. */
+const atLeastOnce = { applicationId: 'shop', guarantee: 'at-least-once' } as const
+
 test('with standby replicas, the tasks of a killed process fail over in about a second', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
@@ -143,7 +146,7 @@ test('a process that is fenced while writing changelog records writes no more of
     enter('given up')
     return reject('UNKNOWN_MEMBER_ID', 'the session has ended')
   })
-  const app = new StreamsApp(faultyClient, topology, { applicationId: 'shop' })
+  const app = new StreamsApp(faultyClient, topology, atLeastOnce)
   await app.start()
   await client.producer().send(sales, { key: 'oslo', value: 1, timestampMs: 61_000 })
   await cluster.waitUntil(() => phase === 'without tasks')
@@ -174,7 +177,7 @@ test('a partitioned process retries no write until the coordinator confirms its 
     if (api === 'streams-group-heartbeat') await changed.until(() => phase !== 'cut off')
     return send()
   })
-  const app = new StreamsApp(faultyClient, countedByMinute().topology, { applicationId: 'shop' })
+  const app = new StreamsApp(faultyClient, countedByMinute().topology, atLeastOnce)
   await app.start()
   await client.producer().send(sales, { key: 'oslo', value: 1, timestampMs: 61_000 })
   await cluster.waitUntil(() => phase === 'cut off')
@@ -212,7 +215,7 @@ test.each(['breaks', 'is silent for a session'] as const)(
       await changed.until(() => phase === 'back')
       return send()
     })
-    const app = new StreamsApp(faultyClient, countedByMinute().topology, { applicationId: 'shop' })
+    const app = new StreamsApp(faultyClient, countedByMinute().topology, atLeastOnce)
     await app.start()
     await client.producer().send(sales, { key: 'oslo', value: 1, timestampMs: 61_000 })
     await cluster.waitUntil(() => phase === 'cut off')
@@ -254,7 +257,7 @@ test('a process that is stopping after an error sends nothing once it is fenced'
   }
   builder.stream(sales).peek(failAtTwo).to(client.topic('copies', sales))
   const app = new StreamsApp(faultyClient, builder.build(), {
-    applicationId: 'shop',
+    ...atLeastOnce,
     commitIntervalMs: 60_000,
   })
   await app.start()

@@ -44,6 +44,9 @@ interface Scenario extends AsyncDisposable {
   readonly status: () => Promise<ApplicationStatus>
 }
 
+/** These tests observe results between two commits, where a transaction would hide them. */
+const prompt = { guarantee: 'at-least-once' } as const
+
 export async function scenario(
   partitionCounts: Readonly<Record<string, number>>,
 ): Promise<Scenario> {
@@ -72,7 +75,7 @@ export async function scenario(
     start: (define, options, interceptor) => {
       const builder = new StreamsBuilder()
       define({ builder, stream: (name) => builder.stream(textTopic(name)) }).to(textTopic('out'))
-      const instance = startInstance(cluster, builder.build(), options, interceptor)
+      const instance = startInstance(cluster, builder.build(), { ...prompt, ...options }, interceptor)
       instances.push(instance)
       return instance
     },

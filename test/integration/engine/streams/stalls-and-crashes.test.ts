@@ -226,18 +226,19 @@ test.each([
     if (partitions.length > 0) await forward()
     return reject('TOPIC_AUTHORIZATION_FAILED', 'denied')
   }
-  const earlier = new StreamsApp(client, topology, app)
+  const options = { ...app, guarantee: 'at-least-once' } as const
+  const earlier = new StreamsApp(client, topology, options)
   await earlier.start()
   await send(row.before)
   await earlier.close()
   await using failing = interceptedClient(cluster, interceptor)
-  const first = new StreamsApp(failing, topology, app)
+  const first = new StreamsApp(failing, topology, options)
   const ended = first.finished.catch(() => 'failed')
   await first.start()
   rejectedId = (await client.admin.describeTopic('app-held-changelog')).id
   await send(row.repeated)
   expect(await ended).toBe('failed')
-  await using second = new StreamsApp(client, topology, app)
+  await using second = new StreamsApp(client, topology, options)
   await second.start()
   await send(['z 100'])
   const table = new Set<string>()

@@ -28,7 +28,7 @@ async function liveRowCount({ client }: Fixture, changelog: string): Promise<num
 const hourly: Define = (builder) => {
   builder
     .stream(numbers('in'))
-    .groupBy(() => 'all', serdes)
+    .groupBy(() => 'all')
     .windowedBy(windows.tumbling({ sizeMs: hourMs, graceMs: 0 }), { emit: 'on-window-close' })
     .count({ store: 'counts' })
     .toStream()

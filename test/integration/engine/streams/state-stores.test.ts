@@ -216,7 +216,8 @@ test.each([
     })
     .to(out)
   const topology = builder.build()
-  const options = { cachedRowsMax: 2, commitIntervalMs: row.commitIntervalMs }
+  const { commitIntervalMs } = row
+  const options = { cachedRowsMax: 2, commitIntervalMs, guarantee: 'at-least-once' } as const
   const first = await fixture.start(topology, options)
   await fixture.send(['a', 'x', 0])
   await first.close()
