@@ -11,7 +11,7 @@ import { sleep } from '../../runtime/sleep.ts'
 import { type TaskGroup } from '../group/task-group.ts'
 import { type PlannedTask } from '../plan/task-plan.ts'
 import { TransactionUndone } from '../producer/transactional-writer.ts'
-import { checkChangelogs, offsetsLostError, startOf } from '../state/changelog-checks.ts'
+import { checkChangelogs, offsetsLostError, readsUserTopic, startOf } from '../state/changelog-checks.ts'
 import { ChangelogProgress } from '../state/changelog-progress.ts'
 import { type StoreRestorer } from '../state/store-restorer.ts'
 import { StreamTask } from '../tasks/stream-task.ts'
@@ -92,7 +92,7 @@ export class TaskStarter {
     const { client, options } = this.#app
     const { admin } = client
     const deps = { ...options, cluster: client.connection(), admin, signal }
-    const error = await offsetsLostError(planned, deps)
+    const error = readsUserTopic(planned) ? await offsetsLostError(planned, deps) : undefined
     const [topic] = planned.topics
     if (error === undefined && (context.isTransactional || planned.changelogs.size === 0)) return
     // This member may have been fenced, and the task's new owner may have committed.

@@ -167,8 +167,10 @@ export async function checkOffsetsExist(
   const lacksOffsets = async (candidates: readonly PlannedTask[], isAwaited: boolean) => {
     const options = { clock: cluster.ports.clock, signal, isAwaited: () => isAwaited }
     const fetched = await readStableOffsets(calls, options)
-    return candidates.filter(({ topics, partition }) =>
-      inputOffsetsOf(fetched, topics).every((offset) => offset.partition !== partition),
+    return candidates.filter((task) =>
+      readsUserTopic(task)
+        ? inputOffsetsOf(fetched, task.topics).every(({ partition }) => partition !== task.partition)
+        : fetched.every(({ committed }) => committed === undefined),
     )
   }
   for (const task of await lacksOffsets(tasks, false)) {
@@ -176,6 +178,11 @@ export async function checkOffsetsExist(
     // Another process may have made the task's first commit in the meantime.
     if (error !== undefined && (await lacksOffsets([task], true)).length > 0) throw error
   }
+}
+
+/** Any other task lacks offsets after its repartition topic was renamed, and then receives only new records. */
+export function readsUserTopic({ topics }: PlannedTask): boolean {
+  return topics.some(({ name, fullName }) => name === fullName)
 }
 
 /** For a task without offsets. Returns undefined if its stores are empty, or named in `acceptChanges`. */
