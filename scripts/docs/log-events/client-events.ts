@@ -187,10 +187,6 @@ export const streamsEvents: LogEvents = {
     'A call of an asynchronous operator has failed and is retried. Logged at most once a minute for each operator.',
     'Check the service that it calls.',
   ),
-  'streams-topology-changed': warn(
-    'The operators or topics before an existing store have changed. The change applies only to later records.',
-    'To apply it to earlier records too, rename the store or run `sluice streams reset`.',
-  ),
   'streams-store-filling': info(
     'A new store is computed from earlier records before its tasks start.',
   ),

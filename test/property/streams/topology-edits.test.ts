@@ -1,7 +1,7 @@
 /**
  * Deploys random edits of random topologies over the state of their predecessors. Each version must be refused, or end
  * with the results that plain functions compute from the whole input. A stream's filter or lookup before an existing store
- * must warn, and apply from the deployment on. `EDIT_SEEDS` sets the number of cases.
+ * must be accepted, and apply from the deployment on. `EDIT_SEEDS` sets the number of cases.
  */
 import { expect, test } from 'vitest'
 import {
@@ -179,14 +179,18 @@ async function runCase(seed: number, outcomes: Set<string>): Promise<void> {
     await fixture.cluster.advance(isInterrupted ? 500 : 2500)
     await previous.close()
     const processedCount = timeMs
-    fixture.warnings.length = 0
     await sendMore()
     const label = JSON.stringify({ seed, round, deployed, next })
-    const { isCompatible, changes } = compareTopologies(
+    const { changes } = compareTopologies(
       topologyOf(definitionOf(deployed)),
       topologyOf(definitionOf(next)),
     )
-    const app = await fixture.run(definitionOf(next)).catch((error: unknown) => {
+    const refused = changes.filter(({ action }) => action === 'refuse')
+    const isCompatible = refused.every(({ message }) => message.includes('before the store'))
+    const acceptChanges = isCompatible ? refused.map(({ name }) => name) : []
+    if (acceptChanges.length > 0)
+      await expect(fixture.run(definitionOf(next)), label).rejects.toThrow('before the store')
+    const app = await fixture.run(definitionOf(next), { acceptChanges }).catch((error: unknown) => {
       expect(error, label).toBeInstanceOf(TopologyError)
       // Only the cluster knows about unprocessed records and about versions before the previous one.
       expect(String(error), label).toMatch(
@@ -201,9 +205,7 @@ async function runCase(seed: number, outcomes: Set<string>): Promise<void> {
       const store = next[at]?.store ?? ''
       if (store === '' || store !== deployed[at]?.store) earlier.length = 0
       else if (isReselected(at)) {
-        expect(fixture.warnings.join(), label).toContain(
-          `before the store ${store}${at} have changed`,
-        )
+        expect(acceptChanges, label).toContain(`${store}${at}`)
         earlier.push(...Array<string>(processedCount - earlier.length).fill(deployed[at].selection))
       }
     }
@@ -237,6 +239,6 @@ test(
     const outcomes = new Set<string>()
     for (let seed = 0; seed < Number(process.env['EDIT_SEEDS'] ?? 5); seed++)
       await runCase(seed, outcomes)
-    expect([...outcomes].sort()).toEqual(['drain', 'fill', 'refuse', 'warn'])
+    expect([...outcomes].sort()).toEqual(['drain', 'fill', 'refuse'])
   },
 )

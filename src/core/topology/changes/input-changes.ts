@@ -25,11 +25,10 @@ export interface TopologyChange {
   /** The store or topic that is affected. `acceptChanges` takes this name. */
   readonly name: string
   /**
-   * What the new version does when it starts. `fill`: it computes the new store from earlier records. `warn`: it keeps
-   * the store, so the change applies only to later records. `drain`: it starts only if the previous version has processed
-   * all of a repartition topic or reorder buffer. `refuse`: it does not start.
+   * What the new version does when it starts. `fill`: it computes the new store from earlier records. `drain`: it starts
+   * only if the previous version has processed all of a repartition topic or reorder buffer. `refuse`: it does not start.
    */
-  readonly action: 'fill' | 'warn' | 'drain' | 'refuse'
+  readonly action: 'fill' | 'drain' | 'refuse'
   /** Describes the change. */
   readonly message: string
 }
@@ -139,8 +138,8 @@ function pathChange(
     return before.operators === after.operators && before.inputs === after.inputs
       ? undefined
       : change(
-          'warn',
-          `The operators or topics before the store ${name} have changed. Its existing rows are not recomputed.`,
+          'refuse',
+          `The operators or topics before the store ${name} have changed, and its existing rows would not reflect that.`,
         )
   if (type === 'store')
     return change(

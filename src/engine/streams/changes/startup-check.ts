@@ -80,10 +80,8 @@ export async function checkTopologyChanges(topology: Topology, deps: PlanDeps): 
   }
   throwIfRefused(changes, deps.applicationId)
   const { telemetry } = deps.cluster.ports
-  for (const { action, message: reason } of changes) {
-    if (action === 'warn') telemetry.log('warn', 'streams-topology-changed', { reason })
-    else telemetry.log('info', 'streams-store-filling', { reason })
-  }
+  for (const { message: reason } of changes)
+    telemetry.log('info', 'streams-store-filling', { reason })
 }
 
 /** Returns undefined for an application without offsets. Open transactions are not awaited: each task checks again. */

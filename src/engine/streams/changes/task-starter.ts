@@ -11,7 +11,12 @@ import { sleep } from '../../runtime/sleep.ts'
 import { type TaskGroup } from '../group/task-group.ts'
 import { type PlannedTask } from '../plan/task-plan.ts'
 import { TransactionUndone } from '../producer/transactional-writer.ts'
-import { checkChangelogs, offsetsLostError, readsUserTopic, startOf } from '../state/changelog-checks.ts'
+import {
+  checkChangelogs,
+  offsetsLostError,
+  readsUserTopic,
+  startOf,
+} from '../state/changelog-checks.ts'
 import { ChangelogProgress } from '../state/changelog-progress.ts'
 import { type StoreRestorer } from '../state/store-restorer.ts'
 import { StreamTask } from '../tasks/stream-task.ts'

@@ -169,7 +169,9 @@ export async function checkOffsetsExist(
     const fetched = await readStableOffsets(calls, options)
     return candidates.filter((task) =>
       readsUserTopic(task)
-        ? inputOffsetsOf(fetched, task.topics).every(({ partition }) => partition !== task.partition)
+        ? inputOffsetsOf(fetched, task.topics).every(
+            ({ partition }) => partition !== task.partition,
+          )
         : fetched.every(({ committed }) => committed === undefined),
     )
   }

@@ -75,7 +75,12 @@ export async function scenario(
     start: (define, options, interceptor) => {
       const builder = new StreamsBuilder()
       define({ builder, stream: (name) => builder.stream(textTopic(name)) }).to(textTopic('out'))
-      const instance = startInstance(cluster, builder.build(), { ...prompt, ...options }, interceptor)
+      const instance = startInstance(
+        cluster,
+        builder.build(),
+        { ...prompt, ...options },
+        interceptor,
+      )
       instances.push(instance)
       return instance
     },

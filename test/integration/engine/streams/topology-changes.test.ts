@@ -296,21 +296,22 @@ test('a repartition topic can be renamed only when all of its records are proces
   expect(await fixture.read('out')).toHaveLength(30)
 })
 
-test('a new filter before a store applies to later records, with a warning', async () => {
+test('a new filter before a store is refused, and applies to later records if it is accepted', async () => {
   await using fixture = await appFixture(topics)
   await runFirst(fixture, count)
   await fixture.send('in', pairs(20, 40))
-  const app = await fixture.run((builder) =>
+  const filtered: Define = (builder) =>
     builder
       .stream(input)
       .filter((value) => value >= 30)
       .groupByKey()
-      .count(counts),
+      .count(counts)
+  await expect(fixture.run(filtered)).rejects.toThrow(
+    /before the store counts have changed.*acceptChanges: \['counts'\]/,
   )
-  expect(await rowsOf(app, 'counts')).toEqual(each(3))
-  expect(fixture.warnings).toEqual([
-    expect.stringContaining('before the store counts have changed'),
-  ])
+  await (await fixture.run(filtered, { acceptChanges: ['counts'] })).close()
+  expect(await rowsOf(await fixture.run(filtered), 'counts')).toEqual(each(3))
+  expect(fixture.warnings).toEqual([])
 })
 
 test('an application with more stores than its offsets can list resumes unchanged', async () => {
