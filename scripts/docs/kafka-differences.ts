@@ -62,7 +62,11 @@ export const kips: readonly (readonly [string, string, string])[] = [
     'Quotas for bandwidth, request time and controller mutations',
     'Supported',
   ],
-  ['32', 'Record timestamps', 'Supported'],
+  [
+    '32',
+    'Record timestamps',
+    'Supported. Retention counts from the later of a record’s timestamp and its append.',
+  ],
   ['48', 'Delegation tokens', 'Not supported'],
   ['58, 354, 534', 'Log compaction lags and tombstone retention', 'Supported'],
   ['73, 455, 860', 'Partition reassignment and replication throttling', 'Supported'],

@@ -385,11 +385,11 @@
 - sentence: Beyond the limits of producer state, every replica first evicts the producers of a client that keeps creating them.
   tests:
     - file: integration/engine/broker/idempotence
-      title: a flood of producers stays within the budget, and another client’s only batch is still deduplicated after a failover
+      title: a flood of producers is throttled, other clients keep writing, and every acknowledged batch is deduplicated after a failover
       mutant:
-        - engine/broker/handlers/init-producer-id.ts
-        - deps.clients.churnsProducers(context)
-        - 'false'
+        - core/replica/producer-admission.ts
+        - if (usedCount < countMax / 2) continue
+        - continue
 
 - sentence: Tiered storage has another exception.
   noPromise: It introduces the next sentences.

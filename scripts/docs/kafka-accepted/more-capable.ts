@@ -4,18 +4,6 @@ import { type AcceptedDifference } from './difference.ts'
 export const moreCapable: readonly AcceptedDifference[] = [
   {
     difference:
-      'By default the broker does not decompress a batch only to validate it. It checks the CRC and the header, and trusts the max timestamp unless that is unset, before the first timestamp or too far in the future. Kafka checks every record. Sluice always checks those of an uncompressed batch.',
-    reason:
-      'Compressed batches are stored without spending CPU time on decompression, and each topic can choose.',
-    consequence:
-      'A faulty producer can store a batch that consumers cannot decode, or whose records a lookup by time misses. Set `sluice.record.validation=full` on the topic or the cluster to get Kafka’s checks.',
-    signatures: [
-      /^Produce gzip:noise-instead-of-records \S+errorCode: (-1|2|87) -> 0$/,
-      /^Produce gzip:record-in-the-future,-hidden-by-the-header \S+errorCode: 32 -> 0$/,
-    ],
-  },
-  {
-    difference:
       'A resent batch is recognized as a duplicate whenever its sequence numbers were written. Kafka requires the exact bounds of one of the last five batches.',
     reason: 'Sluice tracks ranges of sequence numbers, so more batches can be in flight.',
     consequence: 'A late retry gets its offset instead of `OUT_OF_ORDER_SEQUENCE_NUMBER`.',

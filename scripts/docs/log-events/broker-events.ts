@@ -120,12 +120,12 @@ export const storageEvents: LogEvents = {
     'A move between log directories failed.',
     'Check both disks with `sluice logdirs list`, and repeat the move if it has ended.',
   ),
-  'producers-evicted': warn(
-    'Idempotent producers were forgotten before they expired, because there are too many. Logged at most every ten minutes.',
-    'Find the client with `sluice top --sort producer-ids`. See [State that clients create](limits-memory.md#state-that-clients-create).',
+  'producers-throttled': warn(
+    'A new idempotent producer has to wait, because too many have written in the last five minutes. Logged at most every ten minutes.',
+    'Make the client reuse its producer. See [State that clients create](limits-memory.md#state-that-clients-create).',
   ),
   'producers-not-loaded': warn(
-    "The state of a partition's idempotent producers could not be read.",
+    "The state of a partition's idempotent producers could not be read. The partition accepts no writes until it is.",
     'Read `cause`, and check the disk with `sluice logdirs list`.',
   ),
   'stray-segments': warn(

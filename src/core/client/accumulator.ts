@@ -221,6 +221,11 @@ export class Accumulator<T> {
     this.#producer.producerId = producerId
   }
 
+  /** Notes that the producer was idle for long, which the monotonic clock misses if the host was suspended. */
+  resumed(wallMs: number): void {
+    this.#producer.resumedAtMs = wallMs
+  }
+
   /** Writes all further records under this transaction's ID and epoch. All earlier batches must be complete. */
   beginTransaction(transaction: ProducerIdentity): void {
     assert(this.#incompleteCount === 0, 'a transaction began with incomplete batches')

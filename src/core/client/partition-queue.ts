@@ -18,6 +18,7 @@ import { readRecords } from '../record/batch-reader.ts'
 import { batchHeaderBytes, type BatchHeader } from '../record/batch-header.ts'
 import { chunkBytesMax, chunkBytesMin, type Chunk, type ChunkPool } from './chunk-pool.ts'
 import {
+  idleMsMax,
   sequencedAfter,
   type SequencedBatch,
   type ProducerSequences,
@@ -67,8 +68,6 @@ const shrunkBatchBytesMin = 512
 const growAfterMs = 1000
 /** Maximum runs in flight, which equals the number of batches that a broker remembers per producer (KIP-98). */
 const runsInFlightMax = 5
-/** After this much idle time the broker may have expired the producer's state, so the next run is sent alone. */
-const idleMsMax = 60_000
 
 export class PartitionQueue<T> {
   readonly topic: string

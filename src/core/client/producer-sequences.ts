@@ -16,7 +16,12 @@ export interface SharedProducerId {
    * True if the ID and epoch belong to a transaction. Records that cannot be written under them are not written at all.
    */
   isTransactional?: boolean
+  /** When the producer last took a record after a long pause, by the wall clock. */
+  resumedAtMs?: number
 }
+
+/** After this much idle time the broker may have expired the producer's state, so the next run is sent alone. */
+export const idleMsMax = 60_000
 
 /** Number of records that precede a record in its epoch. Unlike a sequence number, it does not wrap. */
 export type SequencePosition = number
@@ -35,6 +40,7 @@ export class ProducerSequences {
   #epoch = 0
   #next: SequencePosition = 0
   #isKnownToBroker = false
+  #resumedAtMs: number | undefined
 
   constructor(shared: SharedProducerId) {
     this.#shared = shared
@@ -44,12 +50,13 @@ export class ProducerSequences {
    * Whether the broker has acknowledged a batch of this epoch. Until then, it could accept a later batch as the first.
    */
   get isKnownToBroker(): boolean {
-    return this.#isKnownToBroker
+    return this.#isKnownToBroker && this.#resumedAtMs === this.#shared.resumedAtMs
   }
 
   /** The broker has acknowledged a batch of this epoch. */
   acknowledged(): void {
     this.#isKnownToBroker = true
+    this.#resumedAtMs = this.#shared.resumedAtMs
   }
 
   /** The broker may have expired the producer's state, and would then accept any sequence number. */

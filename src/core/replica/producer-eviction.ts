@@ -1,11 +1,14 @@
 /**
  * Chooses the producers to forget when producer state exceeds its budget. Forgetting a producer that later retries a
- * batch duplicates that batch, so a flood of producers must push out its own kind and no others.
+ * batch duplicates that batch. Only producers that have been idle for `retryWindowMs` are therefore candidates. A client
+ * may retry for longer, so a flood of producers must also push out its own kind and no others.
  *
  * Producers are pooled by what every replica knows from the log, and the largest pools shrink first.
  */
 import { shortLivedProducerIdMin, transactionalProducerIdMin } from '../api/producer-ids.ts'
 
+/** How long after its last batch a producer may still retry it: the longest default delivery timeout, librdkafka's. */
+export const retryWindowMs = 300_000
 /** The memory of one producer in one partition, with its share of the snapshots. */
 export const producerBytes = 512
 /** Keeps a partition's snapshot, which is encoded in one turn of the event loop, at about a megabyte. */

@@ -25,13 +25,8 @@
  */
 import { ByteReader, ByteWriter, MalformedBytesError } from '../../base/bytes.ts'
 import { offset, type Offset } from '../../base/id.ts'
-import {
-  ProducerState,
-  sequenceRangeCountMax,
-  type ProducerEntry,
-  type SkippedRange,
-  type SequenceRange,
-} from './producer-state.ts'
+import { ProducerState, type ProducerEntry, type SkippedRange } from './producer-state.ts'
+import { type SequenceRange, sequenceRangeCountMax } from './sequence-ranges.ts'
 import { Transactions, type TransactionEntries } from './transactions.ts'
 
 const formats = { withoutTransactions: 1, withTransactions: 2, withSkipped: 3 } as const

@@ -19,15 +19,24 @@ import { type ActiveProducer } from '../api/describe-producers.ts'
 import { RecordCursor } from '../record/batch-reader.ts'
 import { parseBatches, type ParsedBatches, type ParsedHeader } from '../record/parsed-batches.ts'
 import { isProducerReset } from '../record/producer-reset.ts'
-import { sequenceDistance, sequencePlus } from '../record/sequence.ts'
+import { sequencePlus } from '../record/sequence.ts'
 import { readMarker } from '../record/transaction-marker.ts'
+import {
+  type Duplicate,
+  duplicateOf,
+  type SequenceRange,
+  sequenceRangeCountMax,
+  withRange,
+} from './sequence-ranges.ts'
 import { Transactions } from './transactions.ts'
 import {
-  keptCounts,
+  crowdedCounts,
   EvictionCandidates,
   isShortLived,
   partitionProducerCountMax,
   type ProducerActivity,
+  type ProducerCounts,
+  retryWindowMs,
 } from './producer-eviction.ts'
 
 /** The producer and sequence numbers of one or more consecutive batches. */
@@ -44,9 +53,6 @@ export interface ProducerBatch extends ProducerAppend {
   /** The LogAppendTime, or -1 for CreateTime. */
   readonly appendTimeMs: number
 }
-
-/** Consecutive sequence numbers at consecutive offsets: one batch, or several that were appended back to back. */
-export type SequenceRange = Omit<ProducerBatch, 'producerId' | 'producerEpoch'>
 
 /** One producer in a snapshot. */
 export interface ProducerEntry {
@@ -74,7 +80,7 @@ export type SequenceError = 'OUT_OF_ORDER_SEQUENCE_NUMBER' | 'INVALID_PRODUCER_E
 /** The result of the sequence check. */
 export type SequenceVerdict =
   | { readonly type: 'accept' }
-  | { readonly type: 'duplicate'; readonly baseOffset: Offset; readonly appendTimeMs: number }
+  | Duplicate
   | {
       readonly type: 'refuse'
       readonly code: SequenceError
@@ -94,11 +100,6 @@ interface TrackedProducer {
   seenAtMs: number
   ranges: readonly SequenceRange[]
 }
-
-/** The maximum number of requests that a producer may have in flight for a partition (KIP-98). */
-export const sequenceRangeCountMax = 5
-/** Far below 2^31, so that wraparound never makes a sequence number both a duplicate and the next expected one. */
-const rangeRecordsMax = 1 << 30
 
 export class ProducerState {
   readonly transactions: Transactions
@@ -358,9 +359,27 @@ export class ProducerState {
     for (const known of this.#producers.values()) known.isSequenceUnknown = true
   }
 
+  /** Leaders admit fewer producers than this keeps, so only a replay of old batches makes it evict a recently seen one. */
   #track(id: number, producer: TrackedProducer): void {
     if (this.#producers.set(id, producer).size > partitionProducerCountMax + this.#pinnedCount)
-      this.evict(keptCounts.count, keptCounts.shortLivedCount)
+      this.keepLatest(crowdedCounts.count)
+  }
+
+  knows(id: number): boolean {
+    return this.#producers.has(id)
+  }
+
+  /** The producers that `evict` keeps in any case. */
+  activeCount(nowMs: number): number {
+    let count = 0
+    this.#producers.forEach((known, id) => {
+      if (this.#isActive(id, known, nowMs)) count += 1
+    })
+    return count
+  }
+
+  #isActive(id: number, { seenAtMs }: TrackedProducer, nowMs: number): boolean {
+    return nowMs - seenAtMs < retryWindowMs || this.transactions.isOpen(id)
   }
 
   shortLivedCount(): number {
@@ -369,19 +388,36 @@ export class ProducerState {
     return count
   }
 
-  /** Forgets all but `keptCount` of the producers that have no open transaction. */
-  evict(keptCount: number, shortLivedKeptCount = Infinity): void {
-    if (this.#producers.size <= Math.min(keptCount, shortLivedKeptCount)) return
+  /** Forgets producers down to `kept`, but none that has an open transaction or may still retry a batch. */
+  evict(kept: ProducerCounts, nowMs: number): void {
+    let { count, shortLivedCount } = kept
+    if (this.#producers.size <= Math.min(count, shortLivedCount)) return
     const candidates = new EvictionCandidates()
-    this.#pinnedCount = 0
-    this.#producers.forEach(({ seenAtMs, ranges }, id) => {
-      if (this.transactions.isOpen(id)) this.#pinnedCount += 1
-      else candidates.add(id, seenAtMs, activityOf(ranges))
+    this.#producers.forEach((known, id) => {
+      if (this.#isActive(id, known, nowMs)) {
+        count -= 1
+        if (isShortLived(id)) shortLivedCount -= 1
+      } else candidates.add(id, known.seenAtMs, activityOf(known.ranges))
     })
-    const evicted = candidates.plan(keptCount, shortLivedKeptCount)
-    for (const id of evicted) this.#producers.delete(id)
-    this.#evictedCount += evicted.length
-    this.#mayHaveForgotten ||= evicted.length > 0
+    this.#forget(candidates.plan(Math.max(0, count), Math.max(0, shortLivedCount)))
+  }
+
+  /** Keeps the producers with an open transaction, and the `keptCount` others that were seen last. */
+  keepLatest(keptCount: number): void {
+    if (this.#producers.size <= keptCount) return
+    const candidates = [...this.#producers].filter(([id]) => !this.transactions.isOpen(id))
+    this.#pinnedCount = this.#producers.size - candidates.length
+    const offsetOf = ({ ranges }: TrackedProducer): number => ranges.at(-1)?.baseOffset ?? 0
+    candidates.sort(([, a], [, b]) =>
+      a.seenAtMs === b.seenAtMs ? offsetOf(a) - offsetOf(b) : a.seenAtMs - b.seenAtMs,
+    )
+    this.#forget(candidates.slice(0, Math.max(0, candidates.length - keptCount)).map(([id]) => id))
+  }
+
+  #forget(ids: readonly number[]): void {
+    for (const id of ids) this.#producers.delete(id)
+    this.#evictedCount += ids.length
+    this.#mayHaveForgotten ||= ids.length > 0
   }
 
   /** Returns the number of evictions since the previous call. */
@@ -451,46 +487,6 @@ function activityOf(ranges: readonly SequenceRange[]): ProducerActivity {
 function nextSequenceOf({ ranges }: TrackedProducer): number {
   const last = ranges.at(-1)
   return last === undefined ? 0 : sequencePlus(last.firstSequence, last.recordCount)
-}
-
-/** Finds the original offset of a retry. One range must contain all of its records. */
-function duplicateOf(
-  append: ProducerAppend,
-  ranges: readonly SequenceRange[],
-): SequenceVerdict | undefined {
-  for (const range of ranges) {
-    const distance = sequenceDistance(range.firstSequence, append.firstSequence)
-    if (distance + append.recordCount > range.recordCount) continue
-    const { appendTimeMs } = range
-    return { type: 'duplicate', baseOffset: offset(range.baseOffset + distance), appendTimeMs }
-  }
-  return undefined
-}
-
-/** Extends the latest range if the batch continues it. Otherwise adds a range, evicting the oldest if necessary. */
-function withRange(
-  ranges: readonly SequenceRange[],
-  next: SequenceRange,
-): readonly SequenceRange[] {
-  const last = ranges.at(-1)
-  if (last === undefined || !continues(last, next))
-    return [...ranges.slice(1 - sequenceRangeCountMax), next]
-  const count = last.recordCount + next.recordCount
-  const dropped = Math.max(0, count - rangeRecordsMax)
-  return ranges.with(-1, {
-    firstSequence: sequencePlus(last.firstSequence, dropped),
-    recordCount: count - dropped,
-    baseOffset: offset(last.baseOffset + dropped),
-    appendTimeMs: last.appendTimeMs,
-  })
-}
-
-function continues(last: SequenceRange, next: SequenceRange): boolean {
-  return (
-    last.baseOffset + last.recordCount === next.baseOffset &&
-    sequencePlus(last.firstSequence, last.recordCount) === next.firstSequence &&
-    last.appendTimeMs === next.appendTimeMs
-  )
 }
 
 function outOfOrder(

@@ -1,9 +1,9 @@
 /**
  * Validates produced batches and converts them to the topic's codec, like Kafka's LogValidator. Headers, CRCs and the
- * records of uncompressed batches are checked in the turn in which they arrive. A compressed batch is decoded, off the
- * event loop, only if:
+ * records of uncompressed batches are checked in the turn in which they arrive. A compressed batch is decoded off the
+ * event loop. With `sluice.record.validation=uncompressed` that happens only if:
  * - its codec differs from the topic's,
- * - the write policy has a rule for individual records, or requires full validation,
+ * - the write policy has a rule for individual records,
  * - its max timestamp is unset or implausible, or
  * - it might decompress to more than consumers accept.
  *

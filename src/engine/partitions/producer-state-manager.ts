@@ -30,7 +30,11 @@ import { type Clock } from '../ports/clock.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { type PartitionLog } from '../storage/partition-log.ts'
 import { longTermOf } from '../runtime/skipped-time.ts'
-import { crowdedCounts, type ProducerCounts } from '../../core/replica/producer-eviction.ts'
+import {
+  crowdedCounts,
+  type ProducerCounts,
+  retryWindowMs,
+} from '../../core/replica/producer-eviction.ts'
 
 /** A snapshot is taken after this many appended bytes, which limits the replay after a crash. A large state waits for `maybeSave`. */
 const snapshotAfterBytes = 8 * 1024 * 1024
@@ -39,6 +43,7 @@ const snapshotCostFactor = 4
 const largeProducerCount = 64
 const readBytesMax = 1024 * 1024
 const loadAttemptsMax = 10
+const recountMs = 1000
 /** A copy is at an earlier offset, so it may have producers that have expired here. */
 const copyMarginCount = 100
 
@@ -51,6 +56,13 @@ export class ProducerStateManager {
   /** The state that `mergeFrom` has completed. */
   #merged: ProducerState | undefined
   #generation = 0
+  /** When the state was last built, unless the object store has completed it since. */
+  #builtAtMs = -Infinity
+  /** When `keepLatest` last forgot producers that may still retry. */
+  #overflowedAtMs = -Infinity
+  /** When a producer was last rejected because it was unknown. */
+  #rejectedAtMs = -Infinity
+  #active = { count: 0, atMs: -Infinity }
   #savedEnd: Offset | undefined
   #savedBytes = 0
   #unsavedBytes = 0
@@ -60,7 +72,7 @@ export class ProducerStateManager {
     this.#clock = longTermOf(clock)
     const state = this.#latestSnapshotState()
     if (state.endOffset() !== log.endOffset()) return
-    this.#state = state
+    this.#adopt(state)
     // A state beyond the log start offset comes from a snapshot. Saving it again would rewrite every log's at startup.
     if (state.endOffset() > log.startOffset()) this.#savedEnd = state.endOffset()
   }
@@ -201,8 +213,47 @@ export class ProducerStateManager {
     if (state !== this.#state || state?.endOffset() !== earlier.endOffset()) return
     state.mergeFrom(earlier)
     this.#merged = state
+    this.#builtAtMs = -Infinity
     this.#savedEnd = undefined
     this.save()
+  }
+
+  /** Notes that the object store has no producers to add. */
+  markNothingToMerge(): void {
+    if (this.#state !== undefined) this.#builtAtMs = -Infinity
+  }
+
+  /** True while a producer that only the object store knows may retry a batch. */
+  awaitsMerge(): boolean {
+    return this.#isRecent(this.#builtAtMs)
+  }
+
+  /** True while a producer that `keepLatest` forgot may retry a batch. */
+  hasOverflowed(): boolean {
+    return this.#isRecent(this.#overflowedAtMs)
+  }
+
+  knows(producerId: number): boolean {
+    return this.#state?.knows(producerId) === true
+  }
+
+  /** Notes whether the first batch of an unknown producer is appended. */
+  noteAdmission(isAdmitted: boolean): void {
+    if (isAdmitted) this.#active.count += 1
+    else this.#rejectedAtMs = this.#clock.nowMs()
+  }
+
+  /** True if an unknown producer may have an earlier batch that was rejected, and that it has yet to retry. */
+  hasRejectedUnknown(): boolean {
+    return this.#isRecent(this.#rejectedAtMs)
+  }
+
+  /** The producers that cannot be evicted. They are recounted at most once a second. */
+  activeCount(): number {
+    const nowMs = this.#clock.nowMs()
+    if (nowMs - this.#active.atMs >= recountMs)
+      this.#active = { count: this.#state?.activeCount(nowMs) ?? 0, atMs: nowMs }
+    return this.#active.count
   }
 
   /** Takes a snapshot if enough was appended since the last one. With many producers a snapshot is large. */
@@ -247,12 +298,19 @@ export class ProducerStateManager {
   }
 
   evict(kept: ProducerCounts): void {
-    this.#state?.evict(kept.count, kept.shortLivedCount)
+    this.#state?.evict(kept, this.#clock.nowMs())
+  }
+
+  /** Evicts even producers that may still retry, which `hasOverflowed` then reports. */
+  keepLatest(keptCount: number): void {
+    const before = this.count()
+    this.#state?.keepLatest(keptCount)
+    if (this.count() < before) this.#overflowedAtMs = this.#clock.nowMs()
   }
 
   /** Keeps the state of an upload or a backup of this log in proportion to this one, and so to the budget. */
   limitCopy(copy: ProducerState): void {
-    if (this.#state !== undefined) copy.evict(this.count() + copyMarginCount)
+    if (this.#state !== undefined) copy.keepLatest(this.count() + copyMarginCount)
   }
 
   /** Returns the number of evictions since the previous call. */
@@ -271,6 +329,15 @@ export class ProducerStateManager {
   /** Removes producers that have been idle for `idleMsMax`. */
   expire(idleMsMax: number): void {
     this.#state?.expire(this.#clock.nowMs(), idleMsMax)
+  }
+
+  #adopt(state: ProducerState): void {
+    this.#state = state
+    this.#builtAtMs = this.mayBeIncomplete() ? this.#clock.nowMs() : -Infinity
+  }
+
+  #isRecent(atMs: number): boolean {
+    return this.#clock.nowMs() - atMs < retryWindowMs
   }
 
   /** The skipped corrupt ranges that have not been deleted yet, in offset order. */
@@ -296,7 +363,7 @@ export class ProducerStateManager {
       let hasMore = true
       while (hasMore && state.endOffset() < this.#log.endOffset())
         hasMore = await this.#replayChunk(state)
-      if (generation === this.#generation) this.#state = state
+      if (generation === this.#generation) this.#adopt(state)
     }
   }
 

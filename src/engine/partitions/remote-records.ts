@@ -33,6 +33,8 @@ export interface RemoteRecords {
   readonly firstOffset: () => Offset
   /** Returns why `firstOffset()` must not be reported to clients yet, or undefined if it may be. */
   readonly firstOffsetProblem: () => string | undefined
+  /** Whether a producer that this replica has yet to load from the store may retry a batch. Starts loading them. */
+  readonly awaitsProducers: () => boolean
   /** Returns the cached batches below the local start offset, and starts loading the following ones. Never waits. */
   readonly read: (query: RemoteQuery) => RemoteRead
   /** Increases whenever `read` may return more. The partition's delayed fetches are woken at the same time. */

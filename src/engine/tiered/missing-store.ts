@@ -32,11 +32,12 @@ export class MissingStore {
   }
 }
 
-function unavailableRecords({ log }: HostedPartition, reason: string): RemoteRecords {
+function unavailableRecords({ log, producers }: HostedPartition, reason: string): RemoteRecords {
   return {
     arrivalCount: 0,
     firstOffset: () => offset(0),
     firstOffsetProblem: () => (log.startOffset() === 0 ? undefined : reason),
+    awaitsProducers: () => producers.awaitsMerge(),
     read: ({ from }) => ({
       slices: [],
       nextOffset: from,

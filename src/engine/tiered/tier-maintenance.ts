@@ -96,7 +96,7 @@ export class TierMaintenance {
     this.#retained = { limits, start: manifest.start }
     if (!wasKnown) this.#deps.onLoaded()
     manifests.mark()
-    await this.#loadProducers(manifest)
+    await this.#loadProducers(manifest, 'leader')
     const ageOf = this.#localAges.at(time.now())
     // Do this before the upload, so that a full disk gets free space even if the store accepts no more data.
     await this.#advanceLocalStart(leader, manifest, { policy, ageOf })
@@ -136,7 +136,7 @@ export class TierMaintenance {
       manifest !== undefined &&
       partition.producers.generation() === this.#refreshedTruncationCount
     )
-      await this.#loadProducers(manifest)
+      await this.#loadProducers(manifest, 'follower')
   }
 
   async #empty(leader: Leader): Promise<boolean> {
@@ -267,12 +267,16 @@ export class TierMaintenance {
    * Loads producer state from the store. A replica that started at the local start offset has seen nothing of producers
    * that wrote only before it.
    */
-  async #loadProducers({ objects, epochs }: Manifest): Promise<void> {
+  async #loadProducers({ objects, epochs }: Manifest, role: 'leader' | 'follower'): Promise<void> {
     const { partition, controlRequests } = this.#deps
     const { log, producers } = partition
     if (!producers.mayBeIncomplete()) return
     const object = objects.findLast(({ next }) => next <= log.endOffset())
-    if (object === undefined || object.next < log.startOffset()) return
+    if (object === undefined || object.next < log.startOffset()) {
+      // A follower's manifest may be outdated.
+      if (role === 'leader') producers.markNothingToMerge()
+      return
+    }
     const truncationCount = producers.generation()
     const earlier = await controlRequests.run(async () => this.#producersAfter(object))
     if (producers.generation() !== truncationCount) return
@@ -281,6 +285,7 @@ export class TierMaintenance {
       object.next === log.startOffset() ||
       log.epochs().epochAt(last) === new EpochHistory(epochs).epochAt(last)
     if (earlier !== undefined && isOfThisLog) await producers.mergeFrom(earlier)
+    else if (role === 'leader') producers.markNothingToMerge()
   }
 
   /**

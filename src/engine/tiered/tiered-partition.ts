@@ -8,6 +8,7 @@
 import { offset, type Epoch, type Offset } from '../../base/id.ts'
 import { EpochHistory, type EpochEnd } from '../../core/record/epoch-history.ts'
 import { type Leader } from '../../core/replica/leader.ts'
+import { retryWindowMs } from '../../core/replica/producer-eviction.ts'
 import { partitionPrefix } from '../../core/tiered/keys.ts'
 import { bytesOf, endOf, notUploaded, withStart } from '../../core/tiered/manifest.ts'
 import { type TierPolicy } from '../../core/tiered/policy.ts'
@@ -131,6 +132,17 @@ export class TieredPartition implements RemoteRecords {
     this.maintainIfDue()
     const hasCachedManifest = this.#problem !== undefined && this.#manifests.cached() !== undefined
     return hasCachedManifest ? undefined : this.#whyUnknown()
+  }
+
+  awaitsProducers(): boolean {
+    const { producers, appendTimes, log } = this.#hosted
+    if (!producers.awaitsMerge()) return false
+    // Every remote record is older than the first local one.
+    const remoteByMs = appendTimes.appendedByMs(offset(log.startOffset() + 1))
+    if (this.#deps.time.now().wallMs - remoteByMs > retryWindowMs) return false
+    if (this.#problem === undefined) this.#dueAtMs = 0
+    this.maintainIfDue()
+    return true
   }
 
   read(query: RemoteQuery): RemoteRead {

@@ -30,10 +30,8 @@ const rejectedOnlyBySluice = [
   'delete horizon',
 ]
 
-/** Defects that only decompression reveals. The compatibility page states that they are not checked by default. */
+/** Defects that only decompression reveals. A topic can opt out of finding them. */
 function isUnchecked(name: string, topic: string, codec: CompressionName): boolean {
-  const isKept =
-    topic === 'recompressed' ? codec === 'gzip' : ['default', 'appendTime'].includes(topic)
   const isInBody =
     defects[name].records !== undefined ||
     defects[name].body !== undefined ||
@@ -44,7 +42,7 @@ function isUnchecked(name: string, topic: string, codec: CompressionName): boole
       'max timestamp after every record',
       'record in the future, hidden by the header',
     ].includes(name)
-  return codec !== 'none' && isKept && isInBody
+  return codec !== 'none' && topic === 'shallow' && isInBody
 }
 
 async function recordCountOf(batch: Uint8Array): Promise<number> {

@@ -13,10 +13,10 @@ import { type Compressor } from '../../../src/engine/ports/compressor.ts'
 
 const dayMs = 86_400_000
 
-/** Kafka always validates in full, so `full` has the settings of `default` there. */
+/** Kafka always validates in full, so `shallow` has the settings of `default` there. */
 export const topics: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   default: {},
-  full: { 'sluice.record.validation': 'full' },
+  shallow: { 'sluice.record.validation': 'uncompressed' },
   compacted: { 'cleanup.policy': 'compact' },
   recompressed: { 'compression.type': 'gzip' },
   appendTime: { 'message.timestamp.type': 'LogAppendTime' },

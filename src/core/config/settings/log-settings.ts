@@ -111,9 +111,9 @@ export const logSettings = {
   ),
   'sluice.record.validation': choice(
     'topic',
-    'uncompressed',
+    'full',
     ['uncompressed', 'full'],
-    'Which produced batches have their records validated. With full, the broker also decompresses every compressed batch, as Kafka does, so that a faulty producer cannot store one that consumers fail to decode.',
+    'Which produced batches have their records validated. With full, the broker decompresses every compressed batch off the event loop, as Kafka does. uncompressed saves that CPU time, but lets a faulty producer store a batch that consumers cannot decode.',
   ),
   'log.dir.reserve.bytes': int(
     'static',

@@ -32,7 +32,7 @@ export const memorySettings = {
   'producer.state.max.bytes': int(
     'static',
     1024 * mib,
-    'Heap for the state of idempotent producers on a broker, in bytes. A producer takes 512 bytes in each partition. Beyond it, short-lived producers are evicted first. The default shrinks to a quarter of the heap.',
+    'Heap for the state of idempotent producers on a broker, in bytes. A producer takes 512 bytes in each partition. Beyond it, producers that have been idle for five minutes are evicted, and new ones wait. The default shrinks to a quarter of the heap.',
     { min: mib },
   ),
   'coordinator.state.max.bytes': int(

@@ -51,6 +51,8 @@ export function appendProduced(
   if (duplicateOrError !== 'new') return duplicateOrError
   const unsafe = checkTopicExists(deps, hosted) ?? checkDurability(hosted, leader, acks)
   if (unsafe !== undefined) return unsafe
+  const waits = checkNewProducer(deps, hosted, valid)
+  if (waits !== undefined) return waits
   const transformed = policy.transform?.(batches.bytes, caller)
   if (transformed?.ok === false) return transformed
   const stored = transformed?.value ?? batches.bytes
@@ -83,6 +85,28 @@ function checkDurability(
   if (acks !== 'all' || leader.hasEnoughInSync()) return undefined
   const message = `${nameOf(hosted)} has ${leader.registration().isr.length} in-sync replicas`
   return { code: 'NOT_ENOUGH_REPLICAS', message }
+}
+
+/** An unknown producer needs space, and its batch must be neither a retry nor ahead of a batch that had to wait. */
+function checkNewProducer(
+  { producerMaintenance }: BrokerDeps,
+  hosted: HostedPartition,
+  { batches, caller, resumes }: ValidBatches,
+): AppendError | undefined {
+  const [first] = batches.headers
+  const { producers } = hosted
+  if (first === undefined || first.producerId < 0 || producers.knows(first.producerId))
+    return undefined
+  const doubt = producerMaintenance.checkComplete(hosted)
+  if (doubt !== undefined) return partitionError(hosted, doubt)
+  const mayOvertake = first.baseSequence > 0 && !first.isTransactional && resumes !== true
+  if (mayOvertake && producers.hasRejectedUnknown()) {
+    const message = `producer ${first.producerId} is unknown, and must resend its oldest batch first`
+    const error = partitionError(hosted, { code: 'OUT_OF_ORDER_SEQUENCE_NUMBER', message })
+    return { ...error, isUnknownProducer: true }
+  }
+  const rejection = producerMaintenance.admit(hosted, caller)
+  return rejection && partitionError(hosted, rejection)
 }
 
 /** Validates the producer's sequence numbers. Returns `new`, the original offsets of a duplicate, or an error. */

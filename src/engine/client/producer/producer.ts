@@ -6,6 +6,7 @@
  * `KeySequencer` holds them. A waiting call holds one entry in its topic's wait queue.
  */
 import { type TopicQueues } from '../../../core/client/accumulator.ts'
+import { idleMsMax } from '../../../core/client/producer-sequences.ts'
 import { type RecordInput } from '../../../core/client/partition-queue.ts'
 import { Lifecycle } from '../../runtime/lifecycle.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
@@ -84,6 +85,8 @@ export class Producer {
   readonly #fields: RecordFieldChecker
   readonly #sequencer: KeySequencer
   readonly #outcomes: SendOutcomes
+  /** The wall-clock time of the last record. */
+  #encodedAtMs = Infinity
   readonly #sendManyHost: SendManyHost = {
     wallMs: () => this.#cluster.ports.clock.wallMs(),
     encode: (topic, record, wallMs) => this.#encode(topic, record, wallMs),
@@ -429,6 +432,8 @@ export class Producer {
   }
 
   #encode<K, V>(topic: TopicHandle<K, V>, record: ProducerRecord<K, V>, atMs: number): RecordInput {
+    if (atMs - this.#encodedAtMs > idleMsMax) this.#sender.accumulator.resumed(atMs)
+    this.#encodedAtMs = atMs
     const added = this.#cluster.ports.diagnostics?.sending(topic.name, record)
     const input = encodeRecord(topic, record, atMs, added)
     this.#fields.observe(record, topic.name)

@@ -180,7 +180,7 @@ test('a timestamp lookup searches inside compressed batches and respects the log
 
 test('a timestamp lookup stops at a batch that cannot be decoded', async () => {
   await withBrokers(1, async (fixture) => {
-    const id = await fixture.topic('t', [1])
+    const id = await fixture.topic('t', [1], { 'sluice.record.validation': 'uncompressed' })
     await fixture.produce(1, id)
     const records = new Uint8Array([1, 2, 3])
     const bytes = withCompressedRecords(batchOf(['x', 'y']), 0, { codec: 'lz4', records })

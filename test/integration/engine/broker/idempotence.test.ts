@@ -3,6 +3,7 @@ import { expect, test } from 'vitest'
 import { concatBytes } from '../../../../src/base/bytes.ts'
 import { offset, partitionIndex } from '../../../../src/base/id.ts'
 import { type PartitionProduced } from '../../../../src/core/api/produce.ts'
+import { shortLivedProducerIdMin } from '../../../../src/core/api/producer-ids.ts'
 import { BatchWriter } from '../../../../src/core/record/batch-writer.ts'
 import { offsetsOf, withBrokers } from './broker-fixture.ts'
 
@@ -243,31 +244,69 @@ test.each([2, 3])(
   },
 )
 
-test('a flood of producers stays within the budget, and another client’s only batch is still deduplicated after a failover', async () => {
+test('only a client that keeps taking producer IDs gets those that are evicted first', async () => {
+  await withBrokers(1, async (fixture) => {
+    const isShortLivedFor = async (clientId: string): Promise<boolean> => {
+      const hello = { clientId, protocolMin: 1, protocolMax: 1, features: [] }
+      const outcome = await fixture.request(1, 'init-producer-id', {}, { hello })
+      return outcome.ok && outcome.value.producerId >= shortLivedProducerIdMin
+    }
+    for (let count = 0; count < 110; count++) await isShortLivedFor('faulty')
+    expect([await isShortLivedFor('faulty'), await isShortLivedFor('billing')]).toEqual([
+      true,
+      false,
+    ])
+  })
+})
+
+test('a flood of producers is throttled, other clients keep writing, and every acknowledged batch is deduplicated after a failover', async () => {
   await withBrokers(
     3,
     async (fixture) => {
       const topicId = await fixture.topic('t', [1, 2, 3])
-      const firstBatch = async (clientId: string): Promise<Uint8Array> => {
+      const acknowledged = new Map<number, Uint8Array>()
+      const send = async (id: number, clientId: string, records: Uint8Array) => {
         const hello = { clientId, protocolMin: 1, protocolMax: 1, features: [] }
-        const outcome = await fixture.request(1, 'init-producer-id', {}, { hello })
-        return numbered(0, 1, 0, outcome.ok ? outcome.value.producerId : -1)
+        const partitions = [{ topicId, partition: partitionIndex(0), records }]
+        const outcome = await fixture.request(id, 'produce', { acks: 'all', partitions }, { hello })
+        return outcome.ok ? outcome.value.partitions[0] : undefined
       }
-      const flood = async (count: number): Promise<void> => {
-        const one = async () => fixture.produce(1, topicId, { bytes: await firstBatch('faulty') })
+      let producerId = 0
+      const sendAsNew = async (id: number, clientId: string): Promise<string | undefined> => {
+        const records = numbered(0, 1, 0, producerId++)
+        const result = await send(id, clientId, records.slice())
+        if (result?.error !== undefined) return result.error.code
+        acknowledged.set(Number(result?.baseOffset), records)
+        return undefined
+      }
+      const flood = async (id: number, count: number) => {
+        const codes = new Set<string | undefined>()
         for (let sent = 0; sent < count; sent += 200)
-          await Promise.all(Array.from({ length: 200 }, one))
+          for (const code of await Promise.all(
+            Array.from({ length: 200 }, async () => sendAsNew(id, 'faulty')),
+          ))
+            codes.add(code)
+        return codes
       }
-      await flood(600)
-      const bytes = await firstBatch('billing')
-      expect(await fixture.produce(1, topicId, { bytes })).toMatchObject({ baseOffset: 600 })
-      await flood(2400)
-      await fixture.until(() =>
-        [1, 2, 3].every((id) => Number(fixture.replica(id, 't')?.producers.count()) <= 2048),
-      )
+      expect(await flood(1, 2600)).toEqual(new Set([undefined, 'THROTTLED']))
+      expect(await sendAsNew(1, 'billing')).toBeUndefined()
+      // A second batch must not overtake a first one that was throttled.
+      expect(await send(1, 'billing', numbered(1, 1, 0, producerId - 2))).toMatchObject({
+        error: { code: 'OUT_OF_ORDER_SEQUENCE_NUMBER' },
+      })
+      await fixture.sleep(3000)
       fixture.cluster.stop(fixture.node(1), 'kill')
       await fixture.until(() => fixture.replica(2, 't')?.state.leader() !== undefined)
-      expect(await fixture.produce(2, topicId, { bytes })).toMatchObject({ baseOffset: 600 })
+      await Promise.all(
+        Array.from(acknowledged, async ([baseOffset, records]) => {
+          expect(await send(2, 'faulty', records)).toMatchObject({ baseOffset })
+        }),
+      )
+      await fixture.sleep(300_000)
+      expect(await flood(2, 1000)).toEqual(new Set([undefined]))
+      await fixture.until(() =>
+        [2, 3].every((id) => Number(fixture.replica(id, 't')?.producers.count()) <= 2048),
+      )
     },
     { 'producer.state.max.bytes': '1048576' },
   )

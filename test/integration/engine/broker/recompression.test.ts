@@ -199,6 +199,7 @@ test('a failed or expired entry is skipped, and the entries behind it are append
     expect(ends.map(({ status }) => status)).toEqual(['rejected', 'fulfilled', 'fulfilled'])
     expect([appended, callCount]).toEqual([['next'], 2])
     const gzip = await compressedWith('gzip', batchOf(['a']))
-    expect(validator.validateNow('t-0', gzip, policy)).toMatchObject({ bytes: gzip })
+    const shallow = { ...policy, isValidationFull: false }
+    expect(validator.validateNow('t-0', gzip, shallow)).toMatchObject({ bytes: gzip })
   })
 })

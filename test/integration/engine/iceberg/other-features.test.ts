@@ -279,7 +279,10 @@ test('a schema table waits for the registry, and takes alternating versions of a
 
 test('a compressed batch that repeats an offset is invalid, and does not stop the broker', async () => {
   await withTables(1, async (fixture) => {
-    await fixture.createTable([[1]], { 'sluice.iceberg.invalid.records': 'pause' })
+    await fixture.createTable([[1]], {
+      'sluice.iceberg.invalid.records': 'pause',
+      'sluice.record.validation': 'uncompressed',
+    })
     const { topicId } = await fixture.describe()
     const cluster = fixture.client.connection()
     const { clock } = cluster.ports

@@ -1,9 +1,10 @@
 /** Tests a partition's manifest across leader changes and store faults. */
 import { expect, test } from 'vitest'
+import { BatchWriter } from '../../../../src/core/record/batch-writer.ts'
 import { checkObjectStore } from '../../../../src/app/doctor/check-object-store.ts'
 import { present } from '../../../../src/base/assert.ts'
 import { textOf, utf8 } from '../../../../src/base/bytes.ts'
-import { nodeId, offset } from '../../../../src/base/id.ts'
+import { nodeId, offset, partitionIndex } from '../../../../src/base/id.ts'
 import { objectName } from '../../../../src/core/tiered/keys.ts'
 import { referencedNames } from '../../../../src/core/tiered/manifest.ts'
 import { Node } from '../../../../src/engine/node/node.ts'
@@ -193,6 +194,37 @@ test('a new replica copies only local records, and knows the producers of remote
     expect(fixture.replica(2)?.log.startOffset()).toBe(30)
     expect(await fixture.values()).toEqual(numbers(0, 32))
     expect(producersOf(fixture, 2)).toEqual(before)
+  })
+})
+
+test('a new leader that cannot load its producers from the store does not append a retry again', async () => {
+  await withTieredCluster(2, async (fixture) => {
+    const { admin, on, store } = fixture
+    await fixture.create([1])
+    const topicId = (await admin.describeTopic('t')).id
+    const produce = async (id: number) => {
+      const writer = new BatchWriter(new Uint8Array(200), 0, 200)
+      writer.append(undefined, undefined, 1)
+      const length = writer.seal({ producer: { id: 5, epoch: 0, baseSequence: 0 } })
+      const records = writer.bytes.slice(0, length)
+      const partitions = [{ topicId, partition: partitionIndex(0), records }]
+      const outcome = await fixture.client
+        .connection()
+        .request(nodeId(id), 'produce', { acks: 'all', partitions }, { timeoutMs: 5000 })
+      return outcome.ok ? outcome.value.partitions[0] : undefined
+    }
+    await on.until(() => fixture.replica(1)?.state.leader() !== undefined)
+    expect(await produce(1)).toMatchObject({ baseOffset: 0 })
+    await fixture.awaitLocalStart([1], 1)
+    const { faults } = store
+    store.faults = () => 'refused'
+    await admin.reassignments.start([{ topic: 't', partition: 0, replicas: [2] }])
+    await on.until(() => fixture.replica(2)?.state.leader() !== undefined)
+    expect(await produce(2)).toMatchObject({ error: { code: 'NOT_READY' } })
+    store.faults = faults
+    await on.sleep(2000)
+    const retried = await produce(2)
+    expect([retried?.error, retried?.baseOffset]).toEqual([undefined, 0])
   })
 })
 

@@ -5,8 +5,11 @@ import {
   transactionalProducerIdMin,
 } from '../../../../src/core/api/producer-ids.ts'
 import {
+  crowdedCounts,
+  keptCounts,
   partitionProducerCountMax,
   planProducerLevels,
+  retryWindowMs,
 } from '../../../../src/core/replica/producer-eviction.ts'
 import { ProducerState } from '../../../../src/core/replica/producer-state.ts'
 
@@ -27,7 +30,9 @@ test.each([
         baseOffset: state.endOffset(),
         appendTimeMs: -1,
       }
-      state.replay(batch, batch.baseOffset)
+      state.replay(batch, batch.baseOffset * 1000)
+      if (state.producerCount() > crowdedCounts.count)
+        state.evict(keptCounts, batch.baseOffset * 1000)
       return batch
     }
     let nextId = firstId
@@ -79,7 +84,7 @@ test.each([
     const flood = (): void => {
       for (const endId = nextId + 200; nextId < endId; nextId++)
         for (let sequence = 0; sequence < batchCount; sequence++) write(nextId, sequence)
-      state.evict(100)
+      state.evict({ count: 100, shortLivedCount: Infinity }, state.endOffset() + retryWindowMs)
     }
     if (began === 'during') flood()
     for (let sequence = 0; sequence < 5; sequence++) write(firstId, sequence)
@@ -90,3 +95,20 @@ test.each([
     expect(state.check(unacknowledged)).toMatchObject({ type: 'duplicate' })
   },
 )
+
+test('a replay of more producers than a partition holds keeps the latest ones', () => {
+  const state = new ProducerState(offset(0))
+  const batchOf = (producerId: number) => ({
+    producerId,
+    producerEpoch: 0,
+    firstSequence: 0,
+    recordCount: 1,
+    baseOffset: offset(producerId),
+    appendTimeMs: -1,
+  })
+  const count = 3 * partitionProducerCountMax
+  for (let id = 0; id < count; id++) state.replay(batchOf(id), 0)
+  expect(state.producerCount()).toBeLessThanOrEqual(partitionProducerCountMax)
+  const latest = Array.from({ length: keptCounts.count }, (_, index) => count - 1 - index)
+  expect(latest.filter((id) => state.check(batchOf(id)).type !== 'duplicate')).toEqual([])
+})
