@@ -2,6 +2,7 @@
 import { type Feature } from '../feature.ts'
 import { groups, openTransaction, transactions } from './coordinators.ts'
 import { followedJobs, orderedJobs } from './job-queues.ts'
+import { keyOrder } from './key-order.ts'
 import { compaction, erasure, journal, records } from './logs.ts'
 import { featureLevel, mirror, protection, quotas, schemas, security, topics } from './metadata.ts'
 import { erasedRows, restorePoints, table, tiered } from './object-store.ts'
@@ -10,7 +11,7 @@ import { deduplication, receipts, scheduledRecords, schedules } from './schedule
 import { streams } from './streams.ts'
 
 const features = [
-  [featureLevel, topics, security, quotas, schemas, mirror, protection],
+  [featureLevel, topics, security, quotas, schemas, mirror, protection, keyOrder],
   [records, compaction, erasure, groups, transactions, streams],
   [queue, queueLimits, jobStatuses, scheduledRecords, schedules, deduplication, receipts],
   [orderedJobs, followedJobs],

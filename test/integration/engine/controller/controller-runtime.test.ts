@@ -28,7 +28,7 @@ test('an inactive controller rejects requests with NOT_CONTROLLER', async () => 
 test('only the first active controller writes the bootstrap records', async () => {
   const fixture = new ControllerFixture({ 'min.insync.replicas': 2 })
   await fixture.run(async () => {
-    expect(fixture.metadata.current().features.get('metadata.version')).toBe(9)
+    expect(fixture.metadata.current().features.get('metadata.version')).toBe(10)
     expect(fixture.metadata.current().configs.get('cluster/')).toEqual({
       'min.insync.replicas': '2',
     })

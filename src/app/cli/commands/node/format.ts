@@ -190,7 +190,7 @@ async function replacesVoter(
 }
 
 function replacementNote(id: number): string {
-  return `Node ${id} was a voter with a disk that is gone, so it joins as an observer with a new directory ID. Once it runs, make it a voter again: sluice quorum remove-voter ${id} && sluice quorum add-voter ${id}`
+  return `Node ${id} was a voter with a disk that is gone, so it joins as an observer with a new directory ID. Once it runs, remove the old voter: sluice quorum remove-voter ${id}\nThen add the new one: sluice quorum add-voter ${id}`
 }
 
 /** The cluster ID of the node's metadata directory, or undefined if the directory is not formatted. */
