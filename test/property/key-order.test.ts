@@ -83,7 +83,10 @@ class Model {
         if (one.holder) one.isDiscarded = true
         else this.open.delete(at)
       } else if (isHeld && type === 'accept') this.open.delete(at)
-      else if (isHeld) this.#unlock(at, one, type === 'return' ? 0 : waitMs)
+      else if (isHeld) {
+        if (type === 'return') one.count -= 1
+        this.#unlock(at, one, type === 'return' ? Math.min(waitMs, 60_000) : waitMs)
+      }
     }
   }
 
@@ -97,6 +100,7 @@ class Model {
   failOver(): void {
     for (const one of this.open.values()) {
       if (one.holder) one.untilMs = this.nowMs + lockMs
+      else if (one.count === 0) one.untilMs = 0
       if (one.holder?.isWorker === false) one.holder = { ...one.holder, memberId: '' }
     }
   }

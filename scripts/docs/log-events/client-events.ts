@@ -97,6 +97,10 @@ export const handlersEvents: LogEvents = {
     'A job was added with a higher `version` than this worker has. It waits for a newer worker, and uses no attempt.',
     'Finish the deployment. After a rollback, start a worker of that `version` until those jobs are done.',
   ),
+  'queue-job-stalled': warn(
+    'The previous worker of a job crashed or was unresponsive. That used an attempt, and the job runs again or is dead.',
+    'Check why that worker stopped. Make handlers idempotent, because the attempt may have had effects.',
+  ),
   'queue-end-not-told': warn(
     'A stopping worker could not send its last acknowledgements. Those jobs are redelivered.',
     'Nothing, if handlers are idempotent. Run `sluice doctor`.',

@@ -25,6 +25,8 @@ const jobErrorLengthMax = 1024
 export const jobRetentionMsMax = 366 * 86_400_000
 /** How many retries of a dead job its ID follows. */
 export const successorsMax = 100
+/** Why an attempt has failed that no worker acknowledged. */
+export const lostLockFailure = 'its worker crashed or was unresponsive, and lost its lock'
 /** Maximum jobs in one response. */
 export const jobCountMax = 2000
 
@@ -86,6 +88,8 @@ const jobDescription = shape({
   originId: text,
   state: jobState,
   attempts: count,
+  /** For an unfinished job: the last attempt that a worker has reported. Later deliveries may not have started. */
+  reportedAttempts: optional(count),
   /** The state follows from the group's position alone, so the offset may hold no job at all. */
   isInferred: optional(trueOrAbsent),
   /** The group has no delivery state for the partition. It may not exist. */

@@ -104,7 +104,12 @@ export const releaseWaitMsMax = 60_000
 /** The same in a group that is ordered by key, where a record must stay in its partition to keep its place: 30 days. */
 export const orderedWaitMsMax = 2_592_000_000
 
-const acquiredRange = shape({ ...offsetRange.fields, deliveryCount: count })
+const acquiredRange = shape({
+  ...offsetRange.fields,
+  deliveryCount: count,
+  /** For a worker: the lock of the previous delivery expired, so its holder has reported nothing. */
+  followsLostLock: optional(trueOrAbsent),
+})
 export type AcquiredRange = Value<typeof acquiredRange>
 
 const sharePartitionFetch = shape({

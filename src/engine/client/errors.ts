@@ -71,6 +71,8 @@ export const clientCodes = {
   HANDLER_TIMED_OUT: false,
   /** A job's `ttlMs` elapsed before an attempt could start. */
   JOB_EXPIRED: false,
+  /** The worker of an attempt crashed or was unresponsive, and lost the job's lock. The handler may have run. */
+  JOB_STALLED: false,
   /** The job was cancelled or purged. It is also the `reason` of its handler's `signal`. */
   JOB_CANCELLED: false,
   /** The job whose result was awaited is dead. The message has its last error. */

@@ -453,6 +453,7 @@ function contentsOf(status: JobStatus | undefined): Partial<Progress> {
   if (status === undefined) return {}
   const { lastError, resultError, progress, result } = status
   return {
+    ...(status.outcome === 'unfinished' && { reportedAttempts: status.attempts }),
     ...(lastError !== '' && { lastError }),
     ...(resultError !== '' && { resultError }),
     ...(progress.length > 0 && { progress }),

@@ -130,7 +130,11 @@ export class Acquisition {
     this.permitCount -= sizeOf(range)
     this.count += sizeOf(range)
     const previous = this.acquired.at(-1)
-    if (previous?.deliveryCount === range.deliveryCount && previous.last + 1 === range.first)
+    if (
+      previous?.deliveryCount === range.deliveryCount &&
+      previous.followsLostLock === range.followsLostLock &&
+      previous.last + 1 === range.first
+    )
       this.acquired[this.acquired.length - 1] = { ...previous, last: range.last }
     else this.acquired.push(range)
   }

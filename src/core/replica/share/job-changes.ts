@@ -3,7 +3,13 @@
  * has stored them. A job that is accepted on its first delivery without a report causes none.
  */
 import { offset } from '../../../base/id.ts'
-import { type JobChange, type JobChanges, type JobReport, reportBytes } from '../../api/jobs.ts'
+import {
+  type JobChange,
+  type JobChanges,
+  type JobReport,
+  lostLockFailure,
+  reportBytes,
+} from '../../api/jobs.ts'
 import { type Acknowledgement, isMove, type OffsetRange } from '../../api/share-groups.ts'
 import { type Holder, type InFlightRange } from './open-ranges.ts'
 import { type ArchivedRange, type SharePartition, type ShareRules } from './share-partition.ts'
@@ -120,7 +126,14 @@ export class PendingJobChanges {
       : type === 'accept' || type === 'reject'
         ? events[type]
         : 'updated'
-    const full: JobReport = { attempts: deliveryCount, ...report }
+    // A late acknowledgement does not know of the deliveries that its expired lock has caused.
+    const laterCount = deliveryCount - (ack.deliveryCount ?? deliveryCount)
+    const full: JobReport = {
+      ...(laterCount > 0 && { failure: `an attempt was repeated: ${lostLockFailure}` }),
+      ...report,
+      attempts:
+        report?.attempts === undefined ? deliveryCount : report.attempts + Math.max(0, laterCount),
+    }
     for (let at = first; at <= last; at++) this.#add({ offset: offset(at), event, report: full })
   }
 

@@ -39,6 +39,8 @@ export interface InFlightRange {
   /** See `SavedRange`. */
   isDiscarded: boolean
   isUnstarted: boolean
+  /** The last counted delivery ended with an expired lock. It is not saved, so a new leader does not know it. */
+  followsLostLock: boolean
 }
 
 /** A range of records that were never delivered. */
@@ -54,6 +56,7 @@ export function undeliveredRange(first: number, last: number): InFlightRange {
     turn: 0,
     isDiscarded: false,
     isUnstarted: false,
+    followsLostLock: false,
   }
 }
 
@@ -71,6 +74,7 @@ function partOf(range: InFlightRange, first: number, last: number): InFlightRang
     turn,
     isDiscarded,
     isUnstarted,
+    followsLostLock: range.followsLostLock,
   }
 }
 
@@ -113,6 +117,7 @@ export class OpenRanges {
       before.deliveryCount === fresh.deliveryCount &&
       before.phase === fresh.phase &&
       before.isBlocked === fresh.isBlocked &&
+      before.followsLostLock === fresh.followsLostLock &&
       before.isDiscarded === fresh.isDiscarded &&
       before.isUnstarted === fresh.isUnstarted
     if (isSame && before.last + 1 === fresh.first) before.last = fresh.last

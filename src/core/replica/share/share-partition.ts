@@ -166,7 +166,10 @@ export class SharePartition {
       inFlight.untilMs = untilMs
       inFlight.isUnstarted = rules.countsStarts === true
       inFlight.deliveryCount += 1
-      acquired.push(acquiredOf(inFlight))
+      const range = acquiredOf(inFlight)
+      acquired.push(
+        inFlight.followsLostLock && holder.isWorker ? { ...range, followsLostLock: true } : range,
+      )
       return true
     }
     let [remainingCount, room] = [acquirer.countMax, this.#availability.lockRoom(rules)]
@@ -255,6 +258,7 @@ export class SharePartition {
   expire(rules: ShareRules): void {
     this.#open.updateAll((inFlight) => {
       const isExpired = inFlight.holder !== undefined && inFlight.untilMs <= rules.nowMs
+      inFlight.followsLostLock ||= isExpired
       return !isExpired || this.#fail(inFlight, 0, rules)
     })
   }
@@ -347,6 +351,7 @@ export class SharePartition {
       case 'reject':
         return this.#archive(inFlight, 'rejected', rules.hasDeadLetters && !holder.isWorker)
       case 'release':
+        inFlight.followsLostLock = false
         return this.#fail(
           inFlight,
           ack.waitMs ?? rules.releaseWaitMs(inFlight.deliveryCount),

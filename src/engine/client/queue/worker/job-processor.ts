@@ -31,9 +31,9 @@ import {
 import { type TopicHandle } from '../../topic-handle.ts'
 import { type Admission } from './admission.ts'
 import { type Job, JobContext } from './job.ts'
-import { failureReport, JobReporter } from './job-reporter.ts'
+import { failureReport, JobReporter, lostLockError } from './job-reporter.ts'
 import { deferralMs, jobVersionOf, workerVersion } from './newer-jobs.ts'
-import { type QueueHandler, type QueueRunOptions } from './queue-options.ts'
+import { type QueuedRecord, type QueueHandler, type QueueRunOptions } from './queue-options.ts'
 import { type OriginalRecord, originalOf, retryOf } from './retry-topic.ts'
 import { jobIdIn } from '../../../../core/record/job-id-header.ts'
 
@@ -63,12 +63,13 @@ export interface JobProcessorDeps<K, V> {
 }
 
 /**
- * A record gets at least this many unacknowledged deliveries, even if `attempts` is lower, since a worker can crash for
- * unrelated reasons.
+ * A record whose last attempt has not started gets at least this many unacknowledged deliveries, even if `attempts` is
+ * lower, since a worker can crash for unrelated reasons.
  */
 const crashCountMin = 3
 /** The next worker must find a job expired, although its clock may be behind. */
 const expiryMarginMs = 1000
+const lostLockLogMs = 10_000
 
 const accept: AckDecision = { type: 'accept' }
 /** Returns a record to the broker without counting the delivery. */
@@ -83,7 +84,7 @@ export function needsRetryTopic(options: FailureOptions): boolean {
 
 export class JobProcessor<K, V> {
   readonly #deps: JobProcessorDeps<K, V>
-  /** The attempt in which a record is processed in isolation, after workers crashed during the earlier ones. */
+  /** The last delivery of a record whose last attempt is not known to have started. It is processed in isolation. */
   readonly #isolatedAttempt: number
   readonly #failures: FailureHandler<K, V>
   readonly #reporter: JobReporter<K, V>
@@ -91,6 +92,7 @@ export class JobProcessor<K, V> {
   readonly #ended = new Notifier()
   #hasLoggedOtherQueue = false
   #loggedVersion = 0
+  #logsLostLockAtMs = -Infinity
   /** Shared by the jobs that are set aside together, so that their returns merge. */
   #jitter = { ms: 0, untilMs: -Infinity }
 
@@ -113,7 +115,9 @@ export class JobProcessor<K, V> {
    */
   needsIsolation(job: Job<K, V>): boolean {
     const priorAttempts = this.#isRetry(job) ? this.#originalOf(job, job.record).priorAttempts : 0
-    return priorAttempts + job.deliveryCount === this.#isolatedAttempt
+    const attempt = priorAttempts + job.deliveryCount
+    const isLast = attempt >= Math.max(this.#failures.policy.attempts, crashCountMin)
+    return attempt === this.#isolatedAttempt || (isLast && job.followsLostLock)
   }
 
   /**
@@ -124,26 +128,23 @@ export class JobProcessor<K, V> {
     const { cluster, admission, ending } = this.#deps
     const { clock, entropy } = cluster.ports
     const rules = this.#failures.attemptRules
+    const { attempts } = this.#failures.policy
     let sinceMs: number | undefined
     for (let repeatCount = 0; ; repeatCount++) {
       const read = repeatCount === 0 ? job.record : job.restore()
       const original = this.#originalOf(job, read)
-      const { id, record, priorAttempts, owner } = original
+      const { record, priorAttempts, owner } = original
       const deferral = this.#deferralOf(record)
       if (deferral !== undefined) return deferral
-      // Jobs from the queue's own topic must reach the handler synchronously.
-      if (owner !== undefined && !this.#isOfCurrentTopic(id, owner)) {
-        const decision = await this.#divert(job, original, owner)
-        if (decision !== undefined) return decision
-        if (ending.aborted || job.isAborted()) return returnUncounted
-      }
       const report = this.#reporter.begin(job, original)
-      if (report?.job !== undefined && repeatCount === 0) {
-        if (await this.#reporter.isCancelled(job, report, channel)) return { ...accept, report }
-        if (ending.aborted) return returnUncounted
+      const attempt = priorAttempts + job.deliveryCount
+      const isFirst = repeatCount === 0
+      // Most jobs must reach the handler synchronously.
+      if (owner !== undefined || (isFirst && (job.followsLostLock || attempt > attempts))) {
+        const decision = await this.#examine(job, { original, report, isFirst }, channel)
+        if (decision !== undefined) return decision
       }
       if (job.isAborted()) return returnUncounted
-      const attempt = priorAttempts + job.deliveryCount
       const decoded =
         attempt > this.#isolatedAttempt ? deliveryLimitFailure(attempt - 1) : decode(record)
       const expiry = 'error' in decoded ? undefined : this.#expiryOf(decoded, attempt)
@@ -151,18 +152,14 @@ export class JobProcessor<K, V> {
       if (expiry !== undefined) return this.#rejectUnhandled(job, original, expiry, report)
       if (!admission.tryStart()) return returnUncounted
       if ('error' in decoded) return this.#rejectUnhandled(job, original, decoded, report)
-      if (job.reportsStart && repeatCount === 0) channel.reportStart(job)
-      const { topic, partition, offset, timestampMs, key, value, headers } = decoded
-      const queued = {
-        topic,
-        partition,
-        offset,
-        timestampMs,
-        key,
-        value,
-        headers,
-        id: jobIdOf(original),
+      // The last attempt is stored before it starts, so that a crash cannot cause another.
+      if (attempt >= attempts && report !== undefined && !job.isReported) {
+        job.report = { ...report }
+        await channel.announce(job, ending)
+        if (ending.aborted || job.isAborted()) return returnUncounted
       }
+      if (job.reportsStart && repeatCount === 0) channel.reportStart(job)
+      const queued = queuedRecordOf(decoded, original)
       const context = new JobContext(job, attempt, this.#reporter.ignoreProgress)
       const span = startSpan(queued, attempt, rules)
       const handler = this.#reporter.recording(this.#deps.handler, job, report)
@@ -170,7 +167,7 @@ export class JobProcessor<K, V> {
       const failure = outcome === undefined ? undefined : await outcome
       if (failure === undefined) {
         span?.end()
-        const completion = this.#reporter.completion(report)
+        const completion = this.#reporter.completion(job, report)
         return completion === undefined ? accept : { ...accept, report: completion }
       }
       // A handler that was aborted has not failed.
@@ -186,6 +183,73 @@ export class JobProcessor<K, V> {
       await this.#ended.until(() => ending.aborted, { timeout })
       if (ending.aborted || job.isAborted()) return returnUncounted
     }
+  }
+
+  /** Looks into the past of a job that was delivered before. Returns undefined if its handler should get it. */
+  async #examine(
+    job: Job<K, V>,
+    {
+      original,
+      report,
+      isFirst,
+    }: {
+      readonly original: OriginalRecord<K, V>
+      readonly report: JobReport | undefined
+      readonly isFirst: boolean
+    },
+    channel: JobChannel<K, V>,
+  ): Promise<AckDecision | undefined> {
+    const { id, priorAttempts, owner } = original
+    const { ending } = this.#deps
+    if (owner !== undefined && !this.#isOfCurrentTopic(id, owner)) {
+      const decision = await this.#divert(job, original, owner)
+      if (decision !== undefined) return decision
+    }
+    const attemptCount = priorAttempts + job.deliveryCount - 1
+    if (isFirst && job.followsLostLock) this.#reportLostLock(job, attemptCount)
+    const { attempts } = this.#failures.policy
+    // A delivery may have been lost before its handler started, so only a reported last attempt ends the job.
+    if (isFirst && report !== undefined && attemptCount >= attempts) {
+      const reportedCount = await this.#reporter.reportedAttempts(job, report)
+      if (reportedCount === undefined) return returnUncounted
+      const error = job.followsLostLock
+        ? lostLockError(attemptCount)
+        : deliveryLimitFailure(attemptCount).error
+      if (reportedCount >= attempts)
+        return this.#rejectUnhandled(
+          job,
+          original,
+          { error, attemptCount, errorClass: 'record' },
+          report,
+        )
+    }
+    if (
+      isFirst &&
+      report?.job !== undefined &&
+      (await this.#reporter.isCancelled(job, report, channel))
+    )
+      return { ...accept, report }
+    return ending.aborted ? returnUncounted : undefined
+  }
+
+  /** The worker that lost the lock may be gone, so the next one reports its attempt. */
+  #reportLostLock(job: Job<K, V>, attemptCount: number): void {
+    const { cluster, group } = this.#deps
+    const original = this.#originalOf(job, job.restore())
+    const error = lostLockError(attemptCount)
+    const decoded = decode(original.record)
+    if (!('error' in decoded))
+      this.#failures.attemptRules.onFailed(queuedRecordOf(decoded, original), {
+        error,
+        attemptCount,
+        errorClass: 'record',
+      })
+    // One crash can cost thousands of prefetched records their locks.
+    const nowMs = cluster.ports.clock.nowMs()
+    if (nowMs < this.#logsLostLockAtMs) return
+    this.#logsLostLockAtMs = nowMs + lostLockLogMs
+    const reason = `In group ${group}, job ${jobIdOf(original)} was delivered again, because ${error.message}. Further such jobs are not logged for ${lostLockLogMs / 1000} s.`
+    cluster.ports.telemetry.log('warn', 'queue-job-stalled', { group, reason })
   }
 
   /** Returns the acknowledgement that leaves a job to a newer worker, or undefined if this one understands it. */
@@ -365,6 +429,14 @@ export class JobProcessor<K, V> {
   }
 }
 
+function queuedRecordOf<K, V>(
+  decoded: HandledRecord<K, V>,
+  original: OriginalRecord<K, V>,
+): QueuedRecord<K, V> {
+  const { topic, partition, offset, timestampMs, key, value, headers } = decoded
+  return { topic, partition, offset, timestampMs, key, value, headers, id: jobIdOf(original) }
+}
+
 /** The ID that applications see. Brokers know a job by its position. */
 function jobIdOf<K, V>({ id, record: { headers } }: OriginalRecord<K, V>): string {
   return (headers.length > 0 ? jobIdIn(headers) : undefined) ?? id
@@ -390,6 +462,6 @@ function withRecoveryHint(cause: unknown, { error, errorClass }: Failure): unkno
  * The broker counts deliveries but not how they ended, so the message names both ways of exceeding the last attempt.
  */
 function deliveryLimitFailure(attemptCount: number): Failure {
-  const message = `${attemptCount} deliveries exceed retry.attempts: its worker crashed or became unresponsive, even with no other record in progress, or attempts was lowered`
+  const message = `${attemptCount} deliveries exceed retry.attempts: its worker crashed or became unresponsive, or attempts was lowered`
   return { error: new SluiceError('HANDLER_FAILED', message), attemptCount, errorClass: 'record' }
 }

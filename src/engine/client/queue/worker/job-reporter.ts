@@ -4,7 +4,7 @@
  */
 import { utf8 } from '../../../../base/bytes.ts'
 import { offset, partitionIndex } from '../../../../base/id.ts'
-import { type JobReport, progressBytesMax } from '../../../../core/api/jobs.ts'
+import { type JobReport, lostLockFailure, progressBytesMax } from '../../../../core/api/jobs.ts'
 import { parseRecordId } from '../../../../core/record/record-id.ts'
 import { JobLookups } from '../admin/job-lookups.ts'
 import { type ClusterView } from '../../cluster/cluster-view.ts'
@@ -58,6 +58,8 @@ export class JobReporter<K, V> {
       throw new SluiceError('UNSUPPORTED_VERSION', message)
     }
     const report: AttemptReport = { attempts: original.priorAttempts + job.deliveryCount }
+    if (job.followsLostLock)
+      report.failure = lostLockError(original.priorAttempts + job.deliveryCount - 1).message
     if (original.owner?.topic !== topic.name) return report
     const [id, topicId] = [parseRecordId(original.id), cluster.cache.topic(topic.name)?.id]
     if (id !== undefined && topicId !== undefined)
@@ -93,6 +95,21 @@ export class JobReporter<K, V> {
       if (!isDeleted && !isCancelledOrClosed(cause)) throw cause
       job.abort()
       return false
+    }
+  }
+
+  /** The last attempt of a job that any worker has reported. Undefined if the job should be returned instead. */
+  async reportedAttempts(job: Job<K, V>, report: JobReport): Promise<number | undefined> {
+    const { group, ending } = this.#deps
+    const { topicId, partition } = job.source
+    const position = report.job ?? { topicId, partition, offset: job.record.offset }
+    try {
+      const deadline = { atMs: Infinity, signal: ending }
+      return (await this.#lookups.describe(group, position, deadline)).reportedAttempts ?? 0
+    } catch (cause) {
+      const isDeleted = cause instanceof SluiceError && cause.code === 'UNKNOWN_TOPIC_ID'
+      if (!isDeleted && !isCancelledOrClosed(cause)) throw cause
+      return undefined
     }
   }
 
@@ -139,10 +156,18 @@ export class JobReporter<K, V> {
   }
 
   /** The report of a successful attempt. Undefined if the acknowledgement alone says as much. */
-  completion(report: AttemptReport | undefined): JobReport | undefined {
-    if (report === undefined || this.#results === undefined) return report?.job && report
+  completion(job: Job<K, V>, report: AttemptReport | undefined): JobReport | undefined {
+    if (report === undefined) return undefined
+    if (this.#results === undefined)
+      return job.isReported || (report.job ?? report.failure) !== undefined ? report : undefined
     return { ...report, retentionMs: this.#results.retentionMs }
   }
+}
+
+/** The error of an attempt that no worker acknowledged. The handler may have run, in part or to its end. */
+export function lostLockError(attempt: number): SluiceError {
+  const message = `attempt ${attempt} has an unknown outcome: ${lostLockFailure}`
+  return new SluiceError('JOB_STALLED', message, { outcome: 'unknown' })
 }
 
 /** The report of a failed attempt. A handler that ran out of time may still have returned a result. */

@@ -48,6 +48,8 @@ export class Job<K, V> {
   isOrdered = false
   /** The group has a rate limit, and the worker has yet to report that the job has started. */
   reportsStart = false
+  /** The previous delivery ended with an expired lock. */
+  followsLostLock = false
   /** The cluster keeps job statuses. */
   isTracked = false
   /** What the next renewal of its lock reports. */
@@ -197,6 +199,7 @@ export async function openDelivery<K, V>(
       if (range === undefined || range.first > record.offset) continue
       const job = jobOf(record, range.deliveryCount)
       if (origins !== undefined) job.originId = originAt(origins, record.offset) ?? job.originId
+      job.followsLostLock = range.followsLostLock === true
       job.isOrdered = response.isOrdered === true
       job.reportsStart = response.reportsStarts === true
       job.isTracked = response.tracksJobs === true

@@ -270,12 +270,12 @@ test('a poison record that kills its workers is dead-lettered, and its neighbour
   start()
   expect(await firstDeadLetter(client)).toMatchObject({
     value: 'poison',
-    'dead-letter-attempts': '4',
+    'dead-letter-attempts': '3',
   })
   await cluster.waitUntil(() => done.size === 2)
   stop.abort()
   await Promise.all(runs)
-  expect(runs).toHaveLength(5)
+  expect(runs).toHaveLength(4)
   expect(await countsOf(client)).toMatchObject({ lag: 0, dead: 1 })
 })
 
