@@ -151,7 +151,11 @@ export class Task {
   }
 
   #isTooFarAhead(timestampMs: number): boolean {
-    return timestampMs > Math.max(this.#time.nowMs, this.#options.presentMs ?? 0) + aheadMsMax
+    return timestampMs > this.#presentMs + aheadMsMax
+  }
+
+  get #presentMs(): number {
+    return Math.max(this.#time.nowMs, this.#options.presentMs ?? 0)
   }
 
   /** Processes one record, then runs the stream-time punctuations that are due. */
@@ -307,6 +311,8 @@ export class Task {
       misses: this.#options.missesOf?.(node.name),
       missesOf: this.#options.missesOf,
       isTooFarAhead: (timestampMs) => this.#isTooFarAhead(timestampMs),
+      isFuture: (timestampMs) =>
+        this.#options.timePlan !== undefined && timestampMs > this.#presentMs,
       partition: this.#options.partition,
       hasChildren: children.length > 0,
       isForgiving:

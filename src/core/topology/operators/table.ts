@@ -197,6 +197,11 @@ export function tableSource<K, V>(
         context.drop('they have no key')
         return
       }
+      // Such a row would make the rows of the present expire.
+      if (isVersioned && context.isFuture(timestampMs - store.historyMs)) {
+        context.drop('their timestamp is too far in the future')
+        return
+      }
       const old = store === undefined || !output.needsOld ? undefined : store.read(row)?.value
       const outcome = store?.put(row, value, timestampMs) ?? 'latest'
       if (outcome === 'expired') {

@@ -46,15 +46,22 @@ export class ReorderBuffer {
     for (const other of this.lanes) {
       if (other === lane) neededMs = orderMs - 1
       else if (this.#passableMs(other, lane) < neededMs) return false
+      // The entry's stamp would be the other lane's watermark, and tie with older records of other tasks.
+      else if (this.#limitsStamps(other, lane) && other.watermarkMs < lane.watermarkMs) return false
     }
     return true
   }
 
   #passableMs(lane: Lane, waiting: Lane): number {
+    return this.#limitsStamps(lane, waiting)
+      ? Math.min(lane.passableMs, lane.watermarkMs)
+      : lane.passableMs
+  }
+
+  /** True if `lane` is empty, and its watermark bounds the stamps with which the records of `waiting` are repartitioned. */
+  #limitsStamps(lane: Lane, waiting: Lane): boolean {
     const sharesStamps =
       this.plan.feedsRepartition && lane.plan.to !== undefined && waiting.plan.to !== undefined
     return sharesStamps && lane.queue.head === undefined
-      ? Math.min(lane.passableMs, lane.watermarkMs)
-      : lane.passableMs
   }
 }

@@ -47,6 +47,10 @@ export class VersionedStore<K, V> {
     })
   }
 
+  get historyMs(): number {
+    return this.#historyMs
+  }
+
   /** Returns a copy of the latest version. */
   read(key: K, past?: PastRows): ValueAndTimestamp<V> | undefined {
     if (this.lookup !== undefined) return this.readAsOf(key, this.lookup.timeMs, past)

@@ -37,24 +37,16 @@ export class InputOrder<T extends OrderedInput> {
 
   /** Raises the clock's targets, and returns the input whose head may be processed. */
   next(): T | undefined {
-    let next: T | undefined
-    let nextMs = Infinity
     for (const { input, awaited } of this.#entries) {
-      const { watermarkMs, clock } = input
-      let targetMs = watermarkMs
-      let isFree = input.head !== undefined && !input.isLeading
-      for (const { other, wait, winsTie } of awaited) {
-        const throughMs = passableMs(other, wait)
-        targetMs = Math.min(targetMs, throughMs + 1)
-        if (throughMs < (winsTie ? watermarkMs : watermarkMs - 1)) isFree = false
-        // The record's stamp is the lower watermark of the two, and would tie with older records of other tasks.
-        if (wait === 'watermark' && other.watermarkMs < watermarkMs) isFree = false
-      }
-      if (targetMs > clock.targetMs) clock.targetMs = targetMs
-      if (!isFree || watermarkMs >= nextMs) continue
-      next = input
-      nextMs = watermarkMs
+      let targetMs = input.watermarkMs
+      for (const { other, wait } of awaited)
+        targetMs = Math.min(targetMs, passableMs(other, wait) + 1)
+      if (targetMs > input.clock.targetMs) input.clock.targetMs = targetMs
     }
+    let next: T | undefined
+    for (const entry of this.#entries)
+      if (entry.input.watermarkMs < (next?.watermarkMs ?? Infinity) && isFree(entry))
+        next = entry.input
     return next
   }
 
@@ -69,6 +61,17 @@ export class InputOrder<T extends OrderedInput> {
       )
     }
   }
+}
+
+function isFree({ input, awaited }: Entry<OrderedInput>): boolean {
+  if (input.head === undefined || input.isLeading) return false
+  const { watermarkMs } = input
+  for (const { other, wait, winsTie } of awaited) {
+    if (passableMs(other, wait) < (winsTie ? watermarkMs : watermarkMs - 1)) return false
+    // The record is repartitioned with the lower of the two clocks, and must not sort before older ones of other tasks.
+    if (wait === 'watermark' && other.clock.targetMs < watermarkMs) return false
+  }
+  return true
 }
 
 /** Returns the highest stamp that is certain to precede the input's remaining records. */

@@ -48,9 +48,12 @@ export class LookupWait {
     for (const other of this.#awaited) if (other.watermark.isIdle) other.releasedOffset = endOffset
   }
 
-  read(timeMs: number): void {
+  /** Returns the time by which the record is ordered. A row from the future must not hold back the rows after it. */
+  read(timeMs: number): number {
     if (this.watermark.mayBeFuture(timeMs)) this.watermark.setWallClock(this.#host.wallMs())
-    this.watermark.read(timeMs)
+    const stampMs = this.watermark.read(timeMs)
+    const isTable = this.#awaited.some(({ winsTie }) => !winsTie)
+    return isTable ? Math.min(timeMs, stampMs) : timeMs
   }
 
   /** True if another input may still get a record that precedes this one. */

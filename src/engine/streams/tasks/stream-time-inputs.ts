@@ -85,8 +85,8 @@ export class StreamTimeInputs implements TaskInputs {
         return undefined
       }
       if (lane.timeMs === undefined) {
-        lane.timeMs = this.#eventTimeOf(next)
-        lane.wait?.read(lane.timeMs)
+        const timeMs = this.#eventTimeOf(next)
+        lane.timeMs = lane.wait?.read(timeMs) ?? timeMs
       }
       if (lane.timeMs >= oldestMs) continue
       oldest = lane

@@ -117,3 +117,12 @@ test('the result of a window is not a late row for the records that precede its 
   expect(await run.outputAfter(3500)).toEqual(['undefined', '0=1'])
   expect(warnings.join()).not.toContain('interrupted')
 })
+
+test('a row from the future makes no other row of a versioned table late', async () => {
+  await using run = await scenario({ in: 1, rows: 1 })
+  await run.write('rows', 0, [run.cluster.nowMs() + 1_800_000, 10, 20])
+  await run.write('in', 0, [30, 15])
+  run.start(lookup(same, { historyMs: 1000 }))
+  expect(await run.outputAfter(8000)).toEqual(['20', '10'])
+  expect(await run.dropped()).toMatchObject([{ reason: 'future', topic: 'rows', offset: '0' }])
+})

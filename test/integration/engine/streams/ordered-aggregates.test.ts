@@ -123,3 +123,22 @@ test.each([
     expect(await run.outputAfter(8000)).toEqual(times(2 * count).map(String))
   },
 )
+
+test.each([2, 3, 6])(
+  'a merge in a reorder buffer keeps the order of %i partitions',
+  async (partitions) => {
+    await using run = await scenario({ in: partitions })
+    await run.producer.sendMany(
+      textTopic('in'),
+      times(60).map((ms) => ({ key: `key ${ms}`, value: `${ms}`, timestampMs: ms })),
+    )
+    run.start(({ stream }) => {
+      const { even, otherwise } = stream('in').split({ even: (value) => Number(value) % 2 === 0 })
+      const moved = even.selectKey((value) => value).repartition({ name: 'even' })
+      return grouped(otherwise.merge(moved))
+        .reduce((_, next) => next, stored)
+        .toStream()
+    })
+    expect(await run.outputAfter(10_000)).toEqual(times(60).map(String))
+  },
+)
