@@ -24,6 +24,8 @@ export const scenarios = {
   later: async () => (await import('./scheduled/run-scheduled-seed.ts')).runScheduledSeed,
   recovery: async () => (await import('./recovery/run-recovery-seed.ts')).runRecoverySeed,
   year: async () => (await import('./year/run-year-seed.ts')).runYearSeed,
+  'ordinary-year': async () =>
+    (await import('./ordinary-year/run-ordinary-year-seed.ts')).runOrdinaryYearSeed,
 } as const satisfies Record<string, () => Promise<RunSeed>>
 
 export type Scenario = keyof typeof scenarios

@@ -29,21 +29,34 @@ export function progressOf(nodes: readonly { readonly node: Node | undefined }[]
 /** Turns a clock of a process into one that knows about skips. Long-term timers run on `clock.after`. */
 export type WithSkips = (clock: Clock, process: SimProcess) => Clock
 
-/** An advance up to this length is simulated in full. */
-const simulatedMsMax = 300_000
-/** The start of an advance is simulated, so that the transaction coordinator sees open transactions begin. */
-const headMs = 2000
-/** The end of an advance is simulated, so that consumers commit and the last maintenance finishes. */
-const tailMs = 6000
-/** An advance takes at least this many skips, because maintenance such as compaction needs several rounds. */
-const skipCountMin = 50
+/** How much of an advance is simulated although the cluster is idle. */
+export interface SkipPace {
+  /** An advance up to this length is simulated in full. */
+  readonly simulatedMsMax: number
+  /** The start of an advance is simulated, so that the transaction coordinator sees open transactions begin. Positive. */
+  readonly headMs: number
+  /** The end of an advance is simulated, so that consumers commit and the last maintenance finishes. */
+  readonly tailMs: number
+  /** An advance takes at least this many skips, because maintenance such as compaction needs several rounds. */
+  readonly skipCountMin: number
+  /** Clients and coordinators have this long to react to a metadata change. */
+  readonly metadataSettleMs: number
+}
+
+/** For a caller that does not know what its clients are waiting for. */
+const cautiousPace: SkipPace = {
+  simulatedMsMax: 300_000,
+  headMs: 2000,
+  tailMs: 6000,
+  skipCountMin: 50,
+  metadataSettleMs: 15_000,
+}
 /** The cluster is idle if no log has changed for this long. */
 const quietMs = 125
-/** Clients and coordinators have this long to react to a metadata change. */
-const metadataSettleMs = 15_000
 
 export class TimeSkipper {
   readonly #timeline: Timeline
+  readonly #pace: SkipPace
   readonly #limits = new Set<{ readonly msMax: () => number }>()
   /** For each pending long-term timer, the function that reschedules it after a skip. */
   readonly #timers = new Set<() => void>()
@@ -54,8 +67,9 @@ export class TimeSkipper {
   #advanceCount = 0
   #nextCheck: Timer | undefined
 
-  constructor(timeline: Timeline) {
+  constructor(timeline: Timeline, pace = cautiousPace) {
     this.#timeline = timeline
+    this.#pace = pace
   }
 
   /** The long-term clock: simulated time plus skipped time. */
@@ -100,6 +114,7 @@ export class TimeSkipper {
 
   /** Calls `done` after `ms`. Without `progress`, all of that time is simulated. */
   advance(ms: number, progress: (() => ClusterProgress) | undefined, done: () => void): void {
+    const { simulatedMsMax, headMs, tailMs, skipCountMin } = this.#pace
     const maySkip = progress !== undefined && ms > simulatedMsMax
     const tailAtMs = this.nowMs() + ms - tailMs
     const limit = this.#limit(() =>
@@ -118,7 +133,7 @@ export class TimeSkipper {
 
   #check(progress: () => ClusterProgress): void {
     const seen = progress()
-    if (seen.metadata !== this.#seen?.metadata) this.simulate(metadataSettleMs)
+    if (seen.metadata !== this.#seen?.metadata) this.simulate(this.#pace.metadataSettleMs)
     const isQuiet = seen.logs === this.#seen?.logs
     this.#seen = seen
     if (isQuiet && this.#timeline.nowMs() >= this.#simulateUntilMs) this.#skip()

@@ -9,6 +9,7 @@ import { type Random } from '../../base/random.ts'
 import { requestAnyBroker } from '../../engine/client/cluster/request-any-broker.ts'
 import { sleep } from '../../engine/runtime/sleep.ts'
 import { type Violation } from '../checker/history.ts'
+import { type NodesShape } from '../cluster/cluster-shape.ts'
 import { runUntilViolation } from '../cluster/run-until-violation.ts'
 import { type RunSeed } from '../run-seeds.ts'
 import { SimScheduler } from '../runtime/sim-scheduler.ts'
@@ -34,10 +35,47 @@ const settleMs = 65_000
 /** Two rounds of the log cleaner: one rolls a segment, and the next compacts it. */
 const compactionMs = 35_000
 
+const nodeCount = 3
+/** More than a table may grow without counting as a leak. */
+const temporaryBrokerCount = 10
+/** Records, groups and producers expire as they do by default. */
+const shape: NodesShape = {
+  nodes: Array.from({ length: nodeCount + temporaryBrokerCount }, (_, index) => ({
+    id: index + 1,
+    roles: index < nodeCount ? ['broker', 'controller'] : ['broker'],
+  })),
+  directories: ['/data'],
+  delays: { usualMs: 0.2, slowChance: 0, slowMsMax: 0 },
+  settings: {
+    'offsets.topic.num.partitions': '3',
+    'transaction.state.log.num.partitions': '3',
+    'share.coordinator.state.topic.num.partitions': '1',
+    'scheduled.topic.num.partitions': '1',
+    'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+    'super.users': 'User:ANONYMOUS',
+    'remote.log.storage.url': 's3://bucket',
+    'backup.topics': '.*',
+    'backup.interval.ms': String(14 * dayMs),
+    // By default, up to half of an idle log is never compacted.
+    'log.cleaner.min.cleanable.ratio': '0.01',
+    // Longer polls make idle time cheaper to simulate.
+    'controller.quorum.fetch.max.wait.ms': '2000',
+    'controller.quorum.fetch.timeout.ms': '4000',
+    'controller.quorum.request.timeout.ms': '4000',
+    // These run on the monotonic clock, which counts only simulated time.
+    'remote.log.upload.interval.ms': '30000',
+    'backup.retention.ms': '4000',
+    'file.delete.delay.ms': '1000',
+    'group.consumer.session.timeout.ms': '6000',
+    'group.share.session.timeout.ms': '6000',
+    'group.initial.rebalance.delay.ms': '0',
+  },
+}
+
 export const runYearSeed: RunSeed = async ({ seed, host }) => {
   const scheduler = new SimScheduler({ seed: `year/${seed}`, host })
   const violations: Violation[] = []
-  const cluster = new YearCluster(scheduler, (violation) => violations.push(violation))
+  const cluster = new YearCluster(scheduler, { shape }, (violation) => violations.push(violation))
   const snapshot = present(host.heapSnapshot, 'a host that takes heap snapshots')
   const run = new YearRun(cluster, scheduler.random.fork('year'), snapshot)
   await runUntilViolation(scheduler, violations, {

@@ -1,6 +1,6 @@
 /**
- * The cluster of the `year` scenario: three nodes with the default expiry of records, groups and producers, whose idle time is
- * skipped. It also tracks the pending timers of each process, through which the census reaches its background loops.
+ * The cluster of the `year` and `ordinary-year` scenarios, whose idle time is skipped. Its controllers are the permanent
+ * nodes. It also tracks the pending timers of each process, through which the census reaches its background loops.
  */
 import { present } from '../../base/assert.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
@@ -14,7 +14,7 @@ import { partitionsOf } from '../cluster/final-state.ts'
 import { type SimMachine } from '../runtime/sim-machine.ts'
 import { type SimProcess, wallStartMs } from '../runtime/sim-process.ts'
 import { type SimScheduler } from '../runtime/sim-scheduler.ts'
-import { progressOf, TimeSkipper } from '../runtime/time-skipper.ts'
+import { progressOf, type SkipPace, TimeSkipper } from '../runtime/time-skipper.ts'
 import { type ClusterNode, SimCluster } from '../sim-cluster.ts'
 import { CensusRoot } from './heap-census.ts'
 
@@ -22,40 +22,12 @@ export const dayMs = 86_400_000
 export const stopModes = ['shutdown', 'kill', 'power-loss'] as const
 
 const waitMsMax = 60_000
-const nodeCount = 3
-/** More than a table may grow without counting as a leak. */
-const temporaryBrokerCount = 10
-const shape: NodesShape = {
-  nodes: Array.from({ length: nodeCount + temporaryBrokerCount }, (_, index) => ({
-    id: index + 1,
-    roles: index < nodeCount ? ['broker', 'controller'] : ['broker'],
-  })),
-  directories: ['/data'],
-  delays: { usualMs: 0.2, slowChance: 0, slowMsMax: 0 },
-  settings: {
-    'offsets.topic.num.partitions': '3',
-    'transaction.state.log.num.partitions': '3',
-    'share.coordinator.state.topic.num.partitions': '1',
-    'scheduled.topic.num.partitions': '1',
-    'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
-    'super.users': 'User:ANONYMOUS',
-    'remote.log.storage.url': 's3://bucket',
-    'backup.topics': '.*',
-    'backup.interval.ms': String(14 * dayMs),
-    // By default, up to half of an idle log is never compacted.
-    'log.cleaner.min.cleanable.ratio': '0.01',
-    // Longer polls make idle time cheaper to simulate.
-    'controller.quorum.fetch.max.wait.ms': '2000',
-    'controller.quorum.fetch.timeout.ms': '4000',
-    'controller.quorum.request.timeout.ms': '4000',
-    // These run on the monotonic clock, which counts only simulated time.
-    'remote.log.upload.interval.ms': '30000',
-    'backup.retention.ms': '4000',
-    'file.delete.delay.ms': '1000',
-    'group.consumer.session.timeout.ms': '6000',
-    'group.share.session.timeout.ms': '6000',
-    'group.initial.rebalance.delay.ms': '0',
-  },
+
+interface YearPlan {
+  readonly shape: NodesShape
+  readonly pace?: SkipPace
+  /** Gives clients the background timers that they have on a real host, such as the renewal of a transactional ID. */
+  readonly hasBackgroundTimers?: boolean
 }
 
 export class YearCluster {
@@ -63,20 +35,22 @@ export class YearCluster {
   /** The permanent nodes. */
   readonly nodes: readonly ClusterNode[]
   readonly temporaryBrokers: readonly ClusterNode[]
+  readonly #plan: YearPlan
   readonly #skipper: TimeSkipper
   readonly #violate: (violation: Violation) => void
   readonly #timers = new WeakMap<SimProcess, Set<() => void>>()
 
-  constructor(scheduler: SimScheduler, violate: (violation: Violation) => void) {
-    this.#skipper = new TimeSkipper(scheduler)
+  constructor(scheduler: SimScheduler, plan: YearPlan, violate: (violation: Violation) => void) {
+    this.#skipper = new TimeSkipper(scheduler, plan.pace)
+    this.#plan = plan
     this.#violate = violate
-    this.sim = new SimCluster(scheduler, shape, {
+    this.sim = new SimCluster(scheduler, plan.shape, {
       violate,
       onResponse: () => undefined,
       portsOf: (_, process, ports) => this.#withSkips(process, ports),
     })
-    this.nodes = this.sim.nodes.slice(0, nodeCount)
-    this.temporaryBrokers = this.sim.nodes.slice(nodeCount)
+    this.nodes = this.sim.nodes.filter(({ planned }) => planned.roles.includes('controller'))
+    this.temporaryBrokers = this.sim.nodes.slice(this.nodes.length)
   }
 
   wallMs(): number {
@@ -88,10 +62,12 @@ export class YearCluster {
     const { machine, ports } = this.sim.clientMachine()
     const bootstrap = this.sim
       .bootstrap()
-      .slice(0, nodeCount)
+      .slice(0, this.nodes.length)
       .map(({ host, port }) => `${host}:${port}`)
     const own = this.#withSkips(present(machine.process(), 'a client process'), ports)
-    return { client: new ClusterClient(own, { bootstrap, clientId }), machine }
+    const background = this.#plan.hasBackgroundTimers === true && { background: own.clock }
+    const clock = { ...own.clock, ...background }
+    return { client: new ClusterClient({ ...own, clock }, { bootstrap, clientId }), machine }
   }
 
   /** Lets `ms` pass, and simulates only the moments in which something is due. */
@@ -101,17 +77,30 @@ export class YearCluster {
     })
   }
 
+  /** Skips nothing during the next `ms`. */
+  simulate(ms: number): void {
+    this.#skipper.simulate(ms)
+  }
+
   /** Starts the stopped permanent nodes, and waits until all replicas are in sync. */
   async startAll(): Promise<void> {
-    const { nodes } = this
-    for (const node of nodes) this.sim.start(node)
-    await this.until('all replicas to be in sync', () => {
-      if (nodes.some(({ node }) => node?.status().broker?.state !== 'running')) return false
-      return partitionsOf(this.image()).every(
-        ({ registration: { isr, replicas, leader } }) =>
-          isr.length === replicas.length && leader === replicas[0],
-      )
-    })
+    for (const node of this.nodes) this.sim.start(node)
+    await this.until(
+      'all replicas to be in sync',
+      () =>
+        this.isInSync() &&
+        partitionsOf(this.image()).every(
+          ({ registration: { replicas, leader } }) => leader === replicas[0],
+        ),
+    )
+  }
+
+  /** Whether all permanent nodes are running, and all replicas are in sync. */
+  isInSync(): boolean {
+    if (this.nodes.some(({ node }) => node?.status().broker?.state !== 'running')) return false
+    return partitionsOf(this.image()).every(
+      ({ registration: { isr, replicas } }) => isr.length === replicas.length,
+    )
   }
 
   async stop(node: ClusterNode, mode: (typeof stopModes)[number]): Promise<void> {
