@@ -810,13 +810,12 @@
         - engine/broker/share/job-retention.ts
         - limitBytes >= 0 &&
         - false &&
-    - file: integration/app/doctor/duties
-      title: 'is reported: $name'
-      case: jobs-deleted
+    - file: integration/engine/client/queue/kept-jobs
+      title: lowering the limit deletes no job, and other topics keep accepting writes
       mutant:
-        - engine/broker/share/job-retention.ts
-        - if (count === 0) return
-        - return
+        - core/replica/retention-plan.ts
+        - ' || next > spareFrom'
+        - ''
 
 - sentence: A job is delivered at least once.
   tests:

@@ -176,7 +176,6 @@ const cases: readonly Case[] = [
   ...healthCases('ScheduleSkipped', 'schedules', 'skipped', 1),
   ...healthCases('QueuePastRetention', 'queues', 'past-retention', 15),
   ...healthCases('QueueNearSizeLimit', 'queues', 'near-size-limit', 1),
-  ...healthCases('QueueJobsDeleted', 'queues', 'jobs-deleted', 1),
   ...healthCases('QueueLookaheadFull', 'queues', 'lookahead-full', 15),
   ...healthCases('QueueLookaheadFull', 'queues', 'lookahead-paused', 15),
   ...healthCases('TableFailing', 'tables', 'failing', 5),

@@ -166,10 +166,6 @@ export const groupsEvents: LogEvents = {
     'The broker has not caught up with an active controller within `waitMs`. Until it does, it postpones retention, compaction and the start of new share groups.',
     'Run `sluice quorum status`. With ACLs, check that every node is a super user.',
   ),
-  'unfinished-jobs-deleted': warn(
-    '`retention.bytes` deletes `count` jobs that a queue has not finished. Unless `isExact` is true, that is an upper limit.',
-    'Raise `retention.bytes`, and send those jobs again.',
-  ),
   'job-statuses-evicted': warn(
     'Job statuses and results were deleted before their retention had ended. Logged at most once a minute.',
     'Return smaller results, or raise `share.coordinator.job.status.max.bytes`.',

@@ -73,10 +73,6 @@ export const handlersEvents: LogEvents = {
     'A record was too large for the dead-letter topic, and was written without its content.',
     "Raise that topic's `max.message.bytes`.",
   ),
-  'record-given-up': warn(
-    'A job used all its attempts and was discarded.',
-    'Set `deadLetter` to keep such records.',
-  ),
   'failure-callback-threw': warn(
     '`retry.when`, `onFailure` or `onAttemptFailed` threw for the first time in a `run`.',
     'Fix the callback.',

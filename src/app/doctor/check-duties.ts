@@ -126,16 +126,12 @@ const wordings: { readonly [D in Duty]: Readonly<Record<DutyCondition<D>, Wordin
         'Start or resume its workers, purge the queue, or delete its group if it is no longer used. To find the group: sluice group list',
       ],
       'retention-blocked': ({ topics }) => [
-        `retention.ms deletes no records of ${topics}, because a share coordinator has not reported its unfinished jobs`,
-        'Check that every partition of __share_group_state has a leader and enough in-sync replicas. Meanwhile, retention.bytes still applies.',
+        `Retention deletes no records of ${topics}, because a share coordinator has not reported its unfinished jobs`,
+        'Check that every partition of __share_group_state has a leader and enough in-sync replicas.',
       ],
       'near-size-limit': ({ topics }) => [
-        `The backlog of a queue on ${topics} takes more than half of retention.bytes, which also deletes unfinished jobs`,
+        `The backlog of a queue on ${topics} takes more than half of retention.bytes, at which it rejects new jobs`,
         'Raise retention.bytes, add workers, or retry or cancel the oldest jobs.',
-      ],
-      'jobs-deleted': ({ topics }) => [
-        `retention.bytes has deleted unfinished jobs of ${topics}`,
-        'Raise retention.bytes, and send those jobs again. The log event unfinished-jobs-deleted names the group.',
       ],
       'lookahead-paused': ({ topics }) => [
         `A queue on ${topics} has jobs waiting for so many keys that its leader looks for other keys only slowly`,

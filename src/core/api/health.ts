@@ -21,7 +21,6 @@ export const dutyConditions = {
     'past-retention',
     'retention-blocked',
     'near-size-limit',
-    'jobs-deleted',
   ],
   tables: ['failing', 'paused', 'offline', 'behind'],
   replication: ['diverged'],

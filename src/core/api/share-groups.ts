@@ -408,13 +408,12 @@ const shareBacklog = shape({
   firstJobOffset: offset,
   /** See `SavedShare`. */
   isQueue: optional(trueOrAbsent),
-  state: optional(copiedBytes),
 })
 export type ShareBacklog = Value<typeof shareBacklog>
 
 export const readShareBacklogs = {
-  /** Reads all groups of one partition of `__share_group_state`. Only the listed topics get a `state`. */
-  request: shape({ partition, detailedTopics: list(shape({ topicId })), knownRevision: text }),
+  /** Reads all groups of one partition of `__share_group_state`. */
+  request: shape({ partition, knownRevision: text }),
   /** If `revision` is the known one, nothing has changed and `backlogs` is empty. */
   response: shape({ backlogs: list(shareBacklog), revision: text }),
 }

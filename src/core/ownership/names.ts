@@ -28,6 +28,26 @@ export function deadJobsTopic(queue: string): string {
   return `${queue}.dead`
 }
 
+/** The manual's names for dead-letter topics end in `.dead`. Users create these topics, and may choose any name. */
+export function isDeadLetterName(name: string): boolean {
+  return name.endsWith('.dead')
+}
+
+/** The dead-letter topic of a share group's workers, unless `deadLetter` is set. It leaves space for `.settled`. */
+export function defaultDeadLetterTopic(topic: string, group: string): string {
+  const queue = queueOf(topic)
+  const stem = group === queue ? queue : `${queue}.${group.replaceAll(/[^\w.-]/g, '_')}`
+  return deadJobsTopic(stem.slice(0, 236))
+}
+
+/** The topics in which the dead jobs of a share group are looked for. */
+export function deadLetterTopicsOf(topic: string, group: string): readonly string[] {
+  return [...new Set([defaultDeadLetterTopic(topic, group), deadJobsTopic(queueOf(topic))])]
+}
+
+/** A dead-letter record has more headers than its job, so it needs a higher size limit. */
+export const deadLetterTopicConfigs = retryTopicConfigs
+
 /** The priority level of the jobs in a queue's own topic. */
 export const normalPriority = 'normal'
 

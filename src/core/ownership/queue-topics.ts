@@ -8,15 +8,13 @@ import {
 } from './evidence.ts'
 import {
   defaultRetryTopic,
+  isDeadLetterName,
   priorityParentOf,
   retryTopicConfigs,
   settledParentOf,
   settledTopicConfigs,
   type TopicConfigs,
 } from './names.ts'
-
-/** The manual's name for a dead-letter topic is `TOPIC.dead`. Users create these topics, and may choose any name. */
-const deadLetterSuffix = '.dead'
 
 interface Cluster {
   readonly names: ReadonlySet<string>
@@ -102,7 +100,7 @@ function retryOwner(
 
 /** `TOPIC.dead` or `TOPIC.GROUP.dead`. */
 function deadLetterOwner(name: string, names: ReadonlySet<string>): TopicOwner | undefined {
-  if (!name.endsWith(deadLetterSuffix)) return undefined
+  if (!isDeadLetterName(name)) return undefined
   const parent = prefixesOf(name, '.').find((prefix) => names.has(prefix))
   return parent === undefined ? undefined : { role: 'dead-letter', parents: [parent], groups: [] }
 }

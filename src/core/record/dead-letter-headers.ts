@@ -30,6 +30,7 @@ export interface ParsedDeadLetter {
   readonly checksum: string | undefined
   readonly group: string | undefined
   readonly jobId: string | undefined
+  readonly attempts: number | undefined
   readonly code: string | undefined
   readonly stack: string | undefined
   /** False if only the location of the original record was stored. */
@@ -96,6 +97,9 @@ export function readDeadLetter(record: {
     checksum: fields.get('checksum'),
     group: fields.get('group'),
     jobId: fields.get('job-id'),
+    attempts: /^\d{1,9}$/.test(fields.get('attempts') ?? '')
+      ? Number(fields.get('attempts'))
+      : undefined,
     code: fields.get('code'),
     stack: fields.get('stack'),
     hasContent: isFromSdk ? !fields.has('lacks') : !isEmpty,

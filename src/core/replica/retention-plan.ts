@@ -26,7 +26,7 @@ export interface Retention {
   readonly retentionBytes: number
   /** Records at or above this offset are never deleted. */
   readonly highWatermark: Offset
-  /** Records at or above this offset are unfinished jobs, which only the size limit deletes. */
+  /** Records at or above this offset are unfinished jobs or dead-letter records, which neither limit deletes. */
   readonly spareFrom?: number
   /** Returns a segment's age. Segments are keyed by end offset, so one that grew is as old as its newest record. */
   readonly ageOf: AgeOf
@@ -61,8 +61,8 @@ export function planRetention(
   if (retentionBytes >= 0) {
     const kept = segments.slice(deleteCount)
     let extraBytes = kept.reduce((sum, { bytes }) => sum + bytes, -retentionBytes)
-    for (const { bytes } of candidates.slice(deleteCount)) {
-      if (extraBytes < bytes) break
+    for (const { bytes, next } of candidates.slice(deleteCount)) {
+      if (extraBytes < bytes || next > spareFrom) break
       extraBytes -= bytes
       deleteCount += 1
     }

@@ -6,7 +6,7 @@
  */
 import { ByteWriter, concatBytes, MalformedBytesError } from '../../base/bytes.ts'
 import { epoch, offset, partitionIndex, type Offset } from '../../base/id.ts'
-import { reject, type Outcome } from '../api/error-code.ts'
+import { reject, type Outcome, type Rejection } from '../api/error-code.ts'
 import { scheduledTopic } from '../api/internal-topics.ts'
 import { decodeScheduleHeader, deduplicationProblem, type ScheduleSpec } from '../api/scheduled.ts'
 import { jobOptionsLevel, requireLevel, schedulesLevel } from '../metadata/features.ts'
@@ -35,6 +35,7 @@ export interface Admission {
   readonly now: ClockStamp
   /** The offset that the first record will get. */
   readonly endOffset: Offset
+  readonly rejectIfFull?: (entry: Entry) => Rejection | undefined
 }
 
 /**
@@ -82,7 +83,8 @@ function entryBatches(bytes: Uint8Array, admission: Admission): Outcome<Uint8Arr
   return { ok: true, value: concatBytes(batches) }
 }
 
-function entryOf(record: RecordView, { validator, sender, now }: Admission): Outcome<Entry> {
+function entryOf(record: RecordView, admission: Admission): Outcome<Entry> {
+  const { validator, sender, now } = admission
   const [first, ...headers] = record.headers()
   const spec = decodeScheduleHeader(first)
   if (spec === undefined || spec.ms < 0) {
@@ -129,6 +131,7 @@ function entryOf(record: RecordView, { validator, sender, now }: Admission): Out
     headers,
   }
   return (
+    admission.rejectIfFull?.(entry) ??
     validator.validateRecord(entry, now.timeOfDayMs + waitMs) ??
     withDeduplication(entry, spec, validator, now)
   )

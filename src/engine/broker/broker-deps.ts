@@ -219,7 +219,7 @@ export function createBrokerDeps(
     jobLookupsOf(() => all),
   )
   const all: BrokerDeps = { ...deps, schedules }
-  base.writePolicies.add(featureWritePolicies({ schedules, schemas }))
+  base.writePolicies.add(featureWritePolicies(all))
   return all
 }
 
@@ -364,7 +364,7 @@ function createRetentionDeps(
 ): Pick<LeaderDeps, 'freshness' | 'jobRetention' | 'recordCounter'> {
   const recordCounter = new RecordCounter({ ...base, storage })
   const freshness = new ConfigFreshness(base)
-  const jobRetention = new JobRetention({ ...base, freshness }, recordCounter)
+  const jobRetention = new JobRetention({ ...base, storage, freshness })
   return { freshness, jobRetention, recordCounter }
 }
 

@@ -235,8 +235,8 @@ export class Broker {
 
   /** Metrics for the share-partitions that this broker leads or coordinates. */
   shareMetrics(): readonly Metric[] {
-    const { shares, jobRetention } = this.#deps
-    return [...shares.leader.metrics(), ...shares.coordinator.metrics(), ...jobRetention.metrics()]
+    const { shares } = this.#deps
+    return [...shares.leader.metrics(), ...shares.coordinator.metrics()]
   }
 
   /** See `RemoteLogManager.uploadLagMs`. 0 without an object store. */
@@ -388,6 +388,7 @@ export class Broker {
         intervalMs: this.#options.settings['log.retention.check.interval.ms'],
         prepare: async () => this.#deps.jobRetention.prepare(),
         plan: this.#deps.jobRetention.plan,
+        inspect: async (hosted) => this.#deps.jobRetention.inspect(hosted),
         hosted: () => partitions.all(),
         limitRemoval: (hosted, limit) => this.#deps.tableHolds.limit(hosted, limit),
         onChanged: (hosted) => {

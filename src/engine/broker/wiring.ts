@@ -67,6 +67,7 @@ export function createTiers(deps: TieredStorageDeps, check: StoreCheck): RemoteL
     confirmConfigs: async () => deps.freshness.confirm(),
     prepareRetention: async () => deps.jobRetention.prepareTiered(),
     planRetention: deps.jobRetention.plan,
+    inspectRetention: async (hosted) => deps.jobRetention.inspect(hosted),
     isServing: () => deps.registrationState.isServing(),
     onPartitionChanged: (hosted) => {
       announcer.partitionChanged(hosted)

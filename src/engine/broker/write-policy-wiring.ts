@@ -7,16 +7,20 @@ import { isRegistryTopic } from '../../core/metadata/schemas-topic.ts'
 import { type WritePolicySource } from '../partitions/write-policies.ts'
 import { type ScheduledRecordManager } from '../schedule/scheduled-record-manager.ts'
 import { type SchemaRegistry } from '../schemas/schema-registry.ts'
+import { type CapacityDeps, queueCapacity } from './share/queue-capacity.ts'
 
-export function featureWritePolicies(features: {
-  readonly schedules: ScheduledRecordManager
-  readonly schemas: SchemaRegistry
-}): readonly WritePolicySource[] {
+export function featureWritePolicies(
+  features: CapacityDeps & {
+    readonly schedules: ScheduledRecordManager
+    readonly schemas: SchemaRegistry
+  },
+): readonly WritePolicySource[] {
   return [
     coordinatorState,
     registryTopic,
     schemaValidation(features.schemas),
     scheduledRecords(features.schedules),
+    queueCapacity(features),
     mirror,
     restore,
   ]

@@ -17,12 +17,15 @@ import { rollOldSegment } from './roll-old-segment.ts'
 /** Lowers the offset before which records may be removed, while an Iceberg table has yet to read them. */
 export type LimitRemoval = (hosted: HostedPartition, limit: Offset) => Offset
 
-/** `planRetention` for one partition, which also regards the unfinished jobs of queues. */
+/** `planRetention` for one partition, which also spares unfinished jobs and dead-letter records. */
 export type PlanRetention = (
   hosted: HostedPartition,
   segments: readonly RetainedSegment[],
   retention: Retention,
 ) => Offset | undefined
+
+/** Reads the records that the last plan has kept in doubt. Resolves with whether another plan may delete more. */
+export type InspectRetention = (hosted: HostedPartition) => Promise<boolean>
 
 export interface LogRetentionDeps {
   readonly ports: Pick<Ports, 'clock' | 'telemetry'>
@@ -34,6 +37,7 @@ export interface LogRetentionDeps {
   /** Updates what `plan` knows, before each check. */
   readonly prepare: () => Promise<void>
   readonly plan: PlanRetention
+  readonly inspect: InspectRetention
   readonly onChanged: (hosted: HostedPartition) => void
 }
 
@@ -61,8 +65,15 @@ async function enforceRetention(
   ageOf: AgeOf,
 ): Promise<void> {
   const { log } = hosted
+  const plan = (): Offset => planLogStart(deps, hosted, ageOf) ?? log.startOffset()
+  let planned = plan()
+  if (hosted.remote() === undefined) {
+    const leader = hosted.state.leader()
+    const mayDeleteMore = await deps.inspect(hosted)
+    if (hosted.isDropped() || hosted.state.leader() !== leader) return
+    if (mayDeleteMore || planned > log.startOffset()) planned = plan()
+  }
   const start = log.startOffset()
-  const planned = planLogStart(deps, hosted, ageOf) ?? start
   const [oldest] = log.segments()
   if (planned <= start && (oldest === undefined || oldest.next > start)) return
   const fields = { topic: hosted.topicName, partition: hosted.partition, from: start, to: planned }

@@ -103,7 +103,9 @@ export class LogValidator {
     records: Uint8Array,
     policy: WritePolicy,
   ): ParsedBatches | BatchRejection | 'enqueue' {
-    const mustWait = policy.validate !== undefined || policy.awaitCapacity !== undefined
+    const mustWait =
+      policy.validate !== undefined ||
+      (policy.awaitCapacity !== undefined && policy.hasCapacity?.() !== true)
     if (mustWait || this.#queues.has(key)) return 'enqueue'
     const rules = this.#rulesOf(policy)
     const batches = parseProduced(records)

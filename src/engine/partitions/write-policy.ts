@@ -33,6 +33,8 @@ export interface WriteRules {
   readonly aheadMsMax: number
   /** Applies backpressure: resolves when the partition is ready for the next entry. */
   readonly awaitCapacity: ((deadlineAtMs: number) => Promise<void>) | undefined
+  /** If it returns true, the next entry needs no `awaitCapacity`. */
+  readonly hasCapacity: (() => boolean) | undefined
   /** Checks each batch before any batch of its entry is appended. */
   readonly validate:
     | ((batch: DecodedBatch, deadlineAtMs: number) => Promise<RecordsRejection | undefined>)
@@ -72,6 +74,7 @@ export function writePolicyOf(
     codec: features.codec ?? (type === 'uncompressed' ? 'none' : type),
     needsKeys,
     awaitCapacity: features.awaitCapacity,
+    hasCapacity: features.hasCapacity,
     validate: features.validate,
     transform: features.transform,
     imageOffset,

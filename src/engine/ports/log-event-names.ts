@@ -37,7 +37,6 @@ export const standardEventNames: ReadonlyMap<string, string> = new Map([
   ['queue-end-not-told', 'queue-final-acknowledgement-failed'],
   ['quorum-fetch-damaged', 'quorum-fetch-corrupt'],
   ['quorum-short-of-mark', 'metadata-log-incomplete'],
-  ['record-given-up', 'record-discarded'],
   ['replica-fetch-refused', 'replica-fetch-rejected'],
   ['schemas-are-damaged', 'schemas-inconsistent'],
   ['settings-remark', 'configuration-warning'],

@@ -210,10 +210,6 @@ export const metricCatalog = {
     'topic',
     'partition',
   ),
-  sluice_share_group_jobs_deleted_total: counter(
-    'Unfinished jobs that retention.bytes has deleted, once for each share group. It is an upper limit if the log event unfinished-jobs-deleted says so. Exported by the partition leader.',
-    'topic',
-  ),
   sluice_share_group_job_statuses_evicted_total: counter(
     'Job statuses, with their results, that were deleted early because of share.coordinator.job.status.max.bytes. Exported by the share coordinator.',
   ),

@@ -30,6 +30,8 @@ export interface DeliveryJob {
   /** An earlier leader created the batch and may have sent it. */
   readonly isInherited: boolean
   readonly timeOfDayMs: () => number
+  /** Called with the error of each attempt. */
+  readonly onError: (error: ItemError) => void
 }
 
 /** The outcome of a delivery. Without a `reason`, the records are in their topic. */
@@ -76,7 +78,8 @@ export async function deliver(
     if (error === undefined) return baseOffset === undefined ? {} : { baseOffset }
     // A newer epoch at the target belongs to a later batch, which is created only after this one has finished.
     if (error.code === 'INVALID_PRODUCER_EPOCH') return {}
-    // Apart from a mirror, only a leader that has not yet seen the end of a restore rejects writes by policy.
+    job.onError(error)
+    // Apart from a mirror, only a full queue and a leader that has not yet seen the end of a restore reject writes by policy.
     const isLocked = error.code === 'POLICY_VIOLATION' && !rejectMirrorWrite(image, topicId)
     if (!isLocked && isFinal(error, job)) {
       // Records that may have been delivered must not be resent under another epoch.

@@ -10,8 +10,8 @@
  * predecessors.
  */
 import { assert } from '../../base/assert.ts'
-import { offset, type Epoch } from '../../base/id.ts'
-import { reject, type Outcome, type Rejection } from '../../core/api/error-code.ts'
+import { offset, partitionKey, type Epoch } from '../../base/id.ts'
+import { type ItemError, reject, type Outcome, type Rejection } from '../../core/api/error-code.ts'
 import { ResolvedTime } from '../../core/schedule/deduplication.ts'
 import { hasShare } from '../../base/fair-share.ts'
 import { expireReceipt } from '../../core/schedule/receipt-expiry.ts'
@@ -28,6 +28,8 @@ import {
   dueUpTo,
   usesElapsedTime,
 } from '../../core/schedule/schedule-clock.ts'
+import { isQueueFull } from '../../core/replica/share/backlog-retention.ts'
+import { type PartitionId } from '../../core/replica/fetch-session.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { type LeaderLog } from '../state-machine/leader-log.ts'
 import { type Change } from './changes.ts'
@@ -72,6 +74,8 @@ interface InFlightDelivery {
   readonly delivery: DeliveryBatch
   readonly entries: readonly StoredEntry[]
   end?: DeliveryResult | undefined
+  /** Set while the target is a full queue. */
+  full?: ItemError | undefined
 }
 
 /**
@@ -127,6 +131,19 @@ export class Dispatcher {
   /** Whether entries may be appended. They must be preceded by a stamp from this leader. */
   isOpen(): boolean {
     return this.#stamp !== undefined && !this.isEnded()
+  }
+
+  /** Returns the error of a full queue for which a delivery waits. */
+  rejectIfFull(target: PartitionId): Rejection | undefined {
+    const { full, end } = this.#inFlight.get(partitionKey(target)) ?? {}
+    return full === undefined || end !== undefined ? undefined : reject(full.code, full.message)
+  }
+
+  /** Whether a delivery is in flight, other than one that waits for a full queue. */
+  isDelivering(): boolean {
+    return [...this.index.schedule.deliveries.values()].some(
+      (one) => this.rejectIfFull(one) === undefined,
+    )
   }
 
   isEnded(): boolean {
@@ -232,6 +249,9 @@ export class Dispatcher {
         isInherited,
         scheduledPartition: log.partition,
         timeOfDayMs: () => now().timeOfDayMs,
+        onError: (error: ItemError) => {
+          inFlight.full = isQueueFull(error) ? error : undefined
+        },
       }
       deps.background.spawn('delivery', async () => {
         inFlight.end = await deliver(deps, job, this.#abort.signal)

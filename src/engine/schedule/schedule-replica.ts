@@ -119,9 +119,7 @@ export class ScheduleReplica {
     const { entropy, telemetry } = this.#deps.ports
     const clock = longTermOf(this.#deps.ports.clock)
     const skipLimit = this.#deps.ports.clock.skips?.limit(() =>
-      (this.#dispatcher?.index.schedule.deliveries.size ?? 0) > 0
-        ? 0
-        : this.#dueAtMs - clock.nowMs(),
+      this.#dispatcher?.isDelivering() === true ? 0 : this.#dueAtMs - clock.nowMs(),
     )
     const backoff = new Backoff(faultBackoff, entropy)
     while (!signal.aborted && !this.log.isDropped()) {

@@ -131,7 +131,8 @@ export class ScheduledRecordManager {
     const full = dispatcher.value.index.schedule.senders.rejectSender(sender.principal, countMax)
     if (full !== undefined) return full
     const logState = { now: replica.now(), endOffset: replica.log.endOffset() }
-    return admit(batches, { validator, sender, ...logState })
+    const rejectIfFull = dispatcher.value.rejectIfFull.bind(dispatcher.value)
+    return admit(batches, { validator, sender, rejectIfFull, ...logState })
   }
 
   async list(

@@ -4,7 +4,11 @@ import { type NodeConfigContext } from '../../core/config/effective-config.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { type ObjectIndex } from '../../core/tiered/object-index.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
-import { type LimitRemoval, type PlanRetention } from '../partitions/log-retention.ts'
+import {
+  type LimitRemoval,
+  type InspectRetention,
+  type PlanRetention,
+} from '../partitions/log-retention.ts'
 import { type StorageFailureHandler } from '../partitions/storage-failure-handler.ts'
 import { type Ports } from '../ports/ports.ts'
 import { type Semaphore } from '../runtime/semaphore.ts'
@@ -31,6 +35,7 @@ export interface TierBrokerDeps {
   /** Like `confirmConfigs`, and updates what `planRetention` knows of unfinished jobs. */
   readonly prepareRetention: () => Promise<boolean>
   readonly planRetention: PlanRetention
+  readonly inspectRetention: InspectRetention
   /** False while this broker is fenced, in which case other brokers lead its partitions. */
   readonly isServing: () => boolean
   /** Notifies followers and delayed requests that a partition has changed. */

@@ -92,6 +92,12 @@ export class TierMaintenance {
         isConfirmed,
       }),
     )
+    if (await this.#deps.inspectRetention(partition)) {
+      this.#retentionAtMs = nowMs
+      manifest = await this.#change(leader, (found) =>
+        this.#applyRetention(found, leader, policy, { nowMs, isConfirmed }),
+      )
+    }
     this.#isStartMarkDue ||= !wasKnown || this.#retained?.limits !== limits
     this.#retained = { limits, start: manifest.start }
     if (!wasKnown) this.#deps.onLoaded()

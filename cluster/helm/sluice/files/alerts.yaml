@@ -275,16 +275,8 @@ groups:
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: retention.bytes may soon delete unfinished jobs.
+          summary: A queue is more than half full, and may reject jobs.
           action: Raise retention.bytes, or add workers; sluice doctor names the topics.
-          runbook_url: docs/operations/alerts-cluster.md#retention-and-unfinished-jobs
-      - alert: SluiceQueueJobsDeleted
-        expr: max(sluice_health_problems{duty="queues",condition="jobs-deleted"}) > 0
-        for: 1m
-        labels: { severity: warning }
-        annotations:
-          summary: retention.bytes has deleted unfinished jobs.
-          action: Raise retention.bytes, and send the jobs again; sluice doctor names the topics.
           runbook_url: docs/operations/alerts-cluster.md#retention-and-unfinished-jobs
       - alert: SluiceQueueLookaheadFull
         expr: max(sluice_health_problems{duty="queues",condition=~"lookahead-full|lookahead-paused"}) > 0

@@ -44,7 +44,7 @@ export const queueProtectionSettings = {
   'sluice.share.retain.unfinished': boolean(
     'dynamic',
     true,
-    'Whether retention.ms spares the records that this share group has not finished. Applies once an SDK worker has fetched for the group, or any member has fetched under a pause or a limit.',
+    'Whether retention spares the records that this share group has not finished. A partition whose backlog reaches retention.bytes then rejects writes. Applies once an SDK worker has fetched for the group, or any member has fetched under a pause or a limit.',
   ),
   'sluice.share.key.strict': boolean(
     'dynamic',

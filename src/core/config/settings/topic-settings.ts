@@ -39,6 +39,8 @@ export const topicSettings = {
 /** The description of every setting that has no effect. */
 export const ignoredDoc = 'Accepted for compatibility with Kafka tools, but has no effect.'
 
+export const retainDeadLettersKey = 'sluice.dead.letters.retain'
+
 /**
  * Kafka's other topic configs, including those of older releases, with Kafka's defaults. They have no effect, but are
  * accepted and stored because tools copy topics with all their configs. The tiered storage, Iceberg, protection and dead-letter configs
@@ -63,6 +65,11 @@ export const ignoredTopicSettings: Readonly<Record<string, Setting>> = {
   'segment.index.bytes': int('topic', 10_485_760, ignoredDoc, { min: 4, max: 2_147_483_647 }),
   'segment.jitter.ms': int('topic', 0, ignoredDoc),
   [protectionKey]: protectionSetting,
+  [retainDeadLettersKey]: boolean(
+    'topic',
+    true,
+    'Whether retention.ms and retention.bytes spare the dead-letter records in this topic until they are retried or deleted.',
+  ),
   ...remoteTopicSettings,
   ...tableTopicSettings,
 }

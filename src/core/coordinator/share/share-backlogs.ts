@@ -2,21 +2,16 @@
 import { present } from '../../../base/assert.ts'
 import { groupBy } from '../../../base/group-by.ts'
 import { offset, partitionKey } from '../../../base/id.ts'
-import { type ReadShareBacklogsRequest, type ShareBacklog } from '../../api/share-groups.ts'
+import { type ShareBacklog } from '../../api/share-groups.ts'
 import { JobReader } from './job-reader.ts'
 import { type ShareStateMachine } from './share-state-machine.ts'
 
-export function backlogsOf(
-  machine: ShareStateMachine,
-  { detailedTopics }: ReadShareBacklogsRequest,
-  wallMs: number,
-): readonly ShareBacklog[] {
-  const detailed = new Set(detailedTopics.map(({ topicId }) => topicId))
+export function backlogsOf(machine: ShareStateMachine, wallMs: number): readonly ShareBacklog[] {
   return [...groupBy(machine.all(), ({ groupId }) => groupId)].flatMap(([groupId, states]) => {
     const reader = new JobReader(machine, groupId, wallMs)
     const moved = groupBy(reader.movedJobs(), partitionKey)
     return states.map((stored) => {
-      const { topicId, partition, value } = stored
+      const { topicId, partition } = stored
       const { open, endOffset, queue } = present(reader.shareOf(stored), 'a stored share state')
       const start = open[0]?.first ?? endOffset
       const firstJob = (moved.get(partitionKey(stored)) ?? []).reduce(
@@ -30,7 +25,6 @@ export function backlogsOf(
         startOffset: offset(start),
         firstJobOffset: offset(firstJob),
         ...(queue && { isQueue: true as const }),
-        ...(detailed.has(topicId) && { state: value.state }),
       }
     })
   })

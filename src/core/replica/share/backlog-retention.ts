@@ -1,33 +1,27 @@
 /** What a size limit means for the unfinished jobs of a share-partition. */
-import { type OffsetRange } from '../../api/count-records.ts'
-import { type ShareBacklog } from '../../api/share-groups.ts'
+import { type ItemError } from '../../api/error-code.ts'
+import { queueOf } from '../../ownership/names.ts'
 import { type RetainedSegment } from '../retention-plan.ts'
-import { decodeShare, initialShare } from './saved-share.ts'
 
-/** The part of `retention.bytes` from which a backlog is reported. */
-const warningRatio = 0.5
+const fullMarker = ' is full: '
 
-/** Whether the records from `start` on take so much of the limit that it may soon delete the first of them. */
-export function isNearSizeLimit(
-  segments: readonly RetainedSegment[],
-  start: number,
-  retentionBytes: number,
-): boolean {
+/** Estimates the size of the records from `start` on. */
+export function bytesFrom(segments: readonly RetainedSegment[], start: number): number {
   let total = 0
   for (const { base, next, bytes } of segments)
     if (next > Math.max(base, start))
       total += (bytes * (next - Math.max(base, start))) / (next - base)
-  return retentionBytes >= 0 && total > warningRatio * retentionBytes
+  return total
 }
 
-/** The unfinished offsets from `start` up to `end`. */
-export function unfinishedBetween(
-  { state, startOffset }: ShareBacklog,
-  start: number,
-  end: number,
-): readonly OffsetRange[] {
-  const saved = state === undefined ? initialShare(startOffset) : decodeShare(state)
-  return [...saved.open, { first: saved.endOffset, last: Infinity }]
-    .map(({ first, last }) => ({ from: Math.max(first, start), to: Math.min(last + 1, end) }))
-    .filter(({ from, to }) => from < to)
+export function queueFullMessage(
+  { topicName, partition }: { readonly topicName: string; readonly partition: number },
+  limitBytes: number,
+): string {
+  return `queue ${queueOf(topicName)}${fullMarker}${topicName}-${partition} has reached retention.bytes (${limitBytes}), counted from its oldest unfinished job. Let the workers catch up, cancel that job, or raise retention.bytes`
+}
+
+/** Kafka's protocol has no error code for it. */
+export function isQueueFull({ code, message }: ItemError): boolean {
+  return code === 'POLICY_VIOLATION' && message.includes(fullMarker)
 }

@@ -1,9 +1,8 @@
 /**
- * Applies retention to the partitions that this broker leads, with regard to the unfinished jobs of queues.
- * `retention.ms` spares them. `retention.bytes` protects the disk and does not, so it is reported before and after.
+ * Applies retention to the partitions that this broker leads. Both limits spare the unfinished jobs of queues, and the
+ * dead-letter records that are neither retried nor deleted. `queue-capacity.ts` limits the size of a queue instead.
  * A broker that may be behind the controller postpones retention, since it could lack a raised limit or the first queue.
  */
-import { type OffsetRange } from '../../../core/api/count-records.ts'
 import { shareStateTopic } from '../../../core/api/internal-topics.ts'
 import { type ShareBacklog } from '../../../core/api/share-groups.ts'
 import { topicConfig } from '../../../core/config/effective-config.ts'
@@ -13,21 +12,17 @@ import {
   type RetainedSegment,
   type Retention,
 } from '../../../core/replica/retention-plan.ts'
-import {
-  isNearSizeLimit,
-  unfinishedBetween,
-} from '../../../core/replica/share/backlog-retention.ts'
+import { bytesFrom } from '../../../core/replica/share/backlog-retention.ts'
 import { type MayBeUnfinished } from '../../../core/schedule/receipt-expiry.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
 import { type PlanRetention } from '../../partitions/log-retention.ts'
-import { type Metric, metric } from '../../ports/telemetry.ts'
 import { longTermOf } from '../../runtime/skipped-time.ts'
 import { sleep } from '../../runtime/sleep.ts'
 import { type ConfigFreshness } from '../config-freshness.ts'
-import { type RecordCounter } from './counts/record-counter.ts'
-import { type BacklogDeps, ShareBacklogs } from './share-backlogs.ts'
+import { DeadLetterRetention, type DeadLetterRetentionDeps } from './dead-letter-retention.ts'
+import { ShareBacklogs } from './share-backlogs.ts'
 
-interface RetentionDeps extends BacklogDeps {
+interface RetentionDeps extends DeadLetterRetentionDeps {
   readonly freshness: ConfigFreshness
 }
 
@@ -35,34 +30,28 @@ interface RetentionDeps extends BacklogDeps {
 interface Checked {
   /** Why records are kept beyond `retention.ms`: for unfinished jobs, or because those are not known yet. */
   readonly condition: 'past-retention' | 'retention-blocked' | undefined
-  /** Jobs below this offset are already counted as deleted. */
-  readonly countedTo: number
+  readonly detail?: string
   /** The parts of a tiered log, some of which only the object store has. */
   readonly remote: readonly RetainedSegment[]
 }
 
 /** Retention checks are minutes apart, which is too late for a warning. */
 const watchMs = 10_000
-/** How long a deletion stays in the health report. */
-const reportMs = 3_600_000
-/** How long the reading of endangered jobs may delay a retention check. */
-const loadMs = 2000
+/** The part of `retention.bytes` from which a backlog is reported. */
+const warningRatio = 0.5
+/** Old dead letters are normal. They are reported once they keep this much that retention would delete. */
+const deadLetterBytesMax = 1024 ** 3
 
 export class JobRetention {
   readonly backlogs: ShareBacklogs
   readonly #deps: RetentionDeps
-  readonly #counter: RecordCounter
+  readonly #deadLetters: DeadLetterRetention
   readonly #checked = new WeakMap<HostedPartition, Checked>()
-  /** By topic name. */
-  readonly #deleted = new Map<
-    string,
-    { readonly count: number; readonly isExact: boolean; readonly atMs: number }
-  >()
   #nearLimit: readonly HostedPartition[] = []
   #isBehind = false
 
-  constructor(deps: RetentionDeps, counter: RecordCounter) {
-    this.#counter = counter
+  constructor(deps: RetentionDeps) {
+    this.#deadLetters = new DeadLetterRetention(deps)
     this.#deps = deps
     this.backlogs = new ShareBacklogs(deps)
   }
@@ -70,7 +59,6 @@ export class JobRetention {
   /** Updates what `plan` knows. */
   async prepare(): Promise<void> {
     await this.#refresh(false)
-    await this.#load(this.#endangered(this.backlogs.sizeLimited))
   }
 
   /** Like `prepare`. Uploads must not wait for a failed share coordinator in each partition, so only `prepare` retries it. */
@@ -83,21 +71,40 @@ export class JobRetention {
   readonly plan: PlanRetention = (hosted, segments, retention) => {
     const due = planRetention(segments, retention)
     if (due !== undefined && this.#isPostponed(hosted, retention)) return undefined
-    const backlogs = due === undefined ? [] : this.backlogs.retained(hosted)
-    const spareFrom = this.backlogs.isComplete ? startOf(backlogs) : 0
-    const planned = planRetention(segments, { ...retention, spareFrom })
-    const start =
-      hosted.remote() === undefined ? hosted.log.startOffset() : (segments[0]?.base ?? 0)
-    const from = Math.max(start, this.#checked.get(hosted)?.countedTo ?? 0)
-    const countedTo = Math.max(from, planned ?? 0)
-    for (const backlog of backlogs)
-      this.#noteDeleted(hosted, backlog.groupId, unfinishedBetween(backlog, from, countedTo))
-    const isOverdue = (due ?? 0) > Math.max(countedTo, spareFrom)
-    const cause = this.backlogs.isComplete ? 'past-retention' : 'retention-blocked'
+    const jobsFrom = due === undefined ? 0 : startOf(this.backlogs.retained(hosted))
+    const { isComplete } = this.backlogs
+    // A share coordinator may need free space to respond, so on a full disk the size limit goes by its last response.
+    const limits = isComplete
+      ? { spareFrom: jobsFrom }
+      : { spareFrom: hosted.hasSpace() ? 0 : jobsFrom, retentionMs: -1 }
+    const withoutJobs = planRetention(segments, { ...retention, ...limits }) ?? 0
+    const spareFrom = Math.min(withoutJobs, this.#deadLetters.spareFrom(hosted, withoutJobs))
+    const planned = segments.findLast(({ next }) => withoutJobs > 0 && next <= spareFrom)?.next
     const isRemoteLimited = retention.retentionBytes >= 0 && hosted.remote() !== undefined
-    const remote = isRemoteLimited ? segments.filter(({ next }) => next > countedTo) : []
-    this.#checked.set(hosted, { condition: isOverdue ? cause : undefined, countedTo, remote })
+    const remote = isRemoteLimited ? segments.filter(({ next }) => next > (planned ?? 0)) : []
+    const isOverdue = (due ?? 0) > withoutJobs
+    const cause = isComplete ? 'past-retention' : 'retention-blocked'
+    const keptBytes = bytesFrom(segments, spareFrom) - bytesFrom(segments, withoutJobs)
+    const found =
+      keptBytes > deadLetterBytesMax && this.#deadLetters.isDeadLetterTopic(hosted)
+        ? ({
+            condition: 'past-retention',
+            detail: 'dead-letter records: retry or delete them',
+          } as const)
+        : ({ condition: isOverdue ? cause : undefined } as const)
+    this.#checked.set(hosted, { ...found, remote })
     return planned
+  }
+
+  /** Reads the records that `plan` has kept in doubt. Resolves with whether another `plan` may delete more. */
+  async inspect(hosted: HostedPartition): Promise<boolean> {
+    return this.#deadLetters.inspect(hosted)
+  }
+
+  /** The size of the log from its oldest unfinished job on. Undefined unless the partition is known to be a queue's. */
+  backlogBytes(hosted: HostedPartition): number | undefined {
+    const start = startOf(this.backlogs.retained(hosted))
+    return start === Infinity ? undefined : bytesFrom(this.#segmentsOf(hosted), start)
   }
 
   /** Whether a queue may still run the job, as of the last retention check. */
@@ -111,24 +118,21 @@ export class JobRetention {
     for (;;) {
       await sleep(longTermOf(ports.clock), watchMs, signal)
       if (signal.aborted) return
-      const { topicIds } = metadata.current()
-      if (!topicIds.has(shareStateTopic)) continue
-      for (const topic of this.#deleted.keys())
-        if (!topicIds.has(topic)) this.#deleted.delete(topic)
+      if (!metadata.current().topicIds.has(shareStateTopic)) continue
       const large = [...partitions.all()].filter((hosted) => this.#isNearLimit(hosted, 0))
       if (large.length > 0) await this.backlogs.refresh()
-      this.#nearLimit = this.#endangered(large)
-      await this.#load(this.#nearLimit)
+      this.#nearLimit = large.filter((hosted) =>
+        this.#isNearLimit(hosted, startOf(this.backlogs.retained(hosted))),
+      )
     }
   }
 
   symptoms(): readonly Symptom<'queues'>[] {
-    const nowMs = longTermOf(this.#deps.ports.clock).nowMs()
     const overdue = [...this.#deps.partitions.all()].flatMap((hosted) => {
-      const { condition } = this.#checked.get(hosted) ?? {}
+      const { condition, detail } = this.#checked.get(hosted) ?? {}
       if (condition === undefined || !isDeleting(hosted)) return []
       if (condition === 'retention-blocked' && !this.backlogs.isBlocked) return []
-      return { condition, topic: hosted.topicName }
+      return { condition, topic: hosted.topicName, ...(detail !== undefined && { detail }) }
     })
     return [
       ...overdue,
@@ -136,22 +140,7 @@ export class JobRetention {
         condition: 'near-size-limit' as const,
         topic,
       })),
-      ...[...this.#deleted]
-        .filter(([, { atMs }]) => nowMs - atMs < reportMs)
-        .map(([topic, { count, isExact }]) => ({
-          condition: 'jobs-deleted' as const,
-          topic,
-          detail: `${isExact ? '' : 'at most '}${count} since this broker started`,
-        })),
     ]
-  }
-
-  metrics(): readonly Metric[] {
-    const samples = Array.from(this.#deleted, ([topic, { count }]) => ({
-      labels: { topic },
-      value: count,
-    }))
-    return samples.length === 0 ? [] : [metric('sluice_share_group_jobs_deleted_total', samples)]
   }
 
   async #refresh(keepsBacklogs: boolean): Promise<void> {
@@ -173,31 +162,12 @@ export class JobRetention {
     )
   }
 
-  #endangered(partitions: readonly HostedPartition[]): readonly HostedPartition[] {
-    return partitions.filter((hosted) =>
-      this.#isNearLimit(hosted, startOf(this.backlogs.retained(hosted))),
-    )
-  }
-
-  /** Jobs cannot be counted after their deletion, which ends at a segment. */
-  async #load(endangered: readonly HostedPartition[]): Promise<void> {
-    const untilMs = this.#deps.ports.clock.nowMs() + loadMs
-    for (const hosted of endangered) {
-      if (!isDeleting(hosted)) continue
-      const start = startOf(this.backlogs.retained(hosted))
-      const ranges = this.#segmentsOf(hosted)
-        .filter(({ next }) => next > start)
-        .map(({ base, next }) => ({ from: Math.max(base, start), to: next }))
-      await this.#counter.load(hosted, ranges, untilMs)
-    }
-  }
-
   #isNearLimit(hosted: HostedPartition, start: number): boolean {
     const limitBytes = hosted.config()['retention.bytes']
     return (
       limitBytes >= 0 &&
       isDeleting(hosted) &&
-      isNearSizeLimit(this.#segmentsOf(hosted), start, limitBytes)
+      bytesFrom(this.#segmentsOf(hosted), start) > warningRatio * limitBytes
     )
   }
 
@@ -207,20 +177,6 @@ export class JobRetention {
       .get(hosted)
       ?.remote.filter(({ next }) => next <= (local[0]?.base ?? Infinity))
     return [...(remote ?? []), ...local]
-  }
-
-  #noteDeleted(hosted: HostedPartition, groupId: string, ranges: readonly OffsetRange[]): void {
-    if (ranges.length === 0) return
-    const { topicName: topic, partition } = hosted
-    const { count, isExact } = this.#counter.countCached(hosted, ranges)
-    if (count === 0) return
-    const { clock, telemetry } = this.#deps.ports
-    this.#deleted.set(topic, {
-      count: count + (this.#deleted.get(topic)?.count ?? 0),
-      isExact: isExact && this.#deleted.get(topic)?.isExact !== false,
-      atMs: longTermOf(clock).nowMs(),
-    })
-    telemetry.log('warn', 'unfinished-jobs-deleted', { groupId, topic, partition, count, isExact })
   }
 }
 

@@ -13,7 +13,6 @@ import { type NodeConfigContext } from '../../../core/config/effective-config.ts
 import { groupConfig } from '../../../core/config/settings/group-settings.ts'
 import { supportsJobLifecycle } from '../../../core/metadata/features.ts'
 import { type PartitionId } from '../../../core/replica/fetch-session.ts'
-import { type HostedPartition } from '../../partitions/hosted-partition.ts'
 import { type Partitions } from '../../partitions/partitions.ts'
 import { type Ports } from '../../ports/ports.ts'
 import { type MetadataPublisher } from '../../quorum/metadata-publisher.ts'
@@ -31,11 +30,11 @@ export interface BacklogDeps {
 const timeoutMs = 2000
 
 export class ShareBacklogs {
-  /** The partitions that had a `retention.bytes` at the last refresh. */
-  sizeLimited: readonly HostedPartition[] = []
+  /** Increases whenever the copy changes. */
+  version = 0
   readonly #deps: BacklogDeps
-  /** The last response of each partition of `__share_group_state`, with the topics that it details. */
-  readonly #byShard = new Map<number, ReadShareBacklogsResponse & { readonly topics: string }>()
+  /** The last response of each partition of `__share_group_state`. */
+  readonly #byShard = new Map<number, ReadShareBacklogsResponse>()
   /** By topic, then by group, then by partition. */
   #byTopic = new Map<TopicId, Map<string, Map<number, ShareBacklog>>>()
   readonly #reads = new Coalescer(async () => this.#readAll())
@@ -107,20 +106,11 @@ export class ShareBacklogs {
   }
 
   async #readAll(): Promise<void> {
-    const { ports, leaderCalls, partitions } = this.#deps
-    const limited = [...partitions.all()].filter(
-      (hosted) => hosted.config()['retention.bytes'] >= 0,
-    )
-    this.sizeLimited = limited
-    const detailedTopics = Array.from(new Set(limited.map((one) => one.topicId)), (topicId) => ({
-      topicId,
-    }))
+    const { ports, leaderCalls } = this.#deps
     const limits = { deadlineAtMs: ports.clock.nowMs() + timeoutMs }
-    const topics = JSON.stringify(detailedTopics)
     const reads = this.#shards().map(async (_, index) => {
-      const known = this.#byShard.get(index)
-      const knownRevision = known?.topics === topics ? known.revision : ''
-      const request = { partition: partitionIndex(index), detailedTopics, knownRevision }
+      const knownRevision = this.#byShard.get(index)?.revision ?? ''
+      const request = { partition: partitionIndex(index), knownRevision }
       const call = { api: 'read-share-backlogs', request } as const
       const read = await leaderCalls.call(
         () => this.#shards()[index]?.leader,
@@ -135,7 +125,8 @@ export class ShareBacklogs {
     this.#isOutdated = responses.includes(undefined)
     const changed = responses.flatMap((response) => response ?? [])
     if (changed.length === 0) return
-    for (const { index, ...response } of changed) this.#byShard.set(index, { ...response, topics })
+    for (const { index, ...response } of changed) this.#byShard.set(index, response)
+    this.version += 1
     const all = [...this.#byShard.values()].flatMap(({ backlogs }) => backlogs)
     this.#byTopic = new Map()
     for (const [topicId, ofTopic] of groupBy(all, (one) => one.topicId)) {

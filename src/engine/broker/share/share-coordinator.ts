@@ -182,7 +182,7 @@ export class ShareCoordinator {
       const revision = `${this.#idOf(states)}/${states.revision}`
       return decided([], {
         revision,
-        backlogs: revision === request.knownRevision ? [] : backlogsOf(states, request, wallMs),
+        backlogs: revision === request.knownRevision ? [] : backlogsOf(states, wallMs),
       })
     }, context)
   }

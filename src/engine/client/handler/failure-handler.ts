@@ -146,7 +146,6 @@ export class FailureHandler<K, V> {
     if (action === 'stop') throw finalError(record, failure)
     if (action === 'dead-letter') await this.#writeDeadLetter(record, content, failure, writer)
     else if (action !== 'skip') throw unknownAction(action)
-    else if (chosen !== 'skip') this.#logDiscarded(record, failure.error)
   }
 
   /**
@@ -236,12 +235,6 @@ export class FailureHandler<K, V> {
     const { cluster, group } = this.#deps
     const reason = `Group ${group} sent ${positionOf(record)} to dead-letter topic ${to}: ${reasonOf(error)}. Further dead-letter records are not logged.`
     cluster.ports.telemetry.log('warn', 'first-dead-letter', { group, reason })
-  }
-
-  #logDiscarded(record: ConsumedRecord<K, V>, error: unknown): void {
-    const { cluster, group } = this.#deps
-    const reason = `Group ${group} discarded ${positionOf(record)}: ${reasonOf(error)}. To keep such records, set the deadLetter option of run.`
-    cluster.ports.telemetry.log('warn', 'record-given-up', { group, reason })
   }
 }
 

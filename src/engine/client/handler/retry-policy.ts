@@ -56,7 +56,7 @@ export function consumerPolicy({ retry, deadLetter }: FailureOptions): RetryPoli
 }
 
 /** The policy of `queue.run`. */
-export function queuePolicy({ retry, deadLetter }: FailureOptions): RetryPolicy {
+export function queuePolicy({ retry }: FailureOptions): RetryPolicy {
   return {
     attempts: retry?.attempts ?? 5,
     backoff: retry?.backoff ?? defaultBackoff,
@@ -64,7 +64,7 @@ export function queuePolicy({ retry, deadLetter }: FailureOptions): RetryPolicy 
     transientBackoff: defaultBackoff,
     when: whenOf(retry),
     // With `stop`, the record would end the run of one worker after another.
-    finalAction: deadLetter === undefined ? 'skip' : 'dead-letter',
+    finalAction: 'dead-letter',
   }
 }
 

@@ -41,7 +41,7 @@ export const retentionFailures = {
     {
       name: 'a share coordinator fails before the first retention check',
       alert: 'QueuePastRetention',
-      says: /retention.ms deletes no records of events/,
+      says: /Retention deletes no records of events/,
       brokerCount: 3,
       settings: {
         ...settings,
@@ -65,15 +65,6 @@ export const retentionFailures = {
       says: /orders takes more than half of retention.bytes/,
       provoke: backlogWith({ 'retention.bytes': '10000' }),
       repair: purge,
-    },
-  ],
-  'jobs-deleted': [
-    {
-      name: 'a backlog exceeds retention.bytes',
-      alert: 'QueueJobsDeleted',
-      says: /deleted unfinished jobs of orders.* 7 since/,
-      settings,
-      provoke: backlogWith({ 'retention.bytes': '0' }),
     },
   ],
 } satisfies Record<string, readonly Failure[]>

@@ -65,7 +65,10 @@ export function addCommand(program: Command): void {
     .command('retry <topic> <id>')
     .description('Run a scheduled, retrying or dead job now')
     .option(...groupOption)
-    .option('--dead-letter <topic>', 'the deadLetter topic of its workers (default: TOPIC.dead)')
+    .option(
+      '--dead-letter <topic>',
+      'the deadLetter topic of its workers (default: TOPIC.GROUP.dead or TOPIC.dead)',
+    )
     .option('--all-groups', 'retry a dead job even if other groups receive it again')
     .action(retry)
   job

@@ -106,41 +106,6 @@ export class RecordCounter {
     }
   }
 
-  /** Reads what `countCached` needs for the local part of these ranges, until `untilMs`. */
-  async load(
-    hosted: HostedPartition,
-    ranges: readonly OffsetRange[],
-    untilMs: number,
-  ): Promise<void> {
-    const cache = this.#cacheOf(hosted)
-    if (cache === undefined) return
-    const pass: Pass = {
-      cache,
-      untilMs,
-      slicer: new TimeSlicer(this.#deps.ports.clock),
-      readsTiered: false,
-      status: 'exact',
-    }
-    for (const { from, to } of ranges)
-      await this.#count(pass, { from: Math.max(from, hosted.log.startOffset()), to })
-  }
-
-  /** Counts without reading. Offsets that are unknown, or that may still be committed, make it an upper limit. */
-  countCached(
-    hosted: HostedPartition,
-    ranges: readonly OffsetRange[],
-  ): { readonly count: number; readonly isExact: boolean } {
-    const index = this.#cacheOf(hosted)?.index
-    const stable = hosted.lastStableOffset()
-    let [knownCount, unknownCount] = [0, 0]
-    for (const { from, to } of ranges) {
-      const { count = 0, next = from } = index?.count({ from, to: Math.min(to, stable) }) ?? {}
-      knownCount += count
-      unknownCount += to - next
-    }
-    return { count: knownCount + unknownCount, isExact: unknownCount === 0 }
-  }
-
   /** A commit is acknowledged before its markers are written, and its producer expects to find its jobs. */
   async #awaitMarkers(
     partitions: ReadonlySet<HostedPartition | undefined>,

@@ -31,12 +31,33 @@ export interface ScanDeps {
 /** What a read allows for each offset that is needed. */
 const readBytes = { perOffset: 1024, least: 65_536, most: 1_048_576 }
 
-/** Reads once from the start of a range below the high watermark. A `pending` read may succeed later. */
+interface BatchPosition {
+  readonly slice: Uint8Array
+  readonly at: number
+}
+
+/** Like `readCommitted`, and lists the offsets that hold a record. */
 export async function scanRecords(
   deps: ScanDeps,
   hosted: HostedPartition,
   range: OffsetRange,
 ): Promise<ScannedRange | 'pending' | 'failed'> {
+  const read = await readCommitted(deps, hosted, range, async (batches) => runsOf(deps, batches))
+  if (typeof read === 'string') return read
+  const { value: runs, ...scanned } = read
+  return { ...scanned, runs }
+}
+
+/**
+ * Reads once from the start of a range below the high watermark, and passes the committed batches to `visit`, which must
+ * not keep them. A `pending` read may succeed later.
+ */
+export async function readCommitted<T>(
+  deps: ScanDeps,
+  hosted: HostedPartition,
+  range: OffsetRange,
+  visit: (batches: Iterable<BatchPosition>) => Promise<T>,
+): Promise<(Omit<ScannedRange, 'runs'> & { readonly value: T }) | 'pending' | 'failed'> {
   const { log, producers } = hosted
   const from = offset(range.from)
   const upTo = offset(
@@ -67,8 +88,8 @@ export async function scanRecords(
       return 'pending'
     const aborted = remote?.aborted ?? producers.abortedIn(from, to)
     const filter = new CommittedBatches(aborted, producers.openTransactions())
-    const runs = await runsOf(deps, slices, filter)
-    return { from, to, bytes, runs, open: [...filter.omittedOpen] }
+    const value = await visit(filter.batchesIn(slices))
+    return { from, to, bytes, value, open: [...filter.omittedOpen] }
   } catch (cause) {
     if (cause instanceof MalformedBytesError || cause instanceof StorageFault) return 'failed'
     throw cause
@@ -79,19 +100,16 @@ export async function scanRecords(
 
 async function runsOf(
   { ports }: ScanDeps,
-  slices: readonly Uint8Array[],
-  filter: CommittedBatches,
+  batches: Iterable<BatchPosition>,
 ): Promise<readonly OffsetRange[]> {
   const slicer = new TimeSlicer(ports.clock)
   const runs: OffsetRange[] = []
-  for (const slice of slices)
-    for (let at = 0; at < slice.length; at += batchBytes(slice, at)) {
-      if (!filter.has(slice, at)) continue
-      const from = baseOffset(slice, at)
-      const to = lastOffset(slice, at) + 1
-      if (recordCount(slice, at) === to - from) appendRange(runs, from, to)
-      else await appendRecords(runs, await openBatch(ports.compressor, slice, at), slicer)
-    }
+  for (const { slice, at } of batches) {
+    const from = baseOffset(slice, at)
+    const to = lastOffset(slice, at) + 1
+    if (recordCount(slice, at) === to - from) appendRange(runs, from, to)
+    else await appendRecords(runs, await openBatch(ports.compressor, slice, at), slicer)
+  }
   return runs
 }
 
@@ -124,7 +142,13 @@ class CommittedBatches {
     this.#openFrom = new Map(open.map((one) => [one.producerId, one.first]))
   }
 
-  has(slice: Uint8Array, at: number): boolean {
+  *batchesIn(slices: readonly Uint8Array[]): Generator<BatchPosition> {
+    for (const slice of slices)
+      for (let at = 0; at < slice.length; at += batchBytes(slice, at))
+        if (this.#has(slice, at)) yield { slice, at }
+  }
+
+  #has(slice: Uint8Array, at: number): boolean {
     if (isControl(slice, at) || recordCount(slice, at) === 0) return false
     if (!isTransactional(slice, at)) return true
     const id = producerId(slice, at)

@@ -181,7 +181,7 @@ export class DeadLetterAdmin {
 
   /**
    * Discards dead-letter records and resolves with their count. Records in a dead-letter topic remain in its log until
-   * retention deletes them.
+   * retention deletes them, which it does only after a retry or this call.
    */
   async delete(topic: NamedTopic, options: DeadLetterSelector & CallOptions = {}): Promise<number> {
     return (await this.#change(nameOf(topic), 'cancel', options)).count

@@ -3,14 +3,23 @@
  * log, so the offsets of retried and deleted records are written to a companion topic, `TOPIC.settled`, and skipped
  * from then on. Other consumers of the dead-letter topic still see those records.
  */
-import { textOf, utf8 } from '../../../../base/bytes.ts'
 import { type TopicDescription } from '../../../../core/api/metadata.ts'
-import { partitionOrigins, type TopicOrigin } from '../../../../core/config/record-origins.ts'
-import { settledTopic, settledTopicConfigs } from '../../../../core/ownership/names.ts'
+import {
+  isDeadLetterName,
+  settledTopic,
+  settledTopicConfigs,
+} from '../../../../core/ownership/names.ts'
 import {
   type ParsedDeadLetter,
   readDeadLetter,
 } from '../../../../core/record/dead-letter-headers.ts'
+import {
+  decodeHandledRanges,
+  encodeHandledRanges,
+  HandledOffsets,
+  type HandledRange,
+  type HandledRanges,
+} from '../../../../core/record/handled-dead-letters.ts'
 import { requestAnyBroker, existingTopic } from '../../cluster/request-any-broker.ts'
 import { type ConsumedRecord } from '../../consumer/consumed-record.ts'
 import { errorOfRejection, SluiceError } from '../../errors.ts'
@@ -23,16 +32,6 @@ import { readTopic, type TopicReadDeps } from '../../admin/read-topic.ts'
 export interface StoredDeadLetter extends ParsedDeadLetter {
   readonly record: ConsumedRecord<Uint8Array, Uint8Array | undefined>
 }
-
-/** A record of `TOPIC.settled`, as JSON: `{"topicId":"…","action":"retry","partition":0,"ranges":[[3,5]]}` for offsets 3 and 4. */
-interface HandledRanges {
-  readonly topicId: string
-  readonly action: string
-  readonly partition: number
-  readonly ranges: readonly Range[]
-}
-
-type Range = [from: number, to: number]
 
 export type DeadLetterAction = 'list' | 'retry' | 'cancel'
 
@@ -60,11 +59,16 @@ export class DeadLetterTopic {
   }
 
   /**
-   * Yields the records that are not marked as handled. If the first record is not a dead-letter record, the topic is
-   * not read further.
+   * Yields the records that are not marked as handled. A topic whose first record is no dead-letter record is not read
+   * further, unless its name or its `.settled` topic shows that it is a dead-letter topic.
    */
   unhandled(): AsyncGenerator<StoredDeadLetter> {
     return this.#readExcept(async () => this.#readHandled())
+  }
+
+  /** Like `unhandled`, but it also yields the handled records that retention has not deleted yet. */
+  all(): AsyncGenerator<{ readonly letter: StoredDeadLetter; readonly isHandled: boolean }> {
+    return this.#read(async () => this.#readHandled())
   }
 
   /**
@@ -81,7 +85,7 @@ export class DeadLetterTopic {
       topics.push(this.#settledName)
       return this.#readHandled().catch((cause: unknown) => {
         if (!isAuthorizationError(cause)) throw cause
-        return new Map<number, Range[]>()
+        return new HandledOffsets(this.id, [])
       })
     })
     for await (const deadLetter of deadLetters) {
@@ -93,21 +97,31 @@ export class DeadLetterTopic {
     return { sinks: action === 'retry' ? [...origins] : [], settled }
   }
 
-  async *#readExcept(
-    readSettled: () => Promise<Map<number, Range[]>>,
-  ): AsyncGenerator<StoredDeadLetter> {
-    let settled: Map<number, Range[]> | undefined
+  async *#readExcept(readSettled: () => Promise<HandledOffsets>): AsyncGenerator<StoredDeadLetter> {
+    for await (const { letter, isHandled } of this.#read(readSettled)) if (!isHandled) yield letter
+  }
+
+  async *#read(readSettled: () => Promise<HandledOffsets>): ReturnType<DeadLetterTopic['all']> {
+    let settled: HandledOffsets | undefined
     for await (const record of readTopic(this.#deps, this.#topic.name)) {
       const deadLetter = parseDeadLetter(record)
-      if (deadLetter === undefined && settled === undefined) return
+      if (deadLetter === undefined && settled === undefined && !(await this.#isKnown())) return
       settled ??= await readSettled()
-      // Offsets ascend within a partition and the ranges are sorted in descending order, so passed ranges are popped
-      // from the end.
-      const ranges = settled.get(record.partition) ?? []
-      while ((ranges.at(-1)?.[1] ?? Infinity) <= record.offset) ranges.pop()
-      if (deadLetter !== undefined && record.offset < (ranges.at(-1)?.[0] ?? Infinity))
-        yield deadLetter
+      if (deadLetter !== undefined)
+        yield { letter: deadLetter, isHandled: settled.has(record.partition, record.offset) }
     }
+  }
+
+  /** A caller who may not describe the `.settled` topic goes by the records. */
+  async #isKnown(): Promise<boolean> {
+    const { cluster, deadline } = this.#deps
+    if (isDeadLetterName(this.#topic.name)) return true
+    const settled = await existingTopic(cluster, this.#settledName, deadline()).catch(
+      (cause: unknown) => {
+        if (!isAuthorizationError(cause)) throw cause
+      },
+    )
+    return settled !== undefined
   }
 
   /**
@@ -133,7 +147,7 @@ export class DeadLetterTopic {
     action: string,
     deadLetters: readonly StoredDeadLetter[],
   ): Promise<void> {
-    const byPartition = new Map<number, Range[]>()
+    const byPartition = new Map<number, HandledRange[]>()
     for (const { partition, offset } of deadLetters.map(({ record }) => record)) {
       const ranges = byPartition.get(partition) ?? []
       byPartition.set(partition, ranges)
@@ -142,35 +156,25 @@ export class DeadLetterTopic {
       else ranges.push([offset, offset + 1])
     }
     const sent = Array.from(byPartition, async ([partition, ranges]) => {
-      const settled: HandledRanges = { topicId: this.id, action, partition, ranges }
-      return producer.send(this.#settledName, { value: utf8(JSON.stringify(settled)) })
+      const value = encodeHandledRanges({ topicId: this.id, action, partition, ranges })
+      return producer.send(this.#settledName, { value })
     })
     await Promise.all(sent)
   }
 
-  /** The handled offset ranges of each partition, in descending order. */
-  async #readHandled(): Promise<Map<number, Range[]>> {
+  async #readHandled(): Promise<HandledOffsets> {
     const { cluster, deadline } = this.#deps
-    const byPartition = new Map<number, Range[]>()
     this.#settledTopicExists =
       (await existingTopic(cluster, this.#settledName, deadline())) !== undefined
-    if (!this.#settledTopicExists) return byPartition
-    let origins: readonly TopicOrigin[] | undefined
-    for await (const record of readTopic(this.#deps, this.#settledName)) {
-      const { topicId, partition, ranges } = parseHandledRanges(record)
-      let end = Infinity
-      if (topicId !== this.#topic.id) {
-        origins ??= await readOrigins(cluster, this.#topic.name, deadline())
-        end =
-          partitionOrigins(origins, partition).find((one) => one.topicId === topicId)?.endOffset ??
-          0
-      }
-      const known = byPartition.get(partition) ?? []
-      for (const [from, to] of ranges) if (from < end) known.push([from, Math.min(to, end)])
-      byPartition.set(partition, known)
-    }
-    for (const ranges of byPartition.values()) ranges.sort(([left], [right]) => right - left)
-    return byPartition
+    const all: HandledRanges[] = []
+    if (this.#settledTopicExists)
+      for await (const record of readTopic(this.#deps, this.#settledName))
+        all.push(parseHandledRanges(record))
+    const hasOtherIds = all.some(({ topicId }) => topicId !== this.id)
+    const origins = hasOtherIds ? await readOrigins(cluster, this.#topic.name, deadline()) : []
+    const handled = new HandledOffsets(this.id, origins)
+    for (const ranges of all) handled.add(ranges)
+    return handled
   }
 }
 
@@ -180,13 +184,8 @@ function parseDeadLetter(record: StoredDeadLetter['record']): StoredDeadLetter |
 }
 
 function parseHandledRanges({ topic, offset, value }: StoredDeadLetter['record']): HandledRanges {
-  try {
-    const settled = JSON.parse(textOf(value ?? new Uint8Array(0))) as HandledRanges // decoder: checked below
-    if (settled.ranges.every(([from, to]) => Number.isInteger(from) && Number.isInteger(to)))
-      return settled
-  } catch {
-    // Reported by the error below.
-  }
+  const handled = decodeHandledRanges(value)
+  if (handled !== undefined) return handled
   const message = `${topic} is reserved for tracking handled dead-letter records, but has an unrelated record at offset ${offset}: use another name for that topic`
   throw new SluiceError('DESERIALIZATION_FAILED', message)
 }

@@ -7,6 +7,7 @@ import { topicsById } from '../../group/topics-by-id.ts'
 import { rejectOption } from '../../handler/options.ts'
 import { checkSelector } from '../../option-checks.ts'
 import { type NamedTopic, nameOf } from '../../topic-handle.ts'
+import { DeadJobs } from './dead-jobs.ts'
 import { discardJobs } from './discard-jobs.ts'
 import {
   checkJobId,
@@ -47,11 +48,13 @@ export class JobAdmin {
   readonly #deps: JobAdminDeps
   readonly #finder: JobFinder
   readonly #lister: JobLister
+  readonly #dead: DeadJobs
 
   constructor(deps: JobAdminDeps) {
     this.#deps = deps
     this.#finder = new JobFinder(deps.cluster, deps.scheduledClient)
-    this.#lister = new JobLister(deps, this.#finder)
+    this.#dead = new DeadJobs(deps, this.#finder)
+    this.#lister = new JobLister(deps, this.#finder, this.#dead)
   }
 
   async get(topic: NamedTopic, id: string, options: GetJobOptions): Promise<JobInfo | undefined> {
@@ -60,7 +63,7 @@ export class JobAdmin {
       isWhole: options.wholeRecord === true,
     }
     const job = await this.#finder.find(query)
-    return job && this.#infoOf(job, query)
+    return this.#withDeadLetter(job && (await this.#infoOf(job, query)), query)
   }
 
   async list(topic: NamedTopic, options: JobListOptions): Promise<readonly JobInfo[]> {
@@ -110,6 +113,11 @@ export class JobAdmin {
     const query = this.#queryOf('retryJob', topic, id, options)
     const job = await this.#finder.find(query)
     const state = job && (await this.#infoOf(job, query))?.state
+    const deadLetter = options.deadLetter === undefined ? undefined : nameOf(options.deadLetter)
+    const dead =
+      state === undefined ? await this.#dead.find({ ...query, deadLetter }, id) : undefined
+    if (dead !== undefined)
+      return { isRetried: await this.#dead.retry(dead, query, options.allGroups), state: 'dead' }
     if (job === undefined || (state !== 'scheduled' && state !== 'retrying' && state !== 'dead'))
       return { isRetried: false, state }
     const { cluster, scheduledClient } = this.#deps
@@ -142,7 +150,7 @@ export class JobAdmin {
       job?.type === 'logged' && isProven
         ? loggedInfo(job.topic, job.description, {})
         : job && (await this.#infoOf(job, query))
-    return resultOf(info, query)
+    return resultOf(info ?? (await this.#withDeadLetter(undefined, query)), query)
   }
 
   /** Resolves with false if the job is no longer scheduled. */
@@ -200,6 +208,13 @@ export class JobAdmin {
     if (job.type === 'delayed') return { id, ...delayedInfo(job) }
     const [info] = await this.#lister.infosOf(job.topic, [job.description], query)
     return info && { ...info, id }
+  }
+
+  /** The dead-letter record of a job outlasts its status and its record. */
+  async #withDeadLetter(info: JobInfo | undefined, query: JobQuery): Promise<JobInfo | undefined> {
+    if (info !== undefined && (info.state !== 'dead' || info.valueBytes !== undefined)) return info
+    const dead = await this.#dead.find(query, query.id)
+    return dead === undefined ? info : { ...(await this.#dead.infoOf(dead, query)), ...info }
   }
 
   #queryOf(method: string, topic: NamedTopic, id: string, options: JobOptions): JobQuery {

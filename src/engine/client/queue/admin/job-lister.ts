@@ -22,6 +22,7 @@ import { awaitTopic } from '../../cluster/topic-lookup.ts'
 import { SluiceError } from '../../errors.ts'
 import { rejectOption } from '../../handler/options.ts'
 import { type GroupAdminDeps } from '../../admin/group-admin.ts'
+import { type DeadJobs } from './dead-jobs.ts'
 import { pendingPauseMs, requestUntilExact } from './exact-counts.ts'
 import { type JobFinder, type JobQuery } from './job-finder.ts'
 import { type JobPreview, readPreviews } from './job-records.ts'
@@ -43,14 +44,18 @@ type LevelQuery = QueueQuery & { readonly topicId: TopicId }
 
 const listedCountMax = 1000
 const readConcurrencyMax = 8
+/** The dead-letter records that a count reads if it need not be exact. */
+const quickDeadCountMax = 2000
 /** The states that an offset without a job can appear to have. */
 const inferredStates = jobStates.filter((state) => state !== 'scheduled')
 
 export class JobLister {
   readonly #deps: JobAdminDeps
   readonly #finder: JobFinder
+  readonly #dead: DeadJobs
 
-  constructor(deps: JobAdminDeps, finder: JobFinder) {
+  constructor(deps: JobAdminDeps, finder: JobFinder, dead: DeadJobs) {
+    this.#dead = dead
     this.#deps = deps
     this.#finder = finder
   }
@@ -68,9 +73,11 @@ export class JobLister {
       rejectOption('key must be a string')
     const readCount = key === undefined ? countMax : listedCountMax
     const lists: (readonly JobInfo[])[] = []
+    const dead = state === 'dead' ? await this.#dead.corrections(query) : undefined
     for await (const { name: topic, id: topicId } of this.#finder.topicsOf(query)) {
       const level = { ...query, topic, topicId }
-      if (state !== 'scheduled') lists.push(await this.#listLogged(level, state, readCount))
+      if (dead !== undefined) lists.push(await this.#listDead(level, dead, readCount))
+      else if (state !== 'scheduled') lists.push(await this.#listLogged(level, state, readCount))
       if (state === 'scheduled' || state === 'dead')
         lists.push(await this.#listDelayed(level, state, readCount))
     }
@@ -134,6 +141,10 @@ export class JobLister {
       for (const state of inferredStates)
         if (counts[state] > 0 && !verified.includes(state)) inexact.add(state)
     })
+    const isQuick = quick || !exact.includes('dead')
+    const dead = await this.#dead.corrections(query, isQuick ? quickDeadCountMax : Infinity)
+    sums.dead = Math.max(0, sums.dead + dead.forgotten.length - dead.handled.length)
+    if (!dead.isComplete) inexact.add('dead')
     return inexact.size === 0
       ? sums
       : { ...sums, approximate: jobStates.filter((state) => inexact.has(state)) }
@@ -205,6 +216,31 @@ export class JobLister {
       if (infos.length >= countMax || jobs.length < count || count === jobCountMax) return infos
       count = Math.min(4 * count, jobCountMax)
     }
+  }
+
+  async #listDead(
+    level: LevelQuery,
+    { jobs, forgotten, handled }: Awaited<ReturnType<DeadJobs['corrections']>>,
+    countMax: number,
+  ): Promise<readonly JobInfo[]> {
+    const keyOf = (job: Pick<JobInfo, 'topic' | 'partition' | 'offset'>): string =>
+      `${job.topic} ${job.partition} ${job.offset}`
+    const omitted = new Set(handled.map(keyOf))
+    const letters = new Map(jobs.map((job) => [keyOf(job), job]))
+    const logged = await this.#listLogged(
+      level,
+      'dead',
+      Math.min(countMax + omitted.size, jobCountMax),
+    )
+    const all = [
+      ...logged.filter((job) => !omitted.has(keyOf(job))),
+      ...forgotten.filter(({ topic }) => topic === level.topic),
+    ]
+    return mapBounded(readConcurrencyMax, all.slice(0, countMax), async (job) => {
+      if (!('state' in job)) return this.#dead.infoOf(job, level)
+      const letter = job.valueBytes === undefined ? letters.get(keyOf(job)) : undefined
+      return letter === undefined ? job : { ...(await this.#dead.infoOf(letter, level)), ...job }
+    })
   }
 
   /** A delayed job is dead if it could not be written to its topic. */

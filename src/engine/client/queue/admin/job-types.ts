@@ -63,11 +63,11 @@ export interface JobOptions extends CallOptions {
   readonly group: string
 }
 
-/** The number of a queue's jobs in each state. A finished job counts while its status is kept. */
+/** The number of a queue's jobs in each state. A finished job counts while its status is kept, and a dead one until it is retried or deleted. */
 export type JobCounts = Readonly<Record<JobState, number>> & {
   /**
    * The states whose counts are only upper limits, because they may include transaction markers and aborted or compacted
-   * jobs. Absent if all counts are exact.
+   * jobs. `dead` may also be too low, if its dead-letter topic was not read to the end. Absent if all counts are exact.
    */
   readonly approximate?: readonly JobState[]
 }
@@ -117,7 +117,7 @@ export interface CancelledJob {
 
 /** Options of `queues.retryJob`. */
 export interface RetryJobOptions extends JobOptions {
-  /** The `deadLetter` topic of the group's workers. The job's record there is marked as retried. Default: `TOPIC.dead`. */
+  /** The `deadLetter` topic of the group's workers. The job's record there is marked as retried. Default: `TOPIC.GROUP.dead` or `TOPIC.dead`. */
   readonly deadLetter?: NamedTopic | undefined
   /** The `retry.topic` of the group's workers. Default: `TOPIC.GROUP.retry`. */
   readonly retryTopic?: NamedTopic | undefined

@@ -79,7 +79,12 @@ export async function requeue(
     const plain = { key, value, headers, ...(partition < count && { partition }) }
     const uniqueId = group === queueOf(topic) ? uniqueIdIn(headers) : undefined
     const written = await (uniqueId === undefined
-      ? write(writer, topic, plain, call.keepsIds === true && isDead ? jobId : undefined)
+      ? write(
+          writer,
+          topic,
+          plain,
+          call.keepsIds === true && (isDead || job?.state === 'unknown') ? jobId : undefined,
+        )
       : writer.send(topic, {
           ...plain,
           ...uniqueFields(uniqueId),

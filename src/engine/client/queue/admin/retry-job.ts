@@ -1,6 +1,11 @@
 /** Makes a job run again now, wherever it is: in `__scheduled`, in a backoff, or dead. Every step can be repeated. */
 import { producerDefaults } from '../../../../core/config/client-defaults.ts'
-import { defaultRetryTopic, deadJobsTopic, queueOf } from '../../../../core/ownership/names.ts'
+import {
+  defaultRetryTopic,
+  deadJobsTopic,
+  deadLetterTopicsOf,
+  queueOf,
+} from '../../../../core/ownership/names.ts'
 import { jobIdIn, withJobIdHeader } from '../../../../core/record/job-id-header.ts'
 import { parseRecordId, recordIdOf } from '../../../../core/record/record-id.ts'
 import { retryNameOf } from '../../../../core/record/retry-headers.ts'
@@ -71,7 +76,7 @@ async function retryDead(
   } = job
   const deps = { cluster, deadline: () => retry.deadline }
   const original = await readRecordAt(deps, { topic, partition, offset })
-  const name = nameOf(options.deadLetter ?? deadJobsTopic(queueOf(topic)))
+  const name = nameOf(options.deadLetter ?? (await defaultDeadLetterOf(topic, retry)))
   await new RetryRouter(deps, options).requireSoleReader({ topic, group }, name, id)
   const { letters = [], from } = await lettersOf(
     deps,
@@ -125,6 +130,15 @@ async function retryDead(
   } finally {
     await producer.close({ timeoutMs: 0 }).catch(() => undefined) // every send was awaited
   }
+}
+
+async function defaultDeadLetterOf(
+  topic: string,
+  { cluster, group, deadline }: RetryCall,
+): Promise<string> {
+  const existing = Array.from((await topicsById(cluster, deadline)).values(), ({ name }) => name)
+  const found = deadLetterTopicsOf(topic, group).find((name) => existing.includes(name))
+  return found ?? deadJobsTopic(queueOf(topic))
 }
 
 /** A worker that crashed may have written the record of one job twice. */

@@ -6,6 +6,7 @@ import { queueDefinitionKey } from '../../../../core/config/settings/queue-defin
 import { queueLimitsOf } from '../../../../core/config/settings/queue-limits.ts'
 import {
   deadJobsTopic,
+  deadLetterTopicConfigs,
   priorityOf,
   priorityParentOf,
   priorityTopic,
@@ -205,7 +206,7 @@ export class QueueDeclarer {
       if (existing.includes(topic)) await this.#checkTopic(topic)
       else {
         const spec = {
-          config: { 'cleanup.policy': 'delete' },
+          config: levels.includes(topic) ? { 'cleanup.policy': 'delete' } : deadLetterTopicConfigs,
           ...(partitions !== undefined && { partitions }),
         }
         await this.#admin.createTopic(topic, { ...spec, ifNotExists: true, ...this.#call() })

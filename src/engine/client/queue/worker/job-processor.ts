@@ -53,6 +53,9 @@ export interface JobProcessorDeps<K, V> {
   readonly retryTopic: string
   /** Creates the retry topic if it does not exist. A handler may request a long delay, whatever `retry.backoff` is. */
   readonly requireRetryTopic: () => Promise<void>
+  readonly deadLetter: string
+  /** Creates the default dead-letter topic if it does not exist. */
+  readonly requireDeadLetterTopic: () => Promise<void>
   readonly admission: Admission
   readonly handler: QueueHandler<K, V>
   readonly options: QueueRunOptions<K, V> & { readonly [workerVersion]?: number }
@@ -97,7 +100,8 @@ export class JobProcessor<K, V> {
   #jitter = { ms: 0, untilMs: -Infinity }
 
   constructor(deps: JobProcessorDeps<K, V>) {
-    const { cluster, group, options } = deps
+    const { cluster, group } = deps
+    const options = { ...deps.options, deadLetter: deps.deadLetter }
     const policy = queuePolicy(options)
     this.#deps = deps
     this.#reporter = new JobReporter(deps)
@@ -408,7 +412,11 @@ export class JobProcessor<K, V> {
     const read = (): ConsumedRecord<K, V> => this.#originalOf(job, job.restore()).record
     try {
       const jobId = jobIdOf(this.#originalOf(job, job.restore()))
-      await this.#failures.giveUp(read, { ...failure, jobId }, this.#deps.producer())
+      const send: RecordWriter['send'] = async (topic, record) => {
+        await this.#deps.requireDeadLetterTopic()
+        return this.#deps.producer().send(topic, record)
+      }
+      await this.#failures.giveUp(read, { ...failure, jobId }, { send })
     } catch (cause) {
       throw withRecoveryHint(cause, failure)
     } finally {

@@ -89,11 +89,14 @@ export interface QueueRunOptions<K = unknown, V = unknown> {
     /** Topic for records whose backoff exceeds a minute. It is created when needed. Default: `TOPIC.GROUP.retry`. */
     readonly topic?: NamedTopic
   }
-  /** Dead-letter topic for records whose last attempt failed, as in `consumer.run`. It must exist. */
+  /**
+   * Dead-letter topic for records whose last attempt failed, as in `consumer.run`. It must exist. Default:
+   * `TOPIC.GROUP.dead`, or `TOPIC.dead` if the group has the topic's name, which is created when needed.
+   */
   readonly deadLetter?: NamedTopic
   /**
-   * Chooses the action after the last failed attempt. Default: `dead-letter` if `deadLetter` is set, otherwise `skip`
-   * with a warning; `stop` for an error that would affect every record, such as a missing ACL.
+   * Chooses the action after the last failed attempt. Default: `dead-letter`, or `stop` for an error that would affect
+   * every record, such as a missing ACL. Only `skip` discards a record.
    */
   readonly onFailure?: NonNullable<RunOptions<K, V>['onFailure']>
   /** Called after every failed attempt, as in `consumer.run`. Default: none. */

@@ -1,9 +1,10 @@
 /**
  * The topics of one `queue.run`: the queue's own, its retry topic and its dead-letter topic. It checks them at the start,
- * keeps their metadata current until `release`, and creates the retry topic when it is first needed.
+ * keeps their metadata current until `release`, and creates the retry topic and the default dead-letter topic when they are first needed.
  */
 import { type TopicDescription } from '../../../../core/api/metadata.ts'
-import { defaultRetryTopic } from '../../../../core/ownership/names.ts'
+import { producerDefaults } from '../../../../core/config/client-defaults.ts'
+import { defaultDeadLetterTopic, defaultRetryTopic } from '../../../../core/ownership/names.ts'
 import { Notifier } from '../../../runtime/notifier.ts'
 import { type ClusterView } from '../../cluster/cluster-view.ts'
 import { type Deadline } from '../../cluster/deadline.ts'
@@ -11,10 +12,11 @@ import { requirePermissions } from '../../cluster/permissions.ts'
 import { awaitCluster, awaitTopic } from '../../cluster/topic-lookup.ts'
 import { SluiceError } from '../../errors.ts'
 import { nameOf } from '../../topic-handle.ts'
+import { createShareGroup } from '../jobs/create-share-group.ts'
 import { discardFormerRetries } from './former-retries.ts'
 import { needsRetryTopic } from './job-processor.ts'
 import { type QueueRunOptions } from './queue-options.ts'
-import { awaitRetryTopic, prepareRetryTopic } from './retry-topic.ts'
+import { awaitRetryTopic, prepareDeadLetterTopic, prepareRetryTopic } from './retry-topic.ts'
 import { type SharedTopic } from './share-fetcher.ts'
 
 interface QueueSpec<K, V> extends SharedTopic<K, V> {
@@ -27,15 +29,17 @@ const creationMsMax = 10_000
 
 export class QueueTopics<K, V> {
   readonly retryTopic: string
+  readonly deadLetter: string
   readonly #cluster: ClusterView
   readonly #spec: QueueSpec<K, V>
-  readonly #deadLetter: string | undefined
   /** Aborts when the run is asked to stop. */
   readonly #signal: AbortSignal
   readonly #used = new Set<string>()
   readonly #created = new Notifier()
   /** Set once the retry topic is known to exist, or while it is being created. */
   #creating: Promise<void> | undefined
+  /** Likewise for the dead-letter topic. */
+  #creatingDeadLetter: Promise<void> | undefined
 
   /** Throws `INVALID_ARGUMENT` unless the three topics differ. */
   constructor(cluster: ClusterView, spec: QueueSpec<K, V>, signal: AbortSignal) {
@@ -44,8 +48,8 @@ export class QueueTopics<K, V> {
     this.#spec = spec
     this.#signal = signal
     this.retryTopic = nameOf(options.retry?.topic ?? defaultRetryTopic(topic.name, group))
-    this.#deadLetter = options.deadLetter === undefined ? undefined : nameOf(options.deadLetter)
-    if (new Set([topic.name, this.retryTopic, this.#deadLetter]).size < 3) {
+    this.deadLetter = nameOf(options.deadLetter ?? defaultDeadLetterTopic(topic.name, group))
+    if (new Set([topic.name, this.retryTopic, this.deadLetter]).size < 3) {
       const message =
         'the queue, its retry topic and its dead-letter topic must be three different topics'
       throw new SluiceError('INVALID_ARGUMENT', message)
@@ -54,8 +58,9 @@ export class QueueTopics<K, V> {
 
   /** Waits for the cluster, then checks permissions and topics. Returns the topics to consume. */
   async prepare(): Promise<readonly SharedTopic<K, V>[]> {
-    const [cluster, signal, deadLetter] = [this.#cluster, this.#signal, this.#deadLetter]
+    const [cluster, signal] = [this.#cluster, this.#signal]
     const { topic, group, from, options } = this.#spec
+    const deadLetter = options.deadLetter === undefined ? undefined : this.deadLetter
     const { retryTopic } = this
     const isNeeded = needsRetryTopic(options)
     const deadline = { atMs: Infinity, signal }
@@ -82,6 +87,16 @@ export class QueueTopics<K, V> {
     await this.#creating
   }
 
+  /** Creates the default dead-letter topic unless it exists. That may take as long as the write that follows. */
+  async requireDeadLetterTopic(): Promise<void> {
+    if (this.#spec.options.deadLetter !== undefined) return
+    this.#creatingDeadLetter ??= this.#createDeadLetterTopic().catch((cause: unknown) => {
+      this.#creatingDeadLetter = undefined
+      throw cause
+    })
+    await this.#creatingDeadLetter
+  }
+
   /** Resolves once any worker has created the retry topic, or with undefined when `signal` aborts. */
   async awaitRetryTopic(signal: AbortSignal): Promise<SharedTopic<K, V> | undefined> {
     const spec = { name: this.retryTopic, group: this.#spec.group, created: this.#created }
@@ -104,7 +119,17 @@ export class QueueTopics<K, V> {
     const source = await this.#awaitTopic(this.#spec.topic.name, deadline)
     await prepareRetryTopic(cluster, { name: retryTopic, isNeeded: true, source }, deadline)
     await this.#awaitTopic(retryTopic, deadline)
+    // This worker may stop before it fetches from the topic, and retention must spare the job all the same.
+    await createShareGroup(cluster, { groupId: this.#spec.group, topics: [retryTopic] }, deadline)
     this.#created.notify()
+  }
+
+  async #createDeadLetterTopic(): Promise<void> {
+    const cluster = this.#cluster
+    const deadline = { atMs: cluster.ports.clock.nowMs() + producerDefaults.deliveryTimeoutMs }
+    const source = await this.#awaitTopic(this.#spec.topic.name, deadline)
+    await prepareDeadLetterTopic(cluster, { name: this.deadLetter, source }, deadline)
+    await this.#awaitTopic(this.deadLetter, deadline)
   }
 
   async #awaitTopic(name: string, deadline: Deadline): Promise<TopicDescription> {

@@ -157,6 +157,8 @@ export class Queue<K, V> {
           topic,
           retryTopic: topics.retryTopic,
           requireRetryTopic: async () => topics.requireRetryTopic(),
+          deadLetter: topics.deadLetter,
+          requireDeadLetterTopic: async () => topics.requireDeadLetterTopic(),
           admission,
           options,
           handler: instrumentHandler(cluster.ports, this, handler),

@@ -5,9 +5,10 @@
  */
 import { textOf } from '../../../../base/bytes.ts'
 import { epoch, offset, partitionIndex } from '../../../../base/id.ts'
+import { type ItemError } from '../../../../core/api/error-code.ts'
 import { type NewTopic } from '../../../../core/api/cluster-admin.ts'
 import { type TopicDescription } from '../../../../core/api/metadata.ts'
-import { retryTopicConfigs } from '../../../../core/ownership/names.ts'
+import { deadLetterTopicConfigs, retryTopicConfigs } from '../../../../core/ownership/names.ts'
 import { nextOffset } from '../../../../core/record/batch-header.ts'
 import { encodeBatch } from '../../../../core/record/batch-writer.ts'
 import {
@@ -124,20 +125,15 @@ export async function prepareRetryTopic(
   deadline: Deadline,
 ): Promise<boolean> {
   const { name, isNeeded, source } = spec
-  const lookup = { topics: [name], createsNothing: true } as const
-  const { topics } = await requestAnyBroker(cluster, 'metadata', lookup, { deadline })
-  const exists = topics[0]?.id !== undefined
+  const exists = await topicExists(cluster, name, deadline)
   if (exists || !isNeeded) return exists
-  const configRequest = { resources: [{ type: 'topic', name: source.name }] } as const
-  const [described] = (
-    await requestAnyBroker(cluster, 'describe-configs', configRequest, { deadline })
-  ).resources
-  const configs = new Map(described?.entries.map(({ key, value }) => [key, value]))
-  const request = { topics: [{ name, ...retryTopicSpec(source, configs) }], validateOnly: false }
-  const { error } =
-    (await requestAnyBroker(cluster, 'create-topics', request, { deadline })).topics[0] ?? {}
-  if (error === undefined && described?.error !== undefined) {
-    const reason = `Topic ${name} has unlimited retention and the cluster's min.insync.replicas. Give it the settings of ${source.name}, which this client cannot read: ${described.error.message}`
+  const { error, unreadable } = await createBeside(
+    cluster,
+    { name, source, configsOf: retryConfigsOf },
+    deadline,
+  )
+  if (error === undefined && unreadable !== undefined) {
+    const reason = `Topic ${name} has unlimited retention and the cluster's min.insync.replicas. Give it the settings of ${source.name}, which this client cannot read: ${unreadable.message}`
     cluster.ports.telemetry.log('warn', 'retry-topic-unbounded', { topic: name, reason })
   }
   if (error === undefined || error.code === 'TOPIC_ALREADY_EXISTS') return true
@@ -149,31 +145,82 @@ export async function prepareRetryTopic(
   throw new SluiceError(error.code, message)
 }
 
+/** Creates the default dead-letter topic of a queue unless it exists. */
+export async function prepareDeadLetterTopic(
+  cluster: ClusterView,
+  spec: { readonly name: string; readonly source: TopicDescription },
+  deadline: Deadline,
+): Promise<void> {
+  if (await topicExists(cluster, spec.name, deadline)) return
+  const configsOf = (): NewTopic['configs'] => deadLetterTopicConfigs
+  const { error } = await createBeside(cluster, { ...spec, configsOf }, deadline)
+  if (error === undefined || error.code === 'TOPIC_ALREADY_EXISTS') return
+  const message = `it cannot be created: ${error.message} The job stays in its queue. Create the topic, or set deadLetter to another one`
+  throw new SluiceError(error.code, message)
+}
+
+async function topicExists(
+  cluster: ClusterView,
+  name: string,
+  deadline: Deadline,
+): Promise<boolean> {
+  const lookup = { topics: [name], createsNothing: true } as const
+  const { topics } = await requestAnyBroker(cluster, 'metadata', lookup, { deadline })
+  return topics[0]?.id !== undefined
+}
+
 /**
- * Plans a topic with the durability and retention of `source`. A job is accepted in `source` once its retry record is
- * written, so the cluster's defaults must not lose that record. If the source's `configs` are unknown, retention is
- * unlimited.
+ * Creates a topic with the durability of `source`. A job leaves `source` once its record is written to the new topic, so
+ * the cluster's defaults must not lose that record. `unreadable` says why the configs of `source` are unknown.
  */
-function retryTopicSpec(
-  { partitions }: TopicDescription,
-  configs: ReadonlyMap<string, string>,
-): Omit<NewTopic, 'name'> {
-  const deletes = configs.get('cleanup.policy')?.includes('delete') === true
-  const limit = (key: string): number => (deletes ? Number(configs.get(key) ?? -1) : -1)
-  // The limit applies per partition, and all retry records may go to one partition.
-  const bytes = Math.min(limit('retention.bytes') * partitions.length, Number.MAX_SAFE_INTEGER)
+async function createBeside(
+  cluster: ClusterView,
+  {
+    name,
+    source,
+    configsOf,
+  }: {
+    readonly name: string
+    readonly source: TopicDescription
+    readonly configsOf: typeof retryConfigsOf
+  },
+  deadline: Deadline,
+): Promise<{ readonly error: ItemError | undefined; readonly unreadable: ItemError | undefined }> {
+  const configRequest = { resources: [{ type: 'topic', name: source.name }] } as const
+  const [described] = (
+    await requestAnyBroker(cluster, 'describe-configs', configRequest, { deadline })
+  ).resources
+  const configs = new Map(described?.entries.map(({ key, value }) => [key, value]))
   const copied = ['min.insync.replicas', 'unclean.leader.election.enable']
-  return {
-    replicationFactor: partitions.reduce(
+  const topic = {
+    name,
+    replicationFactor: source.partitions.reduce(
       (count, { replicas, addingReplicas = [] }) =>
         Math.max(count, replicas.length - addingReplicas.length),
       1,
     ),
     configs: {
       ...Object.fromEntries([...configs].filter(([key]) => copied.includes(key))),
-      ...retryTopicConfigs,
-      'retention.ms': String(limit('retention.ms')),
-      'retention.bytes': String(Math.max(-1, bytes)),
+      ...configsOf(source, configs),
     },
+  }
+  const request = { topics: [topic], validateOnly: false }
+  const { topics } = await requestAnyBroker(cluster, 'create-topics', request, { deadline })
+  return { error: topics[0]?.error, unreadable: described?.error }
+}
+
+/** A retry topic has the retention of its source. If the source's `configs` are unknown, retention is unlimited. */
+function retryConfigsOf(
+  { partitions }: TopicDescription,
+  configs: ReadonlyMap<string, string>,
+): NewTopic['configs'] {
+  const deletes = configs.get('cleanup.policy')?.includes('delete') === true
+  const limit = (key: string): number => (deletes ? Number(configs.get(key) ?? -1) : -1)
+  // The limit applies per partition, and all retry records may go to one partition.
+  const bytes = Math.min(limit('retention.bytes') * partitions.length, Number.MAX_SAFE_INTEGER)
+  return {
+    ...retryTopicConfigs,
+    'retention.ms': String(limit('retention.ms')),
+    'retention.bytes': String(Math.max(-1, bytes)),
   }
 }

@@ -135,14 +135,16 @@ describe.each(Object.entries(runners))('%s', (runner, run) => {
     expect(await fixture.deadReasons()).toEqual([`declined ${attemptCount}`])
   })
 
-  test('if onFailure throws without a dead-letter topic, the run stops and names the record', async () => {
-    await using fixture = await start(['bad'])
-    const options = { retry: { attempts: 1 }, onFailure: fail('oops') }
-    await expect(run(fixture.client, fail('declined'), options)).rejects.toMatchObject({
-      code: 'HANDLER_FAILED',
-      message: expect.stringMatching(/onFailure.*jobs-0 at offset 0.*oops.*declined/) as unknown,
+  // A queue always has a dead-letter topic.
+  if (runner !== 'queue.run')
+    test('if onFailure throws without a dead-letter topic, the run stops and names the record', async () => {
+      await using fixture = await start(['bad'])
+      const options = { retry: { attempts: 1 }, onFailure: fail('oops') }
+      await expect(run(fixture.client, fail('declined'), options)).rejects.toMatchObject({
+        code: 'HANDLER_FAILED',
+        message: expect.stringMatching(/onFailure.*jobs-0 at offset 0.*oops.*declined/) as unknown,
+      })
     })
-  })
 
   test('an onFailure that rethrows the error stops the run, even with a dead-letter topic', async () => {
     await using fixture = await start(['bad'])

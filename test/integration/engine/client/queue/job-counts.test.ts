@@ -5,7 +5,7 @@ import { present } from '../../../../../src/base/assert.ts'
 import { reject } from '../../../../../src/core/api/error-code.ts'
 import { StorageFault } from '../../../../../src/engine/ports/fault.ts'
 import { storeSettings } from '../../tiered/tiered-fixture.ts'
-import { interceptedClient, warningsTo } from '../start-cluster.ts'
+import { interceptedClient } from '../start-cluster.ts'
 import { group, jobs, numbers } from './jobs.ts'
 import { type QueueFixture, startQueue } from './queue-fixture.ts'
 
@@ -237,46 +237,6 @@ test('a leader that hangs does not remove the metric of other queues', async () 
   on.cluster.resume(hung)
   expect(healthy).not.toEqual([])
   expect((await scrape).map(({ value }) => value)).toEqual(healthy.map(() => 1))
-})
-
-test('retention.bytes reports only the jobs that it deletes', async () => {
-  const events: object[] = []
-  await using on = await startIdle({
-    logger: warningsTo((fields) => 'isExact' in fields && events.push(fields)),
-  })
-  await interleave(on)
-  await on.cluster.advance(100)
-  await on.admin.alterConfig(topic, { 'retention.bytes': '0' })
-  await on.cluster.advance(3000)
-  expect(events).toMatchObject([
-    { count: 3, isExact: true },
-    { count: 3, isExact: true },
-  ])
-  await expectWaiting(on, '')
-})
-
-test('retention.bytes does not download tiered jobs to count them', async () => {
-  const events: object[] = []
-  await using on = await startIdle({
-    logger: warningsTo((fields) => 'isExact' in fields && events.push(fields)),
-  })
-  await on.admin.alterConfig(topic, {
-    'remote.storage.enable': 'true',
-    'local.retention.ms': '100',
-  })
-  await send(on.producer, numbers(10))
-  const bytes = present(logsOf(on)[0]?.segments()[0], 'a segment').bytes
-  await on.cluster.waitUntil(() => logsOf(on).every((log) => log.startOffset() === 10), {
-    timeoutMs: 120_000,
-  })
-  await on.admin.alterConfig(topic, { 'retention.bytes': String(bytes + 1) })
-  await on.cluster.advance(30_000)
-  await on.admin.alterConfig(topic, { 'retention.bytes': '0' })
-  await on.cluster.waitUntil(() => events.length === 2, { timeoutMs: 120_000 })
-  expect(events).toMatchObject([
-    { count: 10, isExact: false },
-    { count: 10, isExact: false },
-  ])
 })
 
 test('an unfinished count is a marked upper limit, later ones continue it, and polling reads nothing again', async () => {

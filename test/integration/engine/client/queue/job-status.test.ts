@@ -246,7 +246,7 @@ test('a job whose status was evicted, purged or reset is never reported as compl
   const stateOf = async (id: string) => (await quiet.get(id))?.state
   {
     await using _ = quiet.work(obey, quickRetry)
-    await using __ = busy.work(obey, { ...quickRetry, concurrency: 100 })
+    await using __ = busy.work(obey, { ...quickRetry, concurrency: 100, onFailure: () => 'skip' })
     await quiet.until(long, 'retrying')
     await busy.until(pinned, 'retrying')
     await busy.cancel(pinned)
@@ -267,7 +267,8 @@ test('a job whose status was evicted, purged or reset is never reported as compl
   await shared.admin.groups.resetOffsets('quiet', 'earliest', { topic: 'quiet' })
   expect(await stateOf(dead)).toBe('waiting')
   await shared.admin.groups.resetOffsets('quiet', 'latest', { topic: 'quiet' })
-  expect(await stateOf(dead)).toBeUndefined()
+  // The reset forgets its status, but its dead-letter record remains.
+  expect(await stateOf(dead)).toBe('dead')
 })
 
 test('cancelling a job in a long backoff frees its key, and ends a pending wait for it', async () => {

@@ -151,7 +151,7 @@ test("a backoff of over a minute frees the record's in-flight slot, and the reco
   expect((attempts[1]?.atMs ?? 0) - (attempts[0]?.atMs ?? 0)).toBeGreaterThan(60_000)
 })
 
-test('without a dead-letter topic, a record is discarded with a warning after five attempts', async () => {
+test('without options, a record goes to the default dead-letter topic after five attempts', async () => {
   await using cluster = await startCluster(1)
   const warnings: string[] = []
   const logger = warningsTo((...line) => warnings.push(JSON.stringify(line)))
@@ -167,7 +167,9 @@ test('without a dead-letter topic, a record is discarded with a warning after fi
   await cluster.waitUntil(() => warnings.length > 0)
   await client.close()
   await running
-  expect(warnings).toEqual([expect.stringContaining('discarded jobs-0 at offset 0: try 5')])
+  expect(warnings).toEqual([
+    expect.stringContaining('jobs-0 at offset 0 to dead-letter topic jobs.'),
+  ])
 })
 
 test('a long-running handler keeps its record, even across a leader failover', async () => {

@@ -84,11 +84,7 @@ test('many handlers that wait out an outage add few listeners to any signal, and
   expect(cluster.nowMs() - sinceMs).toBeLessThan(500)
 })
 
-const oops = (): never => {
-  throw new Error('oops')
-}
-
-test('when onFailure throws without a dead-letter topic, the run ends and the record loses no attempt', async () => {
+test('when onFailure stops the run, the record loses no attempt', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await fill(client, ['one'])
@@ -97,9 +93,9 @@ test('when onFailure throws without a dead-letter topic, the run ends and the re
     () => {
       throw new Error('no good')
     },
-    { retry: { attempts: 1 }, onFailure: oops },
+    { retry: { attempts: 1 }, onFailure: () => 'stop' },
   )
-  await expect(failing).rejects.toThrow('oops')
+  await expect(failing).rejects.toThrow('no good')
   const attempts: number[] = []
   await queue.run(async (_record, { attempt }) => {
     attempts.push(attempt)
