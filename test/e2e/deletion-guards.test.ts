@@ -198,6 +198,12 @@ test.each(cuts)(
   },
 )
 
+test('a script may remove an override if the default keeps the records', async () => {
+  const name = await fill(await newTopic({ 'retention.ms': `${24 * hourMs}` }))
+  expect(await script(`config unset topic ${name} retention.ms`)).toMatchObject({ status: 0 })
+  await client.admin.deleteTopic(name)
+})
+
 test('an inherited default and a removed override have the same guards', async () => {
   const name = await fill(await newTopic())
   const defaults = ['cluster', 'broker 1'].map((node) => `config set ${node} log.retention.ms=7`)

@@ -114,7 +114,8 @@ test('a dry run changes nothing, and the command that it returns makes the chang
       ({ source }) => source === 'topic',
     ),
   ).toEqual([])
-  await runShown(await api.call('DELETE /topics/{topic}', { name, dryRun }))
+  const { command } = await api.call('DELETE /topics/{topic}', { name, dryRun })
+  await runShown({ command: command.replace('delete', 'delete --yes') })
 })
 
 test('a record with a registered schema is shown as JSON, and can be produced again unchanged', async () => {

@@ -48,14 +48,19 @@ async function readStored(
   resource: ConfigResource,
   deadline: Deadline,
 ): Promise<StoredConfigs> {
-  const described = resource.type === 'topic' ? resource : ({ type: 'cluster', name: '' } as const)
-  const [entries = [], state] = await Promise.all([
-    client.admin.describeConfig(described).catch(unknownIfFailed),
+  const cluster = { type: 'cluster', name: '' } as const
+  const [ofCluster, state] = await Promise.all([
+    client.admin.describeConfig(cluster).catch(unknownIfFailed),
     requestAnyBroker(client.connection(), 'describe-resources', { checks: [] }, { deadline }).catch(
       unknownIfFailed,
     ),
   ])
-  if (state !== undefined) return storedConfigsOf(state, staticValuesOf(entries))
+  if (state !== undefined) return storedConfigsOf(state, staticValuesOf(ofCluster ?? []))
+  const described = resource.type === 'topic' ? resource : cluster
+  const entries =
+    (resource.type === 'topic'
+      ? await client.admin.describeConfig(resource).catch(unknownIfFailed)
+      : ofCluster) ?? []
   // A caller without permission on the cluster still sees what its topic inherits on one broker.
   const topics = resource.type === 'topic' ? [] : await client.admin.listTopics()
   const configs = [
