@@ -152,6 +152,10 @@ export const missingFeatures: readonly (readonly [string, string])[] = [
     'Java plug-ins: authorizers other than StandardAuthorizer, policies, config providers, principal builders and metric reporters',
     'None. See [Settings that stop a node](#settings-that-stop-a-node).',
   ],
+  [
+    'Adding partitions with Kafka’s tools to a compacted topic with records, or to a topic with Streams state',
+    'Keys would miss their tombstones and state, so CreatePartitions gets `POLICY_VIOLATION`. See [Add partitions](../operations/scaling.md#add-partitions) for the override.',
+  ],
   ['JMX', 'Scrape [`/metrics`](metrics.md).'],
   ['Opening Kafka’s data directories', '[Mirror the topics](../migration/from-kafka.md).'],
 ]

@@ -116,7 +116,7 @@ const delayedJob = { group: 'workers', id: '0-0' }
 const changes: Readonly<Record<ChangeName, readonly [name: string, input?: object]>> = {
   'POST /topics': ['', { name: 'new' }],
   'DELETE /topics/{topic}': ['jobs'],
-  'POST /topics/{topic}/partitions': ['jobs', { partitions: 2 }],
+  'POST /topics/{topic}/partitions': ['jobs', { partitions: 2, force: true }],
   'POST /topics/{topic}/elect': ['jobs'],
   'PATCH /topics/{topic}/config': ['jobs', { 'retention.ms': '5000' }],
   'POST /topics/{topic}/records': ['jobs', { records: [{ value: 'x' }] }],
@@ -150,7 +150,7 @@ const changes: Readonly<Record<ChangeName, readonly [name: string, input?: objec
 }
 
 const commands: Readonly<Record<string, string>> = {
-  apply: '-f FILE --prune',
+  apply: '-f FILE --prune --force',
   'backup restore': 'saved --point=SERIES --store STORE',
   'group reset-offsets': 'billing --to latest',
   'queue purge': 'jobs --group workers --scheduled',
@@ -161,7 +161,7 @@ const commands: Readonly<Record<string, string>> = {
 
 const requests: Readonly<Record<string, object>> = {
   'create-topics': { topics: [{ name: 'new', configs: {} }] },
-  'create-partitions': { topics: [{ name: 'jobs', partitionCount: 2 }] },
+  'create-partitions': { topics: [{ name: 'jobs', partitionCount: 2 }], force: true },
   'alter-configs': {
     resources: [
       { resource: { type: 'topic', name: 'jobs' }, changes: [{ key: 'retention.ms', value: '1' }] },

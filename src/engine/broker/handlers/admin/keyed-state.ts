@@ -89,7 +89,7 @@ function streamsReason(
   if (stateful === undefined)
     return `A group coordinator is unavailable, so it is unknown whether a Streams application keeps state for each partition of ${name}. Try again, or ${override}.`
   return stateful.has(name)
-    ? `A Streams application keeps state for each partition of ${name}. More partitions separate keys from their state. To rebuild that state from the records that the input still has, ${override}, and then run sluice streams reset.`
+    ? `A Streams application keeps state for each partition of ${name}. More partitions separate keys from their state. To rebuild that state from the records that the input still has, ${override}, and then reset the application.`
     : undefined
 }
 
