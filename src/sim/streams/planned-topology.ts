@@ -72,10 +72,11 @@ export function topologyOf(plan: OperatorPlan): Topology {
   const builder = new StreamsBuilder()
   const left = builder.stream(lefts)
   sendWindows(left.groupByKey(), plan)
+  // No partition ever becomes idle, so the last records would wait for their turn indefinitely.
   if (plan.results.includes('digits'))
     left
       .groupBy((value) => value.slice(-1))
-      .aggregate(noNames, addName, { store: 'digits', value: serde.string })
+      .aggregate(noNames, addName, { store: 'digits', value: serde.string, ordered: false })
       .toStream()
       .mapValues((names) => names ?? '', { value: serde.string })
       .to(resultTopics.digits)
