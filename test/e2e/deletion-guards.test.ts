@@ -73,7 +73,7 @@ async function newTopic(config: Values = {}): Promise<string> {
   return name
 }
 
-/** Writes two records that are two hours old and a new one. Partition 0 stays empty. */
+/** Writes two records with timestamps of two hours ago and a new one. Partition 0 stays empty. */
 async function fill(name: string): Promise<string> {
   await using producer = client.producer()
   for (const [partition, ageMs] of [
@@ -110,16 +110,15 @@ const compacted = { 'cleanup.policy': 'compact' }
 /** A change, the number of filled records that it exposes, and the topic's config before. */
 const cuts: readonly (readonly [key: string, value: string, count: number, before: Values])[] = [
   ['retention.ms', '7', 3, {}],
-  ['retention.ms', `${hourMs}`, 2, {}],
-  ['retention.ms', `${24 * hourMs}`, 0, {}],
+  ['retention.ms', `${hourMs}`, 0, {}],
   ['retention.bytes', '1', 3, {}],
   ['retention.bytes', '1000000000', 0, {}],
   ['cleanup.policy', 'compact', 3, {}],
-  ['cleanup.policy', 'delete', 2, { ...compacted, 'retention.ms': `${hourMs}` }],
+  ['cleanup.policy', 'delete', 3, { ...compacted, 'retention.ms': '7' }],
   ['delete.retention.ms', '1', 3, compacted],
   ['min.compaction.lag.ms', '0', 3, { ...compacted, 'min.compaction.lag.ms': `${24 * hourMs}` }],
   ['remote.storage.enable', 'false', 3, { 'remote.storage.enable': 'true' }],
-  ['sluice.iceberg.retention.ms', `${hourMs}`, 2, {}],
+  ['sluice.iceberg.retention.ms', '7', 3, {}],
 ]
 
 test('every config and command whose name suggests a deletion is guarded, or deletes no topic’s records', async () => {

@@ -4,6 +4,13 @@ import { type AcceptedDifference } from './difference.ts'
 export const moreCapable: readonly AcceptedDifference[] = [
   {
     difference:
+      'A Produce response with `INVALID_TIMESTAMP` names the first such record in its message. Kafka lists all of them in `recordErrors`.',
+    reason: 'Validation stops at the first invalid timestamp.',
+    consequence: 'The Java producer reports the same error for every record of the batch.',
+    signatures: [/^Produce \S+record-in-the-future\S* \S+recordErrors: present -> absent$/],
+  },
+  {
+    difference:
       'A resent batch is recognized as a duplicate whenever its sequence numbers were written. Kafka requires the exact bounds of one of the last five batches.',
     reason: 'Sluice tracks ranges of sequence numbers, so more batches can be in flight.',
     consequence: 'A late retry gets its offset instead of `OUT_OF_ORDER_SEQUENCE_NUMBER`.',

@@ -102,7 +102,10 @@ export class RecordCounter {
   }
 
   async #offsets(topic: string, spec: OffsetSpec): Promise<readonly (number | undefined)[]> {
-    const found = await this.#client.admin.listOffsets(topic, spec, this.#callOptions())
+    const found = await this.#client.admin.listOffsets(topic, spec, {
+      ...this.#callOptions(),
+      isByAge: true,
+    })
     return found.map(({ offset }) => offset)
   }
 

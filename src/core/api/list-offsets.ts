@@ -46,6 +46,8 @@ export const listedOffset = shape({
   offset: optional(offset),
   /** Timestamp of the record at that offset. Present only for lookups by timestamp. */
   timestampMs: optional(integer),
+  /** A time by which the records below the query's `datesBefore` were appended. Absent if it is unknown. */
+  appendedAtMs: optional(integer),
   /** The partition's current leader epoch. */
   leaderEpoch: epoch,
   /** The leader epoch of the record at `offset`, or the current one for the latest offset (KIP-320). */
@@ -66,6 +68,10 @@ export const listOffsets = {
         question: offsetQuery,
         /** `earliest` means the local log start offset, excluding tiered storage (KIP-405). */
         isLocal: kafkaOnly(trueOrAbsent),
+        /** `at-time` means the first record that retention keeps if it deletes those from before that time. */
+        isByAge: optional(trueOrAbsent),
+        /** Requests `appendedAtMs` for the records below this offset. */
+        datesBefore: optional(offset),
         /** The client's current leader epoch (KIP-320). If present, it must match the leader's. */
         leaderEpoch: optional(epoch),
       }),

@@ -3,7 +3,7 @@
  * replica keeps a sparse index from offsets to times. Every time is an upper bound: a lost entry delays a deletion, and
  * never causes one.
  */
-import { type Offset } from '../../base/id.ts'
+import { offset, type Offset } from '../../base/id.ts'
 
 /** The records from the previous entry up to `next` were appended by `atMs`, in ms since the Unix epoch. */
 export interface AppendTime {
@@ -95,13 +95,20 @@ export class AppendTimes {
  * would have expired them. It stops at a timestamp in the future, which says nothing about the append.
  */
 export function timesByTimestamps(
-  segments: readonly { readonly next: Offset; readonly maxTimestampMs: number }[],
+  segments: readonly (OffsetSpan & {
+    readonly firstTimestampMs: number
+    readonly maxTimestampMs: number
+  })[],
   wallMs: number,
 ): readonly AppendTime[] {
   const future = segments.findIndex(({ maxTimestampMs }) => maxTimestampMs > wallMs)
   return segments
     .slice(0, future < 0 ? undefined : future)
-    .flatMap(({ next, maxTimestampMs: atMs }) => (atMs < 0 ? [] : { next, atMs }))
+    .flatMap(({ base, next, firstTimestampMs, maxTimestampMs }) => [
+      ...(base + 1 < next ? [{ next: offset(base + 1), atMs: firstTimestampMs }] : []),
+      { next, atMs: maxTimestampMs },
+    ])
+    .filter(({ atMs }) => atMs >= 0)
 }
 
 function intervalOf(ms: number): number {

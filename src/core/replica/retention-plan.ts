@@ -18,7 +18,7 @@ export interface RetainedSegment {
 type SegmentTimes = Pick<RetainedSegment, 'next' | 'maxTimestampMs' | 'appendedAtMs'>
 
 /** The default of `message.timestamp.after.max.ms`. */
-const futureMsMax = 3_600_000
+export const futureMsMax = 3_600_000
 
 /** The retention limits of a log. -1 means unlimited. */
 export interface Retention {

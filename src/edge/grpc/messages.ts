@@ -240,6 +240,8 @@ export interface OffsetQuestion {
   readonly position?: OffsetPosition
   readonly atTimeMs?: number
   readonly leaderEpoch?: number
+  readonly isByAge: boolean
+  readonly datesBefore?: number
   readonly question?: 'position' | 'atTimeMs'
 }
 

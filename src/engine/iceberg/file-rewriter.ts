@@ -69,10 +69,12 @@ export class FileRewriter {
       group.at(-1),
       'the newest file to rewrite',
     )
+    const times = group.flatMap(({ appendedAtMs }) => appendedAtMs ?? [])
     const added = await this.#table.files.writeData(
       this.#table.branch(this.#branch),
       partitioning,
       file,
+      times.length === 0 ? undefined : Math.max(...times),
     )
     return hasUntimed ? { ...added, version } : added
   }

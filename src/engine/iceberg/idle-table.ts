@@ -1,8 +1,10 @@
-/** Maintains a table that has no writer, because it is disabled or its topic is deleted. Its rows still expire. */
+/** Maintains a table that has no writer, because it is disabled or its topic is deleted. Its rows still expire, and its garbage is deleted. */
 import { epoch, type TopicId } from '../../base/id.ts'
 import { dynamicSetting } from '../../core/config/effective-config.ts'
+import { storeMarkKey } from '../../core/config/store-marks.ts'
 import { type RowFilter } from '../../core/iceberg/rows/requests.ts'
-import { idlePolicy } from '../../core/iceberg/table/idle-tables.ts'
+import { hasRowsToDelete, idlePolicy } from '../../core/iceberg/table/idle-tables.ts'
+import { markedRetentionMs } from '../../core/iceberg/table/table-mark.ts'
 import { type TablePolicy } from '../../core/iceberg/table/table-policy.ts'
 import { Notifier } from '../runtime/notifier.ts'
 import { offAbort, onAbort } from '../runtime/on-abort.ts'
@@ -71,10 +73,15 @@ export class IdleTable {
 
   async #maintain(signal: AbortSignal): Promise<boolean> {
     try {
+      const progress = { isFinished: true }
       const hasMore = await this.#inTurn(signal, async (table, policy) => {
         this.#maintenance ??= new TableMaintenance(this.#deps, table)
-        return this.#maintenance.step(policy, { merges: false })
+        const mayContinue = await this.#maintenance.step(policy, { merges: false })
+        progress.isFinished =
+          !this.#maintenance.hasGarbage() && !hasRowsToDelete(table.current().metadata, policy)
+        return mayContinue
       })
+      if (progress.isFinished) await this.#releaseIfDeleted()
       this.#failure = undefined
       return hasMore ?? false
     } catch (cause) {
@@ -84,6 +91,13 @@ export class IdleTable {
       this.#failure = reason
       return false
     }
+  }
+
+  /** The mark of a deleted topic's table without a retention exists only until its last deletion is done. */
+  async #releaseIfDeleted(): Promise<void> {
+    const { marks } = this.#deps
+    const key = storeMarkKey('table', this.#topicId)
+    if (markedRetentionMs(marks.get(key)) === -1) await marks.remove(key)
   }
 
   /** Returns undefined if there is no table. */

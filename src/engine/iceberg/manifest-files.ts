@@ -102,9 +102,10 @@ export class ManifestFiles {
     metadata: TableMetadata,
     partitioning: Partitioning,
     file: EncodedFile,
+    appendedAtMs: number | undefined,
   ): Promise<DataFile> {
     const { bytes, rowCount, partitionValue, columns } = file
-    const path = await this.#store.write('data', metadata.version + 1, bytes)
+    const path = await this.#store.write('data', metadata.version + 1, bytes, appendedAtMs)
     const sizeBytes = bytes.length
     // Also a small one: a commit can have thousands, and they have reached the old generation by now.
     freeBuffer(bytes.buffer, 0)

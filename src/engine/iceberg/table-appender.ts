@@ -1,8 +1,10 @@
 /** Reads a topic from its table's positions, and commits the rows together with the new positions. */
 import { freeBuffer } from '../../base/buffer-refcount.ts'
 import { concatBytes } from '../../base/bytes.ts'
-import { type PartitionIndex } from '../../base/id.ts'
+import { partitionIndex, type PartitionIndex } from '../../base/id.ts'
 import { dynamicSetting } from '../../core/config/effective-config.ts'
+import { type EncodedFile } from '../../core/iceberg/rows/requests.ts'
+import { hasLateRows } from '../../core/iceberg/table/maintenance.ts'
 import { pauseOf, positionAfter } from '../../core/iceberg/table/positions.ts'
 import {
   type Advance,
@@ -20,7 +22,7 @@ import { mapBounded } from '../runtime/semaphore.ts'
 import { type OwnedTable } from './owned-table.ts'
 import { type Encoded, RowEncoding } from './row-encoding.ts'
 import { type TableDeps, TableFault } from './table-deps.ts'
-import { partitionsOf } from './topic-offsets.ts'
+import { partitionsOf, readAppendTime } from './topic-offsets.ts'
 import { type PartitionRead, readTopic, type TopicRead } from './topic-reader.ts'
 
 export type AppendResult = Pick<TopicRead, 'problem' | 'hasMore'>
@@ -121,8 +123,23 @@ export class TableAppender {
     const result = { problem, hasMore: hasMore || encoded.stop !== undefined }
     if (advances.length === 0) return result
     const { schema, invalidCount: invalidRowCount } = encoded
+    const isLate = (file: EncodedFile, atMs: number): boolean =>
+      hasLateRows(file, atMs, policy.commitIntervalMs)
+    let appendedAtMs = this.#deps.ports.clock.wallMs()
+    // A backlog or a rebuild also has old timestamps, but must not restart the retention of its rows.
+    if (encoded.files.some((file) => isLate(file, appendedAtMs))) {
+      const ends = new Map(
+        advances.map(({ partition, to }) => [partitionIndex(partition), to.next]),
+      )
+      appendedAtMs = Math.min(appendedAtMs, await readAppendTime(calls, ends))
+    }
     const added = await mapBounded(uploadConcurrency, encoded.files, async (file) =>
-      files.writeData(metadata, policy.partitioning, file),
+      files.writeData(
+        metadata,
+        policy.partitioning,
+        file,
+        isLate(file, appendedAtMs) ? appendedAtMs : undefined,
+      ),
     )
     const change = { operation: 'append', schema, added, removed: [] } as const
     const snapshot = added.length === 0 ? undefined : await files.writeSnapshot(metadata, change)

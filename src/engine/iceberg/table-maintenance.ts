@@ -26,6 +26,7 @@ export class TableMaintenance {
   readonly #garbage = new Map<string, number>()
   #checkedFenceCount = 1
   #listedAtMs = -Infinity
+  #listedVersion: number | undefined
 
   constructor(deps: TableDeps, table: OwnedTable) {
     this.#deps = deps
@@ -39,6 +40,11 @@ export class TableMaintenance {
       if (await this.#rewrite(policy, branch, merges && branch === 'written')) hasCommitted = true
     await this.#markGarbage(policy)
     return (await this.#removeGarbage()) || hasCommitted
+  }
+
+  /** After a step: whether files await their deletion. */
+  hasGarbage(): boolean {
+    return this.#garbage.size > 0 || this.#listedVersion !== this.#table.current().version
   }
 
   async #rewrite(policy: TablePolicy, branch: Branch, merges: boolean): Promise<boolean> {
@@ -74,6 +80,7 @@ export class TableMaintenance {
     const nowMs = ports.clock.nowMs()
     for (const path of garbage) if (!this.#garbage.has(path)) this.#garbage.set(path, nowMs)
     this.#listedAtMs = nowMs
+    this.#listedVersion = current.version
   }
 
   /** The writer also fences when the warehouse has returned to another state, which may still reference the garbage. */

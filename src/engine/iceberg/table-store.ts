@@ -99,9 +99,14 @@ export class TableStore {
   }
 
   /** Writes a file for the commit of `version`, and returns its path. */
-  async write(kind: FileKind, version: number, bytes: Uint8Array): Promise<string> {
+  async write(
+    kind: FileKind,
+    version: number,
+    bytes: Uint8Array,
+    appendedAtMs?: number,
+  ): Promise<string> {
     const { bucket, prefix, entropy } = this.#options
-    const path = filePath(kind, { version, random: entropy.random(), bytes })
+    const path = filePath(kind, { version, random: entropy.random(), bytes, appendedAtMs })
     await bucket.retried(async () => bucket.put(prefix + path, [bytes]))
     return path
   }

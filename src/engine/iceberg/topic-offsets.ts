@@ -2,6 +2,7 @@
 import {
   type Epoch,
   type NodeId,
+  offset,
   type Offset,
   partitionIndex,
   type PartitionIndex,
@@ -91,4 +92,23 @@ export async function readEnds(
       return [partition, error ?? { lastStableOffset, highWatermark, leaderEpoch }]
     }),
   )
+}
+
+/** A time by which the records below these offsets were appended. Infinity if a leader does not know it. */
+export async function readAppendTime(
+  calls: TopicCalls,
+  ends: ReadonlyMap<PartitionIndex, number>,
+): Promise<number> {
+  const results = await callLeaders(calls, 'list-offsets', [...ends.keys()], (led) => ({
+    partitions: led.map((partition) => ({
+      topicId: calls.topic.id,
+      partition,
+      question: { type: 'latest' as const },
+      datesBefore: offset(ends.get(partition) ?? 0),
+    })),
+  }))
+  let latestMs = 0
+  for (const result of results.values())
+    latestMs = Math.max(latestMs, 'code' in result ? Infinity : (result.appendedAtMs ?? Infinity))
+  return latestMs
 }

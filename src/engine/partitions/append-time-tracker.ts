@@ -71,6 +71,10 @@ export class AppendTimeTracker {
     return this.#times.appendedByMs(next)
   }
 
+  entries(): readonly AppendTime[] {
+    return this.#times.entries()
+  }
+
   segments(): readonly DatedSegment[] {
     return this.dated(this.#log.segments())
   }

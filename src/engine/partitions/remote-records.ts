@@ -7,6 +7,7 @@
  */
 import { type Epoch, type Offset } from '../../base/id.ts'
 import { type EpochEnd } from '../../core/record/epoch-history.ts'
+import { type RetainedSegment } from '../../core/replica/retention-plan.ts'
 import { type AbortedRange } from '../../core/replica/transactions.ts'
 import { type ObjectStoreFault } from '../ports/object-store.ts'
 import { type LogRead } from '../storage/log-query.ts'
@@ -35,6 +36,8 @@ export interface RemoteRecords {
   readonly firstOffsetProblem: () => string | undefined
   /** Whether a producer that this replica has yet to load from the store may retry a batch. Starts loading them. */
   readonly awaitsProducers: () => boolean
+  /** The objects in the store, oldest first. None while they are unknown. */
+  readonly objects: () => readonly RetainedSegment[]
   /** Returns the cached batches below the local start offset, and starts loading the following ones. Never waits. */
   readonly read: (query: RemoteQuery) => RemoteRead
   /** Increases whenever `read` may return more. The partition's delayed fetches are woken at the same time. */

@@ -38,6 +38,7 @@ function unavailableRecords({ log, producers }: HostedPartition, reason: string)
     firstOffset: () => offset(0),
     firstOffsetProblem: () => (log.startOffset() === 0 ? undefined : reason),
     awaitsProducers: () => producers.awaitsMerge(),
+    objects: () => [],
     read: ({ from }) => ({
       slices: [],
       nextOffset: from,

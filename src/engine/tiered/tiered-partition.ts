@@ -10,7 +10,13 @@ import { EpochHistory, type EpochEnd } from '../../core/record/epoch-history.ts'
 import { type Leader } from '../../core/replica/leader.ts'
 import { retryWindowMs } from '../../core/replica/producer-eviction.ts'
 import { partitionPrefix } from '../../core/tiered/keys.ts'
-import { bytesOf, endOf, notUploaded, withStart } from '../../core/tiered/manifest.ts'
+import {
+  bytesOf,
+  endOf,
+  notUploaded,
+  type StoredObject,
+  withStart,
+} from '../../core/tiered/manifest.ts'
 import { type TierPolicy } from '../../core/tiered/policy.ts'
 import { UploadLag } from '../../core/tiered/upload-lag.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
@@ -143,6 +149,10 @@ export class TieredPartition implements RemoteRecords {
     if (this.#problem === undefined) this.#dueAtMs = 0
     this.maintainIfDue()
     return true
+  }
+
+  objects(): readonly StoredObject[] {
+    return this.#manifests.current()?.objects ?? []
   }
 
   read(query: RemoteQuery): RemoteRead {

@@ -126,15 +126,15 @@ function rejectTakenName(
 }
 
 /**
- * A table with a retention keeps its store mark when its topic is deleted, so that a broker finds it and continues to
- * expire its rows. The mark gets the retention, because the writer may not have stored the last change in the table.
+ * A table keeps its store mark when its topic is deleted, so that a broker finds it, expires its rows and deletes its
+ * garbage. The mark gets the retention, because the writer may not have stored the last change in the table.
  */
 export function deletedTableRecords(
   image: MetadataImage,
   topic: { readonly id: TopicId; readonly name: string },
 ): readonly ConfigRecord[] {
   const retention = image.configs.get(topicResource(topic.name))?.[tableRetentionKey] ?? '-1'
-  if (retention === '-1' || requireLevel(image, tableFormat2Level, 'Its retention') !== undefined)
+  if (requireLevel(image, tableFormat2Level, 'Its retention') !== undefined)
     return removeMarks(image, ['table'], topic.id)
   const key = storeMarkKey('table', topic.id)
   const mark = storeMarkOf(image, key)

@@ -41,3 +41,11 @@ export function idlePolicy(image: MetadataImage, metadata: TableMetadata): Table
   const stored = topic === undefined && { retentionMs, snapshotCount: Infinity }
   return { ...policyOf(image, topic?.name), mode, key, partitioning, ...stored }
 }
+
+/** Whether rows will expire, or an earlier snapshot that will expire has rows that the table has removed. */
+export function hasRowsToDelete({ snapshots }: TableMetadata, policy: TablePolicy): boolean {
+  return (
+    policy.retentionMs >= 0 ||
+    snapshots.slice(1).some(({ operation }) => operation === 'delete' || operation === 'overwrite')
+  )
+}

@@ -1,6 +1,6 @@
 /**
  * The keys of a table's objects. Every file is immutable, and its name holds the version of the only commit that may
- * first reference it, a random part, and the checksum of its contents.
+ * first reference it, a random part, and the checksum of its contents. A data file with late rows adds their append time.
  */
 import { MalformedBytesError } from '../../../base/bytes.ts'
 import { crc32c } from '../../../base/crc32c.ts'
@@ -22,6 +22,9 @@ export const pointerPath = 'metadata/version-hint.text'
 
 const pathPattern = /^(?:data|metadata)\/(\d{5,15})-[\da-f]{13}-([\da-f]{8})[-.][a-z.]+$/
 
+/** Older releases accept only letters after the checksum. */
+const digitLetters = 'abcdefghij'
+
 export function warehousePrefix(clusterId: ClusterId): string {
   return `${clusterId}/iceberg/`
 }
@@ -39,12 +42,18 @@ export function tableLocation(storeUrl: string, prefix: string): string {
 /** `random` is in [0, 1). */
 export function filePath(
   kind: FileKind,
-  file: { readonly version: number; readonly random: number; readonly bytes: Uint8Array },
+  file: {
+    readonly version: number
+    readonly random: number
+    readonly bytes: Uint8Array
+    readonly appendedAtMs?: number | undefined
+  },
 ): string {
   const parts = [
     String(file.version).padStart(5, '0'),
     hex(Math.floor(file.random * 2 ** 52), 13),
     hex(crc32c(file.bytes), 8),
+    ...(file.appendedAtMs === undefined ? [] : [lettersOf(file.appendedAtMs)]),
   ]
   return `${kind === 'data' ? 'data' : 'metadata'}/${parts.join('-')}${suffixes[kind]}`
 }
@@ -53,6 +62,20 @@ export function filePath(
 export function versionOfPath(path: string): number | undefined {
   const version = pathPattern.exec(path)?.[1]
   return version === undefined ? undefined : Number(version)
+}
+
+/** The time by which a data file's records were appended. Undefined if their timestamps show it. */
+export function appendTimeOfPath(path: string): number | undefined {
+  const letters = /-[\da-f]{13}-[\da-f]{8}-([a-j]+)\.parquet$/.exec(path)?.[1]
+  return letters === undefined
+    ? undefined
+    : Number(letters.replaceAll(/./g, (letter) => String(digitLetters.indexOf(letter))))
+}
+
+function lettersOf(ms: number): string {
+  return String(Math.max(0, Math.ceil(ms))).replaceAll(/\d/g, (digit) =>
+    digitLetters.charAt(Number(digit)),
+  )
 }
 
 /** Throws `MalformedBytesError` unless these are the bytes that were written to the path. */

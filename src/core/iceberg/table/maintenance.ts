@@ -2,7 +2,7 @@
 import { type RowFilter } from '../rows/requests.ts'
 import { timestampFieldId } from '../schema.ts'
 import { type CommitTimes, committedByMs } from './commit-times.ts'
-import { versionOfPath } from './layout.ts'
+import { appendTimeOfPath, versionOfPath } from './layout.ts'
 import { liveFileCount, type ManifestSummary } from './manifest-list.ts'
 import { type DataFile, type ManifestEntry, sumFiles } from './manifest.ts'
 import { type TableMetadata } from './table-metadata.ts'
@@ -15,6 +15,8 @@ export interface LiveFile extends Omit<DataFile, 'columns'> {
   readonly oldestTimestampMs: number | undefined
   /** Some row has no timestamp, and so expires by the time of `version`. */
   readonly hasUntimed: boolean
+  /** Set if some row was appended long after its timestamp. No row expires before the retention has passed since then. */
+  readonly appendedAtMs?: number | undefined
 }
 
 /** This many small files of one table partition, or small manifests, are merged. */
@@ -27,6 +29,10 @@ const stepFileCount = 2000
 const rewriteLimits = { sizeBytes: 64 * 1024 * 1024, fileCount: 200 }
 /** By then the file of a daily partition has expired whole, and needs no rewrite. */
 const expirySlackMsMax = 86_400_000
+/** The rows of one commit span its interval, and a producer's delivery and clock add to that. */
+const lateMsMin = 120_000
+/** A merge delays the expiry of late rows by at most this fraction of the retention, or by a day. */
+const mergedPeriodFraction = 1 / 8
 /** A manifest ends at this many column metrics or entries, because the event loop encodes it in one piece. */
 const manifestMetricCount = 20_000
 const manifestEntryCount = 1000
@@ -39,15 +45,30 @@ export function liveFileOf({ file: { columns, ...file }, version }: ManifestEntr
     upperBound,
     nullCount = 0,
   } = columns.find(({ fieldId }) => fieldId === timestampFieldId) ?? {}
-  const msOf = (bound: Uint8Array | undefined): number | undefined =>
-    bound && Number(new DataView(bound.buffer, bound.byteOffset, 8).getBigInt64(0, true) / 1000n)
   return {
     ...file,
     version,
     newestTimestampMs: msOf(upperBound),
     oldestTimestampMs: msOf(lowerBound),
     hasUntimed: nullCount > 0,
+    appendedAtMs: appendTimeOfPath(file.path),
   }
+}
+
+/** Whether a new file has a row whose timestamp is too early to stand for an append by `appendedAtMs`. */
+export function hasLateRows(
+  { columns }: Pick<DataFile, 'columns'>,
+  appendedAtMs: number,
+  commitIntervalMs: number,
+): boolean {
+  const oldestMs = msOf(columns.find(({ fieldId }) => fieldId === timestampFieldId)?.lowerBound)
+  return (oldestMs ?? Infinity) < appendedAtMs - commitIntervalMs - lateMsMin
+}
+
+function msOf(bound: Uint8Array | undefined): number | undefined {
+  return (
+    bound && Number(new DataView(bound.buffer, bound.byteOffset, 8).getBigInt64(0, true) / 1000n)
+  )
 }
 
 /** A file, and the rows to remove from it. Without a filter, all of them. */
@@ -66,7 +87,8 @@ export function planExpiry(
   const beforeMs = wallMs - retentionMs
   const isUntimed = (file: LiveFile): boolean =>
     file.hasUntimed && committedByMs(table, file.version) < beforeMs
-  const whole = files.filter((file) =>
+  const candidates = files.filter(({ appendedAtMs = -Infinity }) => appendedAtMs < beforeMs)
+  const whole = candidates.filter((file) =>
     file.hasUntimed && table.format === 2
       ? isUntimed(file) && (file.newestTimestampMs ?? -Infinity) < beforeMs
       : (file.newestTimestampMs ?? Infinity) < beforeMs,
@@ -74,7 +96,7 @@ export function planExpiry(
   if (whole.length > 0 || table.format === 1)
     return whole.slice(0, stepFileCount).map((file) => ({ file }))
   const overdueMs = beforeMs - Math.min(retentionMs, expirySlackMsMax)
-  const mixed = files.filter(
+  const mixed = candidates.filter(
     (file) => isUntimed(file) || (file.oldestTimestampMs ?? Infinity) < overdueMs,
   )
   return firstRewrites(mixed).map((file) => ({
@@ -96,15 +118,24 @@ export function firstRewrites(files: readonly LiveFile[]): readonly LiveFile[] {
  */
 export function planMerges(
   files: readonly LiveFile[],
-  table: CommitTimes & { readonly version: number; readonly fileBytes: number },
+  table: CommitTimes & {
+    readonly version: number
+    readonly fileBytes: number
+    readonly retentionMs: number
+  },
 ): readonly (readonly LiveFile[])[] {
   const smallBytes = table.fileBytes / 8
+  const periodMs = Math.min(
+    expirySlackMsMax,
+    table.retentionMs > 0 ? table.retentionMs * mergedPeriodFraction : Infinity,
+  )
   const byPartition = new Map<string, LiveFile[]>()
   for (const file of files) {
     if (file.sizeBytes >= smallBytes || file.rowCount >= smallFileRowCount) continue
     // A merge must not make rows without a timestamp younger.
     const age = file.hasUntimed ? committedByMs(table, file.version) : ''
-    const key = `${file.partitioning}/${file.partitionValue}/${age}`
+    const period = file.appendedAtMs === undefined ? '' : Math.floor(file.appendedAtMs / periodMs)
+    const key = `${file.partitioning}/${file.partitionValue}/${age}/${period}`
     const same = byPartition.get(key) ?? []
     byPartition.set(key, same)
     same.push(file)

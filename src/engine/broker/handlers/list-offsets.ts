@@ -12,6 +12,8 @@ import {
 } from '../../../core/api/list-offsets.ts'
 import { type Isolation } from '../../../core/api/fetch.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
+import { type AppendTime } from '../../../core/replica/append-times.ts'
+import { futureMsMax } from '../../../core/replica/retention-plan.ts'
 import { StorageFault } from '../../ports/fault.ts'
 import { ObjectStoreFault } from '../../ports/object-store.ts'
 import { type BrokerDeps } from '../broker-deps.ts'
@@ -59,8 +61,49 @@ async function listOne(
       ? { offset: hosted.log.startOffset() }
       : await find(deps, hosted, { question: entry.question, ...options })
   if ('code' in found) return { ...common, error: found }
+  if (entry.isByAge === true && entry.question.type === 'at-time') {
+    const limits = { sinceMs: entry.question.timestampMs, wallMs: deps.ports.clock.wallMs() }
+    return { ...common, offset: firstRetained(hosted, found, limits) }
+  }
+  const { datesBefore } = entry
+  const dated =
+    datesBefore === undefined
+      ? undefined
+      : appendTimesOf(hosted).find(({ next }) => next >= datesBefore)
   const offsetEpoch = entry.question.type === 'latest' ? leaderEpoch : epochAt(hosted, found.offset)
-  return { ...common, ...found, ...(offsetEpoch !== undefined && { offsetEpoch }) }
+  return {
+    ...common,
+    ...found,
+    ...(offsetEpoch !== undefined && { offsetEpoch }),
+    ...(dated && { appendedAtMs: dated.atMs }),
+  }
+}
+
+/** The append times of the remote and local records, in offset order. */
+function appendTimesOf(hosted: HostedPartition): readonly AppendTime[] {
+  const localStart = hosted.log.startOffset()
+  const remote = (hosted.remote()?.objects() ?? [])
+    .filter(({ base }) => base < localStart)
+    .map(({ next, maxTimestampMs, appendedAtMs = maxTimestampMs }) => ({
+      next,
+      atMs: appendedAtMs,
+    }))
+  return [...remote, ...hosted.appendTimes.entries().filter(({ next }) => next > localStart)]
+}
+
+/** An upper bound of the offset from which records are kept. `byTimestamp` is the first with a timestamp from `sinceMs` on. */
+function firstRetained(
+  hosted: HostedPartition,
+  byTimestamp: Partial<TimestampAndOffset>,
+  { sinceMs, wallMs }: { readonly sinceMs: number; readonly wallMs: number },
+): Offset {
+  const end = hosted.state.highWatermark()
+  const times = appendTimesOf(hosted)
+  const at = times.findIndex(({ atMs }) => atMs >= sinceMs)
+  // An entry has only the time of its last record.
+  const byAppend = at === 0 ? hosted.firstOffset() : (times[at]?.next ?? end)
+  const isPlausible = (byTimestamp.timestampMs ?? 0) <= wallMs + futureMsMax
+  return offset(Math.min(end, byAppend, (isPlausible ? byTimestamp.offset : undefined) ?? end))
 }
 
 /** The epoch of the record at an offset. The next record, at the log end offset, gets the current epoch. */

@@ -16,7 +16,7 @@ const signatures: Readonly<Record<string, Signature>> = {
   describeLogDirs: [1, 'topics'],
   describeQuorum: [0],
   explain: [1],
-  listOffsets: [2, 'partitions', 'isolation'],
+  listOffsets: [2, 'partitions', 'isolation', 'isByAge'],
   'acls.list': [1],
   'users.list': [0],
   'quotas.list': [0],

@@ -118,6 +118,8 @@ export interface ListOffsetsOptions extends CallOptions {
   readonly partitions?: readonly number[]
   /** Isolation level used for `latest`. Default `uncommitted`, which includes records of open transactions. */
   readonly isolation?: Isolation
+  /** With `at-time`, returns where retention would cut the log at the latest: a record that was appended after that time stays, whatever its timestamp. Default false. */
+  readonly isByAge?: boolean | undefined
 }
 
 /** The result of an offset lookup in one partition. */

@@ -403,7 +403,7 @@ export class Admin {
     options: ListOffsetsOptions = {},
   ): Promise<readonly PartitionOffset[]> {
     const deadline = this.#deadline(options)
-    const { isolation } = options
+    const { isolation, isByAge } = options
     return this.#withTopic(given, async (name) => {
       const topic = await awaitTopic(this.#cluster, name, deadline)
       const partitions = topic.partitions.filter(
@@ -412,6 +412,7 @@ export class Admin {
       const found = await retryUntilDone(this.#cluster, partitions, deadline, async (pending) =>
         this.#requestOffsets(name, pending, spec, {
           ...deadline,
+          isByAge,
           ...(isolation !== undefined && { isolation }),
         }),
       )
@@ -490,9 +491,18 @@ export class Admin {
     topic: string,
     partitions: readonly PartitionDescription[],
     spec: OffsetSpec,
-    { isolation, ...deadline }: Deadline & Pick<ListOffsetsOptions, 'isolation'>,
+    {
+      isolation,
+      isByAge,
+      ...deadline
+    }: Deadline & Pick<ListOffsetsOptions, 'isolation' | 'isByAge'>,
   ): ReturnType<typeof requestOffsets> {
-    const queries = partitions.map(({ partition }) => ({ topic, partition, question: spec }))
+    const queries = partitions.map(({ partition }) => ({
+      topic,
+      partition,
+      question: spec,
+      isByAge,
+    }))
     const timeoutMs = Math.min(attemptMs, remainingMs(this.#cluster.ports.clock, deadline, 1))
     const signal = deadline.signal === undefined ? {} : { signal: deadline.signal }
     return requestOffsets(this.#cluster, queries, {

@@ -10,6 +10,7 @@ import { type ClusterView } from './cluster-view.ts'
 /** An offset lookup in one partition. */
 export interface OffsetQuery extends PartitionQuery {
   readonly question: OffsetSpec
+  readonly isByAge?: boolean | undefined
 }
 
 /** The result of a lookup. `offset` is undefined if no record is at or after the timestamp. */
@@ -28,9 +29,10 @@ export async function requestOffsets(
   return requestLeaders(cluster, queries, {
     onFault: 'BROKER_NOT_AVAILABLE',
     send: async (leader, leaderQueries) => {
-      const partitions = leaderQueries.map(({ topicIdPartition, question }) => ({
+      const partitions = leaderQueries.map(({ topicIdPartition, question, isByAge }) => ({
         ...topicIdPartition,
         question,
+        ...(isByAge === true && { isByAge }),
       }))
       const request = { partitions, ...(isolation !== undefined && { isolation }) }
       const outcome = await cluster.request(leader, 'list-offsets', request, options)

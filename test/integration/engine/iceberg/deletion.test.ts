@@ -96,6 +96,49 @@ test.each([
   },
 )
 
+test.each(['disabled', 'without its topic'])(
+  'the files that a rebuild replaced are deleted if the table is then %s',
+  async (state) => {
+    await withTables(
+      1,
+      async (fixture) => {
+        await fixture.createTable([[1]], config)
+        await fill(fixture)
+        await fixture.admin.deleteRecords('t', [{ partition: 0, before: 6 }])
+        await fixture.act('rebuild')
+        await fixture.act('flush')
+        expect(storeHas(fixture, 'zz-secret')).toBe(true)
+        await states[state](fixture)
+        fixture.restart([1])
+        await fixture.on.sleep(40_000)
+        expect(storeHas(fixture, 'zz-secret')).toBe(false)
+        expect(await fixture.stored()).toHaveLength(1)
+        const configs = await fixture.admin.describeConfig({ type: 'cluster', name: '' })
+        const isMarked = configs.some(({ key }) => key.startsWith('remote.log.mark.table'))
+        expect(isMarked).toBe(state === 'disabled')
+      },
+      { 'iceberg.file.delete.delay.ms': '10000' },
+    )
+  },
+)
+
+test('neither a rebuild nor a merge restarts the retention of rows with old timestamps', async () => {
+  await withTables(1, async (fixture) => {
+    await fixture.createTable([[1]], { ...config, 'sluice.iceberg.retention.ms': '60000' })
+    await using producer = fixture.client.producer()
+    await producer.send('t', { value: 'old', timestampMs: 1000 })
+    await fixture.on.sleep(30_000)
+    await fixture.act('rebuild')
+    expect(await fixture.flushed()).toEqual(['old'])
+    for (const value of numbers(0, 40)) {
+      await producer.send('t', { value, timestampMs: 1000 })
+      await fixture.on.sleep(1000)
+      if (value === '20') expect(await fixture.stored()).toContain('old')
+    }
+    expect((await fixture.flushed()).toSorted()).toEqual(numbers(0, 40).toSorted())
+  })
+})
+
 test('an erasure includes records that were not committed yet, and one that matches nothing keeps the snapshots', async () => {
   await withTables(1, async (fixture) => {
     const { tables } = fixture.admin
@@ -112,7 +155,7 @@ test('an erasure includes records that were not committed yet, and one that matc
   })
 })
 
-test('an old row leaves a file that has new ones, and a row without a valid timestamp expires by its commit', async () => {
+test('a row with an old timestamp expires by its append, and a row without a valid timestamp expires by its commit', async () => {
   await withTables(1, async (fixture) => {
     await fixture.createTable([[1]], {
       ...config,
@@ -129,10 +172,12 @@ test('an old row leaves a file that has new ones, and a row without a valid time
     for (const value of numbers(0, 30)) {
       await fixture.on.sleep(1000)
       await producer.send('t', { value, ...inMicros })
-      if (value === '15') expect((await fixture.stored()).slice(0, 2)).toEqual(['new', 'micros'])
+      if (value === '15')
+        expect((await fixture.stored()).slice(0, 3).toSorted()).toEqual(['micros', 'new', 'old'])
     }
     const left = await fixture.flushed()
     expect(left.slice(-18)).toEqual(numbers(12, 30))
     expect(left.length).toBeLessThan(26)
+    expect(left).not.toContain('old')
   })
 })

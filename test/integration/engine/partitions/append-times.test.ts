@@ -2,6 +2,7 @@
 import { expect, test } from 'vitest'
 import { TestCluster } from '../../../../src/app/testkit/test-cluster.ts'
 import { type Client } from '../../../../src/app/sdk/client.ts'
+import { RecordCounter } from '../../../../src/app/operations/record-loss.ts'
 import { CheckpointFile } from '../../../../src/engine/storage/checkpoint-file.ts'
 import { type TieredFixture, withTieredCluster } from '../tiered/tiered-fixture.ts'
 
@@ -103,6 +104,25 @@ test('restored records stay for one retention period from the restore', async ()
   await pass(cluster, 1)
   expect(await offsetsIn(cluster.client())).toEqual([])
 })
+
+test.each([
+  { dated: 'when it was sent', aheadMs: 0 },
+  { dated: 'long before', aheadMs: -30 * dayMs },
+  { dated: 'far ahead', aheadMs: 3650 * dayMs },
+])(
+  'the preview of a lower retention counts a record that is dated $dated by its age',
+  async ({ aheadMs }) => {
+    await using cluster = await TestCluster.start({ brokers: 1, seed: 1, fullSpeed: true })
+    const client = cluster.client()
+    const config = { 'message.timestamp.after.max.ms': String(4000 * dayMs) }
+    await client.admin.createTopic('t', { partitions: 1, config })
+    for (let count = 0; count < 3; count++) await send(client, cluster.nowMs() + aheadMs)
+    await pass(cluster, 2)
+    const countWith = async (ms: number) =>
+      new RecordCounter(client).count('t', { type: 'age', ms })
+    expect([await countWith(3 * dayMs), await countWith(dayMs)]).toEqual([0, 3])
+  },
+)
 
 async function sendOld({ client }: TieredFixture): Promise<void> {
   await using producer = client.producer()
