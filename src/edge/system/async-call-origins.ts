@@ -5,7 +5,7 @@
 import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks'
 import { type CallOrigin, type CallOrigins } from '../../engine/ports/call-origins.ts'
 
-const noOrigin: CallOrigin = new Set()
+const noOrigin: CallOrigin = { owners: new Set() }
 const storage = new AsyncLocalStorage<CallOrigin>()
 
 /** One instance per process, because a handler may use several clients. */

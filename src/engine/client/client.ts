@@ -202,7 +202,7 @@ export class ClusterClient {
     }
     // Closes outside the handler's async context, so that each consumer waits for its handlers.
     origins
-      .within(new Set(), async () => this.#closeAll(limits))
+      .within({ owners: new Set() }, async () => this.#closeAll(limits))
       .catch((cause: unknown) => {
         telemetry.log('warn', 'client-not-closed', { cause })
       })

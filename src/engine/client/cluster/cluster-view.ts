@@ -30,6 +30,7 @@ import { Backoff } from '../../runtime/backoff.ts'
 import { SluiceError, sluiceErrorOf } from '../errors.ts'
 import { type BrokerChannel, BrokerChannels } from './broker-channels.ts'
 import { LongWaits } from './long-waits.ts'
+import { type PendingWrites } from '../handler/pending-writes.ts'
 import { IgnoredArguments } from '../ignored-arguments.ts'
 import { withDeadline, checkDeadline, type Deadline } from './deadline.ts'
 import { type TopicPurpose, TopicUses } from '../../../core/client/topic-uses.ts'
@@ -75,6 +76,8 @@ export class ClusterView {
   /** Reports why this client's operations are waiting. */
   readonly waits: LongWaits
   readonly ignored: IgnoredArguments
+  /** For each group consumer that is read in a loop, the writes that its next `done` waits for. */
+  readonly loops = new Set<{ readonly current: PendingWrites }>()
   /** The client's rack, or an empty string. */
   readonly rack: string
   readonly #lifecycle: Lifecycle

@@ -15,7 +15,7 @@ import {
 import { isCancelledOrClosed, SluiceError } from '../errors.ts'
 import { FailureHandler } from '../handler/failure-handler.ts'
 import { consumerPolicy } from '../handler/retry-policy.ts'
-import { instrumentHandler } from '../handler/instrument-handler.ts'
+import { type InstrumentedHandler, instrumentHandler } from '../handler/instrument-handler.ts'
 import { rejectForeignOptions, rejectUnknown } from '../option-checks.ts'
 import { compressingWriter } from '../producer/compressing-writer.ts'
 import { type Producer } from '../producer/producer.ts'
@@ -50,6 +50,9 @@ import {
 import { HandlerRun } from './handler-run.ts'
 import { type TransactionalOffsets } from './transactional-offsets.ts'
 import { firstRecordCountMax, TransactionalRun } from './transactional-run.ts'
+
+/** Marks the batches of a transactional run, whose handlers' writes are tracked one by one. */
+const ownsBatches = Symbol('ownsBatches')
 
 type Topics<K, V> = TopicHandle<K, V> | string | readonly (TopicHandle<K, V> | string)[]
 
@@ -113,6 +116,7 @@ export class GroupConsumer {
     return new RecordIterator(handles, {
       begin: async () => {
         await this.#begin(handles, options.signal)
+        this.#session.loopWrites.start()
         ending = combineSignals(loopExit.signal, options.signal)
       },
       reading: collector,
@@ -138,6 +142,7 @@ export class GroupConsumer {
     checkLoopOptions('batches', options)
     const handles = handlesOf<K, V>(topics)
     await this.#begin(handles, options.signal)
+    if (!(ownsBatches in options)) this.#session.loopWrites.start()
     let isInBody = false
     try {
       for (;;) {
@@ -226,7 +231,9 @@ export class GroupConsumer {
     if (this.isClosed) throw new SluiceError('CLOSED', 'the consumer is closed')
   }
 
-  #instrument<R extends object, C>(handler: (record: R, context: C) => unknown): typeof handler {
+  #instrument<R extends object, C>(
+    handler: (record: R, context: C) => unknown,
+  ): InstrumentedHandler<R, C> {
     return instrumentHandler(this.#cluster.ports, this.#session, handler)
   }
 
@@ -250,14 +257,18 @@ export class GroupConsumer {
     const { ports, waits } = this.#cluster
     const limits = { recordCountMax: Math.min(firstRecordCountMax, recordCountMax) }
     this.#session.tracksCompletion = true // from the first transaction on
-    const instrumented: TransactionalHandler<K, V> = this.#instrument(handler)
+    const own: TransactionalHandler<K, V> = handler
+    const instrumented = this.#instrument(own)
     const parts = {
       ports,
       waits,
       consumer: this,
       handler: instrumented,
       limits,
-      batches: this.batches(topics, Object.assign(limits, signal && { signal })),
+      batches: this.batches(
+        topics,
+        Object.assign(limits, signal && { signal }, { [ownsBatches]: true }),
+      ),
       failures: this.#failureHandler(options),
       partitionOf: (batch: RecordBatch<K, V>) => this.#session.ownedPartition(batch),
       collector: this.#session.reading,
@@ -274,8 +285,9 @@ export class GroupConsumer {
     const { signal } = options
     await this.#begin(handles, signal)
     this.#session.tracksCompletion = true
+    this.#session.loopWrites.stop()
     let producer: Producer | undefined
-    const instrumented: RecordHandler<K, V> = this.#instrument(handler)
+    const instrumented = this.#instrument(handler)
     const { ports } = this.#cluster
     const { rebalanceTimeoutMs: handlerMsMax, bufferBytesMax } = this.#options
     const processor = new RecordProcessor<K, V>({
@@ -353,6 +365,7 @@ export class GroupConsumer {
 
   /** Commits the offsets of all records marked as done. Resolves when the commit is durable. */
   async commit(): Promise<void> {
+    await this.#session.loopWrites.marked()
     await this.#session.commits.flush()
   }
 

@@ -24,7 +24,7 @@ export const stopGraceMs = 1000
 export interface PartitionHolder {
   /** Commits the records that are done. Resolves with false if the partition belongs to another member. */
   readonly commit: (partition: GroupPartition) => Promise<boolean>
-  /** Defers a mark until the open transaction ends. Returns false if no transaction is open. */
+  /** Defers a mark until earlier writes or the open transaction end. Returns false if it need not wait. */
   readonly defer?: (mark: () => void) => boolean
   /** Called when a handler has marked a record as done. */
   readonly marked: () => void

@@ -30,6 +30,7 @@ import { type AssignedPartition, listsOf } from './assigned-partitions.ts'
 import { GroupPartition, stopGraceMs } from './group-partition.ts'
 import { TransactionalOffsets } from './transactional-offsets.ts'
 import { ConsumerProtocol, type MemberHost } from './consumer-protocol.ts'
+import { LoopWrites } from './loop-writes.ts'
 import { Membership } from './membership.ts'
 import { readStableOffsets } from './stable-offsets.ts'
 import { causeOfStall, refreshEndOffsets, StallDetector } from './stall-detector.ts'
@@ -44,6 +45,7 @@ const stallCheckMsMax = 10_000
 export class GroupSession implements MemberHost {
   readonly reading: FetchCollector
   readonly commits: OffsetCommitter
+  readonly loopWrites: LoopWrites
   /** Notified when partitions are added or start being released. */
   readonly changed = new Notifier()
   /** True once the application marks records as done. Only then does a revocation wait for unfinished records. */
@@ -85,6 +87,11 @@ export class GroupSession implements MemberHost {
       ownerOf: (reader) => this.#byReader.get(reader)?.owner(),
       confirmed: async (signal = this.#lifecycle.signal) =>
         this.#member?.membership.confirmed(signal),
+    })
+    this.loopWrites = new LoopWrites(cluster, (error) => {
+      for (const partition of this.#partitions.values()) partition.rewind()
+      this.reading.fetcher.replan()
+      this.reading.fail(error)
     })
     this.commits = new OffsetCommitter({
       ports: cluster.ports,
@@ -217,7 +224,7 @@ export class GroupSession implements MemberHost {
 
   /** Whether the current call comes from one of this member's handlers. */
   isCalledByHandler(): boolean {
-    return this.#cluster.ports.origins?.current().has(this) === true
+    return this.#cluster.ports.origins?.current().owners.has(this) === true
   }
 
   async #close(timeoutMs: number): Promise<void> {
@@ -240,6 +247,7 @@ export class GroupSession implements MemberHost {
       this.#cluster.ports.telemetry.log('warn', 'group-not-left', { cause })
     }
     this.#keepAliveTimer?.cancel()
+    this.loopWrites.stop()
     const work = this.#lifecycle.close()
     for (const name of this.#topicNames) this.#cluster.release(name)
     await this.reading.fetcher.close()
@@ -385,10 +393,18 @@ export class GroupSession implements MemberHost {
     const reader = new PartitionReader(topic, partitionIndex(topicPartition.partition))
     reader.isPaused = this.isPaused
     const partition = new GroupPartition(reader, topicPartition.topicId, {
-      commit: async (one) => this.commits.commit(one),
-      defer: (mark) => this.commits.defer(mark),
-      marked: () => {
+      commit: async (one) => {
+        await this.loopWrites.marked()
+        return this.commits.commit(one)
+      },
+      defer: (mark) => {
         this.tracksCompletion = true
+        const afterWrites = (): void => {
+          if (!this.commits.defer(mark)) mark()
+        }
+        return this.loopWrites.defer(afterWrites) || this.commits.defer(mark)
+      },
+      marked: () => {
         this.#keepAliveTimer ??= this.#keepAliveForCommit()
       },
     })

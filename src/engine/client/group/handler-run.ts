@@ -5,14 +5,17 @@
  *
  * Invariants: the records of a partition (or of a key) are processed in order. No handler starts after the run or its
  * partition has ended, or while the partition is paused. A record that is not done is redelivered, to this member or
- * another.
+ * another. A record is done only when its handler's writes are acknowledged, which the next handler does not wait for.
  */
 import { offset } from '../../../base/id.ts'
 import { type PartitionReader } from '../../../core/client/partition-reader.ts'
 import { type Clock } from '../../ports/clock.ts'
+import { Notifier } from '../../runtime/notifier.ts'
 import { Semaphore } from '../../runtime/semaphore.ts'
 import { BatchIterator, type ConsumedRecord, restorerOf } from '../consumer/consumed-record.ts'
-import { type SluiceError, sluiceErrorOf } from '../errors.ts'
+import { SluiceError, sluiceErrorOf } from '../errors.ts'
+import { isOutage } from '../handler/error-classification.ts'
+import { type WritesOutcome } from '../handler/pending-writes.ts'
 import { type Handles } from '../topic-handle.ts'
 import { combineSignals } from '../cluster/deadline.ts'
 import { type GroupPartition, type PartitionTracker } from './group-partition.ts'
@@ -43,6 +46,11 @@ export interface RunDeps<K, V> {
   readonly waitingBytesMax: number
 }
 
+interface RecordOwner {
+  readonly partition: GroupPartition
+  readonly owner: PartitionTracker
+}
+
 /** One call of `run`. */
 export class HandlerRun<K, V> {
   readonly #session: GroupSession
@@ -55,6 +63,9 @@ export class HandlerRun<K, V> {
   readonly #ending = new AbortController()
   /** Aborts when running handlers must stop. */
   readonly #stopping = new AbortController()
+  /** The records of each partition whose handlers have returned before their writes were acknowledged. */
+  readonly #unwrittenCounts = new Map<GroupPartition, number>()
+  readonly #written = new Notifier()
   #failure: SluiceError | undefined
 
   constructor(session: GroupSession, deps: RunDeps<K, V>, { concurrency }: RunOptions<K, V>) {
@@ -135,6 +146,8 @@ export class HandlerRun<K, V> {
       } else await this.#readBatch(partition, executor, signals)
     }
     await executor.idle()
+    const isWritten = (): boolean => !this.#unwrittenCounts.has(partition)
+    if (!isWritten()) await this.#written.until(isWritten, { signal: stopping.signal })
     partition.rewind()
     ending.release()
     stopping.release()
@@ -181,7 +194,7 @@ export class HandlerRun<K, V> {
       reader.advance(offset(record.offset + 1))
       owner.delivered(record.offset)
       executor.add(this.#byKey ? keyOf(record) : '', {
-        run: async () => this.#process(record, host),
+        run: async () => this.#process(record, host, { partition, owner }),
         memory: opened.decompressed ?? stored.bytes,
       })
     }
@@ -189,11 +202,43 @@ export class HandlerRun<K, V> {
     collector.fetcher.replan()
   }
 
-  async #process(record: ConsumedRecord<K, V>, host: ProcessingHost<K, V>): Promise<void> {
+  async #process(
+    record: ConsumedRecord<K, V>,
+    host: ProcessingHost<K, V>,
+    source: RecordOwner,
+  ): Promise<void> {
     try {
-      if (await this.#deps.processor.process(record, host)) record.done()
+      const result = await this.#deps.processor.process(record, host)
+      if (result === true) record.done()
+      else if (result !== false)
+        this.#finishAfter(result.writes, record, source).catch((cause: unknown) => {
+          this.#fail(sluiceErrorOf(cause, 'processing a record'))
+        })
     } catch (cause) {
       this.#fail(sluiceErrorOf(cause, 'processing a record'))
+    }
+  }
+
+  /** Later records may have been handled by the time a write fails, so the failure policy cannot apply to it. */
+  async #finishAfter(
+    writes: WritesOutcome,
+    record: ConsumedRecord<K, V>,
+    { partition, owner }: RecordOwner,
+  ): Promise<void> {
+    const counts = this.#unwrittenCounts
+    counts.set(partition, (counts.get(partition) ?? 0) + 1)
+    const failure = await writes
+    if (failure === undefined) record.done()
+    else if (!isOutage(failure)) this.#fail(writeError(record, failure))
+    else if (owner.isCurrent() && !this.#hasEnded(partition)) {
+      partition.rewind()
+      this.#session.reading.fetcher.replan()
+    }
+    const count = (counts.get(partition) ?? 0) - 1
+    if (count > 0) counts.set(partition, count)
+    else {
+      counts.delete(partition)
+      this.#written.notify()
     }
   }
 
@@ -223,6 +268,12 @@ export class HandlerRun<K, V> {
       if (started !== undefined) return started.outcome
     }
   }
+}
+
+function writeError<K, V>(record: ConsumedRecord<K, V>, cause: SluiceError): SluiceError {
+  const { code, outcome, isRetriable } = cause
+  const message = `the record at offset ${record.offset} of ${record.topic}-${record.partition} was not committed, because a write of its handler failed: ${cause.message}. To retry or dead-letter such a record, await send or flush in the handler`
+  return new SluiceError(code, message, { outcome, isRetriable, cause })
 }
 
 function advanceTo(reader: PartitionReader, next: number): void {

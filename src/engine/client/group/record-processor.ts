@@ -5,12 +5,17 @@ import { type ConsumedRecord } from '../consumer/consumed-record.ts'
 import { decode, runAttempt, startSpan } from '../handler/attempt.ts'
 import { reasonOf } from '../handler/dead-letter.ts'
 import { type FailureHandler, type RecordWriter } from '../handler/failure-handler.ts'
+import { type InstrumentedHandler } from '../handler/instrument-handler.ts'
+import { PendingWrites, type WritesOutcome } from '../handler/pending-writes.ts'
 import { delayMsOf, type Failure, nextStep } from '../handler/retry-policy.ts'
 import { type RecordHandler } from './run-options.ts'
 
 export interface RecordProcessorDeps<K, V> {
   readonly ports: ClientPorts
-  readonly handler: RecordHandler<K, V>
+  readonly handler: InstrumentedHandler<
+    Parameters<RecordHandler<K, V>>[0],
+    Parameters<RecordHandler<K, V>>[1]
+  >
   readonly failures: FailureHandler<K, V>
   /** Writes dead-letter records. */
   readonly producer: () => RecordWriter
@@ -41,6 +46,10 @@ export interface FailedAttempt {
   readonly reason: string
 }
 
+interface Unwritten {
+  readonly writes: WritesOutcome
+}
+
 /** Takes a record through its handler, its retries and the failure policy. */
 export class RecordProcessor<K, V> {
   readonly #deps: RecordProcessorDeps<K, V>
@@ -51,12 +60,17 @@ export class RecordProcessor<K, V> {
 
   /**
    * Resolves with true once the record is processed, skipped or dead-lettered, and with false if processing ended
-   * first. Rejects if its last failure stops the run.
+   * first. Resolves with `writes` if the handler has succeeded but its writes have yet to. Rejects if its last failure
+   * stops the run.
    */
-  async process(record: ConsumedRecord<K, V>, host: ProcessingHost<K, V>): Promise<boolean> {
+  async process(
+    record: ConsumedRecord<K, V>,
+    host: ProcessingHost<K, V>,
+  ): Promise<boolean | Unwritten> {
     const failure = await this.#attemptAll(record, host)
     if (failure === undefined) return true
     if (failure === 'ended') return false
+    if ('writes' in failure) return failure
     const { failures, producer } = this.#deps
     try {
       if (host.signals.stopping.aborted) return false
@@ -70,7 +84,7 @@ export class RecordProcessor<K, V> {
   async #attemptAll(
     record: ConsumedRecord<K, V>,
     { signals: { ending, stopping }, restore, schedule, failed }: ProcessingHost<K, V>,
-  ): Promise<Failure | 'ended' | undefined> {
+  ): Promise<Failure | Unwritten | 'ended' | undefined> {
     const { ports, handler, failures } = this.#deps
     const rules = failures.attemptRules
     let sinceMs: number | undefined
@@ -79,15 +93,21 @@ export class RecordProcessor<K, V> {
       const decoded = decode(delayCount === 0 ? record : restore(record))
       if ('error' in decoded) return { ...decoded, span: startSpan(record, attempt, rules) }
       const context = { signal: stopping, attempt }
+      const writes = new PendingWrites()
+      const call: RecordHandler<K, V> = (given, own) => handler(given, own, writes)
       const running = preventSkips(ports.clock)
       const failure = await schedule(async () => {
         const span = startSpan(decoded, context.attempt, rules)
-        const outcome = await runAttempt(handler, { record: decoded, context, span }, rules)
+        const outcome = await runAttempt(call, { record: decoded, context, span }, rules)
         if (outcome === undefined) span?.end()
         return outcome
       })
       running?.cancel()
-      if (failure === undefined || failure === 'ended') return failure
+      if (failure === 'ended') return failure
+      if (failure === undefined) {
+        const outcome = writes.close()
+        return outcome && { writes: outcome }
+      }
       failed(record, { attemptCount: attempt, reason: reasonOf(failure.error) })
       const step = nextStep(failure, failures.policy)
       if (step.type === 'give-up') return failure

@@ -23,6 +23,8 @@ import {
   type FailureHandler,
   type FinalFailure,
 } from '../handler/failure-handler.ts'
+import { type InstrumentedHandler } from '../handler/instrument-handler.ts'
+import { PendingWrites, type WritesOutcome } from '../handler/pending-writes.ts'
 import { type ProcessSpan } from '../handler/process-span.ts'
 import { requestedDelayMs } from '../handler/retry-after.ts'
 import { delayMsOf, type Failure, nextStep } from '../handler/retry-policy.ts'
@@ -41,7 +43,10 @@ export interface TransactionalRunDeps<K, V> {
   readonly batches: AsyncIterable<RecordBatch<K, V>>
   /** The size limit for `batches`. A change applies from the next batch on. */
   readonly limits: { recordCountMax: number }
-  readonly handler: TransactionalHandler<K, V>
+  readonly handler: InstrumentedHandler<
+    Parameters<TransactionalHandler<K, V>>[0],
+    Parameters<TransactionalHandler<K, V>>[1]
+  >
   readonly failures: FailureHandler<K, V>
   /** The partition from which a batch was just read. Undefined if it was lost at that moment. */
   readonly partitionOf: (batch: RecordBatch<K, V>) => GroupPartition | undefined
@@ -86,6 +91,8 @@ interface TransactionProgress<K, V> {
   readonly spans: ProcessSpan[]
   /** The span of `last`, if its handler was called. */
   lastSpan: ProcessSpan | undefined
+  /** What the handlers write with other producers. The offsets must not be committed without it. */
+  readonly writes: WritesOutcome[]
   transaction?: Transaction
 }
 
@@ -120,12 +127,17 @@ export class TransactionalRun<K, V> {
         last: undefined,
         spans: [],
         lastSpan: undefined,
+        writes: [],
       }
       try {
         await producer.transaction(async (transaction) => {
           progress.transaction = transaction
           transaction.commitOffsets(consumer)
           await this.#processBatch(batch, { transaction, progress, producer, signal })
+          for (const writes of progress.writes) {
+            const failure = await writes
+            if (failure !== undefined) throw failure
+          }
         })
         this.#committed(progress)
       } catch (cause) {
@@ -218,11 +230,15 @@ export class TransactionalRun<K, V> {
     progress.lastSpan = span
     if (span !== undefined) progress.spans.push(span)
     const context = { signal, attempt, tx: transaction }
+    const writes = new PendingWrites()
+    const call: TransactionalHandler<K, V> = (given, own) => handler(given, own, writes)
     const failure = await runAttempt(
-      handler,
+      call,
       { record: decoded, context, span },
       failures.attemptRules,
     )
+    const outcome = writes.close()
+    if (outcome !== undefined) progress.writes.push(outcome)
     if (failure === undefined) return
     span?.stopClock()
     throw new HandlerError(failure)

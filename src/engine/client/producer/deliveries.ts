@@ -12,6 +12,15 @@ export interface Delivery {
   readonly reject: (error: SluiceError) => void
   /** Called once `__scheduled` has a record whose outcome is still to come. */
   readonly stored?: () => void
+  /** Set if all records of a `sendMany` share this delivery. With `failsFlush`, the producer reports their failure too. */
+  readonly shared?: { readonly failsFlush: boolean; readonly onStored: () => void }
+}
+
+/** Whether the record has its own promise, unlike one of `sendMany`. */
+export function isAwaited(
+  delivery: Delivery | undefined,
+): delivery is Delivery & { readonly shared?: undefined } {
+  return delivery !== undefined && delivery.shared === undefined
 }
 
 /**

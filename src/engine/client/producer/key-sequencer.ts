@@ -9,7 +9,7 @@ import { retryHeaderName } from '../../../core/record/retry-headers.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
 import { SluiceError, sluiceErrorOf } from '../errors.ts'
 import { type FullProducerOptions } from '../records.ts'
-import { type Delivery } from './deliveries.ts'
+import { type Delivery, isAwaited } from './deliveries.ts'
 import { copyOf } from './encode-record.ts'
 import { type RoutedRecord } from './scheduled-router.ts'
 
@@ -100,7 +100,7 @@ export class KeySequencer {
     const known = this.#sequences.get(name)
     if (!isSequenced || (known === undefined && id === undefined)) return append(record)
     if (this.#bytes >= options.bufferBytesMax) return false
-    if (record.delivery === undefined && (known?.steps.length ?? 0) >= stepsMax) return false
+    if (!isAwaited(record.delivery) && (known?.steps.length ?? 0) >= stepsMax) return false
     const sequence = known ?? {
       name,
       steps: [],
@@ -221,7 +221,8 @@ export class KeySequencer {
       reject: (error) => {
         finish()
         // `sendMany` promises only that the cluster has the record.
-        if (awaited !== undefined || !isStored) this.#fail({ delivery: awaited }, error)
+        if (isAwaited(awaited) || !isStored) this.#fail({ delivery: awaited }, error)
+        else awaited?.shared?.onStored()
       },
     }
     if (!append({ ...record, delivery })) return false
@@ -231,8 +232,9 @@ export class KeySequencer {
   }
 
   #fail({ delivery }: Pick<RoutedRecord, 'delivery'>, error: SluiceError): void {
-    if (delivery === undefined) this.#unawaitedFailure ??= error
-    else delivery.reject(error)
+    if (delivery === undefined || delivery.shared?.failsFlush === true)
+      this.#unawaitedFailure ??= error
+    delivery?.reject(error)
   }
 
   #warnIfUnordered(

@@ -387,7 +387,7 @@ export class ProduceSender {
     let awaitedCount = 0
     for (const token of batch.tokens ?? []) {
       if (token === undefined) continue
-      awaitedCount += 1
+      if (token.shared?.failsFlush !== true) awaitedCount += 1
       token.reject(error)
     }
     const lostCount = batch.writer.recordCount - awaitedCount

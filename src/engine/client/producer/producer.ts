@@ -10,7 +10,8 @@ import { idleMsMax } from '../../../core/client/producer-sequences.ts'
 import { type RecordInput } from '../../../core/client/partition-queue.ts'
 import { Lifecycle } from '../../runtime/lifecycle.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
-import { type Delivery } from './deliveries.ts'
+import { PendingWrites } from '../handler/pending-writes.ts'
+import { type Delivery, isAwaited } from './deliveries.ts'
 import { copyOf, encodeRecord, iteratorOf, partitionFor } from './encode-record.ts'
 import {
   partiallyAcceptedError,
@@ -32,7 +33,7 @@ import {
   type ScheduledResult,
   type SendResult,
 } from '../records.ts'
-import { type SendManyHost, SendManyCall } from './send-many.ts'
+import { type SendManyHost, SendManyCall, trackingHost } from './send-many.ts'
 import { SendOutcomes } from './send-outcomes.ts'
 import { sendManyTraceOf, type SendTrace, sendTraceOf } from './send-trace.ts'
 import { handleOf, type TopicHandle } from '../topic-handle.ts'
@@ -90,7 +91,8 @@ export class Producer {
   readonly #sendManyHost: SendManyHost = {
     wallMs: () => this.#cluster.ports.clock.wallMs(),
     encode: (topic, record, wallMs) => this.#encode(topic, record, wallMs),
-    append: (queues, input, partition) => this.#append(queues, input, partition, undefined),
+    append: (queues, input, partition, delivery) =>
+      this.#append(queues, input, partition, delivery),
     countBytes: (bytes) => (this.#turnBytes += bytes),
     isTurnOver: () => this.#turnBytes >= turnBytesMax,
   }
@@ -199,19 +201,35 @@ export class Producer {
     } catch (cause) {
       delivery.reject(cause as SluiceError)
     }
-    if (options?.signal === undefined && options?.timeoutMs === undefined)
-      return trace?.follow(sent) ?? sent
+    const hasLimit = options?.signal !== undefined || options?.timeoutMs !== undefined
+    const limited = hasLimit ? this.#limit(sent, options) : sent
+    const traced = trace?.follow(limited) ?? limited
+    return this.#handlerWrites()?.watch(traced) ?? traced
+  }
+
+  async #limit(sent: Promise<SendResult>, options: CallOptions): Promise<SendResult> {
     const { clock } = this.#cluster.ports
     const deadline = deadlineOf(clock, options, this.#options.deliveryTimeoutMs)
     const ending = { clock, what: 'the send', outcome: 'unknown', why: this.#waitReason } as const
-    const limited = withDeadline(sent, deadline, ending)
-    return trace?.follow(limited) ?? limited
+    return withDeadline(sent, deadline, ending)
+  }
+
+  /** A transaction waits for its writes itself. */
+  #handlerWrites(): PendingWrites | undefined {
+    if (this.#options.transactionalId !== undefined) return undefined
+    return PendingWrites.current(this.#cluster.ports)
+  }
+
+  #loopWrites(): readonly PendingWrites[] {
+    if (this.#options.transactionalId !== undefined) return []
+    return Array.from(this.#cluster.loops, ({ current }) => current)
   }
 
   /**
    * Buffers many records and resolves when all are accepted, waiting while `bufferBytesMax` is exhausted. Use `flush`
    * to wait for acknowledgements. If a record fails later, the next `sendMany`, `flush` or `close` rejects with the
    * first failure. Invalid records are skipped: the call accepts the others, then rejects with the first error.
+   * In a handler of a consumer or queue, the record's commit waits for the acknowledgements, and is not made if one fails.
    *
    * @example
    * for (const chunk of chunks) await producer.sendMany(orders, chunk)
@@ -223,9 +241,15 @@ export class Producer {
     records: Iterable<ProducerRecord<NotInferred<K>, NotInferred<V>>>,
     options: CallOptions = {},
   ): Promise<void> {
-    const trace = sendManyTraceOf(this.#cluster.ports, topic, this.#sendManyHost)
-    const accepted = this.#acceptMany(topic, records, options, trace?.host ?? this.#sendManyHost)
-    return trace?.follow(accepted) ?? accepted
+    const ofHandler = this.#handlerWrites()
+    const writes = ofHandler === undefined ? this.#loopWrites() : [ofHandler]
+    const isOfHandler = ofHandler !== undefined
+    const own = this.#sendManyHost
+    const host = writes.length === 0 ? own : trackingHost(own, writes, { isOfHandler })
+    const trace = sendManyTraceOf(this.#cluster.ports, topic, host)
+    const accepted = this.#acceptMany(topic, records, options, trace?.host ?? host)
+    const traced = trace?.follow(accepted) ?? accepted
+    return ofHandler?.watch(traced) ?? traced
   }
 
   async #acceptMany<K, V>(
@@ -297,7 +321,9 @@ export class Producer {
   ): Promise<T> {
     this.#checkOpen()
     const limits = this.#cluster.ignored.callOptionsOf('transaction', options)
-    if (this.#transactions !== undefined) return this.#transactions.run(work, limits)
+    const running = this.#transactions?.run(work, limits)
+    if (running !== undefined)
+      return PendingWrites.current(this.#cluster.ports)?.watch(running) ?? running
     const message =
       'a transaction needs a producer with a transactionalId: client.producer({ transactionalId })'
     throw new SluiceError('INVALID_ARGUMENT', message)
@@ -309,6 +335,8 @@ export class Producer {
    */
   async flush(options: CallOptions = {}): Promise<void> {
     await this.#flush(this.#cluster.ignored.callOptionsOf('flush', options), Infinity)
+    const ofHandler = this.#handlerWrites()?.takeFailure()
+    if (ofHandler !== undefined) throw ofHandler
     this.#throwUnawaitedFailure()
   }
 
@@ -366,7 +394,10 @@ export class Producer {
 
   #throwUnawaitedFailure(): void {
     const failure = this.#sender.takeUnawaitedFailure() ?? this.#sequencer.takeUnawaitedFailure()
-    if (failure !== undefined) throw failure
+    if (failure === undefined) return
+    // A loop that marks its record after this error has dealt with it.
+    for (const writes of this.#loopWrites()) writes.takeFailure()
+    throw failure
   }
 
   /**
@@ -499,7 +530,7 @@ export class Producer {
         return this.#sequencer.accept({ topic: queues, partition, input, delivery })
     } catch (cause) {
       this.#cluster.refreshSoon() // the partition may have just been added
-      if (delivery === undefined) throw cause
+      if (!isAwaited(delivery)) throw cause
       delivery.reject(sluiceErrorOf(cause, 'the send'))
       return true
     }

@@ -21,7 +21,7 @@ import { type RecordInput } from '../../../core/client/partition-queue.ts'
 import { partitionOfName } from '../../../core/client/scheduled-partition.ts'
 import { recordBytesMax } from '../../../core/record/batch-writer.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
-import { type Delivery } from './deliveries.ts'
+import { type Delivery, isAwaited } from './deliveries.ts'
 import { SluiceError } from '../errors.ts'
 import { type FullProducerOptions, type ProducerRecord } from '../records.ts'
 import { type ProducerTopic, type ProducerTopics } from './producer-topics.ts'
@@ -146,7 +146,9 @@ export class ScheduledRouter {
               scheduledPartitionCount,
             ),
       input: { key, value, headers, timestampMs, bytesMax: recordBytesMax(key, value, headers) },
-      delivery: record.delivery && this.#withScheduleId(record.delivery, { topic, partition }, due),
+      delivery: isAwaited(record.delivery)
+        ? this.#withScheduleId(record.delivery, { topic, partition }, due)
+        : record.delivery,
     }
   }
 

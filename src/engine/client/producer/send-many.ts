@@ -5,6 +5,7 @@
 import { type TopicQueues } from '../../../core/client/accumulator.ts'
 import { type RecordInput } from '../../../core/client/partition-queue.ts'
 import { type Delivery } from './deliveries.ts'
+import { type PendingWrites } from '../handler/pending-writes.ts'
 import { type SluiceError, sluiceErrorOf } from '../errors.ts'
 import { type ProducerRecord } from '../records.ts'
 import { type TopicHandle } from '../topic-handle.ts'
@@ -23,10 +24,36 @@ export interface SendManyHost {
     queues: TopicQueues<Delivery>,
     input: RecordInput,
     partition: number | undefined,
+    delivery?: Delivery,
   ) => boolean
   /** Counts bytes toward the limit of the current event loop turn. */
   readonly countBytes: (bytes: number) => void
   readonly isTurnOver: () => boolean
+}
+
+/**
+ * Returns a host that adds each record to `writes` until it is acknowledged. The records of a handler fail only that
+ * handler's attempt, and not the next call of another one.
+ */
+export function trackingHost(
+  host: SendManyHost,
+  writes: readonly PendingWrites[],
+  { isOfHandler }: { readonly isOfHandler: boolean },
+): SendManyHost {
+  const end = (failure?: SluiceError): void => {
+    for (const each of writes) each.end(failure)
+  }
+  const onStored = (): void => {
+    end()
+  }
+  const shared = { failsFlush: !isOfHandler, onStored }
+  const delivery: Delivery = { shared, resolve: onStored, reject: end }
+  const append: SendManyHost['append'] = (queues, input, partition) => {
+    if (!host.append(queues, input, partition, delivery)) return false
+    for (const each of writes) each.begin()
+    return true
+  }
+  return { ...host, append }
 }
 
 /** Nominal size of a rejected record, so that a long series of rejections also ends the turn. */

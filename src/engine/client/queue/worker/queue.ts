@@ -3,7 +3,7 @@ import { keepAlive } from '../../../runtime/background.ts'
 import { Notifier } from '../../../runtime/notifier.ts'
 import { type ClusterView } from '../../cluster/cluster-view.ts'
 import { SluiceError } from '../../errors.ts'
-import { instrumentHandler } from '../../handler/instrument-handler.ts'
+import { awaitingWrites, instrumentHandler } from '../../handler/instrument-handler.ts'
 import { compressingWriter } from '../../producer/compressing-writer.ts'
 import { type Producer } from '../../producer/producer.ts'
 import { nameOf, type TopicHandle } from '../../topic-handle.ts'
@@ -121,7 +121,7 @@ export class Queue<K, V> {
 
   /** Whether the current call comes from a `run` handler. */
   isCalledByHandler(): boolean {
-    return this.#cluster.ports.origins?.current().has(this) === true
+    return this.#cluster.ports.origins?.current().owners.has(this) === true
   }
 
   /** Stops every `run` as its signal would, and waits for it. Inside a handler it returns immediately. */
@@ -161,7 +161,7 @@ export class Queue<K, V> {
           requireDeadLetterTopic: async () => topics.requireDeadLetterTopic(),
           admission,
           options,
-          handler: instrumentHandler(cluster.ports, this, handler),
+          handler: awaitingWrites(instrumentHandler(cluster.ports, this, handler)),
           producer: () => compressingWriter(cluster, (producer ??= this.#newProducer())),
           ending: signal,
         })
