@@ -39,7 +39,7 @@ export const clientEvents: LogEvents = {
     'Raise the retention, or consume faster. Without `outOfRange`, a consumer fails instead.',
   ),
   'topic-was-recreated': warn(
-    'A topic was deleted and recreated. The consumer reads the new topic from its beginning.',
+    'A topic was deleted and recreated. The consumer reads the new topic from its beginning. If it knew of unread records in the old one, it fails first.',
     'Nothing, if the deletion was intended.',
   ),
   'group-partitions-stuck': warn(

@@ -27,7 +27,8 @@ import { backgroundOf } from '../../runtime/background.ts'
 import { Notifier } from '../../runtime/notifier.ts'
 import { Lifecycle } from '../../runtime/lifecycle.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
-import { startOfRecreated, type StartSpec } from './start-spec.ts'
+import { startOfRecreated, unreadRecordsError } from './recreated-topic.ts'
+import { type StartSpec } from './start-spec.ts'
 import { type OutOfRangeOptions, resolveOutOfRange } from './out-of-range.ts'
 import { SluiceError } from '../errors.ts'
 import { requestOffsets, type FoundOffset } from '../cluster/list-offsets.ts'
@@ -60,10 +61,10 @@ const corruptAttemptsMax = 3
 /** How long an unknown topic is retried, since it may have just been created. */
 const missingTopicMs = 3000
 
-/** The error that stopped a partition. It applies only while the reader has the same generation. */
+/** The error that stopped a partition. With a `generation`, it applies only while the reader has that one. */
 interface ReaderFailure {
   readonly reader: PartitionReader
-  readonly generation: number
+  readonly generation: number | undefined
   readonly error: SluiceError
 }
 
@@ -242,7 +243,13 @@ export class Fetcher {
       this.#onError(reader, { code: 'INCONSISTENT_TOPIC_ID', message })
       return
     }
+    const error = unreadRecordsError(reader, this.#options)
+    if (error !== undefined) {
+      this.#failure = { reader, generation: undefined, error }
+      this.arrived.notify()
+    }
     reader.topicId = topicId
+    reader.lastStableOffset = undefined
     this.start(reader, startOfRecreated(this.#cluster.ports.telemetry, reader.topic))
   }
 
@@ -475,5 +482,5 @@ export class Fetcher {
 
 /** Whether the reader was repositioned or removed after the failure. */
 function isStale(failure: ReaderFailure | undefined): boolean {
-  return failure !== undefined && failure.reader.generation !== failure.generation
+  return failure?.generation !== undefined && failure.reader.generation !== failure.generation
 }

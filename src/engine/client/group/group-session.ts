@@ -25,7 +25,8 @@ import { type CallOptions } from '../records.ts'
 import { OffsetCommitter } from './offset-committer.ts'
 import { CoordinatorClient } from '../cluster/coordinator-client.ts'
 import { type GroupConsumerOptions, type GroupEvent } from './group-options.ts'
-import { startOfRecreated, type StartSpec } from '../consumer/start-spec.ts'
+import { startOfRecreated, unreadRecordsError } from '../consumer/recreated-topic.ts'
+import { type StartSpec } from '../consumer/start-spec.ts'
 import { type AssignedPartition, listsOf } from './assigned-partitions.ts'
 import { GroupPartition, stopGraceMs } from './group-partition.ts'
 import { TransactionalOffsets } from './transactional-offsets.ts'
@@ -63,6 +64,11 @@ export class GroupSession implements MemberHost {
   readonly #partitions = new Map<string, GroupPartition>()
   readonly #stalls: StallDetector
   readonly #firstTopicIds = new Map<string, TopicId>()
+  /** By name: a topic that was withdrawn altogether while it had unread records, as happens when it is deleted. */
+  readonly #withdrawn = new Map<
+    string,
+    { readonly topicId: TopicId; readonly error: SluiceError }
+  >()
   readonly #byReader = new WeakMap<PartitionReader, GroupPartition>()
   #topicNames: readonly string[] = []
   #assigned: readonly AssignedPartition[] = []
@@ -349,6 +355,7 @@ export class GroupSession implements MemberHost {
     for (const [key, partition] of this.#partitions) {
       const isAssigned = assignedKeys.has(key) && this.#topicNames.includes(partition.reader.topic)
       if (!isAssigned && partition.isHeld()) {
+        this.#noteUnread(partition)
         this.#lifecycle.spawn('let-go', async () => this.#release(partition))
       }
     }
@@ -370,6 +377,12 @@ export class GroupSession implements MemberHost {
       await this.reading.fetcher.arrived.until(isKnown, { signal })
       await this.#flush()
     })
+  }
+
+  #noteUnread({ topicId, reader }: GroupPartition): void {
+    if (this.#assigned.some((one) => one.topicId === topicId)) return
+    const error = unreadRecordsError(reader, this.#options)
+    if (error !== undefined) this.#withdrawn.set(reader.topic, { topicId, error })
   }
 
   /** Redelivers uncommitted records, after fetching the committed offsets again to find out which those are. */
@@ -456,6 +469,9 @@ export class GroupSession implements MemberHost {
     const count = this.#cluster.cache.topic(reader.topic)?.partitions.length ?? 0
     partition.firstPartitionCount = known === undefined ? count : Number(known)
     if (!this.#firstTopicIds.has(reader.topic)) this.#firstTopicIds.set(reader.topic, topicId)
+    const withdrawn = this.#withdrawn.get(reader.topic)
+    this.#withdrawn.delete(reader.topic)
+    if (withdrawn !== undefined && withdrawn.topicId !== topicId) this.reading.fail(withdrawn.error)
     const isRecreated = this.#firstTopicIds.get(reader.topic) !== topicId
     const own = ofTopic.find((item) => item.partition === reader.partition)
     if (own?.committed !== undefined) {

@@ -179,6 +179,26 @@ test('a group stops at the deleted records of a partition that was added while i
   expect(await readFor(cluster, other, reader)).toEqual({ values: ['a'] })
 })
 
+test.each([{}, { group: 'g' }])(
+  'a consumer with %j stops if its topic is recreated while it has unread records',
+  async (options) => {
+    await using cluster = await startCluster(1)
+    await using client = cluster.client()
+    await client.admin.createTopic('orders', { partitions: 1 })
+    await write(client, 0, ['a', 'lost', 'lost'])
+    const consumer = client.consumer({ from: 'earliest', ...options })
+    const records = consumer.subscribe(orders)
+    await records.next()
+    await client.admin.deleteTopic('orders')
+    await cluster.advance(100)
+    await client.admin.createTopic('orders', { partitions: 1 })
+    await write(client, 0, ['b'])
+    await cluster.advance(10_000)
+    await expect(records.next()).rejects.toThrow('Offsets 1 to 2 of orders-0 were deleted with')
+    expect(await consumer.subscribe(orders).next()).toMatchObject({ value: { value: 'b' } })
+  },
+)
+
 test('a Streams application with outOfRange earliest continues after deleted records', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
