@@ -77,7 +77,7 @@ test('lag excludes deleted records and includes transaction markers in every int
         timeout: 30_000,
       })
       .toEqual([{ topic, count }])
-  const overtaken = client.consumer({ outOfRange: 'fail' }).batches('deleted', { from: 1 })
+  const overtaken = client.consumer().batches('deleted', { from: 1 })
   await expect(overtaken.next()).rejects.toMatchObject({ code: 'OFFSET_OUT_OF_RANGE' })
   expect(await (await fetch(`http://${http}/metrics`)).text()).toMatch(
     /^sluice_fetch_out_of_range_total [1-9]/m,
@@ -222,3 +222,20 @@ test('the lag of a partition without a leader is unknown, not zero, in every int
     expect(await page.getByText('up to date').count()).toBe(0)
   }
 }, 180_000)
+
+test('consume --group stops at deleted records, and continues after the command in its error', async () => {
+  await using client = new Client({ bootstrap: running.bootstrap })
+  await client.admin.createTopic('gaps', { partitions: 1 })
+  await using producer = client.producer()
+  for (const value of ['a', 'lost', 'b']) await producer.send('gaps', { value })
+  const run = async (line: string) => sluice([...line.split(' '), '--bootstrap', running.bootstrap])
+  const consume = 'consume gaps --group gaps --max 1'
+  expect((await run(consume)).stdout).toBe('a\n')
+  await client.admin.deleteRecords('gaps', [{ partition: 0, before: 2 }])
+  const { stdout, stderr } = await run(consume)
+  expect(stdout).toBe('')
+  expect(stderr).toContain('Offsets 1 to 1 of gaps-0 were deleted before group gaps read them')
+  const [, reset = ''] = /run: sluice (.*)$/m.exec(stderr) ?? []
+  await run(reset)
+  expect((await run(consume)).stdout).toBe('b\n')
+})

@@ -24,8 +24,9 @@ export interface StateGrowth {
 
 const remedies = {
   groups:
-    'Reuse existing groups, delete unused ones (sluice group list, sluice group delete GROUP), let them expire with offsets.retention.minutes',
-  'transactional IDs': 'Reuse existing transactional IDs, remove unused ones',
+    'Reuse existing groups, raise the setting, or delete unused groups with: sluice group delete GROUP',
+  'transactional IDs':
+    'Reuse existing transactional IDs, remove unused ones, or raise the setting.',
 } as const
 
 /** The first client is rejected at a half. */
@@ -74,7 +75,7 @@ export class StateBudget {
         )
       : used < max * (ofClient < max * overdraft.ownFraction ? overdraft.multiple : 1)
     if (!fits) {
-      const message = `This broker's ${this.#what} take ${used} of ${max} bytes (coordinator.state.max.bytes), and this client has no share left. ${remedies[this.#what]}, or raise the setting.`
+      const message = `This broker's ${this.#what} take ${used} of ${max} bytes (coordinator.state.max.bytes), and this client has no share left. ${remedies[this.#what]}`
       return reject('THROTTLED', message)
     }
     this.#createdBytes.set(client, Math.min(max, ofClient + bytes))

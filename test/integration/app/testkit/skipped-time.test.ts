@@ -162,7 +162,7 @@ test('the rate limit of a worker counts skipped time, and delays jobs by its int
 })
 
 test('records, committed offsets, transactions and producers expire in skipped time', async () => {
-  await using started = await start(1)
+  await using started = await start(1, { 'offsets.retention.minutes': 10_080 })
   const { cluster, client } = started
   const { admin } = client
   await admin.createTopic('other', { partitions: 1 })

@@ -253,7 +253,7 @@ test("with until: 'end', record and batch loops both finish, even after a traili
   }
 })
 
-test('a loop with until: end finishes if its topic is recreated', async () => {
+test('with outOfRange earliest, a loop with until: end finishes if its topic is recreated', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('t', { partitions: 1 })
@@ -261,7 +261,8 @@ test('a loop with until: end finishes if its topic is recreated', async () => {
   for (let count = 0; count < 40; count++) await producer.send('t', { value: 'x'.repeat(500_000) })
   const options = { until: 'end' } as const
   let readCount = 0
-  for await (const { offset } of client.consumer({ from: 'earliest' }).subscribe('t', options)) {
+  const consumer = client.consumer({ outOfRange: 'earliest' })
+  for await (const { offset } of consumer.subscribe('t', options)) {
     readCount += 1
     if (offset > 0) continue
     await client.admin.deleteTopic('t')
