@@ -25,13 +25,20 @@ import { retryUnknownTopic } from '../cluster/topic-lookup.ts'
 import { type Deadline, deadlineOf } from '../cluster/deadline.ts'
 import { alterShareOffsets } from '../queue/admin/alter-share-offsets.ts'
 import { checkReset } from './check-reset.ts'
-import { type GroupOffsetTarget, keepsMetadata, selectPartitions, targetOf } from './reset-plan.ts'
+import {
+  type GroupOffsetTarget,
+  keepsMetadata,
+  lastingMetadataOf,
+  selectPartitions,
+  targetOf,
+} from './reset-plan.ts'
 import { type ScheduledAdmin } from '../queue/schedules/scheduled-admin.ts'
 import {
   readScheduledBacklogs,
   type ScheduledBacklog,
 } from '../queue/schedules/scheduled-backlog.ts'
 import { type Topic, topicNamed, topicsById } from '../group/topics-by-id.ts'
+import { byTopic } from '../group/assigned-partitions.ts'
 import { CoordinatorClient } from '../cluster/coordinator-client.ts'
 import { consumerLag } from '../../../core/coordinator/lag.ts'
 
@@ -117,7 +124,7 @@ export interface ResetOffset extends TopicPartition {
   readonly from?: Offset
   /** The committed offset after the reset. */
   readonly to: Offset
-  /** The metadata that is committed with it. Only a shift by 0 keeps the offset's metadata. */
+  /** The metadata that is committed with it. It is set only by a shift of 0, which keeps the metadata. */
   readonly metadata?: string
 }
 
@@ -433,8 +440,10 @@ export class GroupAdmin {
     deadline: Deadline,
   ): Promise<void> {
     const ids = new Map([...topics.values()].map(({ id, name }) => [name, id]))
-    const partitions = resets.flatMap(({ topic, partition, to, metadata = '' }) => {
+    const known = isShare ? undefined : await this.#committed({ group, isShare }, topics, deadline)
+    const partitions = resets.flatMap(({ topic, partition, to, metadata: kept }) => {
       const topicId = ids.get(topic)
+      const metadata = kept ?? lastingMetadataOf(known?.get(keyOf({ topic, partition }))?.metadata)
       const commit = { partition: partitionIndex(partition), offset: to, metadata }
       return topicId === undefined ? [] : [{ topicId, ...commit }]
     })
@@ -468,17 +477,6 @@ function shareProgressOf(
   const { inFlightCount: inFlight, retryCount: retrying, deadCount: dead } = counts
   const shared = { inFlight, retrying, dead }
   return [{ topic, partition, committed, ...(lag !== undefined && { lag }), shared }]
-}
-
-function byTopic(
-  topicPartitions: readonly TopicPartition[],
-): ReadonlyMap<string, readonly number[]> {
-  const topics = new Map<string, number[]>()
-  const sorted = [...topicPartitions].sort((left, right) => left.partition - right.partition)
-  for (const { topic, partition } of sorted) {
-    topics.set(topic, [...(topics.get(topic) ?? []), partition])
-  }
-  return new Map([...topics].sort(([left], [right]) => (left < right ? -1 : 1)))
 }
 
 function keyOf({ topic, partition }: TopicPartition): string {

@@ -50,3 +50,8 @@ export function targetOf(
 export function keepsMetadata(to: GroupOffsetTarget): boolean {
   return typeof to === 'object' && 'shift' in to && to.shift === 0
 }
+
+/** Every reset keeps the partition count that a consumer has committed, by which the group recognizes added partitions. */
+export function lastingMetadataOf(metadata = ''): string {
+  return /^first [1-9]\d*$/.test(metadata) ? metadata : ''
+}

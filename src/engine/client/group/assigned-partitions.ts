@@ -1,4 +1,5 @@
 /** The partitions of an assignment, and their form in a heartbeat. */
+import { type TopicPartition } from '../consumer/consumer.ts'
 import { type PartitionIndex, partitionKey, type TopicId } from '../../../base/id.ts'
 import { type TopicPartitionList } from '../../../core/api/consumer-groups.ts'
 
@@ -14,4 +15,16 @@ export function listsOf(partitions: readonly AssignedPartition[]): readonly Topi
   for (const [, { topicId, partition }] of [...byKey].sort(([a], [b]) => (a < b ? -1 : 1)))
     byTopic.set(topicId, [...(byTopic.get(topicId) ?? []), partition])
   return [...byTopic].map(([topicId, inTopic]) => ({ topicId, partitions: inTopic }))
+}
+
+/** Groups partitions by the name of their topic, both in ascending order. */
+export function byTopic(
+  topicPartitions: readonly TopicPartition[],
+): ReadonlyMap<string, readonly number[]> {
+  const topics = new Map<string, number[]>()
+  const sorted = [...topicPartitions].sort((left, right) => left.partition - right.partition)
+  for (const { topic, partition } of sorted) {
+    topics.set(topic, [...(topics.get(topic) ?? []), partition])
+  }
+  return new Map([...topics].sort(([left], [right]) => (left < right ? -1 : 1)))
 }

@@ -168,6 +168,7 @@ test('a group stops at the deleted records of a partition that was added while i
   const reader = inGroup(async (consumer, _, see) => consumer.run(orders, seeing(see)))
   await client.admin.createTopic('orders', { partitions: 1 })
   await readFor(cluster, client, reader)
+  await client.admin.groups.resetOffsets('g', 'earliest')
   await client.admin.createPartitions('orders', 2)
   await cluster.advance(1000)
   await using other = cluster.client()
