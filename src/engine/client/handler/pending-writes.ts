@@ -4,7 +4,7 @@
  *
  * Invariant: each failed write is reported either to the handler while it runs, or by `close`.
  */
-import { type ClientPorts } from '../cluster/cluster-view.ts'
+import { type CallOrigins } from '../../ports/call-origins.ts'
 import { type SluiceError, sluiceErrorOf } from '../errors.ts'
 
 /** Resolves when no write is pending, with the first failure that the handler has not seen. It never rejects. */
@@ -44,7 +44,7 @@ export class PendingWrites {
   #resolve: ((failure: SluiceError | undefined) => void) | undefined
 
   /** The writes of the handler that makes the current call. Undefined once that handler has returned. */
-  static current({ origins }: ClientPorts): PendingWrites | undefined {
+  static current({ origins }: { readonly origins?: CallOrigins }): PendingWrites | undefined {
     const writes = origins?.current().writes
     return writes instanceof PendingWrites && !writes.#isClosed ? writes : undefined
   }
