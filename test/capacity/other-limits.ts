@@ -22,9 +22,10 @@ export const otherLimits: Readonly<Record<string, readonly string[]>> = {
   connections: ['max.connections', 'max.connections.per.ip', 'max.connections.per.ip.overrides'],
   // `unit/engine/broker/pending-deletions.test.ts` fills and drains this.
   deletions: ['engine/broker/pending-deletions.ts#nameCountMax'],
+  // `unit/core/coordinator/share/evicted-backoffs.test.ts` fills and drains this.
+  backoffs: ['core/coordinator/share/evicted-backoffs.ts#backoffRangesMax'],
   // Caches, free lists and histories. A full one drops entries, and rejects nothing.
   caches: [
-    'core/coordinator/share/evicted-backoffs.ts#backoffRangesMax',
     'core/coordinator/share/purged-ranges.ts#rangesMax',
     'core/replica/share/record-index.ts#cachedChunksMax',
     'core/replica/share/record-index.ts#cachedRunsMax',

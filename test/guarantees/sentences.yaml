@@ -769,13 +769,13 @@
 - sentence: A combination that cannot hold is rejected, or causes a warning that names it.
   tests:
     - file: integration/engine/client/queue/combined-delivery
-      title: deduplicated records whose order cannot be kept cause a warning that names the options
+      title: 'deduplicated records whose order cannot be kept are rejected unless no ordered queue reads them: it %s'
       mutant:
         - engine/client/producer/key-sequencer.ts
-        - last.id === id ||
-        - true ||
+        - if (isOrdered) throw
+        - if (false) throw
     - file: integration/engine/client/queue/combined-delivery
-      title: adding partitions under ordered jobs warns, is rejected for a strict group, and a retried job follows its key
+      title: adding partitions under ordered jobs is rejected unless forced, and a retried job follows its key
     - file: integration/engine/client/queue/combined-delivery
       title: a call without the expected effect says so
 

@@ -177,6 +177,8 @@ export const describeJobs = {
     unfinished: nonEmptyList(jobRange),
     /** The topic's partition count when the group started to read it, if that is known. */
     firstPartitionCount: optional(count),
+    /** The share coordinator cannot track more jobs of the group in a long backoff. */
+    isBackoffFull: optional(trueOrAbsent),
   }),
 }
 export type DescribeJobsRequest = Value<typeof describeJobs.request>

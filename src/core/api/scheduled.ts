@@ -244,9 +244,15 @@ export const describeScheduled = {
     waitMsMax: count,
     /** Does not truncate the key and the value of `record`. */
     isWhole: optional(flag),
+    /** Requests only `isOrdered`. */
+    wantsOrder: optional(flag),
   }),
   /** Results for the first `scheduledCountMax` of `ids`. */
-  response: shape({ outcomes: list(scheduledOutcome) }),
+  response: shape({
+    outcomes: list(scheduledOutcome),
+    /** Whether a share group that is ordered by key reads the topic, or may. */
+    isOrdered: optional(flag),
+  }),
 }
 export type DescribeScheduledRequest = Value<typeof describeScheduled.request>
 export type DescribeScheduledResponse = Value<typeof describeScheduled.response>

@@ -48,7 +48,7 @@ export const queueProtectionSettings = {
   ),
   'sluice.share.key.strict': boolean(
     'dynamic',
-    false,
+    true,
     'With sluice.share.key.concurrency: whether adding partitions to a topic is rejected while this share group has unfinished records in it. Otherwise it causes a warning.',
   ),
 } as const

@@ -10,8 +10,11 @@ import {
   statusRetentionMs,
 } from './job-records.ts'
 
-/** The ranges of one `__share_group_state` partition. Every change of a window writes all of its own. */
-export const backoffRangesMax = 100_000
+/**
+ * The ranges of one `__share_group_state` partition, of which one group may take half. Every change of a window writes
+ * all of its own. No range is dropped: at the limit, workers start no more long backoffs, and statuses in one stay.
+ */
+export const backoffRangesMax = 200_000
 
 export function isInBackoff({ outcome, retryAtMs }: JobStatus): boolean {
   return outcome === 'unfinished' && retryAtMs > 0
@@ -27,13 +30,11 @@ export function evictedStatusOf(window: JobWindow | undefined, at: number): JobS
 }
 
 /**
- * The window after some of its statuses are deleted. `dueAtMs` is set for the jobs in a backoff. If those need more than
- * `spareCount` further ranges, the oldest are dropped.
+ * The window after some of its statuses are deleted. `dueAtMs` is set for the jobs in a backoff.
  */
 export function withoutStatuses(
   { backoffs, ...window }: JobWindow,
   deleted: readonly { readonly offset: number; readonly dueAtMs: number | undefined }[],
-  spareCount: number,
 ): JobWindow {
   const before = backoffs?.ranges ?? []
   const all = [
@@ -56,7 +57,6 @@ export function withoutStatuses(
       ranges[ranges.length - 1] = { first: previous.first, last: range.last }
     else ranges.push(range)
   }
-  ranges.splice(0, ranges.length - before.length - Math.max(0, spareCount))
   return { ...window, knownFrom, ...(ranges.length > 0 && { backoffs: { ranges, lastDueAtMs } }) }
 }
 

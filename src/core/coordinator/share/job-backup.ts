@@ -4,7 +4,7 @@
  */
 import { ByteReader, ByteWriter, MalformedBytesError } from '../../../base/bytes.ts'
 import { offset, type Offset, partitionKey } from '../../../base/id.ts'
-import { backoffRangesMax, isInBackoff, rangesWithin, withoutStatuses } from './evicted-backoffs.ts'
+import { isInBackoff, rangesWithin, withoutStatuses } from './evicted-backoffs.ts'
 import {
   type JobStatus,
   type JobWindow,
@@ -62,7 +62,7 @@ export function backUpJobs(table: JobTable, groupId: string): ReadonlyMap<string
   return new Map(
     Array.from(backups, ([key, { window, statuses, omitted }]) => [
       key,
-      encodeJobBackup({ window: withoutStatuses(window, omitted, backoffRangesMax), statuses }),
+      encodeJobBackup({ window: withoutStatuses(window, omitted), statuses }),
     ]),
   )
 }

@@ -14,7 +14,7 @@ import { type JobChange, jobRetentionMsMax } from '../../api/jobs.ts'
 import { type SaveShareStateRequest, type ShareStart } from '../../api/share-groups.ts'
 import { type PartitionId } from '../../replica/fetch-session.ts'
 import { decodeShare, initialShare } from '../../replica/share/saved-share.ts'
-import { backoffRangesMax, isInBackoff, rangesWithin, withoutStatuses } from './evicted-backoffs.ts'
+import { isInBackoff, rangesWithin, withoutStatuses } from './evicted-backoffs.ts'
 import { decodeJobBackup } from './job-backup.ts'
 import { JobReader, type JobSource } from './job-reader.ts'
 import {
@@ -34,7 +34,6 @@ import {
   type JobTable,
   statusBytes,
   hasMoved,
-  backoffRangeCountOf,
 } from './job-table.ts'
 import { purgedRanges } from './purged-ranges.ts'
 
@@ -68,7 +67,6 @@ class JobDraft {
 
   /** Ends the decision. */
   records(): readonly JobRecord[] {
-    let spareCount = backoffRangesMax - this.#table.backoffRangeCount
     for (const deleted of groupBy(
       this.#forgotten,
       (one) => `${partitionKey(one)} ${one.groupId}`,
@@ -76,8 +74,7 @@ class JobDraft {
       const id = present(deleted[0], 'a deleted status')
       const before = this.windowOf(id.groupId, id)
       if (before === undefined || before.generation !== id.status?.generation) continue
-      const after = withoutStatuses(before, deleted, spareCount)
-      spareCount -= backoffRangeCountOf(after) - backoffRangeCountOf(before)
+      const after = withoutStatuses(before, deleted)
       this.setWindow(id.groupId, id, after)
     }
     return [...this.#records.values()]
@@ -356,18 +353,20 @@ function evict(source: JobSource, draft: JobDraft, context: JobContext): void {
   const groups = Array.from(table.groups, ([groupId, group]) => ({
     reader: new JobReader(source, groupId, context.wallMs),
     group,
+    hasRanges: table.hasBackoffRanges(groupId),
     bytes: group.bytes - group.pinnedBytes,
   }))
   groups.sort((left, right) => left.bytes - right.bytes)
   let [leftBytes, count] = [Math.max(0, targetBytes - table.pinnedBytes), 0]
-  for (const [index, { reader, group, bytes }] of groups.entries()) {
+  for (const [index, { reader, group, hasRanges, bytes }] of groups.entries()) {
     const shareBytes = leftBytes / (groups.length - index)
     let excessBytes = bytes - shareBytes
     for (const record of evictionOrder(table, group, reader)) {
       if (excessBytes <= 0 || count++ >= deletionsPerRoundMax) break
-      excessBytes -= statusBytes(record.status)
       const keepsBackoff =
         context.keepsRanges && isInBackoff(record.status) && reader.isUnfinished(record)
+      if (keepsBackoff && !hasRanges) break
+      excessBytes -= statusBytes(record.status)
       if (draft.forget(record, keepsBackoff) && table.isCurrent(record))
         context.onEvicted(record.groupId)
     }

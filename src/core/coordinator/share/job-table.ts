@@ -1,7 +1,8 @@
 /** The job statuses and windows of one `__share_group_state` partition, as its log has them, and the memory they take. */
+import { hasShare } from '../../../base/fair-share.ts'
 import { partitionKey } from '../../../base/id.ts'
 import { type PartitionId } from '../../replica/fetch-session.ts'
-import { evictedStatusOf } from './evicted-backoffs.ts'
+import { backoffRangesMax, evictedStatusOf } from './evicted-backoffs.ts'
 import {
   type JobPosition,
   type JobRecord,
@@ -41,8 +42,12 @@ export class JobTable {
     return this.#pinnedBytes
   }
 
-  get backoffRangeCount(): number {
-    return this.#backoffRangeCount
+  /** Whether the group may keep more ranges of evicted backoffs. */
+  hasBackoffRanges(groupId: string): boolean {
+    let ownCount = 0
+    for (const { window } of this.#groups.get(groupId)?.windows.values() ?? [])
+      ownCount += backoffRangeCountOf(window)
+    return hasShare(ownCount, this.#backoffRangeCount, backoffRangesMax)
   }
 
   windowOf(groupId: string, id: PartitionId): JobWindow | undefined {
@@ -98,7 +103,7 @@ export class JobTable {
   }
 }
 
-export function backoffRangeCountOf(window: JobWindow | undefined): number {
+function backoffRangeCountOf(window: JobWindow | undefined): number {
   return window?.backoffs?.ranges.length ?? 0
 }
 

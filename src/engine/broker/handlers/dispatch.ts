@@ -13,6 +13,7 @@ import { PendingResponse } from '../../ports/pending-response.ts'
 import { describeJobs } from '../share/describe-jobs.ts'
 import { awaitNewLeaders } from './addressed-partitions.ts'
 import { alterConfigs } from './admin/alter-configs.ts'
+import { orderedReadersOf } from '../share/ordered-queues.ts'
 import { createPartitions } from './admin/create-partitions.ts'
 import { guardKeyedState } from './admin/keyed-state.ts'
 import { deleteRecords } from './admin/delete-records.ts'
@@ -133,8 +134,11 @@ const handlers: { readonly [A in BrokerApi]: Handler<A> } = {
   'call-table-writer': tableHandler('call-table-writer'),
   'write-transaction-markers': writeTransactionMarkers,
   'list-scheduled': async ({ schedules }, request, context) => schedules.list(request, context),
-  'describe-scheduled': async ({ schedules }, request, context) =>
-    schedules.describe(request, context),
+  'describe-scheduled': async (deps, request, context) => {
+    if (request.wantsOrder !== true) return deps.schedules.describe(request, context)
+    const isOrdered = (await orderedReadersOf(deps, request.topic)).length > 0
+    return { ok: true, value: { outcomes: [], isOrdered } }
+  },
   'change-scheduled': async ({ schedules }, request, context) => schedules.change(request, context),
   'list-schedules': async ({ schedules }, request, context) =>
     schedules.listSchedules(request, context),

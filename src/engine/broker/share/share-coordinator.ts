@@ -217,6 +217,7 @@ export class ShareCoordinator {
         ...reader.respond(request),
         ...(unfinished.length > 0 && { unfinished }),
         ...(firstPartitionCount !== undefined && { firstPartitionCount }),
+        ...(!states.jobs.hasBackoffRanges(request.groupId) && { isBackoffFull: true as const }),
       })
     })
   }

@@ -2,15 +2,18 @@
  * Keeps the send order of each key when records have a deduplication window. Such a record travels through the
  * partition of `__scheduled` that owns its ID, so records of one key take different routes. The producer therefore holds
  * a record until the earlier ones of its key are in the topic. Different keys do not wait for each other's outcomes.
+ * A transaction or a delay leaves no outcome to wait for, so such a record is rejected if an ordered queue reads its topic.
  */
 import { crc32c } from '../../../base/crc32c.ts'
 import { RecentMap } from '../../../base/recent-map.ts'
 import { retryHeaderName } from '../../../core/record/retry-headers.ts'
+import { type Lifecycle } from '../../runtime/lifecycle.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
 import { SluiceError, sluiceErrorOf } from '../errors.ts'
 import { type FullProducerOptions } from '../records.ts'
 import { type Delivery, isAwaited } from './deliveries.ts'
 import { copyOf } from './encode-record.ts'
+import { OrderLookups } from './order-lookups.ts'
 import { type RoutedRecord } from './scheduled-router.ts'
 
 export interface SequencerDeps {
@@ -20,6 +23,9 @@ export interface SequencerDeps {
   readonly append: (record: RoutedRecord) => boolean
   /** Requests a call of `advance`. */
   readonly wake: () => void
+  readonly lifecycle: Lifecycle
+  /** Returns false while `__scheduled` is being looked up. */
+  readonly isReady: () => boolean
 }
 
 interface HeldRecord extends RoutedRecord {
@@ -59,22 +65,24 @@ export class KeySequencer {
   readonly #ready = new Set<Sequence>()
   /** In call order. */
   readonly #held = new Set<HeldRecord>()
-  /** The last record of each key whose order cannot be kept. */
-  readonly #unordered = new RecentMap<string, { readonly id: string; readonly dueAtMs: number }>(
-    recentKeysMax,
-  )
-  #unorderedUntilMs = 0
+  /** The last delayed record of each key. */
+  readonly #delayed = new RecentMap<
+    string,
+    { readonly id: string | undefined; readonly dueAtMs: number }
+  >(recentKeysMax)
+  readonly #lookups: OrderLookups
   #acceptedCount = 0
   #bytes = 0
   #unawaitedFailure: SluiceError | undefined
 
   constructor(deps: SequencerDeps) {
     this.#deps = deps
+    this.#lookups = new OrderLookups({ ...deps, timeoutMs: deps.options.deliveryTimeoutMs })
   }
 
   /** While false, only scheduled records need to go through `accept`. */
   get isActive(): boolean {
-    return this.#sequences.size > 0 || this.#unorderedUntilMs > 0
+    return this.#sequences.size > 0
   }
 
   get heldCount(): number {
@@ -96,7 +104,7 @@ export class KeySequencer {
       (due.kind === 'delay' && due.ms === 0 && due.deduplication?.windowMs !== undefined)
     // A transaction's records are deduplicated only after the commit, so there is no outcome to wait for.
     const isSequenced = isImmediate && options.transactionalId === undefined
-    this.#warnIfUnordered(name, record, isSequenced)
+    if (!this.#checkOrder(name, record, isImmediate)) return false
     const known = this.#sequences.get(name)
     if (!isSequenced || (known === undefined && id === undefined)) return append(record)
     if (this.#bytes >= options.bufferBytesMax) return false
@@ -237,35 +245,37 @@ export class KeySequencer {
     delivery?.reject(error)
   }
 
-  #warnIfUnordered(
+  /** Throws if an ordered queue could run the record out of order. Returns false until that is known. */
+  #checkOrder(
     name: string,
     { topic, input: { due } }: RoutedRecord,
-    isSequenced: boolean,
-  ): void {
+    isImmediate: boolean,
+  ): boolean {
+    if (due === undefined) return true
     const { cluster, options } = this.#deps
-    const wallMs = cluster.ports.clock.wallMs()
-    const [id, dueAtMs] = [
-      due?.deduplication?.id,
-      due?.kind === 'at' ? due.ms : wallMs + (due?.ms ?? 0),
-    ]
-    const last = this.#unordered.get(name)
-    const isInTransaction = options.transactionalId !== undefined
-    const spanMs = isInTransaction ? options.transactionTimeoutMs : ambiguousMs
-    if (wallMs > this.#unorderedUntilMs) this.#unorderedUntilMs = 0
-    if (id !== undefined && !isSequenced) {
-      this.#unordered.set(name, { id, dueAtMs })
-      this.#unorderedUntilMs = wallMs + spanMs
-    }
-    if (last === undefined || last.id === id || Math.abs(dueAtMs - last.dueAtMs) > spanMs) return
-    const [what, advice] = isInTransaction
-      ? ['in a transaction', 'send them outside a transaction']
-      : ['with delayMs or deliverAtMs', 'make them due further apart']
-    cluster.ignored.warnAmbiguous(
-      `deduplicationId ${what} does not keep the order of a key's records in ${topic.name}. If the order matters, as with keyConcurrency, ${advice}, or omit the ID.`,
-    )
+    const id = due.deduplication?.id
+    const dueAtMs = due.kind === 'at' ? due.ms : cluster.ports.clock.wallMs() + due.ms
+    const last = isImmediate ? undefined : this.#delayed.get(name)
+    // After the commit, any later record of its key can overtake it.
+    const isInTransaction = id !== undefined && options.transactionalId !== undefined
+    const isAmbiguous =
+      last !== undefined && last.id !== id && Math.abs(dueAtMs - last.dueAtMs) <= ambiguousMs
+    const isOrdered = isInTransaction || isAmbiguous ? this.#lookups.isOrdered(topic.name) : false
+    if (isOrdered === undefined) return false
+    if (isOrdered) throw unorderedError(topic.name, isInTransaction)
+    if (!isImmediate) this.#delayed.set(name, { id, dueAtMs })
+    return true
   }
 
   #nowMs(): number {
     return this.#deps.cluster.ports.clock.nowMs()
   }
+}
+
+function unorderedError(topic: string, isInTransaction: boolean): SluiceError {
+  const [what, advice] = isInTransaction
+    ? ['in a transaction', 'send the record outside a transaction']
+    : ['with delayMs or deliverAtMs', `make its records due more than ${ambiguousMs} ms apart`]
+  const message = `a queue with orderBy or keyConcurrency reads ${topic}, or has not started and may read it, and deduplicationId ${what} cannot keep the order of a key: ${advice}, or omit the ID`
+  return new SluiceError('INVALID_ARGUMENT', message)
 }

@@ -138,6 +138,8 @@ export class Producer {
       cluster,
       options,
       wake: this.#admitSoon.bind(this),
+      lifecycle,
+      isReady: () => router.isReady(),
       append: (record) => {
         const to = record.input.due === undefined ? record : router.route(record, record.input.due)
         return to !== undefined && this.#buffer(to.topic, to.input, to.partition, to.delivery)

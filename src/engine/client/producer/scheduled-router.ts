@@ -152,6 +152,11 @@ export class ScheduledRouter {
     }
   }
 
+  /** Returns false while `__scheduled` is being looked up. Throws `SluiceError`. */
+  isReady(): boolean {
+    return this.#queues() !== undefined
+  }
+
   #queues(): TopicQueues<Delivery> | undefined {
     const { acks } = this.#options
     if (acks !== 'all') {

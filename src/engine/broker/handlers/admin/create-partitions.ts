@@ -9,15 +9,10 @@ import {
 } from '../../../../core/api/cluster-admin.ts'
 import { type Outcome } from '../../../../core/api/error-code.ts'
 import { type RequestContext } from '../../../../core/api/request-context.ts'
-import {
-  groupConfig,
-  type GroupConfig,
-  groupResourcePrefix,
-} from '../../../../core/config/settings/group-settings.ts'
-import { queueLimitsOf } from '../../../../core/config/settings/queue-limits.ts'
 import { type PartitionId } from '../../../../core/replica/fetch-session.ts'
 import { type BrokerDeps } from '../../broker-deps.ts'
 import { fetchOffsetBounds, fetchScheduledCounts } from '../../group-positions.ts'
+import { orderedReadersOf } from '../../share/ordered-queues.ts'
 import { forward } from '../forward.ts'
 
 interface OrderRisk {
@@ -30,22 +25,11 @@ export async function createPartitions(
   { force, ...request }: CreatePartitionsRequest,
   context: RequestContext,
 ): Promise<Outcome<CreatePartitionsResponse>> {
-  const image = deps.metadata.current()
-  const ordered = new Map<string, GroupConfig>()
-  for (const [resource, values] of image.configs.entries()) {
-    if (
-      !resource.startsWith(groupResourcePrefix) ||
-      queueLimitsOf(values).keyConcurrency === undefined
-    )
-      continue
-    const groupId = resource.slice(groupResourcePrefix.length)
-    ordered.set(groupId, groupConfig(image, deps.nodeConfig, groupId))
-  }
-  if (ordered.size === 0) return forward(deps, 'create-partitions', request, context)
-  await deps.jobRetention.backlogs.refresh()
   const risks = new Map<string, OrderRisk | undefined>()
   for (const topic of request.topics)
-    if (!risks.has(topic.name)) risks.set(topic.name, await riskOf(deps, topic, ordered))
+    if (!risks.has(topic.name)) risks.set(topic.name, await riskOf(deps, topic))
+  if ([...risks.values()].every((risk) => risk === undefined))
+    return forward(deps, 'create-partitions', request, context)
   const isRejected = (name: string): boolean =>
     force !== true && risks.get(name)?.isRejected === true
   const allowed = request.topics.filter(({ name }) => !isRejected(name))
@@ -70,7 +54,6 @@ export async function createPartitions(
 async function riskOf(
   deps: BrokerDeps,
   { name, partitionCount }: CreatePartitionsRequest['topics'][number],
-  ordered: ReadonlyMap<string, GroupConfig>,
 ): Promise<OrderRisk | undefined> {
   const { topics, topicIds } = deps.metadata.current()
   const topicId = topicIds.get(name)
@@ -80,10 +63,8 @@ async function riskOf(
     partition: partitionIndex(index),
   }))
   if (partitionCount <= ids.length) return undefined
-  const { backlogs } = deps.jobRetention
-  const read = ids.flatMap((id) => backlogs.of(id)).filter(({ groupId }) => ordered.has(groupId))
-  if (read.length === 0 && [...ordered.keys()].every((groupId) => backlogs.hasGroup(groupId)))
-    return undefined
+  const readers = await orderedReadersOf(deps, name)
+  if (readers.length === 0) return undefined
   const [ends, scheduled] = await Promise.all([
     fetchOffsetBounds(deps, ids),
     fetchScheduledCounts(deps),
@@ -93,21 +74,21 @@ async function riskOf(
     scheduled?.some(({ topic, waitingCount }) => topic === name && waitingCount > 0) ?? true
   const hasJobs = (id: PartitionId, from: number): boolean =>
     hasDelayed || from < (ends.get(partitionKey(id)) ?? Infinity)
-  const effect =
-    'More partitions move keys, so a new job can run before or beside an earlier job of its key.'
-  if (read.length === 0) {
-    const message = `A queue with keyConcurrency has not started yet, and may read the records of ${name}. ${effect}`
-    return ids.some((id) => hasJobs(id, 0)) ? { message, isRejected: false } : undefined
-  }
-  const busy = read.filter((backlog) => hasJobs(backlog, backlog.startOffset))
-  const message =
-    busy.length > 0
-      ? `A queue with keyConcurrency has unfinished jobs in ${name}. ${effect}`
-      : `A queue with keyConcurrency reads ${name}. Running producers use the old partition count until they refresh their metadata (the SDK: 5 s), so the jobs that they send until then can run out of order.`
-  return {
-    message,
-    isRejected: busy.some(
-      ({ groupId }) => ordered.get(groupId)?.['sluice.share.key.strict'] === true,
+  const { backlogs } = deps.jobRetention
+  const busy = readers.filter(({ groupId }) =>
+    ids.some((id) =>
+      hasJobs(id, backlogs.of(id).find((one) => one.groupId === groupId)?.startOffset ?? 0),
     ),
+  )
+  if (busy.length === 0) {
+    const message = `A queue with keyConcurrency reads ${name}. Running producers use the old partition count until they refresh their metadata (the SDK: 5 s), so the jobs that they send until then can run out of order.`
+    return readers.some(({ hasStarted }) => hasStarted) ? { message, isRejected: false } : undefined
+  }
+  const cause = busy.some(({ hasStarted }) => hasStarted)
+    ? `has unfinished jobs in ${name}`
+    : `has not started yet, and may read the records of ${name}`
+  return {
+    message: `A queue with keyConcurrency ${cause}. More partitions move keys, so a new job can run before or beside an earlier job of its key.`,
+    isRejected: busy.some(({ config }) => config['sluice.share.key.strict']),
   }
 }

@@ -7,7 +7,6 @@ import { queueDefaults } from '../../../../core/config/client-defaults.ts'
 import { keepAlive } from '../../../runtime/background.ts'
 import { type ClusterView } from '../../cluster/cluster-view.ts'
 import { type Deadline, remainingMs } from '../../cluster/deadline.ts'
-import { isAuthorizationError } from '../../cluster/permissions.ts'
 import {
   type PartitionQuery,
   requestLeaders,
@@ -76,12 +75,6 @@ export async function createShareGroup(
     } finally {
       await member.leave()
     }
-  } catch (cause) {
-    // A process that may only add jobs leaves this to the first worker.
-    if (!isAuthorizationError(cause)) throw cause
-    cluster.ignored.warnAmbiguous(
-      `This client may not read queue ${groupId}, so retention.ms can delete its jobs until its first worker has started. Start a worker, or grant read on the queue's group and topics.`,
-    )
   } finally {
     keepAliveTimer?.cancel()
     for (const topic of topics) cluster.release(topic, 'inspect')

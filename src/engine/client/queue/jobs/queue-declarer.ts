@@ -17,6 +17,7 @@ import { readOverrides } from '../../admin/ownership-facts.ts'
 import { findReaders } from '../../admin/topic-readers.ts'
 import { type ClusterView } from '../../cluster/cluster-view.ts'
 import { checkDeadline, type Deadline, remainingMs } from '../../cluster/deadline.ts'
+import { isAuthorizationError } from '../../cluster/permissions.ts'
 import { existingTopic } from '../../cluster/request-any-broker.ts'
 import { retryUnknownTopic } from '../../cluster/topic-lookup.ts'
 import { SluiceError } from '../../errors.ts'
@@ -95,7 +96,10 @@ export class QueueDeclarer {
       const limits = declared && this.#planLimits(declared, stored, queueLimitsOf(configs))
       if (stored === undefined) await this.#requireQueueOrNew()
       const definition = declared ?? stored ?? { version: 0 }
-      const weights = await this.#prepare(definition, limits !== undefined || stored === undefined)
+      const weights = await this.#prepare(definition, {
+        isChanged: limits !== undefined,
+        isStored: stored !== undefined,
+      })
       if (limits === undefined || (await this.#store(definition, limits)))
         return { name, definition, weights }
       await sleep(cluster.ports.clock, rereadMs, deadline.signal)
@@ -189,7 +193,7 @@ export class QueueDeclarer {
   /** Creates what is missing, and returns the weights of all levels. */
   async #prepare(
     { priorities }: QueueDefinition,
-    isNew: boolean,
+    { isChanged, isStored }: { readonly isChanged: boolean; readonly isStored: boolean },
   ): Promise<DeclaredQueue['weights']> {
     const { name, partitions, deadline } = this.#declaration
     const existing = (await this.#admin.listTopics(this.#call())).map((topic) => topic.name)
@@ -213,13 +217,31 @@ export class QueueDeclarer {
       }
     }
     // A definition outlives the deletion of its group.
-    if (
-      isNew ||
+    const isNew =
+      isChanged ||
       levels.some((topic) => !existing.includes(topic)) ||
       (await lookUpShareGroup(this.#cluster, name, deadline)) === 'missing'
-    )
-      await createShareGroup(this.#cluster, { groupId: name, topics: levels }, deadline)
+    if (isNew || !isStored) await this.#createGroup(levels, isNew)
     return weights
+  }
+
+  /** Retention spares no job until the group exists, so a client that cannot create it must know that it does. */
+  async #createGroup(topics: readonly string[], isNew: boolean): Promise<void> {
+    const { name, deadline } = this.#declaration
+    try {
+      await createShareGroup(this.#cluster, { groupId: name, topics }, deadline)
+    } catch (cause) {
+      if (!(cause instanceof SluiceError) || !isAuthorizationError(cause)) throw cause
+      const described = isNew
+        ? undefined
+        : await this.#admin.groups.describe(name, this.#call()).catch(() => undefined)
+      if (described?.type === 'share') return
+      const advice = isNew
+        ? 'start a worker first'
+        : 'start a worker and grant describe on the group'
+      const message = `this client cannot create the share group of queue ${name}, without which retention deletes its jobs: grant read on the group and its topics, or ${advice}. ${cause.message}`
+      throw new SluiceError(cause.code, message, { cause })
+    }
   }
 
   async #checkTopic(name: string): Promise<void> {

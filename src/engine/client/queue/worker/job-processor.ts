@@ -366,6 +366,7 @@ export class JobProcessor<K, V> {
     if (delayMs <= releaseWaitMsMax) return release(delayMs)
     const original = this.#originalOf(job, job.restore())
     try {
+      if (job.isTracked && !this.#isRetry(job)) await this.#reporter.requireBackoffSpace(job)
       await requireRetryTopic()
       const retryTopicId = cluster.cache.topic(retryTopic)?.id
       const topicId = topicIdOf(original.id) === job.source.topicId ? undefined : job.source.topicId

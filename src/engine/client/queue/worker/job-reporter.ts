@@ -8,6 +8,7 @@ import { type JobReport, lostLockFailure, progressBytesMax } from '../../../../c
 import { parseRecordId } from '../../../../core/record/record-id.ts'
 import { JobLookups } from '../admin/job-lookups.ts'
 import { type ClusterView } from '../../cluster/cluster-view.ts'
+import { requestAnyBroker } from '../../cluster/request-any-broker.ts'
 import { isCancelledOrClosed, SluiceError } from '../../errors.ts'
 import { reasonOf } from '../../handler/dead-letter.ts'
 import { checkedJsonText } from '../../json-text.ts'
@@ -27,6 +28,8 @@ interface ReporterDeps {
 type AttemptReport = { -readonly [Field in keyof JobReport]: JobReport[Field] }
 
 const resultDefaults = { retentionMs: 86_400_000, bytesMax: 16_384 }
+/** How long a check for space in long backoffs is valid, and may take. */
+const backoffCheckMs = 1000
 
 export class JobReporter<K, V> {
   /** Undefined unless the run stores results. */
@@ -34,6 +37,7 @@ export class JobReporter<K, V> {
   readonly #deps: ReporterDeps
   readonly #lookups: JobLookups
   #hasLoggedResult = false
+  #backoffCheck: { readonly atMs: number; readonly isFull: Promise<boolean> } | undefined
 
   constructor(deps: ReporterDeps) {
     const { results = false } = deps.options
@@ -111,6 +115,24 @@ export class JobReporter<K, V> {
       if (!isDeleted && !isCancelledOrClosed(cause)) throw cause
       return undefined
     }
+  }
+
+  /** Rejects if the job's share coordinator could not track it in a long backoff, which would free its `uniqueId`. */
+  async requireBackoffSpace({ source: { topicId } }: Job<K, V>): Promise<void> {
+    const { cluster, group } = this.#deps
+    const atMs = cluster.ports.clock.nowMs()
+    if (this.#backoffCheck === undefined || atMs - this.#backoffCheck.atMs > backoffCheckMs) {
+      const deadline = { atMs: atMs + backoffCheckMs }
+      const request = { groupId: group, topicId, jobs: [] }
+      const isFull = requestAnyBroker(cluster, 'describe-jobs', request, { deadline }).then(
+        ({ isBackoffFull }) => isBackoffFull === true,
+        () => false, // the coordinator keeps the statuses of the jobs that exceed its limit
+      )
+      this.#backoffCheck = { atMs, isFull }
+    }
+    if (!(await this.#backoffCheck.isFull)) return
+    const message = `group ${group} has too many jobs in a long backoff: fix what makes them fail, or cancel some`
+    throw new SluiceError('POLICY_VIOLATION', message)
   }
 
   /** In a run with results, wraps a handler so that its progress and its result go into the report. */

@@ -33,20 +33,39 @@ test.each(['sendMany', 'send'])(
   },
 )
 
-test('deduplicated records whose order cannot be kept cause a warning that names the options', async () => {
-  await using on = await startQueue()
-  const records = numbers(2).map((value) => ({ key: 'a', value, ...once(value) }))
-  await on.producer.sendMany(
-    jobs,
-    records.map((one) => ({ ...one, delayMs: 5000 })),
-  )
-  await on.client
-    .producer({ transactionalId: 't' })
-    .transaction(async (tx) => tx.sendMany(jobs, records))
-  expect(on.warnings.join()).toMatch(
-    /deduplicationId with delayMs.*deduplicationId in a transaction/,
-  )
-})
+test.each(['has started', 'has not started', 'does not exist'])(
+  'deduplicated records whose order cannot be kept are rejected unless no ordered queue reads them: it %s',
+  async (state) => {
+    await using on = await startQueue({ brokers: 3 })
+    if (state !== 'does not exist') await on.queues.setLimits('g', ordered)
+    if (state === 'has started') on.work()
+    await on.cluster.advance(1000)
+    const outcomeOf = async (sent: Promise<unknown>) => sent.then(() => 'sent', String)
+    const delayed = async (value: string, delayMs: number) =>
+      outcomeOf(on.producer.send(jobs, { key: 'a', value, ...once(value), delayMs }))
+    const transactional = on.client.producer({ transactionalId: 't' })
+    const inTransaction = async (record: object) =>
+      outcomeOf(transactional.transaction(async (tx) => tx.send(jobs, { value: 'x', ...record })))
+    const rejected = (what: string): unknown =>
+      state === 'does not exist' ? 'sent' : expect.stringContaining(`deduplicationId ${what}`)
+    expect([
+      await delayed('1', 5000),
+      await delayed('2', 5000),
+      await delayed('3', 9000),
+      await inTransaction({ key: 'b', ...once('4') }),
+      await inTransaction({ key: 'b' }),
+      await inTransaction(once('5')),
+    ]).toEqual([
+      'sent',
+      rejected('with delayMs'),
+      'sent',
+      rejected('in a transaction'),
+      'sent',
+      'sent',
+    ])
+    expect(on.warnings).toEqual([])
+  },
+)
 
 test.each([
   { keyCount: 1, count: 3000, concurrency: 10, limits: { rateLimit: { max: 1, intervalMs: 100 } } },
@@ -176,11 +195,13 @@ test.each([{}, { priorities }])(
   },
 )
 
-test('adding partitions under ordered jobs warns, is rejected for a strict group, and a retried job follows its key', async () => {
+test('adding partitions under ordered jobs is rejected unless forced, and a retried job follows its key', async () => {
   await using on = await startQueue()
   await on.queues.setLimits('g', ordered)
   const records = numbers(8).map((key) => ({ key, value: key }))
   await on.producer.sendMany(jobs, records)
+  await on.producer.flush()
+  await expect(on.admin.createPartitions(jobs, 2)).rejects.toThrow('has not started yet')
   const stop = on.work(
     () => {
       throw new Error('down')
@@ -190,10 +211,6 @@ test('adding partitions under ordered jobs warns, is rejected for a strict group
   await on.cluster.waitUntil(async () => (await on.queues.countJobs(jobs, group)).dead === 8)
   await stop()
   await on.producer.send(jobs, { key: 'late', value: 'late', delayMs: 3_600_000 })
-  await on.admin.createPartitions(jobs, 2)
-  expect(on.warnings.at(-1)).toMatch(/keyConcurrency has unfinished jobs in jobs/)
-  await on.admin.alterConfig({ type: 'group', name: 'g' }, { 'sluice.share.key.strict': 'true' })
-  await on.cluster.advance(100)
   await expect(on.admin.createPartitions(jobs, 4)).rejects.toMatchObject({
     code: 'POLICY_VIOLATION',
   })

@@ -12,6 +12,7 @@ const open = { 'describe-configs': `group ${topics}`, describe: topics }
 /** The topics for each operation. `group` stands for the queue's group. */
 const roles = {
   creator: { create: topics, 'alter-configs': 'group', read: `group ${topics}` },
+  declarer: { create: topics, 'alter-configs': 'group', write: levels },
   urgent: { write: high },
   sender: { write: levels },
   pauser: { 'alter-configs': 'group' },
@@ -64,6 +65,7 @@ test('every call works without a warning under its listed ACLs, and not under th
           .use(newClient({ clientId: `User:${role}` }, { telemetry: { log } }))
           .jobs<string>('q', options)
       }
+      await expect(as('declarer')).rejects.toThrow('cannot create the share group of queue q')
       await as('creator')
       const [sender, urgent, reader, pauser] = [
         await as('sender'),

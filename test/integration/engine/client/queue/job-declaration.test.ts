@@ -147,7 +147,7 @@ test('invalid input is rejected by name, and adds nothing', async () => {
   expect(await queue.counts()).toMatchObject({ scheduled: 0, waiting: 0 })
 })
 
-test('a process that may not read its queue adds jobs, and warns once that retention can delete them', async () => {
+test('a process that may not read its queue adds jobs only once retention spares them', async () => {
   await using own = await startCluster(1, { settings: { ...settings, ...secured } })
   const resource = { principal: 'User:ann', name: 'mails', patternType: 'prefixed' } as const
   await own.client().admin.acls.add([
@@ -158,11 +158,12 @@ test('a process that may not read its queue adds jobs, and warns once that reten
       operation,
     })),
   ])
-  const logged: unknown[] = []
-  for (const value of ['creates', 'opens']) {
-    const logger = warningsTo(({ reason }) => logged.push(reason))
-    await using ann = own.client({ clientId: 'User:ann', logger })
-    await (await ann.jobs('mails', { results: true })).add(value)
-  }
-  expect(logged).toEqual([expect.stringContaining('retention.ms can delete its jobs')])
+  await using ann = own.client({ clientId: 'User:ann' })
+  const add = async (): Promise<unknown> => (await ann.jobs('mails', { results: true })).add('x')
+  for (const _ of ['creates', 'opens'])
+    await expect(add()).rejects.toThrow('without which retention deletes its jobs')
+  const queue = await own.client().jobs('mails', { results: true })
+  await add()
+  await own.advance(8 * 86_400_000)
+  expect((await queue.counts()).waiting).toBe(1)
 })

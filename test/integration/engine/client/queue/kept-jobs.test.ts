@@ -299,3 +299,24 @@ describe("under the cluster's retention.bytes", () => {
     await expect(jobs.add(text)).rejects.toThrow('queue mails is full')
   })
 })
+
+test('a worker starts no long backoff that the share coordinator could not track', async () => {
+  await using cluster = await startCluster(1)
+  const client = interceptedClient(
+    cluster,
+    async (api, forward) =>
+      api === 'describe-jobs' ? { ok: true, value: { jobs: [], isBackoffFull: true } } : forward(),
+    quiet,
+  )
+  await fill(client, 1)
+  const attempts: number[] = []
+  const queue = client.queue(mails, { group: 'send' })
+  start(
+    queue.run((_, { attempt }) => {
+      if (attempts.push(attempt) === 1) throw new RetryAfterError(dayMs)
+    }),
+  )
+  await cluster.advance(2 * minuteMs)
+  await client.close()
+  expect(attempts).toEqual([1, 2])
+})

@@ -47,7 +47,6 @@ function limitsOf(has: Has) {
 
 async function lowerLevelDriver(on: QueueFixture, has: Has): Promise<QueueDriver> {
   const { queues } = on
-  await on.admin.alterConfig({ type: 'group', name: 'g' }, { 'sluice.share.key.strict': 'true' })
   await queues.setLimits('g', { ...(has('order') && { keyConcurrency: 1 }), ...limitsOf(has) })
   const options = { concurrency: 2, results: has('results'), deadLetter: 'jobs.dead', retry }
   return {

@@ -159,11 +159,9 @@ class Run {
         for (const job of batch) job.exclusion = 'aborted'
       })
     if (batch[0]?.exclusion === 'aborted') return
-    const isWarned = on.warnings.some((one) => one.startsWith('deduplicationId in a transaction'))
     for (const job of batch.filter(
       (one) => one.deduplicationId !== undefined && one.delayMs === undefined,
     )) {
-      job.isUnordered = isWarned
       // The other producer is another sender, whose jobs have no order relative to these.
       await on.cluster.waitUntil(
         async () => (await this.#queue.get(job.id ?? ''))?.state !== 'scheduled',
@@ -246,7 +244,10 @@ class Run {
       await this.#on.admin.createPartitions(jobs, this.#partitionCount + 1)
       this.#partitionCount += 1
     } catch (cause) {
-      if (!this.#has('order') || !String(cause).includes('keyConcurrency has unfinished jobs'))
+      if (
+        !this.#has('order') ||
+        !/keyConcurrency has (unfinished jobs|not started)/.test(String(cause))
+      )
         throw cause
     }
   }
@@ -348,7 +349,11 @@ class Run {
   }
 
   #add(fields: Omit<ModelJob, 'number'>): ModelJob {
-    const job = { ...fields, number: this.history.jobs.length }
+    // An ordered queue rejects the delayed jobs of one key that have different IDs and are due together.
+    const id =
+      fields.delayMs === undefined ? undefined : (fields.deduplicationId ?? fields.uniqueId)
+    const key = this.#has('order') && id !== undefined ? `delayed ${id}` : fields.key
+    const job = { ...fields, key, number: this.history.jobs.length }
     this.history.jobs.push(job)
     return job
   }

@@ -50,7 +50,6 @@ export interface ModelJob {
   /** Why the job must never run. */
   exclusion?: 'duplicate' | 'aborted'
   /** The producer has warned that it cannot keep this job's order. */
-  isUnordered?: boolean
   /** Set when a retry of the dead job begins. It then succeeds, at the end of its key. */
   isRevived?: boolean
   cancelledAtMs?: number
@@ -98,9 +97,7 @@ export const promises: Readonly<Record<OptionName, (history: History) => void>> 
   order: ({ attempts }) => {
     for (const [key, own] of groupBy(attempts, ({ job }) => job.key)) {
       expect(peakOf(own), `jobs of ${key} at once`).toBe(1)
-      const inLine = own.filter(
-        ({ job, isRevived }) => !isRevived && job.delayMs === undefined && job.isUnordered !== true,
-      )
+      const inLine = own.filter(({ job, isRevived }) => !isRevived && job.delayMs === undefined)
       for (const ofLevel of groupBy(inLine, ({ job }) => job.level).values()) {
         const numbers = ofLevel.map(({ job }) => job.number)
         expect(numbers, `the order of ${key}`).toEqual(
