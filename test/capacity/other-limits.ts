@@ -114,6 +114,7 @@ export const otherLimits: Readonly<Record<string, readonly string[]>> = {
     'core/api/jobs.ts#jobCountMax',
     'core/api/request-limits.ts#requestItemCountMax',
     'core/controller/election/elect-leaders.ts#movedCountMax',
+    'core/controller/topics/add-replicas.ts#recordCountMax',
     'core/controller/reassignment/reassign.ts#requestPartitionCountMax',
     'core/api/partition-limits.ts#requestPartitionCountMax',
     'core/api/partition-limits.ts#topicPartitionCountMax',
