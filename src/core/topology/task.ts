@@ -45,6 +45,8 @@ export interface TaskOptions {
   readonly rows: (store: StoreSpec) => Rows
   /** The maximum number of deserialized rows that each store caches. */
   readonly rowsMax: number
+  /** See `StoreBacking`. */
+  readonly checksEachWrite?: boolean
   /** See `StoreBacking`. Undefined if the task sees all partitions, so that equal keys meet in any order of fields. */
   readonly hasUnsortedKeys?: boolean
   /** True if tables emit only the last change per key, when the task commits. */
@@ -218,8 +220,8 @@ export class Task {
   #open<S extends Store>(spec: StoreSpec<S>): S {
     const opened = this.#stores.get(spec) ?? this.#options.globals?.openedStore(spec)
     if (opened !== undefined) return opened as S // this same spec opened the store
-    const { rows, rowsMax, hasUnsortedKeys } = this.#options
-    const store = spec.open({ rows: rows(spec), rowsMax, hasUnsortedKeys })
+    const { rows, rowsMax, hasUnsortedKeys, checksEachWrite } = this.#options
+    const store = spec.open({ rows: rows(spec), rowsMax, hasUnsortedKeys, checksEachWrite })
     this.#stores.set(spec, store)
     return store
   }

@@ -124,7 +124,7 @@ export class StreamsApp {
    * @example
    * await app.store(perMinute).get('Oslo', windowStartMs)
    */
-  store<K, V>(table: Pick<KTable<K, V>, 'plan'>): StoreView<K extends Windowed<infer I> ? I : K, V>
+  store<K, V>(table: KTable<K, V>): StoreView<K extends Windowed<infer I> ? I : K, V, K>
   /** Returns a view of a global table or of a processor's state store. The application must be started. */
   store<K, V>(store: GlobalKTable<K, V> | StoreHandle<K, V>): StoreView<K, V>
   /** Returns a view of the state store with this name. The application must be started. */

@@ -5,6 +5,7 @@
  */
 import { Heap } from '../../base/heap.ts'
 import { allowOffline, type Serde } from '../../base/serde.ts'
+import { type Windowed } from '../../base/serde.ts'
 import { type KTable } from '../../core/topology/builder/dsl.ts'
 import { type Topic } from '../../core/topology/operators/source-sink.ts'
 import {
@@ -146,6 +147,7 @@ export class TopologyTestDriver {
         this.#collectOutput(record)
       },
       rows: (store) => this.#rowsOf(store),
+      checksEachWrite: true,
       rowsMax: 0, // no caching: each row is deserialized again, as after a restart
       continuesAfterError: true,
       presentMs,
@@ -268,11 +270,16 @@ export class TopologyTestDriver {
   }
 
   /** Returns a read-only view of a state store, identified by its name or its table. */
-  store(table: string | Pick<KTable<unknown, unknown>, 'plan'>): {
+  store<K = unknown, V = unknown>(
+    table: string | KTable<K, V>,
+  ): {
     /** Returns all rows of the store. */
-    readonly all: () => readonly StoreRow[]
+    readonly all: () => readonly StoreRow<K, V>[]
     /** Returns the value of a key, or `undefined`. For a window store, also pass the window start. */
-    readonly get: (key: unknown, windowStartMs?: number) => unknown
+    readonly get: (
+      key: K extends Windowed<infer I> ? I : K,
+      windowStartMs?: number,
+    ) => V | undefined
   } {
     const name = typeof table === 'string' ? table : table.plan.rows.store()?.name
     const store = name === undefined ? undefined : this.#task.store(name)
@@ -282,9 +289,9 @@ export class TopologyTestDriver {
         `there is no store ${name ?? 'for this table'}: materialize the operator's result, as in { store: 'counts' }`,
       )
     }
-    const all = (): readonly StoreRow[] =>
-      [...rows.entries()].flatMap(([key, value]) => store.readRow(key, value))
-    const get = (key: unknown, windowStartMs?: number): unknown =>
+    const all = (): readonly StoreRow<K, V>[] =>
+      [...rows.entries()].flatMap(([key, value]) => store.readRow(key, value) as StoreRow<K, V>[]) // the table's own store
+    const get = (key: unknown, windowStartMs?: number): V | undefined =>
       all().find((row) => isRowOf(row.key, key, windowStartMs))?.value
     return { all, get }
   }

@@ -19,7 +19,8 @@ import { tableStore } from '../stores/table-store.ts'
 import { windowStore, type WindowStore } from '../stores/window-store.ts'
 import { TopologyError } from '../topology-error.ts'
 import { type Emit, type DslFactory, type KTable, type Ordered, type WindowStored } from './dsl.ts'
-import { requireSerde, presenceSerde, addRepartition, type KStreamPlan } from './plans.ts'
+import { presenceSerde, addRepartition, type KStreamPlan } from './plans.ts'
+import { keySerdeOf, valueSerdeOf } from './store-serdes.ts'
 import { type SessionWindow, type TimeWindow } from './windows.ts'
 
 const dayMs = 86_400_000
@@ -54,7 +55,7 @@ export function aggregateInputs<K, A, O extends AggregateOptions<A>>(
   const { graph } = first.plan
   const store = storeNameOf(graph, kind, options)
   const name = graph.nameFor(kind, options.name ?? store)
-  const value = requireSerde(options.value, name, 'values')
+  const value = valueSerdeOf(options.value)
   const hasOwnState = kind === 'aggregate' || kind === 'cogroup'
   if (window?.type === 'session' && hasOwnState && options.merge === undefined) {
     throw new TopologyError(
@@ -70,7 +71,7 @@ export function aggregateInputs<K, A, O extends AggregateOptions<A>>(
       ? addRepartition(repartitioned, { name: topic, operator: name, needsKey: true })
       : plan
   })
-  const key = requireSerde(streams.find((stream) => stream.key)?.key, name, 'keys') as Serde<K> // table keys are never undefined
+  const key = keySerdeOf(streams.find((stream) => stream.key)?.key) as Serde<K> // table keys are never undefined
   const spec =
     window === undefined
       ? unwindowedAggregation(store, key, value)

@@ -10,7 +10,12 @@ import { TopologyError } from '../topology-error.ts'
 
 const concurrencyMax = 10_000
 const timeoutMsMax = 3_600_000
-const optionNames = ['name', 'concurrency', 'timeoutMs', 'retry', 'key', 'value']
+const serdeOptions: Readonly<Partial<Record<AsyncKind, readonly string[]>>> = {
+  mapAsync: ['key', 'value'],
+  flatMapAsync: ['key', 'value'],
+  mapValuesAsync: ['value'],
+  flatMapValuesAsync: ['value'],
+}
 
 const resultOf = ({ result }: CallResult): never => result as never // the DSL interfaces check its type
 
@@ -41,6 +46,7 @@ export function addAsyncNode(
     throw new TopologyError(
       `${name} needs a function, got ${String(fn)}: async (value, key, { signal }) => …`,
     )
+  const optionNames = ['name', 'concurrency', 'timeoutMs', 'retry', ...(serdeOptions[kind] ?? [])]
   const unknown = Object.keys(options).find((option) => !optionNames.includes(option))
   if (unknown !== undefined)
     throw new TopologyError(

@@ -22,7 +22,7 @@ export interface Named {
 
 /** Serdes for the keys and values that an operator produces. */
 export interface NewSerdes<K, V> extends NewValueSerde<V> {
-  /** The serde for the new keys. Required if they are written to a state store or a repartition topic. */
+  /** The serde for the new keys in state stores and repartition topics. Default: UTF-8 for strings, otherwise JSON. */
   readonly key?: Serde<K>
 }
 
@@ -58,12 +58,9 @@ export interface TableLookup extends Named {
   readonly store?: string
 }
 
-/**
- * The serde for the values that an operator produces. Required if they are written to a state store
- * or a repartition topic.
- */
+/** The serde for the values that an operator produces, in state stores and repartition topics. */
 export interface NewValueSerde<V> extends Named {
-  /** The serde for the new values. */
+  /** The serde for the new values. Default: JSON. */
   readonly value?: Serde<V>
 }
 
@@ -101,10 +98,10 @@ export interface KStream<K, V> {
   ): KStream<K, V2>
   /** Gives each record a new key of the same type. */
   selectKey(fn: (value: V, key: K) => K | undefined, options?: Named): KStream<K | undefined, V>
-  /** Gives each record a key of another type, which requires a serde: `{ key: serde.int64 }`. */
+  /** Gives each record a key of another type. It needs a serde only if the present keys are not strings or JSON. */
   selectKey<K2>(
     fn: (value: V, key: K) => K2,
-    options: Named & { readonly key: Serde<Present<K2>> },
+    options?: Named & { readonly key?: Serde<Present<K2>> },
   ): KStream<K2, V>
   /** Calls `fn` for each record and forwards the record unchanged. */
   peek(fn: (value: V, key: K) => void, options?: Named): KStream<K, V>
@@ -171,10 +168,10 @@ export interface KStream<K, V> {
     fn: (value: V, key: K) => Present<K> | undefined,
     options?: Named,
   ): KGroupedStream<Present<K>, V>
-  /** Groups the records by a key of another type, which requires a serde: `{ key: serde.int64 }`. */
+  /** Groups the records by a key of another type, which needs a serde only if the present keys are not strings or JSON. */
   groupBy<K2>(
     fn: (value: V, key: K) => K2 | undefined,
-    options: Named & { readonly key: Serde<K2> },
+    options?: Named & { readonly key?: Serde<K2> },
   ): KGroupedStream<K2, V>
 
   /** Windowed inner join: joins records of the two streams that have the same key. */
@@ -242,7 +239,7 @@ export interface KStream<K, V> {
 export interface MaybeStored<V> extends Named {
   /** Name of the state store in which to materialize the result. */
   readonly store?: string
-  /** The serde for the resulting values. Required if they are stored, except that a filter inherits it. */
+  /** The serde for the resulting values. Default: JSON, except that a filter inherits it. */
   readonly value?: Serde<V>
 }
 
@@ -273,7 +270,7 @@ export interface KTable<K, V> {
    */
   groupBy<K2, V2>(
     fn: (value: V, key: K) => readonly [K2 | undefined, V2 | undefined],
-    options: Named & { readonly key: Serde<K2>; readonly value?: Serde<V2> },
+    options?: Named & { readonly key?: Serde<K2>; readonly value?: Serde<V2> },
   ): KGroupedTable<K2, V2>
 
   /** Foreign-key inner join: joins each row with the row of `other` that `foreignKey` selects. */
@@ -326,7 +323,7 @@ export interface KTable<K, V> {
 export interface ForeignKey<K, V, KO, VR> extends Stored {
   /** Returns the key of the matching row in the other table, or `undefined` for no match. */
   readonly foreignKey: (value: V, key: K) => KO | undefined
-  /** The serde for the joined values. The join requires it, because it stores its result. */
+  /** The serde for the joined values. Default: JSON. */
   readonly value?: Serde<Present<VR>>
 }
 
@@ -336,10 +333,10 @@ export interface GlobalKTable<K, V> {
   readonly plan: GlobalKTablePlan<K, V>
 }
 
-/** Options of an aggregation that requires a serde for its aggregate. */
+/** Options of an aggregation whose aggregate has another type than its values. */
 export interface StateStored<A> extends Stored {
-  /** The serde for the aggregate. */
-  readonly value: Serde<A>
+  /** The serde for the aggregate. Default: JSON. */
+  readonly value?: Serde<A>
 }
 
 /** Options of an aggregation whose result may depend on the order of its records. */

@@ -20,6 +20,7 @@ import {
   type WindowStored,
 } from './dsl.ts'
 import { aggregateInputs, type AggregationInput } from './aggregations.ts'
+import { checkOptions, type OptionSet } from './options.ts'
 import { type KStreamPlan } from './plans.ts'
 import { checkWindow, type SessionWindow, type TimeWindow } from './windows.ts'
 
@@ -37,6 +38,7 @@ export class GroupedStream<K, V> implements KGroupedStream<K, V> {
   }
 
   count(options: Stored): KTable<K, number> {
+    checkOptions('count', options, 'count')
     const inputs = [inputOf<K, V, number>(this.#plan, counting, [])]
     return aggregateInputs(this.#dsl, inputs, { kind: 'count', ...options, value: int64Serde })
   }
@@ -45,6 +47,7 @@ export class GroupedStream<K, V> implements KGroupedStream<K, V> {
     fn: (state: Present<V>, value: Present<V>, key: K) => V,
     options: Partial<Stored> & { readonly value?: Serde<Present<V>> } = {},
   ): KTable<K, Present<V>> {
+    checkOptions('reduce', options, 'aggregate')
     const reducer = fn as (state: Present<V>, value: V, key: K) => V // records without a value are dropped
     const inputs = [inputOf<K, V, Present<V>>(this.#plan, reducing(reducer), [fn])]
     const value = options.value ?? (this.#plan.value as Serde<Present<V>> | undefined) // likewise
@@ -56,9 +59,14 @@ export class GroupedStream<K, V> implements KGroupedStream<K, V> {
     fn: (state: A, value: Present<V>, key: K) => A | undefined,
     options: StateStored<A>,
   ): KTable<K, A> {
+    checkOptions('aggregate', options, 'aggregate')
     const add = fn as (state: A, value: V, key: K) => A | undefined // records without a value are dropped
     const inputs = [inputOf<K, V, A>(this.#plan, aggregating(init, add), [init, fn])]
-    return aggregateInputs(this.#dsl, inputs, { kind: 'aggregate', ...options })
+    return aggregateInputs(this.#dsl, inputs, {
+      kind: 'aggregate',
+      ...options,
+      value: options.value,
+    })
   }
 
   windowedBy(window: TimeWindow, options?: Emit): WindowedKStream<K, V>
@@ -67,7 +75,7 @@ export class GroupedStream<K, V> implements KGroupedStream<K, V> {
     window: Window,
     options: Emit = {},
   ): WindowedKStream<K, V> & SessionWindowedKStream<K, V> {
-    checkWindow(window, options.emit)
+    checkWindow(window, options)
     return new WindowedStream(this.#dsl, this.#plan, { window, ...options })
   }
 
@@ -92,6 +100,7 @@ class WindowedStream<K, V> implements WindowedKStream<K, V>, SessionWindowedKStr
   }
 
   count(options: WindowStored): KTable<Windowed<K>, number> {
+    checkOptions('count', options, 'windowedCount')
     const inputs = [inputOf<K, V, number>(this.#plan, counting, [])]
     const stored = { kind: 'count', ...this.#windowing, ...options, value: int64Serde }
     return aggregateInputs(this.#dsl, inputs, stored)
@@ -101,6 +110,7 @@ class WindowedStream<K, V> implements WindowedKStream<K, V>, SessionWindowedKStr
     fn: (state: Present<V>, value: V) => V,
     options: Partial<WindowStored> & { readonly value?: Serde<Present<V>> } = {},
   ): KTable<Windowed<K>, Present<V>> {
+    checkOptions('reduce', options, 'windowedAggregate')
     const inputs = [inputOf<K, V, Present<V>>(this.#plan, reducing(fn), [fn])]
     const value = options.value ?? (this.#plan.value as Serde<Present<V>> | undefined) // the serde never sees a missing value
     return aggregateInputs(this.#dsl, inputs, {
@@ -116,6 +126,7 @@ class WindowedStream<K, V> implements WindowedKStream<K, V>, SessionWindowedKStr
     fn: (state: A, value: V, key: K) => A | undefined,
     options: Partial<WindowStored & StateStored<A> & Merge<K, A>> = {},
   ): KTable<Windowed<K>, A> {
+    checkOptions('aggregate', options, optionSetOf(this.#windowing.window))
     const { value, merge } = options
     const functions = merge === undefined ? [init, fn] : [init, fn, merge]
     const inputs = [inputOf<K, V, A>(this.#plan, aggregating(init, fn, merge), functions)]
@@ -153,23 +164,29 @@ class CogroupedStream<K, A> implements CogroupedKStream<K, A> {
   }
 
   aggregate(init: () => A, options: StateStored<A>): KTable<K, A> {
+    checkOptions('aggregate', options, 'aggregate')
     const inputs = this.#inputs.map((createInput) => createInput(init, undefined))
-    return aggregateInputs(this.#dsl, inputs, { kind: 'cogroup', ...options })
+    return aggregateInputs(this.#dsl, inputs, { kind: 'cogroup', ...options, value: options.value })
   }
 
   windowedBy(window: TimeWindow, options?: Emit): WindowedCogroup<K, A, object>
   windowedBy(window: SessionWindow, options?: Emit): WindowedCogroup<K, A, Merge<K, A>>
   windowedBy(window: Window, emit: Emit = {}): WindowedCogroup<K, A, Merge<K, A>> {
-    checkWindow(window, emit.emit)
+    checkWindow(window, emit)
     return {
       aggregate: (init, options) => {
+        checkOptions('aggregate', options, optionSetOf(window))
         const merge = (options as Partial<Merge<K, A>>).merge // only session windows have a merger
         const inputs = this.#inputs.map((createInput) => createInput(init, merge))
-        const stored = { kind: 'cogroup', window, ...emit, ...options }
+        const stored = { kind: 'cogroup', window, ...emit, ...options, value: options.value }
         return aggregateInputs(this.#dsl, inputs, stored)
       },
     }
   }
+}
+
+function optionSetOf({ type }: Window): OptionSet {
+  return type === 'session' ? 'sessionAggregate' : 'windowedAggregate'
 }
 
 function inputOf<K, V, A>(

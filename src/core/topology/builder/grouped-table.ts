@@ -15,7 +15,9 @@ import {
   type StateStored,
   type Stored,
 } from './dsl.ts'
-import { requireSerde, presenceSerde, addRepartition } from './plans.ts'
+import { presenceSerde, addRepartition } from './plans.ts'
+import { checkNames, checkOptions } from './options.ts'
+import { markExact, valueSerdeOf } from './store-serdes.ts'
 
 interface GroupedRows<K, V> {
   readonly graph: Graph
@@ -34,6 +36,7 @@ export class GroupedTable<K, V> implements KGroupedTable<K, V> {
   }
 
   count(options: Stored): KTable<K, number> {
+    checkNames('count', options, ['name', 'store'])
     const aggregation = {
       add: (state = 0) => state + 1,
       subtract: (state: number) => state - 1,
@@ -88,7 +91,8 @@ export class GroupedTable<K, V> implements KGroupedTable<K, V> {
     const { graph, node: parent, key } = this.#rows
     const store = storeNameOf(graph, kind, options)
     const name = graph.nameFor(kind, options.name ?? store)
-    const changes = changeSerde(requireSerde(inputSerde, name, 'values'))
+    checkOptions(name, options, 'derivedTable')
+    const changes = markExact(changeSerde(valueSerdeOf(inputSerde)))
     // An update may move a row to another group, so changes are always repartitioned.
     const stream = addRepartition(
       {
@@ -102,7 +106,7 @@ export class GroupedTable<K, V> implements KGroupedTable<K, V> {
       },
       { name: internalName(store, 'repartition'), operator: name, needsKey: true },
     )
-    const value = requireSerde(options.value, name, 'values')
+    const value = valueSerdeOf(options.value)
     const spec = tableStore(store, key, value)
     const rows = materializablePlan({ rows: spec, isMaterialized: true, isVersioned: false })
     const operator = aggregateTable({

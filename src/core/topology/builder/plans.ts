@@ -2,7 +2,7 @@
  * The builder's internal view of a stream or table (its plan): the graph node, the serdes and the topics that determine
  * its partitioning. Also holds the argument checks and the repartitioning step that the DSL classes share.
  */
-import { type Serde } from '../../../base/serde.ts'
+import { formatOf, innermostSerde, type Serde } from '../../../base/serde.ts'
 import { type Graph, type GraphNode } from '../graph.ts'
 import { type Present } from '../record.ts'
 import { type WindowSource } from '../operators/suppress.ts'
@@ -10,12 +10,13 @@ import { type MaterializationPlan, type ValueGetterSupplier } from '../operators
 import { readTopic, writeTopic } from '../operators/source-sink.ts'
 import { type StoreSpec } from '../stores/store.ts'
 import { TopologyError } from '../topology-error.ts'
+import { keySerdeOf, markExact, valueSerdeOf } from './store-serdes.ts'
 
 export interface KStreamPlan<K, V> {
   readonly type: 'stream'
   readonly graph: Graph
   readonly node: GraphNode
-  /** Undefined after an operator changed the key type without supplying a serde. */
+  /** Undefined after an operator changed the key without supplying a serde. `store-serdes.ts` has the defaults. */
   readonly key: Serde<Present<K>> | undefined
   readonly value: Serde<V> | undefined
   /** True if an operator may have changed the key, so that key-based operators must repartition first. */
@@ -82,24 +83,31 @@ export function checkOtherSide(graph: Graph, other: unknown, kind: string): void
   )
 }
 
-/** Returns the serde. If it is missing, throws a `TopologyError` that names the operator and the option to set. */
-export function requireSerde<T>(
-  serde: Serde<T> | undefined,
-  operator: string,
-  side: 'keys' | 'values',
-): Serde<T> {
-  if (serde !== undefined) return serde
-  const option = side === 'keys' ? 'key' : 'value'
+interface JoinSide {
+  readonly key: Serde<unknown> | undefined
+  readonly isRekeyed?: boolean
+}
+
+/**
+ * Returns the key serde with which a side of a join is repartitioned. Equal keys must have equal bytes on both sides, so
+ * a side without a serde adopts that of the other.
+ */
+export function joinKeySerde(operator: string, own: JoinSide, other: JoinSide): Serde<unknown> {
+  const [key, otherKey] = [keySerdeOf(own.key), keySerdeOf(other.key)]
+  if (key === keySerdeOf() && own.isRekeyed === true) return otherKey
+  if (otherKey === keySerdeOf() && other.isRekeyed === true) return key
+  const [format, otherFormat] = [key, otherKey].map((serde) => formatOf(innermostSerde(serde)))
+  if (format === undefined || otherFormat === undefined || format === otherFormat) return key
   throw new TopologyError(
-    `${operator} has no serde for its ${side}: pass one to the operator that produces them, as in { ${option}: serde.string }`,
+    `${operator} would miss matches, because one side writes its keys as ${format} and the other as ${otherFormat}, so equal keys are in different partitions: give both sides the same key serde, with repartition({ name, key }) or the option "key" of the operator that chooses the key`,
   )
 }
 
 /** A serde that discards the value. A count only needs to know that a value is present. */
-export const presenceSerde: Serde<unknown> = {
+export const presenceSerde: Serde<unknown> = markExact<unknown>({
   serialize: () => new Uint8Array(0),
   deserialize: () => true,
-}
+})
 
 /** Routes a stream through a new repartition topic, which partitions the records by key. */
 export function addRepartition<K, V>(
@@ -114,8 +122,8 @@ export function addRepartition<K, V>(
 ): KStreamPlan<K, V> {
   const { graph } = plan
   const { name, operator } = topic
-  const key = requireSerde(plan.key, operator, 'keys')
-  const value = requireSerde(plan.value, operator, 'values')
+  const key = keySerdeOf(plan.key)
+  const value = valueSerdeOf(plan.value)
   graph.addInternalTopic({ name, partitionCount: topic.partitionCount }, operator)
   const sink = { name, key, value } as never // the sink and the source use the same serdes
   graph.add<K, V, never, never>(

@@ -14,12 +14,14 @@ import { requireSync, TopologyError } from '../topology-error.ts'
 import { type KeySelector, type NewValueSerde, type TableLookup } from './dsl.ts'
 import {
   checkOtherSide,
+  joinKeySerde,
   type GlobalKTablePlan,
-  requireSerde,
   addRepartition,
   type KStreamPlan,
   type KTablePlan,
 } from './plans.ts'
+import { checkOptions } from './options.ts'
+import { keySerdeOf, valueSerdeOf } from './store-serdes.ts'
 
 type JoinKind = 'join' | 'leftJoin' | 'outerJoin'
 type Joiner = (one: unknown, other: unknown, key: unknown) => unknown
@@ -38,6 +40,12 @@ interface Join {
   readonly options: JoinOptions
 }
 
+const optionSets = {
+  stream: 'streamJoin',
+  table: 'tableLookup',
+  'global-table': 'globalLookup',
+} as const
+
 /** Dispatches on the type of `other`. The `KStream` overloads have already checked the key and value types. */
 export function joinStream(
   kind: JoinKind,
@@ -49,6 +57,7 @@ export function joinStream(
 ): Plan {
   checkOtherSide(stream.graph, other, kind)
   const { plan } = other
+  checkOptions(kind, join.options, optionSets[plan.type])
   const { value } = join.options
   switch (plan.type) {
     case 'stream':
@@ -105,12 +114,16 @@ function withTable(
       `${name} follows a key-changing operator and requires a name for its repartition topic, as in ${kind}(table, joiner, { name: 'with-customer' })`,
     )
   }
+  const key = joinKeySerde(name, stream, table)
   const plan = stream.isRekeyed
-    ? addRepartition(stream, {
-        name: internalName(String(topicName), 'repartition'),
-        operator: name,
-        needsKey: !isLeft,
-      })
+    ? addRepartition(
+        { ...stream, key },
+        {
+          name: internalName(String(topicName), 'repartition'),
+          operator: name,
+          needsKey: !isLeft,
+        },
+      )
     : stream
   const view = table.rows.view()
   const lookup = { view, keyOf: (_: unknown, key: unknown) => key, joiner, isLeft }
@@ -141,8 +154,8 @@ function bufferOf(
       `${name} buffers records for its grace period and requires a store: pass { store: '…' }`,
     )
   }
-  const key: Serde<unknown> = requireSerde(plan.key, name, 'keys')
-  const value = requireSerde(plan.value, name, 'values')
+  const key: Serde<unknown> = keySerdeOf(plan.key)
+  const value = valueSerdeOf(plan.value)
   return { store: recordBuffer(checkName(store, 'a store'), key, value), graceMs }
 }
 
@@ -159,14 +172,15 @@ function withStream(kind: JoinKind, left: Plan, right: Plan, { joiner, options }
       operator: name,
       needsKey,
     }
-    return plan.isRekeyed ? addRepartition(plan, topic) : plan
+    const key = joinKeySerde(name, plan, side === 'left' ? right : left)
+    return plan.isRekeyed ? addRepartition({ ...plan, key }, topic) : plan
   }
   const one = repartitionIfNeeded(left, 'left', !keepsUnmatchedLeft)
   const other = left === right ? one : repartitionIfNeeded(right, 'right', !keepsUnmatchedRight)
   const storeOf = (plan: Plan, side: string, keepsUnmatched: boolean) =>
     joinStore<unknown, unknown>(`${store}-${side}`, window, {
-      key: requireSerde(plan.key, name, 'keys'),
-      value: requireSerde(plan.value, name, 'values'),
+      key: keySerdeOf(plan.key),
+      value: valueSerdeOf(plan.value),
       keepsUnmatched,
     })
   const leftStore = storeOf(one, 'left', keepsUnmatchedLeft)
@@ -209,6 +223,8 @@ function delayMsOf(kind: JoinKind, { beforeMs, afterMs, graceMs }: JoinWindow): 
 }
 
 function windowOf(name: string, options: JoinOptions): JoinWindow {
+  if (options.withinMs !== undefined && (options.beforeMs ?? options.afterMs) !== undefined)
+    throw new TopologyError(`${name} has two windows: pass withinMs, or beforeMs and afterMs`)
   const checked = (field: keyof JoinWindow, value: number | undefined): number => {
     if (value !== undefined && Number.isSafeInteger(value) && value >= 0) return value
     throw new TopologyError(

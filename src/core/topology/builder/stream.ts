@@ -23,18 +23,23 @@ import {
   type Ordered,
   type NewSerdes,
 } from './dsl.ts'
-import {
-  checkOtherSide,
-  checkTopic,
-  isTopic,
-  requireSerde,
-  addRepartition,
-  type KStreamPlan,
-} from './plans.ts'
+import { checkOtherSide, checkTopic, isTopic, addRepartition, type KStreamPlan } from './plans.ts'
+import { checkNames, checkOptions, type OptionSet } from './options.ts'
+import { inheritedKeySerde, keySerdeOf, valueSerdeOf } from './store-serdes.ts'
 import { addAsyncNode, type AsyncKind } from './async-operators.ts'
 import { joinStream } from './stream-joins.ts'
 
 type PlanChanges<K, V> = Partial<Pick<KStreamPlan<K, V>, 'key' | 'value' | 'isRekeyed'>>
+
+/** The other stateless operators take only a name. */
+const optionSets: Readonly<Record<string, OptionSet>> = {
+  map: 'newPairs',
+  flatMap: 'newPairs',
+  mapValues: 'newValues',
+  flatMapValues: 'newValues',
+  selectKey: 'newKeys',
+  groupBy: 'newKeys',
+}
 
 export class Stream<K, V> implements KStream<K, V> {
   readonly plan: KStreamPlan<unknown, unknown>
@@ -95,18 +100,12 @@ export class Stream<K, V> implements KStream<K, V> {
     return this.#addOperator(stateless.flatMapValues(fn), ['flatMapValues', options, fn], serdes)
   }
 
-  selectKey(fn: (value: V, key: K) => K | undefined, options?: Named): KStream<K | undefined, V>
-  selectKey<K2>(
-    fn: (value: V, key: K) => K2,
-    options: Named & { readonly key: Serde<Present<K2>> },
-  ): KStream<K2, V>
   selectKey<K2>(
     fn: (value: V, key: K) => K2,
     options: Named & { readonly key?: Serde<Present<K2>> } = {},
   ): KStream<K2, V> {
     const { value } = this.#plan
-    // Without a serde, the overloads only allow a key of the same type.
-    const key = options.key ?? (this.#plan.key as Serde<Present<K2>> | undefined)
+    const key = options.key ?? inheritedKeySerde(this.#plan.key as Serde<Present<K2>> | undefined)
     const serdes = { key, value, isRekeyed: true }
     return this.#addOperator(stateless.selectKey(fn), ['selectKey', options, fn], serdes)
   }
@@ -164,6 +163,7 @@ export class Stream<K, V> implements KStream<K, V> {
   ): Readonly<Record<B | 'otherwise', KStream<K, V>>> {
     const { graph } = this.#plan
     const name = graph.nameFor('split', options.name)
+    checkOptions(name, options, 'named')
     const predicates = Object.entries<(value: V, key: K) => boolean>(branches)
     const numbered = predicates.find(([branch]) => /^\d+$/.test(branch))
     if (numbered !== undefined) {
@@ -186,6 +186,7 @@ export class Stream<K, V> implements KStream<K, V> {
   merge<K2, V2>(other: KStream<K2, V2>, options: Named = {}): KStream<K | K2, V | V2> {
     const { graph, node, key, value, isRekeyed, topics } = this.plan
     checkOtherSide(graph, other, 'merge')
+    checkOptions('merge', options, 'named')
     const parents = [node, other.plan.node]
     const merged = graph.add(stateless.passThrough<K, V>(), {
       name: graph.nameFor('merge', options.name),
@@ -207,6 +208,7 @@ export class Stream<K, V> implements KStream<K, V> {
     const { key, value } = this.#plan
     const { name, partitions = 1 } = (options as Partial<typeof options> | undefined) ?? {}
     const operator = checkName(name, 'a repartition topic')
+    checkOptions(operator, options, 'repartition')
     if (!Number.isSafeInteger(partitions) || partitions < 1) {
       throw new TopologyError(
         `${operator} has partitions ${String(partitions)}: pass an integer of at least 1, or omit it to derive the partition count`,
@@ -226,6 +228,7 @@ export class Stream<K, V> implements KStream<K, V> {
     const { graph, node } = this.#plan
     const isDynamic = typeof topic === 'function'
     const name = graph.nameFor('to', options.name)
+    checkOptions(name, options, 'named')
     if (!isDynamic) checkTopic(topic, name)
     const topicOf = (value: V, key: K): TopicSink<Present<K>, Present<V>> => {
       if (!isDynamic) return topic
@@ -258,22 +261,19 @@ export class Stream<K, V> implements KStream<K, V> {
   ): KTable<Present<K>, Present<V>> {
     const { graph } = this.#plan
     const name = graph.nameFor('toTable', options.name)
+    checkOptions(name, options, 'toTable')
     const given = options.store ?? options.name ?? `${this.#plan.topics.join('-')}-table`
     const store = checkName(given, 'the store of a toTable')
-    const stream = { ...this.#plan, key: options.key ?? this.#plan.key }
-    const value = options.value ?? (this.#plan.value as Serde<Present<V>> | undefined) // the serde never sees a tombstone
+    const key = keySerdeOf(options.key ?? this.#plan.key)
+    const own = this.#plan.value as Serde<Present<V>> | undefined // the serde never sees a tombstone
+    const value = valueSerdeOf(options.value ?? own)
+    const stream = { ...this.#plan, key, value: (own ?? value) as Serde<V> }
     const topic = { name: internalName(store, 'repartition'), operator: name, needsKey: true }
     const plan = stream.isRekeyed ? addRepartition(stream, topic) : stream
     const rows = materializablePlan({
-      // If the table is materialized, `build` checks that both serdes are present.
-      rows: tableStore(store, plan.key as Serde<Present<K>>, value as Serde<Present<V>>),
+      rows: tableStore(store, key, value),
       isMaterialized: options.store !== undefined,
       isVersioned: false,
-    })
-    graph.completions.push(() => {
-      if (rows.store() === undefined) return
-      requireSerde(plan.key, name, 'keys')
-      requireSerde(value, name, 'values')
     })
     const source = tableSource(rows, plan.key) as Operator<K, V, Present<K>, never> // same key and value types
     const time = options.ordered === false ? {} : { needsOrder: true, isOrderedAggregate: true }
@@ -284,25 +284,18 @@ export class Stream<K, V> implements KStream<K, V> {
     return this.#dsl.table({ ...table, closesAfterMs: undefined })
   }
 
-  groupByKey(): KGroupedStream<Present<K>, V> {
+  groupByKey(options?: never): KGroupedStream<Present<K>, V> {
+    checkNames('groupByKey', options, [])
     const plan = this.#plan as KStreamPlan<Present<K>, V> // aggregations drop records without a key
     return this.#dsl.grouped(plan)
   }
 
-  groupBy(
-    fn: (value: V, key: K) => Present<K> | undefined,
-    options?: Named,
-  ): KGroupedStream<Present<K>, V>
-  groupBy<K2>(
-    fn: (value: V, key: K) => K2 | undefined,
-    options: Named & { readonly key: Serde<K2> },
-  ): KGroupedStream<K2, V>
   groupBy<K2>(
     fn: (value: V, key: K) => K2 | undefined,
     options: Named & { readonly key?: Serde<K2> } = {},
   ): KGroupedStream<K2, V> {
     const { value } = this.#plan
-    const key = options.key ?? (this.#plan.key as Serde<K2> | undefined) // without a serde, the key type is unchanged
+    const key = options.key ?? inheritedKeySerde(this.#plan.key as Serde<K2> | undefined)
     const serdes = { key: key as Serde<Present<K2 | undefined>>, value, isRekeyed: true }
     const stream = this.#addOperator(stateless.selectKey(fn), ['groupBy', options, fn], serdes)
     const plan = stream.plan as KStreamPlan<K2, V> // aggregations drop records without a key
@@ -324,6 +317,7 @@ export class Stream<K, V> implements KStream<K, V> {
   ): KStream<K2, V2> {
     const { graph, node: parent } = this.#plan
     const name = graph.nameFor('process', options.name)
+    checkOptions(name, options, 'process')
     const stores = (options.stores ?? []) as readonly StoreSpec[] // created by `builder.store`
     const operator = process(name, processor, stores)
     const functions = [processor]
@@ -363,6 +357,7 @@ export class Stream<K, V> implements KStream<K, V> {
     const [kind, options, fn] = call
     const { graph, node: parent, topics } = this.#plan
     const name = graph.nameFor(kind, options.name)
+    checkOptions(name, options, optionSets[kind] ?? 'named')
     const node = graph.add(operator, { name, parents: [parent], functions: [fn] })
     const { key, value, isRekeyed = false } = changes
     return this.#dsl.stream({ type: 'stream', graph, node, key, value, isRekeyed, topics })

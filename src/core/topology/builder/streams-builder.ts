@@ -23,7 +23,9 @@ import { TopologyError } from '../topology-error.ts'
 import { Topology } from '../topology.ts'
 import { type DslFactory, type GlobalKTable, type KStream, type KTable, type Named } from './dsl.ts'
 import { GroupedStream } from './grouped-stream.ts'
-import { checkTopic, requireSerde } from './plans.ts'
+import { checkNames, checkOptions } from './options.ts'
+import { checkTopic } from './plans.ts'
+import { keySerdeOf, valueSerdeOf } from './store-serdes.ts'
 import { Stream } from './stream.ts'
 import { Table } from './table.ts'
 
@@ -89,6 +91,7 @@ export class StreamsBuilder {
     topic: Topic<K, V>,
     options: Named & { readonly timestamp?: TimestampOf<K, V> } = {},
   ): KStream<K | undefined, V> {
+    checkOptions('stream', options, 'stream')
     const { timestamp } = options
     const name = this.#graph.nameFor('stream', options.name)
     const node = this.#addSourceNode(name, topic, { isTable: false, timestamp })
@@ -109,10 +112,12 @@ export class StreamsBuilder {
     topic: Topic<K, V>,
     options: TableOptions<K, V> = {},
   ): KTable<Present<K>, Present<V>> {
+    checkOptions('table', options, 'table')
     const { historyMs, timestamp } = options
     const name = this.#graph.nameFor('table', options.name ?? options.store)
-    const key = requireSerde(topic.key, name, 'keys') as unknown as Serde<Present<K>> // table keys are never undefined
-    const value = requireSerde(topic.value, name, 'values') as unknown as Serde<Present<V>> // nor are table values
+    checkTopic(topic, name)
+    const key = topic.key as unknown as Serde<Present<K>> // table keys are never undefined
+    const value = topic.value as unknown as Serde<Present<V>> // nor are table values
     if (historyMs !== undefined && options.store === undefined) {
       throw new TopologyError(
         `${name} is versioned and requires a store: table(topic, { store: '${topic.name}-rows', historyMs })`,
@@ -147,6 +152,7 @@ export class StreamsBuilder {
     topic: Topic<K, V>,
     options: Named & { readonly store?: string } = {},
   ): GlobalKTable<Present<K>, Present<V>> {
+    checkOptions('globalTable', options, 'globalTable')
     const name = this.#graph.nameFor('globalTable', options.name ?? options.store)
     const key = topic.key as unknown as Serde<Present<K>> // table keys are never undefined
     const value = topic.value as unknown as Serde<Present<V>> // nor are table values
@@ -159,15 +165,14 @@ export class StreamsBuilder {
     return { plan: { ...plan, topic: topic.name, key: key as Serde<unknown> } } // joins only use it to check a null key
   }
 
-  /** Declares a state store for processors. Pass it to `process(…, { stores: [store] })`. */
+  /** Declares a state store for processors. Pass it to `process(…, { stores: [store] })`. Values default to JSON. */
   store<K, V>(
     name: string,
-    serdes: { readonly key: Serde<K>; readonly value: Serde<V> },
+    serdes: { readonly key?: Serde<K>; readonly value?: Serde<V> } = {},
   ): StoreHandle<K, V> {
     const checked = checkName(name, 'a store')
-    const given = serdes as Partial<typeof serdes> | undefined // untyped JavaScript may omit the serdes
-    const key = requireSerde(given?.key, `the store ${checked}`, 'keys')
-    return keyValueStore(checked, key, requireSerde(given?.value, `the store ${checked}`, 'values'))
+    checkNames(`the store ${checked}`, serdes, ['name', 'key', 'value']) // a topic handle has a name
+    return keyValueStore(checked, keySerdeOf(serdes.key), valueSerdeOf(serdes.value))
   }
 
   /** Adds a source node that reads a topic. Other nodes refer to it by name in `from`. */
@@ -186,6 +191,7 @@ export class StreamsBuilder {
       readonly delayMsMax?: number
     },
   ): this {
+    checkOptions(name, options, 'addProcessor')
     const stores = (options.stores ?? []) as readonly StoreSpec[] // created by `store`
     const operator = process(
       this.#graph.nameFor('process', checkName(name, 'a processor')),
@@ -200,6 +206,7 @@ export class StreamsBuilder {
 
   /** Adds a sink node that writes to a topic. */
   addSink<K, V>(name: string, topic: TopicSink<Present<K>, Present<V>>, options: From): this {
+    checkOptions(name, options, 'addSink')
     const operator = writeTopic<K, V>(checkName(name, 'a sink'), () => topic)
     const role = { type: 'sink', topic: topic.name, serdes: topic } as const
     return this.#link(this.#graph.add(operator, { name, role }), options)

@@ -20,7 +20,9 @@ import { materializablePlan, tableSource, storesOf } from '../operators/table.ts
 import { writeTopic, type TopicSink } from '../operators/source-sink.ts'
 import { tableStore } from '../stores/table-store.ts'
 import { type DslFactory, type ForeignKey, type KTable, type MaybeStored } from './dsl.ts'
-import { checkOtherSide, requireSerde, addInternalSource, type KTablePlan } from './plans.ts'
+import { checkOtherSide, joinKeySerde, addInternalSource, type KTablePlan } from './plans.ts'
+import { checkOptions } from './options.ts'
+import { keySerdeOf, valueSerdeOf } from './store-serdes.ts'
 
 type JoinKind = 'join' | 'leftJoin' | 'outerJoin'
 type Joiner = (one: unknown, other: unknown, key: unknown) => unknown
@@ -42,6 +44,7 @@ export function joinTables<K, V>(
   const left = table as unknown as Plan
   checkOtherSide(left.graph, join.other, kind)
   const options = (join.options ?? {}) as TableJoinOptions
+  checkOptions(kind, options, options.foreignKey === undefined ? 'derivedTable' : 'foreignKeyJoin')
   const joined =
     options.foreignKey === undefined
       ? primaryKeyJoin(kind, left, join.other.plan, { joiner: join.joiner, options })
@@ -72,15 +75,11 @@ function primaryKeyJoin(
   }
   const one = sideOf(left, kind !== 'join')
   const other = sideOf(right, kind === 'outerJoin')
-  const key = left.key ?? right.key
+  const key = joinKeySerde(name, left, right)
   const store =
     options.store === undefined
       ? undefined
-      : tableStore(
-          checkName(options.store, 'a store'),
-          requireSerde(key, name, 'keys'),
-          requireSerde(options.value, name, 'values'),
-        )
+      : tableStore(checkName(options.store, 'a store'), key, valueSerdeOf(options.value))
   const rows = joinedPlan(one, other, joiner, store)
   const functions = [joiner]
   const sides = [left.node, right.node]
@@ -139,10 +138,10 @@ function foreignKeyJoin(
   const { graph } = left
   const store = storeNameOf(graph, kind, options)
   const name = graph.nameFor(kind, options.name ?? store)
-  const key = requireSerde(left.key, name, 'keys')
-  const rightKey = requireSerde(right.key, name, 'keys')
-  const rightValue = requireSerde(right.value, name, 'values')
-  const value = requireSerde(left.value, name, 'values')
+  const key = keySerdeOf(left.key)
+  const rightKey = keySerdeOf(right.key)
+  const rightValue = valueSerdeOf(right.value)
+  const value = valueSerdeOf(left.value)
   left.rows.wantOld(true)
   const leftView = left.rows.view()
   const rightView = right.rows.view()
@@ -186,7 +185,7 @@ function foreignKeyJoin(
   graph.coPartitions.push({ operator: name, topics: [subscriptionTopic.name, ...right.topics] })
   graph.coPartitions.push({ operator: name, topics: [responseTopic.name, ...left.topics] })
 
-  const joined = requireSerde(options.value, name, 'values')
+  const joined = valueSerdeOf(options.value)
   const rows = materializablePlan({
     rows: tableStore(store, key, joined),
     isMaterialized: true,

@@ -20,7 +20,9 @@ import {
   type Stored,
 } from './dsl.ts'
 import { GroupedTable } from './grouped-table.ts'
-import { requireSerde, type KTablePlan } from './plans.ts'
+import { type KTablePlan } from './plans.ts'
+import { checkOptions } from './options.ts'
+import { keySerdeOf, valueSerdeOf } from './store-serdes.ts'
 import { joinTables } from './table-joins.ts'
 
 export class Table<K, V> implements KTable<K, V> {
@@ -63,7 +65,8 @@ export class Table<K, V> implements KTable<K, V> {
   ): KStream<K, V | undefined> | KStream<K2, V | undefined> {
     const { graph, node: parent, topics } = this.#plan
     const name = graph.nameFor('toStream', options.name)
-    const value = this.#plan.value as Serde<V | undefined> | undefined // the serde never sees a tombstone
+    checkOptions(name, options, 'newPairs')
+    const value = (options.value ?? this.#plan.value) as Serde<V | undefined> | undefined // the serde never sees a tombstone
     const records = graph.add(changesToRecords<K, V>(), { name, parents: [parent] })
     const stream = { type: 'stream', graph, value, topics } as const
     if (key === undefined) {
@@ -83,7 +86,8 @@ export class Table<K, V> implements KTable<K, V> {
   ): KGroupedTable<K2, V2> {
     const { graph, node: parent, rows } = this.#plan
     const name = graph.nameFor('groupBy', options.name)
-    const key = requireSerde(options.key, name, 'keys')
+    checkOptions(name, options, 'newPairs')
+    const key = keySerdeOf(options.key)
     rows.wantOld(true)
     const operator = regroup(rows, fn, key)
     const node = graph.add(operator, { name, parents: [parent], functions: [fn] })
@@ -105,6 +109,7 @@ export class Table<K, V> implements KTable<K, V> {
     const store = storeNameOf(graph, 'suppress', options)
     const name = graph.nameFor('suppress', options.name ?? store)
     const isFinal = options.until === 'window-closes'
+    checkOptions(name, options, isFinal ? 'finalSuppress' : 'suppress')
     if (isFinal && closesAfterMs === undefined) {
       throw new TopologyError(
         `${name} suppresses until windows close, but its table is not windowed: aggregate with windowedBy(…) first, or use { untilMs }`,
@@ -116,8 +121,8 @@ export class Table<K, V> implements KTable<K, V> {
         `${name} has no suppression limit: pass { until: 'window-closes' } or { untilMs: 1000 }`,
       )
     }
-    const key = requireSerde(this.#plan.key, name, 'keys')
-    const value = requireSerde(this.#plan.value, name, 'values')
+    const key = keySerdeOf(this.#plan.key)
+    const value = valueSerdeOf(this.#plan.value)
     const buffer = suppressBuffer(store, key, value)
     const operator = suppress<K, V>({
       store: buffer,
@@ -155,14 +160,15 @@ export class Table<K, V> implements KTable<K, V> {
     const [kind, options, fn] = call
     const { graph, node: parent, key, rows: parentRows } = this.#plan
     const name = graph.nameFor(kind, options.name ?? options.store)
+    checkOptions(name, options, 'derivedTable')
     const isFilter = kind !== 'mapValues'
     const store =
       options.store === undefined
         ? undefined
         : tableStore(
             checkName(options.store, 'a store'),
-            requireSerde(key, name, 'keys'),
-            requireSerde(options.value, name, 'values'),
+            keySerdeOf(key),
+            valueSerdeOf(options.value),
           )
     const rows = derivedPlan(parentRows, derive, store)
     if (isFilter) graph.completions.push(() => parentRows.wantOld(false))

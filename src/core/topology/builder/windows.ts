@@ -3,6 +3,7 @@
  * after its end a window still accepts late records.
  */
 import { TopologyError } from '../topology-error.ts'
+import { checkNames } from './options.ts'
 
 /** A tumbling, hopping or sliding window definition. Create one with `windows`. */
 export interface TimeWindow {
@@ -45,33 +46,39 @@ export const windows = {
     readonly sizeMs: number
     readonly offsetMs?: number
     readonly graceMs: number
-  }): TimeWindow => checked({ type: 'tumbling', offsetMs: 0, ...window, advanceMs: window.sizeMs }),
+  }): TimeWindow =>
+    checked({ type: 'tumbling', offsetMs: 0, ...window, advanceMs: window.sizeMs }, window),
   /** Fixed-size windows that start every `advanceMs`. A record can belong to several windows. */
   hopping: (window: {
     readonly sizeMs: number
     readonly advanceMs: number
     readonly offsetMs?: number
     readonly graceMs: number
-  }): TimeWindow => checked({ type: 'hopping', offsetMs: 0, ...window }),
+  }): TimeWindow => checked({ type: 'hopping', offsetMs: 0, ...window }, window),
   /**
    * One window for each distinct set of records that are at most `differenceMs` apart. Both bounds
    * are inclusive.
    */
   sliding: (window: { readonly differenceMs: number; readonly graceMs: number }): TimeWindow =>
-    checked({
-      type: 'sliding',
-      sizeMs: window.differenceMs,
-      advanceMs: 1,
-      offsetMs: 0,
-      graceMs: window.graceMs,
-    }),
+    checked(
+      {
+        type: 'sliding',
+        sizeMs: window.differenceMs,
+        advanceMs: 1,
+        offsetMs: 0,
+        graceMs: window.graceMs,
+      },
+      window,
+    ),
   /** Session windows. A record extends a session of its key if it is within `gapMs` of that session. */
   session: (window: { readonly gapMs: number; readonly graceMs: number }): SessionWindow =>
-    checked({ type: 'session', ...window }),
+    checked({ type: 'session', ...window }, window),
 } as const
 
 /** Throws unless `window` comes from `windows` and `emit` is valid. Untyped JavaScript may get either wrong. */
-export function checkWindow(window: unknown, emit: unknown): void {
+export function checkWindow(window: unknown, options: { readonly emit?: unknown }): void {
+  checkNames('windowedBy', options, ['emit'])
+  const { emit } = options
   const { type } = (window ?? {}) as Partial<TimeWindow | SessionWindow>
   if (type === undefined || !Object.hasOwn(windows, type)) {
     throw new TopologyError(
@@ -84,16 +91,19 @@ export function checkWindow(window: unknown, emit: unknown): void {
   )
 }
 
-function checked<W extends TimeWindow | SessionWindow>(window: W): W {
+const optionNames = {
+  tumbling: ['sizeMs', 'offsetMs', 'graceMs'],
+  hopping: ['sizeMs', 'advanceMs', 'offsetMs', 'graceMs'],
+  sliding: ['differenceMs', 'graceMs'],
+  session: ['gapMs', 'graceMs'],
+}
+
+function checked<W extends TimeWindow | SessionWindow>(window: W, options: object): W {
   const { type, graceMs, ...lengths } = window
+  checkNames(`a ${type} window`, options, optionNames[type])
   for (const [name, value] of Object.entries({ ...lengths, graceMs })) {
     const min = ['graceMs', 'offsetMs'].includes(name) || type === 'sliding' ? 0 : 1
     if (Number.isSafeInteger(value) && value >= min) continue
-    if (name === 'timeZone') {
-      throw new TopologyError(
-        `a ${type} window has a fixed size and does not support timeZone, because local days last 23 to 25 hours: include the local date in the key instead`,
-      )
-    }
     throw new TopologyError(
       `a ${type} window has ${name} ${String(value)}: expected an integer of at least ${min} (milliseconds)`,
     )

@@ -13,10 +13,12 @@ export class KeyValueStore<K, V> {
   readonly #key: Serde<K>
   readonly #value: Serde<V>
   readonly #rows: OrderedRows<V>
+  readonly #checksEachWrite: boolean
 
   constructor(open: StoreBacking, key: Serde<K>, value: Serde<V>) {
     this.#key = defensiveSerde(key)
     this.#value = value
+    this.#checksEachWrite = open.checksEachWrite === true
     this.#rows = new OrderedRows(open, defensiveSerde(value))
   }
 
@@ -27,6 +29,7 @@ export class KeyValueStore<K, V> {
 
   /** Sets the value; `undefined` deletes the key. */
   put(key: K, value: V | undefined): void {
+    if (this.#checksEachWrite && value !== undefined) defensiveSerde(this.#value).serialize(value)
     if (value === undefined) this.#rows.delete(this.#sortKeyOf(key))
     else this.#rows.set(this.#sortKeyOf(key), copyWith(this.#value, value))
   }

@@ -28,6 +28,7 @@ export class RowCache<K, T> {
   readonly #key: Serde<K>
   readonly #codec: RowCodec<T>
   readonly #rowsMax: number
+  readonly #checksEachWrite: boolean
   readonly #beforeEviction: (() => void) | undefined
   #young = new Map<unknown, CachedRow<K, T>>()
   #old = new Map<unknown, CachedRow<K, T>>()
@@ -45,6 +46,7 @@ export class RowCache<K, T> {
     readonly key: Serde<K>
     readonly codec: RowCodec<T>
     readonly rowsMax: number
+    readonly checksEachWrite?: boolean | undefined
     /** Called before a full cache flushes its dirty rows between two commits. */
     readonly beforeEviction?: (() => void) | undefined
   }) {
@@ -53,6 +55,7 @@ export class RowCache<K, T> {
     this.#key = options.key
     this.#codec = options.codec
     this.#rowsMax = options.rowsMax
+    this.#checksEachWrite = options.checksEachWrite === true
     this.#beforeEviction = options.beforeEviction
   }
 
@@ -91,9 +94,15 @@ export class RowCache<K, T> {
   put(key: K, content: T | undefined): void {
     const row = (key === this.#lastKey ? this.#last : undefined) ?? this.#rowFor(key)
     row.content = content
-    if (row.isDirty) return
+    if (!row.isDirty) this.#dirty.push(row)
     row.isDirty = true
-    this.#dirty.push(row)
+    if (!this.#checksEachWrite || content === undefined) return
+    try {
+      this.#codec.write(content)
+    } catch {
+      this.#beforeEviction?.()
+      this.flush() // reverts the row, and throws
+    }
   }
 
   /**

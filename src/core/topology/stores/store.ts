@@ -7,11 +7,11 @@ import { type StoreBacking } from './time-rows.ts'
 import { type UndoLog } from './undo-log.ts'
 
 /** A state store row, as returned by a query. */
-export interface StoreRow {
+export interface StoreRow<K = unknown, V = unknown> {
   /** The deserialized key. In a window store, a `Windowed` key. */
-  readonly key: unknown
+  readonly key: K
   /** The deserialized value. */
-  readonly value: unknown
+  readonly value: V
   /** `undefined` if the store does not keep timestamps. */
   readonly timestampMs: number | undefined
 }

@@ -23,6 +23,8 @@ export interface TimeEntry<V> {
 export interface StoreBacking {
   readonly rows: Rows
   readonly rowsMax: number
+  /** True if a row that cannot be serialized fails at its write, before its operator forwards it. */
+  readonly checksEachWrite?: boolean | undefined
   /** True if the rows have JSON keys with their fields in the order in which they were written. */
   readonly hasUnsortedKeys?: boolean | undefined
 }
@@ -306,7 +308,7 @@ export class TimeRows<K, V> {
   #bucket(at: number): RowCache<K, TimeEntry<V>[]> {
     let bucket = this.#buckets.get(at)
     if (bucket === undefined) {
-      const { rows, rowsMax } = this.#backing
+      const { rows, rowsMax, checksEachWrite } = this.#backing
       const prefix = this.#prefix(at)
       const beforeEviction = (): void => {
         this.#beforeEviction?.()
@@ -318,6 +320,7 @@ export class TimeRows<K, V> {
         key: this.#key,
         codec: this.#codec,
         rowsMax,
+        checksEachWrite,
         beforeEviction,
       })
       bucket = { at, cache, countedSize: 0 }

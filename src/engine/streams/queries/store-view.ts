@@ -22,17 +22,21 @@ import { type PlannedTask } from '../plan/task-plan.ts'
 /**
  * A read-only view of a state store, for interactive queries. Results are copies. A query to
  * another process takes a few milliseconds, and rejects with `REQUEST_TIMED_OUT` if no process runs
- * the task for ten seconds.
+ * the task for ten seconds. `RowKey` is `Windowed<K>` in a window store.
  */
-export interface StoreView<K, V> {
+export interface StoreView<K, V, RowKey = K> {
   /** Returns the value of a key, or `undefined`. For a window store, also pass the window start. */
   readonly get: (key: K, windowStartMs?: number) => Promise<V | undefined>
   /** Returns a key's windows that start between `fromMs` and `toMs`, inclusive, oldest first. */
-  readonly windows: (key: K, fromMs: number, toMs: number) => Promise<readonly StoreRow[]>
+  readonly windows: (
+    key: K,
+    fromMs: number,
+    toMs: number,
+  ) => Promise<readonly StoreRow<RowKey, V>[]>
   /** Returns the rows from `from` to `to`, inclusive, in serialized key order, as of the last commit. */
-  readonly range: (from: K, to: K) => Promise<readonly StoreRow[]>
+  readonly range: (from: K, to: K) => Promise<readonly StoreRow<RowKey, V>[]>
   /** Returns all rows as of the last commit. */
-  readonly all: () => Promise<readonly StoreRow[]>
+  readonly all: () => Promise<readonly StoreRow<RowKey, V>[]>
 }
 
 /** Locates the tasks of an application. */

@@ -123,6 +123,7 @@ export class StreamTask {
         emit: this.#emit.bind(this),
         rows: this.#rowsOf.bind(this),
         rowsMax: context.rowsMax,
+        checksEachWrite: this.#flushesEachRecord,
         hasUnsortedKeys: context.plan.hasUnsortedKeys,
         continuesAfterError: context.continuesAfterError,
         onDropped: this.#reportDropped.bind(this),

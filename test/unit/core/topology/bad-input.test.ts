@@ -102,14 +102,6 @@ test.each(Object.entries(withoutStore))(
   },
 )
 
-test('a table that is materialized for a lookup must have serdes at build time', () => {
-  const builder = new StreamsBuilder()
-  const lengths = builder.stream(items).mapValues((value) => value.length)
-  const table = lengths.toTable({ name: 'lengths' })
-  builder.stream(orders).join(table, (order, length) => `${order} ${length}`)
-  expect(() => builder.build()).toThrow('lengths has no serde for its values')
-})
-
 test('an invalid function, stream, window, store or topic is rejected with the operator name', () => {
   const builder = new StreamsBuilder()
   const stream = builder.stream(orders)
@@ -137,14 +129,6 @@ test('an invalid function, stream, window, store or topic is rejected with the o
   expect(() => {
     driver.pipe(orders, { key: 'a', value: 'x' })
   }).toThrow('route could not write a record: its function returned "bills", which is not a topic')
-})
-
-test('an aggregation without a value serde is rejected', () => {
-  const lengths = new StreamsBuilder().stream(orders).mapValues((value) => value.length)
-  const grouped = lengths.groupBy((length) => String(length))
-  expect(() => grouped.reduce((one, other) => one + other, { store: 'sums' })).toThrow(
-    'sums has no serde for its values',
-  )
 })
 
 test('a cycle of processors is rejected', () => {

@@ -1,0 +1,84 @@
+/** A value that a store or a repartition topic would not return unchanged fails its record, and changes no state. */
+import { expect, test } from 'vitest'
+import { z } from 'zod'
+import { textOf, utf8 } from '../../../../src/base/bytes.ts'
+import { type Serde } from '../../../../src/base/serde.ts'
+import { serde } from '../../../../src/engine/client/serde.ts'
+import { appFixture, type Define, numbers, pairs, rowsOf } from './app-fixture.ts'
+
+class Money {
+  cents = 1
+}
+
+const handwritten: Serde<unknown> = {
+  serialize: (value) => utf8(JSON.stringify(value)),
+  deserialize: (bytes = new Uint8Array(0)): unknown => JSON.parse(textOf(bytes)),
+}
+const validated = (schema: z.ZodType) => serde.json(schema) as Serde<unknown>
+
+/** Stores `special` for the input 1, and the input itself otherwise. */
+function keeping(special: unknown, value?: Serde<unknown>): Define {
+  return (builder) => {
+    builder
+      .stream(numbers('in'))
+      .groupByKey()
+      .aggregate<unknown>(
+        () => undefined,
+        (_, input) => ({ at: input === 1 ? special : input }),
+        { store: 'rows', ...(value && { value }) },
+      )
+      .toStream()
+      .mapValues(() => 0)
+      .to(numbers('out'))
+  }
+}
+
+test.each<[string, unknown, Serde<unknown>?]>([
+  ['a Date', new Date(5)],
+  ['a Date with serde.json', new Date(5), serde.json()],
+  ['a Date with a handwritten serde', new Date(5), handwritten],
+  ['a Buffer', Buffer.from('a'), serde.json()],
+  ['a URL', new URL('https://example.com/'), serde.json()],
+  ['a class instance', new Money(), serde.json()],
+  ['undefined in an array', [undefined]],
+  ['a Map', new Map([[1, 2]])],
+  ['NaN', NaN],
+  ['a field that the validator strips', { a: 1 }, validated(z.object({ at: z.number().or(z.object({})) }))],
+])('%s is refused, and the row and the output stay as they were', async (_, special, value) => {
+  await using fixture = await appFixture({ in: 1, out: 1 }, { onError: 'skip' })
+  await fixture.send('in', pairs(0, 2, 1))
+  const app = await fixture.run(keeping(special, value))
+  expect(await rowsOf(app, 'rows')).toEqual({ k0: { at: 0 } })
+  expect(await fixture.read('out')).toHaveLength(1)
+  expect(app.metrics()).toMatchObject([{ failedCount: 1 }])
+})
+
+test('by default, the application stops with the path of the value', async () => {
+  await using fixture = await appFixture({ in: 1, out: 1 })
+  const app = await fixture.run(keeping(new Date(5)))
+  await fixture.send('in', pairs(1, 2))
+  await expect(app.finished).rejects.toThrow(
+    'value.at is an instance of Date, which its serde reads back as a string',
+  )
+  expect(await fixture.read('out')).toEqual([])
+})
+
+test('a Date is stored if its serde restores it', async () => {
+  await using fixture = await appFixture({ in: 1, out: 1 })
+  const define = keeping(new Date(5), validated(z.object({ at: z.coerce.date() })))
+  await fixture.send('in', pairs(1, 2))
+  await (await fixture.run(define)).close()
+  expect(await rowsOf(await fixture.run(define), 'rows')).toEqual({ k1: { at: new Date(5) } })
+})
+
+test('a Date does not pass through a repartition topic as a string', async () => {
+  await using fixture = await appFixture({ in: 1 })
+  const app = await fixture.run((builder) =>
+    builder
+      .stream(numbers('in'))
+      .mapValues((ms) => ({ at: new Date(ms) }))
+      .repartition({ name: 'dates' }),
+  )
+  await fixture.send('in', pairs(0, 1))
+  await expect(app.finished).rejects.toThrow('value.at is an instance of Date')
+})
