@@ -53,7 +53,7 @@ export function testClientPorts(
     },
     entropy: simEntropy(random.fork('entropy')),
     passwords: systemPasswords,
-    transport: holdingTransport(network.portsOf(name, process).transport, time, holding),
+    transport: holdingTransport(network.portsOf(name, process).transport, time),
     compressor,
     stores: simKeyValueStores(new SimDisk(random.fork('disk')), processOn(holdingTimeline(time))),
   }
@@ -97,10 +97,8 @@ function holdingTimeline(time: TestTime): Timeline {
 /**
  * A request in flight also holds time. Fetches do not, because they run in the background, and a consumer that waits
  * for records has its own timer.
- *
- * No time is skipped while a Streams application runs, because its state stores and punctuations depend on both clocks.
  */
-function holdingTransport(transport: Transport, time: TestTime, clock: Clock): Transport {
+function holdingTransport(transport: Transport, time: TestTime): Transport {
   return {
     ...transport,
     connect: (options) => {
@@ -108,11 +106,9 @@ function holdingTransport(transport: Transport, time: TestTime, clock: Clock): T
       return Channel.from(channel, async (api, request, requestOptions) => {
         if (api === 'fetch') return channel.request(api, request, requestOptions)
         const release = time.hold()
-        const streams = api === 'streams-group-heartbeat' ? preventSkips(clock) : undefined
         try {
           return await channel.request(api, request, requestOptions)
         } finally {
-          streams?.cancel()
           release()
         }
       })

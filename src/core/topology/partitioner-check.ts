@@ -1,45 +1,65 @@
 /**
- * Detects joined topics that were written with different partitioners. It compares the first keys of each input with
- * Kafka's default partitioner. Topics that all deviate from it may still agree with each other, and are not reported.
+ * Finds the records that a join would not match, because their producer chose another partition for the key than the
+ * producer of the other side. It needs proof: the other side has the key elsewhere, or follows Kafka's default
+ * partitioner and the record does not. Topics that all deviate from that partitioner in the same way are accepted.
  */
-import { type CopartitionGroup } from './graph.ts'
+import { partitionOfKey } from '../client/murmur2.ts'
+import { missCauses } from './discards.ts'
+import { textFromBytes } from './stores/sort-key.ts'
+import { OperatorError } from './topology-error.ts'
 
-const sampleCountMax = 100
-/** A topic uses the default partitioner if another one would match its sample with less than this probability. */
+/** The number of keys per topic whose partitions are remembered. */
+const keyCountMax = 1000
+/** A topic uses the default partitioner if another one would match its keys with less than this probability. */
 const coincidenceMax = 0.001
 
-interface Sample {
-  count: number
-  /** The probability that another partitioner would have matched the sample. Undefined once a key has deviated. */
-  coincidence: number | undefined
-}
+/** What the keys seen so far show of one topic. */
+export class TopicPartitioning {
+  readonly name: string
+  readonly #partitionCount: number
+  readonly #partitions = new Map<string, Set<number>>()
+  /** The probability that another partitioner would have matched the keys. Infinity once a key has deviated. */
+  #coincidence: number
+  /** The topics that this one is joined with. */
+  readonly #joins: { readonly operator: string; readonly other: TopicPartitioning }[] = []
 
-export class PartitionerCheck {
-  #groups: readonly CopartitionGroup[]
-  readonly #samples = new Map<string, Sample>()
-
-  constructor(groups: readonly CopartitionGroup[]) {
-    this.#groups = groups
-    for (const topic of groups.flatMap(({ topics }) => topics))
-      this.#samples.set(topic, { count: 0, coincidence: 1 })
+  /** `isInternal` is true for a topic that the application writes itself. */
+  constructor(name: string, partitionCount: number, isInternal: boolean) {
+    this.name = name
+    this.#partitionCount = partitionCount
+    this.#coincidence = isInternal ? 0 : 1
   }
 
-  needsSample(topic: string): boolean {
-    return (this.#samples.get(topic)?.count ?? Infinity) < sampleCountMax
+  joinWith(other: TopicPartitioning, operator: string): void {
+    if (other !== this) this.#joins.push({ operator, other })
   }
 
-  /** Adds one key. Returns the operators whose inputs have turned out to disagree, each only once. */
-  add(topic: string, isDefault: boolean, partitionCount: number): readonly string[] {
-    const sample = this.#samples.get(topic)
-    if (sample === undefined) return []
-    sample.count++
-    if (sample.coincidence !== undefined)
-      sample.coincidence = isDefault ? sample.coincidence / partitionCount : undefined
-    const found = this.#groups.filter(({ topics }) => {
-      const all = topics.map((name) => this.#samples.get(name)?.coincidence)
-      return all.includes(undefined) && all.some((coincidence = 1) => coincidence < coincidenceMax)
-    })
-    this.#groups = this.#groups.filter((group) => !found.includes(group))
-    return found.map(({ operator }) => operator)
+  learn(key: Uint8Array, partition: number): void {
+    if (this.#coincidence < coincidenceMax || this.#partitions.size >= keyCountMax) return
+    const text = textFromBytes(key)
+    const known = this.#partitions.get(text)
+    this.#partitions.set(text, (known ?? new Set<number>()).add(partition))
+    if (partitionOfKey(key, this.#partitionCount) !== partition) this.#coincidence = Infinity
+    else if (known === undefined) this.#coincidence /= this.#partitionCount
+  }
+
+  /** Throws `OperatorError` if a joined topic has this key in another partition. */
+  check(key: Uint8Array, partition: number): void {
+    for (const { operator, other } of this.#joins) {
+      const elsewhere = other.#otherPartitionOf(key, partition)
+      if (elsewhere === undefined) continue
+      const message = `${this.name} has its key in partition ${partition}, but ${other.name} in partition ${elsewhere}. The join would miss matches, because ${missCauses.partitioner}`
+      throw new OperatorError(operator, 'process', new Error(message))
+    }
+    this.learn(key, partition)
+  }
+
+  #otherPartitionOf(key: Uint8Array, partition: number): number | undefined {
+    if (this.#coincidence < coincidenceMax) {
+      const chosen = partitionOfKey(key, this.#partitionCount)
+      return chosen === partition ? undefined : chosen
+    }
+    const known = this.#partitions.get(textFromBytes(key))
+    return known === undefined || known.has(partition) ? undefined : [...known][0]
   }
 }

@@ -135,6 +135,12 @@ export class Task {
     )
   }
 
+  /** The time of the next wall-clock punctuation, or Infinity. */
+  get nextPunctuationMs(): number {
+    const schedules = this.#schedules.filter(({ time }) => time === 'wall-clock')
+    return Math.min(...schedules.map(({ nextMs }) => nextMs))
+  }
+
   /** True if a wall-clock punctuation is due, so that the caller should call `punctuate`. */
   isPunctuationDue(nowMs: number): boolean {
     this.#updateWallClock(nowMs)

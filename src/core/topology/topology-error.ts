@@ -4,6 +4,7 @@
  */
 import { isError, isPromise } from '../../base/builtin-types.ts'
 import { type StreamRecord } from './record.ts'
+import { RowSerializationError } from './stores/rows.ts'
 
 /** The topology is invalid. The message names the operator and says how to fix it. */
 export class TopologyError extends Error {
@@ -59,7 +60,8 @@ export function toRecordError(
   error: unknown,
   input: StreamRecord<unknown, unknown>,
 ): unknown {
-  const wrapped = toOperatorError(operator, 'process', error)
+  const phase = error instanceof RowSerializationError ? 'write' : 'process'
+  const wrapped = toOperatorError(operator, phase, error)
   if (wrapped instanceof OperatorError && !failedInputs.has(wrapped))
     failedInputs.set(wrapped, input)
   return wrapped

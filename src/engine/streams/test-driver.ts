@@ -4,8 +4,9 @@
  * repartition topics, unless it waits for an asynchronous operator.
  */
 import { Heap } from '../../base/heap.ts'
-import { allowOffline, type Serde } from '../../base/serde.ts'
-import { type Windowed } from '../../base/serde.ts'
+import { allowOffline, type Serde, type Windowed } from '../../base/serde.ts'
+import { textOf, utf8 } from '../../base/bytes.ts'
+import { withSortedFields } from '../../base/json-key.ts'
 import { type KTable } from '../../core/topology/builder/dsl.ts'
 import { type Topic } from '../../core/topology/operators/source-sink.ts'
 import {
@@ -454,7 +455,7 @@ function decoded(
 }
 
 function isRowOf(row: unknown, key: unknown, windowStartMs: number | undefined): boolean {
-  const text = JSON.stringify
+  const text = (of: unknown): string => textOf(withSortedFields(utf8(JSON.stringify(of)), 0))
   if (windowStartMs === undefined) return text(row) === text(key)
   const window = row as { readonly key?: unknown; readonly startMs?: unknown } // a window store
   return window.startMs === windowStartMs && text(window.key) === text(key)

@@ -101,6 +101,16 @@ function maybeStored({ id, operator }: BuildContext): Named & { readonly value: 
   }
 }
 
+function withoutValue<T extends object>(options: T): T {
+  return { ...options, value: undefined }
+}
+
+/** A table's filter may be stored, whereas a stream's takes only a name. */
+function filterOptions(step: BuildContext): Named {
+  const { type } = from(step).plan as { readonly type: string }
+  return type === 'table' ? maybeStored(step) : { name: step.id }
+}
+
 function storeName(name: unknown): string {
   return String(name)
 }
@@ -113,8 +123,13 @@ function joinWith(kind: 'join' | 'leftJoin' | 'outerJoin') {
   return (step: BuildContext): unknown => {
     const { operator, id, lookUp } = step
     const joiner = functionNamed(combiners, operator['fn'])
-    const options = { ...operator, name: id, value: itemSerde } as Record<string, unknown>
-    delete options['fn']
+    const structure = ['op', 'id', 'from', 'with', 'fn']
+    const given = Object.entries(operator).filter(([name]) => !structure.includes(name))
+    const options: Record<string, unknown> = {
+      ...Object.fromEntries(given),
+      name: id,
+      value: itemSerde,
+    }
     if (operator['beforeMs'] !== undefined) delete options['withinMs']
     if (operator['withinMs'] !== undefined) options['graceMs'] ??= 0
     const needsStore = ['withinMs', 'foreignKey', 'graceMs'].some((name) => name in operator)
@@ -149,14 +164,17 @@ const builders: Readonly<Record<string, (step: BuildContext) => unknown>> = {
     const { builder, operator } = step
     const historyMs = operator['historyMs'] as number | undefined
     return builder.table(topicOf(String(operator['topic'])), {
-      ...maybeStored(step),
+      ...withoutValue(maybeStored(step)),
       ...(historyMs === undefined ? {} : { historyMs }),
     })
   },
   globalTable: (step) =>
-    step.builder.globalTable(topicOf(String(step.operator['topic'])), maybeStored(step)),
-  filter: (step) => from(step).filter(testOf(step), maybeStored(step)),
-  filterNot: (step) => from(step).filterNot(testOf(step), maybeStored(step)),
+    step.builder.globalTable(
+      topicOf(String(step.operator['topic'])),
+      withoutValue(maybeStored(step)),
+    ),
+  filter: (step) => from(step).filter(testOf(step), filterOptions(step)),
+  filterNot: (step) => from(step).filterNot(testOf(step), filterOptions(step)),
   mapValues: (step) => from(step).mapValues(fnOf(step), maybeStored(step)),
   map: (step) => {
     const [key, value] = [fnOf(step, 'key'), fnOf(step, 'value')]
@@ -239,7 +257,7 @@ const builders: Readonly<Record<string, (step: BuildContext) => unknown>> = {
     const window = windowOf(step.operator['window'] as Record<string, unknown>)
     return from(step).windowedBy(window, { emit: isFinal ? 'on-window-close' : 'on-update' })
   },
-  count: (step) => from(step).count({ ...retained(step) }),
+  count: (step) => from(step).count(withoutValue(retained(step))),
   reduce: (step) => {
     const fn = functionNamed(combiners, step.operator['fn'])
     const undo = step.operator['undo']
@@ -277,9 +295,9 @@ const builders: Readonly<Record<string, (step: BuildContext) => unknown>> = {
   process: (step) => from(step).process(...processorArguments(step)),
   source: ({ builder, operator, id }) => builder.addSource(id, topicOf(String(operator['topic']))),
   processor: (step) => {
-    const [processor, options] = processorArguments(step)
+    const [processor, { stores }] = processorArguments(step)
     const parent = String(step.operator['from'])
-    return step.builder.addProcessor(step.id, processor, { ...options, from: parent })
+    return step.builder.addProcessor(step.id, processor, { stores, from: parent })
   },
   sink: ({ builder, operator, id }) =>
     builder.addSink(id, topicOf(String(operator['topic'])) as never, {

@@ -171,7 +171,7 @@ function windowed(
   const stored = {
     store: name,
     value: serde.int64,
-    merge: (one: number, other: number) => one + other,
+    ...(kind === 'session' && { merge: (one: number, other: number) => one + other }),
   }
   const sums =
     second === undefined

@@ -8,6 +8,7 @@ import { internalName } from '../../ownership/names.ts'
 import { storeNameOf, type GraphNode, type NodeTime } from '../graph.ts'
 import { type Operator } from '../operator.ts'
 import { aggregate, type Aggregation } from '../operators/aggregate.ts'
+import { type Expiry } from '../operators/row-expiry.ts'
 import { aggregateSessions } from '../operators/session-windows.ts'
 import { aggregateSliding } from '../operators/sliding-windows.ts'
 import { type WindowSource } from '../operators/suppress.ts'
@@ -18,8 +19,15 @@ import { type StoreSpec } from '../stores/store.ts'
 import { tableStore } from '../stores/table-store.ts'
 import { windowStore, type WindowStore } from '../stores/window-store.ts'
 import { TopologyError } from '../topology-error.ts'
-import { type Emit, type DslFactory, type KTable, type Ordered, type WindowStored } from './dsl.ts'
-import { presenceSerde, addRepartition, type KStreamPlan } from './plans.ts'
+import {
+  type Emit,
+  type Expiring,
+  type DslFactory,
+  type KTable,
+  type Ordered,
+  type WindowStored,
+} from './dsl.ts'
+import { checkedExpiry, presenceSerde, addRepartition, type KStreamPlan } from './plans.ts'
 import { keySerdeOf, valueSerdeOf } from './store-serdes.ts'
 import { type SessionWindow, type TimeWindow } from './windows.ts'
 
@@ -32,7 +40,7 @@ export interface AggregationInput<K, A> {
   readonly functions: readonly unknown[]
 }
 
-interface AggregateOptions<A> extends Partial<WindowStored>, Emit, Ordered {
+interface AggregateOptions<A> extends Partial<WindowStored>, Emit, Ordered, Expiring {
   readonly kind: string
   readonly value: Serde<A> | undefined
   readonly window?: TimeWindow | SessionWindow
@@ -72,17 +80,18 @@ export function aggregateInputs<K, A, O extends AggregateOptions<A>>(
       : plan
   })
   const key = keySerdeOf(streams.find((stream) => stream.key)?.key) as Serde<K> // table keys are never undefined
+  const expiry = checkedExpiry(store, key, options)
   const spec =
     window === undefined
-      ? unwindowedAggregation(store, key, value)
+      ? unwindowedAggregation(store, key, value, expiry)
       : windowedAggregation(name, { ...options, window, store }, key, value)
-  const isOrdered = options.ordered ?? kind !== 'count'
+  const isOrdered = options.ordered ?? (kind !== 'count' || expiry !== undefined)
   const sides = streams.map((stream) => stream.node)
   const nodes = inputs.map(({ aggregation, functions }, at) =>
     graph.add(spec.operator(aggregation, isShared ? at : undefined), {
       name: isShared ? `${name}-${at + 1}` : name,
       parents: [(streams[at] as KStreamPlan<K, unknown>).node], // there is one stream per input
-      stores: () => [spec.store],
+      stores: () => [spec.store, ...(expiry ? [expiry.index] : [])],
       functions,
       time: {
         ...spec.time,
@@ -126,6 +135,7 @@ function unwindowedAggregation<K, A>(
   name: string,
   key: Serde<K>,
   value: Serde<A>,
+  expiry: Expiry<K> | undefined,
 ): AggregationSpec<K, A> {
   const store = tableStore(name, key, value)
   const rows = materializablePlan({ rows: store, isMaterialized: true, isVersioned: false })
@@ -133,8 +143,9 @@ function unwindowedAggregation<K, A>(
     store,
     key: key as Serde<unknown>,
     rows: rows,
+    ...(expiry && { time: { hasTimers: true } }),
     operator: (aggregation, input) =>
-      aggregate({ store, plan: rows, key, value, aggregation, input }),
+      aggregate({ store, plan: rows, key, value, aggregation, input, expiry }),
   }
 }
 

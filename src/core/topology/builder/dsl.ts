@@ -155,7 +155,8 @@ export interface KStream<K, V> {
   /** Converts the stream to a table. Each record upserts its key; a tombstone deletes it. */
   toTable(
     options?: Named &
-      Ordered & {
+      Ordered &
+      Expiring & {
         readonly store?: string
         readonly key?: Serde<Present<K>>
         readonly value?: Serde<Present<V>>
@@ -349,6 +350,12 @@ export interface Ordered {
   readonly ordered?: boolean
 }
 
+/** Options of a table or aggregation whose rows may expire. */
+export interface Expiring {
+  /** Deletes a row, and emits a tombstone, once event time is this far past its timestamp. Default: never. */
+  readonly ttlMs?: number
+}
+
 /** Options of a windowed aggregation. */
 export interface WindowStored extends Stored {
   /**
@@ -374,11 +381,11 @@ export interface KGroupedStream<K, V> {
   readonly plan: KStreamPlan<unknown, unknown>
 
   /** Counts the records of each key. */
-  count(options: Stored): KTable<K, number>
+  count(options: Stored & Expiring): KTable<K, number>
   /** Combines the values of each key with `fn`. The first value is the initial result. */
   reduce(
     fn: (state: Present<V>, value: Present<V>, key: K) => V,
-    options: Stored & Ordered & { readonly value?: Serde<Present<V>> },
+    options: Stored & Ordered & Expiring & { readonly value?: Serde<Present<V>> },
   ): KTable<K, Present<V>>
   /**
    * Aggregates the values of each key, starting from `init()`. `fn` returns the new aggregate, or
@@ -387,7 +394,7 @@ export interface KGroupedStream<K, V> {
   aggregate<A>(
     init: () => A,
     fn: (state: A, value: Present<V>, key: K) => A | undefined,
-    options: StateStored<A> & Ordered,
+    options: StateStored<A> & Ordered & Expiring,
   ): KTable<K, A>
   /** Groups the records of each key into tumbling, hopping or sliding windows. */
   windowedBy(window: TimeWindow, options?: Emit): WindowedKStream<K, V>
@@ -438,7 +445,7 @@ export interface CogroupedKStream<K, A> {
     fn: (state: A, value: Present<V>, key: K) => A | undefined,
   ): CogroupedKStream<K, A>
   /** Aggregates all of the streams into one table, starting each key from `init()`. */
-  aggregate(init: () => A, options: StateStored<A> & Ordered): KTable<K, A>
+  aggregate(init: () => A, options: StateStored<A> & Ordered & Expiring): KTable<K, A>
   /** Groups the records of each key into tumbling, hopping or sliding windows. */
   windowedBy(window: TimeWindow, options?: Emit): WindowedCogroup<K, A, object>
   /** Groups the records of each key into session windows. */

@@ -12,7 +12,7 @@ const joinWindow = ['withinMs', 'beforeMs', 'afterMs', 'graceMs']
 /** The options besides `name`, by operator. */
 const optionNames = {
   stream: ['timestamp'],
-  table: ['store', 'historyMs', 'timestamp'],
+  table: ['store', 'historyMs', 'timestamp', 'ttlMs'],
   globalTable: ['store'],
   addProcessor: ['from', 'stores', 'delayMsMax'],
   addSink: ['from'],
@@ -21,7 +21,7 @@ const optionNames = {
   newKeys: ['key'],
   newPairs: serdes,
   repartition: ['partitions', ...serdes],
-  toTable: ['store', 'ordered', ...serdes],
+  toTable: ['store', 'ordered', 'ttlMs', ...serdes],
   process: ['stores', 'delayMsMax', ...serdes],
   streamJoin: ['store', 'value', ...joinWindow],
   tableLookup: ['store', 'value', 'graceMs'],
@@ -30,8 +30,8 @@ const optionNames = {
   foreignKeyJoin: ['store', 'value', 'foreignKey'],
   suppress: ['store', 'until', 'untilMs', 'maxRecords'],
   finalSuppress: ['store', 'until'],
-  count: ['store'],
-  aggregate,
+  count: ['store', 'ttlMs'],
+  aggregate: [...aggregate, 'ttlMs'],
   windowedCount: ['store', 'retentionMs'],
   windowedAggregate: [...aggregate, 'retentionMs'],
   sessionAggregate: [...aggregate, 'retentionMs', 'merge'],
@@ -42,7 +42,9 @@ export type OptionSet = keyof typeof optionNames
 /** Where an option belongs that is often given to a neighbouring call, or that Kafka Streams names otherwise. */
 const hints: Readonly<Record<string, string>> = {
   emit: 'emit is an option of windowedBy',
-  retentionMs: 'retentionMs is an option of windowed aggregations',
+  retentionMs:
+    'retentionMs is an option of windowed aggregations, and other rows expire with ttlMs',
+  ttlMs: 'ttlMs is an option of table, toTable and the unwindowed aggregations of a stream',
   timestampExtractor: 'use timestamp',
   timeZone:
     'a window has a fixed size, but local days last 23 to 25 hours: include the local date in the key instead',

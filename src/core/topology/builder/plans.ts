@@ -7,10 +7,14 @@ import { type Graph, type GraphNode } from '../graph.ts'
 import { type Present } from '../record.ts'
 import { type WindowSource } from '../operators/suppress.ts'
 import { type MaterializationPlan, type ValueGetterSupplier } from '../operators/table.ts'
+import { type Expiry, expiryOf } from '../operators/row-expiry.ts'
 import { readTopic, writeTopic } from '../operators/source-sink.ts'
 import { type StoreSpec } from '../stores/store.ts'
 import { TopologyError } from '../topology-error.ts'
 import { keySerdeOf, markExact, valueSerdeOf } from './store-serdes.ts'
+
+/** A hundred years. */
+const ttlMsMax = 3_155_760_000_000
 
 export interface KStreamPlan<K, V> {
   readonly type: 'stream'
@@ -101,6 +105,29 @@ export function joinKeySerde(operator: string, own: JoinSide, other: JoinSide): 
   throw new TopologyError(
     `${operator} would miss matches, because one side writes its keys as ${format} and the other as ${otherFormat}, so equal keys are in different partitions: give both sides the same key serde, with repartition({ name, key }) or the option "key" of the operator that chooses the key`,
   )
+}
+
+/** Validates the option `ttlMs`. Returns undefined if it is absent. */
+export function checkedExpiry<K>(
+  store: string,
+  key: Serde<K>,
+  options: { readonly ttlMs?: number; readonly ordered?: boolean; readonly historyMs?: number },
+): Expiry<K> | undefined {
+  const { ttlMs } = options
+  if (ttlMs === undefined) return undefined
+  if (!Number.isSafeInteger(ttlMs) || ttlMs < 1 || ttlMs > ttlMsMax)
+    throw new TopologyError(
+      `${store} has ttlMs ${String(ttlMs)}: pass an integer from 1 to ${ttlMsMax} (milliseconds)`,
+    )
+  if (options.historyMs !== undefined)
+    throw new TopologyError(
+      `${store} has ttlMs, which a versioned table does not support: remove it or historyMs`,
+    )
+  if (options.ordered === false)
+    throw new TopologyError(
+      `${store} has ttlMs, so its rows depend on the order of its records: remove ordered: false`,
+    )
+  return expiryOf(store, key, ttlMs)
 }
 
 /** A serde that discards the value. A count only needs to know that a value is present. */

@@ -15,6 +15,7 @@ import { tableStore } from '../stores/table-store.ts'
 import { requireSync, TopologyError } from '../topology-error.ts'
 import {
   type DslFactory,
+  type Expiring,
   type KGroupedStream,
   type KStream,
   type KTable,
@@ -23,7 +24,7 @@ import {
   type Ordered,
   type NewSerdes,
 } from './dsl.ts'
-import { checkOtherSide, checkTopic, isTopic, addRepartition, type KStreamPlan } from './plans.ts'
+import { checkedExpiry, checkOtherSide, checkTopic, isTopic, addRepartition, type KStreamPlan } from './plans.ts'
 import { checkNames, checkOptions, type OptionSet } from './options.ts'
 import { inheritedKeySerde, keySerdeOf, valueSerdeOf } from './store-serdes.ts'
 import { addAsyncNode, type AsyncKind } from './async-operators.ts'
@@ -253,7 +254,8 @@ export class Stream<K, V> implements KStream<K, V> {
 
   toTable(
     options: Named &
-      Ordered & {
+      Ordered &
+      Expiring & {
         readonly store?: string
         readonly key?: Serde<Present<K>>
         readonly value?: Serde<Present<V>>
@@ -270,15 +272,22 @@ export class Stream<K, V> implements KStream<K, V> {
     const stream = { ...this.#plan, key, value: (own ?? value) as Serde<V> }
     const topic = { name: internalName(store, 'repartition'), operator: name, needsKey: true }
     const plan = stream.isRekeyed ? addRepartition(stream, topic) : stream
+    const expiry = checkedExpiry(store, key, options)
     const rows = materializablePlan({
       rows: tableStore(store, key, value),
-      isMaterialized: options.store !== undefined,
+      isMaterialized: options.store !== undefined || expiry !== undefined,
       isVersioned: false,
     })
-    const source = tableSource(rows, plan.key) as Operator<K, V, Present<K>, never> // same key and value types
+    const source = tableSource(rows, plan.key, expiry) as Operator<K, V, Present<K>, never> // same key and value types
     const time = options.ordered === false ? {} : { needsOrder: true, isOrderedAggregate: true }
-    const stores = (): StoreSpec[] => [rows.store()].filter((spec) => spec !== undefined)
-    const node = graph.add(source, { name, parents: [plan.node], stores, time })
+    const stores = (): StoreSpec[] =>
+      [rows.store(), expiry?.index].filter((spec) => spec !== undefined)
+    const node = graph.add(source, {
+      name,
+      parents: [plan.node],
+      stores,
+      time: { ...time, ...(expiry && { hasTimers: true }) },
+    })
     const { topics } = plan
     const table = { type: 'table', graph, node, key: plan.key, value, topics, rows } as const
     return this.#dsl.table({ ...table, closesAfterMs: undefined })

@@ -21,10 +21,17 @@ import { type StoreSpec } from '../stores/store.ts'
 import { versionedStore } from '../stores/versioned-store.ts'
 import { TopologyError } from '../topology-error.ts'
 import { Topology } from '../topology.ts'
-import { type DslFactory, type GlobalKTable, type KStream, type KTable, type Named } from './dsl.ts'
+import {
+  type DslFactory,
+  type Expiring,
+  type GlobalKTable,
+  type KStream,
+  type KTable,
+  type Named,
+} from './dsl.ts'
 import { GroupedStream } from './grouped-stream.ts'
 import { checkNames, checkOptions } from './options.ts'
-import { checkTopic } from './plans.ts'
+import { checkedExpiry, checkTopic } from './plans.ts'
 import { keySerdeOf, valueSerdeOf } from './store-serdes.ts'
 import { Stream } from './stream.ts'
 import { Table } from './table.ts'
@@ -46,7 +53,7 @@ const dsl: DslFactory = {
  * Options of a table that is read from a topic. Without `store`, the table is materialized only if
  * another operator looks up its rows, in a store named after the topic.
  */
-export interface TableOptions<K = unknown, V = unknown> extends Named {
+export interface TableOptions<K = unknown, V = unknown> extends Named, Expiring {
   /** Name of the state store in which to materialize the table. Required with `historyMs`. */
   readonly store?: string
   /**
@@ -124,20 +131,22 @@ export class StreamsBuilder {
       )
     }
     const store = checkName(options.store ?? topic.name, 'a store')
+    const expiry = checkedExpiry(store, key, options)
     const rows = materializablePlan({
       rows:
         historyMs === undefined
           ? tableStore(store, key, value)
           : versionedStore(store, { key, value, historyMs }),
-      isMaterialized: options.store !== undefined,
+      isMaterialized: options.store !== undefined || expiry !== undefined,
       isVersioned: historyMs !== undefined,
     })
     const source = this.#addSourceNode(`${name}-source`, topic, { isTable: true, timestamp })
     const graph = this.#graph
-    const node = graph.add(tableSource(rows, key), {
+    const node = graph.add(tableSource(rows, key, expiry), {
       name,
       parents: [source],
-      stores: () => storesOf(rows),
+      stores: () => [...storesOf(rows), ...(expiry ? [expiry.index] : [])],
+      time: expiry ? { hasTimers: true } : {},
     })
     const topics = [topic.name]
     const table = { type: 'table', graph, node, key, value, topics, rows } as const

@@ -4,11 +4,12 @@
  */
 import { copyOf, copyWith } from '../../../base/deep-copy.ts'
 import { type Serde } from '../../../base/serde.ts'
-import { type Operator, type OperatorContext } from '../operator.ts'
-import { type Change, type Present } from '../record.ts'
+import { type Operator, type OperatorContext, type RecordHandler } from '../operator.ts'
+import { type Change, type Present, type StreamRecord } from '../record.ts'
 import { type StoreSpec } from '../stores/store.ts'
 import { type TableStore } from '../stores/table-store.ts'
 import { requireSync } from '../topology-error.ts'
+import { type Expiry, withExpiry } from './row-expiry.ts'
 import { changeOutput, type ChangeOutput, type MaterializationPlan } from './table.ts'
 
 /**
@@ -61,13 +62,16 @@ export interface AggregateConfig<K, V, A, S extends StoreSpec> {
 
 /** Aggregates a stream by key. Records without a key or value are dropped. */
 export function aggregate<K, V, A>(
-  config: AggregateConfig<K, V, A, StoreSpec<TableStore<K, A>>> & { readonly key: Serde<K> },
+  config: AggregateConfig<K, V, A, StoreSpec<TableStore<K, A>>> & {
+    readonly key: Serde<K>
+    readonly expiry: Expiry<K> | undefined
+  },
 ): Operator<K | undefined, V, K, Change<A>> {
   return (context) => {
     const store = context.open(config.store)
     const output = aggregateOutput(context, config, config.key)
     const { add } = config.aggregation
-    return ({ key, value, timestampMs, headers }) => {
+    const write: RecordHandler<K | undefined, V> = ({ key, value, timestampMs, headers }) => {
       if (key === undefined || value === undefined) {
         context.drop(key === undefined ? 'they have no key' : 'they have no value')
         return
@@ -88,6 +92,13 @@ export function aggregate<K, V, A>(
         headers,
       })
     }
+    if (config.expiry === undefined) return write
+    const remove = (tombstone: StreamRecord<K, undefined>): void => {
+      const old = output.needsOld ? store.get(tombstone.key)?.value : undefined
+      store.put(tombstone.key, undefined, tombstone.timestampMs)
+      output.send({ ...tombstone, value: { value: undefined, old, isLatest: true } })
+    }
+    return withExpiry(context, config.expiry, { store, write, remove })
   }
 }
 

@@ -13,6 +13,7 @@ import { type StoreSpec } from '../stores/store.ts'
 import { type TableStore } from '../stores/table-store.ts'
 import { VersionedStore } from '../stores/versioned-store.ts'
 import { requireSync } from '../topology-error.ts'
+import { type Expiry, withExpiry } from './row-expiry.ts'
 
 /** Looks up a table's rows within a task, like `KTableValueGetter` in Kafka Streams. Each result is a copy. */
 export interface ValueGetter<K, V> {
@@ -185,13 +186,14 @@ export function changeOutput<K, V>(
 export function tableSource<K, V>(
   plan: MaterializationPlan<K, V>,
   key: Serde<K> | undefined,
+  expiry?: Expiry<K>,
 ): Operator<K | undefined, V | undefined, K, Change<V>> {
   return (context) => {
     const spec = plan.store()
     const store = spec === undefined ? undefined : context.open(spec as TableStoreSpec<K, V>) // the table's own store
     const isVersioned = store instanceof VersionedStore
     const output = changeOutput(context, plan, isVersioned || store === undefined ? undefined : key)
-    return (record) => {
+    const write: RecordHandler<K | undefined, V | undefined> = (record) => {
       const { key: row, value, timestampMs, headers } = record
       if (row === undefined) {
         context.drop('they have no key')
@@ -213,6 +215,8 @@ export function tableSource<K, V>(
       const change = { value: sent, old, isLatest: outcome === 'latest' }
       output.send({ key: row, value: change, timestampMs, headers })
     }
+    if (expiry === undefined || store === undefined || isVersioned) return write
+    return withExpiry(context, expiry, { store, write, remove: write })
   }
 }
 

@@ -1,6 +1,7 @@
 /** The types of an application's task plan: its tasks and their topics. `task-planner.ts` builds the plan. */
 import { type TopicId } from '../../../base/id.ts'
 import { type StoreSpec } from '../../../core/topology/stores/store.ts'
+import { type TopicPartitioning } from '../../../core/topology/partitioner-check.ts'
 import { type Subtopology } from '../../../core/topology/topology.ts'
 import { type Admin } from '../../client/admin/admin.ts'
 import { type ClusterView } from '../../client/cluster/cluster-view.ts'
@@ -45,6 +46,8 @@ export interface TaskPlan {
   /** Undefined if dropped records are discarded, or no operator can drop one. */
   readonly droppedTopic: string | undefined
   readonly globalTopics: readonly TaskTopic[]
+  /** By their names in the topology. All tasks add what they learn. */
+  readonly joinedTopics: ReadonlyMap<string, TopicPartitioning>
   /** The limits of the output and changelog topics, by full name. */
   readonly limits: ReadonlyMap<string, TopicLimits>
   /** Maps a topic's name in the topology to its name in the cluster. */

@@ -25,6 +25,7 @@ import { mapBounded } from '../../runtime/semaphore.ts'
 import { checkTopologyChanges } from '../changes/startup-check.ts'
 import { hasUnsortedKeys, keyOrderConfig } from './key-order.ts'
 import { fetchLimits } from './topic-limits.ts'
+import { sampleJoinedTopics } from './joined-topics.ts'
 import { removeRetentionLimits } from './retention-limits.ts'
 import { ChangelogTopicCheck, checkOffsetsExist } from '../state/changelog-checks.ts'
 import { type PlannedTask, type PlanDeps, type TaskPlan, type TaskTopic } from './task-plan.ts'
@@ -41,10 +42,11 @@ const concurrentDescribeMax = 8
 export async function planTasks(topology: Topology, deps: PlanDeps): Promise<TaskPlan> {
   const topicConfig = await keyOrderConfig(topology, deps)
   const plan = await planTopics(topology, { ...deps, topicConfig })
-  return { ...plan, hasUnsortedKeys: hasUnsortedKeys(plan.tasks, deps) }
+  const joinedTopics = await sampleJoinedTopics(topology, plan.tasks, deps)
+  return { ...plan, joinedTopics, hasUnsortedKeys: hasUnsortedKeys(plan.tasks, deps) }
 }
 
-type TopicPlan = Omit<TaskPlan, 'hasUnsortedKeys'>
+type TopicPlan = Omit<TaskPlan, 'hasUnsortedKeys' | 'joinedTopics'>
 
 async function planTopics(topology: Topology, deps: PlanDeps): Promise<TopicPlan> {
   const { applicationId } = deps

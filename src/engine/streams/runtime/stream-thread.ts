@@ -18,10 +18,12 @@ import { type Producer } from '../../client/producer/producer.ts'
 import { FetchCollector } from '../../client/consumer/fetch-collector.ts'
 import { Notifier } from '../../runtime/notifier.ts'
 import { Lifecycle } from '../../runtime/lifecycle.ts'
+import { longTermOf } from '../../runtime/skipped-time.ts'
 import { sleep } from '../../runtime/sleep.ts'
 import { TimeSlicer } from '../../runtime/time-slicer.ts'
 import { type CallPool } from '../async/call-pool.ts'
 import { createCallPool, drainCalls } from '../async/thread-calls.ts'
+import { allowIdleSkips } from './idle-skips.ts'
 import { TaskStarter } from '../changes/task-starter.ts'
 import { createWriter } from '../producer/writers.ts'
 import { GlobalTables } from '../tasks/global-tables.ts'
@@ -105,6 +107,8 @@ export class StreamThread {
   #committedAtMs = 0
   #closing: AbortSignal | undefined
   #isStopping = false
+  /** True while the loop has nothing to do. */
+  #isWaiting = false
   #failure: { readonly cause: unknown } | undefined
 
   constructor(deps: StreamThreadDeps) {
@@ -222,6 +226,11 @@ export class StreamThread {
   async run(signal: AbortSignal): Promise<void> {
     const stopMember = new AbortController()
     this.#closing = signal
+    const { clock } = this.#cluster.ports
+    const skips = allowIdleSkips(clock, this.#deps.options, () => {
+      const isIdle = this.#isWaiting && this.#transactions?.isOpen !== true
+      return isIdle && this.areTasksRunning() ? this.tasks() : undefined
+    })
     try {
       await this.#loadGlobals(signal)
       const { stores, wallMs } = this.#taskContext()
@@ -242,7 +251,7 @@ export class StreamThread {
         this.#rollBack(cause),
       )
     } finally {
-      await this.#shutDown(stopMember)
+      await this.#shutDown(stopMember).finally(() => skips?.cancel())
     }
   }
 
@@ -293,10 +302,12 @@ export class StreamThread {
       }
       const ms = Math.min(idleMsMax, Math.max(0, commitAtMs - clock.nowMs()))
       const notifiers = [this.#reading.fetcher.arrived, this.#group.changed, this.changed]
+      this.#isWaiting = true
       await Notifier.any([...notifiers, this.#calls.ended, this.#time.partitions.passed], {
         signal,
-        timeout: { clock, ms },
+        timeout: { clock: longTermOf(clock), ms },
       })
+      this.#isWaiting = false
     }
   }
 

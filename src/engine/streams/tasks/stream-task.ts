@@ -246,7 +246,7 @@ export class StreamTask {
       return (reader.highWatermark ?? 0) - (reader.position ?? 0)
     })
     const { waitingCount = 0, watermarkMs = -1 } = this.#watermarks ?? {}
-    const heldCount = this.#awaitedCount + (this.task.buffers?.recordCount ?? 0)
+    const heldCount = this.awaitedCount + (this.task.buffers?.recordCount ?? 0)
     return {
       task: this.planned.id,
       state: 'running',
@@ -295,7 +295,6 @@ export class StreamTask {
       if (next === undefined) break
       this.#current = next.record
       if (this.calls !== undefined) this.calls.queues.origin = next.record
-      this.#discards.checkPartition(next)
       if (tracer === undefined) this.#process(next, nowMs)
       else this.#processTraced(tracer, next, nowMs)
       this.#inputs.take(next)
@@ -338,13 +337,14 @@ export class StreamTask {
     queues.origin = undefined
   }
 
-  get #awaitedCount(): number {
+  /** The number of records that wait for a call. */
+  get awaitedCount(): number {
     return this.calls?.queues.size ?? 0
   }
 
   /** Writes the task's event-time progress to its repartition topics, unless it would pass records that await a call. */
   markProgress(): void {
-    if (this.#canWrite() && this.#awaitedCount === 0)
+    if (this.#canWrite() && this.awaitedCount === 0)
       this.#watermarks?.mark(this.#context.collector, this.#context.clock.nowMs())
   }
 
@@ -358,6 +358,7 @@ export class StreamTask {
 
   #process({ source, record, bytes }: NextRecord, nowMs: number): void {
     try {
+      source.checkPartition(bytes)
       this.task.process(source.topic.name, bytes, nowMs)
       if (this.#flushesEachRecord) this.#flushRecord()
     } catch (error) {
@@ -378,6 +379,7 @@ export class StreamTask {
     const kept = input.headers.filter(({ name }) => added.every((header) => header.name !== name))
     try {
       span.run(() => {
+        source.checkPartition(input)
         this.task.process(source.topic.name, { ...input, headers: [...kept, ...added] }, nowMs)
         if (this.#flushesEachRecord) this.#flushRecord()
       })
@@ -408,7 +410,7 @@ export class StreamTask {
 
   /** Flushes the stores. Throws `TransactionUndone` if a row cannot be written. */
   commit(): void {
-    assert(this.#awaitedCount === 0, 'a task commits while its calls are in progress')
+    assert(this.awaitedCount === 0, 'a task commits while its calls are in progress')
     try {
       if (this.#flushesEachRecord) this.#flushRecord() // a timer may have changed rows
       else this.task.commit()

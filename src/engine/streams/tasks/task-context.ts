@@ -24,9 +24,15 @@ export interface TaskContext {
   readonly applicationId: string
   readonly plan: Pick<
     TaskPlan,
-    'droppedTopic' | 'fullNameOf' | 'hasUnsortedKeys' | 'limits' | 'schemas' | 'tasks' | 'time'
+    | 'droppedTopic'
+    | 'fullNameOf'
+    | 'hasUnsortedKeys'
+    | 'joinedTopics'
+    | 'limits'
+    | 'schemas'
+    | 'tasks'
+    | 'time'
   >
-  readonly coPartitions: Topology['coPartitions']
   readonly time: Pick<ThreadTime, 'plan' | 'board' | 'idlePartitionMs' | 'acceptedGaps' | 'warn'>
   readonly admin: Admin
   /** True with exactly-once. */
@@ -86,7 +92,6 @@ export function createTaskContext(
     ...shared,
     applicationId,
     plan,
-    coPartitions: app.topology.coPartitions,
     admin: client.admin,
     isTransactional: options.guarantee === 'exactly-once',
     rowsMax: options.cachedRowsMax,

@@ -1,5 +1,4 @@
 /** Counts and logs the records for which an active task gave no result, and warns of the causes that it recognizes. */
-import { partitionOfKey } from '../../../core/client/murmur2.ts'
 import {
   Discards,
   isObservedGap,
@@ -11,7 +10,6 @@ import {
   type DropReason,
   type JoinMisses,
 } from '../../../core/topology/operator.ts'
-import { PartitionerCheck } from '../../../core/topology/partitioner-check.ts'
 import { isTimeGap, refuseGaps } from '../../../core/topology/time/time-gaps.ts'
 import { type InputOffset } from '../../../core/topology/offset-metadata.ts'
 import { type TimePlan } from '../../../core/topology/time/time-plan.ts'
@@ -22,7 +20,6 @@ import { type FailedRecord } from '../streams-options.ts'
 import { DroppedRecordLog } from './dropped-record-log.ts'
 import { keepDropped } from './error-handler.ts'
 import { type TaskContext } from './task-context.ts'
-import { type NextRecord } from './task-inputs.ts'
 
 export class TaskDiscards {
   readonly counts = new Discards()
@@ -33,19 +30,14 @@ export class TaskDiscards {
   readonly #telemetry: Telemetry
   readonly #time: TaskContext['time']
   readonly #nodes: PlannedTask['part']['nodes']
-  readonly #partitioners: PartitionerCheck | undefined
 
   constructor({ part }: PlannedTask, context: TaskContext) {
-    const { telemetry, clock, coPartitions, time } = context
+    const { telemetry, clock, time } = context
     this.#context = context
     this.#time = time
     this.#nodes = part.nodes
     this.#telemetry = telemetry
     this.#log = new DroppedRecordLog(telemetry, clock, context.plan.droppedTopic)
-    const joins = coPartitions.filter(({ topics }) =>
-      topics.every((topic) => part.sourceTopics.includes(topic)),
-    )
-    this.#partitioners = joins.length === 0 ? undefined : new PartitionerCheck(joins)
   }
 
   /** Resumes from the metadata of the committed offsets. */
@@ -97,13 +89,6 @@ export class TaskDiscards {
         this.explain(operator, cause)
       },
     }
-  }
-
-  checkPartition({ source: { topic }, record, bytes: { key } }: NextRecord): void {
-    if (this.#partitioners?.needsSample(topic.name) !== true || key === undefined) return
-    const isDefault = partitionOfKey(key, topic.partitionCount) === record.partition
-    for (const operator of this.#partitioners.add(topic.name, isDefault, topic.partitionCount))
-      this.explain(operator, 'partitioner')
   }
 
   /** Throws if the cause is a gap that the application has not accepted. */

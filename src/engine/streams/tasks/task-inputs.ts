@@ -5,6 +5,7 @@
 import { offset, partitionIndex } from '../../../base/id.ts'
 import { PartitionReader } from '../../../core/client/partition-reader.ts'
 import { type InputOffset, withEntries } from '../../../core/topology/offset-metadata.ts'
+import { type TopicPartitioning } from '../../../core/topology/partitioner-check.ts'
 import { type BytesRecord } from '../../../core/topology/record.ts'
 import { type TaskBuffers } from '../../../core/topology/reorder/task-buffers.ts'
 import { GroupPartition } from '../../client/group/group-partition.ts'
@@ -55,12 +56,14 @@ export class TaskSource {
   /** The metadata of the latest commit. */
   metadata = ''
   readonly #context: TaskContext
+  readonly #partitioning: TopicPartitioning | undefined
 
   constructor(topic: TaskTopic, partition: number, context: TaskContext) {
     const newReader = () => new PartitionReader(topic.fullName, partitionIndex(partition))
     this.topic = topic
     this.isRepartition = topic.name !== topic.fullName
     this.#context = context
+    this.#partitioning = context.plan.joinedTopics.get(topic.name)
     const schemas = context.plan.schemas?.ofSource(topic.fullName)
     this.input = new PartitionInput(context.reading, newReader(), schemas)
     this.partition = new GroupPartition(newReader(), topic.id, {
@@ -80,6 +83,12 @@ export class TaskSource {
       this.input.reader,
       start === undefined ? { type: 'earliest' } : { type: 'offset', offset: start },
     )
+  }
+
+  /** Throws `OperatorError` if a topic that this one is joined with has the key in another partition. */
+  checkPartition({ key }: BytesRecord): void {
+    if (key !== undefined && key.length > 0)
+      this.#partitioning?.check(key, this.input.reader.partition)
   }
 
   /** Sets what the next commit stores. With new metadata, even an offset that has not moved is committed. */

@@ -10,6 +10,7 @@ import { memberIdSuffixes, memberTimeOf } from '../../../core/topology/time/memb
 import { type TimePlan } from '../../../core/topology/time/time-plan.ts'
 import { type Topology } from '../../../core/topology/topology.ts'
 import { type ClientPorts, type ClusterView } from '../../client/cluster/cluster-view.ts'
+import { longTermOf } from '../../runtime/skipped-time.ts'
 import { sleep } from '../../runtime/sleep.ts'
 import { type TaskPlan } from '../plan/task-plan.ts'
 import { type StreamsOptions } from '../streams-options.ts'
@@ -131,7 +132,11 @@ export class ThreadTime {
     if (board === undefined) return
     while (!signal.aborted) {
       if (board.needsRemote) board.learn(await group.offsets(signal))
-      await sleep(this.#ports.clock, board.isStalled ? hurryIntervalMs : pollIntervalMs, signal)
+      await sleep(
+        longTermOf(this.#ports.clock),
+        board.isStalled ? hurryIntervalMs : pollIntervalMs,
+        signal,
+      )
     }
   }
 }

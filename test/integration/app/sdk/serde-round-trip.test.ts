@@ -378,7 +378,7 @@ describe.each([false, true])('on a cluster, with registry: %s', (registry) => {
       await runStreams(name, (input) =>
         input.groupByKey().aggregate(
           () => value,
-          () => value,
+          () => type.parse(value), // a store refuses a value that its validator would change
           { store: 'rows', value: json() },
         ),
       )

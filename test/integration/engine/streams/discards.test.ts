@@ -14,8 +14,6 @@ test.each([
   { rowsMs: 1, byCrc: [], matchCount: 60, cause: undefined },
   { rowsMs: 2, byCrc: [], matchCount: 60, cause: undefined },
   { rowsMs: 3, byCrc: [], matchCount: 0, cause: 'newer-table' },
-  { rowsMs: 1, byCrc: ['rows'], matchCount: 20, cause: 'partitioner' },
-  { rowsMs: 1, byCrc: ['in'], matchCount: 20, cause: 'partitioner' },
   { rowsMs: 1, byCrc: ['in', 'rows'], matchCount: 60, cause: undefined },
 ])(
   'rows at $rowsMs ms, with CRC32 partitioning of $byCrc: the cause is $cause',

@@ -1,7 +1,8 @@
 /** State expires by event time: no stop deletes it, and changelogs do not keep what has expired. */
 import { expect, test } from 'vitest'
+import { seededRandom } from '../../../../src/base/random.ts'
 import { windows } from '../../../../src/core/topology/builder/windows.ts'
-import { appFixture, type Define, numbers, pairs, serdes } from './app-fixture.ts'
+import { appFixture, type Define, numbers, pairs, rowsOf, serdes } from './app-fixture.ts'
 
 const hourMs = 3_600_000
 const dayMs = 24 * hourMs
@@ -127,4 +128,86 @@ test("a repartition topic does not inherit the cluster's size limit", async () =
   await fixture.run(hourly)
   const config = await admin.describeConfig({ type: 'topic', name })
   expect(config.find(({ key }) => key === 'retention.bytes')?.value).toBe('-1')
+})
+
+const timed = (builder: Parameters<Define>[0]) => builder.stream(numbers('in'))
+const living: Record<string, Define> = {
+  table: (builder) => builder.table(numbers('in'), { store: 'rows', ttlMs: 1000 }),
+  toTable: (builder) =>
+    timed(builder)
+      .selectKey((_, key) => key)
+      .toTable({ store: 'rows', ttlMs: 1000 }),
+  count: (builder) =>
+    timed(builder)
+      .groupBy((_, key) => key)
+      .count({ store: 'rows', ttlMs: 1000 }),
+}
+
+test.each([
+  { kind: 'table', options: {} },
+  { kind: 'toTable', options: { stateDir: '/state' } },
+  { kind: 'count', options: {} },
+  { kind: 'count', options: { time: 'stream-time', guarantee: 'at-least-once' } },
+] as const)('with ttlMs, state stays constant over ten times the keys: %o', async (row) => {
+  await using fixture = await appFixture({ in: 1 }, row.options)
+  await using producer = fixture.client.producer()
+  for (let round = 0; round < 10; round++) {
+    const records = pairs(500 * round, 500 * round + 500, Infinity).map(([key, value]) => {
+      return { key, value, timestampMs: value * 10 }
+    })
+    await producer.sendMany(numbers('in'), records)
+    await producer.flush()
+    const app = await fixture.run(living[row.kind] as Define)
+    const keys = records.slice(-100).map(({ key }) => key)
+    expect(Object.keys(await rowsOf(app, 'rows')).sort()).toEqual(keys.sort())
+    await app.close()
+    // A store in memory holds exactly these rows.
+    expect(await liveRowCount(fixture, 'app-rows-changelog')).toBe(100)
+    expect(await liveRowCount(fixture, 'app-rows-expiry-changelog')).toBeLessThan(8)
+  }
+})
+
+test('a count with ttlMs restarts after each gap, whatever the partitions and restarts', async () => {
+  await using fixture = await appFixture({ in: 3, out: 1 })
+  await using producer = fixture.client.producer()
+  const define: Define = (builder) => {
+    const counts = timed(builder)
+      .groupBy((value) => `g${value}`)
+      .count({ store: 'rows', ttlMs: 100 })
+    counts.groupBy(() => ['live', 1]).count({ store: 'live' })
+    counts
+      .toStream()
+      .mapValues((count) => count ?? 0)
+      .to(numbers('out'))
+  }
+  const random = seededRandom(1)
+  const expected: Record<string, number[]> = {}
+  const lastMs = new Map<string, number>()
+  let timestampMs = 0
+  for (let round = 0; round < 3; round++) {
+    for (let count = 0; count < 100; count++) {
+      timestampMs += 1 + random.below(20)
+      const value = random.below(8)
+      const counts = (expected[`g${value}`] ??= [])
+      if (timestampMs - (lastMs.get(`g${value}`) ?? Infinity) >= 100) counts.push(0)
+      counts.push((counts.at(-1) ?? 0) + 1)
+      lastMs.set(`g${value}`, timestampMs)
+      await producer.send(numbers('in'), {
+        key: 'k',
+        value,
+        timestampMs,
+        partition: random.below(3),
+      })
+    }
+    await (await fixture.run(define)).close()
+  }
+  await sendAt(fixture, 'in', 'k', timestampMs + 1000)
+  for (const counts of Object.values(expected)) counts.push(0)
+  expected['g1']?.push(1)
+  const app = await fixture.run(define)
+  await fixture.cluster.advance(3000)
+  const found: Record<string, number[]> = {}
+  for (const [key, count] of await fixture.read('out')) (found[key] ??= []).push(count)
+  expect(found).toEqual(expected)
+  expect(await rowsOf(app, 'live')).toEqual({ live: 1 })
 })

@@ -43,7 +43,11 @@ test.each<[string, unknown, Serde<unknown>?]>([
   ['undefined in an array', [undefined]],
   ['a Map', new Map([[1, 2]])],
   ['NaN', NaN],
-  ['a field that the validator strips', { a: 1 }, validated(z.object({ at: z.number().or(z.object({})) }))],
+  [
+    'a field that the validator strips',
+    { a: 1 },
+    validated(z.object({ at: z.number().or(z.object({})) })),
+  ],
 ])('%s is refused, and the row and the output stay as they were', async (_, special, value) => {
   await using fixture = await appFixture({ in: 1, out: 1 }, { onError: 'skip' })
   await fixture.send('in', pairs(0, 2, 1))

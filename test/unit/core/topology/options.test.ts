@@ -46,7 +46,8 @@ function callsOf(more: object): Record<string, () => unknown> {
     process: () => stream.process(pass, more),
     'stream join': () => stream.join(stream, one, { withinMs: 1, graceMs: 0, ...stored }),
     'table lookup': () => stream.join(table, one, more),
-    'global lookup': () => stream.join(builder.globalTable(numbers('c')), one, { key: () => 'k', ...more }),
+    'global lookup': () =>
+      stream.join(builder.globalTable(numbers('c')), one, { key: () => 'k', ...more }),
     count: () => grouped.count(stored),
     reduce: () => grouped.reduce(one, stored),
     aggregate: () => grouped.aggregate(one, one, stored),
@@ -93,7 +94,9 @@ test('a topology without internal serdes keeps its keys, values and types', () =
   const totals = builder
     .stream(numbers('in'))
     .mapValues((cents) => ({ cents }))
-    .groupBy(({ cents }) => (cents < 5 ? { isOdd: cents % 2 === 1, at: 0 } : { at: 0, isOdd: true }))
+    .groupBy(({ cents }) =>
+      cents < 5 ? { isOdd: cents % 2 === 1, at: 0 } : { at: 0, isOdd: true },
+    )
     .windowedBy(windows.tumbling(size))
     .aggregate(
       () => ({ cents: 0 }),
