@@ -286,7 +286,7 @@ const builders: Readonly<Record<string, (step: BuildContext) => unknown>> = {
       until === undefined
         ? { untilMs: Number(untilMs), maxRecords: Number(maxRecords ?? Infinity) }
         : ({ until: 'window-closes' } as const)
-    return from(step).suppress({ ...stored(step), ...wait })
+    return from(step).suppress({ ...withoutValue(stored(step)), ...wait })
   },
   join: joinWith('join'),
   leftJoin: joinWith('leftJoin'),

@@ -4,6 +4,7 @@
  * Strings and numbers are immutable, so each key and value is wrapped in a box.
  */
 import { type Serde } from '../../../src/base/serde.ts'
+import { markExact } from '../../../src/core/topology/builder/store-serdes.ts'
 import { StreamsBuilder } from '../../../src/core/topology/builder/streams-builder.ts'
 
 interface Box {
@@ -99,7 +100,7 @@ function argument(value: unknown, name: string): unknown {
   if (!isObject(value) || Array.isArray(value)) return value
   const target = targets.get(value)
   if (target !== undefined) return target
-  if ('deserialize' in value) return boxing(value as unknown as Serde<unknown>)
+  if ('deserialize' in value) return markExact(boxing(value as unknown as Serde<unknown>)) // it boxes a count too
   return 'open' in value
     ? value
     : Object.fromEntries(

@@ -24,7 +24,14 @@ import {
   type Ordered,
   type NewSerdes,
 } from './dsl.ts'
-import { checkedExpiry, checkOtherSide, checkTopic, isTopic, addRepartition, type KStreamPlan } from './plans.ts'
+import {
+  checkedExpiry,
+  checkOtherSide,
+  checkTopic,
+  isTopic,
+  addRepartition,
+  type KStreamPlan,
+} from './plans.ts'
 import { checkNames, checkOptions, type OptionSet } from './options.ts'
 import { inheritedKeySerde, keySerdeOf, valueSerdeOf } from './store-serdes.ts'
 import { addAsyncNode, type AsyncKind } from './async-operators.ts'

@@ -28,7 +28,8 @@ export function allowIdleSkips(
     const recordCount = idle.reduce((sum, task) => sum + task.metrics().recordCount, 0)
     const skippedMs = Math.round(longTermOf(clock).nowMs() - nowMs)
     if (recordCount !== seen?.recordCount) settledAtMs = nowMs + idlePartitionMs + recordSettleMs
-    else if (skippedMs !== seen.skippedMs) settledAtMs = Math.max(settledAtMs, nowMs + skipSettleMs[whenIdle])
+    else if (skippedMs !== seen.skippedMs)
+      settledAtMs = Math.max(settledAtMs, nowMs + skipSettleMs[whenIdle])
     seen = { recordCount, skippedMs }
     if (nowMs < settledAtMs) return 0
     return Math.min(...idle.map(({ task }) => task.nextPunctuationMs)) - clock.wallMs()

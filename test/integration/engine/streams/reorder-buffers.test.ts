@@ -89,7 +89,7 @@ test('a versioned table keeps the versions that a later lookup needs, across a r
   await run.write('in', 0, [130, 110, 210, 110, 9500])
   const define: Definition = ({ stream, builder }) => {
     const rows = builder.table(textTopic('rows'), { store: 'rows', historyMs: 150 })
-    const first = stream('in').leftJoin(rows, (_, row = '') => row, text)
+    const first = stream('in').leftJoin(rows, (_, row = '') => row, { value: text.value })
     return rekeyed(first).leftJoin(rows, (value, row) => `${value}=${row}`, { name: 'again' })
   }
   const { app } = run.start(define, { guarantee: 'exactly-once', commitIntervalMs: 5000 })

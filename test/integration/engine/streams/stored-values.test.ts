@@ -14,7 +14,7 @@ const handwritten: Serde<unknown> = {
   serialize: (value) => utf8(JSON.stringify(value)),
   deserialize: (bytes = new Uint8Array(0)): unknown => JSON.parse(textOf(bytes)),
 }
-const validated = (schema: z.ZodType) => serde.json(schema) as Serde<unknown>
+const validated = (schema: z.ZodType): Serde<unknown> => serde.json<unknown>(schema)
 
 /** Stores `special` for the input 1, and the input itself otherwise. */
 function keeping(special: unknown, value?: Serde<unknown>): Define {
