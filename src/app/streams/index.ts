@@ -3,6 +3,7 @@ export { type ChosenKey, type MadeValue } from './deprecated.ts'
 export {
   type CogroupedKStream,
   type Emit,
+  type Expiring,
   type KeySelector,
   type ForeignKey,
   type GlobalKTable,

@@ -70,21 +70,25 @@ function definitionOf(branches: readonly Branch[], onRecord = (): unknown => 0):
         stream = stream.repartition({ name: `${branch.repartition}${at}` })
       const grouped = stream.groupByKey()
       if (branch.kind === 'windows') {
-        grouped.windowedBy(windows.tumbling({ sizeMs: windowMs, graceMs: 0 })).count(options)
+        grouped
+          .windowedBy(windows.tumbling({ sizeMs: windowMs, graceMs: 0 }))
+          .count({ store: options.store })
         continue
       }
       let table: KTable<string, number> =
         branch.kind === 'table'
           ? stream.toTable(options)
           : branch.kind === 'count'
-            ? grouped.count(options)
+            ? grouped.count({ store: options.store })
             : grouped.reduce((sum, value) => sum + value, options)
       if (branch.isTableFiltered) table = table.filter(isKept)
       if (branch.joined !== '')
         table.join(tableOf(`rows${at}`), (value, row) => value + row, stored(branch.joined))
       if (branch.doubled !== '') table.mapValues((value) => 2 * value, stored(branch.doubled))
       if (branch.regrouped !== '')
-        table.groupBy((value) => [groupOf(value), 1], serdes).count(stored(branch.regrouped))
+        table
+          .groupBy((value) => [groupOf(value), 1], serdes)
+          .count({ store: `${branch.regrouped}${at}` })
     }
   }
 }

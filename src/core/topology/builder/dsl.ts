@@ -172,7 +172,7 @@ export interface KStream<K, V> {
   /** Groups the records by a key of another type, which needs a serde only if the present keys are not strings or JSON. */
   groupBy<K2>(
     fn: (value: V, key: K) => K2 | undefined,
-    options?: Named & { readonly key?: Serde<K2> },
+    options?: NewSerdes<K2, V>,
   ): KGroupedStream<K2, V>
 
   /** Windowed inner join: joins records of the two streams that have the same key. */

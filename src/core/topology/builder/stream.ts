@@ -46,7 +46,7 @@ const optionSets: Readonly<Record<string, OptionSet>> = {
   mapValues: 'newValues',
   flatMapValues: 'newValues',
   selectKey: 'newKeys',
-  groupBy: 'newKeys',
+  groupBy: 'newPairs',
 }
 
 export class Stream<K, V> implements KStream<K, V> {
@@ -308,9 +308,9 @@ export class Stream<K, V> implements KStream<K, V> {
 
   groupBy<K2>(
     fn: (value: V, key: K) => K2 | undefined,
-    options: Named & { readonly key?: Serde<K2> } = {},
+    options: NewSerdes<K2, V> = {},
   ): KGroupedStream<K2, V> {
-    const { value } = this.#plan
+    const { value = this.#plan.value } = options
     const key = options.key ?? inheritedKeySerde(this.#plan.key as Serde<K2> | undefined)
     const serdes = { key: key as Serde<Present<K2 | undefined>>, value, isRekeyed: true }
     const stream = this.#addOperator(stateless.selectKey(fn), ['groupBy', options, fn], serdes)

@@ -147,7 +147,11 @@ test.each([false, true])(
     await using run = await scenario({ in: 2 })
     const ofKey = partitionOfKey(utf8('k'), 2)
     for (const timestampMs of [1, 3])
-      await run.producer.send(textTopic('in'), { value: `${timestampMs}`, partition: 1 - ofKey, timestampMs })
+      await run.producer.send(textTopic('in'), {
+        value: `${timestampMs}`,
+        partition: 1 - ofKey,
+        timestampMs,
+      })
     await run.write('in', ofKey, [2, 4])
     const { warnings } = run.start(({ stream }) => {
       const { odd, otherwise } = stream('in').split({ odd: (value) => Number(value) % 2 === 1 })
