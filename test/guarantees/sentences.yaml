@@ -2,6 +2,109 @@
 # sentences.ts describes the fields, and test/unit/guarantees.test.ts checks that the list is current.
 # npm run sim -- --mutants --name guarantee: injects each mutant, and checks that its test fails.
 
+- sentence: 'A group stops for a month | Its offsets expire | It resumes'
+  tests:
+    - file: integration/engine/client/group/offset-expiry
+      title: 'by default, offsets outlast a stop of two months, also those of an empty or unsubscribed topic'
+      mutant:
+        - 'core/coordinator/group/settings.ts'
+        - '=== -1 ? Infinity'
+        - '=== -1 ? 604_800_000'
+
+- sentence: 'Records have old timestamps | Deleted within minutes | Kept a full retention period'
+  tests:
+    - file: integration/engine/partitions/append-times
+      title: 'restored records stay for one retention period from the restore'
+      mutant:
+        - 'engine/partitions/log-retention.ts'
+        - 'hosted.appendTimes.segments()'
+        - 'hosted.log.segments()'
+
+- sentence: 'A group is new (SDK) | Starts at the end | Starts at the earliest record'
+  tests:
+    - file: integration/engine/client/group/unread-records
+      title: '%s starts at the earliest record, stops at deleted records, and resumes after the reset that the error names'
+      mutant:
+        - 'core/config/client-defaults.ts'
+        - "from: 'earliest',\n  group"
+        - "from: 'latest',\n  group"
+
+- sentence: 'Unread records were deleted (SDK) | Skipped | The consumer stops'
+  tests:
+    - file: integration/engine/client/group/unread-records
+      title: '%s starts at the earliest record, stops at deleted records, and resumes after the reset that the error names'
+      mutant:
+        - 'core/client/offset-reset.ts'
+        - "isGone && policy === 'fail'"
+        - 'false'
+
+- sentence: "A handler's write fails (SDK) | The input is committed | It is read again"
+  tests:
+    - file: integration/engine/client/group/handler-writes
+      title: '%s: a failed write is reported, and its record is read again'
+      mutant:
+        - 'engine/client/handler/pending-writes.ts'
+        - 'if (!this.isUnsettled) return undefined'
+        - 'return undefined'
+
+- sentence: 'A job fails its last attempt (SDK) | Discarded | Kept until retried or deleted'
+  tests:
+    - file: integration/engine/client/queue/kept-jobs
+      title: 'those of %s outlast retention until they are deleted'
+      mutant:
+        - 'engine/client/handler/retry-policy.ts'
+        - "finalAction: 'dead-letter',"
+        - "finalAction: 'skip',"
+    - file: integration/engine/client/queue/kept-jobs
+      title: 'those of %s outlast retention until they are deleted'
+      mutant:
+        - 'engine/broker/share/dead-letter-retention.ts'
+        - "return known.clearedTo\n"
+        - "return Infinity\n"
+
+- sentence: 'A queue reaches retention.bytes | Old jobs are deleted | New jobs are rejected'
+  tests:
+    - file: integration/app/doctor/duties
+      title: 'is reported: $name'
+      case: near-size-limit
+      mutant:
+        - engine/broker/share/job-retention.ts
+        - limitBytes >= 0 &&
+        - false &&
+    - file: integration/engine/client/queue/kept-jobs
+      title: lowering the limit deletes no job, and other topics keep accepting writes
+      mutant:
+        - core/replica/retention-plan.ts
+        - ' || next > spareFrom'
+        - ''
+
+- sentence: 'A compacted topic gains partitions | Tombstones miss values | Rejected unless forced'
+  tests:
+    - file: e2e/deletion-guards
+      title: 'no path adds partitions to a compacted topic with records, unless it is forced'
+      mutant:
+        - 'engine/broker/handlers/admin/keyed-state.ts'
+        - 'if (reasons.size === 0) return addPartitions(request)'
+        - 'if (reasons.size >= 0) return addPartitions(request)'
+
+- sentence: 'JSON keys differ in field order (SDK) | Two keys | One key'
+  tests:
+    - file: integration/engine/client/json-keys
+      title: 'separate clients write equal %s keys as the same bytes'
+      mutant:
+        - 'engine/client/producer/json-keys.ts'
+        - 'if (sortsJsonKeys === true)'
+        - 'if (false)'
+
+- sentence: 'A Streams record is late | Dropped | Kept in a topic'
+  tests:
+    - file: integration/engine/streams/dropped-records
+      title: 'a dropped record is kept once, with its bytes, headers, origin and reason'
+      mutant:
+        - 'core/config/client-defaults.ts'
+        - "droppedRecords: 'keep',"
+        - "droppedRecords: 'discard',"
+
 - sentence: 'An acknowledged record is synced to disk on every in-sync replica, and on at least min.insync.replicas replicas, under these conditions:'
   tests:
     - file: integration/engine/node/durability
@@ -18,6 +121,18 @@
         - 'true'
     - file: crash/crash-cycles
       title: no acknowledged record is lost or changed by six ${power}
+    - file: unit/edge/system/durable-writes
+      title: on macOS, each durable write ends with a sync
+      mutant:
+        - edge/system/files/system-file-store.ts
+        - hasDurableOpen = process.platform === 'linux'
+        - hasDurableOpen = true
+    - file: unit/edge/leveldb/level-stores
+      title: on %s, two synced batches add %d full syncs
+      mutant:
+        - edge/leveldb/level-stores.ts
+        - process.platform === 'darwin'
+        - 'false'
 
 - sentence: acks=all | Yes, in the SDK | With acks 0 or 1, a leader failover can lose the record.
   tests:
@@ -122,7 +237,7 @@
         - "batch.mayHaveHappened ? 'unknown' : lastOutcome"
         - "'refused'"
 
-- sentence: A failed file operation can fail requests and take a log directory offline.
+- sentence: 'With flush=ack, a failed file operation loses no acknowledged record, even if it hits every replica.'
   tests:
     - file: integration/engine/broker/replication/replication
       title: a failed write ends leadership and reports an unknown outcome
@@ -132,9 +247,6 @@
         - engine/storage/log-directory.ts
         - "failure?.code === 'poisoned') return 'offline'"
         - "failure?.code === 'poisoned') return 'online'"
-
-- sentence: With flush=ack it loses no acknowledged record, even if it hits every replica; see File systems.
-  tests:
     - file: sim/storage-file-errors
       title: after $code on $on and a $ending, every log is complete and clean
       mutant: recovery discards the acknowledged groups above the commit mark
@@ -153,7 +265,7 @@
         - '(isOtherBoot || lacksIntervalGroups(context))'
         - 'isOtherBoot'
 
-- sentence: A copy of a stopped node's log directory has what the directory had at that time.
+- sentence: 'A copy of a log directory never has wrong records, but can lack any or be rejected if its node was running.'
   tests:
     - file: unit/app/corrupt-directory
       title: a copy of a closed directory has the records of that time, at another path
@@ -163,9 +275,6 @@
         - ''
     - file: crash/crash-cycles
       title: logs stay correct through failed calls, wrong clocks and earlier copies
-
-- sentence: A copy that is taken while the node writes can lack any records or be rejected, but never has wrong ones.
-  tests:
     - file: crash/crash-cycles
       title: logs stay correct through failed calls, wrong clocks and earlier copies
     - file: unit/app/corrupt-directory
@@ -178,27 +287,6 @@
       title: a stale copy of the journal is detected, and every log is reported unclean
     - file: integration/engine/storage/recovery/hot-copy
       title: the journal of a running node is void in a copy that has the marker of a stopped one
-
-- sentence: On macOS, each sync ends with F_FULLFSYNC, which flushes the drive's cache.
-  tests:
-    - file: unit/edge/system/durable-writes
-      title: on macOS, each durable write ends with a sync
-      mutant:
-        - edge/system/files/system-file-store.ts
-        - hasDurableOpen = process.platform === 'linux'
-        - hasDurableOpen = true
-    - file: unit/edge/leveldb/level-stores
-      title: on %s, two synced batches add %d full syncs
-      mutant:
-        - edge/leveldb/level-stores.ts
-        - process.platform === 'darwin'
-        - 'false'
-
-- sentence: Power loss is not tested on macOS.
-  noPromise: It states a limit.
-
-- sentence: Use Linux in production.
-  noPromise: It is advice.
 
 - sentence: A node whose log directories are restored from an older copy costs no record that another in-sync replica has, because elections wait rather than trust that node alone.
   tests:
@@ -374,40 +462,31 @@
         - "batch.mayHaveHappened ? 'unknown' : lastOutcome"
         - "'refused'"
 
-- sentence: A retry is recognized while the partition remembers its producer.
+- sentence: "A partition recognizes a producer's retries for producer.id.expiration.ms, or under memory pressure for at least five minutes."
   tests:
     - file: integration/engine/broker/idempotence
       title: a new leader detects duplicates of the previous leader’s appends
       mutant: a follower does not track the producers of replicated batches, so failover loses their state
     - file: integration/engine/broker/idempotence
       title: after a ${mode}, producer state is rebuilt from the snapshot and the log
-
-- sentence: Beyond the limits of producer state, every replica first evicts the producers of a client that keeps creating them.
-  tests:
     - file: integration/engine/broker/idempotence
       title: a flood of producers is throttled, other clients keep writing, and every acknowledged batch is deduplicated after a failover
       mutant:
         - core/replica/producer-admission.ts
         - if (usedCount < countMax / 2) continue
         - continue
-
-- sentence: Tiered storage has another exception.
-  noPromise: It introduces the next sentences.
-
-- sentence: A replica that starts at the local start offset loads the state of earlier producers from the object store.
-  tests:
     - file: integration/engine/tiered/leaders
       title: a new replica copies only local records, and knows the producers of remote records when it leads
       mutant:
         - engine/tiered/tier-maintenance.ts
         - if (!producers.mayBeIncomplete()) return
         - return
-
-- sentence: If it becomes leader before it has done so, it cannot recognize a retry of a batch that is only in the store.
-  noPromise: It states a limit.
-
-- sentence: Keep local.retention.ms and local.retention.bytes large enough to cover the producers' delivery timeout.
-  noPromise: It is advice.
+    - file: integration/engine/tiered/leaders
+      title: 'a new leader that cannot load its producers from the store does not append a retry again'
+      mutant:
+        - 'engine/tiered/tiered-partition.ts'
+        - 'if (!producers.awaitsMerge()) return false'
+        - 'return false'
 
 - sentence: Writes to a partition resume after a leader failure if a majority of the controllers is running, an in-sync or eligible leader replica is alive, and, for acks=all, at least min.insync.replicas replicas are in sync.
   tests:
@@ -456,7 +535,7 @@
         - members.length > 1
         - members.length > 0
 
-- sentence: One broker that is much slower than its peers, or whose disk is full, is demoted, from metadata.version 9.
+- sentence: 'One broker that is much slower than its peers, or whose disk is full, is demoted.'
   tests:
     - file: integration/engine/broker/demotion
       title: 'a slow follower delays each write unless it is above the threshold at level 9: %j'
@@ -486,7 +565,7 @@
     - file: sim/degraded
       title: without demotion, a hung disk violates the first bound, and a slow disk the second
 
-- sentence: A broker below the thresholds stays, and adds its latency to each write.
+- sentence: 'A broker stays if it is below the thresholds, or needed for min.insync.replicas.'
   tests:
     - file: integration/engine/broker/demotion
       title: 'a slow follower delays each write unless it is above the threshold at level 9: %j'
@@ -494,9 +573,6 @@
         - core/controller/demotion/policy.ts
         - dynamicSetting(image, nodeConfig, 'broker.demotion.latency.ms')
         - '10'
-
-- sentence: So does a broker that a partition needs for min.insync.replicas.
-  tests:
     - file: integration/engine/broker/demotion
       title: a demoted broker keeps only what no other replica can take, and rejoins when another broker fails
       mutant:
@@ -518,7 +594,7 @@
       title: after a coordinator failover, a late commit does not undo $what
       mutant: a stale commit is applied after a newer one
 
-- sentence: Commits of Kafka clients and operators carry no sequence number, and apply in the order of arrival.
+- sentence: 'Other commits apply in the order of arrival.'
   tests:
     - file: unit/core/coordinator/forward-only-commits
       title: a late forward-only commit succeeds without effect, while a plain commit may rewind
@@ -536,7 +612,7 @@
         - this.#emit('lost',
         - this.#emit('revoked',
 
-- sentence: The offsets of a group without members expire.
+- sentence: 'Offsets expire only if offsets.retention.minutes is set.'
   tests:
     - file: integration/engine/client/group/offset-expiry
       title: offsets expire some time after the last member leaves, and never while the group has members
@@ -608,19 +684,16 @@
 - sentence: Side effects outside Sluice can repeat.
   noPromise: It states a limit.
 
-- sentence: If a transaction marker may lie in a corrupt range that no replica can supply, read_committed consumers get an error from the start of that transaction to the end of the range.
+- sentence: "If no replica can supply a corrupt range that may hold a transaction marker, read_committed consumers get an error from that transaction's start to the range's end."
   tests:
     - file: integration/engine/broker/storage/corrupt-markers
       title: a corrupt leader that $who serves the records after the corruption, but no aborted ones
       mutant: 'skipped marker: a re-elected leader serves the records of its transaction'
-
-- sentence: Later records stay readable.
-  tests:
     - file: integration/engine/broker/storage/corrupt-markers
       title: a transaction with a corrupt marker does not block read_committed consumers after it
       mutant: 'skipped marker: its transaction stays open'
 
-- sentence: With watermarks, a record that is within its grace period in its own input partition is not dropped as late, unless that partition was idle.
+- sentence: 'A record within its grace period in its own input partition is not late, unless that partition was idle.'
   tests:
     - file: integration/engine/streams/watermarks
       title: a record is late only by the time of its own partition
@@ -632,22 +705,16 @@
       title: a burst that reaches idle partitions one after another loses nothing
       mutant: 'watermarks: an idle partition follows records that have just arrived'
 
-- sentence: With exactly-once, the results of windows and stream joins do not depend on the partition count, the instances, crashes or the backlog.
+- sentence: 'Within the limits of time and joins, results do not depend on the partition count, the instances, crashes or the backlog.'
   tests:
     - file: property/streams/batch-equivalence
       title: query %i gives the result of a batch computation
       mutant: 'watermarks: an operator ignores how long upstream windows hold their results'
     - file: sim/streams
       title: under faults, windows and joins equal a batch computation over the same input
-
-- sentence: Time and Joins list the exceptions.
-  tests:
     - file: property/streams/batch-equivalence
       title: '$shape gives the result of a batch computation, without a warning: seed $seed'
       mutant: 'watermarks: an operator ignores how long upstream windows hold their results'
-
-- sentence: With at-least-once, a record may be counted twice after a crash.
-  noPromise: It states a limit.
 
 - sentence: Records of an added partition are not late, unless their windows had closed before it was created.
   tests:
@@ -712,7 +779,7 @@
         - '!isCurrentInstance(current, known)'
         - '!isSameProducer(current, known)'
 
-- sentence: The coordinator forgets an ID that was unused for transactional.id.expiration.ms, and then cannot distinguish an old instance from the newest.
+- sentence: 'An open producer renews its ID; if the ID expires nevertheless, the producer is fenced, and Streams replaces it.'
   tests:
     - file: integration/engine/client/producer/producer-fencing
       title: '$steps, at $at'
@@ -721,9 +788,6 @@
         - core/coordinator/transaction/transaction-state-machine.ts
         - records.length < expiredCountMax
         - 'false'
-
-- sentence: Every SDK producer that had the ID is fenced, as in Kafka's Java client.
-  tests:
     - file: integration/engine/client/producer/producer-fencing
       title: '$steps, at $at'
       case: expiry
@@ -737,9 +801,6 @@
         - engine/client/producer/transactional-identity.ts
         - hadExpired === true
         - 'false'
-
-- sentence: Streams continues with a new producer, because no other instance can have its ID.
-  tests:
     - file: integration/engine/client/producer/producer-fencing
       title: '$steps, at $at'
       case: Streams > [ 'expiry' ]
@@ -747,9 +808,6 @@
         - engine/streams/producer/transactional-writer.ts
         - isFencedByExpiry(failure)
         - 'false'
-
-- sentence: An open producer renews its ID, so it does not expire while the producer is idle.
-  tests:
     - file: integration/engine/client/producer/producer-fencing
       title: with an expiry of $expiryMs ms, an idle producer keeps its ID, and the one that it replaced stays fenced
       mutant:
@@ -757,16 +815,13 @@
         - if (!this.#isRunning) this.#renewal ??= this.#renew()
         - ''
 
-- sentence: Older releases have weaker fencing.
-  noPromise: It states a limit.
-
 - sentence: A queue's options hold together, through cancellations, retries, purges, pauses and broker failures.
   tests:
     - file: integration/engine/client/queue/option-model
       title: 'every chosen option keeps its promise, seed %i: %s'
       mutant: 'options: deduplicated records overtake each other'
 
-- sentence: A combination that cannot hold is rejected, or causes a warning that names it.
+- sentence: 'A combination that cannot hold is rejected.'
   tests:
     - file: integration/engine/client/queue/combined-delivery
       title: 'deduplicated records whose order cannot be kept are rejected unless no ordered queue reads them: it %s'
@@ -779,7 +834,7 @@
     - file: integration/engine/client/queue/combined-delivery
       title: a call without the expected effect says so
 
-- sentence: Once client.jobs has created a queue's group, or a worker has fetched for it, retention.ms deletes none of its unfinished jobs, from metadata.version 9 and unless the group opts out.
+- sentence: "Once the SDK has created a queue's group, retention deletes none of its unfinished jobs."
   tests:
     - file: integration/engine/client/queue/job-lifecycle
       title: retention.ms spares the jobs of a queue that has had no worker and is %s
@@ -800,22 +855,6 @@
         - engine/tiered/tier-maintenance.ts
         - await this.#deps.prepareRetention()
         - void 0
-
-- sentence: retention.bytes can, which is reported before and after.
-  tests:
-    - file: integration/app/doctor/duties
-      title: 'is reported: $name'
-      case: near-size-limit
-      mutant:
-        - engine/broker/share/job-retention.ts
-        - limitBytes >= 0 &&
-        - false &&
-    - file: integration/engine/client/queue/kept-jobs
-      title: lowering the limit deletes no job, and other topics keep accepting writes
-      mutant:
-        - core/replica/retention-plan.ts
-        - ' || next > spareFrom'
-        - ''
 
 - sentence: A job is delivered at least once.
   tests:
@@ -896,7 +935,7 @@
     - file: sim/scheduled
       title: under faults, scheduled records are delivered once and not early, unless they were cancelled
 
-- sentence: Retrying its dead-letter record can deliver it again.
+- sentence: 'Retrying its dead-letter record can repeat it, as can an outage longer than producer.id.expiration.ms.'
   tests:
     - file: integration/engine/schedule/in-doubt
       title: an in-doubt record cannot be cancelled or delivered now, and only the dead-letter calls change it
@@ -904,9 +943,6 @@
         - core/schedule/round.ts
         - 'skipsInDoubt === true && isInDoubt(entry)'
         - "(skipsInDoubt === true || action !== 'cancel') && isInDoubt(entry)"
-
-- sentence: So can an outage during its delivery that outlasts producer.id.expiration.ms.
-  noPromise: It states a limit.
 
 - sentence: Failures and open transactions can delay a scheduled record, and a clock change can move it either way.
   tests:
