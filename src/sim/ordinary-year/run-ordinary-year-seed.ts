@@ -165,6 +165,11 @@ class OrdinaryYear {
     for (const service of stopping) service.stoppedUntilMs = untilMs
     await this.#storefront.trade(0.5)
     await Promise.all(stopping.map(async (service) => service.stop(mode)))
+    if (random.chance(0.2)) {
+      // The stopped groups have no offset in this partition.
+      await this.#operator.addPartition('orders')
+      await this.#restartStorefront()
+    }
   }
 
   /** The applications either stop first, or wait for the cluster. */
@@ -181,7 +186,7 @@ class OrdinaryYear {
       cluster.sim.start(node)
       await sleep(cluster.sim.clock, oneOf(random, [0, 0, 50, 1000]))
     }
-    await cluster.startAll()
+    await cluster.until('the nodes to join', () => cluster.isInSync())
     checker.setClusterRunning(true)
     await this.#supervise()
   }
@@ -203,8 +208,7 @@ class OrdinaryYear {
   async #deploy(): Promise<void> {
     const { cluster, random } = this.#world
     this.#world.release += 1
-    await this.#storefront.stop()
-    this.#storefront = await Storefront.start(this.#world, this.#books)
+    await this.#restartStorefront()
     for (let left = 3; left > 0; left--) await this.#storefront.addMail()
     await sleep(cluster.sim.clock, random.below(500))
     const running = this.#services.filter(({ isRunning }) => isRunning)
@@ -213,6 +217,11 @@ class OrdinaryYear {
       ...running.map(async (service) => service.start(random.below(1000))),
     ])
     await this.#supervise()
+  }
+
+  async #restartStorefront(): Promise<void> {
+    await this.#storefront.stop()
+    this.#storefront = await Storefront.start(this.#world, this.#books)
   }
 
   async #beginOutage(): Promise<void> {
@@ -286,9 +295,9 @@ class OrdinaryYear {
   async #passTime(ms: number): Promise<void> {
     const { cluster } = this.#world
     const nowMs = cluster.wallMs()
-    const ends = [lastEventAtMs, ...this.#services.map(({ stoppedUntilMs }) => stoppedUntilMs)]
-    const limits = ends.filter((atMs) => atMs > nowMs).map((atMs) => atMs - nowMs)
-    await cluster.idle(Math.min(ms, ...limits))
+    const stopsLeftMs = this.#services.map(({ stoppedUntilMs }) => stoppedUntilMs - nowMs)
+    const yearLeftMs = Math.max(0, lastEventAtMs - nowMs)
+    await cluster.idle(Math.min(ms, yearLeftMs, ...stopsLeftMs.filter((leftMs) => leftMs > 0)))
   }
 
   #watchProgress(): void {
