@@ -69,11 +69,14 @@ interface Delivery {
   /** The latest time of the next attempt. */
   dueAtMs: number
   startedAtMs: number
+  /** The longest wait after the last failure. */
+  backoffMs: number
   /** Runs since the last event that may repeat a handler. */
   runCount: number
   failureCount: number
   /** A retried dead letter goes to the end of its key. */
   isRetried: boolean
+  wasKilled: boolean
 }
 
 interface TrackedReader extends Reader {
@@ -90,6 +93,7 @@ export class DeliveryChecker {
   /** The deliveries that need another attempt. */
   readonly #pending = new Set<Delivery>()
   #clusterSinceMs = 0
+  #clusterStoppedAtMs = 0
 
   constructor(nowMs: () => number, report: (violation: Violation) => void) {
     this.#report = report
@@ -113,8 +117,25 @@ export class DeliveryChecker {
   }
 
   setClusterRunning(isRunning: boolean): void {
-    this.#clusterSinceMs = isRunning ? this.#nowMs() : Infinity
+    const nowMs = this.#nowMs()
+    this.#clusterSinceMs = isRunning ? nowMs : Infinity
     this.allowRepeats()
+    if (!isRunning) {
+      this.#clusterStoppedAtMs = nowMs
+      return
+    }
+    // A backoff begins when the cluster stores it, which the stop may have prevented.
+    for (const delivery of this.#pending)
+      if (delivery.startedAtMs > this.#clusterStoppedAtMs - lateMs)
+        delivery.dueAtMs = Math.max(delivery.dueAtMs, nowMs + delivery.backoffMs)
+  }
+
+  /** A worker's process was killed. That uses an attempt of each job that it may have held, perhaps the last. */
+  workerKilled(name: string): void {
+    for (const delivery of this.#reader(name).deliveries.values()) {
+      const isDue = this.#pending.has(delivery) && delivery.dueAtMs <= this.#nowMs()
+      if (isDue || delivery.startedAtMs > this.#nowMs() - lateMs) delivery.wasKilled = true
+    }
   }
 
   /** Something happened after which handlers may run again: those of one reader, or of all. */
@@ -192,8 +213,8 @@ export class DeliveryChecker {
       this.#settle(delivery, 'dead')
     else {
       const { initialMs, maxMs } = reader.backoff
-      const backoffMs = Math.min(maxMs, initialMs * 2 ** (failedAttempt - 1))
-      this.#expect(delivery, 'started', this.#nowMs() + backoffMs)
+      delivery.backoffMs = Math.min(maxMs, initialMs * 2 ** (failedAttempt - 1))
+      this.#expect(delivery, 'started', this.#nowMs() + delivery.backoffMs)
     }
   }
 
@@ -234,7 +255,7 @@ export class DeliveryChecker {
     const reader = this.#reader(name)
     for (const id of ids) {
       const delivery = reader.deliveries.get(id)
-      if (delivery?.failureCount !== 0) continue
+      if (delivery?.failureCount !== 0 || delivery.wasKilled) continue
       this.#violate('dead-without-failure', `${id} is dead, but never failed in ${name}`)
       this.#settle(delivery, 'dead')
     }
@@ -263,10 +284,14 @@ export class DeliveryChecker {
     return atMs - this.#nowMs()
   }
 
-  /** Reports, and stops waiting for, each delivery that has been due for `lateMs`. */
+  /** Reports, and stops waiting for, each delivery that has been due for `lateMs`. That of a killed worker may be dead. */
   checkProgress(): void {
     for (const delivery of this.#pending) {
       if (this.#nowMs() - this.#dueAtMs(delivery) <= lateMs) continue
+      if (delivery.wasKilled) {
+        this.#settle(delivery, 'dead')
+        continue
+      }
       const { reader, write } = delivery
       const what = `${describe(write)} is due, but ${reader.name} neither gets it nor fails`
       this.#violate('not-delivered', what)
@@ -316,9 +341,11 @@ export class DeliveryChecker {
       state: 'waiting',
       dueAtMs: write.dueAtMs ?? write.sentAtMs,
       startedAtMs: -Infinity,
+      backoffMs: 0,
       runCount: 0,
       failureCount: 0,
       isRetried: false,
+      wasKilled: false,
     }
     reader.deliveries.set(write.id, delivery)
     if (write.outcome !== 'absent') this.#pending.add(delivery)

@@ -261,7 +261,11 @@ export class Service {
     this.#process = undefined
     this.#setRunning(false)
     if (mode === 'close') await this.#close(process)
-    else process.machine.kill()
+    else {
+      process.machine.kill()
+      for (const { name, source } of this.program.readers)
+        if (source !== orders.name) this.#world.checker.workerKilled(name)
+    }
   }
 
   async #failed(process: ServiceProcess, cause: unknown): Promise<void> {

@@ -171,6 +171,26 @@ describe('not-delivered', () => {
     expect(history.wait(backoffMs + lateMs + 1).rules).toEqual(['not-delivered'])
   })
 
+  test.each([
+    [0, backoffMs],
+    [lateMs, 0],
+  ])('a backoff that began %i ms before a long stop has up to %i ms left', (beforeMs, leftMs) => {
+    const history = new History().write('a').run('a', 1).wait(beforeMs)
+    history.checker.setClusterRunning(false)
+    history.wait(retentionMs).checker.setClusterRunning(true)
+    expect(history.checker.dueInMs()).toBe(leftMs)
+  })
+
+  test('the job of a killed worker may be dead, but not lost', () => {
+    const killed = (): History => {
+      const history = new History().write('a')
+      history.checker.workerKilled('group')
+      return history.wait(lateMs + 1)
+    }
+    expect(killed().end('a')).toEqual([])
+    expect(killed().end()).toEqual(['lost'])
+  })
+
   test('a retried dead letter is due again', () => {
     const history = new History().write('a').run('a', 2).wait(retentionMs)
     expect(history.rules).toEqual([])
