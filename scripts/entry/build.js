@@ -30,7 +30,11 @@ async function compileLibrary() {
     const rewritten = forCommonJs(text)
     if (rewritten !== text) writeFileSync(path, rewritten)
   }
-  const files = [...entries.map((entry) => `${entry.source}.ts`), 'app/streams/thread.ts']
+  const files = [
+    ...entries.map((entry) => `${entry.source}.ts`),
+    'app/streams/thread.ts',
+    'app/sdk/lock-thread.ts',
+  ]
   await compile(source, files, { rootDir: '.', outDir: '..' })
   rmSync(source, { recursive: true })
 }

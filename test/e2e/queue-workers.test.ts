@@ -5,6 +5,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { transform } from 'esbuild'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { Client, RetryAfterError } from '../../src/app/sdk/index.ts'
+import { warningsTo } from '../integration/engine/client/start-cluster.ts'
 import { sluice } from '../processes/command.ts'
 import { startTemporaryCluster, type TemporaryCluster } from '../processes/temporary-cluster.ts'
 import { asFiles, snippetsOf } from '../snippets.ts'
@@ -51,6 +52,41 @@ test('a killed worker’s record is redelivered to the next worker, which exits 
   ])
   expect((await client.admin.groups.describe('g')).partitions).toMatchObject([{ lag: 0 }])
 })
+
+/** Blocks the event loop for the job's value, in ms. */
+const blockingProgram = `
+  import { Client } from '${new URL('../../src/app/sdk/index.ts', import.meta.url).href}'
+  const [, bootstrap, name, stuckAfterMs] = process.argv
+  const queue = await new Client({ bootstrap }).jobs(name)
+  queue.work(({ value }) => {
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, value)
+    return 'blocking'
+  }, { stuckAfterMs: Number(stuckAfterMs) })`
+
+test('a worker whose event loop is blocked keeps its job beyond lockMs, but not beyond stuckAfterMs', async () => {
+  await using client = new Client({
+    bootstrap: running.bootstrap,
+    logger: warningsTo(() => undefined),
+  })
+  const run = async (name: string, blockMs: number, stuckAfterMs: number) => {
+    const queue = await client.jobs<number>(name, { results: true })
+    const args = ['--input-type=module', '-e', blockingProgram, running.bootstrap, name]
+    const worker = spawn(process.execPath, [...args, String(stuckAfterMs)], { stdio: 'inherit' })
+    onTestFinished(() => {
+      worker.kill('SIGKILL')
+    })
+    const job = await queue.add(blockMs)
+    await expect.poll(async () => job.state(), { timeout: 60_000 }).toBe('running')
+    queue.work(() => 'idle')
+    await job.result({ timeoutMs: 90_000 })
+    return queue.get(job.id)
+  }
+  const jobs = await Promise.all([run('busy', 22_000, 600_000), run('stuck', 3_600_000, 8000)])
+  expect(jobs).toMatchObject([
+    { result: 'blocking', attempts: 1 },
+    { result: 'idle', attempts: 2 },
+  ])
+}, 180_000)
 
 /** The job outlasts the signal, so a shutdown that does not wait for it ends the process first. */
 const sendMail = `

@@ -87,7 +87,7 @@ export const handlersEvents: LogEvents = {
   ),
   'queue-locks-lost': warn(
     'The locks of running jobs expired, so other workers may receive them.',
-    'Do not block the event loop for longer than `lockMs`, or raise it. Check the connection to the brokers.',
+    'Check the connection to the brokers, and whether the process was frozen or its event loop stuck. Raise `lockMs` if needed.',
   ),
   'queue-job-too-new': warn(
     'A job was added with a higher `version` than this worker has. It waits for a newer worker, and uses no attempt.',

@@ -235,7 +235,9 @@ function hostPorts(
 ): Omit<ClientPorts, 'telemetry'> {
   const clock = systemClock()
   const tls = callerTlsOf(options.tls, { clock, telemetry })
-  const credentials = options.sasl && checkedCredentials(options.sasl)
+  let lastToken: string | undefined
+  const credentials =
+    options.sasl && checkedCredentials(options.sasl, (token) => (lastToken = token))
   return {
     clock,
     entropy: systemEntropy(),
@@ -248,22 +250,23 @@ function hostPorts(
     }),
     compressor: nativeCompressor(),
     passwords: systemPasswords,
-    ...streamsPorts(options),
+    ...streamsPorts(options, () => lastToken),
   }
 }
 
 /** Validates the `sasl` option, since untyped callers may pass anything. */
-function checkedCredentials({
-  username,
-  password,
-  token,
-}: Readonly<Record<string, unknown>>): ClientAuthenticator {
+function checkedCredentials(
+  { username, password, token }: Readonly<Record<string, unknown>>,
+  remember: (token: string) => string,
+): ClientAuthenticator {
   if (typeof username === 'string' && typeof password === 'string' && username !== '')
     return new ScramAuthenticator({ username, password })
   if (typeof token === 'string' && token !== '')
     return new TokenAuthenticator(async () => Promise.resolve(token))
   if (typeof token === 'function')
-    return new TokenAuthenticator(async () => (token as () => string | Promise<string>)())
+    return new TokenAuthenticator(async () =>
+      remember(await (token as () => string | Promise<string>)()),
+    )
   const message = "sasl takes { username: 'ann', password: '…' } or { token: '…' }"
   throw new SluiceError('INVALID_ARGUMENT', message)
 }

@@ -1,7 +1,8 @@
 /**
- * The host's ports that only Streams applications use: state stores and worker threads. The build of `sluice-client`
+ * The host's ports that need further files of the package: state stores and threads. The build of `sluice-client`
  * replaces this module with one that supplies none.
  */
+import { threadLockKeeper } from '../../edge/system/threads/lock-keeper.ts'
 import { workerThreads } from '../../edge/system/threads/worker-threads.ts'
 import { type ClientPorts } from '../../engine/client/cluster/cluster-view.ts'
 import { type KeyValueStores } from '../../engine/ports/key-value-store.ts'
@@ -9,6 +10,8 @@ import { type KeyValueStores } from '../../engine/ports/key-value-store.ts'
 /** Entry point of the Streams worker threads. The build compiles it along with this file. */
 const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
 const threadProgram = new URL(`../streams/thread.${extension}`, import.meta.url).href
+
+const lockProgram = new URL(`../sdk/lock-thread.${extension}`, import.meta.url)
 
 /** Loads LevelDB only when a program opens a state store. */
 const lazyStores: KeyValueStores = {
@@ -18,7 +21,14 @@ const lazyStores: KeyValueStores = {
   },
 }
 
-/** Each worker thread creates its own client from `clientOptions`. */
-export function streamsPorts(clientOptions: object): Pick<ClientPorts, 'stores' | 'threads'> {
-  return { stores: lazyStores, threads: workerThreads(threadProgram, clientOptions) }
+/** Each thread creates its own client from `clientOptions`. `lastToken` is what a token callback last returned. */
+export function streamsPorts(
+  clientOptions: object,
+  lastToken: () => string | undefined,
+): Pick<ClientPorts, 'stores' | 'threads' | 'lockKeeper'> {
+  const lockKeeper = threadLockKeeper(lockProgram, () => {
+    const token = lastToken()
+    return token === undefined ? clientOptions : { ...clientOptions, sasl: { token } }
+  })
+  return { stores: lazyStores, threads: workerThreads(threadProgram, clientOptions), lockKeeper }
 }

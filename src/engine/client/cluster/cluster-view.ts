@@ -34,6 +34,7 @@ import { type PendingWrites } from '../handler/pending-writes.ts'
 import { IgnoredArguments } from '../ignored-arguments.ts'
 import { withDeadline, checkDeadline, type Deadline } from './deadline.ts'
 import { type TopicPurpose, TopicUses } from '../../../core/client/topic-uses.ts'
+import { type LockKeeper } from '../../ports/lock-keeper.ts'
 import { fatalErrorOf, isDiagnosed, isTlsFailure, unreachableError } from './refresh-errors.ts'
 
 /** The ports that the SDK uses. */
@@ -45,6 +46,8 @@ export type ClientPorts = Pick<
   Partial<Pick<Ports, 'stores' | 'threads' | 'passwords'>> & {
     /** Tracks whether a call comes from a handler. If absent, no call is treated as coming from one. */
     readonly origins?: CallOrigins
+    /** Renews the locks of a queue worker whose event loop is blocked. */
+    readonly lockKeeper?: LockKeeper
     /** Per-record tracing hooks. If absent, records are not traced. */
     readonly diagnostics?: Diagnostics
     /** Prevents a buffer from being detached, as a transfer to a worker thread would do. */

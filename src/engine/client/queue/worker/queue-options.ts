@@ -26,12 +26,12 @@ export interface QueueOptions {
   readonly isolation?: Isolation
   /**
    * Lock duration: how long a worker may be unresponsive before its records are redelivered, in ms. Locks are renewed
-   * automatically, so this covers a blocked event loop or a failed host and does not limit handlers. Default 15 000.
+   * automatically, so this covers a frozen process or a failed host and does not limit handlers. Default 15 000.
    */
   readonly lockMs?: number
   /** Time that handlers have to finish after a stop request before their signal aborts, in ms. Default 30 000. */
   readonly stopTimeoutMs?: number
-  /** Logs a warning when a handler has run this long, in ms. The handler continues and keeps its record. Default 600 000. */
+  /** Logs a warning when a handler has run this long, in ms. The handler continues, and keeps its record unless it blocks the event loop. Default 600 000. */
   readonly stuckAfterMs?: number
   /**
    * The weight of each priority level, such as `{ high: 4, normal: 2, low: 1 }`. Levels that have jobs share

@@ -54,12 +54,15 @@ export interface QueueRunDeps<K, V> {
   readonly admission: Admission
   readonly concurrency: number
   readonly lingerMs: number
+  readonly handlerTimeoutMs: number | undefined
   /** Aborted when no more handlers may start: by the caller, or by this class after a failure. */
   readonly ending: AbortController
 }
 
 /** Lock renewal interval. It is well below the time that a leader waits after a connection breaks. */
 const tickMs = 500
+/** An event loop that has not ticked for this long is blocked, and the lock keeper renews its locks. */
+const blockedAfterMs = 3000
 /** A record that no handler has started within this time is returned, since another worker may be idle. */
 const unstartedMsMax = 1000
 /**
@@ -100,6 +103,7 @@ export class QueueRun<K, V> {
   readonly #recent = { count: 0, atMs: 0 }
   #yielding: Promise<void> | undefined
   #failure: SluiceError | undefined
+  #keeper: 'unused' | 'watching' | 'ended' = 'unused'
 
   constructor(deps: QueueRunDeps<K, V>) {
     const { cluster, options, levels, member } = deps
@@ -171,6 +175,8 @@ export class QueueRun<K, V> {
     await this.#idle.until(isIdle)
     // Fetching stops only now, because the records of a dropped response stay locked until the worker leaves.
     await Promise.all(fetchers.map(async (fetcher) => fetcher.stopFetching()))
+    this.#deps.cluster.ports.lockKeeper?.update(member.memberId, undefined)
+    this.#keeper = 'ended'
     const isFlushed = await this.#untilFetchersIdle({
       timeout: { clock, ms: this.#failure === undefined ? flushMs : flushMs / 10 },
     })
@@ -240,6 +246,7 @@ export class QueueRun<K, V> {
       await sleep(longTermOf(this.#clock), pauseMs, signal)
       if (signal.aborted) return
       if (cluster.lost !== undefined) throw cluster.lost
+      if (this.#keeper === 'watching') this.#updateKeeper()
       const nowMs = this.#clock.nowMs()
       this.#returnWaitingUntil(nowMs - unstartedMsMax)
       for (const { fetcher } of this.#levels) fetcher.renew(nowMs - pauseMs)
@@ -250,6 +257,17 @@ export class QueueRun<K, V> {
       const why = `They have run for stuckAfterMs (${options.stuckAfterMs}), and still hold the locks on their records.`
       this.#reportStuck(stuck, why)
     }
+  }
+
+  /** Tells the lock keeper that the event loop runs. Until the next call, the keeper may renew in its place. */
+  #updateKeeper(): void {
+    const { cluster, member, options, handlerTimeoutMs = Infinity } = this.#deps
+    this.#keeper = 'watching'
+    cluster.ports.lockKeeper?.update(member.memberId, {
+      holders: this.#levels.map(({ fetcher }) => fetcher.lockHolder()),
+      afterMs: Math.min(blockedAfterMs, options.lockMs / 2),
+      untilMs: Math.min(options.stuckAfterMs, handlerTimeoutMs),
+    })
   }
 
   #reportStuck(jobs: readonly Job<K, V>[], why: string): void {
@@ -286,6 +304,7 @@ export class QueueRun<K, V> {
 
   #enqueue(jobs: readonly Job<K, V>[]): void {
     const { admission, concurrency, ending } = this.#deps
+    if (this.#keeper === 'unused' && jobs.length > 0) this.#updateKeeper()
     const processor = jobs[0] && this.#levelOf(jobs[0]).processor
     const isolated = this.#isolated ?? jobs.find((job) => processor?.needsIsolation(job) === true)
     if (isolated !== this.#isolated && isolated !== undefined && !ending.signal.aborted) {
@@ -405,7 +424,7 @@ export class QueueRun<K, V> {
     }
     if (jobs.length === 0) return
     const what = `${recordsText(jobs)}, may be redelivered to other workers: their locks expired.`
-    const why = `The event loop was blocked, or the broker was unreachable, for more than lockMs (${this.#deps.options.lockMs}).`
+    const why = `The process was unresponsive, or the broker was unreachable, for more than lockMs (${this.#deps.options.lockMs}).`
     this.#warn('queue-locks-lost', `${what} ${why}`)
   }
 

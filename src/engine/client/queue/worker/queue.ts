@@ -174,10 +174,10 @@ export class Queue<K, V> {
       const names = levels.flatMap(({ topics }) => topics.map((one) => one.topic.name))
       member = new ShareMember(cluster, group, names)
       await member.heartbeat(signal)
-      const { concurrency = 1 } = options
+      const { concurrency = 1, handlerTimeoutMs } = options
       const lingerMs = allowsLinger in options ? acceptLingerMs : 0
       const parts = { lingerMs, cluster, levels, member, admission, concurrency, ending }
-      await new QueueRun({ ...parts, options: this.#options }).run()
+      await new QueueRun({ ...parts, handlerTimeoutMs, options: this.#options }).run()
     } catch (cause) {
       // The run was stopped before the first record, which is a normal stop.
       const isCancelled = cause instanceof SluiceError && cause.code === 'CANCELLED'

@@ -20,6 +20,7 @@ import {
 } from '../../../../core/api/share-groups.ts'
 import { type Timer } from '../../../ports/clock.ts'
 import { TransportFault } from '../../../ports/fault.ts'
+import { type LockHolder } from '../../../ports/lock-keeper.ts'
 import { Notifier } from '../../../runtime/notifier.ts'
 import { Lifecycle } from '../../../runtime/lifecycle.ts'
 import { type ClusterView } from '../../cluster/cluster-view.ts'
@@ -113,6 +114,10 @@ export class ShareFetcher<K, V> {
   /** Whether a fetch would probably return records. Always false without priorities. */
   hasBacklog(): boolean {
     return this.#probe?.hasBacklog(this.#deps.cluster.ports.clock.nowMs()) ?? false
+  }
+
+  lockHolder(): LockHolder {
+    return { member: this.#member, topics: this.#topics.map(({ topic }) => topic.name) }
   }
 
   /** Starts to fetch from another topic. */
