@@ -44,6 +44,9 @@ test('calls that time out on a healthy cluster end their job after its attempts'
       }),
   }
   const queue = await on.client.jobs<string>('parents', twice)
+  // A new coordinator is briefly unavailable, which excuses timeouts for ten seconds.
+  await slow.transaction(async (tx) => tx.send('jobs', { value: 'a' }))
+  await on.cluster.advance(11_000)
   const runs: string[] = []
   queue.work(async ({ value }) => (runs.push(value), calls[value]?.()), { concurrency: 3 })
   await queue.addMany(Object.keys(calls))
