@@ -12,7 +12,7 @@ import { type DeliveryChecker } from './delivery-checker.ts'
 import { type Digests } from './digests.ts'
 
 export const hourMs = 3_600_000
-export const partitions = 3
+const partitions = 3
 
 /** The value of every record and job. */
 export interface Item {
