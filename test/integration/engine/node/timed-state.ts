@@ -239,4 +239,5 @@ export const untimedSources: Readonly<Record<string, string>> = {
   'quorum/snapshot-generator.ts': 'a snapshot has what is trimmed',
   'runtime/skipped-time.ts': 'it provides the time',
   'runtime/steady-time.ts': 'it provides the time',
+  'tiered/tiered-partition.ts': 'it only ends a wait for the store, and deletes nothing',
 }

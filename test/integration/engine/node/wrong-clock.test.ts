@@ -183,19 +183,24 @@ test('the only controller deletes nothing when it starts a month ahead, before t
   )
 })
 
-test.each([[[1]], [[1, 2, 3]]])(
-  'records expire during a month in which all of %j are down',
-  async (ids) => {
-    await withTieredCluster(ids.length, async (on) => {
-      await on.admin.createTopic('t', { assignments: [ids] })
-      await on.send(0, 3)
-      for (const id of ids) on.node(id).machine.wallSkewMs = monthMs
-      on.restart(ids)
-      await on.on.sleep(10_000)
-      expect(await on.offsetOf({ type: 'earliest' })).toBe(3)
-    })
-  },
-)
+test.each([
+  [[1], 'shutdown'],
+  [[1], 'crash'],
+  [[1, 2, 3], 'shutdown'],
+  [[1, 2, 3], 'crash'],
+])('records expire during a month in which all of %j are down after a %s', async (ids, how) => {
+  await withTieredCluster(ids.length, async (on) => {
+    await on.admin.createTopic('t', { assignments: [ids] })
+    await on.send(0, 3)
+    // A crash loses the append times of its last seconds, and those records then age from the restart.
+    if (how === 'crash') await on.on.sleep(11_000)
+    else await Promise.all(ids.map(async (id) => on.node(id).node?.shutdown()))
+    for (const id of ids) on.node(id).machine.wallSkewMs = monthMs
+    on.restart(ids)
+    await on.on.sleep(10_000)
+    expect(await on.offsetOf({ type: 'earliest' })).toBe(3)
+  })
+})
 
 const dayMs = 86_400_000
 
