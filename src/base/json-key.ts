@@ -10,6 +10,9 @@ import { textOf } from './bytes.ts'
 import { RecentMap } from './recent-map.ts'
 import { innermostSerde, isReadOnlySerde, markReadOnly, type Serde } from './serde.ts'
 
+/** The topic config that says whether writers sort the fields. */
+export const jsonKeyOrderKey = 'sluice.json.key.order'
+
 const quote = 0x22
 const comma = 0x2c
 const colon = 0x3a

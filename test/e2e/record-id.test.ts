@@ -33,13 +33,16 @@ class Journey implements AsyncDisposable {
     this.#stack.defer(async () => rm(directory, { recursive: true, force: true, maxRetries: 5 }))
   }
 
-  static async start(options: TestClusterOptions): Promise<Journey> {
+  static async start(
+    options: TestClusterOptions,
+    config: Record<string, string> = {},
+  ): Promise<Journey> {
     const journey = new Journey(await mkdtemp(join(tmpdir(), 'sluice-ids-')), options)
     await journey.newCluster()
     for (const name of ['jobs', 'jobs.dead'])
       await journey.admin.createTopic(name, {
         partitions: name === 'jobs' ? 2 : 1,
-        config: name === 'jobs' ? { 'remote.storage.enable': 'true' } : {},
+        config: { ...config, ...(name === 'jobs' && { 'remote.storage.enable': 'true' }) },
       })
     return journey
   }
@@ -292,7 +295,7 @@ test('the origins of a restored topic can be neither copied nor removed, and kee
 })
 
 test('a restore into a cluster below metadata.version 6 says that the IDs change', async () => {
-  await using journey = await Journey.start({})
+  await using journey = await Journey.start({}, { 'sluice.json.key.order': 'unsorted' })
   const backup = await journey.cluster.backup()
   await using old = await TestCluster.start({ brokers: 1, seed: 'old' })
   await old.client().admin.updateFeatures({ 'metadata.version': 5 }, { mayLower: true })

@@ -1,5 +1,5 @@
 /** Compares the tables that a source has captured with the database and the topics as they are now. */
-import { unsortedKeysConfig } from '../../../engine/client/producer/json-keys.ts'
+import { jsonKeyOrderKey } from '../../../base/json-key.ts'
 import { isDeepStrictEqual } from 'node:util'
 import { commandLine } from '../../../base/command-line.ts'
 import { changeTopic, changeTopicConfigs } from '../../../core/ownership/names.ts'
@@ -131,7 +131,7 @@ export async function prepareTopics(
     if (!existing.has(topic))
       await client.admin.createTopic(topic, {
         // The fields of a key have the order of the table's key, as in Debezium.
-        config: { ...config, ...(await unsortedKeysConfig(client.admin)) },
+        config: { ...config, [jsonKeyOrderKey]: 'unsorted' },
         ifNotExists: true,
         ...(partitions !== undefined && { partitions }),
       })

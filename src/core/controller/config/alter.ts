@@ -97,7 +97,7 @@ function alter(draft: Draft, { resource, changes }: ResourceChange): Rejection |
   const rejection =
     resource.type === 'topic'
       ? (validateCompactionLags(after) ??
-        rejectKeyOrderChange(image, { before: current, after }) ??
+        rejectKeyOrderChange(current, after) ??
         validateScheduledTopic(resource.name, after) ??
         rejectTable(draft.view(), { name: resource.name, before: current, after }) ??
         rejectRemote(draft.view(), { before: current, after }))

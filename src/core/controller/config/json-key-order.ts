@@ -13,8 +13,8 @@ export function rejectUnsupportedKeyOrder(
   image: MetadataImage,
   configs: Configs,
 ): Rejection | undefined {
-  if (configs[jsonKeyOrderKey] === undefined) return undefined
-  return requireLevel(image, safeDefaultsLevel, jsonKeyOrderKey)
+  if (!sortsJsonKeys(configs)) return undefined
+  return requireLevel(image, safeDefaultsLevel, `${jsonKeyOrderKey}=sorted`)
 }
 
 /** Whether a new topic sorts its keys by default. A copy has the keys of its source, and so the config of its source. */
@@ -28,12 +28,8 @@ export function sortsByDefault(
   return requireLevel(image, safeDefaultsLevel, jsonKeyOrderKey) === undefined
 }
 
-export function rejectKeyOrderChange(
-  image: MetadataImage,
-  { before, after }: { readonly before: Configs; readonly after: Configs },
-): Rejection | undefined {
-  if (before[jsonKeyOrderKey] === after[jsonKeyOrderKey]) return undefined
-  if (sortsJsonKeys(before) === sortsJsonKeys(after)) return rejectUnsupportedKeyOrder(image, after)
+export function rejectKeyOrderChange(before: Configs, after: Configs): Rejection | undefined {
+  if (sortsJsonKeys(before) === sortsJsonKeys(after)) return undefined
   return reject(
     'INVALID_CONFIG',
     `${jsonKeyOrderKey} cannot be changed, because the stored keys would no longer match new ones. Create another topic with that config.`,

@@ -1,5 +1,5 @@
 /** Builds a topic's history for `sluice why`: its creation, config changes, leader changes and ISR changes. */
-import { jsonKeyOrderKey } from '../../config/json-key-order.ts'
+import { jsonKeyOrderKey } from '../../../base/json-key.ts'
 import { type NodeId, type TopicId } from '../../../base/id.ts'
 import { type PastEvent } from '../../api/explain.ts'
 import { type PartitionChangeRecord, type PartitionRecord } from '../records/partition.ts'

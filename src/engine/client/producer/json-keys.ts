@@ -2,9 +2,6 @@
 import { FieldOrderCheck, withSortedFields } from '../../../base/json-key.ts'
 import { RecentMap } from '../../../base/recent-map.ts'
 import { type RecordInput } from '../../../core/client/partition-queue.ts'
-import { jsonKeyOrderKey } from '../../../core/config/json-key-order.ts'
-import { metadataVersionFeature, safeDefaultsLevel } from '../../../core/api/features.ts'
-import { type Admin } from '../admin/admin.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
 import { SluiceError } from '../errors.ts'
 
@@ -38,13 +35,4 @@ function checkOf(cluster: ClusterView, topicId: string): FieldOrderCheck {
   let check = byTopic.get(topicId)
   if (check === undefined) byTopic.set(topicId, (check = new FieldOrderCheck()))
   return check
-}
-
-/** The config for a new topic whose keys must stay unsorted. Below the config's level, every topic is unsorted. */
-export async function unsortedKeysConfig(
-  admin: Pick<Admin, 'describeFeatures'>,
-): Promise<Readonly<Record<string, string>>> {
-  const features = await admin.describeFeatures()
-  const level = features.find(({ name }) => name === metadataVersionFeature)?.level ?? 0
-  return level < safeDefaultsLevel ? {} : { [jsonKeyOrderKey]: 'unsorted' }
 }

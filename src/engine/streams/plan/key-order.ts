@@ -7,7 +7,7 @@ import { applicationTopic, changelogTopic } from '../../../core/ownership/names.
 import { type Topology } from '../../../core/topology/topology.ts'
 import { isAuthorizationError } from '../../client/cluster/permissions.ts'
 import { existingTopic } from '../../client/cluster/request-any-broker.ts'
-import { unsortedKeysConfig } from '../../client/producer/json-keys.ts'
+import { unsortedKeysConfig } from '../../../core/config/json-key-order.ts'
 import { type PlanDeps, type PlannedTask } from './task-plan.ts'
 
 /** The config that keeps the application's order in the internal topics that it creates. */
@@ -16,7 +16,8 @@ export async function keyOrderConfig(
   deps: PlanDeps,
 ): Promise<Readonly<Record<string, string>>> {
   if (topology.serdes().every(({ key }) => jsonStartOf(key) === undefined)) return {}
-  return (await needsUnsortedKeys(topology, deps)) ? unsortedKeysConfig(deps.admin) : {}
+  if (!(await needsUnsortedKeys(topology, deps))) return {}
+  return unsortedKeysConfig(await deps.admin.describeFeatures())
 }
 
 /** Whether the stores and repartition topics of these tasks keep their keys as they were written. */
