@@ -107,7 +107,11 @@ export const kips: readonly (readonly [string, string, string])[] = [
     'Admin tools with `--bootstrap-controller`',
     'Supported. Topics are created and deleted only through brokers',
   ],
-  ['932, 1191, 1226', 'Share groups, their dead-letter topics and lag', 'Supported'],
+  [
+    '932, 1191, 1226',
+    'Share groups, their dead-letter topics and lag',
+    'Supported. Retention spares [dead-letter records](../guides/dead-letter-queues.md#retention) and the [unfinished jobs of a queue](../guides/queue-guarantees.md#retention), which rejects writes at `retention.bytes`.',
+  ],
   ['939', 'Two-phase commit', 'Not supported'],
   ['951', 'Leader hints in Produce, Fetch and share responses', 'Supported'],
   ['966', 'Eligible leader replicas', 'Supported'],

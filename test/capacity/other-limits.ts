@@ -24,6 +24,10 @@ export const otherLimits: Readonly<Record<string, readonly string[]>> = {
   deletions: ['engine/broker/pending-deletions.ts#nameCountMax'],
   // `unit/core/coordinator/share/evicted-backoffs.test.ts` fills and drains this.
   backoffs: ['core/coordinator/share/evicted-backoffs.ts#backoffRangesMax'],
+  // It only pauses the delivery of a partition until its delayed records are due.
+  delays: ['core/replica/share/share-partition.ts#unlockedRangeCountMax'],
+  // The work of one call, whose result says that it is approximate.
+  counts: ['engine/client/queue/admin/job-lister.ts#quickDeadCountMax'],
   // Caches, free lists and histories. A full one drops entries, and rejects nothing.
   caches: [
     'core/coordinator/share/purged-ranges.ts#rangesMax',

@@ -214,3 +214,40 @@ test('sluice queue purge discards waiting jobs and retries once it is confirmed'
   const next = await cli('consume', 'images', '--share', '--group', 'resize', '--max', '1')
   expect(next.stdout).toBe('next\n')
 }, 120_000)
+
+test("the cluster's retention deletes neither a dead letter nor the jobs of a full queue", async () => {
+  const set = [
+    'log.retention.ms=500',
+    'log.retention.bytes=20000',
+    'log.retention.check.interval.ms=200',
+  ]
+  await using own = await startTemporaryCluster({ nodeCount: 1, set })
+  await using client = new Client({ bootstrap: own.bootstrap })
+  const { admin } = client
+  const full = await client.jobs<string>('full', { partitions: 1, version: 1 })
+  let addedCount = 0
+  const fill = async (): Promise<void> => {
+    for (; addedCount < 1000; addedCount++) await full.add('x'.repeat(1000))
+  }
+  await expect(fill()).rejects.toThrow('queue full is full')
+  for (const name of ['mails', 'events']) await admin.createTopic(name, { partitions: 1 })
+  const queue = client.queue('mails', { group: 'send' })
+  const failing = queue.run(
+    async () => {
+      await queue.close()
+      throw new Error('the mail server is down')
+    },
+    { retry: { attempts: 1 } },
+  )
+  await Promise.all([failing, client.producer().send('mails', { value: 'x' })])
+  const startOf = async (name: string): Promise<number> =>
+    (await admin.listOffsets(name, { type: 'earliest' })).reduce(
+      (sum, { offset = 0 }) => sum + offset,
+      0,
+    )
+  await client.producer().send('events', { value: 'newer than the dead letter' })
+  await expect.poll(async () => startOf('events'), { timeout: 30_000 }).toBe(1)
+  expect((await full.counts()).waiting).toBe(addedCount)
+  expect(await admin.deadLetters.delete('mails.send.dead')).toBe(1)
+  await expect.poll(async () => startOf('mails.send.dead'), { timeout: 30_000 }).toBe(1)
+})

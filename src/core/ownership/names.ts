@@ -46,7 +46,7 @@ export function deadLetterTopicsOf(topic: string, group: string): readonly strin
 }
 
 /** A dead-letter record has more headers than its job, so it needs a higher size limit. */
-export const deadLetterTopicConfigs = retryTopicConfigs
+export const deadLetterTopicConfigs: TopicConfigs = { ...retryTopicConfigs }
 
 /** The priority level of the jobs in a queue's own topic. */
 export const normalPriority = 'normal'

@@ -135,8 +135,10 @@ describe.each(Object.entries(runs))('%s', (_name, run) => {
 
   test('a failure that stops the run ends its span', async () => {
     const { name, client } = await prepare(['1'])
-    const options = { retry: { attempts: 1 }, onFailure: fail(new Error('oops')) }
-    await expect(run(client, name, fail(new RangeError('no')), options)).rejects.toThrow('oops')
+    const options = { retry: { attempts: 1 }, onFailure: () => 'stop' as const }
+    await expect(run(client, name, fail(new RangeError('no')), options)).rejects.toThrow(
+      'tried once: no',
+    )
     await client.close()
     expect(processSpans().map((span) => [outcomeOf(span), span.ended])).toEqual([
       ['RangeError', true],
