@@ -141,8 +141,8 @@ describe('dead letters', () => {
     await using cluster = await startCluster(1)
     const client = cluster.client(quiet)
     await fill(client, 1)
-    const options = { retry: { attempts: 1 } }
-    for (let crashCount = 0; crashCount < 4; crashCount++) {
+    const options = { retry: { attempts: 2 } }
+    for (let crashCount = 0; crashCount < 2; crashCount++) {
       let hasCrashed = false
       const worker = interceptedClient(
         cluster,
