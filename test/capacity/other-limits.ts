@@ -40,6 +40,8 @@ export const otherLimits: Readonly<Record<string, readonly string[]>> = {
     'core/topology/time/lead-limit.ts#sampleCountMax',
     'core/topology/time/source-watermark.ts#sampleCountMax',
     'core/topology/operators/lookup-misses.ts#sampleCountMax',
+    'core/topology/stores/lookup-log.ts#keyCountMax',
+    'core/topology/stores/row-history.ts#writeCountMax',
     'base/fair-share.ts#idleCountMax',
     'core/access/client-usage.ts#clientCountMax',
     'core/replica/producer-eviction.ts#partitionProducerCountMax',

@@ -699,8 +699,8 @@
       title: a record is late only by the time of its own partition
       mutant:
         - engine/streams/time/thread-time.ts
-        - "obstacle === undefined ? 'watermarks' : 'stream-time'"
-        - "'stream-time'"
+        - "options.time === 'watermarks' ? app.plan.time : undefined"
+        - 'undefined'
     - file: integration/engine/streams/watermarks
       title: a burst that reaches idle partitions one after another loses nothing
       mutant: 'watermarks: an idle partition follows records that have just arrived'

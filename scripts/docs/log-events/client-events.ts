@@ -152,16 +152,12 @@ export const streamsEvents: LogEvents = {
     'Apply the remedy in `reason`, then reset the application.',
   ),
   'streams-watermarks-interrupted': warn(
-    'A join waits for a side that lags, or a table row has arrived after a newer record looked it up.',
+    'A join waits for a side that lags.',
     'Apply the remedy in `reason`.',
   ),
   'streams-upgrade-waiting': warn(
-    'This instance runs no tasks until the instances of an older release have stopped, because they divide the topology into other tasks.',
-    'Continue the rolling upgrade.',
-  ),
-  'streams-watermarks-off': warn(
-    'The application uses stream time, because its group cannot use watermarks. This is expected during an upgrade.',
-    'Finish the upgrade, or fix what `reason` names.',
+    'This instance runs no tasks until the instances of another version have stopped, because they use stream time or divide the topology into other tasks.',
+    'Continue the rolling deployment, or stop the instance that `reason` names.',
   ),
   'streams-tasks-hindered': warn(
     'The coordinator reports why tasks cannot run, such as a missing topic.',

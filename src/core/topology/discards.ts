@@ -19,8 +19,6 @@ export const missCauses = {
   // Only release 0.5.0 commits this cause.
   'unknown-delay':
     'it has used stream time, because a processor before it buffers records or changes their timestamps. Set delayMsMax on each processor before it: its longest delay, or Infinity to keep stream time',
-  'late-row':
-    'a table row arrived after a newer record had looked up its key. To make the stream wait longer for the table, raise idlePartitionMs. For rows that are out of order, use historyMs and graceMs',
   'lagging-input':
     "its new records are more than 10 s older than those of a topic that it is joined with, so that topic waits. Let its producer catch up. For reference data, use builder.table(topic, { timestamp: () => 0 }). To join without waiting, set time: 'stream-time'",
   'newer-table':
@@ -32,11 +30,6 @@ export const missCauses = {
 } as const
 
 export type MissCause = keyof typeof missCauses
-
-/** True for the causes that lie in the timing of the input, and not in the topology. */
-export function isObservedGap(cause: MissCause | null): boolean {
-  return cause === 'late-row' || cause === 'lagging-input'
-}
 
 export interface OperatorDiscards {
   readonly operator: string
@@ -85,7 +78,7 @@ export class Discards {
     for (const counts of this.#operators.values())
       if (
         isTimeGap(counts.cause) ||
-        isObservedGap(counts.cause) ||
+        counts.cause === 'lagging-input' ||
         counts.cause === 'unknown-delay'
       )
         counts.cause = null

@@ -57,8 +57,6 @@ export interface JoinMisses {
   /** Takes back the count of a record that has found a match since. */
   readonly retract: () => void
   readonly explain: (cause: MissCause) => void
-  /** The latest explanation, which may be from before a restart. */
-  readonly cause: () => MissCause | null
 }
 
 /**
@@ -124,6 +122,11 @@ export type DropReason =
   | 'they arrived too late'
   | 'their table no longer has the row of their time'
   | 'their timestamp is too far in the future'
+  | typeof lateRowReason
+
+/** Such a row is reported like a dropped record, but its table applies it. */
+export const lateRowReason =
+  'they are table rows that arrived after a newer record was joined, and apply only to later records'
 
 /** A record as the operator that drops it has received it. */
 export interface DroppedRecord {

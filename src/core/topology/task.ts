@@ -15,12 +15,15 @@ import {
   type DroppedRecord,
   type DropReason,
   type JoinMisses,
+  lateRowReason,
   type OperatorContext,
   type RecordHandler,
   type Punctuation,
   type TaskTime,
 } from './operator.ts'
 import { type BytesRecord, type OutputRecord, type StreamRecord } from './record.ts'
+import { type LookupLog } from './stores/lookup-log.ts'
+import { VersionedStore } from './stores/versioned-store.ts'
 import { type Rows, RowTooLargeError } from './stores/rows.ts'
 import { type Store, type StoreSpec } from './stores/store.ts'
 import { type TopicTime } from './time/topic-time.ts'
@@ -132,6 +135,13 @@ export class Task {
   histories(): readonly RowHistory<unknown>[] {
     return [...this.#stores.values()].flatMap((store) =>
       store instanceof TableStore ? (store.history ?? []) : [],
+    )
+  }
+
+  /** The logs of the joins that look up tables by time. */
+  lookupLogs(): readonly LookupLog[] {
+    return [...this.#stores.values()].flatMap((store) =>
+      store instanceof TableStore || store instanceof VersionedStore ? store.lookupLogs : [],
     )
   }
 
@@ -249,7 +259,9 @@ export class Task {
     const drop: OperatorContext<unknown, unknown>['drop'] = (reason, record = received) => {
       this.#droppedCount++
       if (reason === undefined) return
-      const isFromInput = record === received && this.#clockOf(node)?.isFiring !== true
+      // A late row stems from the task's current input, although the join has not received it.
+      const isCurrent = record === received || reason === lateRowReason
+      const isFromInput = isCurrent && this.#clockOf(node)?.isFiring !== true
       this.#options.onDropped?.(node.name, reason, { record, isFromInput })
     }
     const run = startOperator(node, { ...this.#contextOf(node, children), drop })

@@ -91,7 +91,8 @@ export interface StreamsOptions {
    * How windows and joins measure time. With `watermarks`, they wait for the slowest input
    * partition, so results do not depend on the partition count or the backlog. With `stream-time`,
    * as in Kafka Streams, nothing waits, but the fastest partition makes the records of the others
-   * late after a key change. All processes use `stream-time` while one does. Default: `watermarks`.
+   * late after a key change. A process that uses watermarks runs no tasks while another one uses
+   * `stream-time`. Default: `watermarks`.
    */
   readonly time?: 'watermarks' | 'stream-time'
   /**

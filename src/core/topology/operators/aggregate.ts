@@ -80,7 +80,7 @@ export function aggregate<K, V, A>(
       const old = row?.value
       const state = add(output.forUpdate(old), value, key)
       const timeMs = row === undefined ? timestampMs : Math.max(row.timestampMs, timestampMs)
-      store.put(key, state, timeMs)
+      store.put(key, state, timeMs, timestampMs)
       output.send({
         key,
         value: {

@@ -4,10 +4,11 @@
  */
 import { copyOf } from '../../../base/deep-copy.ts'
 import { type Serde } from '../../../base/serde.ts'
-import { type Operator, type OperatorContext } from '../operator.ts'
+import { lateRowReason, type Operator, type OperatorContext } from '../operator.ts'
 import { type StreamRecord, type ValueAndTimestamp } from '../record.ts'
 import { textFromBytes, timeOfEntry, timeSortKey } from '../stores/sort-key.ts'
 import { storeFormat } from '../stores/store-format.ts'
+import { LookupLog } from '../stores/lookup-log.ts'
 import { OrderedRows } from '../stores/ordered-rows.ts'
 import { bytesOf } from '../stores/row-cache.ts'
 import { type StoreSpec } from '../stores/store.ts'
@@ -84,10 +85,11 @@ export function joinStreamTable<K, V, KT, VT, V2>(
  * of the record's time, or say that they cannot.
  */
 function lookupOf<K, V>(
-  { open, lookupDelayMs }: Pick<OperatorContext<never, never>, 'open' | 'lookupDelayMs'>,
+  context: Omit<OperatorContext<never, never>, 'forward' | 'forwardTo'>,
   view: ValueGetterSupplier<K, V>,
   { get, getAsOf }: ValueGetter<K, V>,
 ): (key: K, timestampMs: number) => ValueAndTimestamp<V> | undefined | 'forgotten' {
+  const { open, lookupDelayMs } = context
   const rowOf = (key: K, timestampMs: number): ValueAndTimestamp<V> | undefined =>
     getAsOf ? getAsOf(key, timestampMs) : get(key)
   if (lookupDelayMs === undefined) return rowOf
@@ -96,8 +98,21 @@ function lookupOf<K, V>(
     .map((spec) => open(spec))
     .filter((store) => store instanceof TableStore || store instanceof VersionedStore)
   for (const store of stores) if (store instanceof TableStore) store.history ??= new RowHistory()
+  const log =
+    context.misses &&
+    new LookupLog(context.tableDelayMs, (row) => {
+      context.drop(lateRowReason, row)
+    })
+  if (log !== undefined) for (const store of stores) store.lookupLogs.push(log)
   return (key, timestampMs) => {
-    const lookup: Lookup = { timeMs: timestampMs + lookupDelayMs, isForgotten: false }
+    // A record from the future must not make the rows of the present late.
+    const recordMs = context.isFuture(timestampMs) ? context.time.nowMs : timestampMs
+    const lookup: Lookup = {
+      timeMs: timestampMs + lookupDelayMs,
+      log,
+      recordMs,
+      isForgotten: false,
+    }
     for (const store of stores) store.lookup = lookup
     try {
       const row = rowOf(key, timestampMs)

@@ -82,7 +82,7 @@ export function aggregateTable<K, V, A>(config: {
       const isChanged =
         row !== undefined && (change.old !== undefined || change.value !== undefined)
       const timeMs = isChanged ? Math.max(row.timestampMs, timestampMs) : timestampMs
-      store.put(key, state, timeMs)
+      store.put(key, state, timeMs, timestampMs)
       const sent = state === undefined ? undefined : copyWith(config.value, state)
       const value = { value: sent, old: output.needsOld ? old : undefined, isLatest: true }
       output.send({ key, value, timestampMs: timeMs, headers })

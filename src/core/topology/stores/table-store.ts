@@ -8,6 +8,7 @@ import { type Serde } from '../../../base/serde.ts'
 import { type ValueAndTimestamp } from '../record.ts'
 import { storeFormat } from './store-format.ts'
 import { bytesOf, identityOf, RowCache, type RowCodec } from './row-cache.ts'
+import { type LookupLog } from './lookup-log.ts'
 import { type RowHistory } from './row-history.ts'
 import { storeSerdes, type StoreRow, type StoreSpec } from './store.ts'
 import { storedKeySerde, type StoreBacking } from './time-rows.ts'
@@ -23,6 +24,9 @@ interface MemoryRow<V> {
 /** One record's lookup in all stores from which a table is computed. */
 export interface Lookup {
   readonly timeMs: number
+  readonly log: LookupLog | undefined
+  /** The time for `log`. */
+  readonly recordMs: number
   /** Set by a store that no longer has the row of that time. */
   isForgotten: boolean
 }
@@ -31,6 +35,8 @@ export class TableStore<K, V> {
   readonly undoLog = new UndoLog()
   /** Present if a stream looks up the rows by time. */
   history: RowHistory<V> | undefined
+  /** One for each join that looks up the rows by time. */
+  readonly lookupLogs: LookupLog[] = []
   /** While this is set, `read` returns the rows of its time. */
   lookup: Lookup | undefined
   /** With a history, a copy of the row that `get` has last returned, which its caller may modify. */
@@ -59,6 +65,7 @@ export class TableStore<K, V> {
     const undo = past?.find(this.#idOf(key))
     const row = undo === undefined ? this.#cache.get(key) : undo.row && this.#codec.read(undo.row)
     const { history, lookup } = this
+    lookup?.log?.add(identityOf(this.#key, key), lookup.recordMs)
     if (!history || !lookup || (row !== undefined && row.timestampMs <= lookup.timeMs))
       return this.#copied(row)
     const earlier = history.rowAt(identityOf(this.#key, key), lookup.timeMs, row)
@@ -67,8 +74,9 @@ export class TableStore<K, V> {
     return undefined
   }
 
-  /** Sets the row. `undefined` deletes it. */
-  put(key: K, value: V | undefined, timestampMs: number): void {
+  /** Sets the row. `undefined` deletes it. An aggregate passes its input's time as `inputMs`, which may be earlier. */
+  put(key: K, value: V | undefined, timestampMs: number, inputMs = timestampMs): void {
+    for (const log of this.lookupLogs) log.check(identityOf(this.#key, key), key, value, inputMs)
     if (this.undoLog.isUsed) this.#logUndo(key)
     if (this.history !== undefined) this.#remember(this.history, key, value, timestampMs)
     if (value === undefined) {

@@ -6,7 +6,8 @@ import { copyWith, defensiveSerde } from '../../../base/deep-copy.ts'
 import { type Serde } from '../../../base/serde.ts'
 import { type ValueAndTimestamp } from '../record.ts'
 import { storeFormat } from './store-format.ts'
-import { bytesOf, RowCache, type RowCodec } from './row-cache.ts'
+import { type LookupLog } from './lookup-log.ts'
+import { bytesOf, identityOf, RowCache, type RowCodec } from './row-cache.ts'
 import { storeSerdes, type StoreRow, type StoreSpec } from './store.ts'
 import { TimeRows, storedKeySerde, type StoreBacking } from './time-rows.ts'
 import { type Lookup, timestampedCodec } from './table-store.ts'
@@ -17,6 +18,8 @@ const latestPrefix = new Uint8Array([2])
 
 export class VersionedStore<K, V> {
   readonly undoLog = new UndoLog()
+  /** One for each join that looks up the rows. */
+  readonly lookupLogs: LookupLog[] = []
   /** While this is set, `read` returns the rows of its time. */
   lookup: Lookup | undefined
   readonly #key: Serde<K>
@@ -61,6 +64,7 @@ export class VersionedStore<K, V> {
    * Returns a copy of the version that was valid at `timeMs`. Outside the history retention, only the latest is found.
    */
   readAsOf(key: K, timeMs: number, past?: PastRows): ValueAndTimestamp<V> | undefined {
+    this.lookup?.log?.add(identityOf(this.#key, key), this.lookup.recordMs)
     return this.#copied(this.#getAsOf(key, timeMs, past))
   }
 
@@ -97,6 +101,8 @@ export class VersionedStore<K, V> {
    */
   put(key: K, value: V | undefined, timestampMs: number): 'latest' | 'older' | 'expired' {
     if (timestampMs < this.#history.streamTimeMs() - this.#historyMs) return 'expired'
+    for (const log of this.lookupLogs)
+      log.check(identityOf(this.#key, key), key, value, timestampMs)
     if (this.undoLog.isUsed) this.#logUndo(key, timestampMs)
     const nowMs = Math.min(this.#history.advance(timestampMs), this.undoLog.readerMs)
     this.#history.dropBefore(nowMs - this.#historyMs)

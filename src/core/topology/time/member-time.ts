@@ -8,6 +8,10 @@ export type MemberTime = 'stream-time' | 'watermarks' | 'markers'
 
 export const memberIdSuffixes = { 'stream-time': '.s', watermarks: '.w', markers: '.m' } as const
 
+export function usesStreamTime(memberId: string): boolean {
+  return (memberTimeOf(memberId) ?? 'stream-time') === 'stream-time'
+}
+
 export function memberTimeOf(memberId: string): MemberTime | undefined {
   const times = ['stream-time', 'watermarks', 'markers'] as const
   return times.find((time) => memberId.endsWith(memberIdSuffixes[time]))

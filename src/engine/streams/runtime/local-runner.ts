@@ -101,7 +101,7 @@ export class LocalRunner implements AppRunner {
       if (this.#isWaiting)
         throw new SluiceError(
           'NOT_READY',
-          'instances of an older release still have the stores: query one of them, or finish the upgrade',
+          'instances of another version still have the stores: query one of them, or finish the upgrade',
         )
       const message = 'the application has not started: await app.start() first'
       throw new SluiceError('INVALID_ARGUMENT', message)
@@ -167,7 +167,7 @@ export class LocalRunner implements AppRunner {
   async #run(first: TaskPlan): Promise<void> {
     let plan: TaskPlan | undefined = first
     try {
-      if (this.#deps.topology.hasSharedSource) await this.#awaitOlderInstances(first)
+      await this.#awaitOlderInstances(first)
       while (plan !== undefined && !this.#stop.signal.aborted) plan = await this.#runPlan(plan)
     } finally {
       this.#isSwitching = false
@@ -176,9 +176,14 @@ export class LocalRunner implements AppRunner {
   }
 
   async #awaitOlderInstances(plan: TaskPlan): Promise<void> {
-    const { client, options } = this.#deps
+    const { client, options, topology } = this.#deps
+    const usesWatermarks =
+      options.time === 'watermarks' &&
+      topology.subtopologies.some((part) => plan.time.isTimed(part))
+    if (!usesWatermarks && !topology.hasSharedSource) return
     this.#plan = plan
     await awaitOlderMembersLeft(client.connection(), options.applicationId, {
+      usesWatermarks,
       signal: this.#stop.signal,
       onWait: () => {
         this.#isWaiting = true

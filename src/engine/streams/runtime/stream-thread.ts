@@ -211,14 +211,15 @@ export class StreamThread {
     ].sort((one, other) => (one.task < other.task ? -1 : 1))
   }
 
-  /** True once every task that is assigned to this member is running. A member that stops loses its assignment. */
+  /** True once every task that is assigned to this member is running, or must wait. A member that stops loses its assignment. */
   areTasksRunning(): boolean {
     const { assigned } = this.#group
     const { tasks } = this.#deps.plan
     return (
       !this.#isStopping &&
       assigned !== undefined &&
-      [...assigned].every((at) => at >= tasks.length || this.#tasks.has(at))
+      (this.#time.isWaiting ||
+        [...assigned].every((at) => at >= tasks.length || this.#tasks.has(at)))
     )
   }
 
@@ -283,7 +284,8 @@ export class StreamThread {
     while (!signal.aborted) {
       this.#throwFailure()
       try {
-        await this.#reconcileTasks({ restartsAll: this.#time.decide(this.#group.members) })
+        if (this.#time.observe(this.#group.members)) this.changed.notify()
+        await this.#reconcileTasks({ restartsAll: !this.#time.mayRunTasks })
         await this.#globals?.work()
         if (this.#globals?.isOutdated === true) await this.#reloadGlobals(signal)
         await this.#processTasks()
@@ -395,7 +397,7 @@ export class StreamThread {
       this.#collector.discard()
       if (!this.#isLost()) this.#atLeastOnceWriter?.resume()
     }
-    for (const index of this.#time.isDecided ? (assigned ?? []) : []) {
+    for (const index of this.#time.mayRunTasks ? (assigned ?? []) : []) {
       if (!this.#tasks.has(index) && !this.#starting.has(index)) this.#startTask(index)
     }
     const { tasks } = this.#deps.plan

@@ -5,7 +5,11 @@
 import { isBytes, isMap, isPromise, isSet } from '../../../base/builtin-types.ts'
 import { utf8 } from '../../../base/bytes.ts'
 import { copyOf } from '../../../base/deep-copy.ts'
-import { type DroppedRecord, type DropReason } from '../../../core/topology/operator.ts'
+import {
+  type DroppedRecord,
+  type DropReason,
+  lateRowReason,
+} from '../../../core/topology/operator.ts'
 import { type BytesRecord, type StreamRecord } from '../../../core/topology/record.ts'
 import { withoutProgress } from '../../../core/topology/time/progress-header.ts'
 import { failedInputOf, OperatorError } from '../../../core/topology/topology-error.ts'
@@ -55,6 +59,7 @@ export function handleFailure(
 export const dropCodes: Readonly<Partial<Record<DropReason, string>>> = {
   'they arrived too late': 'late',
   'their table no longer has the row of their time': 'row-replaced',
+  [lateRowReason]: 'late-row',
   'their timestamp is too far in the future': 'future',
   'they have no key': 'no-key',
 }

@@ -15,6 +15,7 @@ import { type DroppedRecord, type DropReason } from '../../../core/topology/oper
 import { type OutputRecord } from '../../../core/topology/record.ts'
 import { RowSerializationError, RowTooLargeError } from '../../../core/topology/stores/rows.ts'
 import { type StoreSpec } from '../../../core/topology/stores/store.ts'
+import { encodeLookupLogs } from '../../../core/topology/stores/lookup-log.ts'
 import { encodeHistories } from '../../../core/topology/stores/row-history.ts'
 import { Task } from '../../../core/topology/task.ts'
 import { SluiceError } from '../../client/errors.ts'
@@ -224,7 +225,7 @@ export class StreamTask {
     for (const source of this.#sources)
       source.start(offsets.find(({ topicId }) => topicId === source.topic.id))
     this.#discards.start(this.#sources.map(({ metadata }) => metadata))
-    for (const history of this.task.histories())
+    for (const history of [...this.task.histories(), ...this.task.lookupLogs()])
       for (const { metadata } of this.#sources) history.resume(metadata)
     this.#inputs.start()
   }
@@ -423,6 +424,7 @@ export class StreamTask {
     const shared = [
       ...encodeHoldingStores(this.task.buffers?.holdingStores() ?? []),
       ...encodeHistories(this.task.histories()),
+      ...encodeLookupLogs(this.task.lookupLogs()),
     ]
     const commits = this.#sources.flatMap((source) => {
       const { offset, entries } = this.#inputs.positionOf(source)

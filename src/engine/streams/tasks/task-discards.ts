@@ -1,14 +1,10 @@
 /** Counts and logs the records for which an active task gave no result, and warns of the causes that it recognizes. */
-import {
-  Discards,
-  isObservedGap,
-  type MissCause,
-  missCauses,
-} from '../../../core/topology/discards.ts'
+import { Discards, type MissCause, missCauses } from '../../../core/topology/discards.ts'
 import {
   type DroppedRecord,
   type DropReason,
   type JoinMisses,
+  lateRowReason,
 } from '../../../core/topology/operator.ts'
 import { isTimeGap, refuseGaps } from '../../../core/topology/time/time-gaps.ts'
 import { type InputOffset } from '../../../core/topology/offset-metadata.ts'
@@ -84,7 +80,6 @@ export class TaskDiscards {
         const counts = this.counts.of(operator)
         counts.unmatchedCount = Math.max(0, counts.unmatchedCount - 1)
       },
-      cause: () => this.counts.of(operator).cause,
       explain: (cause) => {
         this.explain(operator, cause)
       },
@@ -94,7 +89,7 @@ export class TaskDiscards {
   /** Throws if the cause is a gap that the application has not accepted. */
   explain(operator: string, cause: MissCause): void {
     const counts = this.counts.of(operator)
-    if (isTimeGap(cause) || isObservedGap(cause)) {
+    if (isTimeGap(cause) || cause === 'lagging-input') {
       if (counts.cause === cause || this.#time.plan === undefined) return
       if (isTimeGap(cause)) refuseGaps([{ operator, cause }], this.#time.acceptedGaps)
       else this.#time.warn(operator, cause)
@@ -126,6 +121,7 @@ export function checkDeclaredDelays(
 function isLate(reason: DropReason): boolean {
   return (
     reason === 'they arrived too late' ||
+    reason === lateRowReason ||
     reason === 'their table no longer has the row of their time'
   )
 }

@@ -1,17 +1,18 @@
 /**
- * The event-time duties of one `StreamThread`: it decides whether the group can use watermarks, polls the progress of
+ * The event-time duties of one `StreamThread`: it holds the tasks back while a member uses stream time, polls the progress of
  * remote tasks, and says when progress must be sent. It does nothing for a topology that does not use time.
  */
 import { type DescribedMember } from '../../../core/api/consumer-groups.ts'
 import { type FetchedOffset } from '../../../core/api/group-offsets.ts'
 import { type MissCause, missCauses } from '../../../core/topology/discards.ts'
 import { type TimeGap } from '../../../core/topology/time/time-gaps.ts'
-import { memberIdSuffixes, memberTimeOf } from '../../../core/topology/time/member-time.ts'
+import { memberIdSuffixes, usesStreamTime } from '../../../core/topology/time/member-time.ts'
 import { type TimePlan } from '../../../core/topology/time/time-plan.ts'
 import { type Topology } from '../../../core/topology/topology.ts'
 import { type ClientPorts, type ClusterView } from '../../client/cluster/cluster-view.ts'
 import { longTermOf } from '../../runtime/skipped-time.ts'
 import { sleep } from '../../runtime/sleep.ts'
+import { logWait } from '../group/older-members.ts'
 import { type TaskPlan } from '../plan/task-plan.ts'
 import { type StreamsOptions } from '../streams-options.ts'
 import { PartitionCheck } from './partition-check.ts'
@@ -22,8 +23,6 @@ const pollIntervalMs = 250
 const hurryIntervalMs = 100
 /** Each writer sends a marker to each partition, so markers are rarer in larger topics. */
 const markerMsPerWriter = 8
-const streamTimeWarning =
-  'The application uses stream time instead of watermarks, so a backlog can make records late'
 
 export class ThreadTime {
   /** Undefined with `time: 'stream-time'`. */
@@ -31,11 +30,12 @@ export class ThreadTime {
   readonly idlePartitionMs: number
   readonly acceptedGaps: readonly TimeGap[]
   readonly partitions: PartitionCheck
+  /** Undefined if no task uses watermarks. */
+  readonly board: ProgressBoard | undefined
   readonly #ports: Pick<ClientPorts, 'clock' | 'telemetry'>
-  readonly #board: ProgressBoard | undefined
   readonly #writerCount: number
   readonly #loggedReasons = new Set<string>()
-  #mode: 'unknown' | 'watermarks' | 'stream-time'
+  #state: 'unknown' | 'running' | 'waiting'
   #markedAtMs = -Infinity
 
   constructor(
@@ -55,14 +55,14 @@ export class ThreadTime {
     this.#ports = ports
     const timedTasks = app.plan.tasks.filter(({ part }) => plan?.isTimed(part) === true)
     this.partitions = new PartitionCheck(cluster, timedTasks)
-    this.#board = isTimed
+    this.board = isTimed
       ? new ProgressBoard(plan, timedTasks, options, {
           clock: ports.clock,
           partitions: this.partitions,
         })
       : undefined
-    this.#writerCount = Math.max(0, ...(this.#board?.writerCounts.values() ?? []))
-    this.#mode = isTimed ? 'unknown' : 'stream-time'
+    this.#writerCount = Math.max(0, ...(this.board?.writerCounts.values() ?? []))
+    this.#state = isTimed ? 'unknown' : 'running'
     this.acceptedGaps = options.acceptTimeGaps
   }
 
@@ -75,40 +75,33 @@ export class ThreadTime {
   }
 
   get memberIdSuffix(): string {
-    if (this.#board === undefined) return memberIdSuffixes['stream-time']
-    const excludesOlder = this.#writerCount > 0 || this.#board.plan.reorder.buffers.length > 0
+    if (this.board === undefined) return memberIdSuffixes['stream-time']
+    const excludesOlder = this.#writerCount > 0 || this.board.plan.reorder.buffers.length > 0
     return memberIdSuffixes[excludesOlder ? 'markers' : 'watermarks']
   }
 
-  /** Undefined while the tasks use stream time. */
-  get board(): ProgressBoard | undefined {
-    return this.#mode === 'watermarks' ? this.#board : undefined
+  get mayRunTasks(): boolean {
+    return this.#state === 'running'
   }
 
-  /** No task may start until this is true. */
-  get isDecided(): boolean {
-    return this.#mode !== 'unknown'
+  get isWaiting(): boolean {
+    return this.#state === 'waiting'
   }
 
-  /** Chooses the time that all members support. Returns true if it has changed, so that the tasks must restart. */
-  decide(members: readonly DescribedMember[]): boolean {
-    if (this.#board === undefined || members.length === 0) return false
-    const obstacle = members.find(
-      ({ memberId }) => (memberTimeOf(memberId) ?? 'stream-time') === 'stream-time',
-    )
-    const mode = obstacle === undefined ? 'watermarks' : 'stream-time'
-    if (mode === this.#mode) return false
-    this.#mode = mode
-    if (obstacle !== undefined) {
-      const reason = `${streamTimeWarning}: ${obstacle.clientId} at ${obstacle.host} runs an older version or topology, or has time: 'stream-time'. Upgrade or reconfigure it`
-      this.#ports.telemetry.log('warn', 'streams-watermarks-off', { reason })
-    }
+  /** Returns true when a wait begins. A member with stream time sends no progress, which tasks with watermarks need. */
+  observe(members: readonly DescribedMember[]): boolean {
+    if (this.board === undefined || members.length === 0) return false
+    const obstacle = members.find(({ memberId }) => usesStreamTime(memberId))
+    const wasWaiting = this.isWaiting
+    this.#state = obstacle === undefined ? 'running' : 'waiting'
+    if (obstacle === undefined || wasWaiting) return false
+    logWait(this.#ports.telemetry, obstacle)
     return true
   }
 
   /** True at most once per marker interval. */
   takeMarkerTurn(): boolean {
-    if (this.board === undefined) return false
+    if (this.board === undefined || !this.mayRunTasks) return false
     const nowMs = this.#ports.clock.nowMs()
     const intervalMs = Math.max(hurryIntervalMs, markerMsPerWriter * this.#writerCount)
     if (nowMs - this.#markedAtMs < intervalMs) return false
@@ -128,7 +121,7 @@ export class ThreadTime {
     group: { readonly offsets: (signal: AbortSignal) => Promise<readonly FetchedOffset[]> },
     signal: AbortSignal,
   ): Promise<void> {
-    const board = this.#board
+    const { board } = this
     if (board === undefined) return
     while (!signal.aborted) {
       if (board.needsRemote) board.learn(await group.offsets(signal))

@@ -41,20 +41,3 @@ test.each(shapes)(
     expect(await run.outputAfter(0)).toEqual(['0'])
   },
 )
-
-test.each([
-  [10, 'late-row'],
-  [30, null],
-])(
-  'without watermarks, a row of %i that follows a lookup of 20 is reported as %s',
-  async (rowMs, cause) => {
-    await using run = await scenario({ in: 1, rows: 1 })
-    await run.write('rows', 0, [5])
-    await run.write('in', 0, [20])
-    run.start(lookup(''))
-    expect(await run.outputAfter(3000)).toEqual(['5'])
-    await run.write('rows', 0, [rowMs])
-    await run.cluster.advance(3000)
-    expect((await run.status()).operators[0]?.cause ?? null).toBe(cause)
-  },
-)

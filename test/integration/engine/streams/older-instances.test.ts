@@ -5,7 +5,7 @@ import { explainAddedPartitions } from '../../../../src/app/operations/added-par
 import { textTopic } from '../../../property/streams/query-topology.ts'
 import { reject } from '../../../../src/core/api/error-code.ts'
 import { type Interceptor } from '../client/start-cluster.ts'
-import { type Definition, rekeyedCount, scenario } from './scenario.ts'
+import { counted, type Definition, rekeyedCount, scenario } from './scenario.ts'
 
 const withoutStreamsProtocol: Interceptor = async (api, send) =>
   api === 'streams-group-heartbeat' ? reject('UNSUPPORTED_VERSION', 'unknown API') : send()
@@ -69,4 +69,44 @@ test('an instance that reads a topic in two branches takes over when the older o
   await older.close()
   await reading
   expect(await run.outputAfter(2000)).toEqual(['1', '1'])
+})
+
+test('an instance with watermarks takes over when the one with stream time has left', async () => {
+  await using run = await scenario({ in: 3 })
+  const older = run.start(rekeyedCount, { time: 'stream-time' })
+  await run.cluster.advance(1000)
+  const newer = run.start(rekeyedCount)
+  await run.cluster.advance(3000)
+  expect([older.tasks().length, newer.tasks().length]).toEqual([6, 0])
+  expect(newer.warnings.join()).toContain('streams-upgrade-waiting')
+  await older.app.close()
+  for (const partition of [0, 1, 2]) await run.write('in', partition, [10, 110, 210])
+  expect(await run.outputAfter(5000)).toEqual(['0=3', '100=3'])
+})
+
+test('each record passes once, without stamps, if an instance with stream time joins and leaves', async () => {
+  await using run = await scenario({ in: 2 })
+  const define: Definition = ({ stream }) => {
+    const all = stream('in').repartition({ name: 'all' })
+    counted(all)
+    return all
+  }
+  const options = { guarantee: 'exactly-once', idlePartitionMs: 1e9 } as const
+  await run.write('in', 0, [1, 50, 60])
+  const first = run.start(define, options)
+  await run.cluster.advance(2000)
+  await run.write('in', 1, [2, 3])
+  expect(await run.outputAfter(3000)).toEqual(['1', '2', '3']) // 50 and 60 wait at lower offsets
+  const second = run.start(define, { ...options, time: 'stream-time' })
+  await run.cluster.advance(3000)
+  expect(first.tasks()).toEqual([])
+  expect(first.warnings.join()).toContain('streams-upgrade-waiting')
+  await run.write('in', 0, [70])
+  await run.cluster.advance(100)
+  await second.app.close()
+  await run.cluster.advance(2000)
+  await run.write('in', 0, [90])
+  await run.write('in', 1, [80])
+  expect(await run.outputAfter(3000)).toEqual(['1', '2', '3', '50', '60', '70', '80'])
+  expect(run.output.flatMap(({ headers }) => headers)).toEqual([])
 })

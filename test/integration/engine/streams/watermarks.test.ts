@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { serde } from '../../../../src/engine/client/serde.ts'
 import { textTopic } from '../../../property/streams/query-topology.ts'
-import { counted, type Definition, rekeyed, rekeyedCount, scenario, times } from './scenario.ts'
+import { counted, rekeyed, rekeyedCount, scenario, times } from './scenario.ts'
 import { utf8 } from '../../../../src/base/bytes.ts'
 import { partitionOfKey } from '../../../../src/core/client/murmur2.ts'
 
@@ -228,32 +228,6 @@ test.each(['skip', 'fail'] as const)(
     if (action === 'fail') expect(instance.tasks).toThrow('bad key')
   },
 )
-
-test('each record passes once, without stamps, while the group changes between stream time and watermarks', async () => {
-  await using run = await scenario({ in: 2 })
-  const define: Definition = ({ stream }) => {
-    const all = stream('in').repartition({ name: 'all' })
-    counted(all)
-    return all
-  }
-  const options = { guarantee: 'exactly-once', idlePartitionMs: 1e9 } as const
-  await run.write('in', 0, [1, 50, 60])
-  const first = run.start(define, options)
-  await run.cluster.advance(2000)
-  await run.write('in', 1, [2, 3])
-  expect(await run.outputAfter(3000)).toEqual(['1', '2', '3']) // 50 and 60 wait at lower offsets
-  const second = run.start(define, { ...options, time: 'stream-time' })
-  expect(await run.outputAfter(3000)).toEqual(['1', '2', '3', '50', '60'])
-  expect(first.warnings.join()).toContain('streams-watermarks-off')
-  await run.write('in', 0, [70])
-  await run.cluster.advance(100)
-  await second.app.close()
-  await run.cluster.advance(2000)
-  await run.write('in', 0, [90])
-  await run.write('in', 1, [80])
-  expect((await run.outputAfter(3000)).slice(5)).toEqual(['70', '80'])
-  expect(run.output.flatMap(({ headers }) => headers)).toEqual([])
-})
 
 test('a topology that does not use time writes no stamps or markers', async () => {
   await using run = await scenario({ in: 2 })
