@@ -56,9 +56,7 @@ export class AppendTimeTracker {
       if (next >= end) break
     }
     this.#dateUpTo(end)
-    if (this.#times.entries().length < this.#thinAtCount) return
-    this.#times = new AppendTimes(this.#times.thinned(this.#log.segments(), recentCount))
-    this.#thinAtCount = this.#times.entries().length + recentCount
+    if (this.#times.entries().length >= this.#thinAtCount) this.#thin(this.#log.segments())
   }
 
   /** Dates the records that have no time yet. */
@@ -101,12 +99,19 @@ export class AppendTimeTracker {
     if (this.#stored?.start === start && this.#times.end() <= log.endOffset())
       return this.#stored.entries
     this.#times.truncateTo(log.endOffset())
-    const entries = this.#times.thinned(log.segments(), 1).flatMap(({ next, atMs }) => {
+    const segments = log.segments()
+    this.#thin(segments)
+    const entries = this.#times.thinned(segments, 1).flatMap(({ next, atMs }) => {
       const epoch = log.epochs().epochAt(offset(next - 1))
       return epoch === undefined ? [] : [[next, epoch, atMs] as const]
     })
     this.#stored = { start, entries }
     return entries
+  }
+
+  #thin(segments: readonly SegmentView[]): void {
+    this.#times = new AppendTimes(this.#times.thinned(segments, recentCount))
+    this.#thinAtCount = this.#times.entries().length + recentCount
   }
 
   #dateUpTo(next: Offset): void {

@@ -27,6 +27,8 @@ export const boundedTables: ReadonlySet<string> = new Set([
   // These two are not bounded. As in Kafka, a compacted log keeps an entry for each leader epoch in which it was written.
   'EpochHistory',
   'LogTable.segments',
+  // Two entries for each segment of a log, and the latest few.
+  'AppendTimes',
   // Swept at the next rejection.
   'RejectionMonitor.#streaks',
   // Observers of the quorum that have stopped fetching are swept when the next one joins.
