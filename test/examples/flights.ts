@@ -20,7 +20,7 @@ builder
   .aggregate(
     () => none,
     ({ count, delay }, flight) => ({ count: count + 1, delay: delay + flight.delay }),
-    { store: 'delays', value: serde.json<typeof none>() },
+    { store: 'delays' },
   )
   .toStream()
   .mapValues(({ count, delay } = none) => ({ count, minutes: Math.round(delay / count) }))

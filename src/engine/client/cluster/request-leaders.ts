@@ -16,7 +16,7 @@ import { Backoff } from '../../runtime/backoff.ts'
 import { sleep } from '../../runtime/sleep.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { SluiceError } from '../errors.ts'
-import { type Deadline } from './deadline.ts'
+import { cancelled, type Deadline } from './deadline.ts'
 
 /** A query about one partition. */
 export interface PartitionQuery {
@@ -117,7 +117,8 @@ async function sendOne<I, T>(
   try {
     return await call.send(leader, call.queries)
   } catch (cause) {
-    if (!(cause instanceof TransportFault) || cause.code === 'cancelled') throw cause
+    if (!(cause instanceof TransportFault)) throw cause
+    if (cause.code === 'cancelled') throw cancelled('querying partition leaders', 'unknown')
     const isCertain = faultOutcome(cause) === 'refused'
     return reject(isCertain ? 'BROKER_NOT_AVAILABLE' : call.onFault, cause.message)
   }

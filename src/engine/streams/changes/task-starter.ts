@@ -90,8 +90,8 @@ export class TaskStarter {
   }
 
   /**
-   * State without offsets means that the offsets are lost. Without transactions, a crash in the first commit would leave
-   * the same picture, so such a task commits its start offset before it writes any row.
+   * State without offsets means that the offsets are lost. A task therefore commits its start offset before it writes any
+   * row: a store may write one when it opens, and a crash without a transaction may keep rows but not their offsets.
    */
   async #beginWithoutOffsets({ planned, signal }: TaskStart, context: TaskContext): Promise<void> {
     const { client, options } = this.#app
@@ -99,7 +99,7 @@ export class TaskStarter {
     const deps = { ...options, cluster: client.connection(), admin, signal }
     const error = readsUserTopic(planned) ? await offsetsLostError(planned, deps) : undefined
     const [topic] = planned.topics
-    if (error === undefined && (context.isTransactional || planned.changelogs.size === 0)) return
+    if (error === undefined && planned.changelogs.size === 0) return
     // This member may have been fenced, and the task's new owner may have committed.
     if ((await this.#group.committed(planned, signal)).length > 0 || topic === undefined) return
     if (error !== undefined) throw error

@@ -3,6 +3,7 @@
  * offsets form one transaction. If it fails, none of them takes effect, and the tasks restart from the last commit.
  */
 import { type Admin } from '../../client/admin/admin.ts'
+import { isAuthorizationError } from '../../client/cluster/permissions.ts'
 import { type Producer } from '../../client/producer/producer.ts'
 import { type ProducerRecord } from '../../client/records.ts'
 import { type BytesTopic } from '../../client/topic-handle.ts'
@@ -96,7 +97,7 @@ export class TransactionalWriter {
         // The transactional ID contains this thread's member ID, so there can be no newer instance.
         await this.#producer.close()
         this.#producer = this.#newProducer()
-      } else if (isFencedPermanently(failure)) throw failure // restoring the tasks cannot help
+      } else if (isFencedPermanently(failure) || isAuthorizationError(failure)) throw failure // restoring the tasks cannot help
       throw new TransactionUndone('a transaction did not commit', { cause })
     }
   }
