@@ -250,14 +250,13 @@ class OrdinaryYear {
     await Promise.all(readers.map(async (reader) => this.#operator.retryDeadLetters(reader)))
   }
 
-  /** The former group is abandoned once it has caught up, and nobody deletes it. */
+  /** A former group is abandoned once it has caught up, and is never deleted. */
   async #replaceAnalytics(): Promise<void> {
     await this.#storefront.trade(0.3)
     await this.#settle()
-    const former = this.#services[programs.length]
-    if (former?.isRunning === true) {
+    for (const former of this.#services.slice(programs.length).filter((one) => one.isRunning)) {
       await former.stop()
-      this.#services.splice(programs.length, 1)
+      this.#services.splice(this.#services.indexOf(former), 1)
       this.#world.checker.removeReader(former.program.name, [])
     }
     const service = new Service(this.#world, analyticsProgram(`analytics-${this.#groupCount++}`))

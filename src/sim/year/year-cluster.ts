@@ -22,6 +22,8 @@ export const dayMs = 86_400_000
 export const stopModes = ['shutdown', 'kill', 'power-loss'] as const
 
 const waitMsMax = 60_000
+/** Longer than a producer's delivery timeout. */
+const simulatedStopMs = 130_000
 
 interface YearPlan {
   readonly shape: NodesShape
@@ -39,6 +41,7 @@ export class YearCluster {
   readonly #skipper: TimeSkipper
   readonly #violate: (violation: Violation) => void
   readonly #timers = new WeakMap<SimProcess, Set<() => void>>()
+  #stoppedAtMs = 0
 
   constructor(scheduler: SimScheduler, plan: YearPlan, violate: (violation: Violation) => void) {
     this.#skipper = new TimeSkipper(scheduler, plan.pace)
@@ -65,8 +68,13 @@ export class YearCluster {
       .slice(0, this.nodes.length)
       .map(({ host, port }) => `${host}:${port}`)
     const own = this.#withSkips(present(machine.process(), 'a client process'), ports)
+    const { skips: strict } = own.clock
+    const skips: Clock['skips'] = strict && {
+      ...strict,
+      limit: (msMax) => strict.limit(() => (this.#isLongStop() ? Infinity : msMax())),
+    }
     const background = this.#plan.hasBackgroundTimers === true && { background: own.clock }
-    const clock = { ...own.clock, ...background }
+    const clock = { ...own.clock, ...background, ...(skips && { skips }) }
     return { client: new ClusterClient({ ...own, clock }, { bootstrap, clientId }), machine }
   }
 
@@ -107,6 +115,7 @@ export class YearCluster {
     this.sim.telemetry.note(node.host, mode)
     if (mode === 'shutdown') await node.node?.shutdown()
     this.sim.stop(node, mode === 'shutdown' ? 'kill' : mode)
+    this.#stoppedAtMs = this.sim.clock.nowMs()
   }
 
   /** The newest image of any running node. */
@@ -129,6 +138,12 @@ export class YearCluster {
   censusRoot(name: string, machine: SimMachine, owner: unknown): CensusRoot {
     const timers = this.#timers.get(present(machine.process(), `the process of ${name}`))
     return new CensusRoot(name, [owner, timers])
+  }
+
+  /** A handler that waits for a stopped cluster prevents skips only until its writes have timed out. */
+  #isLongStop(): boolean {
+    const isStopped = this.nodes.every(({ shouldRun }) => !shouldRun)
+    return isStopped && this.sim.clock.nowMs() > this.#stoppedAtMs + simulatedStopMs
   }
 
   #withSkips(process: SimProcess, ports: Ports): Ports {
