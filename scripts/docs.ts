@@ -17,6 +17,7 @@ const generators: Readonly<Record<string, () => Promise<readonly Page[]>>> = {
   cli: async () => (await import('./docs/cli.ts')).cliPages(),
   metrics: async () => [(await import('./docs/metrics.ts')).metricsPage()],
   events: async () => [(await import('./docs/log-events/page.ts')).logEventsPage()],
+  warnings: async () => [(await import('./docs/warnings/page.ts')).warningsPage()],
   errors: async () => [(await import('./docs/errors.ts')).errorsPage()],
   kafka: async () => [(await import('./docs/kafka-compatibility.ts')).compatibilityPage()],
   sdk: async () => (await import('./docs/sdk.ts')).sdkPages(),

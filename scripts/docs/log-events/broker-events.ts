@@ -3,10 +3,12 @@ import { debug, error, info, type LogEvents, warn } from './entry.ts'
 
 export const replicationEvents: LogEvents = {
   'follower-gone': warn(
+    'waits',
     'A follower appears to have crashed, so this leader removes it from the ISR early.',
     'Check the broker in `brokerId`. It rejoins once it has caught up.',
   ),
   'leader-hands-over': warn(
+    'waits',
     'A demoted leader is giving up a partition that has too few in-sync replicas.',
     "Check that the other brokers can reach this broker's advertised address.",
   ),
@@ -25,75 +27,93 @@ export const replicationEvents: LogEvents = {
 
 export const storageEvents: LogEvents = {
   'directory-space': warn(
+    'waits',
     "A directory's free space crossed a threshold. `level` is `low` or `full`, or `roomy` in the `info` event that ends the shortage.",
     'See [Recover from a full disk](../operations/full-disk.md).',
   ),
   'ballast-released': warn(
+    'waits',
     'The disk is full, so the broker deleted its ballast file to gain space.',
     'See [Recover from a full disk](../operations/full-disk.md).',
   ),
   'no-ballast': warn(
+    'advice',
     'The ballast file could not be created.',
     "Check the disk's free space, and that the directory is writable.",
   ),
   'node-waits-for-room': error(
+    'waits',
     'The metadata directory cannot be opened, because its disk is full.',
     '[Free some space](../operations/full-disk.md#if-the-broker-does-not-start). No restart is needed.',
   ),
   'broker-waits-for-room': error(
+    'waits',
     'A log directory cannot be opened, because its disk is full.',
     '[Free some space](../operations/full-disk.md#if-the-broker-does-not-start). No restart is needed.',
   ),
   'directory-takes-no-writes': error(
+    'stops',
     'A write to a log directory failed, because its disk is full or failing, or the process is out of open files or memory.',
     'With `willReopen: true`, [free some space](../operations/full-disk.md) or raise the limit that `cause` names. Otherwise remove the cause and restart, or [replace the disk](../operations/replace-failed-disk.md).',
   ),
   'directory-not-opened': error(
+    'stops',
     'A log directory could not be opened. The broker runs without it.',
     'Read `cause`. Mount or [replace the disk](../operations/replace-failed-disk.md#brokers-with-several-log-directories), and restart.',
   ),
   'directory-not-reopened': error(
+    'stops',
     'A directory could not be reopened after a failed write.',
     'Free more space, or raise `ulimit -n`. For any other `cause`, check the disk and restart the node.',
   ),
   'directory-failure-not-marked': error(
+    'requested',
     'A failed directory could not be marked as failed, so the next start may not notice that records with `flush=interval` were lost.',
     'If a topic uses `flush=interval`, reboot the host or [replace the disk](../operations/replace-failed-disk.md) before you restart the node.',
   ),
   'log-directory-damaged': error(
+    'hardware',
     "At startup, a directory's logs may lack acknowledged records. They cannot lead until they have caught up from an intact replica.",
     'Keep the other replicas running until `sluice doctor` reports no problem. Check the disk, and that it honors fsync.',
   ),
   'log-damaged-in-journal': error(
+    'hardware',
     "At startup, a log's latest records could not be recovered from the journal. The log ends before them until it has caught up.",
     'Keep the other replicas running until `sluice doctor` reports no problem. Check the disk, and that it honors fsync.',
   ),
   'extent-damaged': error(
+    'hardware',
     'A range of a log is corrupt, or cannot be read because of `cause`. The replica is rebuilt from the leader.',
     'Check the disk. See [Integrity checks](../operations/storage.md#integrity-checks).',
   ),
   'quarantine-lifted': info('A quarantined range of a log is intact, and is served again.'),
   'log-write-failed': error(
+    'stops',
     'An append or a truncation failed.',
     'Read `cause`, and check the disk with `sluice logdirs list`.',
   ),
   'log-read-failed': warn(
+    'stops',
     'A read failed with an I/O error.',
     'Read `cause`, and check the disk with `sluice logdirs list`.',
   ),
   'log-not-created': error(
+    'waits',
     'A new replica could not be created. The broker keeps trying.',
     'Read `cause`, and check the disk with `sluice logdirs list`.',
   ),
   'log-not-found': error(
+    'stops',
     "A replica that may have a partition's latest records is in a directory that could not be opened.",
     'Restart the node when that directory can be opened.',
   ),
   'directory-rolled-back': error(
+    'hardware',
     'The directory was restored from an older copy. Its logs are not trusted until they have caught up with other replicas.',
     'Keep the other nodes running. Partitions without another replica have lost their later records. See [Restore a disk from a copy](../operations/restore-disk-copy.md).',
   ),
   'replica-diverged': error(
+    'stops',
     'The leader lacks committed records of this follower, although no unclean election took place. The follower keeps them, and does not replicate.',
     '[Choose the history that continues](../operations/restore-disk-copy.md#a-replica-has-diverged).',
   ),
@@ -101,42 +121,52 @@ export const storageEvents: LogEvents = {
     'An erasure pass has removed all records that were deleted before it began from the files of this broker.',
   ),
   'erasure-incomplete': warn(
+    'waits',
     'Deleted records may remain on disk after an erasure pass. The broker retries within ten minutes.',
     'Fix the logged reason. See [Erasure is overdue](../operations/erasure.md#erasure-is-overdue).',
   ),
   'checkpoint-file-failed': warn(
+    'waits',
     'A replica or quorum checkpoint could not be read or written. After a restart, elections may wait for more replicas.',
     'Read `cause`, and check the disk with `sluice logdirs list`.',
   ),
   'log-not-dropped': warn(
+    'advice',
     'The files of a deleted or moved replica could not be removed.',
     'Read `cause`, and check the disk with `sluice logdirs list`.',
   ),
   'log-not-compacted': warn(
+    'waits',
     'The compaction of a log failed.',
     'Read `cause`, and check the disk with `sluice logdirs list`.',
   ),
   'log-move-failed': warn(
+    'stops',
     'A move between log directories failed.',
     'Check both disks with `sluice logdirs list`, and repeat the move if it has ended.',
   ),
   'producers-throttled': warn(
+    'waits',
     'A new idempotent producer has to wait, because too many have written in the last five minutes. Logged at most every ten minutes.',
     'Make the client reuse its producer. See [State that clients create](limits-memory.md#state-that-clients-create).',
   ),
   'producers-not-loaded': warn(
+    'stops',
     "The state of a partition's idempotent producers could not be read. The partition accepts no writes until it is.",
     'Read `cause`, and check the disk with `sluice logdirs list`.',
   ),
   'stray-segments': warn(
+    'advice',
     'At startup, a directory has segment files that no log refers to.',
     'Nothing after a crash. Otherwise stop the node and run `sluice log verify`.',
   ),
   'stray-files-removed': warn(
+    'advice',
     'The broker deleted segment files that no log refers to.',
     'Nothing. See `stray-segments`.',
   ),
   'stray-log-removed': warn(
+    'requested',
     'The broker deleted the log of a partition that is not assigned to it.',
     'Nothing, if the topic was deleted or reassigned while the broker was down. Otherwise run `sluice why broker ID`.',
   ),
@@ -155,42 +185,52 @@ export const storageEvents: LogEvents = {
 
 export const groupsEvents: LogEvents = {
   'transaction-timed-out': warn(
+    'stops',
     'The coordinator aborted a transaction that was open for too long.',
     'Check that producer. If it is only slow, raise its transaction timeout.',
   ),
   'group-topics-not-made': warn(
+    'waits',
     'The internal topics of a Streams application could not be created.',
     'Fix what `message` names, such as a missing ACL or too few brokers.',
   ),
   'configs-unconfirmed': warn(
+    'waits',
     'The broker has not caught up with an active controller within `waitMs`. Until it does, it postpones retention, compaction and the start of new share groups.',
     'Run `sluice quorum status`. With ACLs, check that every node is a super user.',
   ),
   'job-statuses-evicted': warn(
+    'known-fault',
     'Job statuses and results were deleted before their retention had ended. Logged at most once a minute.',
     'Return smaller results, or raise `share.coordinator.job.status.max.bytes`.',
   ),
   'ordered-topic-expanded': warn(
+    'known-fault',
     'Partitions were added to the topic of a queue that is ordered by key, so some keys have moved.',
     'Check whether jobs ran out of order. `sluice.share.key.strict` rejects this while jobs are unfinished.',
   ),
   'share-records-gone': warn(
-    'Records were deleted, usually by retention, before a share group had processed them.',
+    'kafka',
+    'Records were deleted before a share group had processed them: on request, or by a retention that does not spare them, as for Kafka’s share consumers.',
     "Raise the topic's retention, or add workers. `reason` has the lost offsets.",
   ),
   'share-records-given-up': warn(
+    'kafka',
     "A Kafka share consumer's record was discarded at its delivery limit.",
     'To keep such records, set `errors.deadletterqueue.topic.name` on the group.',
   ),
   'share-dead-letter-waits': warn(
+    'waits',
     'The broker cannot write a dead-letter record, and keeps trying.',
     'Create or repair the dead-letter topic, as `reason` says.',
   ),
   'schemas-are-unreadable': error(
+    'stops',
     'A batch of `_schemas` cannot be decompressed, so the registry cannot load.',
     'Read `cause`. If a codec is missing, install Sluice with its optional dependencies and restart.',
   ),
   'schemas-are-damaged': warn(
+    'stops',
     'The topic `_schemas` has inconsistent records, such as one ID with two schemas.',
     'Check the subjects that `reason` names with `sluice schema show`, and register the right schemas again.',
   ),
@@ -206,26 +246,32 @@ export const groupsEvents: LogEvents = {
 
 export const schedulesEvents: LogEvents = {
   'schedule-blocked': warn(
+    'waits',
     'A schedule cannot write to its topic.',
     'Fix what `reason` names. See [Blocked schedules](../guides/schedule-guarantees.md#blocked-schedules).',
   ),
   'schedule-occurrences-skipped': warn(
+    'known-fault',
     'A schedule skipped occurrences after an outage.',
     'If they were needed, send those jobs yourself. See [Missed occurrences](../guides/schedule-guarantees.md#missed-occurrences).',
   ),
   'scheduled-records-late': warn(
+    'waits',
     'Scheduled records are overdue, because their partition is not accepting writes.',
     'Run `sluice doctor`. They are delivered when the partition recovers.',
   ),
   'scheduled-records-dead': warn(
+    'waits',
     'Scheduled records could not be delivered, and became dead-letter records.',
     'Fix what `reason` names, then [retry them](../guides/dead-letter-queues.md#undeliverable-scheduled-records).',
   ),
   'scheduled-batch-unreadable': error(
+    'known-fault',
     'A batch of `__scheduled` cannot be decoded. This replica skips its records.',
     'Check that this node does not run an older release than the others. Otherwise report a bug.',
   ),
   'schedule-index-failed': warn(
+    'waits',
     'The index of scheduled records failed. It is deleted and rebuilt from the log.',
     'If it repeats, check the disk that holds `path`.',
   ),
@@ -236,50 +282,62 @@ export const schedulesEvents: LogEvents = {
 
 export const objectStoreEvents: LogEvents = {
   'object-store-failed': error(
+    'waits',
     'Requests to the object store fail. It is an error at startup, and a warning later.',
     'Read `reason`. See [The object store is failing](../operations/alerts-backups.md#the-object-store-is-failing).',
   ),
   'old-records-not-read': warn(
+    'waits',
     'Remote data could not be read. Its consumers wait.',
     'Read `reason`. See [When the store is unavailable](../operations/object-store-outages.md).',
   ),
   'object-damaged': error(
+    'hardware',
     'An object of tiered storage is corrupt.',
     'Run `sluice backup verify`. Put the object back, or skip it with `sluice topic delete-records`.',
   ),
   'old-records-given-up': warn(
+    'requested',
     'A partition discarded its remote data, as a `begin-anew` object requested.',
     'Nothing, if you [requested it](../operations/object-store-outages.md#a-wrong-or-empty-store). Otherwise check who can write to the store.',
   ),
   'objects-set-aside': warn(
+    'hardware',
     'A new leader lacks records that the store has, so they were set aside.',
     '[Restore them](../operations/restore-tiered-topics.md#deleted-topics-and-unclean-elections) before they expire, if you need them.',
   ),
   'restore-point-failed': warn(
+    'waits',
     'Attempts to take a restore point failed. The first failure has the level `info`.',
     'Read `reason`. See [Backups are stale](../operations/alerts-backups.md#backups-are-stale).',
   ),
   'restore-point-partial': warn(
+    'advice',
     'A restore point lacks topics or groups, because partitions were unavailable.',
     'Run `sluice doctor`. See [Partial restore points](../operations/partial-backups.md#partial-restore-points).',
   ),
   'backup-omits-credentials': warn(
+    'advice',
     "Restore points do not include the users' credentials.",
     'Set `backup.encryption.key` on all nodes.',
   ),
   'backup-sweep-failed': warn(
+    'advice',
     'Objects that no restore point needs could not be deleted.',
     'Check that the nodes may list and delete objects in the store.',
   ),
   'mirror-stopped': error(
+    'stops',
     'A mirror partition stopped, and does not resume.',
     'See [A mirror has stopped](../operations/alerts-mirrors.md#a-mirror-has-stopped).',
   ),
   'mirror-waits': warn(
+    'waits',
     'A mirror partition cannot copy records, and keeps trying.',
     'Read `reason`. See [A mirror is waiting](../operations/alerts-mirrors.md#a-mirror-is-waiting).',
   ),
   'mirror-leaves-out': warn(
+    'advice',
     'A mirror omits settings, ACLs, groups or other state of its source.',
     'Create what `reason` names yourself before you promote. See [A mirror is partial](../operations/alerts-mirrors.md#a-mirror-is-partial).',
   ),

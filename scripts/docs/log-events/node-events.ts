@@ -3,83 +3,103 @@ import { debug, error, info, type LogEvents, warn } from './entry.ts'
 
 export const nodeEvents: LogEvents = {
   'node-failed': error(
+    'stops',
     'The node hit an unrecoverable fault and is exiting.',
     'Fix what `cause` names, and restart the node. If it is a failed assertion, report a bug with this line.',
   ),
   'clock-skewed': warn(
+    'waits',
     'The host’s clock is `aheadMs` ahead of the cluster time, or behind if that is negative. The node uses the cluster time.',
     '[Synchronize the clock](../operations/clocks.md#a-clock-is-wrong).',
   ),
   'clock-unconfirmed': warn(
+    'waits',
     'The hosts’ clocks disagree, and no majority shows which is right.',
     '[Synchronize the clocks, or start another node](../operations/clocks.md#the-time-is-unconfirmed).',
   ),
   'clock-agreed': info('The host’s clock agrees with the cluster time again.'),
   defect: error(
+    'stops',
     'An uncaught exception is ending the process. This is a bug.',
     'Restart the node, and report the bug with this line.',
   ),
   'background-work-failed': error(
+    'stops',
     'A background task failed unexpectedly, so its node or client component stops.',
     'Read `name` and `cause`, and restart the process. Report a bug unless the cause is an I/O fault.',
   ),
   'shutdown-failed': error(
+    'stops',
     'The node failed while it was shutting down, and exits.',
     'Read `cause`. The next start recovers as after a crash.',
   ),
   'further-broker-ended': error(
+    'waits',
     'An additional broker process exited and will be restarted.',
     "If it repeats, read `reason` and that broker's earlier events, and check the host's memory.",
   ),
   'further-brokers-wait': warn(
+    'waits',
     'The additional processes of `broker.processes` cannot start at this `metadata.version`.',
     'Run `sluice features upgrade`.',
   ),
   'settings-remark': warn(
+    'input',
     "A setting in the node's configuration is ignored or questionable.",
     'Correct or remove the setting that `remark` names.',
   ),
   'configs-ignored': warn(
+    'kafka',
     'A client set a broker, topic or group config that is accepted but has no effect.',
     'Do not rely on the configs in `keys`. See [Kafka compatibility](kafka-compatibility.md#settings).',
   ),
   'meta-properties-not-written': warn(
+    'advice',
     "A controller could not write `meta.properties`, which only Kafka's tools read.",
     'Make the metadata directory writable if you use `kafka-metadata-quorum.sh`.',
   ),
   'request-failed': error(
+    'stops',
     'A request failed with an unexpected exception.',
     'Report a bug with `cause`.',
   ),
   'http-request-failed': error(
+    'stops',
     'An HTTP request failed with an unexpected exception.',
     'Report a bug with `path` and `cause`.',
   ),
   'http-routes-not-loaded': error(
+    'stops',
     'The console and the JSON API could not be loaded.',
     "Check that the package's files are complete and readable, and restart the node.",
   ),
   'authentication-failed': warn(
+    'stops',
     'A client failed SASL authentication. Each address is logged at most once a minute.',
     'Correct the credentials of the client at `peer`. `sluice top --sort errors` lists all such clients.',
   ),
   'client-refused': warn(
+    'stops',
     'A connection was rejected, for example at the connection limit. Repeats from one address are counted instead of logged.',
     'Read `why`. Run `sluice doctor connect` on the host in `peer`, or see the [connection limits](limits-requests.md#connections).',
   ),
   'node-asks-again': warn(
+    'waits',
     "Another node keeps rejecting this node's requests.",
     'Read `code` and `reason`. See [Troubleshooting](../operations/troubleshooting-nodes.md#a-node-does-not-start-or-join).',
   ),
   'connection-ended': warn(
+    'waits',
     'A connection to another node ended. It is a warning only if a TLS certificate was not trusted.',
     "Read `message`, and check both nodes' [certificates](../security/tls.md).",
   ),
   'grpc-version-untested': warn(
+    'advice',
     'The installed `@grpc/grpc-js` is not the tested version, so the faster message path is off. The SDK logs this too.',
     'Install the version in `tested`.',
   ),
   'nodejs-version-untested': warn(
+    'advice',
     'The node does not run on the tested major version of Node.js, so its faster socket paths and its tuning of V8 are off. It uses more CPU time and memory.',
     'Run the node on the version in `tested`.',
   ),
@@ -101,34 +121,42 @@ export const nodeEvents: LogEvents = {
 
 export const securityEvents: LogEvents = {
   certificate: warn(
+    'advice',
     "A TLS certificate's subject and validity. It is a warning only if the certificate expires soon or is not yet valid.",
     "[Renew it](../operations/alerts-cluster.md#a-certificate-is-expiring), or check the host's clock.",
   ),
   'certificates-unusable': error(
+    'waits',
     'A replaced TLS certificate could not be loaded. The old one is still in use.',
     'Fix the file that `reason` names before the node restarts.',
   ),
   'token-keys-missing': error(
+    'stops',
     "The OAuth issuer's keys could not be fetched.",
     'Check that the node can reach `url` and trusts its CA.',
   ),
   'oauth-audience-not-checked': warn(
+    'known-fault',
     'Tokens that were issued for other applications are accepted.',
     'Set `sasl.oauthbearer.expected.audience`.',
   ),
   'jaas-option-ignored': warn(
+    'input',
     'An option in `sasl.jaas.config` is unsupported or unusable.',
     'Correct or remove the option that `reason` names.',
   ),
   'super-user-is-nobody': warn(
+    'input',
     'An entry of `super.users` can never match a principal.',
     'Correct it as `reason` says.',
   ),
   'metadata-permissions-unchanged': warn(
+    'known-fault',
     'Files of the metadata directory, which holds credentials, could not be made private.',
     "Make the node's user the owner of that directory and its files, and restart.",
   ),
   'audit-lines-lost': error(
+    'known-fault',
     'Audit records could not be written to the audit topic.',
     'Read `cause` and run `sluice doctor`. See [Audit log](../security/audit-log.md).',
   ),
@@ -137,66 +165,82 @@ export const securityEvents: LogEvents = {
 
 export const quorumEvents: LogEvents = {
   'quorum-without-leader': warn(
+    'waits',
     'The node knows of no active controller.',
     'Start the controllers in `silent`. See [No controller is active](../operations/troubleshooting.md#no-controller-is-active).',
   ),
   'quorum-not-a-voter': warn(
+    'advice',
     'This controller started as an observer, because it is new or has a new disk.',
     'Run `sluice quorum add-voter ID`. After a disk replacement, [remove the old voter first](../operations/replace-failed-disk.md#4-make-the-controller-a-voter-again).',
   ),
   'topic-deletion-unconfirmed': warn(
+    'known-fault',
     'A broker neither confirmed the deletion of `topics` nor was fenced before the request had to return. It may still acknowledge records for them.',
     'Check the network between the brokers. Wait until `sluice doctor` reports no problem before you reuse the names.',
   ),
   'quorum-election-delayed': warn(
+    'waits',
     'A bare majority of the voters is running, and waits for one more. `reason` is `restarted` if any of them may have an older copy of its disk, and `stale` if one does.',
     'Start the other controllers. See [Restore a disk from a copy](../operations/restore-disk-copy.md#when-an-election-waits).',
   ),
   'quorum-short-of-mark': warn(
+    'hardware',
     "This voter's metadata log is shorter than what it acknowledged. It catches up from the leader.",
     'Keep the other controllers running until `sluice quorum status` shows no lag. Check that the disk honors fsync.',
   ),
   'metadata-state-lost': error(
+    'hardware',
     'The node has no intact metadata snapshot, and the start of its metadata log is deleted. It does not vote until it has fetched the state from the leader.',
     'Keep the other controllers running, and check the disk. If most controllers are affected, [recover the quorum](../operations/recover-lost-quorum.md).',
   ),
   'quorum-stopped': error(
+    'stops',
     'A write to the metadata log failed, so this node left the quorum.',
     'If the disk is full, free some space, and the node resumes. Otherwise [replace the disk](../operations/replace-failed-disk.md).',
   ),
   'quorum-fetch-damaged': warn(
+    'waits',
     'Metadata records from the leader were invalid, and were not stored.',
     "If it repeats, run `sluice log verify` on the leader's metadata directory, and check the network.",
   ),
   'snapshot-damaged': error(
+    'hardware',
     "A metadata snapshot is corrupt. The node uses an older one, or the leader's state.",
     'Check the disk. See [The metadata log](../operations/metadata-log.md).',
   ),
   'snapshot-failed': warn(
+    'waits',
     'A metadata snapshot could not be written.',
     'Check the free space and the health of the metadata disk.',
   ),
   'snapshot-not-taken': warn(
+    'waits',
     'A snapshot from the leader could not be stored or decoded.',
     "If it repeats, check the metadata disk that `cause` points to: this node's or the leader's.",
   ),
   'broker-not-registered': warn(
+    'waits',
     'The broker has not joined the cluster yet, and keeps trying.',
     'Read `reason`. Check that a controller is active and reachable.',
   ),
   'broker-registration-refused': warn(
+    'stops',
     'The controller rejected this broker, which stops.',
     'Fix what `message` names, such as a duplicate `node.id` or a wrong cluster ID, and restart.',
   ),
   'broker-unreachable': warn(
+    'waits',
     'This broker cannot connect to one that has just started.',
     'If it continues, check DNS and the advertised address of `brokerId`. See [Address changes](../operations/upgrades.md#address-changes).',
   ),
   'broker-fenced': warn(
+    'waits',
     'The controller fenced a broker that crashed or stopped sending heartbeats.',
     "Check that broker's process and host. `sluice why broker ID` shows the effect.",
   ),
   'unclean-election': warn(
+    'hardware',
     'A replica that may lack acknowledged records became leader.',
     'Run `sluice why topic NAME`, and produce the lost records again if you can. See [Unclean elections](../operations/replace-failed-disk.md#unclean-elections).',
   ),
@@ -207,6 +251,7 @@ export const quorumEvents: LogEvents = {
   'controller-active': info('This node became the active controller.'),
   'controller-inactive': info('This node is no longer the active controller.'),
   'broker-demoted': warn(
+    'waits',
     'The controller demoted a broker. `reason` is the cause, and `detail` the measurement.',
     'Run `sluice doctor`, which says what to check for that cause.',
   ),

@@ -25,11 +25,15 @@ const sections: Readonly<Record<string, LogEvents>> = {
   'SDK: stream processing': client.streamsEvents,
 }
 
+export const catalog: LogEvents = Object.fromEntries(
+  Object.values(sections).flatMap((one) => Object.entries(one)),
+)
+
 const levels = ['error', 'warn', 'info', 'debug']
 
 const introduction = `Nodes and the SDK log named events. The names are stable, so you can alert on them. The wording of their fields may change.
 
-A node's [log](../operations/monitoring.md#logs) has the name in \`msg\`. The SDK passes it to the client's [logger](../guides/client-configuration.md#logging). An event with several levels is listed with its highest.
+A node's [log](../operations/monitoring.md#logs) has the name in \`msg\`. The SDK passes it to the client's [logger](../guides/client-configuration.md#logging). An event with several levels is listed with its highest. The [kind](warnings.md) of a warning or an error says why Sluice may continue.
 
 Some events have a standard name and a deprecated one. Their lines keep the deprecated name in \`msg\`, so existing filters work, and have the standard name in the field \`event\`. To get the standard name of any line, use \`event\` if it is present: \`jq -r '.event // .msg'\`.`
 
@@ -40,11 +44,10 @@ export function logEventsPage(): Page {
   const blocks = Object.entries(sections).flatMap(([title, events]) => [
     `## ${title}`,
     table(
-      ['Event', 'Level', 'Meaning', 'What to do'],
+      ['Event', 'Level', 'Kind', 'Meaning', 'What to do'],
       Object.entries(events).toSorted(byLevelAndName).map(row),
     ),
   ])
-  const catalog = Object.fromEntries(Object.values(sections).flatMap((one) => Object.entries(one)))
   const problems = [
     ...catalogProblems(catalog, new Map(sources)),
     ...aliasProblems(catalog, standardEventNames),
@@ -59,29 +62,30 @@ function byLevelAndName([nameA, a]: Entry, [nameB, b]: Entry): number {
   return byLevel === 0 ? standardName(nameA).localeCompare(standardName(nameB), 'en') : byLevel
 }
 
-function row([name, { level, meaning, advice = '' }]: Entry): readonly string[] {
+function row([name, { level, kind, meaning, advice = '' }]: Entry): readonly string[] {
   const standard = standardName(name)
   const names =
     standard === name ? anchored(name) : `${anchored(standard)}<br>Deprecated: ${anchored(name)}`
-  return [names, level, meaning, advice]
+  const link = kind === 'various' ? 'warnings.md' : `warnings.md#${kind}`
+  return [names, level, kind === undefined ? '' : `[${kind}](${link})`, meaning, advice]
 }
 
 function anchored(name: string): string {
   return `<a id="${name}"></a>${code(name)}`
 }
 
-function standardName(name: string): string {
+export function standardName(name: string): string {
   return standardEventNames.get(name) ?? name
 }
 
 /** Checks that each deprecated name is an event, and that no two events share a name. */
 export function aliasProblems(
-  catalog: LogEvents,
+  events: LogEvents,
   aliases: ReadonlyMap<string, string>,
 ): readonly string[] {
-  const names = [...Object.keys(catalog), ...aliases.values()]
+  const names = [...Object.keys(events), ...aliases.values()]
   return [...aliases].flatMap(([name, standard]) => {
-    if (!Object.hasOwn(catalog, name))
+    if (!Object.hasOwn(events, name))
       return `${name} has a standard name, but is not in the catalog`
     return names.indexOf(standard) === names.lastIndexOf(standard)
       ? []
@@ -91,15 +95,15 @@ export function aliasProblems(
 
 /** Compares a catalog with source files, given by their paths. */
 export function catalogProblems(
-  catalog: LogEvents,
+  entries: LogEvents,
   sources: ReadonlyMap<string, string>,
 ): readonly string[] {
   const found = [...sources].map(([path, source]) => loggedEvents(path, source))
   const logged = found.flatMap(({ events }) => events)
   const unlisted = logged
-    .filter(({ name }) => !Object.hasOwn(catalog, name))
+    .filter(({ name }) => !Object.hasOwn(entries, name))
     .map(({ name, path }) => `${path} logs ${name}. Add it to scripts/docs/log-events`)
-  const mismatches = Object.entries(catalog).flatMap(([name, { level, meaning, advice }]) => {
+  const mismatches = Object.entries(entries).flatMap(([name, { level, meaning, advice }]) => {
     const used = logged.filter((event) => event.name === name).map((event) => event.level)
     if (used.length === 0) return `${name} is in the catalog, but nothing logs it`
     const highest = levels.find((one) => used.some((other) => other === one))

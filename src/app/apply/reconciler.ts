@@ -171,6 +171,7 @@ export class Reconciler {
               validateOnly,
               ...(this.#force && { force: true }),
             })
+      // @warning none: Passes on the warnings of `create-partitions`.
       for (const warning of response.warnings ?? [])
         this.#client.connection().ignored.warnAmbiguous(warning)
       return response.topics[0]?.error

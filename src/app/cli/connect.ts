@@ -62,10 +62,12 @@ function retryLogger(shell: Shell): Logger {
     warn: ({ what, reason }, event) => {
       if (typeof reason !== 'string') return
       if (event === 'ambiguous-argument') {
+        // @warning none: Passes on an event of the SDK.
         shell.warn({ code: 'CONFIG_WARNING', message: `Warning: ${reason}` })
         return
       }
       if (noticeEvents.includes(event)) {
+        // @warning none: Passes on another event of the SDK.
         shell.note(`Warning: ${reason}`)
         return
       }

@@ -72,6 +72,7 @@ const invisibleCharacters: readonly (readonly [RegExp, string])[] = [
 export function readPassword(path: string, note: Note): string {
   const line = firstLine(Buffer.from(readSecret(path)).toString().split(/\r?\n/), path)
   const what = invisibleCharacters.find(([pattern]) => pattern.test(line))?.[1]
+  // @warning input: A password file has a byte-order mark or a carriage return, which is part of the password.
   if (what !== undefined)
     note(
       `The password in ${path === '-' ? 'standard input' : path} contains ${what}, which is treated as part of the password. If that is unintended, save a copy as UTF-8 without a byte-order mark and with an LF or CRLF line ending. A password that was set from the original must be set again from the copy.`,

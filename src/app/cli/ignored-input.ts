@@ -62,6 +62,7 @@ export function reportIgnoredInput(program: Command): void {
       ...repeatedKeys(command),
       ...meaninglessOptions(command, given),
     ]
+    // @warning input: A repeated option or key takes its last value, or another option makes an option meaningless.
     for (const message of messages) warn(command, { code: 'INPUT_IGNORED', message })
   })
 }

@@ -12,6 +12,7 @@ export const configOption = [
 export async function readNodeConfig(shell: Shell, input: ConfigInput): Promise<LoadedConfig> {
   const { readConfig } = await import('../config/read-config.ts')
   const config = await readConfig(input)
+  // @warning none: Passes on the warnings about a node's configuration.
   for (const message of config.remarks) shell.warn({ code: 'CONFIG_WARNING', message })
   return config
 }

@@ -131,6 +131,7 @@ function credentialsOf(properties: Properties, shell: Pick<Shell, 'note'>): Sour
       !/^(clientId|clientSecret|scope|extension_.*)$/.test(name) &&
       !isIssuerTruststoreOption(name)
     )
+      // @warning input: A mirror does not use an option of `sasl.jaas.config`. If the source needs it, authentication fails.
       shell.note(
         `${name} in sasl.jaas.config is ignored. A mirror uses clientId, clientSecret, scope, extension_* and ssl.truststore.*.`,
       )
@@ -191,6 +192,7 @@ function tokenCaOf(
     return readIssuerCa(new Map([...ofLibrdkafka, ...options]))
   } catch (cause) {
     if (!(cause instanceof CertificateError)) throw cause
+    // @warning input: A mirror cannot use the truststore for its token endpoint. If the endpoint needs it, authentication fails.
     shell.note(`The truststore for the token endpoint is ignored. ${cause.message}`)
     return undefined
   }

@@ -36,6 +36,7 @@ export async function withClientWarnIfStale<T>(
 
 function warnOfNoController(shell: Shell, consequence: string): void {
   const message = `No controller is active, so ${consequence}. See: sluice doctor`
+  // @warning advice: No controller is active, so a description shows the last known state of the cluster.
   shell.warn({ code: 'NO_ACTIVE_CONTROLLER', message })
 }
 

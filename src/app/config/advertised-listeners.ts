@@ -5,6 +5,7 @@
 import { isWildcardHost, listenerNameOf, parseListener } from '../../base/listener-name.ts'
 import { type Settings } from '../../core/config/settings.ts'
 
+// @warning advice: Clients may be unable to use an address of `advertised.listeners`.
 export function advertisedListenerWarnings(
   settings: Pick<Settings, 'listeners' | 'advertised.listeners'>,
 ): readonly string[] {

@@ -220,6 +220,7 @@ function checkPatternEscapes(text: string, path: string): void {
   }
 }
 
+// @warning advice: `backup.topics` is set without an object store, so backups fail and `doctor` reports it.
 /** Not an error, because the broker serves clients, and its health report shows the failing backups. */
 function missingStoreWarnings(settings: Settings): readonly string[] {
   const isBroker = settings['process.roles'].includes('broker')

@@ -46,6 +46,7 @@ export async function scheduleDetailJson(
   }
 }
 
+// @warning requested: A change by another principal gives a schedule a new owner.
 /** Returns a warning if a change gives the schedule a new owner. */
 export function ownerWarnings({ previousPrincipal, principal, topic }: ChangedSchedule): string[] {
   if (previousPrincipal === undefined) return []

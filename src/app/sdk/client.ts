@@ -287,6 +287,7 @@ function warnProcess(
     event === 'still-waiting'
       ? `The client is retrying (${String(fields['what'])}): ${sentence.replace(/\.$/, '')}. If this persists, run: sluice doctor`
       : sentence
+  // @warning none: Passes on the events of a client without a logger.
   process.emitWarning(message, { type: 'SluiceWarning' })
 }
 

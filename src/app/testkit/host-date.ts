@@ -26,6 +26,7 @@ export class HostDateAdvisor {
     if (Math.abs(timeMs - host.wallMs()) >= Math.abs(timeMs - this.#clusterMs())) return
     this.#hasSeenHostDate = true
     const message = `A record's deliverAtMs seems to come from Date.now(). ${this.#advice()}`
+    // @warning input: A test scheduled a record by the host's date, but its cluster has another date.
     process.emitWarning(message, { type: 'SluiceWarning' })
   }
 

@@ -114,6 +114,7 @@ export function parseSettings(layers: readonly SettingLayer[]): ParsedSettings {
     layers.map((layer) => securityErrorIn(layer, values)).find((one) => one !== undefined) ??
     interBrokerError(layers, values)
   if (securityError !== undefined) return { ok: false, message: securityError }
+  // @warning none: Collects the warnings of the functions below.
   const warnings = [
     ...unused.warnings,
     ...layers.flatMap(ignoredKeyWarnings),
@@ -132,6 +133,7 @@ interface Malformed {
   readonly message: string
 }
 
+// @warning input: A malformed node setting belongs to a feature that is off.
 /** Returns a warning for each malformed value, or an error if the node would use one. */
 function unusedWarnings(
   malformed: readonly Malformed[],
@@ -323,6 +325,7 @@ function identity(key: string): string {
   return key
 }
 
+// @warning advice: A replica selector is not supported, so consumers fetch from the leader.
 function selectorWarnings({ 'replica.selector.class': selector }: Settings): readonly string[] {
   if (selector === '' || selector === rackAwareSelector) return []
   return [
@@ -330,6 +333,7 @@ function selectorWarnings({ 'replica.selector.class': selector }: Settings): rea
   ]
 }
 
+// @warning advice: `backup.encryption.key` is short.
 /** A short key does not stop the node, because its restore points still have the records. */
 function encryptionKeyWarnings({ 'backup.encryption.key': key }: Settings): readonly string[] {
   if (key === '' || key.length >= encryptionKeyLengthMin) return []
@@ -341,6 +345,7 @@ function encryptionKeyWarnings({ 'backup.encryption.key': key }: Settings): read
 /** These aliases also have an effect beside the setting that they stand for. */
 const independentAliases = ['security.inter.broker.protocol', 'controller.quorum.voters']
 
+// @warning input: A setting is given under two names, of which one takes precedence.
 function shadowedAliasWarnings(given: {
   readonly layer: SettingLayer
   readonly values: ReadonlyMap<AnyKey, RawValue>
@@ -356,6 +361,7 @@ function shadowedAliasWarnings(given: {
   })
 }
 
+// @warning kafka: A Kafka configuration file has settings that have no effect in Sluice. One that would weaken security stops the node.
 function ignoredKeyWarnings({ values, where, nameOf = identity }: SettingLayer): readonly string[] {
   const ignored = Object.keys(values).filter((key) =>
     ['idle', 'security'].includes(classifyKafkaKey(key) ?? ''),

@@ -34,6 +34,7 @@ export function droppedEscapes(text: string): ReadonlyMap<string, string> {
   return new Map(dropped.filter(([, characters]) => characters !== ''))
 }
 
+// @warning kafka: The properties format drops a backslash that escapes nothing.
 /**
  * Warns about what `readProperties` drops: a backslash that escapes nothing, and all but the last entry for a key.
  * Values are not shown, because they can be passwords.
@@ -50,12 +51,14 @@ export function propertiesWarnings(text: string, path: string): readonly string[
   return [...ofEscapes, ...repeatedKeyWarnings(keys, path)]
 }
 
+// @warning kafka: A key is repeated in a configuration file, and its last value applies.
 export function repeatedKeyWarnings(keys: readonly string[], path: string): readonly string[] {
   return repeated(keys).map(
     (key) => `${labelOf(key)} is set more than once in ${path}. Only the last value is used.`,
   )
 }
 
+// @warning input: A later configuration file overrides a setting of an earlier one.
 /** Warns about each key to which a later file gives another value. */
 export function overrideWarnings(
   files: readonly { readonly where: string; readonly values: Readonly<Record<string, string>> }[],

@@ -4,6 +4,7 @@ import { childrenOf, type Field, formatType, type TableSchema } from './schema.t
 
 const shownWarningsMax = 20
 
+// @warning advice: After a schema change, the values of a field are in two columns of an Iceberg table, or under its earlier name.
 export function columnWarnings({ fields }: TableSchema): readonly string[] {
   const all = warningsIn(fields, '')
   if (all.length <= shownWarningsMax) return all

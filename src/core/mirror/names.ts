@@ -85,6 +85,7 @@ export function rejectUnmatchable(
   )
 }
 
+// @warning input: A topic pattern of a mirror matches no topic yet.
 /**
  * Returns a warning for each pattern that matches none of these topics. This is not an error, because a matching topic
  * may be created later.
@@ -99,6 +100,7 @@ export function unmatchedTopicWarnings(
   ]
 }
 
+// @warning input: A group pattern of a mirror matches no group yet.
 /** Returns a warning for each pattern that matches none of these groups. */
 export function unmatchedGroupWarnings(
   patterns: string,
@@ -107,6 +109,7 @@ export function unmatchedGroupWarnings(
   return unmatchedWarnings(names, patterns, 'matches no group')
 }
 
+// @warning none: Builds the two warnings above.
 function unmatchedWarnings(
   names: readonly string[],
   patterns: string,

@@ -42,6 +42,7 @@ export class IgnoredArguments {
     // A `close` that is registered as a signal listener receives the name of the signal.
     if (typeof (options as unknown) !== 'object' || (options as unknown) === null) return {}
     for (const [name, value] of Object.entries(options))
+      // @warning input: `close`, `flush` or `transaction` has an unknown option.
       if (value !== undefined && !callOptionNames.includes(name))
         this.warn(`${name} is ignored: ${unknownOptionMessage(owner, name, callOptionNames, {})}`)
     const { signal, timeoutMs } = options

@@ -21,6 +21,7 @@ interface RestoredUnit {
   readonly done: readonly RestoredBackup[]
 }
 
+// @warning known-fault: A restore of single topics rewound the state or the input of a Streams application, but not both. It can miss or repeat records until it is reset.
 export async function streamsSkew(
   admin: Admin,
   unit: RestoredUnit,

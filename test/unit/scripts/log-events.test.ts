@@ -5,7 +5,7 @@ import { info, type LogEvents, warn } from '../../../scripts/docs/log-events/ent
 import { aliasProblems, catalogProblems } from '../../../scripts/docs/log-events/page.ts'
 import { standardEventNames } from '../../../src/engine/ports/log-event-names.ts'
 
-const full = { 'disk-full': warn('The disk is full.', 'Free some space.') }
+const full = { 'disk-full': warn('waits', 'The disk is full.', 'Free some space.') }
 
 test.each<[string, LogEvents, string, string[]]>([
   ['a listed event passes', full, "this.#telemetry.log(\n'warn',\n'disk-full', {})", []],
@@ -23,7 +23,7 @@ test.each<[string, LogEvents, string, string[]]>([
   ],
   [
     'empty advice fails',
-    { 'disk-full': warn('The disk is full.', '') },
+    { 'disk-full': warn('waits', 'The disk is full.', '') },
     "telemetry.log('warn', 'disk-full')",
     ['the advice for disk-full'],
   ],

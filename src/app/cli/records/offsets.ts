@@ -65,6 +65,7 @@ export function warnIfTimestamp(shell: Shell, position: StartPosition, option: s
   const isTime = typeof position === 'number' && position >= timeLikeMin && position < timeLikeMax
   if (!isTime) return
   const time = new Date(position).toISOString()
+  // @warning input: A position without `@` is an offset, although it looks like a timestamp.
   shell.note(
     `${option} ${position} is treated as an offset: use @${position} for the time ${time}.`,
   )

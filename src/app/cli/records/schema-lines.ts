@@ -53,6 +53,7 @@ export class SchemaLines {
   async loadSchemas({ key, value }: Sides): Promise<void> {
     for (const bytes of [key, value]) await this.#records.read(bytes)
     const { failure } = this.#records
+    // @warning advice: The schema registry is unavailable, so `consume` prints the exact bytes of records.
     if (failure !== undefined && failure.code !== 'SCHEMA_REGISTRY_OFF')
       this.#deps.shell.note(`Records with schemas are printed as bytes: ${failure.message}`)
   }
@@ -63,6 +64,7 @@ export class SchemaLines {
     const { firstProblem } = this.#records
     if (firstProblem !== undefined && !this.#hasNotedProblem) {
       this.#hasNotedProblem = true
+      // @warning advice: A schema cannot decode a record, so `consume` prints its exact bytes.
       this.#deps.shell.note(
         `Records that their schema cannot decode are printed as bytes. The first: ${firstProblem}`,
       )

@@ -43,6 +43,7 @@ export async function refreshTables(session: SourceSession, log: SourceLog): Pro
       )
     const isRewritten = hasRewrittenRows(old, table, await filledNewLeaves(session, old, table))
     const isStale = old.isStale || (isRewritten && table.key.length > 0)
+    // @warning known-fault: DDL has changed the rows of a PostgreSQL table without a primary key. Its topic keeps the old rows, and the source continues.
     if (isRewritten && !isStale)
       session.advise(
         `DDL has changed rows of ${sqlName} that are already in ${old.topic}. The table has no primary key, so they cannot be replaced. To write all rows again, delete the topic and run: ${commandLine('connector resnapshot', [name])}`,
@@ -54,6 +55,7 @@ export async function refreshTables(session: SourceSession, log: SourceLog): Pro
     tables.push({ ...old, ...table, leafIds, droppedNames, isStale })
   }
   for (const { id, sqlName, topic } of capture.tables)
+    // @warning requested: A PostgreSQL source no longer captures a table that was removed from its options.
     if (tables.every((table) => table.id !== id))
       session.advise(`Source ${name} no longer captures ${sqlName}. Its topic ${topic} remains.`)
   if (!isDeepStrictEqual(tables, capture.tables))
@@ -94,6 +96,7 @@ export async function checkTopics(
     // One broker's list may lag behind the creation of a topic.
     if (listed.get(topic)?.id !== topicId && (await topicIdOf(session, topic)) !== topicId)
       throw resnapshotError(options.name, `the topic ${topic} was deleted or recreated`)
+    // @warning advice: A PostgreSQL source does not use added partitions, so that each key stays in order.
     if ((listed.get(topic)?.partitionCount ?? 0) > partitionCount)
       session.advise(
         `Source ${options.name} writes only to the first ${partitionCount} partitions of ${topic}, to keep each key in order. To use all, recreate the topic and take a new snapshot.`,

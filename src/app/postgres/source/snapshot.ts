@@ -94,6 +94,7 @@ async function beginSnapshot(
   )
   await replication.query('BEGIN READ ONLY ISOLATION LEVEL REPEATABLE READ')
   const timer = setTimeout(() => {
+    // @warning waits: The snapshot of a PostgreSQL source waits for open transactions.
     session.advise(
       'The snapshot is waiting for open transactions to end. To list them, run: SELECT pid, xact_start, query FROM pg_stat_activity WHERE backend_xid IS NOT NULL;',
     )

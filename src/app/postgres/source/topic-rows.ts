@@ -104,6 +104,7 @@ async function completeTable(
   records: readonly ChangeRecord[],
 ): Promise<readonly ChangeRecord[]> {
   const sql = `ALTER TABLE ${table.sqlName} REPLICA IDENTITY FULL;`
+  // @warning advice: A PostgreSQL source is slow, because it searches its topic for unchanged large values.
   session.advise(
     `Updates of ${table.sqlName} omit large unchanged values, so the source searches ${table.topic} for them. That is slow on a large topic. To avoid it, run: ${sql}`,
   )

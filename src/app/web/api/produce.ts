@@ -110,12 +110,14 @@ function invalidRecord(index: number, reason: string): SluiceError {
   return new SluiceError('INVALID_RECORD', `records[${index}]: ${reason}`)
 }
 
+// @warning requested: The preview of a record in the console says that its chosen format bypasses the topic's schema.
 /** Warns of keys and values that the consumers of a topic with a schema cannot deserialize. */
 async function schemaWarnings(
   access: ClusterAccess,
   topic: string,
   records: readonly PlainRecord[],
 ): Promise<readonly string[]> {
+  // @warning none: Part of the warning above.
   const warnings = sides.map(async (side) => {
     const isRaw = records.some((record) => {
       const bytes = record[`${side}Bytes`]

@@ -135,6 +135,7 @@ function changedParts(
   return [...timing, ...sides, ...(isSame ? [] : (['headers'] as const))]
 }
 
+// @warning requested: The preview of a schedule says which parts of its definition a replacement discards.
 /** A request replaces the whole definition, so this names what is lost because the request leaves it out. */
 function replacementWarnings(
   { outcome, cron }: ChangedSchedule,

@@ -151,6 +151,7 @@ export const topicHandlers = {
       )
     }
     await alter(true)
+    // @warning requested: The preview of a config change says which records it deletes. The console needs a confirmation.
     const warnings = await previewRecordLosses(access.client(), edit)
     return {
       ...settingChanges('config', ['topic', name], requested),

@@ -121,6 +121,7 @@ export function respelledListeners(settings: Settings): Partial<Settings> {
   }
 }
 
+// @warning kafka: Listener names that differ only in case share their settings.
 /**
  * Returns a warning for each set of listeners whose names differ only in case. Kafka would treat them as one listener.
  */

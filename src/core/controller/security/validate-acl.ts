@@ -82,6 +82,7 @@ export function unmatchableSuperUsers(setting: string): readonly UnmatchableSupe
   })
 }
 
+// @warning input: An entry of `super.users` matches no principal, so it grants nothing.
 /** Formats `unmatchableSuperUsers` as warnings. */
 export function superUserWarnings(setting: string): readonly string[] {
   return unmatchableSuperUsers(setting).map(

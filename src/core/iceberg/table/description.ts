@@ -63,6 +63,7 @@ export function describeTable(
   } as const
   const { lagMs, ...state }: WriterStatus = policy === undefined ? idle : (status ?? offline)
   const catalogName = topic && catalogNameOf(image, topic.name)
+  // @warning outside: DuckDB confuses two Iceberg tables whose names differ only in case.
   const warnings = [
     ...(stored === undefined ? [] : columnWarnings(currentSchema(stored.metadata))),
     ...(catalogName !== undefined && hasNamesake(image, catalogName) ? [namesakeWarning] : []),

@@ -51,6 +51,7 @@ interface Descriptors {
 
 /** Closes a file that its owner has dropped. If its `FileHandle` were collected while open, Node would end the process. */
 const unclosedFiles = new FinalizationRegistry<Descriptors>((descriptors) => {
+  // @warning advice: A file was garbage-collected before it was closed.
   process.emitWarning(`The file ${descriptors.path} was never closed.`)
   closeDescriptors(descriptors).catch(() => undefined)
 })

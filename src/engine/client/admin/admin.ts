@@ -215,6 +215,7 @@ export class Admin {
     const force = options.force === true && { force: options.force }
     const value = await this.#request('create-partitions', { ...request, ...force }, options)
     throwItemError(value.topics[0]?.error)
+    // @warning none: Passes on the warnings of `create-partitions`.
     for (const warning of value.warnings ?? []) this.#cluster.ignored.warnAmbiguous(warning)
     await refreshIfCached(this.#cluster, nameOf(topic), options)
     if (value.warnings === undefined) return

@@ -291,6 +291,7 @@ export class Consumer {
     if (this.#isIterating) {
       throw new SluiceError('INVALID_ARGUMENT', 'the consumer is already being iterated')
     }
+    // @warning input: A consumer has an empty list of topics.
     if (handles.size === 0)
       this.#cluster.ignored.warn('The consumer will receive no records: its topic list is empty')
     this.#isIterating = true

@@ -408,6 +408,7 @@ export class GroupConsumer {
       throw new SluiceError('INVALID_ARGUMENT', 'the consumer is already being iterated')
     }
     this.#checkOpen()
+    // @warning input: A group member has an empty list of topics.
     if (handles.size === 0)
       this.#cluster.ignored.warn(
         `A consumer of group ${this.#options.group} will receive no records: its topic list is empty`,

@@ -137,8 +137,10 @@ export function checkRun<K, V>(
     rejectOption(`concurrency.by is ${String(by)}, it must be 'key' or 'partition'`)
   rejectUnknown('concurrency', concurrency ?? {}, ['by', 'max'])
   const isTransactional = 'transaction' in options
+  // @warning input: `concurrency` has no effect in a transactional `run`, whose handlers are sequential.
   if (isTransactional && concurrency !== undefined)
     ignored.warn('concurrency is ignored: the handlers of a transactional run are sequential')
+  // @warning input: `recordCountMax` has no effect in a `run` without a transaction.
   if (!isTransactional && Reflect.get(options, 'recordCountMax') !== undefined)
     ignored.warn('recordCountMax is ignored: it applies only to a run with a transaction')
   checkCount('concurrency.max', concurrency?.max)

@@ -71,6 +71,7 @@ export class RecordFieldChecker {
     // `false` is accepted as "no headers", because `isTraced && { trace }` evaluates to it.
     if (typeof headers !== 'object' && headers !== undefined && headers !== false)
       throw new SluiceError('INVALID_ARGUMENT', 'the headers of a record must be { name: value }')
+    // @warning input: With `delayMs: 0` and no window, a `deduplicationId` is pending for no time, so later duplicates are delivered.
     if (record.deduplicationId !== undefined && isForgottenAtOnce(record))
       this.#ignored.warnAmbiguous(
         'A record with a deduplicationId and a delayMs of 0 is discarded if that ID is pending, but its own later duplicates are delivered. To discard those too, add deduplicationWindowMs.',

@@ -51,6 +51,7 @@ export async function restoreWholeCluster(
     const isResumed = flags.at === undefined && target.pointId?.startsWith(`${id ?? ''}/`) === true
     const { series, entry } = requirePoint(candidates, isResumed ? target.pointId : id)
     const { problem, points = [] } = found.find((one) => one.series === series) ?? {}
+    // @warning waits: The pointer to the newest restore point is unreadable, so a listing of the store found it.
     if (problem !== undefined) shell.note(`${problem}. The restore point was found by a listing.`)
     const point = await requireIntactPoint(found, { series, entry })
     if (flags.usersOnly === true)

@@ -58,6 +58,7 @@ export function progressCallbacks(
   )
   const onSkipped = (corruption: BackupLoss): void => {
     shell.endProgress()
+    // @warning requested: `--skip-corrupt` skipped these corrupt parts of a backup.
     shell.note(describeLoss(backup.spec.name, corruption))
   }
   let copiedBytes = 0
@@ -91,6 +92,7 @@ export function noteSchemas(
 ): void {
   if (restored === undefined) return
   const summary = `The schemas of cluster ${clusterId} ${dryRun ? 'would be' : 'were'} restored with their IDs: ${counted(restored.versionCount, 'version')}. The registry ${dryRun ? 'would be' : 'is'} enabled.`
+  // @warning hardware: A restore lists what the backup lacks, or what it could not bring back.
   shell.note([summary, ...restored.findings].join('\n'))
 }
 

@@ -98,6 +98,7 @@ export async function restore(
   if (done.length > 0 || problems.length === 0) report(shell, done, flags)
   const unreadable = found.unreadable.map(describeUnreadable)
   if (flags.all === true) problems.push(...unreadable)
+  // @warning hardware: The backup of a topic that was not requested is unreadable.
   else for (const message of unreadable) shell.note(message)
   if (problems.length > 0) throw new CommandError('FAILED', problems.join('\n'))
 }
@@ -126,6 +127,7 @@ async function restoreOne(
     if (cause instanceof ObjectStoreFault && cause.code === 'damaged')
       return partialRestoreMessage(name, cause, flags)
     if (flags.all !== true || describeFailure(cause).code !== 'TOPIC_ALREADY_EXISTS') throw cause
+    // @warning requested: `backup restore --all` restores only the topics that do not exist.
     shell.note(`Topic ${name} already exists and was skipped.`)
     return undefined
   } finally {
@@ -216,6 +218,7 @@ function checkSetAside(shell: Shell, selected: readonly TopicBackup[]): void {
 /** Says which topic was restored if it was a deleted topic, or one of several with the same name. */
 function noteChosenBackup(shell: Shell, backup: TopicBackup, { topics }: BackupListing): void {
   const { spec, topicId, deletedAtMs, deletionProblem } = backup
+  // @warning hardware: The deletion marker of a backup is corrupt. Its records are intact.
   if (deletionProblem !== undefined) shell.note(`${deletionProblem}. No records are affected.`)
   const which = deletedAtMs === undefined ? topicId : `${topicId}, which was deleted`
   if (topics.filter((other) => other.spec.name === spec.name).length > 1)

@@ -108,6 +108,7 @@ async function verifyPoint(
   if (typeof point === 'string') return { ...row, problems: [point] }
   if (!hasUserTopics(point.document)) row.problems.push(describeEmptyPoint(name))
   const gaps = describeGaps(point.document, series.location.seriesId)
+  // @warning advice: A restore point lacks the partitions that were unavailable. The cluster still has them.
   if (gaps.length > 0) shell.note([`Restore point ${name} is partial.`, ...gaps].join('\n'))
   const users = decryptUsers(point, store.key)
   if (typeof users === 'string' && store.key !== '') row.problems.push(users)

@@ -79,8 +79,10 @@ async function run(options: Options, command: Command): Promise<void> {
       { dryRun, changes: lines, plan, lockouts },
       lines.length === 0 ? 'No changes.' : [...lines, ...lockouts].join('\n'),
     )
+    // @warning requested: The plan of `apply` deletes records, and needs a confirmation.
     for (const loss of describeRecordLosses(losses)) shell.note(loss)
     const deleted = changes.flatMap((one) => (one.type === 'delete-topic' ? one.name : []))
+    // @warning requested: The plan of `apply --prune` deletes a topic with related state, and needs a confirmation.
     for (const effect of await explainPruning(client, deleted)) shell.note(effect)
     if (prune) warnOfKept(topicsKeptByFormat(spec, state, scope), shell)
     if (check && changes.length > 0) process.exitCode = exitStatus.drift
@@ -118,6 +120,7 @@ async function run(options: Options, command: Command): Promise<void> {
 function warnOfKept(topics: readonly string[], shell: Shell): void {
   if (topics.length === 0) return
   const message = `Warning: not pruning ${abbreviatedList(topics)}, because an export of release 0.3.3 or earlier omitted such names. Declare the topics to keep, then add "formatVersion: 2" to each file that has topics.`
+  // @warning advice: `apply --prune` keeps the topics that an older export may have omitted.
   shell.warn({ code: 'CONFIG_WARNING', message })
 }
 
@@ -128,6 +131,7 @@ async function readSpec(paths: readonly string[], shell: Shell): Promise<Spec> {
     const more =
       skipped.length > skippedCountMax ? ` and ${skipped.length - skippedCountMax} more` : ''
     const message = `Warning: skipped ${names}${more}. In a directory, only .yaml, .yml and .json files are read, unless they are hidden.`
+    // @warning input: `apply` reads only the YAML and JSON files of a directory.
     shell.warn({ code: 'INPUT_IGNORED', message })
   }
   return parseSpec(files)

@@ -82,6 +82,7 @@ async function noLoss(shell: Shell, topic: string, group: string | undefined): P
   const { gatherNoLoss } = await import('../../../doctor/gather-no-loss.ts')
   const state = await withClient(shell, async ({ admin }) => gatherNoLoss(admin, topic, group))
   printFindings(shell, checkNoLoss(state))
+  // @warning advice: `doctor --no-loss` cannot see the settings of producers.
   shell.note(
     'Producers lose no records with the defaults (acks=all and retries), if they wait for each acknowledgement or for flush().',
   )

@@ -28,5 +28,6 @@ async function run(_: object, command: Command): Promise<void> {
     .map(({ name }) => name)
     .filter((name) => ownership.isManaged(name) && !isInternalTopic(name))
     .toSorted()
+  // @warning advice: An export omits the topics that features create themselves.
   if (owned.length > 0) shell.note(`Omitted topics that features create: ${owned.join(', ')}.`)
 }

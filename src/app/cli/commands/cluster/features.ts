@@ -123,6 +123,7 @@ function warnOfOldBrokers(shell: Shell, byBroker: ReadonlyMap<number, FeatureLev
   const behind = brokersBehind(byBroker, supportedByCli)
   if (behind.length === 0) return
   const message = `The cluster is older than this CLI: ${behind.join(', ')}. Upgrade the nodes, then run this command again.`
+  // @warning advice: Some nodes run an older release, which limits the feature levels.
   shell.warn({ code: 'NODES_NOT_UPGRADED', message })
 }
 
@@ -135,6 +136,7 @@ async function downgrade(words: readonly string[], _: object, command: Command):
     const reason = await awaitPipelinedMarkers(client, fanOutOptions(shell).timeoutMs)
     if (reason === undefined) return
     const message = `Do not roll back a node yet: ${reason}. Run this command again until it prints no warning.`
+    // @warning advice: After a downgrade, some nodes are not yet ready for an older release.
     shell.warn({ code: 'ROLLBACK_UNSAFE', message })
   })
   printLevels(shell, levels)

@@ -88,6 +88,7 @@ function addSubcommand(
 
 async function readLive(shell: Shell): Promise<MetadataNode> {
   const onUnresponsive = (broker: string): void => {
+    // @warning advice: A listing of the metadata names the brokers whose settings it could not get.
     shell.note(`Broker ${broker} is not responding, so its settings are omitted.`)
   }
   const options = { ...fanOutOptions(shell), hasConfigs: true, onUnresponsive }

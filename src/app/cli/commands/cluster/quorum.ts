@@ -127,6 +127,7 @@ async function recover(options: RecoverOptions, command: Command): Promise<void>
     confirm: async (survivor) => {
       found = survivor
       shell.note(describeSurvivor(survivor))
+      // @warning hardware: `quorum recover` lists what was lost with the disks, and needs a confirmation.
       shell.note(describeLoss(survivor))
       return (
         options.yes ??
@@ -184,6 +185,7 @@ async function changeVoters(
   if (voters.length !== 2) return
   const other = observers.find(({ endpoint }) => endpoint !== undefined)
   const risk = 'A quorum of two voters tolerates no failure: metadata changes need a majority.'
+  // @warning advice: A quorum of two voters tolerates no failure.
   shell.note(
     other === undefined
       ? `${risk} Start another controller and add it as a voter: sluice quorum add-voter --help`

@@ -141,6 +141,7 @@ export async function readPlan(
   const entries = entriesIn(text, where)
   if (!decoded.ok) note(`${where} ${decoded.reason}.`)
   const moves = entries.map((entry, index) => moveOf(entry, index, where))
+  // @warning input: The `log_dirs` of a reassignment plan have no effect.
   if (entries.some(hasLogDirs))
     note("The plan's log_dirs are ignored: brokers choose the log directory.")
   return moves

@@ -248,9 +248,11 @@ async function throttle(
   const throttles = await withClientWarnIfStale(shell, async (client) => {
     const cluster = await client.admin.describeCluster()
     const down = brokersDown(cluster)
+    // @warning advice: A list of throttles names the brokers that are down.
     if (down.length > 0) shell.note(`${areDown(down)}, and omitted from this list.`)
     const serving = cluster.brokers.map(({ id }) => id).filter((id) => !down.includes(id))
     const found = await throttlesOf(client, serving)
+    // @warning advice: A list of throttles names the brokers that do not respond.
     for (const id of serving.filter((one) => !found.some(({ broker }) => broker === one)))
       shell.note(`Broker ${id} is not responding, and is omitted from this list.`)
     return found

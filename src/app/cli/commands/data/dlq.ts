@@ -205,6 +205,7 @@ function deleteAction(changeOthers: ChangeOthers | undefined): Action {
       return deletedCount + ((await changeOthers?.(admin, selection, deletedCount)) ?? 0)
     })
     shell.printResult({ topic, count }, `${counted(count, 'record')} deleted.`)
+    // @warning input: `dlq delete --all` selects dead-letter records, but no waiting jobs.
     if (count === 0 && options.all === true && changeOthers !== undefined)
       shell.note(
         `--all selects only dead-letter records. To discard waiting and delayed jobs: sluice queue purge ${topic} --group GROUP --scheduled`,

@@ -128,7 +128,9 @@ async function describeWithScheduled(
 
 function noteScheduled(shell: Shell, scheduled: Backlog): void {
   const omitted = 'LAG omits scheduled records, such as jobs in a long backoff'
+  // @warning advice: The lag of a queue does not include scheduled records, which could not be counted.
   if (scheduled === undefined) shell.note(`${omitted}. To count them: sluice scheduled list`)
+  // @warning advice: The lag of a queue does not include scheduled records, which are counted separately.
   for (const { topic, count } of scheduled ?? [])
     shell.note(`${omitted}: ${count} for ${topic}. To see them: sluice scheduled list ${topic}`)
 }
@@ -218,6 +220,7 @@ async function remove(name: string, _: object, command: Command): Promise<void> 
     return explained
   })
   shell.printResult({ group: name, deleted: true, keptTopics }, `Group ${name} deleted.`)
+  // @warning requested: `group delete` lists the related topics that stay.
   for (const effect of effects) shell.note(effect)
 }
 

@@ -70,6 +70,7 @@ export function noteCounts(shell: Shell, queues: readonly QueueCountsView[]): vo
   for (const { topic, counts, problem } of queues) {
     const text =
       counts && jobStates.map((state) => `${countText(counts, state)} ${state}`).join(', ')
+    // @warning advice: Some jobs of a queue could not be counted, and are shown as unknown.
     shell.note(
       text === null
         ? `The jobs in ${topic} cannot be counted: ${problem}`

@@ -213,6 +213,7 @@ async function produce(
       : inTransaction({ client, producer }, run, sendTo))
     // Records that are still in flight after the timeout fail.
     await producer.close({ timeoutMs: closeTimeoutMs }).catch(() => undefined)
+    // @warning known-fault: The first line of a CSV file may be a title, and was used as the header.
     for (const warning of rows?.warnings ?? []) shell.note(warning)
     printWarnings(run)
     if (failure !== undefined || report.sentCount > 0 || stop.aborted) return failure
@@ -329,12 +330,14 @@ function missingKeyError({ topic }: ProduceRun): SluiceError {
   return new SluiceError('INVALID_RECORD', message)
 }
 
+// @warning input: A delivery time in the past makes `produce` deliver the records immediately.
 /** Warns about records that were sent but are probably not what the user intended. */
 function printWarnings({ shell, input, due }: ProduceRun): void {
   if (due.deliverAtMs !== undefined && due.deliverAtMs < Date.now())
     shell.note(
       `${new Date(due.deliverAtMs).toISOString()} is in the past: the records are delivered immediately.`,
     )
+  // @warning input: `produce` sent lines byte for byte that are blank, not UTF-8, or only part of a JSON document.
   for (const note of input.warnings()) shell.note(note)
 }
 
@@ -367,6 +370,7 @@ function finish({ shell, report, ackedLog, failure }: FinishedRun): void {
     if (lost !== undefined) throw lost
     return
   }
+  // @warning stops: `produce` names the records that failed, and exits with an error.
   if (lost !== undefined && !shell.options.json) shell.note(lost.message)
   throw first
 }

@@ -282,6 +282,7 @@ async function list(topic: string | undefined, _options: object, command: Comman
     ]),
   })
   for (const { topic: target, name, problem, isPaused } of schedules)
+    // @warning waits: A schedule is blocked until it can write to its topic.
     if (problem !== null)
       shell.note(
         `Schedule ${name} of ${target} ${isPaused ? 'is paused, and would be' : 'is'} blocked: ${problem}`,

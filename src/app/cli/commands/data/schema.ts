@@ -279,6 +279,7 @@ async function configure(
       ]),
     },
   )
+  // @warning stops: Another registry left inconsistent records in `_schemas`. A lookup of what they concern fails.
   for (const finding of findings) shell.note(finding)
 }
 

@@ -136,7 +136,9 @@ async function describe(id: string, _: object, command: Command): Promise<void> 
   }
   if (status.watermarks.length > 0) shell.note('Watermarks:')
   for (const watermark of status.watermarks) shell.note(`  ${describeWatermark(watermark)}`)
+  // @warning none: A heading.
   if (status.operators.length > 0) shell.note('Discarded records:')
+  // @warning none: Shows the counts of the event `streams-records-left-out`.
   for (const counts of status.operators) shell.note(`  ${describeDiscards(counts)}`)
   shell.note(`Internal topics: ${topics.length === 0 ? 'none' : topics.join(', ')}.`)
 }

@@ -76,6 +76,7 @@ async function describe(name: string, options: DescribeOptions, command: Command
   if (snippets !== null)
     for (const each of queryEngines)
       shell.printResult(undefined, `\n${titles[each]}:\n${snippets[each]}`)
+  // @warning advice: The state of an Iceberg table, with the counts of the events `table-records-invalid` and `table-offsets-skipped`.
   for (const note of tableNotes({ ...table, warnings: [] })) shell.note(note)
 }
 

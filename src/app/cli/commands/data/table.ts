@@ -146,6 +146,7 @@ async function flush(name: string, _: object, command: Command): Promise<void> {
   const rows = rowCount === undefined ? '' : `: ${counted(rowCount, 'row')}`
   const invalid = invalidRowCount === 0 ? '' : `, ${invalidRowCount} invalid`
   shell.printResult(table, `Table ${name} is up to date${rows}${invalid}.`)
+  // @warning none: Passes on the warnings of a table's description.
   for (const warning of table.warnings ?? []) shell.note(warning)
 }
 

@@ -258,6 +258,7 @@ async function alter(
     printConfigWarnings(shell, 'topic', settings)
     if (partitionCount === undefined) return
     await admin.createPartitions(name, partitionCount, { force })
+    // @warning requested: `topic alter --partitions` names the Streams applications that read the topic. One with state stops, which needs `--force`.
     for (const effect of await explainAddedPartitions(client, name)) shell.note(effect)
     await noteOfflineReplicas(shell, client, name)
   })
@@ -284,6 +285,7 @@ async function remove(name: string, options: GuardOptions, command: Command): Pr
     return explained
   })
   shell.printResult({ name, deleted: true, dependents }, `Topic ${name} deleted.`)
+  // @warning requested: `topic delete` lists the related state that the confirmed deletion affected.
   if (!guard.asks) for (const effect of effects) shell.note(effect)
 }
 

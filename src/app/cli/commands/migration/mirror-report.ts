@@ -50,6 +50,7 @@ export function promotionLines(result: PromotionResult): {
   const names = topics.map(({ name }) => name).join(', ')
   return {
     lines: [`Promoted: ${names}. ${verdict}`, ...differing, ...notes],
+    // @warning known-fault: `mirror promote` succeeds although the state of share groups is not mirrored, or offsets could not be compared. It lists both.
     isComplete: !differences.some(({ kind }) => dataKinds.includes(kind)),
   }
 }

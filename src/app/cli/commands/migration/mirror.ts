@@ -114,8 +114,10 @@ async function start(options: StartOptions, command: Command): Promise<void> {
   }
   const started = await withClient(shell, async ({ admin }) => admin.mirrors.start(mirror))
   shell.printResult(started, `Mirroring from ${mirror.from}: ${started.topics.join(', ')}.`)
+  // @warning advice: `mirror start` names the settings, ACLs and other state that it does not copy. The source still has them.
   for (const problem of started.problems) shell.note(problem)
   const literals = literalSecretsOf(access)
+  // @warning requested: A mirror was given a literal secret instead of a reference, so the metadata log stores it.
   if (literals.length > 0)
     shell.note(
       `Warning: the metadata log now holds the source's ${literals.join(' and ')} in clear text, on every node. To avoid that, use a reference that the brokers resolve, such as \${env:MIRROR_SECRET_KAFKA} or \${file:/etc/sluice/secrets/kafka}.`,

@@ -15,6 +15,7 @@ export async function initialUsers(
 ): Promise<readonly UserScramCredentialRecord[]> {
   const { systemPasswords } = await import('../../../../edge/system/security/system-passwords.ts')
   const users = texts.map((text) => parseScramUser(text, note))
+  // @warning input: `--add-scram` names a user twice, and the last password applies.
   for (const user of repeated(users.map(({ name, mechanism }) => `${name} for ${mechanism}`)))
     note(`Warning: --add-scram gives ${user} more than once. Only the last password is used.`)
   return Promise.all(

@@ -10,5 +10,6 @@ export function warnIfClusterExists(command: Command, names: readonly string[]):
     .map((option) => `--${option.name()}`)
   if (flags.length === 0) return
   const message = `Warning: the cluster already exists, so these options for a new one are ignored: ${flags.join(', ')}.`
+  // @warning input: The options for a new local cluster have no effect on one that exists.
   warn(command, { code: 'INPUT_IGNORED', message })
 }

@@ -103,6 +103,7 @@ function entriesOf(options: AclOptions, shell: Shell): readonly Acl[] {
     throw new CommandError('USAGE', 'Specify the principal: --principal User:NAME.')
   const bindings = bindingsOf(options)
   for (const { resourceType: type } of resourcesOf(options))
+    // @warning input: A resource option of `acl add` has no effect with `--producer` or `--consumer`, so less is granted.
     if (!bindings.some(([{ resourceType }]) => resourceType === type))
       shell.warn({
         code: 'INPUT_IGNORED',

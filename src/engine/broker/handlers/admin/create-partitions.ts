@@ -41,6 +41,7 @@ export async function createPartitions(
     const message = `${risks.get(name)?.message} Stop its producers and let the jobs finish first, or override this with the option force (--force).`
     return { name, error: { code: 'POLICY_VIOLATION', message } }
   })
+  // @warning none: Returns the reasons of the event `ordered-topic-expanded`.
   const warnings = topics.flatMap(({ name, error }) =>
     error ? [] : (risks.get(name)?.message ?? []),
   )

@@ -306,6 +306,7 @@ export class DeadLetterAdmin {
         failure ??= outcomes.find((outcome) => outcome.status === 'rejected')
       }
     if (failure !== undefined) throw failure.reason
+    // @warning waits: A dead job is not retried while an unfinished job has its `uniqueId`. It is kept.
     if (count < records.length)
       cluster.ignored.warnAmbiguous(
         'Some jobs stay dead, because an unfinished job has their uniqueId. Retry them once it has finished, or delete them.',

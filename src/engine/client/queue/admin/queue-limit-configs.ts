@@ -88,6 +88,7 @@ export async function warnOfKeptLimits(
       (key) => key.startsWith('sluice.share.'),
     )
     if (keys.length === 0) return
+    // @warning advice: The pause and limits of a deleted group could not be removed.
     cluster.ignored.warnAmbiguous(
       `The pause and limits of group ${group} are kept, and apply to the next group of that name. To remove them: ${commandLine('config unset group', [group, ...keys])}`,
     )

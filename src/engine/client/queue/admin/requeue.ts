@@ -113,6 +113,7 @@ export async function requeue(
   } catch (cause) {
     // The records are written, so the caller must go on to mark them as handled.
     if (!(cause instanceof SluiceError)) throw cause
+    // @warning known-fault: Retried jobs run again, but their queue still lists them as dead.
     cluster.ignored.warnAmbiguous(
       `The retried jobs of ${topic} run again, but group ${group} still lists them as dead: ${cause.message}`,
     )

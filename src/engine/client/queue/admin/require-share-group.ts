@@ -76,6 +76,7 @@ export async function warnIfTopicName(
         !topicsOf(await groups.describe(groupId, call())).includes(name)
       )
         continue
+      // @warning input: A pause or a limit names a share group that does not exist yet.
       cluster.ignored.warnAmbiguous(
         `There is no share group ${name}, so this change has no effect yet. The topic ${name} is read by the group ${groupId}: pass that name to pause, resume or limit its queue.`,
       )

@@ -281,6 +281,7 @@ export class ScheduledClient {
         if (outcome.status === 'rejected') throw outcome.reason
     } catch (cause) {
       if (!(cause instanceof SluiceError) || isCancelledOrClosed(cause)) throw cause
+      // @warning requested: The deduplication IDs of purged jobs stay taken for the window that their senders chose.
       this.#cluster.ignored.warnAmbiguous(
         `If the discarded jobs of ${target.topic} have deduplication IDs, those stay taken until their windows end: ${cause.message}`,
       )

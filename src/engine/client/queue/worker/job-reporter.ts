@@ -49,6 +49,7 @@ export class JobReporter<K, V> {
   }
 
   readonly ignoreProgress = (): void => {
+    // @warning input: `reportProgress` has no effect in a queue without `results`.
     this.#deps.cluster.ignored.warn('reportProgress is ignored: it needs the option results: true')
   }
 
