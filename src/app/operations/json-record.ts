@@ -6,7 +6,7 @@
  * repeated name has an array of values. `headerOrder` is present only if the object alone would lose the order.
  */
 import { utf8 } from '../../base/bytes.ts'
-import { nearestWord } from '../../core/config/nearest.ts'
+import { nearestWord } from '../../base/nearest.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
 import { type ProducerRecord } from '../../engine/client/records.ts'
 

@@ -15,7 +15,7 @@ import {
   listenerCaseWarnings,
   respelledListeners,
 } from './settings/listener-settings.ts'
-import { nearestWord } from './nearest.ts'
+import { nearestWord } from '../../base/nearest.ts'
 import { protocolNamed, validateInterBrokerProtocol } from './security-protocol.ts'
 import {
   givenKeys,

@@ -2,7 +2,7 @@
  * Explains why a search found nothing: a term names a field that no searched record has, or uses the syntax of another
  * search language and was therefore searched as text.
  */
-import { nearestWord } from '../config/nearest.ts'
+import { nearestWord } from '../../base/nearest.ts'
 import { type SearchedField } from './searched-field.ts'
 
 /** What a search has seen of the records. It is plain data, so that a worker thread can continue it. */

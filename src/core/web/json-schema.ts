@@ -3,7 +3,7 @@
  * determines a TypeScript type. `core/api/shape.ts` does the same for RPC messages, which have neither null nor
  * descriptions.
  */
-import { nearestWord } from '../config/nearest.ts'
+import { nearestWord } from '../../base/nearest.ts'
 
 interface SchemaForm {
   readonly type?: 'string' | 'integer' | 'number' | 'boolean' | 'null' | 'array' | 'object'

@@ -2,7 +2,7 @@
  * Validates option names. Users who come from kafkajs or @platformatic/kafka try those libraries' names first, so the
  * error for an unknown option suggests its Sluice equivalent.
  */
-import { nearestWord } from '../../core/config/nearest.ts'
+import { nearestWord } from '../../base/nearest.ts'
 import { SluiceError } from './errors.ts'
 
 const equivalents: Readonly<Record<string, string>> = {

@@ -17,7 +17,7 @@ import {
   isIgnoredDynamicKey,
   standardSettingNames,
 } from '../../config/kafka-keys.ts'
-import { nearestWord } from '../../config/nearest.ts'
+import { nearestWord } from '../../../base/nearest.ts'
 import { originsKey, originsSetting } from '../../config/record-origins.ts'
 import { settings } from '../../config/settings.ts'
 import {

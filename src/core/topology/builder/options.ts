@@ -2,7 +2,7 @@
  * The options that each operator of the DSL accepts. Node.js runs TypeScript without checking it, and an ignored option
  * would give a result that its author did not ask for.
  */
-import { nearestWord } from '../../config/nearest.ts'
+import { nearestWord } from '../../../base/nearest.ts'
 import { TopologyError } from '../topology-error.ts'
 
 const serdes = ['key', 'value']

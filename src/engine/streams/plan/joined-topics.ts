@@ -3,7 +3,7 @@
  * side of a join before it has seen a record of the other, as after every restart.
  */
 import { internalName } from '../../../core/ownership/names.ts'
-import { TopicPartitioning } from '../../../core/topology/partitioner-check.ts'
+import { TopicPartitioning } from './partitioner-check.ts'
 import { type Topology } from '../../../core/topology/topology.ts'
 import { SluiceError } from '../../client/errors.ts'
 import { offAbort, onAbort } from '../../runtime/on-abort.ts'

@@ -1,7 +1,7 @@
 /** The types of an application's task plan: its tasks and their topics. `task-planner.ts` builds the plan. */
 import { type TopicId } from '../../../base/id.ts'
 import { type StoreSpec } from '../../../core/topology/stores/store.ts'
-import { type TopicPartitioning } from '../../../core/topology/partitioner-check.ts'
+import { type TopicPartitioning } from './partitioner-check.ts'
 import { type Subtopology } from '../../../core/topology/topology.ts'
 import { type Admin } from '../../client/admin/admin.ts'
 import { type ClusterView } from '../../client/cluster/cluster-view.ts'

@@ -5,7 +5,7 @@
 import { offset, partitionIndex } from '../../../base/id.ts'
 import { PartitionReader } from '../../../core/client/partition-reader.ts'
 import { type InputOffset, withEntries } from '../../../core/topology/offset-metadata.ts'
-import { type TopicPartitioning } from '../../../core/topology/partitioner-check.ts'
+import { type TopicPartitioning } from '../plan/partitioner-check.ts'
 import { type BytesRecord } from '../../../core/topology/record.ts'
 import { type TaskBuffers } from '../../../core/topology/reorder/task-buffers.ts'
 import { GroupPartition } from '../../client/group/group-partition.ts'

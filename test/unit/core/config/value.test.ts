@@ -1,7 +1,7 @@
 /** Tests the parsing of single setting values, and the suggestions for misspelled keys. */
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { nearestWord } from '../../../../src/core/config/nearest.ts'
+import { nearestWord } from '../../../../src/base/nearest.ts'
 import { settings } from '../../../../src/core/config/settings.ts'
 import { isSettingKey } from '../../../../src/core/config/settings/topic-settings.ts'
 import { parseSettingValue, printSettingValue } from '../../../../src/core/config/value.ts'

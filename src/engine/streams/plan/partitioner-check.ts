@@ -3,10 +3,10 @@
  * producer of the other side. It needs proof: the other side has the key elsewhere, or follows Kafka's default
  * partitioner and the record does not. Topics that all deviate from that partitioner in the same way are accepted.
  */
-import { partitionOfKey } from '../client/murmur2.ts'
-import { missCauses } from './discards.ts'
-import { textFromBytes } from './stores/sort-key.ts'
-import { OperatorError } from './topology-error.ts'
+import { partitionOfKey } from '../../../core/client/murmur2.ts'
+import { missCauses } from '../../../core/topology/discards.ts'
+import { textFromBytes } from '../../../core/topology/stores/sort-key.ts'
+import { OperatorError } from '../../../core/topology/topology-error.ts'
 
 /** The number of keys per topic whose partitions are remembered. */
 const keyCountMax = 1000
