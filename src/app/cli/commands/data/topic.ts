@@ -279,7 +279,12 @@ async function remove(name: string, options: GuardOptions, command: Command): Pr
     const records = recordCount === undefined ? 'records' : counted(recordCount, 'record')
     const loss = `This deletes topic ${name} and its ${records}.`
     await guard.run(
-      () => (guard.asks ? [loss, ...explained.effects] : recordCount === 0 ? [] : [loss]),
+      async () => {
+        if (guard.asks) return [loss, ...explained.effects]
+        // An unknown topic has no count either, and must be reported as unknown.
+        if (recordCount === undefined) await client.admin.describeTopic(name)
+        return recordCount === 0 ? [] : [loss]
+      },
       async () => client.admin.deleteTopic(name, shown),
     )
     return explained
