@@ -14,14 +14,14 @@ const data =
   '(?:records?|jobs?|changes|results?|rows?|occurrences|events?|partitions|offsets|state|others)'
 
 const caveatPatterns = [
-  /\b(?:can|may|might|could)(?: \w+){0,3} (?:lose|lost|skip|skipped|drop|dropped|discard|discarded|duplicate|duplicated|miss|lack|repeat|wrong|unnoticed|overlap|twice|out of order)\b/,
+  /\b(?:can|may|might|could)(?: \w+){0,3} (?:lose|lost|skip|skipped|drop|dropped|discard|discarded|duplicate|duplicated|miss|lack|repeat|wrong|unnoticed|overlap|vary|twice|out of order)\b/,
   new RegExp(
     String.raw`\b${data}\b.*\b(?<!disks? |response )(?:is|are) (?:lost|dropped|discarded|skipped)\b`,
   ),
   new RegExp(
     String.raw`\b(?<!no |never )(?:loses?|drops|discards|skips) (?:everything|(?:the |its |their |an? )?(?:${data}|oldest))\b`,
   ),
-  /\bsilently\b|with a warning|only (?:causes a )?warn|and warns|not detected|cannot take back/,
+  /\bsilently\b|with a warning|only (?:causes a )?warn|and warns|not detected|cannot take back|applied when it arrives/,
 ]
 
 /** A promise, such as "no record is lost" or "nothing can be skipped". */

@@ -39,6 +39,7 @@ test('the known faults only become fewer', () => {
     'After an outage, a schedule skips the occurrences that are more than `catchUpMs` late, except the first.',
     'A scheduled record can be delivered twice if `__scheduled` has no leader for a day.',
     'A join keeps its result if the row of its table arrives after the lookup.',
+    'A record that is out of order within its partition reaches an aggregate out of order, and the order of some intermediate updates can vary.',
     'A CSV title that looks like column names is used as the header.',
   ])
 })
