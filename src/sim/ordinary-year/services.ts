@@ -192,6 +192,8 @@ export class ServiceProcess {
     } catch (cause) {
       checker.handlerEnded(reader, id, attempt)
       note('failed attempts', { reader, id, attempt, error: String(cause) })
+      // A dead letter stores the stack, whose size depends on the checkout's path. The history must not.
+      for (let error = cause; error instanceof Error; error = error.cause) error.stack = error.name
       throw cause
     } finally {
       cluster.simulate(id.startsWith(orders.name) ? commitMs : 100)
