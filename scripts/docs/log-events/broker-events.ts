@@ -204,11 +204,6 @@ export const groupsEvents: LogEvents = {
     'Job statuses and results were deleted before their retention had ended. Logged at most once a minute.',
     'Return smaller results, or raise `share.coordinator.job.status.max.bytes`.',
   ),
-  'ordered-topic-expanded': warn(
-    'known-fault',
-    'Partitions were added to the topic of a queue that is ordered by key, so some keys have moved.',
-    'Check whether jobs ran out of order. `sluice.share.key.strict` rejects this while jobs are unfinished.',
-  ),
   'share-records-gone': warn(
     'kafka',
     'Records were deleted before a share group had processed them: on request, or by a retention that does not spare them, as for Kafka’s share consumers.',
@@ -251,8 +246,8 @@ export const schedulesEvents: LogEvents = {
     'Fix what `reason` names. See [Blocked schedules](../guides/schedule-guarantees.md#blocked-schedules).',
   ),
   'schedule-occurrences-skipped': warn(
-    'known-fault',
-    'A schedule skipped occurrences after an outage.',
+    'requested',
+    'A schedule skipped occurrences that were later than its `catchUpMs`, which is 366 days by default.',
     'If they were needed, send those jobs yourself. See [Missed occurrences](../guides/schedule-guarantees.md#missed-occurrences).',
   ),
   'scheduled-records-late': warn(
@@ -265,15 +260,10 @@ export const schedulesEvents: LogEvents = {
     'Scheduled records could not be delivered, and became dead-letter records.',
     'Fix what `reason` names, then [retry them](../guides/dead-letter-queues.md#undeliverable-scheduled-records).',
   ),
-  'scheduled-batch-unreadable': error(
-    'known-fault',
-    'A batch of `__scheduled` cannot be decoded. This replica skips its records.',
-    'Check that this node does not run an older release than the others. Otherwise report a bug.',
-  ),
   'schedule-index-failed': warn(
     'waits',
     'The index of scheduled records failed. It is deleted and rebuilt from the log.',
-    'If it repeats, check the disk that holds `path`.',
+    'If it repeats, check the disk that holds `path`. If `cause` names a batch that cannot be decoded, this replica delivers nothing: upgrade the node if its release is older than the others, or report a bug.',
   ),
   'schedule-active': info(
     'This broker began to deliver the scheduled records of a partition of `__scheduled`.',

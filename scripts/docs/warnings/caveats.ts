@@ -96,6 +96,11 @@ export const caveats: readonly Caveat[] = [
   ),
   caveat(
     'requested',
+    /schedule-occurrences-skipped/,
+    'After an outage, a schedule skips the occurrences that are more than `catchUpMs` late, except the first. The default is 366 days.',
+  ),
+  caveat(
+    'requested',
     /during the purge|whose retry record is lost/,
     'A purge or a cancellation discards jobs, including their pending retries.',
   ),
@@ -169,11 +174,6 @@ export const caveats: readonly Caveat[] = [
     'known-fault',
     /lose their oldest/,
     'At their memory limit, job statuses and results are deleted before their retention ends.',
-  ),
-  caveat(
-    'known-fault',
-    /schedule-occurrences-skipped/,
-    'After an outage, a schedule skips the occurrences that are more than `catchUpMs` late, except the first.',
   ),
   caveat(
     'known-fault',

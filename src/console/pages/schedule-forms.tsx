@@ -133,7 +133,7 @@ function timingFields(schedule: ScheduleView | undefined): Record<TimingName, Fi
       label: 'Catch-up window in seconds',
       is: 'number',
       value: seconds(schedule?.catchUpMs),
-      hint: 'How late a missed occurrence may be. Default: 600',
+      hint: 'How late a missed occurrence may be. Default: 366 days',
     },
     start: {
       label: 'Start',

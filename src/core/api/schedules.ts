@@ -28,7 +28,8 @@ export const scheduleSlotCount = 5000
 export const unregisteredSchemaId = 0x7fffffff
 /** Maximum size of a schedule's record. Each occurrence rewrites the schedule. */
 export const scheduleRecordBytesMax = 65_536
-export const catchUpMsDefault = 600_000
+/** The longest allowed window, so that an outage skips occurrences only if the schedule asks for that. */
+export const catchUpMsDefault = 366 * 86_400_000
 
 const everyMsMin = 1000
 const expressionLengthMax = 255

@@ -26,7 +26,7 @@ export const newSchedule = object(
     ),
     everyMs: described('Instead of cron: an interval of at least 1000.', integer),
     catchUpMs: described(
-      'How late a missed occurrence may be and still get a record. Default: 600000.',
+      'How late a missed occurrence may be and still get a record. Default: 366 days.',
       integer,
     ),
     startAtMs: described(

@@ -275,9 +275,9 @@ export class ScheduleIndex {
       })
     } catch (cause) {
       if (!(cause instanceof MalformedBytesError)) throw cause
-      const where = { path: this.path, offset: baseOffset(batch, 0), cause }
-      this.#options.ports.telemetry.log('error', 'scheduled-batch-unreadable', where)
-      return []
+      // Skipping the batch would lose its records, so the replay ends here, and this replica delivers nothing.
+      const message = `the batch at offset ${baseOffset(batch, 0)} cannot be decoded: ${cause.message}`
+      throw new MalformedBytesError(message, { cause })
     }
   }
 

@@ -160,7 +160,7 @@ export class DeliveryChecker {
       this.#violate('unique', `${id} was accepted while ${holder.write.id} had its uniqueId`)
   }
 
-  /** The write was rejected or aborted, or a schedule was allowed to skip it. */
+  /** The write was rejected or aborted. */
   absent(id: string): void {
     const write = this.#write(id)
     write.outcome = 'absent'

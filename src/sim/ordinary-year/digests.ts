@@ -13,10 +13,8 @@ interface Occurrence {
 
 export class Digests {
   readonly #checker: DeliveryChecker
-  readonly #byJob = new Map<string, string | undefined>()
+  readonly #byJob = new Map<string, string>()
   #expected: readonly Occurrence[] = []
-  /** Occurrences that may or may not be made up for. */
-  #optionalCount = 0
 
   constructor(checker: DeliveryChecker) {
     this.#checker = checker
@@ -35,23 +33,13 @@ export class Digests {
     }
   }
 
-  /** As with cron, one job makes up for all occurrences during a stop of the cluster. */
-  clusterStopped(fromMs: number, toMs: number): void {
-    const merged = this.#expected.filter(({ atMs }) => fromMs < atMs && atMs <= toMs).slice(1)
-    for (const { id } of merged) this.#checker.absent(id)
-    this.#expected = this.#expected.filter((occurrence) => !merged.includes(occurrence))
-    this.#optionalCount += merged.length
-  }
-
-  /** Returns the ID of a job's occurrence, or undefined for an optional one. A surplus job keeps its own ID. */
-  occurrenceOf(jobId: string, nowMs: number): string | undefined {
-    if (!this.#byJob.has(jobId)) {
-      const [next, ...later] = this.#expected
-      if (next !== undefined && next.atMs <= nowMs) {
-        this.#expected = later
-        this.#byJob.set(jobId, next.id)
-      } else this.#byJob.set(jobId, this.#optionalCount-- > 0 ? undefined : jobId)
+  /** Returns the ID of a job's occurrence. A surplus job keeps its own ID. */
+  occurrenceOf(jobId: string, nowMs: number): string {
+    const [next, ...later] = this.#expected
+    if (!this.#byJob.has(jobId) && next !== undefined && next.atMs <= nowMs) {
+      this.#expected = later
+      this.#byJob.set(jobId, next.id)
     }
-    return this.#byJob.get(jobId)
+    return this.#byJob.get(jobId) ?? jobId
   }
 }

@@ -141,7 +141,7 @@ export class Operator {
     const { cluster, digests } = this.#world
     const { id } = parseItem(textOf(value))
     if (id !== digestSchedule.value.id) return id
-    return digests.occurrenceOf(jobId, cluster.wallMs()) ?? id
+    return digests.occurrenceOf(jobId, cluster.wallMs())
   }
 
   async #unlessRejected(

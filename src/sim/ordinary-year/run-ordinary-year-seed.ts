@@ -174,14 +174,13 @@ class OrdinaryYear {
 
   /** The applications either stop first, or wait for the cluster. */
   async #stopCluster(): Promise<void> {
-    const { cluster, checker, digests, random } = this.#world
+    const { cluster, checker, random } = this.#world
     await this.#storefront.trade(0.5)
     if (random.chance(0.5)) await Promise.all(this.#services.map(async (one) => one.stop()))
     const fromMs = cluster.wallMs()
     checker.setClusterRunning(false)
     await Promise.all(cluster.nodes.map(async (node) => cluster.stop(node, 'shutdown')))
     await cluster.idle(Math.max(0, Math.min(oneOf(random, stopsMs), lastEventAtMs - fromMs)))
-    digests.clusterStopped(fromMs, cluster.wallMs())
     for (const node of cluster.nodes) {
       cluster.sim.start(node)
       await sleep(cluster.sim.clock, oneOf(random, [0, 0, 50, 1000]))

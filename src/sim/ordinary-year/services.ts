@@ -142,7 +142,7 @@ async function runWorkers(process: ServiceProcess): Promise<void> {
     mails.work(async ({ id, value }, { attempt }) => {
       const isDigest = value.id === digestSchedule.value.id
       const known = isDigest ? digests.occurrenceOf(id, cluster.wallMs()) : value.id
-      if (known !== undefined) await process.handle('mails', value, attempt, { id: known })
+      await process.handle('mails', value, attempt, { id: known })
     }, options),
     transfers.work(
       async ({ value }, { attempt }) => process.handle('transfers', value, attempt),

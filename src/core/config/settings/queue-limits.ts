@@ -49,7 +49,7 @@ export const queueProtectionSettings = {
   'sluice.share.key.strict': boolean(
     'dynamic',
     true,
-    'With sluice.share.key.concurrency: whether adding partitions to a topic is rejected while this share group has unfinished records in it. Otherwise it causes a warning.',
+    'With sluice.share.key.concurrency: whether adding partitions to a topic that this share group reads is rejected unless it is forced.',
   ),
 } as const
 

@@ -228,6 +228,6 @@ export function configStrings(
 
 /** Options of `createPartitions`. */
 export interface CreatePartitionsOptions extends CallOptions {
-  /** Adds the partitions to a compacted topic with records, to a topic with Streams state, or to an ordered queue with unfinished jobs. Default `false`. */
+  /** Adds the partitions to a compacted topic with records, to a topic with Streams state, or to an ordered queue. Default `false`. */
   readonly force?: boolean | undefined
 }

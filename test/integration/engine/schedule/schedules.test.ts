@@ -98,6 +98,19 @@ test('a schedule waits for its deleted topic, then produces the first missed occ
   })
 })
 
+test('by default, each occurrence of a long outage produces its record', async () => {
+  await onSchedule(1, async ({ client, sleep, setClocks }) => {
+    const hourMs = 3_600_000
+    const hourly = { everyMs: hourMs, value: 'x' }
+    const { nextAtMs = NaN } = await client.admin.schedules.upsert('jobs', 'a', hourly)
+    setClocks(72.5 * hourMs)
+    await sleep(60_000)
+    expect(await occurrences(client)).toEqual(
+      Array.from({ length: 72 }, (_, index) => nextAtMs + index * hourMs),
+    )
+  })
+})
+
 test('a clock that is set back repeats no occurrence', async () => {
   await onSchedule(1, async ({ client, arrivals, until, setClocks }) => {
     const { schedules } = client.admin

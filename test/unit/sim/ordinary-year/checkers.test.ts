@@ -280,20 +280,23 @@ test.each([
   expect(history.rules).toEqual(rules)
 })
 
-test('each occurrence of a schedule has one job, and a stop of the cluster may merge them', () => {
+test('each occurrence of a schedule has one job', () => {
   const history = new History({ source: 'mails' })
   const digests = new Digests(history.checker)
   digests.scheduled(1970)
   const nowMs = Date.UTC(1970, 0, 20)
-  digests.clusterStopped(0, nowMs)
-  const jobs = ['first', 'first', 'optional', 'surplus']
+  const jobs = ['first', 'first', 'second', 'surplus']
   expect(jobs.map((id) => digests.occurrenceOf(id, nowMs))).toEqual([
     'digest-0',
     'digest-0',
-    undefined,
+    'digest-1',
     'surplus',
   ])
-  expect(history.run('surplus').wait(nowMs).rules).toEqual(['phantom', 'not-delivered'])
+  expect(history.run('surplus').wait(nowMs).rules).toEqual([
+    'phantom',
+    'not-delivered',
+    'not-delivered',
+  ])
 })
 
 test.each([

@@ -105,7 +105,7 @@ function withDefinitionOptions(command: Command, verb: 'set' | 'edit'): Command 
     .option('--every <duration>', 'an interval instead of --cron, such as 30s, 10m or 7d')
     .option(
       '--catch-up <duration>',
-      `how late a missed occurrence may be and still get a record${byDefault('10m')}`,
+      `how late a missed occurrence may be and still get a record${byDefault('366d')}`,
     )
   return addLimitOptions(command, verb)
     .option('--key <text>', 'the key of each record; JSON if it has a schema')

@@ -1,6 +1,7 @@
 /**
- * Handles `create-partitions`. More partitions move keys, which breaks the order of a queue with unfinished jobs. The
- * controller cannot see those, so the broker checks before it forwards the request.
+ * Handles `create-partitions`. More partitions move keys, which breaks the order of a queue. That includes an idle one,
+ * because its producers keep the old partition count until they refresh their metadata. The controller sees neither jobs
+ * nor groups, so the broker checks before it forwards the request.
  */
 import { partitionIndex, partitionKey } from '../../../../base/id.ts'
 import {
@@ -38,16 +39,13 @@ export async function createPartitions(
   const results = outcome.value.topics.values()
   const topics = request.topics.map(({ name }): CreatePartitionsResponse['topics'][number] => {
     if (!isRejected(name)) return results.next().value ?? { name }
-    const message = `${risks.get(name)?.message} Stop its producers and let the jobs finish first, or override this with the option force (--force).`
+    const message = `${risks.get(name)?.message} Stop its producers, let its jobs finish, and then use the option force (--force).`
     return { name, error: { code: 'POLICY_VIOLATION', message } }
   })
-  // @warning none: Returns the reasons of the event `ordered-topic-expanded`.
+  // @warning requested: Partitions were added to an ordered queue with `force` or `sluice.share.key.strict=false`, so its keys have moved.
   const warnings = topics.flatMap(({ name, error }) =>
     error ? [] : (risks.get(name)?.message ?? []),
   )
-  if (!request.validateOnly)
-    for (const reason of warnings)
-      deps.ports.telemetry.log('warn', 'ordered-topic-expanded', { reason })
   return { ok: true, value: { ...outcome.value, topics, ...(warnings.length > 0 && { warnings }) } }
 }
 
@@ -81,15 +79,13 @@ async function riskOf(
       hasJobs(id, backlogs.of(id).find((one) => one.groupId === groupId)?.startOffset ?? 0),
     ),
   )
-  if (busy.length === 0) {
-    const message = `A queue with keyConcurrency reads ${name}. Running producers use the old partition count until they refresh their metadata (the SDK: 5 s), so the jobs that they send until then can run out of order.`
-    return readers.some(({ hasStarted }) => hasStarted) ? { message, isRejected: false } : undefined
-  }
-  const cause = busy.some(({ hasStarted }) => hasStarted)
-    ? `has unfinished jobs in ${name}`
+  const isRejected = readers.some(({ config }) => config['sluice.share.key.strict'])
+  const cause = (busy.length > 0 ? busy : readers).some(({ hasStarted }) => hasStarted)
+    ? `has ${busy.length > 0 ? '' : 'no '}unfinished jobs in ${name}`
     : `has not started yet, and may read the records of ${name}`
-  return {
-    message: `A queue with keyConcurrency ${cause}. More partitions move keys, so a new job can run before or beside an earlier job of its key.`,
-    isRejected: busy.some(({ config }) => config['sluice.share.key.strict']),
-  }
+  const effect =
+    busy.length > 0
+      ? 'More partitions move keys, so a new job can run before or beside an earlier job of its key.'
+      : 'More partitions move keys, and running producers keep the old partition count until they refresh their metadata, so their jobs can run out of order.'
+  return { message: `A queue with keyConcurrency ${cause}. ${effect}`, isRejected }
 }

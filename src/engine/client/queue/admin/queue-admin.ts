@@ -42,7 +42,7 @@ import {
   readLimits,
 } from './queue-limit-configs.ts'
 import { countEmptyLag } from './exact-counts.ts'
-import { warnIfTopicName } from './require-share-group.ts'
+import { rejectTopicName } from './require-share-group.ts'
 import { requireOwnRetries, topicsOf } from './retry-ownership.ts'
 import { type ScheduledClient } from '../schedules/scheduled-admin.ts'
 
@@ -225,7 +225,8 @@ export class QueueAdmin {
 
   /**
    * Stops delivering jobs to all workers of a share group, until `resume`. Jobs that workers already hold still run. The
-   * group need not exist yet. Like the next three methods, it needs `metadata.version` 6.
+   * group need not exist yet, but the name of another group's topic is rejected with `GROUP_ID_NOT_FOUND`. Like the next
+   * three methods, it needs `metadata.version` 6.
    */
   async pause(group: string, options: CallOptions = {}): Promise<void> {
     checkSelector('queues.pause', options)
@@ -263,8 +264,8 @@ export class QueueAdmin {
 
   async #change(change: Parameters<typeof changeLimits>[1], options: CallOptions): Promise<void> {
     const deadline = this.#deadline(options)
+    await rejectTopicName(this.#deps, change.group, deadline)
     await changeLimits(this.#deps.cluster, change, deadline)
-    await warnIfTopicName(this.#deps, change.group, deadline)
   }
 
   /** The jobs that a purge will discard, if any can have a deduplication ID. */

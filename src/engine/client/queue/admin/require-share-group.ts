@@ -53,39 +53,54 @@ export async function requireShareGroup(
 }
 
 /**
- * Warns if a change of limits names a queue's topic instead of its group. A group of that name may still be about to
- * start, so the change is not rejected.
+ * Rejects with `GROUP_ID_NOT_FOUND` if a change of limits names a queue's topic instead of its group, because that queue
+ * would run without the pause, the limit or the order.
  */
-export async function warnIfTopicName(
-  { cluster, groups }: { readonly cluster: ClusterView; readonly groups: GroupAdmin },
+export async function rejectTopicName(
+  deps: GroupLookups,
+  name: string,
+  deadline: Deadline,
+): Promise<void> {
+  const reader = await otherReaderOf(deps, name, deadline)
+  if (reader === undefined) return
+  throw new SluiceError(
+    'GROUP_ID_NOT_FOUND',
+    `there is no share group ${name}, and the topic ${name} is read by the group ${reader}: pass that name to pause, resume or limit its queue. To configure a new group ${name}, set its group configs`,
+  )
+}
+
+interface GroupLookups {
+  readonly cluster: ClusterView
+  readonly groups: GroupAdmin
+}
+
+/** Returns a share group that reads the topic `name`, unless there is a share group of that name. */
+async function otherReaderOf(
+  { cluster, groups }: GroupLookups,
   name: string,
   given: Deadline,
-): Promise<void> {
+): Promise<string | undefined> {
   const { clock } = cluster.ports
-  const deadline = { ...given, atMs: Math.min(given.atMs, clock.nowMs() + joinMs) }
+  const atMs = clock.nowMs() + Math.min(joinMs, remainingMs(clock, given) / 2)
+  const deadline = { ...given, atMs }
   const call = (): { readonly timeoutMs: number } => ({
     timeoutMs: remainingMs(clock, deadline, 1),
   })
   try {
-    if ((await lookUpShareGroup(cluster, name, deadline)) === 'accepted') return
-    if ((await existingTopic(cluster, name, deadline)) === undefined) return
-    for (const { groupId, type } of await groups.list(call())) {
+    if ((await lookUpShareGroup(cluster, name, deadline)) === 'accepted') return undefined
+    if ((await existingTopic(cluster, name, deadline)) === undefined) return undefined
+    for (const { groupId, type } of await groups.list(call()))
       if (
-        type !== 'share' ||
-        groupId === name ||
-        !topicsOf(await groups.describe(groupId, call())).includes(name)
+        type === 'share' &&
+        groupId !== name &&
+        topicsOf(await groups.describe(groupId, call())).includes(name)
       )
-        continue
-      // @warning input: A pause or a limit names a share group that does not exist yet.
-      cluster.ignored.warnAmbiguous(
-        `There is no share group ${name}, so this change has no effect yet. The topic ${name} is read by the group ${groupId}: pass that name to pause, resume or limit its queue.`,
-      )
-      return
-    }
+        return groupId
   } catch (cause) {
-    // The change is stored, whether or not the groups can be listed.
+    // A pause must work while the groups cannot be listed.
     if (!(cause instanceof SluiceError)) throw cause
   }
+  return undefined
 }
 
 /** A group that the caller may not describe, or that has such a topic, is accepted. */

@@ -47,7 +47,7 @@ export interface ScheduleInput<K, V> {
   readonly everyMs?: number | undefined
   /**
    * After an outage, the first missed occurrence produces a record, and so does each one that is at most this many ms
-   * late. The others are skipped. Default 600 000.
+   * late. The others are skipped. Default: 366 days.
    */
   readonly catchUpMs?: number | undefined
   /** No occurrence is before this time, in ms since the Unix epoch. With `everyMs`, it is the first. Default: now. */

@@ -223,6 +223,24 @@ test('adding partitions under ordered jobs is rejected unless forced, and a retr
   expect([places.size, (await on.queues.countJobs(jobs, group)).dead]).toEqual([8, 0])
 })
 
+test('adding partitions to an idle ordered queue is rejected, because its producers keep the old count', async () => {
+  await using on = await startQueue()
+  await on.queues.setLimits('g', ordered)
+  await expect(on.admin.createPartitions(jobs, 4)).rejects.toThrow('has not started yet')
+  on.work(() => undefined)
+  const job = await on.producer.send(jobs, { key: 'a', value: 'a' })
+  await on.cluster.waitUntil(async () => (await on.stateOf(job)) === 'completed')
+  await on.cluster.waitUntil(async () =>
+    on.admin.createPartitions(jobs, 4).then(
+      () => expect.unreachable('the partitions were added'),
+      (cause: unknown) => /has no unfinished jobs.*Stop its producers/.test(String(cause)),
+    ),
+  )
+  expect((await on.admin.describeTopic(jobs)).partitions).toHaveLength(1)
+  await on.admin.createPartitions(jobs, 4, { force: true })
+  expect((await on.admin.describeTopic(jobs)).partitions).toHaveLength(4)
+})
+
 test('a call without the expected effect says so', async () => {
   await using on = await startQueue()
   const job = await on.producer.send(jobs, { value: 'x' })
@@ -235,15 +253,17 @@ test('a call without the expected effect says so', async () => {
   )
   await on.cluster.waitUntil(async () => (await on.stateOf(job)) === 'completed')
   await stop()
-  await on.queues.pause('jobs')
+  await expect(on.queues.pause('jobs')).rejects.toThrow('topic jobs is read by the group g')
+  await expect(on.queues.setLimits('jobs', ordered)).rejects.toMatchObject({
+    code: 'GROUP_ID_NOT_FOUND',
+  })
+  expect(await on.queues.limits('jobs')).toEqual(await on.queues.limits('unused'))
   await on.queues.pause('g')
   await on.admin.groups.delete('g')
   expect(on.warnings).toEqual(
-    [
-      /reportProgress.*results: true/,
-      /topic jobs is read by the group g/,
-      /unset group g sluice.share.paused$/,
-    ].map((one): unknown => expect.stringMatching(one)),
+    [/reportProgress.*results: true/, /unset group g sluice.share.paused$/].map((one): unknown =>
+      expect.stringMatching(one),
+    ),
   )
   await expect(on.client.queue(jobs, group).run(() => undefined, ordered as never)).rejects.toThrow(
     'setLimits',

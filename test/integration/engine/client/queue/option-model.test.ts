@@ -246,7 +246,7 @@ class Run {
     } catch (cause) {
       if (
         !this.#has('order') ||
-        !/keyConcurrency has (unfinished jobs|not started)/.test(String(cause))
+        !/keyConcurrency has ((no )?unfinished jobs|not started)/.test(String(cause))
       )
         throw cause
     }
