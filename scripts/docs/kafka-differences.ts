@@ -31,7 +31,8 @@ export const defaultNotes: Readonly<Record<string, string>> = {
   'controller.quorum.election.timeout.ms': 'Faster controller failover.',
   'controller.quorum.fetch.timeout.ms': 'Faster controller failover.',
   'controller.quorum.request.timeout.ms': 'Faster controller failover.',
-  'default.replication.factor': '3 replicas, or one per broker in a smaller cluster.',
+  'default.replication.factor':
+    '3 replicas. In a smaller cluster, a topic gains them as brokers join.',
   'fetch.max.bytes': 'A fetch response is smaller, so a consumer sends more fetches.',
   'group.consumer.assignment.interval.ms': 'Every membership change is assigned at once.',
   'group.streams.assignment.interval.ms': 'Every membership change is assigned at once.',
@@ -159,6 +160,14 @@ export const missingFeatures: readonly (readonly [string, string])[] = [
   [
     'Adding partitions with Kafka’s tools to a compacted topic with records, or to a topic with Streams state',
     'Keys would miss their tombstones and state, so CreatePartitions gets `POLICY_VIOLATION`. See [Add partitions](../operations/scaling.md#add-partitions) for the override.',
+  ],
+  [
+    'An unlimited number of recently active producers',
+    'Beyond `producer.state.max.bytes`, or 15,000 in a partition, new producers get a retriable error, so that the retries of known ones stay deduplicated. Reuse producers.',
+  ],
+  [
+    'An unlimited number of groups',
+    'Offsets do not expire, so a coordinator at `coordinator.state.max.bytes` rejects new groups. Delete unused ones.',
   ],
   ['JMX', 'Scrape [`/metrics`](metrics.md).'],
   ['Opening Kafka’s data directories', '[Mirror the topics](../migration/from-kafka.md).'],

@@ -1,6 +1,5 @@
 /** What a size limit means for the unfinished jobs of a share-partition. */
 import { type ItemError } from '../../api/error-code.ts'
-import { queueOf } from '../../ownership/names.ts'
 import { type RetainedSegment } from '../retention-plan.ts'
 
 const fullMarker = ' is full: '
@@ -15,10 +14,11 @@ export function bytesFrom(segments: readonly RetainedSegment[], start: number): 
 }
 
 export function queueFullMessage(
+  queue: string,
   { topicName, partition }: { readonly topicName: string; readonly partition: number },
   limitBytes: number,
 ): string {
-  return `queue ${queueOf(topicName)}${fullMarker}${topicName}-${partition} has reached retention.bytes (${limitBytes}), counted from its oldest unfinished job. Let the workers catch up, cancel that job, or raise retention.bytes`
+  return `queue ${queue}${fullMarker}${topicName}-${partition} has reached retention.bytes (${limitBytes}), counted from its oldest unfinished job. Let the workers catch up, cancel that job, or raise retention.bytes`
 }
 
 /** Kafka's protocol has no error code for it. */

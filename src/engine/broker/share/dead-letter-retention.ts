@@ -16,7 +16,7 @@ import {
   type RecordView,
 } from '../../../core/record/batch-reader.ts'
 import { readDeadLetter } from '../../../core/record/dead-letter-headers.ts'
-import { decodeHandledRanges, HandledOffsets } from '../../../core/record/handled-dead-letters.ts'
+import { decodeHandledRanges, HandledOffsets } from '../../../core/client/handled-dead-letters.ts'
 import { type Leader } from '../../../core/replica/leader.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
 import { openBatch } from '../../ports/compressor.ts'

@@ -3,6 +3,7 @@
  * records while the log from the oldest one on has reached the limit. It asks the share coordinators first, so that a
  * queue whose workers have caught up is never reported as full.
  */
+import { queueOf } from '../../../core/ownership/names.ts'
 import { reject } from '../../../core/api/error-code.ts'
 import { shareStateTopic } from '../../../core/api/internal-topics.ts'
 import { queueFullMessage } from '../../../core/replica/share/backlog-retention.ts'
@@ -62,7 +63,11 @@ export function queueCapacity({
       awaitCapacity,
       transform: (batches) => {
         isFull = !hasCapacity()
-        if (isFull) return reject('POLICY_VIOLATION', queueFullMessage(hosted, limitBytes))
+        if (isFull)
+          return reject(
+            'POLICY_VIOLATION',
+            queueFullMessage(queueOf(hosted.topicName), hosted, limitBytes),
+          )
         spareBytes -= batches.length
         return { ok: true, value: batches }
       },

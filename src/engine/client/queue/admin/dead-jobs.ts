@@ -20,9 +20,12 @@ import { DeadLetterAdmin } from './dead-letter-admin.ts'
 import { readRecordAt } from './dead-letter-original.ts'
 import { DeadLetterTopic } from './dead-letter-topic.ts'
 import { type JobFinder, type JobQuery } from './job-finder.ts'
-import { type JobAdminDeps } from './job-lister.ts'
 import { JobLookups } from './job-lookups.ts'
 import { type JobInfo } from './job-types.ts'
+import { type GroupAdminDeps } from '../../admin/group-admin.ts'
+import { type ScheduledClient } from '../schedules/scheduled-admin.ts'
+
+export type JobAdminDeps = GroupAdminDeps & { readonly scheduledClient: ScheduledClient }
 
 type QueueQuery = Pick<JobQuery, 'topic' | 'group' | 'deadline' | 'isWhole'> & {
   /** Default: the topics that workers and the manual use. */

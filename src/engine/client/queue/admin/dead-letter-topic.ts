@@ -19,7 +19,7 @@ import {
   HandledOffsets,
   type HandledRange,
   type HandledRanges,
-} from '../../../../core/record/handled-dead-letters.ts'
+} from '../../../../core/client/handled-dead-letters.ts'
 import { requestAnyBroker, existingTopic } from '../../cluster/request-any-broker.ts'
 import { type ConsumedRecord } from '../../consumer/consumed-record.ts'
 import { errorOfRejection, SluiceError } from '../../errors.ts'

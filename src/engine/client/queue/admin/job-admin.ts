@@ -7,7 +7,7 @@ import { topicsById } from '../../group/topics-by-id.ts'
 import { rejectOption } from '../../handler/options.ts'
 import { checkSelector } from '../../option-checks.ts'
 import { type NamedTopic, nameOf } from '../../topic-handle.ts'
-import { DeadJobs } from './dead-jobs.ts'
+import { DeadJobs, type JobAdminDeps } from './dead-jobs.ts'
 import { discardJobs } from './discard-jobs.ts'
 import {
   checkJobId,
@@ -32,7 +32,7 @@ import {
 } from './job-types.ts'
 import { allowsNewGroup, requireShareGroup } from './require-share-group.ts'
 import { ScheduledAdmin } from '../schedules/scheduled-admin.ts'
-import { type JobAdminDeps, JobLister, loggedInfo } from './job-lister.ts'
+import { JobLister, loggedInfo } from './job-lister.ts'
 import { retryJob } from './retry-job.ts'
 
 /** The options of the calls about one job, besides `group`. */

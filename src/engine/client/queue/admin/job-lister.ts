@@ -21,8 +21,7 @@ import { requestAnyBroker } from '../../cluster/request-any-broker.ts'
 import { awaitTopic } from '../../cluster/topic-lookup.ts'
 import { SluiceError } from '../../errors.ts'
 import { rejectOption } from '../../handler/options.ts'
-import { type GroupAdminDeps } from '../../admin/group-admin.ts'
-import { type DeadJobs } from './dead-jobs.ts'
+import { type DeadJobs, type JobAdminDeps } from './dead-jobs.ts'
 import { pendingPauseMs, requestUntilExact } from './exact-counts.ts'
 import { type JobFinder, type JobQuery } from './job-finder.ts'
 import { type JobPreview, readPreviews } from './job-records.ts'
@@ -34,10 +33,7 @@ import {
   type JobCountOptions,
   type JobState,
 } from './job-types.ts'
-import { type ScheduledClient } from '../schedules/scheduled-admin.ts'
 import { scheduleIdOf } from '../../../../core/api/scheduled.ts'
-
-export type JobAdminDeps = GroupAdminDeps & { readonly scheduledClient: ScheduledClient }
 
 type QueueQuery = Pick<JobQuery, 'topic' | 'group' | 'deadline'>
 type LevelQuery = QueueQuery & { readonly topicId: TopicId }
