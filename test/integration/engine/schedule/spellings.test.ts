@@ -126,7 +126,7 @@ test.each([
     const target = { topic: 'jobs', topicId, partition: partitionIndex(0), name: 'a' }
     const stored = withRepeat(
       { kind: 'repeat', dueMs: 0, reason: '', ...target, ...caller, ...record },
-      { timing, catchUpMs: 600_000, nextAtMs: Date.parse(next), lastAtMs: undefined },
+      { timing, catchUpMs: 366 * 86_400_000, nextAtMs: Date.parse(next), lastAtMs: undefined },
     )
     const validator = new EntryValidator({
       image,
