@@ -28,7 +28,7 @@ const caveatPatterns = [
 const denial = /\b(?:no(?! longer)|nothing|never)\b(?: [\w-]+){0,4} (?:is|are|can|may)\b/
 
 /** Returns the caveats of a Markdown page as plain sentences. Each cell of a table counts as a sentence. */
-export function caveatSentences(markdown: string): readonly string[] {
+function caveatSentences(markdown: string): readonly string[] {
   return markdown
     .replaceAll(/```[^]*?```|^#.*/gm, '')
     .replaceAll(/\]\([^)]*\)|[[*`]/g, '')
