@@ -67,7 +67,7 @@ test('a copied directory has separate records and processes', async () => {
   expect(rejected.stderr).toMatch(/Port \d+ of node 1 is in use.*copy of this cluster/)
   expect((await clusterCommand(original, 'down')).status).toBe(0)
   expect((await clusterCommand(copy, 'up')).status).toBe(0)
-  await sluice(['topic', 'delete', 'kept', '--yes', '--bootstrap', bootstrap])
+  await sluice(['topic', 'delete', 'kept', '--bootstrap', bootstrap])
   expect(await topics()).toBe('')
   expect((await clusterCommand(copy, 'down')).status).toBe(0)
   expect((await clusterCommand(original, 'up')).status).toBe(0)

@@ -224,27 +224,16 @@ test('an inherited default and a removed override have the same guards', async (
 })
 
 test.each(['delete NAME', 'delete-records NAME --before end'])(
-  'topic %s asks on a terminal and needs --yes in a script',
+  'topic %s asks on a terminal, and proceeds in a script',
   async (words) => {
     const lineOf = async () => `topic ${words.replace('NAME', await fill(await newTopic()))}`
     const [line, loss] = [await lineOf(), expect.stringContaining('3 records') as unknown]
     expect(await typed(line, '')).toMatchObject({ status: 1, stderr: loss })
-    expect(await script(line)).toMatchObject({ status: 2, stderr: loss })
     expect(await typed(line, 'y')).toMatchObject({ status: 0, stderr: loss })
     expect(await typed(`${await lineOf()} --yes`, 'n')).toMatchObject({ status: 0, stderr: '' })
-    const { status, stderr } = await script(`${await lineOf()} --json`)
-    expect([status, JSON.parse(stderr)]).toEqual([
-      2,
-      { error: expect.objectContaining({ code: 'USAGE', message: loss }) as unknown },
-    ])
+    expect(await script(await lineOf())).toMatchObject({ status: 0, stderr: '' })
   },
 )
-
-test('cluster wipe needs --yes in a script', async () => {
-  await using other = await startTemporaryCluster({ nodeCount: 1 })
-  expect(await sluice(['cluster', 'wipe', '--dir', other.dir])).toMatchObject({ status: 2 })
-  expect((await sluice(['topic', 'list', '--bootstrap', other.bootstrap])).status).toBe(0)
-})
 
 test('no path adds partitions to a compacted topic with records, unless it is forced', async () => {
   const name = await newTopic(compacted)
@@ -326,7 +315,6 @@ test('streams reset changes no offset if it is declined, or if a changelog is pr
     await expect.poll(committed, { timeout: 60_000 }).toBe(3)
   }
   expect((await typed('streams reset app', 'n')).stderr).toContain('app-n-changelog')
-  expect((await script('streams reset app')).status).toBe(2)
   await protect('app-n-changelog')
   expect((await script('streams reset app --yes')).stderr).toContain('is protected')
   expect(await committed()).toBe(3)

@@ -1,4 +1,7 @@
-/** The guard of the commands that delete records. It asks on a terminal, and needs `--yes` in a script. */
+/**
+ * The guard of the commands that delete records. It asks on a terminal. In a script, a command that names the
+ * deletion proceeds, and a config change that would cause one needs `--yes`.
+ */
 import { type ConfigResource } from '../../core/api/cluster-admin.ts'
 import { configChanges } from '../../engine/client/admin/admin-types.ts'
 import { CommandError } from '../operations/failure.ts'
@@ -34,10 +37,8 @@ export class DeletionGuard {
     describe: () => Promise<readonly string[]> | readonly string[],
     change: () => Promise<T>,
   ): Promise<T> {
-    const effect = this.#isConfirmed ? '' : (await describe()).join(' ')
+    const effect = this.asks ? (await describe()).join(' ') : ''
     if (effect === '') return change()
-    if (!this.asks)
-      throw new CommandError('USAGE', `${effect} Nothing was changed. To confirm, add --yes.`)
     if ((await confirm(`${escapeControls(effect)} Continue?`)) === true) return change()
     throw new CommandError('FAILED', 'Nothing was changed.')
   }
@@ -50,8 +51,15 @@ export class DeletionGuard {
     // Commands of the same modules that need no cluster must not load the client.
     const { previewRecordLosses } = await import('../operations/config-preview.ts')
     const edit = { resource, changes: configChanges(values) }
+    const { timeoutMs } = this.#shell.options
+    const losses = this.#isConfirmed ? [] : await previewRecordLosses(client, edit, timeoutMs)
+    if (losses.length > 0 && !this.asks)
+      throw new CommandError(
+        'USAGE',
+        `${losses.join(' ')} Nothing was changed. To confirm, add --yes.`,
+      )
     await this.run(
-      async () => previewRecordLosses(client, edit, this.#shell.options.timeoutMs),
+      () => losses,
       async () => client.admin.alterConfig(resource, values),
     )
   }

@@ -272,18 +272,12 @@ async function remove(name: string, options: GuardOptions, command: Command): Pr
     // The ID spares a topic that is recreated during the prompt.
     const shown = guard.asks ? { id: (await client.admin.describeTopic(name)).id } : {}
     if (guard.asks) await requireUnprotected(client, name)
-    const [explained, recordCount] = await Promise.all([
-      explainTopicDeletion(client, name),
-      new RecordCounter(client, countingMsMax).count(name),
-    ])
-    const records = recordCount === undefined ? 'records' : counted(recordCount, 'record')
-    const loss = `This deletes topic ${name} and its ${records}.`
+    const explained = await explainTopicDeletion(client, name)
     await guard.run(
       async () => {
-        if (guard.asks) return [loss, ...explained.effects]
-        // An unknown topic has no count either, and must be reported as unknown.
-        if (recordCount === undefined) await client.admin.describeTopic(name)
-        return recordCount === 0 ? [] : [loss]
+        const recordCount = await new RecordCounter(client, countingMsMax).count(name)
+        const records = recordCount === undefined ? 'records' : counted(recordCount, 'record')
+        return [`This deletes topic ${name} and its ${records}.`, ...explained.effects]
       },
       async () => client.admin.deleteTopic(name, shown),
     )

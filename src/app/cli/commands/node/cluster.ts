@@ -177,10 +177,12 @@ async function down({ dir }: ClusterOptions, command: Command): Promise<void> {
 async function wipe(options: ClusterOptions & { yes?: boolean }, command: Command): Promise<void> {
   const local = new LocalCluster(options.dir)
   await local.status()
-  const what = `${options.dir} with all its records`
-  const isConfirmed = options.yes ?? (await confirm(`Delete ${what}?`))
-  if (isConfirmed === undefined) throw new CommandError('USAGE', `This deletes ${what}: add --yes.`)
-  if (!isConfirmed) throw new CommandError('FAILED', 'Nothing was deleted.')
+  // Without a terminal there is no prompt, and the wipe proceeds.
+  if (
+    options.yes !== true &&
+    (await confirm(`Delete ${options.dir} with all its records?`)) === false
+  )
+    throw new CommandError('FAILED', 'Nothing was deleted.')
   const outside = await local.wipe()
   const shell = Shell.of(command)
   shell.printResult({ dir: options.dir, wiped: true }, `Deleted ${options.dir}.`)
