@@ -121,6 +121,7 @@ export type DropReason =
   | 'they have no foreign key'
   | 'they arrived too late'
   | 'their table no longer has the row of their time'
+  | 'their table has only a newer row'
   | 'their timestamp is too far in the future'
   | typeof lateRowReason
 

@@ -48,7 +48,13 @@ export function joinStreamTable<K, V, KT, VT, V2>(
         return
       }
       onLookup(rowKey, timestampMs, row)
-      if (row === undefined && !join.isLeft) return
+      if (row === undefined && !join.isLeft) {
+        // Such as an import of old records. Whether the row applies to them is for the user to say.
+        const isAsOf = context.lookupDelayMs !== undefined && rowKey !== undefined
+        if (isAsOf && (get(rowKey)?.timestampMs ?? -1) > timestampMs)
+          context.drop('their table has only a newer row', record)
+        return
+      }
       forwardJoined(requireSync(join.joiner(value, row?.value, copyOf(key))))
       function forwardJoined(joined: V2): void {
         context.forward({ key, value: joined, timestampMs, headers })

@@ -59,6 +59,7 @@ export function handleFailure(
 export const dropCodes: Readonly<Partial<Record<DropReason, string>>> = {
   'they arrived too late': 'late',
   'their table no longer has the row of their time': 'row-replaced',
+  'their table has only a newer row': 'newer-row',
   [lateRowReason]: 'late-row',
   'their timestamp is too far in the future': 'future',
   'they have no key': 'no-key',

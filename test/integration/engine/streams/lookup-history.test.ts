@@ -126,3 +126,15 @@ test('a row from the future makes no other row of a versioned table late', async
   expect(await run.outputAfter(8000)).toEqual(['20', '10'])
   expect(await run.dropped()).toMatchObject([{ reason: 'future', topic: 'rows', offset: '0' }])
 })
+
+test('an inner join keeps a record that is older than the first row of its key', async () => {
+  await using run = await scenario({ in: 1, rows: 1 })
+  await run.write('rows', 0, [100])
+  run.start(({ stream, builder }) =>
+    stream('in').join(builder.table(textTopic('rows'), { store: 'rows' }), rowOf),
+  )
+  await run.outputAfter(5000)
+  await run.write('in', 0, [50, 150])
+  expect(await run.outputAfter(5000)).toEqual(['100'])
+  expect(await run.dropped()).toMatchObject([{ value: '50', reason: 'newer-row' }])
+})
