@@ -69,7 +69,11 @@ export const kips: readonly (readonly [string, string, string])[] = [
     'Supported. Retention counts from the later of a record’s timestamp and its append.',
   ],
   ['48', 'Delegation tokens', 'Not supported'],
-  ['58, 354, 534', 'Log compaction lags and tombstone retention', 'Supported'],
+  [
+    '58, 354, 534',
+    'Log compaction lags and tombstone retention',
+    'Supported. Unlike in Kafka, a tombstone also [stays until every group has read it](../operations/retention-compaction.md#tombstones).',
+  ],
   ['73, 455, 860', 'Partition reassignment and replication throttling', 'Supported'],
   ['98, 360, 447, 664', 'Idempotent producers, transactions and their tools', 'Supported'],
   ['101, 279, 320', 'Leader epochs and truncation detection', 'Supported'],

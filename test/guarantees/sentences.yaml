@@ -10,6 +10,12 @@
         - 'core/coordinator/group/settings.ts'
         - '=== -1 ? Infinity'
         - '=== -1 ? 604_800_000'
+    - file: integration/engine/client/group/unread-tombstones
+      title: 'a group that stops for a month gets its tombstones from any replica, and then they expire'
+      mutant:
+        - 'engine/storage/maintenance/cleaner.ts'
+        - 'if (nextOffset(batch, 0) <= this.#unreadFrom) return thinned'
+        - 'return thinned'
 
 - sentence: 'Records have old timestamps | Deleted within minutes | Kept a full retention period'
   tests:

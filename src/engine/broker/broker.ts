@@ -27,6 +27,7 @@ import { isUpToDateImage } from './broker-identity.ts'
 import { detectFollowerCrashes } from './replication/follower-crash-detector.ts'
 import { waitingJobs } from './share/counts/waiting-jobs.ts'
 import { groupPositions, type GroupPosition } from './group-positions.ts'
+import { UnreadOffsets } from './unread-offsets.ts'
 import { dispatch } from './handlers/dispatch.ts'
 import { type HandlerDeps } from './handlers/handler-deps.ts'
 import { createTopics } from './handlers/auto-create.ts'
@@ -429,6 +430,7 @@ function createUpkeep(
     isMoving: ({ key }) => moves.isMoving(key),
     limitRemoval: (hosted, limit) => tableHolds.limit(hosted, limit),
     isPaused: (hosted) => backups.participant.pausesCompaction(hosted),
+    unread: new UnreadOffsets(deps),
   })
   const sweepJobs = async (): Promise<void> => shares.coordinator.sweepJobs()
   return {

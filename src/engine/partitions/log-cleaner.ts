@@ -5,11 +5,14 @@
  */
 import { type AgeOf, Ages } from '../../base/ages.ts'
 import { offset } from '../../base/id.ts'
+import { hasInternalPrefix } from '../../core/api/internal-topics.ts'
 import {
   dynamicSetting,
+  topicResource,
   type ConfigLayers,
   type NodeConfigContext,
 } from '../../core/config/effective-config.ts'
+import { settings } from '../../core/config/settings.ts'
 import { isCompacted } from '../../core/config/settings/topic-settings.ts'
 import {
   planCompaction,
@@ -43,6 +46,11 @@ export interface LogCleanerDeps {
   /** Whether a backup needs the log to stay as it is. */
   readonly isPaused?: (hosted: HostedPartition) => boolean
   readonly limitRemoval?: LimitRemoval
+  /** The lowest offset of a partition that a group has yet to read. It may be outdated until `invalidate`. */
+  readonly unread: {
+    readonly startOf: (hosted: HostedPartition) => Promise<number>
+    readonly invalidate: () => void
+  }
 }
 
 /**
@@ -111,6 +119,7 @@ export class LogCleaner {
   ): Promise<readonly ErasureProblem[]> {
     const problems: ErasureProblem[] = []
     const budget = { left: retries.count }
+    this.#deps.unread.invalidate()
     for (const hosted of [...this.#deps.hosted()]) {
       if (signal.aborted || !this.#isInScope(hosted, scopeOf(hosted))) continue
       if (await this.#isPostponed(hosted))
@@ -275,6 +284,9 @@ export class LogCleaner {
         deleteRetentionMs:
           unconfirmedMs === undefined ? config['delete.retention.ms'] : distantHorizonMs,
         keepsTombstonesFrom: this.#mustKeepTombstones(hosted) ? offset(0) : hosted.replayedTo?.(),
+        unreadFrom: this.#waitsForGroups(hosted)
+          ? async () => this.#deps.unread.startOf(hosted)
+          : undefined,
         segmentBytes: config['segment.bytes'],
         retentionMs: config['cleanup.policy'].includes('delete') ? config['retention.ms'] : -1,
         appendedByMs: (next) => hosted.appendTimes.appendedByMs(next),
@@ -311,6 +323,16 @@ export class LogCleaner {
     const registration = hosted.state.registration()
     if (registration === undefined || this.#deps.isMoving(hosted)) return true
     return registration.isr.length < registration.replicas.length
+  }
+
+  /**
+   * Whether tombstones stay until every group has read them. A topic opts out with a `delete.retention.ms` below the
+   * default. A higher value asks for more safety, and the PostgreSQL source sets one without the user.
+   */
+  #waitsForGroups({ topicName }: HostedPartition): boolean {
+    const own = this.#deps.layers().configs.get(topicResource(topicName))?.['delete.retention.ms']
+    const defaultMs = settings['log.cleaner.delete.retention.ms'].default
+    return !hasInternalPrefix(topicName) && Number(own ?? defaultMs) >= defaultMs
   }
 
   /** Returns the age function for a log's segments. */

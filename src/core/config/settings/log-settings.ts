@@ -179,7 +179,7 @@ export const logSettings = {
   'log.cleaner.delete.retention.ms': int(
     'topic',
     day,
-    'Time for which a tombstone is retained after its first compaction, in ms. A consumer that reads from the start must finish within this time to see every deletion.',
+    'Time for which a tombstone is retained after its first compaction, in ms. It stays longer until every group has read it, unless the topic sets less than a day. A consumer without a group must read it within this time.',
   ),
   'log.cleaner.backoff.ms': int(
     'dynamic',

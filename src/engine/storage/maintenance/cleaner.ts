@@ -13,6 +13,8 @@ import { MalformedBytesError } from '../../../base/bytes.ts'
 import {
   batchHeaderBytes,
   compression,
+  deleteHorizonMs,
+  isControl,
   leaderEpoch,
   nextOffset,
 } from '../../../core/record/batch-header.ts'
@@ -24,6 +26,7 @@ import {
   sealFiltered,
   filterBatch,
   type BatchEnds,
+  type FilterResult,
   type InflatedBatch,
   type RetentionRules,
 } from '../../../core/replica/compaction.ts'
@@ -80,6 +83,7 @@ class Compaction {
   readonly #keys: OffsetMap
   readonly #epochStarts: ReadonlySet<Offset>
   readonly #transactions: TransactionCleaning
+  #unreadFrom: number | undefined
 
   constructor(deps: CleanerDeps, log: LogState, task: CompactionTask) {
     this.#deps = deps
@@ -228,7 +232,7 @@ class Compaction {
     rules: RetentionRules,
     ends: BatchEnds,
   ): Promise<Uint8Array | undefined> {
-    const thinned = await this.#walkRecords(batch, (inflated) => filterBatch(inflated, rules))
+    const thinned = await this.#filter(batch, rules)
     if (thinned === undefined || thinned.type === 'whole') return batch
     if (thinned.type === 'empty') {
       if (!mustKeepHeader(batch, ends)) return undefined
@@ -237,6 +241,18 @@ class Compaction {
     const { compressor } = this.#task
     const packed = await compressor.compress(compression(batch, 0), thinned.records)
     return sealFiltered(batch, thinned, packed)
+  }
+
+  /** Applies `rules`, but keeps the expired tombstones of a batch that a group has yet to read. */
+  async #filter(batch: Uint8Array, rules: RetentionRules): Promise<FilterResult | undefined> {
+    const { unreadFrom } = this.#task
+    const thinned = await this.#walkRecords(batch, (inflated) => filterBatch(inflated, rules))
+    const isExpired = !isControl(batch, 0) && rules.nowMs >= (deleteHorizonMs(batch, 0) ?? Infinity)
+    if (unreadFrom === undefined || !isExpired || thinned?.type === 'whole') return thinned
+    this.#unreadFrom ??= await unreadFrom()
+    if (nextOffset(batch, 0) <= this.#unreadFrom) return thinned
+    const keeping = { ...rules, keepsTombstonesFrom: offset(0) }
+    return this.#walkRecords(batch, (inflated) => filterBatch(inflated, keeping))
   }
 
   /**

@@ -12,6 +12,8 @@ export interface CompactionTask extends Pick<CompactionPlan, 'from' | 'upTo'> {
   readonly deleteRetentionMs: number
   /** Retains the tombstones from this offset on, regardless of their age. */
   readonly keepsTombstonesFrom?: Offset | undefined
+  /** Returns another offset from which tombstones are retained. Called at most once, and only if one has expired. */
+  readonly unreadFrom?: (() => Promise<number>) | undefined
   /** Adjacent segments are merged up to this size. */
   readonly segmentBytes: number
   /** The time after which the log's segments are deleted, which limits merging. Default -1: never. */

@@ -1,0 +1,127 @@
+/**
+ * Finds the lowest offset of each partition that some group has yet to read, so that compaction keeps the tombstones
+ * from there on. The cleaner asks only when a tombstone has expired. If any group may be missing from the result,
+ * everything counts as unread.
+ */
+import { type NodeId, partitionKey } from '../../base/id.ts'
+import { offsetsTopic } from '../../core/api/internal-topics.ts'
+import { coordinatorPartition } from '../../core/coordinator/coordinator-partition.ts'
+import { type PartitionId } from '../../core/replica/fetch-session.ts'
+import { mapBounded } from '../runtime/semaphore.ts'
+import { type BrokerDeps } from './broker-deps.ts'
+
+type UnreadOffsetsDeps = Pick<
+  BrokerDeps,
+  'ports' | 'metadata' | 'peerConnections' | 'freshness' | 'jobRetention' | 'background'
+>
+
+/** The lowest committed offsets, by `partitionKey`. */
+type Lowest = Map<string, number>
+
+interface CoordinatedGroup {
+  readonly groupId: string
+  readonly leader: NodeId | undefined
+}
+
+const timeoutMs = 2000
+const concurrencyMax = 16
+/**
+ * A lookup costs a request per group, so all partitions share it for this long. A group that it lacks is too new to have
+ * read a value whose tombstone has expired.
+ */
+const reuseMs = 60_000
+
+export class UnreadOffsets {
+  readonly #deps: UnreadOffsetsDeps
+  #lookup: { readonly result: Promise<Lowest | undefined>; expiresAtMs: number } | undefined
+
+  constructor(deps: UnreadOffsetsDeps) {
+    this.#deps = deps
+  }
+
+  /** Infinity if no group reads the partition, and 0 if a coordinator does not respond. */
+  async startOf(id: PartitionId): Promise<number> {
+    const { ports, jobRetention } = this.#deps
+    if (this.#lookup === undefined || this.#lookup.expiresAtMs <= ports.clock.nowMs())
+      this.#lookup = { result: this.#lookUp(), expiresAtMs: Infinity }
+    const lookup = this.#lookup
+    const lowest = await lookup.result
+    lookup.expiresAtMs = Math.min(lookup.expiresAtMs, ports.clock.nowMs() + reuseMs)
+    if (lowest === undefined || !jobRetention.backlogs.isComplete) return 0
+    return jobRetention.backlogs
+      .of(id)
+      .reduce(
+        (least, { startOffset }) => Math.min(least, startOffset),
+        lowest.get(partitionKey(id)) ?? Infinity,
+      )
+  }
+
+  /** Makes the next `startOf` see the latest commits and group deletions. */
+  invalidate(): void {
+    this.#lookup = undefined
+  }
+
+  /** A broker lists the groups of whichever shards it has, so each leader must have had its shards throughout. */
+  async #lookUp(): Promise<Lowest | undefined> {
+    const { freshness, jobRetention } = this.#deps
+    const shards = this.#shards()
+    const probes = shards.map((_, index) => {
+      const groupId = probeId(index)
+      return { groupId, leader: shards[coordinatorPartition(groupId, shards.length)]?.leader }
+    })
+    if ((await this.#fetchLowest(probes)) === undefined) return undefined
+    const leaders = new Set(shards.flatMap(({ leader }) => leader ?? []))
+    const lists = await Promise.all(Array.from(leaders, async (id) => this.#groupsAt(id)))
+    if (lists.includes(undefined) || !(await freshness.confirm())) return undefined
+    if (this.#shards().some(({ leaderEpoch }, index) => leaderEpoch !== shards[index]?.leaderEpoch))
+      return undefined
+    await jobRetention.backlogs.refresh()
+    return this.#fetchLowest(lists.flatMap((list) => list ?? []))
+  }
+
+  #shards(): readonly { readonly leader?: NodeId | undefined; readonly leaderEpoch: number }[] {
+    const { topics, topicIds } = this.#deps.metadata.current()
+    const id = topicIds.get(offsetsTopic)
+    return id === undefined ? [] : [...(topics.get(id)?.partitions ?? [])]
+  }
+
+  async #groupsAt(leader: NodeId): Promise<readonly CoordinatedGroup[] | undefined> {
+    const call = { api: 'list-groups', request: {} } as const
+    const listed = await this.#deps.peerConnections.request(leader, call, { timeoutMs })
+    if (listed?.ok !== true) return undefined
+    return listed.value.groups.map(({ groupId }) => ({ groupId, leader }))
+  }
+
+  /** Undefined unless every request succeeds. */
+  async #fetchLowest(groups: readonly CoordinatedGroup[]): Promise<Lowest | undefined> {
+    const { peerConnections, background } = this.#deps
+    const lowest: Lowest = new Map()
+    let fetchedCount = 0
+    let hasFailed = false
+    await mapBounded(concurrencyMax, groups, async ({ groupId, leader }) => {
+      if (hasFailed || leader === undefined || background.signal.aborted) return
+      const request = { groupId, partitions: 'all', isStableRequired: false } as const
+      const call = { api: 'fetch-offsets', request } as const
+      const fetched = await peerConnections.request(leader, call, { timeoutMs })
+      if (fetched?.ok !== true) {
+        hasFailed = true
+        return
+      }
+      fetchedCount += 1
+      for (const { committed, ...id } of fetched.value.partitions) {
+        const key = partitionKey(id)
+        lowest.set(key, Math.min(lowest.get(key) ?? Infinity, committed?.offset ?? 0))
+      }
+    })
+    return fetchedCount === groups.length ? lowest : undefined
+  }
+}
+
+/**
+ * Only a broker that has loaded a shard responds to a request for one of its groups. These IDs are numbers in base 31,
+ * so they have consecutive hashes, and the first N belong to N different shards.
+ */
+function probeId(index: number): string {
+  const digits = [3, 2, 1, 0].map((power) => Math.floor(index / 31 ** power) % 31)
+  return String.fromCodePoint(...digits.map((digit) => 0x41 + digit))
+}
