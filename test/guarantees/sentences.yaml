@@ -876,8 +876,8 @@
       title: records that a worker releases unstarted use no attempt, however often it is redeployed
       mutant:
         - core/replica/share/share-partition.ts
-        - "case 'return':\n        return this.#undoDelivery(inFlight)"
-        - "case 'return': return this.#fail(inFlight, 0, rules)"
+        - "case 'return':\n        return this.#undoDelivery("
+        - "case 'return': return this.#fail(inFlight, 0, rules) ?? this.#undoDelivery("
     - file: integration/engine/client/queue/queue
       title: the records of a disconnected worker are released within seconds, and that uses an attempt
 

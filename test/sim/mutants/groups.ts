@@ -62,7 +62,7 @@ export const groupMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'offsets expire while the group has members',
-    file: `${group}/offsets.ts`,
+    file: `${group}/offset-expiry.ts`,
     // Either of the two checks protects most groups, so the mutant skips both.
     find: `if (hasMembers(view, groupId)) return decided([], { expiredCount: 0 })
   const { groups, settings, topics } = view`,
@@ -131,8 +131,8 @@ export const groupMutants: readonly Mutant[] = [
     stagedIn: 'test/integration/engine/client/group/commits.test.ts',
     name: 'the SDK commits records that were delivered but not yet processed',
     file: 'src/engine/client/group/group-partition.ts',
-    find: 'return this.unfinished ?? this.reader.position',
-    replacement: 'return this.reader.position',
+    find: 'return this.unfinished ?? this.reader.resumeOffset()',
+    replacement: 'return this.reader.resumeOffset()',
   },
   {
     ...defaults,

@@ -11,9 +11,9 @@ export const idempotenceMutants: readonly Mutant[] = [
     ...defaults,
     name: 'a follower does not track the producers of replicated batches, so failover loses their state',
     file: 'src/engine/partitions/hosted-partition.ts',
-    find: `    this.log.submit(batches, true, listener)
+    find: `    this.appendTimes.appended(endBefore, times)
     this.producers.appended(batches)`,
-    replacement: `    this.log.submit(batches, true, listener)
+    replacement: `    this.appendTimes.appended(endBefore, times)
     const headers = batches.headers.map((header) => ({ ...header, producerId: -1 }))
     this.producers.appended({ ...batches, headers })`,
     seedCountMax: 1,

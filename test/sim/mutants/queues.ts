@@ -109,7 +109,7 @@ export const queueMutants: readonly Mutant[] = [
     ...defaults,
     name: 'a worker rejects a record without dead-lettering it',
     file: `${worker}/job-processor.ts`,
-    find: 'await this.#failures.giveUp(read, { ...failure, jobId }, this.#deps.producer())',
+    find: 'await this.#failures.giveUp(read, { ...failure, jobId }, { send })',
     replacement: '',
   },
   {
