@@ -191,11 +191,6 @@ export const caveats: readonly Caveat[] = [
     'A record that is out of order within its partition reaches an aggregate out of order, and the order of some intermediate updates can vary.',
   ),
   caveat(
-    'known-fault',
-    /first line of identifiers/,
-    'A CSV title that looks like column names is used as the header.',
-  ),
-  caveat(
     'none',
     /prints these lines|loses its partitions|you can skip it|lost\+found|twice as many|miss the quorum's timeouts|time may be skipped/,
     'Ordinary uses of the words, about no records.',

@@ -65,6 +65,9 @@ test.each<[string, RegExp, Options?]>([
   ['Sales, May\na;b\n1;2', /^Line 1 .*--skip-lines 1/],
   ['Sales, May\na;b\n1,5;2\n2,5;3', /^Line 1 .*--skip-lines 1/],
   ['"Sales, May"\n"a";"b"\n"1";"2"', /^Line 1 .*--skip-lines 1/],
+  ['Sales, May\nWho,What\nAnn,Tea', /^Line 1 .*--skip-lines 1/],
+  ['sales,may\nid,item\n1,tea', /^Line 1 .*--skip-lines 1/],
+  ['Shop:,Acme\nName,City\nAnn,Oslo', /^Line 1 .*--skip-lines 1/],
   ['a,a\n1,2', /^Line 1 .*two columns/],
   [',a\n0,2', /^Line 1 .*column 1 has a value/],
   ['a,b;c\n1,2;3', /^Line 1 .*--delimiter/],
@@ -76,8 +79,7 @@ test.each<[string, RegExp, Options?]>([
 const tables = [
   'id,item\n1,tea\n2,cake',
   'Kunde,Betrag\nAnn,3.50\nBo,',
-  'Name,City\nAnn,Oslo\nBo,Rome',
-  'First name,Last name\nAnn,Lee\nBo,Ek',
+  '品名,数量\n茶,1\n餅,2',
   'author,book\nAnn Lee,Tea\nBo Ek,Cake',
   'Who,Contact\nAnn,ann@example.com',
 ]
@@ -100,7 +102,7 @@ test.each<[string, Options?]>([
   ['who,score\nAnn,n/a\nBo,3'],
   ['Region,2025,2026\nNorth,1,2\nSouth,3,4', { skipLines: '0' }],
   ['Who,Says\nAnn,yes\nBo,no'],
-  ['city,zip\nLondon,SW1A\nOslo,0150'],
+  ['city,zip\nLondon,SW1A\nOslo,0150', { skipLines: '0' }],
   ['user,channel\nann,email\nbo,web'],
   ['Customer,Channel\nAnn,web\nBo,phone'],
   ['Who,Score\nAnn,absent\nBo,3', { skipLines: '0' }],
@@ -152,14 +154,13 @@ test('a first line with a number is the header only if that is confirmed', async
   expect(await read('0')).toHaveLength(1)
 })
 
-test.each(['Sales, May\nwho,what', 'sales,may\nid,item\n1,tea'])(
-  'a doubtful header causes a warning: %j',
-  async (file) => {
-    const input = new RowInput({ format: 'csv' })
-    await Readable.from(input.read(Readable.from([Buffer.from(file)]), 'f')).toArray()
-    expect(input.warnings).toEqual([expect.stringContaining('Line 1 of f was used as the header')])
-  },
-)
+test('spaces after the delimiters of every line are kept, with a warning', async () => {
+  const file = 'who, what\nann, tea'
+  expect(await read(file)).toEqual(['{"who":"ann","what":" tea"}'])
+  const input = new RowInput({ format: 'csv' })
+  await Readable.from(input.read(Readable.from([Buffer.from(file)]), 'f')).toArray()
+  expect(input.warnings).toEqual([expect.stringContaining('Cells keep such spaces')])
+})
 
 test('a JSON line is the value unchanged, and its key keeps every digit', async () => {
   const line = '{"user": {"id": 9007199254740993}, "n": 1.10}'

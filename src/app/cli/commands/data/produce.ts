@@ -213,7 +213,7 @@ async function produce(
       : inTransaction({ client, producer }, run, sendTo))
     // Records that are still in flight after the timeout fail.
     await producer.close({ timeoutMs: closeTimeoutMs }).catch(() => undefined)
-    // @warning known-fault: The first line of a CSV file may be a title, and was used as the header.
+    // @warning input: A CSV file has spaces after its delimiters, which its cells keep.
     for (const warning of rows?.warnings ?? []) shell.note(warning)
     printWarnings(run)
     if (failure !== undefined || report.sentCount > 0 || stop.aborted) return failure

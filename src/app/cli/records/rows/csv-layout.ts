@@ -7,7 +7,7 @@ import { repeated } from '../../../../base/repeated.ts'
 import { quoted } from '../../../../core/schema/limits.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import { CsvParser, type CsvRow } from './csv-parser.ts'
-import { areIdentifiers, headerBelowTitle } from './csv-title.ts'
+import { hasSpaceAfterDelimiter, headerBelowTitle } from './csv-title.ts'
 
 export interface CsvSettings {
   readonly delimiter: string | undefined
@@ -26,7 +26,7 @@ export interface CsvLayout {
   readonly names: readonly string[]
   /** 0 without a header. */
   readonly headerLine: number
-  /** A sign that the header is not one, or that the cells are not as intended. */
+  /** A sign that the cells are not as intended. */
   readonly warning?: string | undefined
 }
 
@@ -82,10 +82,9 @@ export async function layoutOf(
   const isConfirmed =
     skippedLineCount !== undefined ||
     (usedNames.length > 0 && usedNames.every((name) => names.includes(name)))
-  const doubt = isConfirmed ? undefined : fullTitleProblem(header, rows)
   const problem =
     titleProblem(names, best, readings) ??
-    (areIdentifiers(names) ? undefined : doubt) ??
+    (isConfirmed ? undefined : fullTitleProblem(header, rows)) ??
     nameProblem(names, rows) ??
     (isConfirmed ? undefined : valueProblem(names))
   if (problem !== undefined) throw fail(problem)
@@ -93,7 +92,7 @@ export async function layoutOf(
     delimiter: chosen,
     names,
     headerLine: header.line,
-    warning: warningOf(header, sample.file, doubt),
+    warning: warningOf(header, sample.file),
   }
 }
 
@@ -104,15 +103,10 @@ function valueProblem(names: readonly string[]): string | undefined {
     : undefined
 }
 
-function warningOf(
-  { line, cells }: CsvRow,
-  file: string,
-  doubt: string | undefined,
-): string | undefined {
-  const start = `Line ${line} of ${file} was used as the header, but`
-  if (doubt !== undefined) return `${start} ${doubt}.`
-  if (!cells.slice(1).some((name) => /^ +\S/.test(name))) return undefined
-  return `${start} has a space after a delimiter. Cells keep such spaces. If the line is a title, use --skip-lines.`
+function warningOf({ line, cells }: CsvRow, file: string): string | undefined {
+  return hasSpaceAfterDelimiter(cells)
+    ? `Line ${line} of ${file} has a space after a delimiter. Cells keep such spaces.`
+    : undefined
 }
 
 async function readingOf(
