@@ -57,7 +57,8 @@ const reportWait = { pauseMs: 50, count: 40 }
 
 /**
  * Returns the outcome of each record: false if it stays dead, because an unfinished job has its `uniqueId`. A job that
- * was already retried is not written again.
+ * was already retried is not written again. If the statuses could not be updated, one more rejection follows, which the
+ * caller throws once it has marked the written records as handled.
  */
 export async function requeue(
   call: RequeueCall,
@@ -113,10 +114,13 @@ export async function requeue(
   } catch (cause) {
     // The records are written, so the caller must go on to mark them as handled.
     if (!(cause instanceof SluiceError)) throw cause
-    // @warning known-fault: Retried jobs run again, but their queue still lists them as dead.
-    cluster.ignored.warnAmbiguous(
-      `The retried jobs of ${topic} run again, but group ${group} still lists them as dead: ${cause.message}`,
-    )
+    const message = `the jobs were written to ${topic} and will run, but group ${group} may still list them as dead. Do not retry them again. Their status update failed: ${cause.message}`
+    const reason = new SluiceError(cause.code, message, {
+      isRetriable: false,
+      outcome: 'unknown',
+      cause,
+    })
+    return [...outcomes, { status: 'rejected', reason }]
   }
   return outcomes
 }

@@ -120,12 +120,13 @@ async function retryDead(
       })
   try {
     if (letters.length > 0) await from?.prepare()
-    const [outcome] = await requeue({ ...deps, writer: { send }, topic, group }, [
+    const [outcome, statusUpdate] = await requeue({ ...deps, writer: { send }, topic, group }, [
       { ...content, partition, offset, jobId },
     ])
     if (outcome?.status === 'rejected') throw outcome.reason
     if (outcome?.value === false) return false
     await from?.markHandled(producer, 'retry', letters)
+    if (statusUpdate?.status === 'rejected') throw statusUpdate.reason
     return true
   } finally {
     await producer.close({ timeoutMs: 0 }).catch(() => undefined) // every send was awaited
