@@ -31,6 +31,7 @@ import { JobQueue } from './queue/jobs/job-queue.ts'
 import { type JobQueueOptions } from './queue/jobs/job-queue-types.ts'
 import { QueueDeclarer } from './queue/jobs/queue-declarer.ts'
 import { checkQueueName, definitionOf } from './queue/jobs/queue-definition.ts'
+import { ActiveRuns } from './handler/active-runs.ts'
 
 /** Connection options of a client. */
 export interface ClientOptions {
@@ -69,6 +70,7 @@ interface Closeable {
 export class ClusterClient {
   readonly admin: Admin
   readonly #cluster: ClusterView
+  readonly #runs = new ActiveRuns()
   readonly #open = new Set<Closeable>()
   readonly #requestTimeoutMs: number
   #jobProducer: Producer | undefined
@@ -133,7 +135,7 @@ export class ClusterClient {
       }
       const full = withDefaults<GroupConsumerOptions>(groupConsumerDefaults, options)
       const newProducer = (): Producer => this.#track(new Producer(this.#cluster, producerDefaults))
-      return this.#track(new GroupConsumer(this.#cluster, full, newProducer))
+      return this.#track(new GroupConsumer(this.#cluster, full, newProducer, this.#runs))
     }
     const full = withDefaults<ConsumerOptions>(consumerDefaults, options)
     return this.#track(new Consumer(this.#cluster, { ...full, from: options.from }))
@@ -149,7 +151,7 @@ export class ClusterClient {
     const full = { ...withDefaults<QueueOptions>(queueDefaults, options), topic: handleOf(jobs) }
     // The queue closes this producer itself, because handlers that finish while the client closes may still need it.
     const newProducer = (): Producer => new Producer(this.#cluster, producerDefaults)
-    return this.#track(new Queue(this.#cluster, full, newProducer))
+    return this.#track(new Queue(this.#cluster, full, newProducer, this.#runs))
   }
 
   /** Opens a job queue, and creates or checks its topics and limits. */
@@ -189,23 +191,19 @@ export class ClusterClient {
    * Closes the consumers and queues, then flushes and closes the producers, so running handlers can still send. After
    * `timeoutMs` (default: 10 s without any acknowledgement) or when `signal` aborts, the producers close anyway:
    * unacknowledged records fail with `CLOSED`, and `close` rejects with the first error. A second call also waits.
-   * Inside a `run` handler it returns immediately, because closing waits for that handler. `timeoutMs` also limits the
-   * final commit of each group consumer.
+   * Inside a `run` handler it returns immediately, because closing waits for that handler: `run` then waits for the
+   * close, and rejects if it fails. `timeoutMs` also limits the final commit of each group consumer.
    */
   async close(options: CallOptions = {}): Promise<void> {
     this.#isClosing = true
-    const { origins, telemetry } = this.#cluster.ports
+    const { origins } = this.#cluster.ports
     const limits = this.#cluster.ignored.callOptionsOf('close', options)
-    if (!this.#isCalledByHandler() || origins === undefined) {
+    if (!this.#runs.isCalledByHandler() || origins === undefined) {
       await this.#closeAll(limits)
       return
     }
     // Closes outside the handler's async context, so that each consumer waits for its handlers.
-    origins
-      .within({ owners: new Set() }, async () => this.#closeAll(limits))
-      .catch((cause: unknown) => {
-        telemetry.log('warn', 'client-not-closed', { cause })
-      })
+    this.#runs.adopt(origins.within({ owners: new Set() }, async () => this.#closeAll(limits)))
   }
 
   async #closeAll(options: CallOptions): Promise<void> {

@@ -50,6 +50,7 @@ import {
 import { HandlerRun } from './handler-run.ts'
 import { type TransactionalOffsets } from './transactional-offsets.ts'
 import { firstRecordCountMax, TransactionalRun } from './transactional-run.ts'
+import { type ActiveRuns } from '../handler/active-runs.ts'
 
 /** Marks the batches of a transactional run, whose handlers' writes are tracked one by one. */
 const ownsBatches = Symbol('ownsBatches')
@@ -80,6 +81,7 @@ export class GroupConsumer {
   readonly #cluster: ClusterView
   readonly #options: Required<GroupConsumerOptions>
   readonly #newProducer: () => Producer
+  readonly #clientRuns: ActiveRuns
   readonly #session: GroupSession
   #isIterating = false
 
@@ -87,11 +89,13 @@ export class GroupConsumer {
     cluster: ClusterView,
     options: Required<GroupConsumerOptions>,
     newProducer: () => Producer,
+    clientRuns: ActiveRuns,
   ) {
     startSpecOf(options.from) // validates `from` early
     this.#cluster = cluster
     this.#options = options
     this.#newProducer = newProducer
+    this.#clientRuns = clientRuns
     this.#session = new GroupSession(cluster, options)
   }
 
@@ -187,6 +191,14 @@ export class GroupConsumer {
     topics: Topics<K, V>,
     handler: TransactionalHandler<K, V> & RecordHandler<K, V>,
     options: RunOptions<K, V> | TransactionalRunOptions<K, V> = {},
+  ): Promise<void> {
+    await this.#clientRuns.track(this, async () => this.#run(topics, handler, options))
+  }
+
+  async #run<K, V>(
+    topics: Topics<K, V>,
+    handler: TransactionalHandler<K, V> & RecordHandler<K, V>,
+    options: RunOptions<K, V> | TransactionalRunOptions<K, V>,
   ): Promise<void> {
     checkRun(handler, options, this.#cluster.ignored)
     const { signal } = options

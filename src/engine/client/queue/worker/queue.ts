@@ -24,6 +24,7 @@ import { QueueTopics } from './queue-topics.ts'
 import { ShareMember } from './share-member.ts'
 import { ConsumerSchemas } from '../../schemas/consumer-schemas.ts'
 import { acceptLingerMs } from '../../../../core/api/share-groups.ts'
+import { type ActiveRuns } from '../../handler/active-runs.ts'
 
 /** A run option of `client.jobs`, whose callers await only jobs with a result. `waitForResult` can await any job. */
 export const allowsLinger = Symbol('allowsLinger')
@@ -40,6 +41,7 @@ export class Queue<K, V> {
   readonly #topic: TopicHandle<K, V>
   readonly #options: Required<QueueOptions>
   readonly #newProducer: () => Producer
+  readonly #clientRuns: ActiveRuns
   /** The runs in progress, keyed by the controller that stops each. */
   readonly #runs = new Map<AbortController, Promise<void>>()
   readonly #pause: PauseState = { isPaused: false, changed: new Notifier() }
@@ -49,11 +51,13 @@ export class Queue<K, V> {
     cluster: ClusterView,
     options: Required<QueueOptions> & { readonly topic: TopicHandle<K, V> },
     newProducer: () => Producer,
+    clientRuns: ActiveRuns,
   ) {
     this.#cluster = cluster
     this.#topic = new ConsumerSchemas(cluster).bind(options.topic)
     this.#options = options
     this.#newProducer = newProducer
+    this.#clientRuns = clientRuns
   }
 
   /** True once `close` was called. */
@@ -86,17 +90,19 @@ export class Queue<K, V> {
       ending.abort()
     }
     signal?.addEventListener('abort', end, { once: true })
-    const running = this.#run(handler, options, ending)
-    this.#runs.set(ending, running)
-    // Requests over a stream do not keep the process alive, and a worker's final acknowledgements are such requests.
-    const keepAliveTimer = keepAlive(this.#cluster.ports.clock)
-    try {
-      await running
-    } finally {
-      keepAliveTimer?.cancel()
-      signal?.removeEventListener('abort', end)
-      this.#runs.delete(ending)
-    }
+    await this.#clientRuns.track(this, async () => {
+      const running = this.#run(handler, options, ending)
+      this.#runs.set(ending, running)
+      // Requests over a stream do not keep the process alive, and a worker's final acknowledgements are such requests.
+      const keepAliveTimer = keepAlive(this.#cluster.ports.clock)
+      try {
+        await running
+      } finally {
+        keepAliveTimer?.cancel()
+        signal?.removeEventListener('abort', end)
+        this.#runs.delete(ending)
+      }
+    })
   }
 
   /** True from `pause` until `resume`. */

@@ -83,3 +83,28 @@ test('a handler may close the whole client', async () => {
     await other.close()
   })
 })
+
+test.each(['consumer', 'queue'])(
+  'the run of a %s rejects if the close of the client that its handler started fails',
+  async (runner) => {
+    await withJobs(async (client) => {
+      await client.admin.createTopic('small', { config: { 'max.message.bytes': '1024' } })
+      await client.producer().sendMany('small', [{ value: 'x'.repeat(2000) }])
+      const close = async (): Promise<void> => client.close()
+      const running =
+        runner === 'queue'
+          ? client.queue(jobs, group).run(close)
+          : client.consumer(group).run(jobs, close)
+      await expect(running).rejects.toMatchObject({ code: 'MESSAGE_TOO_LARGE' })
+    })
+  },
+)
+
+test('the handler of a run that another handler awaits may close the client', async () => {
+  await withJobs(async (client, cluster) => {
+    const startMs = cluster.nowMs()
+    const inner = client.queue(jobs, { group: 'inner' })
+    await client.queue(jobs, group).run(async () => inner.run(async () => client.close()))
+    expect(cluster.nowMs() - startMs).toBeLessThan(5000)
+  })
+})
