@@ -906,8 +906,8 @@
       title: a dead-letter record keeps the code, causes and stack, but drops the stack before its content
       mutant:
         - engine/client/handler/failure-handler.ts
-        - "stack === undefined ? 'content' : 'stack'"
-        - "'content'"
+        - isTooLarge && stack !== undefined
+        - 'false'
     - file: integration/engine/client/queue/ownership
       title: a dead-letter record without content is kept, not retried, once its topic is %s
 

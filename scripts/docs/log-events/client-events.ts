@@ -17,11 +17,6 @@ export const clientEvents: LogEvents = {
     'A key, value, delay, cron expression or time zone was accepted, but may not have the intended effect. Logged once per client and reason.',
     'Use one of the forms that `reason` gives.',
   ),
-  'client-not-closed': warn(
-    'known-fault',
-    'A `close` that a handler started has failed.',
-    'Read `cause`. Unacknowledged records may not have been written.',
-  ),
   'records-not-acknowledged': warn(
     'stops',
     'Records of `sendMany` failed after the call had resolved.',
@@ -83,11 +78,6 @@ export const handlersEvents: LogEvents = {
     'waits',
     'A `run` wrote its first dead-letter record. Later ones are not logged.',
     'Inspect them with `sluice dlq list TOPIC`.',
-  ),
-  'dead-letter-incomplete': warn(
-    'known-fault',
-    'A record was too large for the dead-letter topic, and was written without its content.',
-    "Raise that topic's `max.message.bytes`.",
   ),
   'failure-callback-threw': warn(
     'waits',

@@ -51,7 +51,7 @@ export class UnresponsiveBrokers {
 }
 
 /** Warnings that are not about a wait. */
-const noticeEvents = ['connector-advice', 'first-dead-letter', 'dead-letter-incomplete']
+const noticeEvents = ['connector-advice', 'first-dead-letter']
 
 /** Prints the SDK's warnings and the reason for its retries on stderr, so that a command never waits silently. */
 function retryLogger(shell: Shell): Logger {

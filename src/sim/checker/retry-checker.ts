@@ -4,14 +4,13 @@
  * - R1: an acknowledged job is completed or dead-lettered, unless it was purged or its topic was deleted.
  * - R2: no handler receives a job after it was purged, or after its topic was deleted.
  * - R3: a job that was in a long backoff when its topic was deleted is dead-lettered.
- * - R4: every attempt has the job's content. So has its dead-letter record, if the job can be compressed to fit.
+ * - R4: every attempt has the job's content. So has its dead-letter record.
  */
 import { contentChecksum } from '../../core/record/dead-letter-headers.ts'
 import { type Violation } from './history.ts'
 
 interface JobHistory {
   readonly checksum: string
-  readonly fitsDeadLetter: boolean
   /** The rule that requires the job to be finished, if any does. */
   requiredBy: 'R1' | 'R3' | undefined
   discardedBy: 'purge' | 'deletion' | undefined
@@ -23,12 +22,11 @@ export class RetryChecker {
   readonly #jobs = new Map<string, JobHistory>()
   readonly #violations: Violation[] = []
 
-  sending(key: string, value: Uint8Array, fitsDeadLetter: boolean): void {
+  sending(key: string, value: Uint8Array): void {
     const state = { requiredBy: undefined, discardedBy: undefined }
     const progress = { isAcknowledged: false, isFinished: false }
     this.#jobs.set(key, {
       checksum: contentChecksum({ value }),
-      fitsDeadLetter,
       ...state,
       ...progress,
     })
@@ -52,17 +50,14 @@ export class RetryChecker {
     if (job !== undefined) job.isFinished = true
   }
 
-  /** A dead-letter record without content has no key, so `checksum` identifies its job. */
-  deadLettered(checksum: string, hasContent: boolean): void {
+  deadLettered(value: Uint8Array | undefined): void {
+    const checksum = contentChecksum({ value })
     const found = [...this.#jobs].find(([, job]) => job.checksum === checksum)
     if (found === undefined) {
       this.#report('R4', `a dead-letter record has the unknown content ${checksum}`)
       return
     }
-    const [key, job] = found
-    job.isFinished = true
-    if (!hasContent && job.fitsDeadLetter)
-      this.#report('R4', `the dead-letter record of job ${key} lacks its content`)
+    found[1].isFinished = true
   }
 
   /** A send with an unknown outcome may still arrive after the purge. */

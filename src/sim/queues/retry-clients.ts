@@ -12,7 +12,7 @@ import { type SimCluster } from '../sim-cluster.ts'
 import { handlerError } from './queue-member.ts'
 
 export const queueNames = { topic: 'jobs', group: 'workers', deadLetter: 'dead' } as const
-/** The `max.message.bytes` of the queue's topic and its dead-letter topic. */
+/** The `max.message.bytes` of the queue's topic. Its dead-letter topic also has space for the added headers. */
 export const messageBytesMax = 4000
 
 export interface RetryContext {
@@ -53,7 +53,7 @@ async function trySendJobs(context: RetryContext, prefix: string): Promise<boole
     const value = Uint8Array.from({ length }, (_byte, at) =>
       at < randomLength ? random.below(256) : 0,
     )
-    checker.sending(key, value, size !== 'incompressible')
+    checker.sending(key, value)
     const producer = client.producer({ compression: size === 'compressible' ? 'gzip' : 'none' })
     try {
       await producer.send(queueNames.topic, { key, value })

@@ -7,7 +7,6 @@ import { present } from '../../base/assert.ts'
 import { textOf } from '../../base/bytes.ts'
 import { releaseWaitMsMax } from '../../core/api/share-groups.ts'
 import { defaultRetryTopic } from '../../core/ownership/names.ts'
-import { contentChecksum, readDeadLetter } from '../../core/record/dead-letter-headers.ts'
 import { type ClusterClient } from '../../engine/client/client.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
 import { sleep } from '../../engine/runtime/sleep.ts'
@@ -98,13 +97,8 @@ export class RetryWorkload implements ScenarioWorkload {
     }
     const all = { from: 'earliest', until: 'end' } as const
     for await (const record of this.#client().consumer().subscribe(deadLetter, all)) {
-      const { key, value } = record.raw()
-      const { hasContent = true, checksum = '' } =
-        readDeadLetter({ key, value, headers: record.headers }) ?? {}
-      // The stored checksum covers the key, then the value.
-      const ofValue = hasContent ? contentChecksum({ value }) : checksum.replace(/^\S+/, 'null')
-      this.#checker.deadLettered(ofValue, hasContent)
-      this.#clients.count(hasContent ? 'dead letters' : 'dead letters without content')
+      this.#checker.deadLettered(record.raw().value)
+      this.#clients.count('dead letters')
     }
     await this.#client().close()
     return this.#checker.finish()
@@ -212,7 +206,8 @@ export class RetryWorkload implements ScenarioWorkload {
   async #createTopic(name: string): Promise<void> {
     const { partitions } = this.#plan
     const { replicationFactor } = this.#context.shape
-    const config = { 'max.message.bytes': String(messageBytesMax) }
+    const headerBytes = name === deadLetter ? 1000 : 0
+    const config = { 'max.message.bytes': String(messageBytesMax + headerBytes) }
     await this.#until(`the topic ${name}`, async (admin) => {
       await admin.createTopic(name, { partitions, replicationFactor, config, ifNotExists: true })
       return this.#topicIds(name).every((id) => typeof id === 'string')

@@ -23,12 +23,8 @@ test('the known faults only become fewer', () => {
     'audit-lines-lost',
     'topic-deletion-unconfirmed',
     'job-statuses-evicted',
-    'client-not-closed',
-    'dead-letter-incomplete',
-    'src/app/cli/commands/data/produce.ts',
     'src/app/cli/commands/migration/mirror-report.ts',
     'src/app/postgres/source/captured-tables.ts',
-    'src/engine/client/queue/admin/requeue.ts',
     'src/engine/restore/streams-skew.ts',
     'The audit log drops records during a long outage of its topic.',
     'If disks are restored from copies while another node is down, an election can lose committed metadata or records.',
@@ -36,7 +32,6 @@ test('the known faults only become fewer', () => {
     'A scheduled record can be delivered twice if `__scheduled` has no leader for a day.',
     'A join keeps its result if the row of its table arrives after the lookup.',
     'A record that is out of order within its partition reaches an aggregate out of order, and the order of some intermediate updates can vary.',
-    'A CSV title that looks like column names is used as the header.',
   ])
 })
 

@@ -256,7 +256,7 @@ export class TransactionalRun<K, V> {
         throw new FinalError('the run is stopping', { cause: error })
       // A transaction with a rejected write cannot be committed.
       const { offset } = record
-      this.#failing.set(partitionText(record), { ...failure, offset, omits: error.omits })
+      this.#failing.set(partitionText(record), { ...failure, offset, omitsStack: true })
       throw error
     } finally {
       failure.span?.end(failure)

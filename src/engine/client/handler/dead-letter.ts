@@ -32,14 +32,6 @@ export function deadLetterHeaders(
   return sdkDeadLetterHeaders(info, { ...details, ...(code !== undefined && { code }) })
 }
 
-/** All headers of a dead-letter record that omits the original content. */
-export function locationOnlyHeaders(
-  location: RecordLocation,
-  cause: Cause,
-): readonly RecordHeader[] {
-  return deadLetterHeaders(location, { ...cause, lacks: 'key, value, headers' })
-}
-
 /** The messages of an error and of its causes, or what was thrown in its place, truncated if long. */
 export function reasonOf(error: unknown): string {
   let text = textOf(error)

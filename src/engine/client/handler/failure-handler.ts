@@ -3,14 +3,13 @@
  * between attempts, because each kind of run does that in its own way.
  */
 import { copyOf } from '../../../base/deep-copy.ts'
-import { contentChecksum } from '../../../core/record/dead-letter-headers.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
 import { type ConsumedRecord } from '../consumer/consumed-record.ts'
 import { SluiceError, sluiceErrorOf } from '../errors.ts'
 import { type ProducerRecord } from '../records.ts'
 import { nameOf } from '../topic-handle.ts'
 import { type AttemptRules, decode } from './attempt.ts'
-import { deadLetterHeaders, locationOnlyHeaders, reasonOf, stackOf } from './dead-letter.ts'
+import { deadLetterHeaders, reasonOf, stackOf } from './dead-letter.ts'
 import { type FailureOptions, type HandledRecord } from './options.ts'
 import { ProcessSpan } from './process-span.ts'
 import { defaultAction, type Failure, type RetryPolicy } from './retry-policy.ts'
@@ -24,22 +23,12 @@ export interface RecordWriter {
 
 /** The last failure of a record. */
 export interface FinalFailure extends Failure {
-  /**
-   * Set once the dead-letter topic has rejected the record as too large. It is written again without the error's stack,
-   * and then without its key, value and headers too.
-   */
-  readonly omits?: 'stack' | 'content'
+  /** Set once the dead-letter topic has rejected the record as too large. It is written again without the error's stack. */
+  readonly omitsStack?: boolean
 }
 
-/** The dead-letter topic rejected a record as too large. The caller tries again with `omits`. */
-export class DeadLetterTooLarge extends Error {
-  readonly omits: NonNullable<FinalFailure['omits']>
-
-  constructor(message: string, omits: DeadLetterTooLarge['omits']) {
-    super(message)
-    this.omits = omits
-  }
-}
+/** The dead-letter topic rejected a record as too large. The caller tries again with `omitsStack`. */
+export class DeadLetterTooLarge extends Error {}
 
 export interface FailureHandlerDeps<K, V> {
   readonly cluster: Pick<ClusterView, 'ports' | 'waits'>
@@ -126,7 +115,7 @@ export class FailureHandler<K, V> {
       await this.giveUpOnce(read(), failure, writer)
     } catch (cause) {
       if (!(cause instanceof DeadLetterTooLarge)) throw cause
-      await this.giveUp(read, { ...failure, omits: cause.omits }, writer)
+      await this.giveUp(read, { ...failure, omitsStack: true }, writer)
     }
   }
 
@@ -138,7 +127,7 @@ export class FailureHandler<K, V> {
   ): Promise<void> {
     const content = copyOf({ ...record.raw(), headers: record.headers })
     // `onFailure` has already chosen to dead-letter the record.
-    if (failure.omits !== undefined) return this.#writeDeadLetter(record, content, failure, writer)
+    if (failure.omitsStack === true) return this.#writeDeadLetter(record, content, failure, writer)
     const decoded = decode(record)
     const shown = 'error' in decoded ? fieldsWithoutContent(record) : decoded
     const chosen: unknown = this.#callOnFailure(record, failure, shown)
@@ -184,7 +173,7 @@ export class FailureHandler<K, V> {
   async #writeDeadLetter(
     record: ConsumedRecord<K, V>,
     content: RawRecord & Pick<HandledRecord<K, V>, 'headers'>,
-    { error, attemptCount, omits, jobId }: FinalFailure,
+    { error, attemptCount, omitsStack, jobId }: FinalFailure,
     writer: RecordWriter,
   ): Promise<void> {
     const { options, group } = this.#deps
@@ -193,8 +182,7 @@ export class FailureHandler<K, V> {
       throw new SluiceError('INVALID_ARGUMENT', message, { cause: error })
     }
     const to = nameOf(options.deadLetter)
-    const isLocationOnly = omits === 'content'
-    const stack = omits === undefined ? stackOf(error) : undefined
+    const stack = omitsStack === true ? undefined : stackOf(error)
     const details = {
       error,
       attempts: attemptCount,
@@ -202,30 +190,21 @@ export class FailureHandler<K, V> {
       ...(jobId !== undefined && { 'job-id': jobId }),
       ...(stack !== undefined && { stack }),
     }
-    const deadLetter = isLocationOnly
-      ? {
-          value: undefined,
-          headers: locationOnlyHeaders(record, { ...details, checksum: contentChecksum(content) }),
-        }
-      : { ...content, headers: [...content.headers, ...deadLetterHeaders(record, details)] }
+    const headers = [...content.headers, ...deadLetterHeaders(record, details)]
     try {
-      await writer.send(to, deadLetter)
+      await writer.send(to, { ...content, headers })
     } catch (cause) {
       const rejection = sluiceErrorOf(cause, 'writing a dead-letter record')
       const { code, isRetriable, outcome, message } = rejection
-      if (code === 'MESSAGE_TOO_LARGE' && !isLocationOnly)
-        throw new DeadLetterTooLarge(message, stack === undefined ? 'content' : 'stack')
-      const text = `${positionOf(record)} cannot be written to dead-letter topic ${to}: ${message}. Its handler had failed: ${reasonOf(error)}`
+      const isTooLarge = code === 'MESSAGE_TOO_LARGE'
+      if (isTooLarge && stack !== undefined) throw new DeadLetterTooLarge(message)
+      const advice = isTooLarge
+        ? ` The record stays unfinished: raise max.message.bytes of ${to}, and run again.`
+        : ''
+      const text = `${positionOf(record)} cannot be written to dead-letter topic ${to}: ${message}.${advice} Its handler had failed: ${reasonOf(error)}`
       throw new SluiceError(code, text, { isRetriable, outcome, cause })
     }
     this.#logFirstDeadLetter(record, to, error)
-    if (isLocationOnly) this.#logLocationOnly(record, to)
-  }
-
-  #logLocationOnly(record: ConsumedRecord<K, V>, to: string): void {
-    const { cluster, group } = this.#deps
-    const reason = `Group ${group} sent ${positionOf(record)} to ${to} without its key, value and headers, because it exceeds max.message.bytes there. It can be retried only while ${record.topic} retains it. Raise max.message.bytes of ${to}.`
-    cluster.ports.telemetry.log('warn', 'dead-letter-incomplete', { group, reason })
   }
 
   /** Without this warning, a program that dead-letters every record would look healthy. */

@@ -34,10 +34,8 @@ export type Output = Pick<BytesRecord, 'key' | 'value'> &
     readonly partition?: number | undefined
   }
 
-/** A dead-letter record, and the minimal headers to send instead if it is too large for its topic. */
 interface DeadLetter {
-  readonly complete: BytesRecord & { readonly topic: string }
-  readonly shortHeaders: BytesRecord['headers']
+  readonly record: BytesRecord & { readonly topic: string }
   /** When the record failed. Used as the timestamp if the topic would reject the original one. */
   readonly failedAtMs: number
 }
@@ -112,7 +110,7 @@ export class RecordCollector {
       })
   }
 
-  /** Adds a dead-letter record. Its topic must accept it, or every restart would fail on the same input record. */
+  /** Adds a dead-letter record. If it is too large for its topic, every send and flush rejects until `discard`. */
   addDeadLetter(deadLetter: DeadLetter): void {
     this.#deadLetters.push(deadLetter)
   }
@@ -206,15 +204,23 @@ export class RecordCollector {
     await this.#writer.flush()
   }
 
-  async #fitToTopic({ complete, shortHeaders, failedAtMs }: DeadLetter): Promise<Output> {
-    const { topic } = complete
-    if (!this.#limits.has(topic)) await this.#loadLimits(topic)
+  async #fitToTopic(deadLetter: DeadLetter): Promise<Output> {
+    const { record, failedAtMs } = deadLetter
+    const { topic } = record
+    const bytes = batchBytesOf(record)
+    // The limit may have been raised since it was read.
+    if (!this.#limits.has(topic) || bytes > (this.#limits.get(topic)?.recordBytesMax ?? Infinity))
+      await this.#loadLimits(topic)
     const { recordBytesMax = Infinity, behindMsMax = Infinity } = this.#limits.get(topic) ?? {}
+    if (bytes > recordBytesMax) {
+      this.#deadLetters.unshift(deadLetter) // so that no later flush lets its input be committed
+      const message = `a dead-letter record has ${bytes} bytes, but ${topic} accepts at most ${recordBytesMax}. Its input is not committed: raise max.message.bytes of ${topic}, and start the application again`
+      throw new SluiceError('MESSAGE_TOO_LARGE', message)
+    }
     // Half of the limit is reserved for the time until the broker receives the record.
-    const isTooOld = failedAtMs - complete.timestampMs > behindMsMax / 2
-    const timestampMs = isTooOld ? failedAtMs : Math.min(complete.timestampMs, failedAtMs)
-    if (batchBytesOf(complete) <= recordBytesMax) return { ...complete, timestampMs }
-    return { topic, key: undefined, value: undefined, timestampMs, headers: shortHeaders }
+    const isTooOld = failedAtMs - record.timestampMs > behindMsMax / 2
+    const timestampMs = isTooOld ? failedAtMs : Math.min(record.timestampMs, failedAtMs)
+    return { ...record, timestampMs }
   }
 
   /**

@@ -15,7 +15,7 @@ import { withoutProgress } from '../../../core/topology/time/progress-header.ts'
 import { failedInputOf, OperatorError } from '../../../core/topology/topology-error.ts'
 import { type Clock } from '../../ports/clock.ts'
 import { type Telemetry } from '../../ports/telemetry.ts'
-import { deadLetterHeaders, locationOnlyHeaders } from '../../client/handler/dead-letter.ts'
+import { deadLetterHeaders } from '../../client/handler/dead-letter.ts'
 import { SluiceError } from '../../client/errors.ts'
 import { type RecordCollector } from '../producer/record-collector.ts'
 import { bytesRecordOf } from './partition-input.ts'
@@ -105,9 +105,7 @@ function addDeadLetter(
 ): void {
   const { content, location, origin } = letter
   const headers = [...content.headers, ...deadLetterHeaders(location, origin)]
-  const shortHeaders = locationOnlyHeaders(location, origin)
-  const complete = { ...content, headers, topic }
-  outputs.addDeadLetter({ complete, shortHeaders, failedAtMs: clock.wallMs() })
+  outputs.addDeadLetter({ record: { ...content, headers, topic }, failedAtMs: clock.wallMs() })
 }
 
 /** A record between two operators need not have serdes, so its key and value are written as JSON. */

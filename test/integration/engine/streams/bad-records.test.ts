@@ -37,8 +37,9 @@ test.each(['at-least-once', 'exactly-once'] as const)(
       const config = { 'max.message.bytes': String(limitBytes) }
       const anyTime = { ...config, 'message.timestamp.after.max.ms': '999999999' }
       await client.admin.createTopic('in', { partitions: 1, config: anyTime })
-      for (const each of ['out', 'dead'])
-        await client.admin.createTopic(each, { partitions: 1, config })
+      await client.admin.createTopic('out', { partitions: 1, config })
+      const withHeaders = { 'max.message.bytes': String(limitBytes + 1500) }
+      await client.admin.createTopic('dead', { partitions: 1, config: withHeaders })
       const producer = client.producer()
       const timestampMs = cluster.nowMs() + aheadMs
       for (let number = 0; number < 10; number++) {
@@ -95,6 +96,31 @@ function rejectBad(text: string | undefined): string {
   if (text === 'bad') throw new Error('declined')
   return text ?? ''
 }
+
+test.each(['at-least-once', 'exactly-once'] as const)(
+  '%s: a record that is too large for the dead-letter topic stops the application until the limit is raised',
+  async (guarantee) => {
+    await using cluster = await startCluster(1)
+    await using client = cluster.client()
+    for (const name of ['in', 'out']) await client.admin.createTopic(name, { partitions: 1 })
+    await client.admin.createTopic('dead', { partitions: 1, config: { 'max.message.bytes': 2000 } })
+    const key = 'k'.repeat(3000)
+    await client.producer().send(source, { key, value: 'bad' })
+    const builder = new StreamsBuilder()
+    builder.stream(source).mapValues(rejectBad).to(sink)
+    const options = { applicationId: 'app', guarantee, onError: { deadLetter: 'dead' } }
+    const first = new StreamsApp(client, builder.build(), options)
+    const ended = first.finished.catch(String)
+    await first.start()
+    expect(await ended).toContain('raise max.message.bytes of dead')
+    await client.admin.alterConfig({ type: 'topic', name: 'dead' }, { 'max.message.bytes': 9000 })
+    await using second = new StreamsApp(client, builder.build(), options)
+    await second.start()
+    await using reader = client.consumer({ from: 'earliest' })
+    const { value } = await reader.subscribe(topic('dead', texts)).next()
+    expect(value).toMatchObject({ key, value: 'bad' })
+  },
+)
 
 /** A stream of any key and value types. All of them are written as JSON. */
 interface AnyStream {

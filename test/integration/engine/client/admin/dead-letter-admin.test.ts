@@ -3,7 +3,8 @@ import { expect, test } from 'vitest'
 import { type Client } from '../../../../../src/app/sdk/client.ts'
 import { type TestCluster } from '../../../../../src/app/testkit/index.ts'
 import { textOf, utf8 } from '../../../../../src/base/bytes.ts'
-import { startCluster } from '../start-cluster.ts'
+import { sdkDeadLetterHeaders } from '../../../../../src/core/record/dead-letter-headers.ts'
+import { interceptedClient, startCluster } from '../start-cluster.ts'
 
 /**
  * Sends values to `jobs` and waits until all are dead-lettered. The handler fails each with its first word as the
@@ -83,7 +84,12 @@ test('a dead letter without its payload is not retried as an empty record, and a
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   const { deadLetters } = client.admin
-  await deadLetterAll(cluster, client, [`large ${'xy'.repeat(1500)}`, 'small'])
+  await deadLetterAll(cluster, client, ['large', 'small'])
+  await deadLetters.delete('jobs.dead', { reason: 'large' })
+  // Release 0.5.0 wrote this for a record that was too large.
+  const origin = { reason: 'large', topic: 'jobs', partition: 1, offset: 0, group: 'resize' }
+  const headers = sdkDeadLetterHeaders(origin, { lacks: 'key, value, headers' })
+  await client.producer().send('jobs.dead', { value: undefined, headers })
   const misspelt: object = { id: '0@0' }
   await expect(deadLetters.delete('jobs.dead', misspelt)).rejects.toThrow('no option id')
   await client.admin.deleteRecords('jobs', [{ partition: 1, before: 1 }])
@@ -92,3 +98,34 @@ test('a dead letter without its payload is not retried as an empty record, and a
   await client.admin.deleteTopic('jobs')
   expect(await deadLetters.delete('jobs.dead')).toBe(1)
 })
+
+test.each(['deadLetters.retry', 'job.retry'])(
+  '%s rejects if the status of a job cannot be updated, and its dead letter counts as handled',
+  async (call) => {
+    await using cluster = await startCluster(1)
+    await using client = cluster.client()
+    const queue = await client.jobs<string>('mail', { partitions: 1 })
+    const { id } = await queue.add('hello')
+    const stop = new AbortController()
+    const fail = (): never => {
+      throw new Error('declined')
+    }
+    const options = { deadLetter: 'mail.dead', retry: { attempts: 1 }, signal: stop.signal }
+    const running = client.queue('mail', { group: 'mail' }).run(fail, options)
+    await cluster.waitUntil(async () => (await queue.counts()).dead === 1)
+    stop.abort()
+    await running
+    await using operator = interceptedClient(cluster, async (api, forward) =>
+      api === 'share-fetch'
+        ? { ok: false, code: 'GROUP_AUTHORIZATION_FAILED', message: 'denied' }
+        : forward(),
+    )
+    const retried =
+      call === 'job.retry'
+        ? (await operator.jobs('mail')).retry(id)
+        : operator.admin.deadLetters.retry('mail.dead')
+    await expect(retried).rejects.toThrow('may still list them as dead')
+    expect(await client.admin.deadLetters.list('mail.dead')).toMatchObject({ count: 0 })
+    expect(await client.admin.listOffsets('mail', { type: 'latest' })).toMatchObject([{ offset: 2 }])
+  },
+)

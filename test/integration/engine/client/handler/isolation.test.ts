@@ -269,8 +269,9 @@ test.each(modes)('%s, one bad record among 20 affects no other', async (mode) =>
   const topic = client.topic('t', { key: serde.string, value: serde.json<string>() })
   for (const [name, { thrown, value = '"bad"' }] of Object.entries(badRecords)) {
     const config = { 'max.message.bytes': String(limitBytes) }
-    for (const each of ['t', 'dead'])
-      await client.admin.createTopic(each, { partitions: 1, config })
+    await client.admin.createTopic('t', { partitions: 1, config })
+    const withHeaders = { 'max.message.bytes': String(limitBytes + 1500) }
+    await client.admin.createTopic('dead', { partitions: 1, config: withHeaders })
     const producer = client.producer()
     for (let index = 0; index < 20; index++)
       await producer.send(

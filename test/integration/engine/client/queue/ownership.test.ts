@@ -7,12 +7,12 @@ import { once } from 'node:events'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type Client } from '../../../../../src/app/sdk/client.ts'
 import { type TestCluster } from '../../../../../src/app/testkit/index.ts'
-import { textOf } from '../../../../../src/base/bytes.ts'
-import { startCluster, warningsTo } from '../start-cluster.ts'
+import { textOf, utf8 } from '../../../../../src/base/bytes.ts'
+import { contentChecksum, sdkDeadLetterHeaders } from '../../../../../src/core/record/dead-letter-headers.ts'
+import { startCluster } from '../start-cluster.ts'
 
 const hour = { backoff: { initialMs: 3_600_000, maxMs: 3_600_000 } }
 const small = { 'max.message.bytes': '4000' }
-const warnings: string[] = []
 let cluster: TestCluster
 let client: Client
 
@@ -22,9 +22,7 @@ beforeAll(async () => {
     'share.coordinator.state.topic.num.partitions': 1,
   }
   cluster = await startCluster(1, { settings })
-  client = cluster.client({
-    logger: warningsTo((fields, event) => warnings.push(`${event} ${JSON.stringify(fields)}`)),
-  })
+  client = cluster.client()
 })
 
 afterAll(async () => {
@@ -109,25 +107,34 @@ test.each([
     await create(topic, value, small)
     const stop = new AbortController()
     const options = { deadLetter, retry: { attempts: 1 }, signal: stop.signal }
-    const running =
-      runner === 'queue'
-        ? client.queue(topic, { group: topic }).run(fail, options)
-        : client.consumer({ group: topic, from: 'earliest' }).run(topic, fail, options)
+    const run = async (): Promise<void> => {
+      if (runner === 'queue') return client.queue(topic, { group: topic }).run(fail, options)
+      await using consumer = client.consumer({ group: topic, from: 'earliest' })
+      await consumer.run(topic, fail, options)
+    }
+    const fits = kind === 'compressed'
+    if (!fits) {
+      // More stops than the broker's delivery limit.
+      for (let count = 0; count < 7; count++)
+        await expect(run()).rejects.toThrow(`raise max.message.bytes of ${deadLetter}`)
+      expect(await client.admin.deadLetters.list(deadLetter)).toMatchObject({ count: 0 })
+      const raised = { 'max.message.bytes': '9000' }
+      await client.admin.alterConfig({ type: 'topic', name: deadLetter }, raised)
+      await cluster.advance(200)
+    }
+    const running = run()
     await deadLettered(deadLetter)
     stop.abort()
     await running
-    const isWhole = kind === 'compressed'
     const { records } = await client.admin.deadLetters.list(deadLetter)
-    expect(records).toMatchObject([{ valueBytes: isWhole ? value.length : 0 }])
-    const isReported = warnings.some((line) => line.includes(`${deadLetter} without its key`))
-    expect(isReported).toBe(!isWhole)
+    expect(records).toMatchObject([{ valueBytes: value.length }])
     expect(await client.admin.deadLetters.retry(deadLetter)).toEqual({
       count: 1,
       incompleteCount: 0,
     })
     const [original, retried] = await contentsOf(topic)
     // A job keeps its ID through the retry.
-    const added = runner === 'queue' && isWhole ? ['sluice-job-id'] : []
+    const added = runner === 'queue' && fits ? ['sluice-job-id'] : []
     expect(retried.headers.slice(original.headers.length).map(({ name }) => name)).toEqual(added)
     expect({ ...retried, headers: retried.headers.slice(0, original.headers.length) }).toEqual(
       original,
@@ -135,15 +142,28 @@ test.each([
   },
 )
 
+/** Writes the dead-letter record that release 0.5.0 wrote for a first record that was too large. */
+async function deadLetterWithoutContent(topic: string, value: Uint8Array): Promise<void> {
+  const headers = sdkDeadLetterHeaders(
+    { reason: 'no good', topic, partition: 0, offset: 0, group: topic },
+    { checksum: contentChecksum({ key: utf8('k'), value }), lacks: 'key, value, headers' },
+  )
+  await client.producer().send(`${topic}.dead`, { value: undefined, headers })
+}
+
+test('a dead-letter record without content is retried from its original', async () => {
+  await create('located', noise(3900), small)
+  await deadLetterWithoutContent('located', noise(3900))
+  expect(await client.admin.deadLetters.retry('located.dead')).toMatchObject({ count: 1 })
+  expect(await contentsOf('located')).toMatchObject([{ value: noise(3900) }, { value: noise(3900) }])
+})
+
 test.each(['deleted', 'recreated', 'replaced', 'truncated'])(
   'a dead-letter record without content is kept, not retried, once its topic is %s',
   async (topic) => {
     const deadLetter = `${topic}.dead`
     await create(topic, noise(3900), small)
-    {
-      await using _ = worker(topic, topic, { deadLetter, retry: { attempts: 1 } }, fail)
-      await deadLettered(deadLetter)
-    }
+    await deadLetterWithoutContent(topic, noise(3900))
     if (topic === 'truncated') {
       await client.producer().send(topic, { key: 'k', value: noise(3900) })
       await client.admin.deleteRecords(topic, [{ partition: 0, before: 1 }])
