@@ -117,8 +117,8 @@ test.each(['at-least-once', 'exactly-once'] as const)(
     await using second = new StreamsApp(client, builder.build(), options)
     await second.start()
     await using reader = client.consumer({ from: 'earliest' })
-    const { value } = await reader.subscribe(topic('dead', texts)).next()
-    expect(value).toMatchObject({ key, value: 'bad' })
+    const letter = await reader.subscribe(topic('dead', texts)).next()
+    expect(letter).toMatchObject({ value: { key, value: 'bad' } })
   },
 )
 

@@ -41,7 +41,11 @@ function areIdentifiers(cells: readonly string[]): boolean {
   return cells.every((cell) => cell === '' || identifier.test(cell))
 }
 
-function isHeader(cells: readonly string[], first: readonly string[], below: readonly (readonly string[])[]): boolean {
+function isHeader(
+  cells: readonly string[],
+  first: readonly string[],
+  below: readonly (readonly string[])[],
+): boolean {
   const names = cells.filter((_, at) => first[at] !== '')
   const isName = (cell: string): boolean => name.test(cell) && !missingValue.test(cell)
   if (!names.every(isName) || new Set(names).size < names.length || cells.join() === first.join())
@@ -53,8 +57,7 @@ function isHeader(cells: readonly string[], first: readonly string[], below: rea
     })
   if (differsFromColumn((cell) => typedValue.test(cell))) return true
   if (areIdentifiers(first) || names.some((cell) => typedValue.test(cell))) return false
-  if (first.some((cell) => titleText.test(cell)))
-    return true
+  if (first.some((cell) => titleText.test(cell))) return true
   return (
     names.every((cell) => identifier.test(cell)) &&
     differsFromColumn((cell) => !identifier.test(cell))

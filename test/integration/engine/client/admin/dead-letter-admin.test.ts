@@ -126,6 +126,8 @@ test.each(['deadLetters.retry', 'job.retry'])(
         : operator.admin.deadLetters.retry('mail.dead')
     await expect(retried).rejects.toThrow('may still list them as dead')
     expect(await client.admin.deadLetters.list('mail.dead')).toMatchObject({ count: 0 })
-    expect(await client.admin.listOffsets('mail', { type: 'latest' })).toMatchObject([{ offset: 2 }])
+    expect(await client.admin.listOffsets('mail', { type: 'latest' })).toMatchObject([
+      { offset: 2 },
+    ])
   },
 )

@@ -8,7 +8,10 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type Client } from '../../../../../src/app/sdk/client.ts'
 import { type TestCluster } from '../../../../../src/app/testkit/index.ts'
 import { textOf, utf8 } from '../../../../../src/base/bytes.ts'
-import { contentChecksum, sdkDeadLetterHeaders } from '../../../../../src/core/record/dead-letter-headers.ts'
+import {
+  contentChecksum,
+  sdkDeadLetterHeaders,
+} from '../../../../../src/core/record/dead-letter-headers.ts'
 import { startCluster } from '../start-cluster.ts'
 
 const hour = { backoff: { initialMs: 3_600_000, maxMs: 3_600_000 } }
@@ -155,7 +158,10 @@ test('a dead-letter record without content is retried from its original', async 
   await create('located', noise(3900), small)
   await deadLetterWithoutContent('located', noise(3900))
   expect(await client.admin.deadLetters.retry('located.dead')).toMatchObject({ count: 1 })
-  expect(await contentsOf('located')).toMatchObject([{ value: noise(3900) }, { value: noise(3900) }])
+  expect(await contentsOf('located')).toMatchObject([
+    { value: noise(3900) },
+    { value: noise(3900) },
+  ])
 })
 
 test.each(['deleted', 'recreated', 'replaced', 'truncated'])(
