@@ -115,8 +115,8 @@ test.each(['deadLetters.retry', 'job.retry'])(
     await cluster.waitUntil(async () => (await queue.counts()).dead === 1)
     stop.abort()
     await running
-    await using operator = interceptedClient(cluster, async (api, forward) =>
-      api === 'share-fetch'
+    await using operator = interceptedClient(cluster, async (api, forward, request) =>
+      api === 'share-fetch' && JSON.stringify(request).includes('successor')
         ? { ok: false, code: 'GROUP_AUTHORIZATION_FAILED', message: 'denied' }
         : forward(),
     )
