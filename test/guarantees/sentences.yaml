@@ -102,6 +102,15 @@
         - 'if (sortsJsonKeys === true)'
         - 'if (false)'
 
+- sentence: A Streams function throws | Records count twice | Exactly once
+  tests:
+    - file: integration/engine/streams/default-guarantee
+      title: an exception in a backlog makes no record count twice
+      mutant:
+        - core/config/client-defaults.ts
+        - "guarantee: 'exactly-once',"
+        - "guarantee: 'at-least-once',"
+
 - sentence: 'A Streams record is late | Dropped | Kept in a topic'
   tests:
     - file: integration/engine/streams/dropped-records
@@ -900,7 +909,7 @@
         - '{ first: before.endOffset, last: Infinity },'
         - ''
 
-- sentence: A dead-letter record lacks the job's content only if that does not fit.
+- sentence: A worker stops if a job does not fit its dead-letter topic.
   tests:
     - file: integration/engine/client/handler/every-runner
       title: a dead-letter record keeps the code, causes and stack, but drops the stack before its content
@@ -909,7 +918,7 @@
         - isTooLarge && stack !== undefined
         - 'false'
     - file: integration/engine/client/queue/ownership
-      title: a dead-letter record without content is kept, not retried, once its topic is %s
+      title: a record at the size limit can be retried after a %s dead-letters it (%s)
 
 - sentence: A job counts toward a limit while its worker holds the lock.
   tests:
