@@ -9,6 +9,7 @@ import { offset, type Offset, type PartitionIndex } from '../../../base/id.ts'
 import { type StoredBatch } from '../../../core/client/partition-reader.ts'
 import { afterVarint, readHeaders, RecordCursor } from '../../../core/record/batch-reader.ts'
 import { type RecordHeader } from '../../../core/record/batch-writer.ts'
+import { isRetryOfOtherGroup, withoutRetryGroup } from '../../../core/record/retry-group-header.ts'
 import { SluiceError } from '../errors.ts'
 import { type Inspect, inspectSymbol, formatObject, formatText } from '../format-record.ts'
 import { type TopicHandle } from '../topic-handle.ts'
@@ -19,6 +20,8 @@ export interface RecordSource<K, V> {
   readonly partition: PartitionIndex
   /** Set for group consumers, which commit the records that are marked as done. */
   readonly owner?: RecordTracker | undefined
+  /** The group or Streams application that reads. It skips the dead-letter records that were retried for another. */
+  readonly group?: string | undefined
 }
 
 /** Tracks the delivery and completion of a partition's records. */
@@ -140,12 +143,14 @@ export class ConsumedRecord<K, V> {
 
   /** The headers, in the producer's order; names may repeat. */
   get headers(): readonly RecordHeader[] {
-    return readHeaders(
+    const headers = readHeaders(
       this.#bytes.bytes,
       this.#valueAt() + this.valueBytes,
       this.#recordEnd,
       Infinity,
     )
+    // A handler that sends its headers on must not reserve the new record for its group.
+    return this.#source.group === undefined ? headers : withoutRetryGroup(headers)
   }
 
   /** Size of the serialized value in bytes, or 0 if it is null. */
@@ -399,6 +404,8 @@ export class BatchIterator<K, V> implements Iterator<ConsumedRecord<K, V>> {
       while (this.#step()) {
         if (this.#cursor.offset < this.#from) continue
         if (this.#cursor.offset >= this.#to) return undefined
+        const { topic, group } = this.#source
+        if (group !== undefined && isRetryOfOtherGroup(this.#cursor, topic.name, group)) continue
         return new ConsumedRecord(this.#source, this.#bytes, this.#cursor)
       }
       return undefined

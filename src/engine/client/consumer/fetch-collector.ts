@@ -47,12 +47,13 @@ export type EndOffsets = ReadonlyMap<
 export class FetchCollector {
   readonly fetcher: Fetcher
   readonly schemas: ConsumerSchemas
+  /** The group or Streams application that reads, if any. */
+  readonly group: string | undefined
   /** Yields to the event loop while the application works through records that are already fetched. */
   readonly turns: TimeSlicer
   readonly #cluster: ClusterView
   readonly #bufferBytesMax: number
   readonly #isClosed: () => boolean
-  readonly #group: string | undefined
   readonly #confirmed: ((signal: AbortSignal | undefined) => Promise<unknown>) | undefined
   /** Returns the tracker of a partition's records. Undefined for a consumer without a group. */
   readonly ownerOf: (reader: PartitionReader) => RecordTracker | undefined
@@ -78,7 +79,7 @@ export class FetchCollector {
     this.#cluster = cluster
     this.#bufferBytesMax = options.bufferBytesMax
     this.#isClosed = host.isClosed
-    this.#group = options.group
+    this.group = options.group
     this.#confirmed = host.confirmed
     this.ownerOf = host.ownerOf ?? (() => undefined)
     this.schemas = new ConsumerSchemas(cluster)
@@ -119,13 +120,13 @@ export class FetchCollector {
   ): void {
     const tracer = this.#tracer()
     if (tracer === undefined) return
-    const place = { topic: source.topic.name, partition: source.partition, group: this.#group }
+    const place = { topic: source.topic.name, partition: source.partition, group: this.group }
     const iterator = new BatchIterator(source, batches, range)
     traceReceive(tracer, place, { [Symbol.iterator]: () => iterator })
   }
 
   #traceFailure(error: unknown): void {
-    this.#tracer()?.start({ name: 'receive', group: this.#group }).fail(error)
+    this.#tracer()?.start({ name: 'receive', group: this.group }).fail(error)
   }
 
   #tracer(): Tracer | undefined {
@@ -241,12 +242,14 @@ export class FetchCollector {
       // The consumer may have been stopped during one of the waits above.
       if (limits.signal?.aborted === true || this.#isClosed()) continue
       const owner = this.ownerOf(reader)
-      const source = { topic, partition: reader.partition, owner }
+      const source = { topic, partition: reader.partition, owner, group: this.group }
       const fullRange = { from: position, to: last.nextOffset }
       // After compaction, the next record may be far beyond the position, so the limit is counted from that record.
-      const first = Number.isFinite(countMax)
-        ? new BatchIterator(source, opened, fullRange).nextRecord()?.offset
-        : position
+      // A group may skip every record, and an empty batch would never be marked as done.
+      const first =
+        Number.isFinite(countMax) || this.group !== undefined
+          ? new BatchIterator(source, opened, fullRange).nextRecord()?.offset
+          : position
       const to = offset(Math.min((first ?? last.nextOffset) + countMax, last.nextOffset))
       reader.advance(to)
       if (first !== undefined) owner?.batchDelivered(position)

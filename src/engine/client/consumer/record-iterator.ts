@@ -146,8 +146,9 @@ export class RecordIterator<K, V> implements AsyncIterableIterator<ConsumedRecor
     if (topic === undefined || reader.generation !== generation || position === undefined) return
     const range = { from: position, to: stored.nextOffset }
     const owner = this.#host.reading.ownerOf(reader)
-    this.#host.reading.traceReceive({ topic, partition }, [opened], range)
-    const records = new BatchIterator({ topic, partition, owner }, [opened], range)
+    const source = { topic, partition, owner, group: this.#host.reading.group }
+    this.#host.reading.traceReceive(source, [opened], range)
+    const records = new BatchIterator(source, [opened], range)
     this.#current = { reader, generation, records, stored, owner }
   }
 

@@ -171,7 +171,7 @@ export class HandlerRun<K, V> {
     const { position } = reader
     if (topic === undefined || position === undefined || !isCurrent()) return
     const owner = partition.owner()
-    const source = { topic, partition: reader.partition, owner }
+    const source = { topic, partition: reader.partition, owner, group: collector.group }
     const range = { from: position, to: stored.nextOffset }
     collector.traceReceive(source, [opened], range)
     const records = new BatchIterator(source, [opened], range)

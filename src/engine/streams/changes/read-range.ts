@@ -16,18 +16,19 @@ interface Range {
   /** Exclusive. */
   readonly to: number
   readonly schemas?: KeyValueSerdes | undefined
+  /** The application ID, to read the records that its tasks would receive. */
+  readonly group?: string
 }
 
 /** Yields the records batch by batch. Rejects if `signal` aborts. */
 export async function* readRange(
   cluster: ClusterView,
-  { topic, partition, from, to, schemas }: Range,
+  { topic, partition, from, to, schemas, group }: Range,
   signal: AbortSignal,
 ): AsyncGenerator<readonly FailedRecord[]> {
   if (from >= to) return
-  const reading = new FetchCollector(cluster, remainingRecordsOptions, {
-    isClosed: () => signal.aborted,
-  })
+  const options = { ...remainingRecordsOptions, ...(group !== undefined && { group }) }
+  const reading = new FetchCollector(cluster, options, { isClosed: () => signal.aborted })
   const reader = new PartitionReader(topic, partitionIndex(partition))
   const input = new PartitionInput(reading, reader, schemas)
   cluster.use(topic)

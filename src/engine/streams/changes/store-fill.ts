@@ -147,7 +147,11 @@ export class StoreFill {
       to: committed.offset,
       schemas,
     }
-    for await (const records of readRange(app.client.connection(), range, signal))
+    for await (const records of readRange(
+      app.client.connection(),
+      { ...range, group: this.#context.applicationId },
+      signal,
+    ))
       for (const record of records) {
         const bytes = bytesRecordOf(record)
         const nowMs = this.#context.wallMs()

@@ -81,7 +81,7 @@ export class PartitionInput {
     if (this.#schemas !== undefined && !(await this.#reading.schemas.load(this.#schemas, [batch])))
       return
     if (reader.generation !== generation) return
-    const source = { topic: this.#topic, partition: reader.partition }
+    const source = { topic: this.#topic, partition: reader.partition, group: this.#reading.group }
     const range = { from: position, to: stored.nextOffset }
     this.#open = { stored, generation, records: new BatchIterator(source, [batch], range) }
   }

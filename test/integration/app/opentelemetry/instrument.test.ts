@@ -232,7 +232,8 @@ test('a record without a valid context starts a trace, and keeps its own headers
   const { records } = await client.admin.deadLetters.list('plain-dead')
   expect(records).toHaveLength(2)
   expect(await client.admin.deadLetters.retry('plain-dead')).toMatchObject({ count: 2 })
-  expect((await read('plain', 4)).map((record) => record.headers.length)).toEqual([0, 2, 1, 2])
+  // Each retry also has the header that names its group.
+  expect((await read('plain', 4)).map((record) => record.headers.length)).toEqual([0, 2, 2, 3])
 })
 
 test('a transactional handler’s output is sent in its process span, once', async () => {

@@ -259,7 +259,7 @@ export class DeadLetterAdmin {
   async #republishOriginals(
     writers: Writers,
     records: readonly { readonly topic: DeadLetterTopic; readonly stored: StoredDeadLetter }[],
-    options: CallOptions,
+    options: DeadLetterRetryOptions,
   ): Promise<DeadLetterRetryResult> {
     const deps = { cluster: this.#cluster, deadline: () => this.#deadline(options) }
     let [count, incompleteCount] = [0, records.length]
@@ -284,18 +284,19 @@ export class DeadLetterAdmin {
       readonly topic: DeadLetterTopic
       readonly records: readonly (StoredDeadLetter & DeadRecord)[]
     },
-    options: CallOptions,
+    options: DeadLetterRetryOptions,
   ): Promise<number> {
     let count = 0
     const cluster = this.#cluster
     const writer = compressingWriter(cluster, producer, options.timeoutMs ?? this.#timeoutMs)
     const deadline = (): Deadline => this.#deadline(options)
+    const { allGroups } = options
     let failure: PromiseRejectedResult | undefined
     for (const [source, ofSource] of groupBy(records, (one) => one.topic))
       for (const [group, own] of groupBy(ofSource, (one) => one.group)) {
         // These are the names that `client.jobs` uses. Other programs expect a new ID and their own headers.
         const keepsIds = group === queueOf(source) && own[0]?.record.topic === deadJobsTopic(group)
-        const call = { cluster, keepsIds, writer, deadline, topic: source, group }
+        const call = { cluster, keepsIds, allGroups, writer, deadline, topic: source, group }
         const to = await router.route({ ...call, isUnique: own.some(isUnique) })
         const outcomes = await (to === source ? requeue(call, own) : sendToGroup(call, to, own))
         const written = own.filter(

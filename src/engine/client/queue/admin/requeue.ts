@@ -7,15 +7,17 @@ import { type JobDescription } from '../../../../core/api/jobs.ts'
 import { partitionOfKey } from '../../../../core/client/murmur2.ts'
 import { type RecordHeader } from '../../../../core/record/batch-writer.ts'
 import { parseRecordId, recordIdOf } from '../../../../core/record/record-id.ts'
+import { retryGroupHeader, withoutRetryGroup } from '../../../../core/record/retry-group-header.ts'
 import { retryHeadersOf } from '../../../../core/record/retry-headers.ts'
 import { sleep } from '../../../runtime/sleep.ts'
 import { type ClusterView } from '../../cluster/cluster-view.ts'
 import { type Deadline } from '../../cluster/deadline.ts'
+import { isAuthorizationError } from '../../cluster/permissions.ts'
 import { existingTopic, requestAnyBroker } from '../../cluster/request-any-broker.ts'
 import { SluiceError } from '../../errors.ts'
-import { type compressingWriter } from '../../producer/compressing-writer.ts'
 import { retryJobs } from './discard-jobs.ts'
 import { JobLookups, isLookupUnavailable } from './job-lookups.ts'
+import { readConfigs } from './queue-limit-configs.ts'
 import {
   jobIdIn,
   uniqueIdIn,
@@ -24,7 +26,7 @@ import {
 } from '../../../../core/record/job-id-header.ts'
 import { queueOf } from '../../../../core/ownership/names.ts'
 import { uniqueFields } from '../../producer/scheduled-router.ts'
-import { type SendResult } from '../../records.ts'
+import { type ProducerRecord, type SendResult } from '../../records.ts'
 
 /** A record, and where a group dead-lettered it. */
 export interface DeadRecord {
@@ -38,12 +40,19 @@ export interface DeadRecord {
 
 export interface RequeueCall {
   readonly cluster: ClusterView
-  readonly writer: ReturnType<typeof compressingWriter>
+  readonly writer: {
+    readonly send: (
+      topic: string,
+      record: ProducerRecord<Uint8Array, Uint8Array | undefined> & Pick<DeadRecord, 'headers'>,
+    ) => Promise<SendResult>
+  }
   readonly topic: string
   readonly group: string | undefined
   readonly deadline: () => Deadline
   /** Handlers receive a dead job under its old ID. */
   readonly keepsIds?: boolean
+  /** Every group receives the records, not only `group`. */
+  readonly allGroups: boolean | undefined
 }
 
 /** What the group knows about the records. */
@@ -70,6 +79,7 @@ export async function requeue(
   if (described?.id === undefined) throw new SluiceError('UNKNOWN_TOPIC_OR_PARTITION', message)
   const count = described.partitions.length
   const { jobs, firstPartitionCount = count } = await describeDead(call, described.id, records)
+  const mark = await markOf(call)
   const links: Parameters<typeof retryJobs>[2][number][] = []
   const sent = records.map(async (record) => {
     const { key, value, headers, jobId } = record
@@ -77,20 +87,23 @@ export async function requeue(
     if (job?.successor !== undefined && jobId !== undefined) return true
     const isDead = job?.state === 'dead'
     const partition = partitionOf(record, firstPartitionCount, count)
-    const plain = { key, value, headers, ...(partition < count && { partition }) }
     const uniqueId = group === queueOf(topic) ? uniqueIdIn(headers) : undefined
-    const written = await (uniqueId === undefined
-      ? write(
-          writer,
-          topic,
-          plain,
-          call.keepsIds === true && (isDead || job?.state === 'unknown') ? jobId : undefined,
-        )
-      : writer.send(topic, {
-          ...plain,
-          ...uniqueFields(uniqueId),
-          headers: withDeadOffset(headers, record.offset),
-        }))
+    const copy = {
+      key,
+      value,
+      ...(partition < count && { partition }),
+      ...(uniqueId !== undefined && uniqueFields(uniqueId)),
+    }
+    const own = withoutRetryGroup(headers)
+    const required = uniqueId === undefined ? own : withDeadOffset(own, record.offset)
+    const keepsId = call.keepsIds === true && (isDead || job?.state === 'unknown')
+    const choices = [required]
+    if (uniqueId === undefined && keepsId && jobId !== undefined)
+      choices.unshift(withJobIdHeader(own, jobId))
+    const written = await writeFirstThatFits(
+      async (each) => writer.send(topic, { ...copy, headers: each }),
+      choices.flatMap((each) => (mark === undefined ? [each] : [[mark, ...each], each])),
+    )
     if (
       uniqueId !== undefined &&
       written.isDuplicate === true &&
@@ -158,23 +171,42 @@ export async function sendToGroup(
   return Promise.allSettled(sent)
 }
 
-async function write(
-  writer: RequeueCall['writer'],
-  topic: string,
-  record: Pick<DeadRecord, 'key' | 'value' | 'headers'>,
-  jobId: string | undefined,
-): Promise<SendResult> {
+/** Returns the header that hides a retry from other groups, or undefined if they must receive it. */
+async function markOf({
+  cluster,
+  topic,
+  group = '',
+  allGroups,
+  deadline,
+}: RequeueCall): Promise<RecordHeader | undefined> {
+  if (allGroups === true || group === '') return undefined
   try {
-    if (jobId !== undefined)
-      return await writer.send(topic, {
-        ...record,
-        headers: withJobIdHeader(record.headers, jobId),
-      })
+    const resource = { type: 'topic', name: topic } as const
+    const configs = await readConfigs(cluster, resource, { deadline: deadline() })
+    // Compaction replaces the original with the retry, so a group that skipped it would lose the key.
+    if (configs['cleanup.policy']?.includes('compact') === true) return undefined
   } catch (cause) {
-    // A record at the size limit has no space for the header.
-    if (!(cause instanceof SluiceError) || cause.code !== 'MESSAGE_TOO_LARGE') throw cause
+    // The router lets this denial pass only for a job queue, which is not compacted.
+    if (!isAuthorizationError(cause)) throw cause
   }
-  return writer.send(topic, record)
+  return retryGroupHeader(topic, group)
+}
+
+/** A record at the size limit has no space for further headers. */
+async function writeFirstThatFits(
+  write: (headers: readonly RecordHeader[]) => Promise<SendResult>,
+  choices: readonly (readonly RecordHeader[])[],
+): Promise<SendResult> {
+  let rejection: unknown
+  for (const headers of choices) {
+    try {
+      return await write(headers)
+    } catch (cause) {
+      if (!(cause instanceof SluiceError) || cause.code !== 'MESSAGE_TOO_LARGE') throw cause
+      rejection = cause
+    }
+  }
+  throw rejection
 }
 
 /** A record returns to its partition, unless its key chose that and has moved since because partitions were added. */

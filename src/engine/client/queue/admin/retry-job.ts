@@ -110,7 +110,7 @@ async function retryDead(
         deduplicationWindowMs: windowMs,
         ...record,
         ...(record.deduplicationId === undefined && {
-          headers: withJobIdHeader(content.headers, jobId),
+          headers: withJobIdHeader(record.headers, jobId),
         }),
       })
       .catch(async (cause: unknown) => {
@@ -120,9 +120,10 @@ async function retryDead(
       })
   try {
     if (letters.length > 0) await from?.prepare()
-    const [outcome, statusUpdate] = await requeue({ ...deps, writer: { send }, topic, group }, [
-      { ...content, partition, offset, jobId },
-    ])
+    const [outcome, statusUpdate] = await requeue(
+      { ...deps, writer: { send }, topic, group, allGroups: options.allGroups },
+      [{ ...content, partition, offset, jobId }],
+    )
     if (outcome?.status === 'rejected') throw outcome.reason
     if (outcome?.value === false) return false
     await from?.markHandled(producer, 'retry', letters)

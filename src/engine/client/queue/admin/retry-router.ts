@@ -1,7 +1,7 @@
 /**
  * Chooses the topic to which a dead-letter record is retried, so that only the group that failed receives it. That is
  * its source topic if nothing else reads it, and otherwise the group's retry topic. If neither works, the retry is
- * rejected.
+ * rejected. In the source topic, a header hides the record from groups that start later (`requeue.ts`).
  */
 import { commandLine } from '../../../../base/command-line.ts'
 import { defaultRetryTopic, queueOf } from '../../../../core/ownership/names.ts'

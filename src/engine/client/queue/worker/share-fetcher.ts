@@ -261,6 +261,7 @@ export class ShareFetcher<K, V> {
   /** Groups the topics' current partitions by leader. Partitions of a deleted topic are dropped. */
   #byLeader(): ReadonlyMap<NodeId, readonly WorkerPartition<K, V>[]> {
     const { cluster, level } = this.#deps
+    const { groupId: group } = this.#deps.member
     const byLeader = new Map<NodeId, WorkerPartition<K, V>[]>()
     let missing: ItemError | undefined
     for (const { topic, from } of this.#topics) {
@@ -273,7 +274,8 @@ export class ShareFetcher<K, V> {
       for (const { partition, leader } of partitions) {
         const key = partitionKey({ topicId, partition })
         const known =
-          this.#partitions.get(key) ?? this.#add({ key, topic, topicId, partition, level }, start)
+          this.#partitions.get(key) ??
+          this.#add({ key, topic, topicId, partition, level, group }, start)
         if (leader === undefined) missing ??= noLeader(`${topic.name}-${partition}`)
         else byLeader.set(leader, [...(byLeader.get(leader) ?? []), known])
       }

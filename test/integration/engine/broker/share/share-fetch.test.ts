@@ -192,7 +192,8 @@ test('the admin API lists the dead-letter records of the broker, and retries tho
   const retried: unknown[] = []
   const records = client.consumer().subscribe('jobs', { from: 'earliest', until: 'end' })
   for await (const { value, headers } of records) retried.push([value && textOf(value), headers])
-  expect(retried.slice(2)).toEqual([['copied', []]])
+  const mark = { name: 'sluice-retry-group', value: new TextEncoder().encode('jobs g') }
+  expect(retried.slice(2)).toEqual([['copied', [mark]]])
   expect(await admin.deadLetters.delete('dlq')).toBe(1)
 })
 

@@ -71,7 +71,10 @@ test('dead letters are selected by reason or ID, and each is retried once as its
   expect(await deadLetters.retry('jobs.dead', { reason: 'time' })).toMatchObject({ count: 3 })
   expect(await deadLetters.retry('jobs.dead', { reason: 'time' })).toMatchObject({ count: 0 })
   expect(await deadLetters.delete('jobs.dead', { ids: ['0@1', '0@2'] })).toBe(1)
-  const headers = [{ name: 'own', value: utf8('x') }]
+  const headers = [
+    { name: 'sluice-retry-group', value: utf8('jobs resize') },
+    { name: 'own', value: utf8('x') },
+  ]
   expect(await jobsFrom(client, 5)).toEqual(
     [1, 3, 4].map((number) => ({ key: utf8('k'), value: utf8(`timeout ${number}`), headers })),
   )

@@ -138,10 +138,10 @@ test.each([
     const [original, retried] = await contentsOf(topic)
     // A job keeps its ID through the retry.
     const added = runner === 'queue' && fits ? ['sluice-job-id'] : []
-    expect(retried.headers.slice(original.headers.length).map(({ name }) => name)).toEqual(added)
-    expect({ ...retried, headers: retried.headers.slice(0, original.headers.length) }).toEqual(
-      original,
-    )
+    if (fits) expect(retried.headers[0]?.name).toBe('sluice-retry-group')
+    const headers = retried.headers.slice(fits ? 1 : 0)
+    expect(headers.slice(original.headers.length).map(({ name }) => name)).toEqual(added)
+    expect({ ...retried, headers: headers.slice(0, original.headers.length) }).toEqual(original)
   },
 )
 
