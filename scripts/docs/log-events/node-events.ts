@@ -155,10 +155,10 @@ export const securityEvents: LogEvents = {
     'Files of the metadata directory, which holds credentials, could not be made private.',
     "Make the node's user the owner of that directory and its files, and restart.",
   ),
-  'audit-lines-lost': error(
-    'known-fault',
-    'Audit records could not be written to the audit topic.',
-    'Read `cause` and run `sluice doctor`. See [Audit log](../security/audit-log.md).',
+  'audit-lines-lost': warn(
+    'waits',
+    'The audit topic did not acknowledge the record in `line` within 5 s, so it is kept in this log. It may also reach the topic.',
+    'Run `sluice doctor`, and read `cause` if the write failed. See [Audit log](../security/audit-log.md).',
   ),
   audit: info('An audit record, in `line`.'),
 }
@@ -175,8 +175,8 @@ export const quorumEvents: LogEvents = {
     'Run `sluice quorum add-voter ID`. After a disk replacement, [remove the old voter first](../operations/replace-failed-disk.md#4-make-the-controller-a-voter-again).',
   ),
   'topic-deletion-unconfirmed': warn(
-    'known-fault',
-    'A broker neither confirmed the deletion of `topics` nor was fenced before the request had to return. It may still acknowledge records for them.',
+    'stops',
+    'A broker neither confirmed the deletion of `topics` nor was fenced in time, so the request failed with `REQUEST_TIMED_OUT`. The deletion continues.',
     'Check the network between the brokers. Wait until `sluice doctor` reports no problem before you reuse the names.',
   ),
   'quorum-election-delayed': warn(

@@ -161,9 +161,9 @@ export const caveats: readonly Caveat[] = [
     'A copy of the disk of a running node can lack records.',
   ),
   caveat(
-    'known-fault',
-    /lose records during an outage|audit-records-lost/,
-    'The audit log drops records during a long outage of its topic.',
+    'hardware',
+    /unacknowledged audit records/,
+    'A node that crashes may not have stored the audit records of its last 5 s.',
   ),
   caveat(
     'known-fault',

@@ -252,7 +252,11 @@ const changesByApi: { readonly [A in MutatingApi]: ChangesOf<A> } = {
       onTopic('create', name),
     ),
   'delete-topics': ({ request, response }) =>
-    succeeded(request.names, response.topics).map((name) => onTopic('delete', name)),
+    succeeded(
+      request.names,
+      // A deletion that a broker has not confirmed in time is committed nevertheless.
+      response.topics.map((one) => (one.error?.code === 'REQUEST_TIMED_OUT' ? {} : one)),
+    ).map((name) => onTopic('delete', name)),
   'create-partitions': ({ request: { topics, validateOnly }, response }) =>
     succeeded(validateOnly ? [] : topics, response.topics).map(({ name, partitionCount }) =>
       onTopic('alter', name, `${partitionCount} partitions`),

@@ -13,6 +13,7 @@ import { mirrorStateAt, topicsOfMirror } from '../../core/metadata/image/mirrors
 import { type MirroredTopicRecord } from '../../core/metadata/records/mirror.ts'
 import { offsetDifference, type OffsetPair, planCommit } from '../../core/mirror/group-offsets.ts'
 import { type Matches, summarizeNames } from '../../core/mirror/names.ts'
+import { shareGroupsProblem } from '../../core/mirror/missing-positions.ts'
 import { TransportFault } from '../ports/fault.ts'
 import { mapBounded } from '../runtime/semaphore.ts'
 import { createOffsetsTopic, LocalOffsets, noCoordinator } from './local-offsets.ts'
@@ -94,7 +95,7 @@ export class GroupSyncRound {
       local = await LocalOffsets.read(this.#deps, this.#sourceId)
       differences.push(...(await this.#compare(groups, local)))
     }
-    const shares = `Share groups commit no offsets, so their positions are not copied: ${summarizeNames(groups.shareGroups)}.`
+    const shares = shareGroupsProblem(groups.shareGroups)
     const unreadable = [...this.#unreadable]
     if (groups.shareGroups.length > 0) unreadable.push({ kind: 'share-group', message: shares })
     return {

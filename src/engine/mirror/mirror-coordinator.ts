@@ -4,6 +4,7 @@
  * after the topics are sealed. Two active coordinators are harmless: the controller decides everything except offsets,
  * and the group coordinators fence older commits.
  */
+import { hiddenGroupsProblem } from '../../core/mirror/missing-positions.ts'
 import { topicId } from '../../base/id.ts'
 import { type NoteCopiesRequest } from '../../core/api/mirrors.ts'
 import { isSealed } from '../../core/controller/mirrors/alter.ts'
@@ -28,6 +29,9 @@ import {
   syncRequestOf,
 } from './source-scan.ts'
 
+type HiddenGroups = SourceScan['leftOut']['differences']
+
+const hiddenGroupsCheckMs = 60_000
 const timeoutMs = 5000
 const retryMs = 500
 /** Limits the size of one controller decision, which stores a report for each topic. */
@@ -38,6 +42,10 @@ export class MirrorCoordinator {
   readonly #mirror: MirrorRecord
   readonly #source: SourceCluster
   #problems: readonly string[] = []
+  #hidden: { readonly checkedAtMs: number; readonly differences: HiddenGroups } = {
+    checkedAtMs: -Infinity,
+    differences: [],
+  }
   #failures: readonly string[] = []
   #quotas: SourceQuotas | undefined
 
@@ -153,17 +161,29 @@ export class MirrorCoordinator {
     // Stop after the first denial. The permission to describe quotas is optional, and each denial would add an entry to
     // the source's audit log.
     if (this.#quotas?.isReadable !== false) this.#quotas = await describeQuotas(sourceMetadata.link)
-    const checksGroups = isFinal && !settings.copiesAcls && settings.groups !== ''
-    const hidden = checksGroups ? await checkHiddenGroups(sourceMetadata.link) : []
+    const checksGroups = !settings.copiesAcls && settings.groups !== ''
+    const hidden = checksGroups ? await this.#hiddenGroups(sourceMetadata, isFinal) : []
     const { problems, leftOut } = scan
+    const differences = [...leftOut.differences, ...hidden]
+    const hidesGroups =
+      settings.groups !== '' && differences.some(({ message }) => message === hiddenGroupsProblem)
     return {
       ...scan,
-      problems: [...problems, ...this.#quotas.problems],
-      leftOut: {
-        differences: [...leftOut.differences, ...hidden],
-        problems: [...leftOut.problems, ...this.#quotas.problems],
-      },
+      problems: [
+        ...problems,
+        ...(hidesGroups ? [hiddenGroupsProblem] : []),
+        ...this.#quotas.problems,
+      ],
+      leftOut: { differences, problems: [...leftOut.problems, ...this.#quotas.problems] },
     }
+  }
+
+  /** Asks rarely, because each denial adds an entry to the source's audit log. */
+  async #hiddenGroups({ link }: SourceMetadata, isFinal: boolean): Promise<HiddenGroups> {
+    const nowMs = this.#deps.ports.clock.nowMs()
+    if (isFinal || nowMs - this.#hidden.checkedAtMs >= hiddenGroupsCheckMs)
+      this.#hidden = { checkedAtMs: nowMs, differences: await checkHiddenGroups(link) }
+    return this.#hidden.differences
   }
 
   /**

@@ -2,6 +2,7 @@
  * Queries the source for everything that a mirror copies besides records: topics and their configs, ACLs, user names
  * and committed offsets.
  */
+import { hiddenGroupsProblem } from '../../core/mirror/missing-positions.ts'
 import { jsonKeyOrderKey } from '../../core/config/json-key-order.ts'
 import {
   type MirrorDifference,
@@ -153,11 +154,7 @@ async function scanAcls(
 }
 
 /** ListGroups needs the same permission as DescribeAcls to list every group, but omits groups instead of returning an error. */
-const hiddenGroups: MirrorDifference = {
-  kind: 'unchecked',
-  message:
-    'Committed offsets may be missing: without the Describe permission on the cluster, the source hides the groups that the mirror may not describe.',
-}
+const hiddenGroups: MirrorDifference = { kind: 'unchecked', message: hiddenGroupsProblem }
 
 /**
  * For a mirror that does not copy ACLs, and so has not yet learned whether it can see all groups. Rejects with

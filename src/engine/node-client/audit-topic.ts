@@ -1,6 +1,6 @@
 /**
- * Writes a node's audit records to a topic as JSON, through a client embedded in the node. Records that overflow the
- * buffer while the cluster accepts no writes are lost, and their count is logged.
+ * Writes a node's audit records to a topic as JSON, through a client embedded in the node. A record that the topic
+ * rejects or is slow to acknowledge goes to the node's log, so that it survives a full buffer and a crash.
  */
 import { utf8 } from '../../base/bytes.ts'
 import { producerDefaults } from '../../core/config/client-defaults.ts'
@@ -15,8 +15,8 @@ const bufferBytesMax = 4 * 1024 * 1024
 const closeMsMax = 1000
 const connectTimeoutMs = 10_000
 const requestTimeoutMs = 30_000
-/** Minimum interval between log entries about lost audit records. */
-const reportMs = 60_000
+/** How long a record may exist only in memory. */
+const unloggedMsMax = 5000
 
 export function auditTopic(topic: string, ports: ClientPorts): OpenAudit {
   return (listen) => {
@@ -35,8 +35,6 @@ class AuditTopic implements Audit {
   readonly #admin: Admin
   readonly #producer: Producer
   #topicCreated: Promise<void> | undefined
-  #lostCount = 0
-  #reportedAtMs = -Infinity
 
   constructor(topic: string, cluster: ClusterView) {
     this.#topic = topic
@@ -45,10 +43,19 @@ class AuditTopic implements Audit {
     this.#producer = new Producer(cluster, { ...producerDefaults, bufferBytesMax })
   }
 
-  record(entry: AuditRecord): void {
-    this.#write(entry).catch((cause: unknown) => {
-      this.#reportLoss(cause)
-    })
+  record(line: AuditRecord): void {
+    const { clock, telemetry } = this.#cluster.ports
+    let isLogged = false
+    const log = (cause?: unknown): void => {
+      if (!isLogged) telemetry.log('warn', 'audit-lines-lost', { topic: this.#topic, line, cause })
+      isLogged = true
+    }
+    const timer = clock.after(unloggedMsMax, log)
+    this.#write(line)
+      .finally(() => {
+        timer.cancel()
+      })
+      .catch(log)
   }
 
   async close(): Promise<void> {
@@ -74,18 +81,5 @@ class AuditTopic implements Audit {
       this.#topicCreated = undefined
       throw cause
     }
-  }
-
-  #reportLoss(cause: unknown): void {
-    this.#lostCount += 1
-    const nowMs = this.#cluster.ports.clock.nowMs()
-    if (nowMs - this.#reportedAtMs < reportMs) return
-    this.#reportedAtMs = nowMs
-    const lostCount = this.#lostCount
-    this.#cluster.ports.telemetry.log('error', 'audit-lines-lost', {
-      topic: this.#topic,
-      lostCount,
-      cause,
-    })
   }
 }

@@ -20,13 +20,8 @@ test('the known faults only become fewer', () => {
   expect(faults.map(({ origin, meaning }) => (origin === 'manual' ? meaning : origin))).toEqual([
     'oauth-audience-not-checked',
     'metadata-permissions-unchanged',
-    'audit-lines-lost',
-    'topic-deletion-unconfirmed',
     'job-statuses-evicted',
-    'src/app/cli/commands/migration/mirror-report.ts',
     'src/app/postgres/source/captured-tables.ts',
-    'src/engine/restore/streams-skew.ts',
-    'The audit log drops records during a long outage of its topic.',
     'If disks are restored from copies while another node is down, an election can lose committed metadata or records.',
     'At their memory limit, job statuses and results are deleted before their retention ends.',
     'A scheduled record can be delivered twice if `__scheduled` has no leader for a day.',

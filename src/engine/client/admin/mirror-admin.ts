@@ -7,6 +7,7 @@ import {
   type SourceTls,
   type StartMirrorResponse,
 } from '../../../core/api/mirrors.ts'
+import { isMissingPosition } from '../../../core/mirror/missing-positions.ts'
 import { parseNames, summarizeNames } from '../../../core/mirror/names.ts'
 import { promotionResult, type PromotionResult } from '../../../core/mirror/promotion-result.ts'
 import { sleep } from '../../runtime/sleep.ts'
@@ -61,6 +62,8 @@ export interface PromoteOptions extends MirrorSelector {
   readonly topics?: string
   /** Promotes immediately: records not yet mirrored are left behind, and open transactions are aborted. Default false. */
   readonly now?: boolean
+  /** Promotes although the source has share groups or may hide groups, whose positions are not mirrored. Default false. */
+  readonly force?: boolean
   /** Called periodically with the reason that the promotion is waiting. */
   readonly onWaiting?: (reason: string) => void
 }
@@ -119,12 +122,13 @@ export class MirrorAdmin {
    * there is no lag, no transaction is open and the source's end offsets have been stable for one second; without
    * `timeoutMs` it waits indefinitely. The cluster then applies the source's settings, ACLs and committed offsets once
    * more and compares both sides. `differences` in the result lists everything that differs or could not be compared. A
-   * repeated call returns the same list. `INVALID_REQUEST` for a stopped partition.
+   * repeated call returns the same list. `INVALID_REQUEST` for a stopped partition, and without `force` or `now` if
+   * the positions of some groups cannot be mirrored.
    */
   async promote(options: PromoteOptions = {}): Promise<PromotionResult> {
-    checkSelector('mirrors.promote', options, ['from', 'topics', 'now', 'onWaiting'])
-    const { now = false, topics: pattern, signal } = options
-    checkType('mirrors.promote', { now }, 'boolean')
+    checkSelector('mirrors.promote', options, ['from', 'topics', 'now', 'force', 'onWaiting'])
+    const { now = false, force = false, topics: pattern, signal } = options
+    checkType('mirrors.promote', { now, force }, 'boolean')
     if (pattern !== undefined) checkType('mirrors.promote', { topics: pattern }, 'string')
     const callOptions = signal === undefined ? {} : { signal }
     const deadline = deadlineOf(this.#cluster.ports.clock, options, Infinity)
@@ -145,7 +149,7 @@ export class MirrorAdmin {
       }
     }
     const first = { from: options.from, pauseMs: readinessPollMs }
-    const ready = await pollUntil(now ? () => undefined : readiness(), first)
+    const ready = await pollUntil(now ? () => undefined : readiness(force), first)
     const topics = pattern === undefined ? [] : ready.topics.map(({ name }) => name)
     const { sourceId } = ready
     await this.#alter({ sourceId, action: now ? 'promote-now' : 'promote', topics }, callOptions)
@@ -261,9 +265,9 @@ function filterTopics(mirror: MirrorStatus, pattern: string | undefined): Mirror
 }
 
 /** Returns a function that is called on each poll and says what the promotion is still waiting for. */
-function readiness(): (mirror: MirrorStatus) => string | undefined {
+function readiness(isForced: boolean): (mirror: MirrorStatus) => string | undefined {
   let endsBefore = ''
-  return ({ topics, missing, phase, from }) => {
+  return ({ topics, missing, phase, from, problems }) => {
     const mirrored = partitionsOf(topics.filter((topic) => topic.phase === 'copying'))
     const ends = mirrored.map(({ sourceEndOffset }) => sourceEndOffset).join()
     const isStable = ends === endsBefore
@@ -278,6 +282,12 @@ function readiness(): (mirror: MirrorStatus) => string | undefined {
         `${what}. To promote it in its current state, use --now.`,
       )
     }
+    const gaps = problems.filter((problem) => isMissingPosition(problem))
+    if (!isForced && mirrored.length > 0 && gaps.length > 0)
+      throw new SluiceError(
+        'INVALID_REQUEST',
+        `Nothing was promoted, because consumers could skip or repeat records. ${gaps.join(' ')} Correct that at the source, or use --force and set the positions of those groups before they start.`,
+      )
     const waiting = mirrored.find(({ state }) => state === 'waiting')
     if (waiting !== undefined) return `${waiting.name} is waiting: ${waiting.message ?? ''}.`
     // Only a running mirror creates topics, and it adds no partitions once a promotion has begun. The result lists any

@@ -14,6 +14,7 @@ import { tasksTopicConfigs } from '../../../../src/core/ownership/names.ts'
 import { inRestoreOrder, NewTopicIds } from '../../../../src/engine/restore/new-topic-ids.ts'
 import { restoreUnit } from '../../../../src/engine/restore/restore-unit.ts'
 import { restoreTopic } from '../../../../src/engine/restore/restore.ts'
+import { rejectStreamsSkew } from '../../../../src/engine/restore/streams-skew.ts'
 import { type OpenPoint } from '../../../../src/sim/backup/point-checker.ts'
 import { type TieredFixture, withTieredCluster } from '../tiered/tiered-fixture.ts'
 import { enableBackups, nextPoint } from './point-fixture.ts'
@@ -124,7 +125,7 @@ test('a .settled topic that is newer than the backup of its dead-letter topic hi
   await withTieredCluster(1, check, settings)
 })
 
-test("a restore says when a Streams application's state and input come from different times", async () => {
+test("a restore needs force if a Streams application's state and input would come from different times", async () => {
   const check = async (fixture: TieredFixture): Promise<void> => {
     const { admin } = fixture
     const remove = async (...names: readonly string[]): Promise<void> => {
@@ -144,17 +145,29 @@ test("a restore says when a Streams application's state and input come from diff
     await admin.groups.resetOffsets('app', 'latest', { topic: input })
     const newer = await nextPoint(fixture)
 
+    const unforced = async ({ point }: OpenPoint, ...names: readonly string[]): Promise<void> =>
+      rejectStreamsSkew(admin, point, names)
+
     await remove(input)
+    await expect(unforced(older, input)).rejects.toThrow(`except in ${state},`)
+    // An existing topic is not restored, although it is named.
+    await expect(unforced(older, input, state)).rejects.toThrow(`except in ${state},`)
     expect(await restore(fixture, older, input)).toEqual([`streams-state: ${state}`])
     // The application had no lag, so it reads nothing twice.
     await remove(input)
+    await unforced(newer, input)
     expect(await restore(fixture, newer, input)).toEqual([])
     await remove(state, 'app-tasks')
+    await expect(unforced(older, state)).rejects.toThrow(`except in ${input},`)
     expect(await restore(fixture, older, state)).toEqual([`streams-state: ${input}`])
     await remove(input)
+    await unforced(older, input)
     expect(await restore(fixture, older, input)).toEqual([])
     await remove(state, 'app-tasks')
+    await unforced(older, state)
     expect(await restore(fixture, older, state)).toEqual([])
+    await remove(input, state, 'app-tasks')
+    await unforced(older, input, state)
   }
   await withTieredCluster(1, check, settings)
 })

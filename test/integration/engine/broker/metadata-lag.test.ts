@@ -126,6 +126,27 @@ test.each(Object.entries(faults))(
   },
 )
 
+test('a deletion times out if a broker that is cut off may still acknowledge records', async () => {
+  const run = async ({ cluster, newClient }: ClusterFixture): Promise<void> => {
+    await using client = newClient()
+    const view = client.connection()
+    await client.admin.createTopic('t', { assignments: [[1]] })
+    await client.admin.describeTopic('t')
+    isolateFirstBroker(cluster)
+    const request = { names: ['t', 'absent'] }
+    const deleted = await view.requestAt(view.addressOfBroker(2), 'delete-topics', request, {
+      timeoutMs: 3000,
+    })
+    const error = {
+      code: 'REQUEST_TIMED_OUT',
+      message: expect.stringContaining('broker 1 ') as unknown,
+    }
+    const topics = [{ error }, { error: { code: 'UNKNOWN_TOPIC_OR_PARTITION' } }]
+    expect(deleted).toMatchObject({ value: { topics } })
+  }
+  await onCluster(3, run, { isSplit: true, settings: { 'broker.session.timeout.ms': '9000' } })
+})
+
 test('a recreated topic has the record that is sent while its old leader is 5 s behind', async () => {
   const run = async ({ cluster, newClient, sleep }: ClusterFixture): Promise<void> => {
     await using client = newClient()

@@ -60,6 +60,13 @@ async function limitBatchToOneRecord(admin: Admin): Promise<void> {
   await admin.alterConfig(jobs, { 'max.message.bytes': '1024' })
 }
 
+/** The link between the brokers is cut, so the deletion may be committed without the other broker's confirmation. */
+async function deleteJobs(admin: Admin): Promise<void> {
+  await admin.deleteTopic('jobs').catch((cause: unknown) => {
+    expect(cause).toMatchObject({ code: 'REQUEST_TIMED_OUT', outcome: 'unknown' })
+  })
+}
+
 // Found by seed 179827177583454 of the `later` scenario.
 test('an in-doubt record cannot be cancelled or delivered now, and only the dead-letter calls change it', async () => {
   await afterLostResponse(limitBatchToOneRecord, async ({ admin, ids: [first, second], sleep }) => {
@@ -79,7 +86,7 @@ test('an in-doubt record cannot be cancelled or delivered now, and only the dead
 
 test('a record stays in doubt when its topic is deleted, and when it is retried and dead-lettered again', async () => {
   await afterLostResponse(
-    async (admin) => admin.deleteTopic('jobs'),
+    deleteJobs,
     async ({ admin, ids: [first], cluster, sleep, newClient, leaderOf }) => {
       expect((await admin.deadLetters.list('jobs')).reasons).toEqual([
         { reason: inDoubtReason, count: 2 },
@@ -97,7 +104,7 @@ test('a record stays in doubt when its topic is deleted, and when it is retried 
       cluster.network.links.cut(scheduleLeader.host, target.host)
       await admin.deadLetters.retry('jobs')
       await sleep(200)
-      await admin.deleteTopic('jobs')
+      await deleteJobs(admin)
       await sleep(2000)
       expect((await admin.deadLetters.list('jobs')).reasons).toEqual([
         { reason: inDoubtReason, count: 2 },

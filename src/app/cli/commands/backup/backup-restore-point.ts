@@ -13,6 +13,7 @@ import {
   restoreUnit,
   type TopicOutcome,
 } from '../../../../engine/restore/restore-unit.ts'
+import { rejectStreamsSkew } from '../../../../engine/restore/streams-skew.ts'
 import { SluiceError } from '../../../../engine/client/errors.ts'
 import { ObjectStoreFault } from '../../../../engine/ports/object-store.ts'
 import { CommandError } from '../../../operations/failure.ts'
@@ -32,6 +33,7 @@ interface PointRestore {
   readonly flags: {
     readonly point?: string
     readonly dryRun?: boolean
+    readonly force?: boolean
     readonly schemas?: boolean
     readonly skipCorrupt?: boolean
   }
@@ -64,6 +66,10 @@ export async function restoreFromPoint(
   const done: TopicOutcome[] = []
   const problems: string[] = []
   await withClient(shell, async (client) => {
+    const rewound = named
+      .map(({ name }) => name)
+      .filter((name) => (run.options.name ?? name) === name)
+    if (run.flags.force !== true) await rejectStreamsSkew(client.admin, point, rewound)
     const isNamed = named.some(({ name }) => name === schemasTopic)
     const schemas = isNamed ? [] : await restoreSchemasOf(shell, client, from, run)
     const attempted = new Set<string>()

@@ -38,6 +38,7 @@ interface RestoreFlags extends ClusterRestoreFlags {
   readonly as?: string
   readonly replicationFactor?: string
   readonly config?: readonly string[]
+  readonly force?: boolean
   readonly setAside?: boolean
   readonly schemas?: boolean
 }
@@ -172,6 +173,10 @@ function checkFlags(names: readonly string[], flags: RestoreFlags): void {
       '--all applies to tiered topics. For everything in a restore point, use --whole-cluster.',
     ],
     [!isTiered && flags.setAside === true, '--set-aside applies only to tiered topics.'],
+    [
+      (isTiered || wholeCluster) && flags.force === true,
+      '--force applies only to single topics of a restore point.',
+    ],
     [wholeCluster && flags.schemas === false, '--no-schemas does not apply to --whole-cluster.'],
     [!wholeCluster && flags.users === false, '--no-users needs --whole-cluster.'],
     [!wholeCluster && flags.acls === false, '--no-acls needs --whole-cluster.'],

@@ -100,6 +100,7 @@ function addRestoreCommand(backup: Command): void {
       '--dry-run',
       'read the backup and report what the restore would do and lack, without changing the cluster',
     )
+    .option('--force', 'restore the state or the input of a Streams application without the other')
     .option('--key-file <file>', keyFileHelp)
     .option('--no-users', 'with --whole-cluster, do not restore users')
     .addOption(

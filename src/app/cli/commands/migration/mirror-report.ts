@@ -4,6 +4,7 @@ import {
   type MirrorDifference,
   type MirrorStatus,
 } from '../../../../core/api/mirrors.ts'
+import { isMissingPosition } from '../../../../core/mirror/missing-positions.ts'
 import { type PromotionResult } from '../../../../core/mirror/promotion-result.ts'
 import { mirrorProgress, missingPasswordsNote } from '../../../operations/mirror-status.ts'
 import { type Table } from '../../shell.ts'
@@ -31,8 +32,14 @@ export function statusTable(mirrors: readonly MirrorStatus[], byPartition: boole
   }
 }
 
-/** `isComplete` is true if no record, topic, partition or committed offset differs from the source. */
-export function promotionLines(result: PromotionResult): {
+/**
+ * `isComplete` is true if no record, topic, partition or committed offset differs from the source. `isForced` accepts
+ * the groups whose positions cannot be mirrored.
+ */
+export function promotionLines(
+  result: PromotionResult,
+  isForced = false,
+): {
   readonly lines: readonly string[]
   readonly isComplete: boolean
 } {
@@ -50,8 +57,9 @@ export function promotionLines(result: PromotionResult): {
   const names = topics.map(({ name }) => name).join(', ')
   return {
     lines: [`Promoted: ${names}. ${verdict}`, ...differing, ...notes],
-    // @warning known-fault: `mirror promote` succeeds although the state of share groups is not mirrored, or offsets could not be compared. It lists both.
-    isComplete: !differences.some(({ kind }) => dataKinds.includes(kind)),
+    isComplete: !differences.some(
+      ({ kind, message }) => dataKinds.includes(kind) || (!isForced && isMissingPosition(message)),
+    ),
   }
 }
 

@@ -81,6 +81,7 @@ export function addCommand(program: Command): void {
     .option(...mirrorOption)
     .option('--topics <pattern>', 'only these topics (default: all, which ends the mirror)')
     .option('--now', 'do not wait: abort open transactions, and report missing or partial data')
+    .option('--force', 'promote although share groups or hidden groups lack their positions')
     .action(promote)
   mirror
     .command('restart')
@@ -145,7 +146,7 @@ async function status(
 }
 
 async function promote(
-  options: ChoiceOptions & { readonly topics?: string; readonly now?: true },
+  options: ChoiceOptions & { readonly topics?: string; readonly now?: true; readonly force?: true },
   command: Command,
 ): Promise<void> {
   const shell = Shell.of(command)
@@ -164,7 +165,7 @@ async function promote(
       ...(timeoutMs !== undefined && { timeoutMs }),
     }),
   )
-  const { lines, isComplete } = promotionLines(promoted)
+  const { lines, isComplete } = promotionLines(promoted, options.force)
   shell.printResult(promoted, lines.join('\n'))
   if (!isComplete && options.now !== true) process.exitCode = exitStatus.failed
 }

@@ -1,6 +1,7 @@
 /**
  * Handles DeleteTopics. The response waits until no broker acknowledges records for the topics any more, because the
- * client may reuse their names at once. Each broker either confirms the deletion or loses its session.
+ * client may reuse their names at once. Each broker either confirms the deletion or loses its session. Otherwise
+ * the topics get `REQUEST_TIMED_OUT`, as in Kafka for a deletion that has begun.
  */
 import { type NodeId } from '../../../../base/id.ts'
 import {
@@ -28,15 +29,23 @@ export async function deleteTopics(
   if (topics.length === 0) return outcome
   const target = await fetchTarget(deps, context, 'required')
   await awaitBrokers(deps, target)
+  const unconfirmed: NodeId[] = []
   const announcements = Array.from(deps.metadata.current().brokers.keys(), async (brokerId) => {
     if (target !== undefined && (await announce(deps, brokerId, topics, target))) return
+    unconfirmed.push(brokerId)
     deps.ports.telemetry.log('warn', 'topic-deletion-unconfirmed', {
       brokerId,
       topics: topics.join(),
     })
   })
   await Promise.all(announcements)
-  return outcome
+  if (unconfirmed.length === 0) return outcome
+  const brokers = unconfirmed.toSorted((one, other) => one - other).join(', ')
+  const results = outcome.value.topics.map(({ name, error }) => {
+    const message = `topic ${name} is being deleted, but broker ${brokers} has not confirmed that in time and may still accept its records: do not reuse the name until sluice doctor reports no problem`
+    return { name, error: error ?? ({ code: 'REQUEST_TIMED_OUT', message } as const) }
+  })
+  return { ok: true, value: { topics: results } }
 }
 
 /** Returns false if the broker has neither responded nor been fenced in time. */
