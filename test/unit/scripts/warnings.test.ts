@@ -21,7 +21,6 @@ test('the known faults only become fewer', () => {
     'oauth-audience-not-checked',
     'metadata-permissions-unchanged',
     'job-statuses-evicted',
-    'src/app/postgres/source/captured-tables.ts',
     'If disks are restored from copies while another node is down, an election can lose committed metadata or records.',
     'At their memory limit, job statuses and results are deleted before their retention ends.',
     'A scheduled record can be delivered twice if `__scheduled` has no leader for a day.',

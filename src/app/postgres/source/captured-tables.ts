@@ -1,7 +1,6 @@
 /** Compares the tables that a source has captured with the database and the topics as they are now. */
 import { jsonKeyOrderKey } from '../../../base/json-key.ts'
 import { isDeepStrictEqual } from 'node:util'
-import { commandLine } from '../../../base/command-line.ts'
 import { changeTopic, changeTopicConfigs } from '../../../core/ownership/names.ts'
 import {
   type CapturedTable,
@@ -43,10 +42,11 @@ export async function refreshTables(session: SourceSession, log: SourceLog): Pro
       )
     const isRewritten = hasRewrittenRows(old, table, await filledNewLeaves(session, old, table))
     const isStale = old.isStale || (isRewritten && table.key.length > 0)
-    // @warning known-fault: DDL has changed the rows of a PostgreSQL table without a primary key. Its topic keeps the old rows, and the source continues.
     if (isRewritten && !isStale)
-      session.advise(
-        `DDL has changed rows of ${sqlName} that are already in ${old.topic}. The table has no primary key, so they cannot be replaced. To write all rows again, delete the topic and run: ${commandLine('connector resnapshot', [name])}`,
+      throw resnapshotError(
+        name,
+        `DDL has changed rows of ${sqlName}, which has no primary key, so those in ${old.topic} cannot be replaced`,
+        deleteTopicStep(old.topic),
       )
     // The stream may still have changes of a partition that is gone.
     const leafIds = [...new Set([...old.leafIds, ...table.leafIds])]
