@@ -218,7 +218,10 @@ describe.runIf(isInterop)('the PostgreSQL source', () => {
     ['ALTER TABLE t DROP CONSTRAINT t_pkey, ADD PRIMARY KEY (id, n); UPDATE t SET n = 1', ''],
     ['ALTER TABLE t ALTER id TYPE bigint', ''],
     ['UPDATE t SET n = 1', 'ALTER TABLE t DROP CONSTRAINT t_pkey, REPLICA IDENTITY FULL'],
-    ['ALTER TABLE t ADD version int DEFAULT 1', 'ALTER TABLE t DROP CONSTRAINT t_pkey, REPLICA IDENTITY FULL'],
+    [
+      'ALTER TABLE t ADD version int DEFAULT 1',
+      'ALTER TABLE t DROP CONSTRAINT t_pkey, REPLICA IDENTITY FULL',
+    ],
   ])('needs a new topic after %s %s', async (change, setup) => {
     const db = await create(table + setup)
     const source = await db.source().reach('running')

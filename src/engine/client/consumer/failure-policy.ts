@@ -3,6 +3,7 @@ import { type ClusterView } from '../cluster/cluster-view.ts'
 import { RecordProcessor } from '../group/record-processor.ts'
 import { type RecordHandler, type RunOptions } from '../group/run-options.ts'
 import { FailureHandler } from '../handler/failure-handler.ts'
+import { awaitingWrites, instrumentHandler } from '../handler/instrument-handler.ts'
 import { checkFailureOptions, failureNames, rejectOption, retryNames } from '../handler/options.ts'
 import { consumerPolicy } from '../handler/retry-policy.ts'
 import { checkFields, rejectUnknown } from '../option-checks.ts'
@@ -50,6 +51,7 @@ export class FailurePolicy<K, V> {
 
   /**
    * Resolves once the record is handled, skipped, or dead-lettered with `producer`, so that its offset may be stored.
+   * An attempt ends when the handler's writes are acknowledged, and fails if one of them does.
    * Rejects with `HANDLER_FAILED` if the policy is to stop, and with `CANCELLED` if `signal` aborts first.
    */
   async run(
@@ -64,7 +66,7 @@ export class FailurePolicy<K, V> {
     const signal = this.#signal
     const processor = new RecordProcessor({
       ports: this.#cluster.ports,
-      handler,
+      handler: awaitingWrites(instrumentHandler(this.#cluster.ports, this, handler)),
       failures: this.#failures,
       producer: () => producer,
     })
@@ -74,7 +76,7 @@ export class FailurePolicy<K, V> {
       schedule: async (work) => (signal.aborted ? 'ended' : work()),
       failed: () => undefined,
     })
-    if (!isDone)
+    if (isDone === false)
       throw new SluiceError('CANCELLED', 'the signal aborted before the record was handled')
   }
 }

@@ -47,6 +47,19 @@ const runners: Readonly<Record<string, Runner>> = {
     await using transaction = client.producer({ transactionalId: 'g' })
     await consumer.run(input, async ({ value }) => handle(value), { signal, transaction })
   },
+  'failure policy': async (client, handle, signal) => {
+    await using consumer = client.consumer({ group: 'g' })
+    await using producer = client.producer()
+    const policy = client.failurePolicy<string, string>({
+      name: 'g',
+      signal,
+      onFailure: () => 'stop',
+    })
+    for await (const record of consumer.subscribe(input, { signal })) {
+      await policy.run(record, async ({ value }) => handle(value), producer)
+      await record.commit()
+    }
+  },
   queue: async (client, handle, signal) => {
     await using queue = client.queue(input, { group: 'g' })
     await queue.run(async ({ value }) => handle(value), { signal, onFailure: () => 'stop' })
