@@ -950,7 +950,7 @@
     - file: sim/scheduled
       title: under faults, scheduled records are delivered once and not early, unless they were cancelled
 
-- sentence: 'Retrying its dead-letter record can repeat it, as can an outage longer than producer.id.expiration.ms.'
+- sentence: Retrying its dead-letter record can repeat it.
   tests:
     - file: integration/engine/schedule/in-doubt
       title: an in-doubt record cannot be cancelled or delivered now, and only the dead-letter calls change it

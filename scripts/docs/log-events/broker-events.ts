@@ -200,8 +200,8 @@ export const groupsEvents: LogEvents = {
     'Run `sluice quorum status`. With ACLs, check that every node is a super user.',
   ),
   'job-statuses-evicted': warn(
-    'known-fault',
-    'Job statuses and results were deleted before their retention had ended. Logged at most once a minute.',
+    'stops',
+    'Job statuses and results were deleted before their retention had ended. Lookups of those jobs fail with `JOB_STATUS_EVICTED`, and counts are marked. Logged at most once a minute.',
     'Return smaller results, or raise `share.coordinator.job.status.max.bytes`.',
   ),
   'share-records-gone': warn(

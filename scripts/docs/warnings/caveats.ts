@@ -171,14 +171,9 @@ export const caveats: readonly Caveat[] = [
     'If disks are restored from copies while another node is down, an election can lose committed metadata or records.',
   ),
   caveat(
-    'known-fault',
+    'stops',
     /lose their oldest/,
-    'At their memory limit, job statuses and results are deleted before their retention ends.',
-  ),
-  caveat(
-    'known-fault',
-    /being delivered may arrive twice/,
-    'A scheduled record can be delivered twice if `__scheduled` has no leader for a day.',
+    'At their memory limit, job statuses and results are evicted. A lookup of such a job fails with `JOB_STATUS_EVICTED`.',
   ),
   caveat(
     'known-fault',

@@ -55,7 +55,7 @@ export function openWeb(
 /** HTTP statuses by error code. The first match wins. */
 const statuses: readonly (readonly [RegExp, number])[] = [
   [/AUTHORIZATION_FAILED$|^POLICY_VIOLATION$|^TOPIC_DELETION_DISABLED$/, 403],
-  [/^UNKNOWN_TOPIC|NOT_FOUND$|NOT_REGISTERED$/, 404],
+  [/^UNKNOWN_TOPIC|NOT_FOUND$|EVICTED$|NOT_REGISTERED$/, 404],
   [/ALREADY_EXISTS$|^NON_EMPTY_GROUP$|^GROUP_SUBSCRIBED|^SECURITY_DISABLED$/, 409],
   [/TOO_LARGE$/, 413],
   [/^THROTTL/, 429],

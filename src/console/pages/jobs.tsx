@@ -69,7 +69,8 @@ function StateTabs({ queue: { topic, group }, state, jobKey }: Selection): VNode
           {counts && (
             <span class="dim">
               {' '}
-              {counts.approximate?.includes(each) === true && '≤'}
+              {counts.approximate?.includes(each) === true &&
+                (counts.hasEvicted === true ? '~' : '≤')}
               {count(counts[each])}
             </span>
           )}

@@ -134,7 +134,7 @@ function ShareGroups(): VNode {
       return <span title={failed?.problem ?? ''}>–</span>
     const total = count(own.reduce((sum, { counts }) => sum + (counts?.[state] ?? 0), 0))
     return own.some(({ counts }) => counts?.approximate?.includes(state) === true)
-      ? `≤${total}`
+      ? `${own.some(({ counts }) => counts?.hasEvicted === true) ? '~' : '≤'}${total}`
       : total
   }
   return (

@@ -94,6 +94,8 @@ const jobDescription = shape({
   isInferred: optional(trueOrAbsent),
   /** The group has no delivery state for the partition. It may not exist. */
   isUnread: optional(trueOrAbsent),
+  /** The state is unknown, and statuses up to this offset were evicted within their retention. */
+  isEvicted: optional(trueOrAbsent),
   lastError: optional(text),
   /** In ms since the Unix epoch, like `finishedAtMs`. */
   nextAttemptAtMs: optional(count),
@@ -179,6 +181,8 @@ export const describeJobs = {
     firstPartitionCount: optional(count),
     /** The share coordinator cannot track more jobs of the group in a long backoff. */
     isBackoffFull: optional(trueOrAbsent),
+    /** The counts lack finished jobs, because statuses were evicted within their retention. */
+    hasEvicted: optional(trueOrAbsent),
   }),
 }
 export type DescribeJobsRequest = Value<typeof describeJobs.request>

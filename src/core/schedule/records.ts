@@ -17,6 +17,8 @@ export interface DeliveryBatch extends Target {
   readonly producerId: number
   readonly producerEpoch: number
   readonly ids: readonly Offset[]
+  /** The elapsed time at which the batch was created. Older nodes neither write nor read it. */
+  readonly createdAtMs?: number
 }
 
 /** A simultaneous reading of a partition's two clocks, taken by its leader. */
@@ -110,9 +112,10 @@ function encode(record: ScheduleRecord): KeyedRecord {
     case 'entry':
       return { key: entryKey(record.id), ...(record.bytes && { value: record.bytes }) }
     case 'delivery': {
-      const { producerId, producerEpoch, ids } = record.delivery
+      const { producerId, producerEpoch, ids, createdAtMs } = record.delivery
       const writer = new ByteWriter().int64(producerId).int16(producerEpoch).varint(ids.length)
       for (const id of ids) writer.varint(id)
+      if (createdAtMs !== undefined) writer.int64(createdAtMs)
       return { key: deliveryKey(record.delivery), value: writer.finish() }
     }
     case 'delivery-ended':
@@ -144,7 +147,8 @@ function decode({ key, value }: KeyedRecord): ScheduleRecord | undefined {
     const reader = new ByteReader(value)
     const producer = { producerId: reader.int64(), producerEpoch: reader.int16() }
     const ids = Array.from({ length: reader.count(1) }, () => offset(reader.varint()))
-    return { type: 'delivery', delivery: { ...target, ...producer, ids } }
+    const time = reader.remaining > 0 && { createdAtMs: reader.int64() }
+    return { type: 'delivery', delivery: { ...target, ...producer, ids, ...time } }
   }
   if (key[0] === keyTypes.deduplication || key[0] === keyTypes.schedule)
     return { type: 'name', key, id: value && namedEntryId(value) }

@@ -354,7 +354,8 @@ export class Round {
     for (const id of ids) this.#changed.add(id)
     this.#startedTargets.add(lane.targetKey)
     const { topicId, partition } = lane
-    this.records.push({ type: 'delivery', delivery: { topicId, partition, ...producer, ids } })
+    const delivery = { topicId, partition, ...producer, ids, createdAtMs: this.#now.elapsedMs }
+    this.records.push({ type: 'delivery', delivery })
   }
 
   #dueInMs(lane: Lane): number {

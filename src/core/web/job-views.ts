@@ -79,8 +79,12 @@ export const jobCountsView = object(
   },
   {
     approximate: described(
-      'The states whose counts are only upper limits. Absent if all are exact.',
+      'The states whose counts are only upper limits, unless hasEvicted is set. Absent if all are exact.',
       list(jobState),
+    ),
+    hasEvicted: described(
+      'Statuses were evicted at the memory limit, so the counts of finished jobs may be too low.',
+      flag,
     ),
   },
 )

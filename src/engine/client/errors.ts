@@ -79,6 +79,8 @@ export const clientCodes = {
   JOB_FAILED: false,
   /** The queue has no job with this ID, or no longer knows how it ended. */
   JOB_NOT_FOUND: false,
+  /** The job has finished, but its status and result were evicted at the memory limit. Do not add it again. */
+  JOB_STATUS_EVICTED: false,
   /** A PostgreSQL connector cannot continue until an operator acts. The message has the SQL or the command. */
   CONNECTOR_FAILED: false,
   /** PostgreSQL is unreachable, restarting or busy. A running connector retries this itself. */

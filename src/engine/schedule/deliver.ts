@@ -1,7 +1,7 @@
 /**
  * Sends one delivery batch to the leader of its target partition, and retries until it is accepted or permanently
  * rejected. Every attempt, by this broker or an earlier leader, uses the same producer ID, epoch and sequence, so the
- * target appends the batch at most once.
+ * target appends the batch at most once. The target forgets an idle producer, so a batch is not sent after that time.
  */
 import { epoch, offset, type Offset } from '../../base/id.ts'
 import {
@@ -11,6 +11,7 @@ import {
   type ItemError,
 } from '../../core/api/error-code.ts'
 import { type PartitionProduced } from '../../core/api/produce.ts'
+import { dynamicSetting } from '../../core/config/effective-config.ts'
 import { rejectMirrorWrite } from '../../core/metadata/image/read-only.ts'
 import { encodeBatch } from '../../core/record/batch-writer.ts'
 import { markInDoubt } from '../../core/schedule/entry.ts'
@@ -30,17 +31,20 @@ export interface DeliveryJob {
   /** An earlier leader created the batch and may have sent it. */
   readonly isInherited: boolean
   readonly timeOfDayMs: () => number
+  readonly elapsedMs: () => number
   /** Called with the error of each attempt. */
   readonly onError: (error: ItemError) => void
 }
 
-/** The outcome of a delivery. Without a `reason`, the records are in their topic. */
+/** The outcome of a delivery. Without a `reason` or `isStale`, the records are in their topic. */
 export interface DeliveryResult {
   readonly reason?: string
   /** The offset of the first record in its topic. */
   readonly baseOffset?: Offset
   /** The target has none of the records, and might accept some of them in a smaller batch. */
   readonly canSplit?: boolean
+  /** The target has none of the records, and they need a new batch. */
+  readonly isStale?: true
 }
 
 /** Errors with which a single record can fail its whole batch. */
@@ -49,6 +53,14 @@ const recordErrorCodes: readonly ErrorCode[] = [
   'INVALID_TIMESTAMP',
   'MESSAGE_TOO_LARGE',
 ]
+
+/**
+ * Ages of a batch, as shares of `producer.id.expiration.ms`. One that may have arrived is given up shortly before the
+ * target can forget it. Any other is replaced early, so that a later leader has most of that time to resend it.
+ */
+const ageRatioMax = { inDoubt: 0.9, undelivered: 0.1 }
+const forgottenReason =
+  'the delivery was not confirmed within producer.id.expiration.ms, so its topic might not recognize a duplicate'
 
 const requestTimeoutMs = 10_000
 /** A delivery that takes longer than this is logged once. */
@@ -64,7 +76,7 @@ export async function deliver(
   const topic = job.entries[0]?.entry.topic
   // After an unclean election, a compacted log may contain a delivery batch but neither its tombstone nor its entries.
   if (topic === undefined) return {}
-  const { topicId, partition, ids } = job.delivery
+  const { topicId, partition, ids, createdAtMs = job.elapsedMs() } = job.delivery
   const leader: LeaderLookup = () =>
     deps.metadata.current().topics.get(topicId)?.partitions.at(partition)?.leader
   const retries = deps.leaderCalls.retries(leader, { signal })
@@ -74,6 +86,10 @@ export async function deliver(
     const image = deps.metadata.current()
     if (!image.topics.has(topicId))
       return { reason: markInDoubt(topicDeletedReason(image, topic), mayHaveArrived) }
+    const expirationMs = dynamicSetting(image, deps.nodeConfig, 'producer.id.expiration.ms')
+    const ageRatio = (job.elapsedMs() - createdAtMs) / expirationMs
+    if (mayHaveArrived && ageRatio >= ageRatioMax.inDoubt)
+      return { reason: markInDoubt(forgottenReason, true) }
     const { error, baseOffset } = await sendOnce(deps, job, leader, signal)
     if (error === undefined) return baseOffset === undefined ? {} : { baseOffset }
     // A newer epoch at the target belongs to a later batch, which is created only after this one has finished.
@@ -99,6 +115,7 @@ export async function deliver(
       telemetry.log('warn', 'scheduled-records-late', fields)
     }
     if (!(await retries.backOff())) break
+    if (!mayHaveArrived && ageRatio >= ageRatioMax.undelivered) return { isStale: true }
   }
   return undefined
 }

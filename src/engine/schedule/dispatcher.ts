@@ -203,7 +203,8 @@ export class Dispatcher {
     for (const { delivery, entries, end } of this.#inFlight.values()) {
       if (end === undefined || round.isFull()) continue
       // The entries of a batch that can be split stay in their lane, and are resent in smaller batches.
-      round.finishDelivery(delivery, end.canSplit === true ? [] : entries, end)
+      if (end.isStale === true) round.finishDelivery(delivery, [], end)
+      else round.finishDelivery(delivery, end.canSplit === true ? [] : entries, end)
     }
     await this.#resolveIncoming(round)
     await this.#expireReceipts(round)
@@ -249,6 +250,7 @@ export class Dispatcher {
         isInherited,
         scheduledPartition: log.partition,
         timeOfDayMs: () => now().timeOfDayMs,
+        elapsedMs: () => now().elapsedMs,
         onError: (error: ItemError) => {
           inFlight.full = isQueueFull(error) ? error : undefined
         },

@@ -20,10 +20,7 @@ test('the known faults only become fewer', () => {
   expect(faults.map(({ origin, meaning }) => (origin === 'manual' ? meaning : origin))).toEqual([
     'oauth-audience-not-checked',
     'metadata-permissions-unchanged',
-    'job-statuses-evicted',
     'If disks are restored from copies while another node is down, an election can lose committed metadata or records.',
-    'At their memory limit, job statuses and results are deleted before their retention ends.',
-    'A scheduled record can be delivered twice if `__scheduled` has no leader for a day.',
     'A join keeps its result if the row of its table arrives after the lookup.',
     'A record that is out of order within its partition reaches an aggregate out of order, and the order of some intermediate updates can vary.',
   ])

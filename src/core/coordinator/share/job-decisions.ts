@@ -107,6 +107,15 @@ class JobDraft {
     this.#records.set(`s${jobKey(record)} ${groupId}`, { ...record, ...(status && { status }) })
   }
 
+  /** Lets lookups and counts report the eviction for as long as the status would have been kept. */
+  markEvicted(record: Required<StatusRecord>): void {
+    const { groupId, status } = record
+    const window = this.windowOf(groupId, record)
+    if (window?.generation !== status.generation) return
+    if (status.expiresAtMs > (window.evictedUntilMs ?? 0))
+      this.setWindow(groupId, record, { ...window, evictedUntilMs: status.expiresAtMs })
+  }
+
   /** Deletes a stored status, unless this decision has changed it. Returns whether it did. */
   forget(record: Required<StatusRecord>, keepsBackoff = false): boolean {
     const { groupId } = record
@@ -367,8 +376,9 @@ function evict(source: JobSource, draft: JobDraft, context: JobContext): void {
         context.keepsRanges && isInBackoff(record.status) && reader.isUnfinished(record)
       if (keepsBackoff && !hasRanges) break
       excessBytes -= statusBytes(record.status)
-      if (draft.forget(record, keepsBackoff) && table.isCurrent(record))
-        context.onEvicted(record.groupId)
+      if (!draft.forget(record, keepsBackoff) || !table.isCurrent(record)) continue
+      if (context.keepsRanges) draft.markEvicted(record)
+      context.onEvicted(record.groupId)
     }
     leftBytes -= Math.min(bytes, shareBytes)
   }

@@ -59,9 +59,13 @@ export class JobReader {
     if (listing === undefined || (listing.wantsCounts ?? listing.exactStates) === undefined)
       return { jobs }
     const { counts, entries } = this.#count(topicId, listing)
+    const hasEvicted =
+      listing.wantsCounts === true &&
+      (listing.partitions ?? []).some(({ partition }) => this.#hasEvicted({ topicId, partition }))
     return {
       jobs,
       ...(listing.wantsCounts && { counts }),
+      ...(hasEvicted && { hasEvicted }),
       ...(listing.exactStates && { inferred: { entries } }),
     }
   }
@@ -207,8 +211,19 @@ export class JobReader {
     const window = jobs.windowOf(this.#groupId, position)
     const isKnown =
       window !== undefined && position.offset >= Math.max(window.knownFrom, window.purgedEnd)
+    if (
+      stored === undefined &&
+      position.offset < (window?.knownFrom ?? 0) &&
+      this.#hasEvicted(position)
+    )
+      return { ...unknown, isEvicted: true }
     if (!isKnown || stored !== undefined) return unknown
     return { state: 'completed', attempts: 1, isInferred: true }
+  }
+
+  /** Whether a partition lacks statuses that are still within their retention. */
+  #hasEvicted(id: PartitionId): boolean {
+    return (this.#source.jobs.windowOf(this.#groupId, id)?.evictedUntilMs ?? 0) > this.#wallMs
   }
 
   /** Whether a purge has ended a job that has left its partition without an outcome. */

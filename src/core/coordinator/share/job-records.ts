@@ -50,6 +50,8 @@ export interface JobWindow {
   readonly purged?: readonly JobSpan[]
   /** The jobs whose statuses were evicted in a long backoff, in ascending order. Needs `metadata.version` 9. */
   readonly backoffs?: { readonly ranges: readonly JobSpan[]; readonly lastDueAtMs: number }
+  /** When the last evicted status would have expired. Needs `metadata.version` 9. Backups omit it. */
+  readonly evictedUntilMs?: number
 }
 
 export interface JobSpan {
@@ -98,7 +100,7 @@ export function encodeJobRecord(record: JobRecord): KeyedRecord {
   key.text(record.topicId).varint(record.partition)
   if (record.type === 'job-window') {
     const { window } = record
-    const value = window && writeRanges(writeWindow(new ByteWriter(32), window), window).finish()
+    const value = window && encodeWindow(window)
     return { key: key.finish(), ...(value && { value }) }
   }
   const value = record.status && writeStatus(new ByteWriter(), record.status).finish()
@@ -120,11 +122,29 @@ export function decodeJobRecord(
       type: 'job-window',
       groupId,
       ...id,
-      ...(value && { window: readRanges(value, readWindow(value)) }),
+      ...(value && { window: decodeWindow(value) }),
     }
   }
   const position = readPosition(key)
   return { type: 'job-status', groupId, ...position, ...(value && { status: readStatus(value) }) }
+}
+
+/** `evictedUntilMs` follows the ranges, so those are then written even if they are empty. */
+function encodeWindow(window: JobWindow): Uint8Array {
+  const writer = writeWindow(new ByteWriter(32), window)
+  const { evictedUntilMs, backoffs = { ranges: [], lastDueAtMs: 0 } } = window
+  if (evictedUntilMs === undefined) return writeRanges(writer, window).finish()
+  return writeRanges(writer, { ...window, backoffs })
+    .varint(evictedUntilMs)
+    .finish()
+}
+
+function decodeWindow(reader: ByteReader): JobWindow {
+  const window = readRanges(reader, readWindow(reader))
+  if (reader.remaining === 0) return window
+  const { backoffs, ...rest } = window
+  const hasBackoffs = backoffs !== undefined && backoffs.ranges.length > 0
+  return { ...rest, ...(hasBackoffs && { backoffs }), evictedUntilMs: readCount(reader) }
 }
 
 /** Writes the optional trailer of a window or a backup. */

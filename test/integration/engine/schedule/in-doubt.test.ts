@@ -6,6 +6,7 @@ import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { type Admin } from '../../../../src/engine/client/admin/admin.ts'
 import { onCluster, type ClusterFixture } from '../client/cluster-fixture.ts'
+import { onSchedule } from './schedule-fixture.ts'
 
 const jobs = { type: 'topic', name: 'jobs' } as const
 const inDoubtReason = expect.stringContaining('an earlier try may have arrived') as unknown
@@ -18,10 +19,12 @@ interface InDoubtFixture extends ClusterFixture {
 
 /** Delivers two records to `jobs` in one batch and drops the response. `meanwhile` runs before the next attempt. */
 async function afterLostResponse(
-  meanwhile: (admin: Admin) => Promise<unknown>,
+  meanwhile: (admin: Admin, fixture: ClusterFixture) => Promise<unknown>,
   work: (fixture: InDoubtFixture) => Promise<void>,
+  overrides: Readonly<Record<string, string>> = {},
 ): Promise<void> {
   const settings = {
+    ...overrides,
     'scheduled.topic.num.partitions': '1',
     'scheduled.topic.replication.factor': '1',
   }
@@ -46,7 +49,7 @@ async function afterLostResponse(
     cluster.network.links.cut(target.host, scheduleLeader.host)
     await sleep(1000)
     expect(await admin.listOffsets('jobs', { type: 'latest' })).toMatchObject([{ offset: 3 }])
-    await meanwhile(admin)
+    await meanwhile(admin, fixture)
     // An attempt times out after 10 s.
     await sleep(11_000)
     cluster.network.links.healAll()
@@ -111,5 +114,55 @@ test('a record stays in doubt when its topic is deleted, and when it is retried 
       ])
       await expect(admin.scheduled.cancel(first)).rejects.toMatchObject(unknown)
     },
+  )
+})
+
+test.each(['the same', 'a restarted'])(
+  '%s leader does not resend a batch that the target has forgotten, and delivers the records behind it',
+  async (leader) => {
+    const outage = async (_: Admin, fixture: ClusterFixture): Promise<void> => {
+      await using client = fixture.newClient()
+      const node = await fixture.leaderOf(client, '__scheduled', 0)
+      await client.producer().send('jobs', { value: 'never attempted', delayMs: 5000 })
+      if (leader === 'a restarted') fixture.cluster.stop(node, 'kill')
+      await fixture.sleep(65_000)
+      if (leader === 'a restarted') fixture.cluster.start(node)
+    }
+    await afterLostResponse(
+      outage,
+      async ({ admin, sleep }) => {
+        await sleep(30_000)
+        expect(await admin.listOffsets('jobs', { type: 'latest' })).toMatchObject([{ offset: 4 }])
+        expect((await admin.deadLetters.list('jobs')).reasons).toEqual([
+          { reason: inDoubtReason, count: 2 },
+        ])
+      },
+      { 'producer.id.expiration.ms': '60000' },
+    )
+  },
+)
+
+test('a record that no target has received is delivered after any outage', async () => {
+  await onSchedule(
+    3,
+    async ({ client, producer, cluster, sleep, leaderOf }) => {
+      await producer.send('jobs', { value: 'makes __scheduled', delayMs: 0 })
+      const scheduleLeader = await leaderOf(client, '__scheduled', 0)
+      const target = present(
+        cluster.nodes.find((node) => node !== scheduleLeader),
+        'another broker',
+      )
+      await client.admin.createTopic('lone', { assignments: [[target.planned.id]] })
+      await producer.send('lone', { value: 'waits', delayMs: 30_000 })
+      cluster.stop(target, 'kill')
+      await sleep(200_000)
+      cluster.start(target)
+      await sleep(15_000)
+      expect((await client.admin.deadLetters.list('lone')).reasons).toEqual([])
+      expect(await client.admin.listOffsets('lone', { type: 'latest' })).toMatchObject([
+        { offset: 1 },
+      ])
+    },
+    { 'producer.id.expiration.ms': '60000' },
   )
 })

@@ -60,7 +60,12 @@ export async function printCounts(shell: Shell, queues: readonly QueueCountsView
     shell,
     queues.filter(({ counts }) => counts === null),
   )
-  if (queues.some(({ counts }) => counts?.approximate !== undefined))
+  if (queues.some(({ counts }) => counts?.hasEvicted === true))
+    // @warning advice: Counts that lack evicted statuses are marked.
+    shell.note(
+      'A count with ~ may lack finished jobs whose statuses were evicted. Raise share.coordinator.job.status.max.bytes.',
+    )
+  if (queues.some(({ counts }) => counts?.approximate !== undefined && counts.hasEvicted !== true))
     shell.note(
       'A count with <= may include transaction markers and aborted or compacted jobs. Repeat the command to continue the count. If it stays, run: sluice doctor',
     )
@@ -80,5 +85,6 @@ export function noteCounts(shell: Shell, queues: readonly QueueCountsView[]): vo
 }
 
 function countText(counts: JobCounts, state: JobState): string {
-  return `${counts.approximate?.includes(state) === true ? '<=' : ''}${counts[state]}`
+  const mark = counts.hasEvicted === true ? '~' : '<='
+  return `${counts.approximate?.includes(state) === true ? mark : ''}${counts[state]}`
 }

@@ -63,7 +63,9 @@ export class JobAdmin {
       isWhole: options.wholeRecord === true,
     }
     const job = await this.#finder.find(query)
-    return this.#withDeadLetter(job && (await this.#infoOf(job, query)), query)
+    const info = await this.#withDeadLetter(job && (await this.#infoOf(job, query)), query)
+    if (info === undefined) rejectIfEvicted(job, query)
+    return info
   }
 
   async list(topic: NamedTopic, options: JobListOptions): Promise<readonly JobInfo[]> {
@@ -150,7 +152,9 @@ export class JobAdmin {
       job?.type === 'logged' && isProven
         ? loggedInfo(job.topic, job.description, {})
         : job && (await this.#infoOf(job, query))
-    return resultOf(info ?? (await this.#withDeadLetter(undefined, query)), query)
+    const found = info ?? (await this.#withDeadLetter(undefined, query))
+    if (found === undefined) rejectIfEvicted(job, query)
+    return resultOf(found, query)
   }
 
   /** Resolves with false if the job is no longer scheduled. */
@@ -258,6 +262,12 @@ function delayedInfo({ topic, outcome }: DelayedJob): Omit<JobInfo, 'id'> {
     ...(record &&
       (state === 'dead' ? { finishedAtMs: record.atMs } : { nextAttemptAtMs: record.atMs })),
   }
+}
+
+function rejectIfEvicted(job: FoundJob | undefined, { group, id }: JobQuery): void {
+  if (job?.type !== 'logged' || job.description.isEvicted !== true) return
+  const message = `job ${id} has finished, but its status and result are no longer kept: the oldest statuses of group ${group} were evicted at the memory limit. Raise share.coordinator.job.status.max.bytes, or use smaller results or a shorter results.retentionMs`
+  throw new SluiceError('JOB_STATUS_EVICTED', message)
 }
 
 function resultOf(job: JobInfo | undefined, { topic, group, id }: JobQuery): unknown {

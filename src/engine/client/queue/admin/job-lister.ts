@@ -118,8 +118,12 @@ export class JobLister {
       ...(quick && { isQuick: quick }),
     } as const
     const inexact = new Set<JobState>()
-    await mapBounded(readConcurrencyMax, levels, async (level) => {
-      const { counts, exactStates: verified = [] } = await requestUntilExact(
+    const evictions = await mapBounded(readConcurrencyMax, levels, async (level) => {
+      const {
+        counts,
+        hasEvicted,
+        exactStates: verified = [],
+      } = await requestUntilExact(
         this.#deps.cluster,
         async () => this.#requestFor(level, listing),
         query.deadline,
@@ -136,14 +140,21 @@ export class JobLister {
       sums.dead += deadCount
       for (const state of inferredStates)
         if (counts[state] > 0 && !verified.includes(state)) inexact.add(state)
+      return hasEvicted
     })
+    const hasEvicted = evictions.includes(true)
+    if (hasEvicted) inexact.add('completed').add('dead').add('cancelled')
     const isQuick = quick || !exact.includes('dead')
     const dead = await this.#dead.corrections(query, isQuick ? quickDeadCountMax : Infinity)
     sums.dead = Math.max(0, sums.dead + dead.forgotten.length - dead.handled.length)
     if (!dead.isComplete) inexact.add('dead')
     return inexact.size === 0
       ? sums
-      : { ...sums, approximate: jobStates.filter((state) => inexact.has(state)) }
+      : {
+          ...sums,
+          approximate: jobStates.filter((state) => inexact.has(state)),
+          ...(hasEvicted && { hasEvicted }),
+        }
   }
 
   /** Adds the previews, and omits the positions that hold no job. */

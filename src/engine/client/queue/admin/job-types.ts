@@ -70,6 +70,8 @@ export type JobCounts = Readonly<Record<JobState, number>> & {
    * jobs. `dead` may also be too low, if its dead-letter topic was not read to the end. Absent if all counts are exact.
    */
   readonly approximate?: readonly JobState[]
+  /** Statuses were evicted at the memory limit. The finished states are then in `approximate`, and may be too low. */
+  readonly hasEvicted?: boolean
 }
 
 /** Options of a count of jobs. */

@@ -164,7 +164,7 @@ export class QueueAdmin {
 
   /**
    * Waits until a job is completed, and resolves with what its handler returned, or with undefined unless its worker has
-   * `results`. Rejects with `JOB_FAILED`, `JOB_CANCELLED` or `JOB_NOT_FOUND`, with `SERIALIZATION_FAILED` if the result
+   * `results`. Rejects with `JOB_FAILED`, `JOB_CANCELLED`, `JOB_STATUS_EVICTED` or `JOB_NOT_FOUND`, with `SERIALIZATION_FAILED` if the result
    * could not be stored, and with `TIMED_OUT` after `timeoutMs`, which does not cancel the job. With a `signal` and no
    * `timeoutMs`, it waits until the signal aborts.
    */

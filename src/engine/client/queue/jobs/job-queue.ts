@@ -4,6 +4,7 @@ import { deadJobsTopic, queueOf } from '../../../../core/ownership/names.ts'
 import { type Telemetry } from '../../../ports/telemetry.ts'
 import { mapBounded } from '../../../runtime/semaphore.ts'
 import { type Admin } from '../../admin/admin.ts'
+import { SluiceError } from '../../errors.ts'
 import { isCancelledOrClosed } from '../../errors.ts'
 import { rejectOption } from '../../handler/options.ts'
 import { checkIsObject, checkNames, checkSelector } from '../../option-checks.ts'
@@ -243,7 +244,7 @@ export class JobQueue<T = unknown, R = unknown> {
     )
   }
 
-  /** Returns a job, or undefined if the queue has no such job or no longer keeps its status. */
+  /** Returns a job, or undefined if the queue has no such job or its status has expired. Rejects with `JOB_STATUS_EVICTED` after an eviction. */
   async get(id: string, options: CallOptions = {}): Promise<JobDetails<T, R> | undefined> {
     const codec = await this.#open(options)
     const job = await this.#deps.admin.queues.getJob(this.name, id, {
@@ -265,7 +266,12 @@ export class JobQueue<T = unknown, R = unknown> {
     const jobs = await queues.listJobs(this.name, { ...call, state, countMax, key })
     return mapBounded(lookupConcurrency, jobs, async (job) => {
       if ((job.value?.length ?? 0) === (job.valueBytes ?? 0)) return codec.detailsOf<R>(job)
-      const whole = await queues.getJob(this.name, job.id, { ...call, wholeRecord: true })
+      const whole = await queues
+        .getJob(this.name, job.id, { ...call, wholeRecord: true })
+        .catch((cause: unknown) => {
+          if (cause instanceof SluiceError && cause.code === 'JOB_STATUS_EVICTED') return undefined
+          throw cause
+        })
       return codec.detailsOf<R>({ ...job, key: whole?.key, value: whole?.value })
     })
   }
@@ -279,7 +285,7 @@ export class JobQueue<T = unknown, R = unknown> {
 
   /**
    * Waits until a job is completed, and resolves with what its handler returned. The queue needs `results`. Rejects with
-   * `JOB_FAILED`, `JOB_CANCELLED` or `JOB_NOT_FOUND`, and with `TIMED_OUT` after `timeoutMs`, which leaves the job as it is.
+   * `JOB_FAILED`, `JOB_CANCELLED`, `JOB_STATUS_EVICTED` or `JOB_NOT_FOUND`, and with `TIMED_OUT` after `timeoutMs`, which leaves the job as it is.
    * With a `signal` and no `timeoutMs`, it waits until the signal aborts.
    */
   async result(id: string, options: CallOptions = {}): Promise<R> {

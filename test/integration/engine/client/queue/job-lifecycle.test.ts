@@ -124,6 +124,31 @@ test('the ID of a debounced job follows its replacements', async () => {
   expect(on.seen).toEqual(['39'])
 })
 
+test('an evicted result is reported as evicted, and counts are marked, until it would have expired', async () => {
+  await using on = await startQueue({
+    settings: { 'share.coordinator.job.status.max.bytes': 65_536 },
+  })
+  on.work(() => 'x'.repeat(1000), { results: { retentionMs: 60_000 } })
+  const { id } = await on.producer.send(jobs, { value: 'first' })
+  await on.cluster.advance(2000)
+  expect(await on.queues.countJobs(jobs, group)).not.toHaveProperty('approximate')
+  for (const _ of numbers(100)) await on.producer.send(jobs, { value: 'later' })
+  await on.cluster.advance(5000)
+  const evicted = {
+    code: 'JOB_STATUS_EVICTED',
+    message: expect.stringMatching(/has finished.*job\.status\.max\.bytes/) as unknown,
+  }
+  await expect(on.queues.waitForResult(jobs, id, group)).rejects.toMatchObject(evicted)
+  await expect(on.queues.getJob(jobs, id, group)).rejects.toMatchObject(evicted)
+  expect(await on.queues.countJobs(jobs, group)).toMatchObject({
+    approximate: ['completed', 'dead', 'cancelled'],
+    hasEvicted: true,
+  })
+  await on.cluster.advance(60_000)
+  expect(await on.queues.getJob(jobs, id, group)).toBeUndefined()
+  expect(await on.queues.countJobs(jobs, group)).not.toHaveProperty('approximate')
+})
+
 test('results are evicted before unfinished jobs, which stay known even if they fill the memory themselves', async () => {
   await using on = await startQueue({
     settings: { 'share.coordinator.job.status.max.bytes': 65_536 },

@@ -254,7 +254,7 @@ test('a job whose status was evicted, purged or reset is never reported as compl
     // Retries finish in any order, so only a job that is sent after them is certain to have the newest status.
     await cluster.waitUntil(() => busy.started.length > ids.length * quickRetry.retry.attempts)
     await busy.until(await busy.send('fails'), 'dead')
-    expect(await busy.get(ids[0] ?? '')).toBeUndefined()
+    await expect(busy.get(ids[0] ?? '')).rejects.toMatchObject({ code: 'JOB_STATUS_EVICTED' })
     expect((await busy.list('dead', 1000)).length).toBeLessThan(350)
     expect(await busy.list('completed')).toEqual([])
     expect(await busy.get(pinned)).toMatchObject({ state: 'cancelled' })
