@@ -13,6 +13,16 @@ import { type Format } from './define.ts'
 
 const mechanisms = [...scramMechanisms, 'PLAIN', 'OAUTHBEARER']
 
+/** The values of `security.exceptions`, apart from `none`. */
+const securityExceptions = [
+  'anonymous-clients',
+  'anonymous-nodes',
+  'no-acls',
+  'public-metrics',
+  'plaintext-credentials',
+  'shared-directories',
+] as const
+
 export const formats = {
   role: { expected: 'broker and controller', pattern: /^(broker|controller)$/ },
   listener: {
@@ -56,6 +66,10 @@ export const formats = {
   saslMechanism: {
     expected: mechanisms.join(', '),
     pattern: new RegExp(`^(${mechanisms.join('|')})$`),
+  },
+  securityException: {
+    expected: `${securityExceptions.join(', ')}, or none`,
+    pattern: new RegExp(`^(${securityExceptions.join('|')}|none)$`),
   },
   jaas: {
     expected: 'a JAAS configuration that ends with username="admin" password="…";',

@@ -334,6 +334,7 @@ rules:
   scheduled.pending.max.records: {"expected":"an integer from 1 to 2000000000","pattern":"^-?\\d{1,16}$","min":1,"max":2000000000}
   scheduled.topic.num.partitions: {"expected":"an integer from 1 to 64","pattern":"^-?\\d{1,16}$","min":1,"max":64}
   scheduled.topic.replication.factor: {"expected":"an integer from 1 to 32767","pattern":"^-?\\d{1,16}$","min":1,"max":32767}
+  security.exceptions: {"expected":"a list of anonymous-clients, anonymous-nodes, no-acls, public-metrics, plaintext-credentials, shared-directories, or none","pattern":"^(anonymous-clients|anonymous-nodes|no-acls|public-metrics|plaintext-credentials|shared-directories|none)$","isString":true,"isList":true}
   security.inter.broker.protocol: {}
   security.providers: {}
   server.max.startup.time.ms: {}

@@ -3,6 +3,12 @@ import { boolean, choice, int, list, secret, text } from '../define.ts'
 import { formats } from '../formats.ts'
 
 export const accessSettings = {
+  'security.exceptions': list(
+    'static',
+    [],
+    'Protections that this node goes without: anonymous-clients, anonymous-nodes, no-acls, public-metrics, plaintext-credentials, shared-directories, or none. A node that needs one does not start, and prints the value to set.',
+    { format: formats.securityException },
+  ),
   'sasl.enabled.mechanisms': list(
     'static',
     ['SCRAM-SHA-256', 'SCRAM-SHA-512'],

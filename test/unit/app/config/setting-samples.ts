@@ -54,6 +54,10 @@ const ofStrings: Readonly<Record<string, Samples>> = {
     valid: ['s3://bucket/a/b/', 'file:///backups'],
     invalid: ['bucket', 'gs://bucket', 's3://', 'file://backups'],
   },
+  'security.exceptions': {
+    valid: ['no-acls, public-metrics', 'none', ''],
+    invalid: ['all', 'no-acls;public-metrics'],
+  },
   'sasl.enabled.mechanisms': { valid: ['PLAIN,SCRAM-SHA-512'], invalid: ['', 'GSSAPI', 'plain'] },
   'sasl.jaas.config': {
     valid: ['X required username="a" password="b";'],
