@@ -89,7 +89,6 @@ test.runIf(canFaultDisks())(
       leads: [],
     })
     expect((await run('broker', 'list')).stdout).toMatch(/3 +demoted/)
-    expect((await run('broker', 'demote', '2')).stderr).toContain('sluice broker reinstate 3')
     expect(await run('broker', 'reinstate', '3')).toMatchObject({ status: 0 })
     await expect.poll(partition, polling).toMatchObject({ leader: 3, isr: [3, 1, 2] })
   },

@@ -563,7 +563,7 @@
       case: low-disk
       mutant:
         - core/controller/demotion/diagnosis.ts
-        - report.fullDirectory !== undefined && havePeersSpace
+        - report.fullDirectory !== undefined && hasPeerWithSpace
         - 'false'
     - file: e2e/degraded-broker
       title: a broker with a hung disk is demoted and named, and an operator can do the same
@@ -580,7 +580,7 @@
     - file: sim/degraded
       title: without demotion, a hung disk violates the first bound, and a slow disk the second
 
-- sentence: 'A broker stays if it is below the thresholds, or needed for min.insync.replicas.'
+- sentence: 'A broker stays if it is below the thresholds, or if no healthier one can replace it.'
   tests:
     - file: integration/engine/broker/demotion
       title: 'a slow follower delays each write unless it is above the threshold at level 9: %j'
@@ -592,8 +592,10 @@
       title: a demoted broker keeps only what no other replica can take, and rejoins when another broker fails
       mutant:
         - core/controller/demotion/demote.ts
-        - isr.length > minIsr
-        - isr.length > 1
+        - memberCount >= membersToReplace(severity, minIsr)
+        - memberCount >= 1
+    - file: integration/engine/broker/second-demotion
+      title: a broker that is %s replaces one with %s
 
 - sentence: 'Without transactions, delivery is at least once: the SDK commits an offset only when all earlier records of the partition are done.'
   tests:

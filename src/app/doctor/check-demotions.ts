@@ -4,6 +4,7 @@ import { type BrokerDescription } from '../../core/api/metadata.ts'
 import { bad, type Finding, note } from './finding.ts'
 
 const advice: Readonly<Record<string, string>> = {
+  recovering: 'Check its log for the earlier fault',
   'hung-disk': "Check the disk and the host's kernel log",
   'slow-disk': "Check the disk's health, its I/O limits and other programs that use it",
   'full-disk': 'Free disk space or enlarge the volume',

@@ -20,18 +20,47 @@ import {
   type Value,
 } from './shape.ts'
 
-export type DemotionCause =
-  | 'operator'
-  | 'hung-disk'
-  | 'slow-disk'
-  | 'full-disk'
-  | 'starved'
-  | 'flapping'
-  | 'slow-link'
+/** From the best replica to the worst. A slow link may be a cut one, and a full disk may still replicate. */
+const causesBySeverity = [
+  ['operator', 'recovering'],
+  ['slow-disk', 'starved', 'flapping'],
+  ['slow-link'],
+  ['full-disk'],
+  ['hung-disk'],
+] as const
+
+export type DemotionCause = (typeof causesBySeverity)[number][number]
+
+const severities = new Map<string, number>(
+  causesBySeverity.flatMap((causes, at) => causes.map((cause) => [cause, at + 1] as const)),
+)
+
+/** Each partition prefers the replicas with the lowest severity. It is 0 without a demotion. An unknown cause counts as slow. */
+export function severityOf(cause: string | undefined): number {
+  return cause === undefined ? 0 : (severities.get(cause) ?? severityOf('slow-disk'))
+}
+
+/** Whether a broker of this severity was measured to be slow or stuck, and is not merely demoted as a precaution. */
+export function isDegraded(severity: number): boolean {
+  return severity > severityOf('operator')
+}
+
+/** Whether writes can be expected to complete with a broker of this severity in the ISR, however slowly. */
+export function canCommit(severity: number): boolean {
+  return severity < severityOf('slow-link')
+}
+
+/**
+ * The number of other members with which an ISR does without a demoted broker. While that broker can commit, its demotion
+ * must not leave a partition with one copy of its new records and without a failover.
+ */
+export function membersToReplace(severity: number, minIsrCount: number): number {
+  return canCommit(severity) ? Math.max(2, minIsrCount) : minIsrCount
+}
 
 /** Why a broker is demoted. */
 export const demotion = shape({
-  /** `operator`, `hung-disk`, `slow-disk`, `full-disk`, `starved`, `flapping` or `slow-link`. A newer release may report others. */
+  /** `operator`, `recovering`, `hung-disk`, `slow-disk`, `full-disk`, `starved`, `flapping` or `slow-link`. A newer release may report others. */
   cause: text,
   /** The measurement that led to the demotion, in words. */
   detail: text,
@@ -79,6 +108,10 @@ export type LinkSample = Value<typeof linkSample>
 const diskSample = shape({ directory: text, latencyMs: count })
 export type DiskSample = Value<typeof diskSample>
 
+/** A time on the monotonic clock of the controller that is active in this quorum epoch. */
+const controllerTime = shape({ epoch, ms: count })
+export type ControllerTime = Value<typeof controllerTime>
+
 export const reportHealth = {
   /** A broker's measurements since its previous report. Unlike a heartbeat, it does not renew the session. */
   request: shape({
@@ -96,6 +129,8 @@ export const reportHealth = {
     unreplicated: optional(shape({ partitions: list(shape({ topicId, partition })) })),
     /** The broker knows that it is demoted, and has prepared its partitions for a leader change. */
     isTransferring: flag,
+    /** The report was sent at this time or later. It increases with each report. Absent until a controller has responded. */
+    sentAt: optional(controllerTime),
   }),
   response: shape({
     isDemoted: flag,
@@ -103,6 +138,9 @@ export const reportHealth = {
     isComparing: flag,
     /** Some link looks slow. All brokers must measure `transferMs`. */
     wantsTransfers: flag,
+    /** The cause of the demotion, which a broker with a hung metadata directory learns only from here. */
+    cause: optional(text),
+    receivedAt: optional(controllerTime),
   }),
 }
 export type HealthReport = Value<typeof reportHealth.request>

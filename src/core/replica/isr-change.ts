@@ -3,6 +3,7 @@
  * `leader.ts` tracks.
  */
 import { type BrokerEpoch, type DirectoryId, type NodeId, type Offset } from '../../base/id.ts'
+import { membersToReplace } from '../api/demotion.ts'
 import { type ReplicaPosition } from '../api/replica-fetch.ts'
 
 /** The leader's view of one follower in the current leader epoch. */
@@ -33,7 +34,8 @@ export interface BrokerInfo {
   readonly epoch: BrokerEpoch
   /** Neither fenced nor in controlled shutdown (KIP-841). */
   readonly isActive: boolean
-  readonly isDemoted?: boolean
+  /** The `severityOf` its demotion. */
+  readonly severity?: number
   /** The broker's online log directories. */
   readonly directoryIds: readonly DirectoryId[]
 }
@@ -50,6 +52,7 @@ export interface IsrContext {
   readonly targetReplicas: readonly NodeId[] | undefined
   readonly followers: ReadonlyMap<NodeId, FollowerProgress>
   readonly brokers: (id: NodeId) => BrokerInfo | undefined
+  readonly severityOf: (id: NodeId) => number
   readonly logStartOffset: Offset
   readonly highWatermark: Offset
   readonly epochStartOffset: Offset
@@ -71,17 +74,25 @@ export function planIsr(context: IsrContext): readonly NodeId[] | undefined {
   return [...kept, ...joining]
 }
 
-/** A demoted broker joins only to reach min ISR, or to complete a reassignment. The controller removes it again. */
+/**
+ * A demoted broker joins only if too few members are at least as healthy, or to complete a reassignment. The controller
+ * then removes the members that it has replaced.
+ */
 function withoutSpareDemoted(
   caughtUp: readonly NodeId[],
   kept: readonly NodeId[],
-  { brokers, minIsrCount, targetReplicas }: IsrContext,
+  { severityOf, minIsrCount, targetReplicas }: IsrContext,
 ): readonly NodeId[] {
-  const healthy = caughtUp.filter((id) => brokers(id)?.isDemoted !== true)
-  const isNeeded =
-    kept.length + healthy.length < minIsrCount ||
-    targetReplicas?.every((id) => kept.includes(id) || caughtUp.includes(id)) === true
-  return isNeeded ? caughtUp : healthy
+  if (targetReplicas?.every((id) => kept.includes(id) || caughtUp.includes(id)) === true)
+    return caughtUp
+  const joining: NodeId[] = []
+  for (const id of caughtUp.toSorted((left, right) => severityOf(left) - severityOf(right))) {
+    const severity = severityOf(id)
+    const asHealthy = [...kept, ...joining].filter((each) => severityOf(each) <= severity)
+    if (severity === 0 || asHealthy.length < membersToReplace(severity, minIsrCount))
+      joining.push(id)
+  }
+  return joining
 }
 
 /** Whether an ISR member is no longer in sync. */

@@ -91,6 +91,8 @@ export class Leader {
   /** The end of the last records that were produced with `acks` 0 or 1. */
   #unreplicatedAckOffset: Offset
   #isTransferring = false
+  /** This broker's own severity, which its image may not show yet. */
+  #severity = 0
 
   constructor(start: LeaderOptions) {
     this.#localId = start.localId
@@ -285,6 +287,7 @@ export class Leader {
         ? targetReplicas(this.#registration)
         : undefined,
       followers: this.#followers,
+      severityOf: (id) => this.#severityOf(id, inputs.brokers),
       logStartOffset: this.#log.startOffset(),
       highWatermark: this.#highWatermark,
       epochStartOffset: this.epochStartOffset,
@@ -305,10 +308,11 @@ export class Leader {
     return this.#proposal
   }
 
-  /** A demoted leader transfers its leadership if another replica can take over. Returns true if that begins now. */
-  prepareTransfer(isDemoted: boolean, brokers: IsrInputs['brokers']): boolean {
+  /** A demoted leader transfers its leadership if a healthier replica can take over. Returns true if that begins now. */
+  prepareTransfer(severity: number, brokers: IsrInputs['brokers']): boolean {
     const wasTransferring = this.#isTransferring
-    this.#isTransferring = isDemoted && this.#successors(brokers).length > 0
+    this.#severity = severity
+    this.#isTransferring = severity > 0 && this.#successors(brokers).length > 0
     return this.#isTransferring && !wasTransferring
   }
 
@@ -373,19 +377,29 @@ export class Leader {
   }
 
   /**
-   * The replicas that the controller may elect in place of a demoted leader: those in the ISR, or else those in the ELR
-   * if the other replicas can reach min ISR on their own.
+   * The replicas that the controller may elect in place of a demoted leader: the healthiest in the ISR, or else those in
+   * the ELR if the healthier replicas can reach min ISR on their own.
    */
   #successors(brokers: IsrInputs['brokers']): readonly NodeId[] {
     const { isr, elr, replicas, directories } = this.#registration
     const healthy = replicas.filter(
       (id, at) =>
         id !== this.#localId &&
-        brokers(id)?.isDemoted !== true &&
+        this.#severityOf(id, brokers) < this.#severity &&
         isReplicaOnline(brokers(id), directories[at]),
     )
     const usesElr = !healthy.some((id) => isr.includes(id)) && healthy.length >= this.#minIsrCount
-    return healthy.filter((id) => this.maximalIsr().includes(id) || (usesElr && elr.includes(id)))
+    const members = healthy.filter((id) => isr.includes(id))
+    const severityMax = Math.min(...members.map((id) => this.#severityOf(id, brokers)))
+    return healthy.filter(
+      (id) =>
+        this.#severityOf(id, brokers) <= severityMax &&
+        (this.maximalIsr().includes(id) || (usesElr && elr.includes(id))),
+    )
+  }
+
+  #severityOf(id: NodeId, brokers: IsrInputs['brokers']): number {
+    return Math.max(brokers(id)?.severity ?? 0, id === this.#localId ? this.#severity : 0)
   }
 
   #electableReplicas(): readonly NodeId[] {

@@ -1,6 +1,7 @@
 /** Looks up the state and inter-broker endpoints of brokers in the latest metadata image. */
 import { type NodeId } from '../../base/id.ts'
 import { findListener } from '../../base/listener-name.ts'
+import { severityOf } from '../../core/api/demotion.ts'
 import { type Endpoint } from '../../core/api/endpoint.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { type BrokerInfo } from '../../core/replica/isr-change.ts'
@@ -46,11 +47,10 @@ export class Peers {
     if (broker === undefined) return undefined
     const { epoch, isFenced, inControlledShutdown, directoryIds, endpoints } = broker
     const endpoint = findListener(endpoints, this.#listener)
-    const isDemoted = broker.demotion !== undefined
     const peer = {
       epoch,
       isActive: !isFenced && !inControlledShutdown,
-      isDemoted,
+      severity: severityOf(broker.demotion?.cause),
       directoryIds,
       endpoint,
     }

@@ -202,7 +202,7 @@ export class ControllerRuntime {
     const { settings, nodeId, clusterId, quorum } = this.#options
     const heartbeats = new HeartbeatManager({ sessionMs: settings['broker.session.timeout.ms'] })
     heartbeats.observe(image, clock.nowMs())
-    const detector = new DegradationDetector()
+    const detector = new DegradationDetector(epoch)
     const nodeConfig = { nodeId, settings }
     const controller: Controller = new Controller({
       image,

@@ -6,7 +6,7 @@ import { healthIntervalMs } from '../../core/api/demotion.ts'
 import { type NodeConfigContext } from '../../core/config/effective-config.ts'
 import { type DegradationDetector } from '../../core/controller/demotion/degradation-detector.ts'
 import { demotionPolicy, isHealthMonitored } from '../../core/controller/demotion/policy.ts'
-import { isDemoted } from '../../core/controller/replication/eligibility.ts'
+import { brokerSeverity } from '../../core/controller/replication/eligibility.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { decided } from '../../core/state-machine/state-machine.ts'
 import { type Clock } from '../ports/clock.ts'
@@ -55,19 +55,23 @@ export async function monitorDemotions(options: DemotionMonitorOptions): Promise
       )
       settled = outcome.ok && !outcome.value.isWaiting ? image : undefined
     }
-    resignAtMs = isDemoted(image, toNodeId(nodeConfig.nodeId))
-      ? Math.min(resignAtMs, nowMs + resignAfterMs)
-      : Infinity
-    if (nowMs >= resignAtMs && term.isActive() && hasSuccessor(quorum, image)) await quorum.resign()
+    const severity = brokerSeverity(image, toNodeId(nodeConfig.nodeId))
+    resignAtMs = severity > 0 ? Math.min(resignAtMs, nowMs + resignAfterMs) : Infinity
+    if (nowMs >= resignAtMs && term.isActive() && hasSuccessor(quorum, image, severity))
+      await quorum.resign()
   }
 }
 
-/** Whether the voters that are not demoted can elect a leader on their own. */
-function hasSuccessor(quorum: DemotionMonitorOptions['quorum'], image: MetadataImage): boolean {
+/** Whether the voters with a lower severity can elect a leader on their own. */
+function hasSuccessor(
+  quorum: DemotionMonitorOptions['quorum'],
+  image: MetadataImage,
+  severity: number,
+): boolean {
   const voters = quorum.replicas()?.voters ?? []
   const healthy = voters.filter(
     ({ nodeId, lagMs, lastFetchMs }) =>
-      !isDemoted(image, nodeId) && Math.max(lagMs, lastFetchMs) < successorLagMsMax,
+      brokerSeverity(image, nodeId) < severity && Math.max(lagMs, lastFetchMs) < successorLagMsMax,
   )
   return 2 * healthy.length > voters.length
 }

@@ -118,7 +118,7 @@ export const replicaMutants: readonly Mutant[] = [
   {
     name: 'a leader that no follower can fetch from never transfers leadership',
     file: leader,
-    find: '= isDemoted && ',
+    find: '= severity > 0 && ',
     replacement: '= false && ',
     scenario: 'cluster',
     seedCountMax: 1,

@@ -1,6 +1,6 @@
 /**
  * Compares one broker's latest measurements with those of its peers, the unfenced brokers of the other failure domains.
- * The peers' figure is their upper median, so of two peers the slower one counts.
+ * The peers' latency is their upper median, so of two peers the slower one counts.
  */
 import { type NodeId } from '../../../base/id.ts'
 import { type HealthReport, type LinkSample } from '../../api/demotion.ts'
@@ -27,7 +27,7 @@ export interface Comparison {
   readonly link: Reading | undefined
   /** The time to transfer 1 MiB. It can only clear a broker, because it is measured rarely. */
   readonly transfer: Reading | undefined
-  readonly havePeersSpace: boolean
+  readonly hasPeerWithSpace: boolean
 }
 
 /** The latest report of each peer, or undefined if it has no recent one. */
@@ -84,7 +84,9 @@ export function compare(
       ofOwnLinks(report, peers, ({ transferMs }) => transferMs),
       2 * linksMs,
     ),
-    havePeersSpace: ofPeers(({ fullDirectory }) => (fullDirectory === undefined ? 0 : 1)) === 0,
+    hasPeerWithSpace: [...peers.values()].some(
+      (peer) => peer !== undefined && peer.fullDirectory === undefined,
+    ),
   }
 }
 

@@ -2,12 +2,18 @@
  * Collects the brokers' health reports during one controller term, and decides at each interval which automatic
  * demotions begin and end. Its state is in memory only, so a new controller starts every observation again.
  */
-import { type NodeId } from '../../../base/id.ts'
-import { type HealthReport, type ReportHealthResponse } from '../../api/demotion.ts'
+import { type Epoch, type NodeId } from '../../../base/id.ts'
+import {
+  type Demotion,
+  type HealthReport,
+  isDegraded,
+  type ReportHealthResponse,
+  severityOf,
+} from '../../api/demotion.ts'
 import { failureDomainsOf } from '../../metadata/hosts.ts'
 import { type BrokerRegistration, type MetadataImage } from '../../metadata/image/image.ts'
 import { type BrokerDemotionRecord } from '../../metadata/records/broker.ts'
-import { isActive, isDemoted } from '../replication/eligibility.ts'
+import { isActive } from '../replication/eligibility.ts'
 import {
   compare,
   type Comparison,
@@ -15,27 +21,40 @@ import {
   isSlowLink,
   isSuspicious,
 } from './comparison.ts'
-import { automaticRecord, demotedBrokers, demotedElsewhere } from './demote.ts'
-import { diagnose, type Diagnosis, historyLength, isRecovering, stallFactor } from './diagnosis.ts'
+import { automaticRecord, byOperator, demotedBrokers, isOrdered } from './demote.ts'
+import {
+  diagnose,
+  type Diagnosis,
+  historyLength,
+  isRecovering,
+  peakDiskMs,
+  stallFactor,
+} from './diagnosis.ts'
 import { type DemotionPolicy } from './policy.ts'
 
 export type FenceReason = 'session-timeout' | 'crash-evidence'
 
+interface Received {
+  readonly report: HealthReport
+  readonly atMs: number
+  /** The earliest time at which it may have been sent, or `atMs` if the broker cannot tell. */
+  readonly sentAtMs: number
+}
+
 interface Observation {
-  latest: { readonly report: HealthReport; readonly atMs: number; isCompared: boolean } | undefined
+  latest: (Received & { isCompared: boolean }) | undefined
   /** The latest report with a list of partitions. */
-  listed: { readonly report: HealthReport; readonly atMs: number } | undefined
+  listed: Received | undefined
   history: (Comparison | undefined)[]
   fencings: { readonly reason: FenceReason; readonly atMs: number }[]
   recoveringSinceMs: number | undefined
-  /** The demotion state that the history belongs to. */
-  isDemoted: boolean
+  /** The cause of the demotion that the history belongs to, and when this controller first saw it. */
+  cause: string | undefined
+  causeSinceMs: number
 }
 
 /** An older report is not used. A broker that is silent is left to its session timeout. */
 const reportAgeMsMax = 2000
-/** A list also stands in for the later reports without one, long enough for a tick to see it. */
-const listAgeMsMax = 1000
 /** How long the brokers are measured closely: after a stall that may repeat, and after any other suspicious report. */
 const compareMs = 30_000
 const briefCompareMs = 4000
@@ -50,9 +69,14 @@ const flappingDelayFactor = 3
 const delayFactorMax = 64
 
 export class DegradationDetector {
+  readonly #epoch: Epoch
   readonly #observations = new Map<NodeId, Observation>()
   #compareUntilMs = -Infinity
   #transfersUntilMs = -Infinity
+
+  constructor(epoch: Epoch) {
+    this.#epoch = epoch
+  }
 
   /** Stores a report, unless it comes from an earlier registration. */
   report(
@@ -63,16 +87,12 @@ export class DegradationDetector {
   ): ReportHealthResponse {
     const broker = image.brokers.get(report.brokerId)
     if (broker?.epoch === report.registrationEpoch) {
-      const observation = this.#observationOf(broker.id)
-      const { latest } = observation
-      const merged = latest?.isCompared === false ? withPeaksOf(latest.report, report) : report
-      observation.latest = { report: merged, atMs: nowMs, isCompared: false }
-      if (report.unreplicated !== undefined) observation.listed = { report, atMs: nowMs }
+      this.#store(this.#currentObservationOf(broker, nowMs), report, nowMs)
       // Close measurements tell a starved process from a busy one, so a mere delay does not prolong them.
       const evidence =
         nowMs < this.#compareUntilMs ? { ...report, delayMs: report.stallMs } : report
       const stall = { ...thresholds, latencyMs: stallFactor * thresholds.latencyMs }
-      if (isAutomatic(broker) || isSuspicious(report, stall))
+      if (isMeasured(broker) || isSuspicious(report, stall))
         this.#compareUntilMs = nowMs + compareMs
       else if (isSuspicious(evidence, thresholds))
         this.#compareUntilMs = Math.max(this.#compareUntilMs, nowMs + briefCompareMs)
@@ -80,11 +100,35 @@ export class DegradationDetector {
       if (broker.demotion?.cause === 'slow-link' || slowLinks.length > 0)
         this.#transfersUntilMs = nowMs + compareMs
     }
+    const cause = broker?.demotion?.cause
     return {
-      isDemoted: isDemoted(image, report.brokerId),
+      isDemoted: cause !== undefined,
+      ...(cause !== undefined && { cause }),
+      receivedAt: { epoch: this.#epoch, ms: Math.max(0, Math.floor(nowMs)) },
       isComparing: nowMs < this.#compareUntilMs,
       wantsTransfers: nowMs < this.#transfersUntilMs,
     }
+  }
+
+  /**
+   * A report that took long to arrive tells only of the links: its disk and its process may have changed since, and the
+   * peers' figures are those of another time. A pause of the sender makes a report look as late as the pause was long.
+   */
+  #store(observation: Observation, report: HealthReport, atMs: number): void {
+    const sentAtMs = report.sentAt?.epoch === this.#epoch ? report.sentAt.ms : atMs
+    const isNewerThan = (other: Received | undefined): boolean =>
+      other?.report.sentAt?.epoch !== this.#epoch ||
+      other.report.registrationEpoch !== report.registrationEpoch ||
+      (report.sentAt?.epoch === this.#epoch && other.sentAtMs < sentAtMs)
+    const { latest, listed } = observation
+    if (report.unreplicated !== undefined && isNewerThan(listed))
+      observation.listed = { report, atMs, sentAtMs }
+    if (!isNewerThan(latest)) return
+    const { disk: _, ...withoutDisk } = report
+    const isLate = atMs - sentAtMs - report.delayMs > reportAgeMsMax
+    const usable = isLate ? { ...withoutDisk, stallMs: 0 } : report
+    const merged = latest?.isCompared === false ? withPeaksOf(latest.report, usable) : usable
+    observation.latest = { report: merged, atMs, sentAtMs, isCompared: false }
   }
 
   fenced(id: NodeId, reason: FenceReason, nowMs: number): void {
@@ -92,19 +136,23 @@ export class DegradationDetector {
     observation.fencings = [...this.#fencingsOf(id, nowMs), { reason, atMs: nowMs }]
   }
 
-  /** The registration's latest report, if it is recent. */
+  /**
+   * The registration's latest report, if it is recent, with the latest list of partitions that still holds. A leader that
+   * is transferring accepts no more records with `acks` 0 or 1, so its list holds even if it arrives late, but only for
+   * the demotion in which it was sent.
+   */
   reportOf({ id, epoch }: BrokerRegistration, nowMs: number): HealthReport | undefined {
-    const { latest, listed } = this.#observations.get(id) ?? {}
+    const { latest, listed, causeSinceMs = 0 } = this.#observations.get(id) ?? {}
     if (latest?.report.registrationEpoch !== epoch || nowMs - latest.atMs > reportAgeMsMax)
       return undefined
-    const { report } = latest
-    const unreplicated =
-      listed?.report.registrationEpoch === epoch &&
-      listed.report.isTransferring === report.isTransferring &&
-      nowMs - listed.atMs <= listAgeMsMax
-        ? listed.report.unreplicated
-        : undefined
-    return unreplicated === undefined ? report : { ...report, unreplicated }
+    const { unreplicated: _, ...report } = latest.report
+    if (listed?.report.registrationEpoch !== epoch) return report
+    const { unreplicated, isTransferring } = listed.report
+    const isValid =
+      isTransferring === report.isTransferring &&
+      nowMs - (isTransferring ? listed.atMs : listed.sentAtMs) <= reportAgeMsMax &&
+      (!isTransferring || listed.sentAtMs >= causeSinceMs)
+    return isValid && unreplicated !== undefined ? { ...report, unreplicated } : report
   }
 
   /** Call once per `healthIntervalMs`. Returns the records to write. */
@@ -114,45 +162,47 @@ export class DegradationDetector {
     { nowMs, wallMs }: { readonly nowMs: number; readonly wallMs: number },
   ): readonly BrokerDemotionRecord[] {
     const end = (broker: BrokerRegistration): BrokerDemotionRecord =>
-      automaticRecord(broker, undefined, wallMs)
-    const demoted = demotedBrokers(image).filter(isAutomatic)
+      automaticRecord(broker, isOrdered(broker) ? byOperator : undefined, wallMs)
     for (const id of this.#observations.keys())
       if (!image.brokers.has(id)) this.#observations.delete(id)
-    if (!policy.isEnabled) return demoted.map(end)
     const brokers = [...image.brokers.values()]
+    for (const broker of brokers) this.#currentObservationOf(broker, nowMs)
+    if (!policy.isEnabled) return demotedBrokers(image).filter(isMeasured).map(end)
     const domains = failureDomainsOf(brokers)
-    const degraded = brokers.flatMap((broker) => {
-      const peers = brokers.filter(({ id }) => domains.get(id) !== domains.get(broker.id))
-      const diagnosis = this.#observe(broker, peers, policy, nowMs)
-      return diagnosis === undefined ? [] : [{ broker, diagnosis }]
+    // A link to a broker that is behind a slow one says nothing about its other end.
+    const witnesses = brokers.filter(
+      ({ id, demotion }) =>
+        demotion?.cause !== 'slow-link' || this.#observationOf(id).recoveringSinceMs !== undefined,
+    )
+    const peersOf = (broker: BrokerRegistration): readonly BrokerRegistration[] =>
+      witnesses.filter(({ id }) => domains.get(id) !== domains.get(broker.id))
+    for (const broker of brokers) this.#observe(broker, peersOf(broker), policy, nowMs)
+    return brokers.flatMap((broker) => {
+      const { recoveringSinceMs = Infinity } = this.#observationOf(broker.id)
+      if (isMeasured(broker) && nowMs - recoveringSinceMs >= returnDelayMs(broker, policy))
+        return end(broker)
+      const diagnosis = this.#diagnose(broker, peersOf(broker), policy, nowMs)
+      if (severityOf(diagnosis?.cause) > severityOf(broker.demotion?.cause))
+        return automaticRecord(broker, diagnosis, wallMs)
+      // Only under its own cause is a link tested with transfers, so the milder causes change only for a rival.
+      const mayChange =
+        severityOf(broker.demotion?.cause) > severityOf('slow-link') ||
+        (isMeasured(broker) &&
+          brokers.some((other) => other !== broker && isActiveAndDegraded(other)))
+      const milder = mayChange ? this.#milderCause(broker, diagnosis) : undefined
+      return milder === undefined ? [] : automaticRecord(broker, milder, wallMs)
     })
-    const recoveredMs = ({ id }: BrokerRegistration): number =>
-      nowMs - (this.#observationOf(id).recoveringSinceMs ?? Infinity)
-    for (const { broker, diagnosis } of degraded) {
-      // A broker that only waits out its delay makes way for one that is degraded now.
-      const others = demotedElsewhere(image, broker.id)
-      if (
-        others.every((other) => isAutomatic(other) && recoveredMs(other) >= policy.recoveryMs / 2)
-      )
-        return [...others.map(end), automaticRecord(broker, diagnosis, wallMs)]
-    }
-    return demoted.filter((broker) => recoveredMs(broker) >= returnDelayMs(broker, policy)).map(end)
   }
 
-  /** Adds an interval to a broker's history. Returns a diagnosis if it should be demoted. */
+  /** Adds an interval to a broker's history. */
   #observe(
     broker: BrokerRegistration,
     peers: readonly BrokerRegistration[],
     policy: DemotionPolicy,
     nowMs: number,
-  ): Diagnosis | undefined {
+  ): void {
     const { id, demotion } = broker
     const observation = this.#observationOf(id)
-    if (observation.isDemoted !== (demotion !== undefined)) {
-      observation.isDemoted = demotion !== undefined
-      observation.history = []
-      observation.fencings = []
-    }
     const { history, latest } = observation
     const report = nowMs < this.#compareUntilMs ? this.reportOf(broker, nowMs) : undefined
     const active = peers.filter(isActive)
@@ -170,8 +220,35 @@ export class DegradationDetector {
     const isHealthy =
       demotion !== undefined && !broker.isFenced && isRecovering(history, demotion, policy)
     observation.recoveringSinceMs = isHealthy ? (observation.recoveringSinceMs ?? nowMs) : undefined
-    if (demotion !== undefined || broker.inControlledShutdown) return undefined
-    return diagnose(history, policy) ?? this.#diagnoseFencings(id, peers, nowMs)
+  }
+
+  #diagnose(
+    { id, inControlledShutdown }: BrokerRegistration,
+    peers: readonly BrokerRegistration[],
+    policy: DemotionPolicy,
+    nowMs: number,
+  ): Diagnosis | undefined {
+    if (inControlledShutdown) return undefined
+    const { history } = this.#observationOf(id)
+    const peaksMs = (history.at(-1) === undefined ? [] : peers)
+      .filter(isActive)
+      .map((peer) => peakDiskMs(this.#observationOf(peer.id).history))
+    return (
+      diagnose(history, policy, Math.min(...peaksMs)) ?? this.#diagnoseFencings(id, peers, nowMs)
+    )
+  }
+
+  /**
+   * The cause of a broker that has improved while it waits out its delay, so that its partitions can prefer it to a broker
+   * that is degraded now. A flapping broker only looks healthy.
+   */
+  #milderCause(broker: BrokerRegistration, diagnosis: Diagnosis | undefined): Demotion | undefined {
+    const { demotion } = broker
+    if (demotion === undefined || demotion.cause === 'flapping') return undefined
+    const { history, recoveringSinceMs } = this.#observationOf(broker.id)
+    const isHealthy = recoveringSinceMs !== undefined && peakDiskMs(history) < Infinity
+    const current = diagnosis ?? (isHealthy ? recoveringFrom(broker, demotion) : demotion)
+    return severityOf(current.cause) < severityOf(demotion.cause) ? current : undefined
   }
 
   #diagnoseFencings(
@@ -181,10 +258,10 @@ export class DegradationDetector {
   ): Diagnosis | undefined {
     const fencings = this.#fencingsOf(id, nowMs)
     if (fencings.length === 0) return undefined
-    const stable = peers.filter(
-      (peer) => !peer.isFenced && this.#fencingsOf(peer.id, nowMs).length === 0,
-    )
-    if (2 * stable.length <= peers.length) return undefined
+    // A peer that has been down for longer says nothing either way.
+    const unstable = peers.filter((peer) => this.#fencingsOf(peer.id, nowMs).length > 0)
+    const stable = peers.filter((peer) => !peer.isFenced && !unstable.includes(peer))
+    if (stable.length <= unstable.length) return undefined
     if (fencings.reduce((sum, { reason }) => sum + fencingWeights[reason], 0) >= flappingWeight)
       return {
         cause: 'flapping',
@@ -203,6 +280,18 @@ export class DegradationDetector {
     return this.#observationOf(id).fencings.filter(({ atMs }) => nowMs - atMs < fencingWindowMs)
   }
 
+  /** Each change of the cause starts the observation again. */
+  #currentObservationOf({ id, demotion }: BrokerRegistration, nowMs: number): Observation {
+    const observation = this.#observationOf(id)
+    if (observation.cause !== demotion?.cause) {
+      observation.cause = demotion?.cause
+      observation.causeSinceMs = Math.floor(nowMs)
+      observation.history = []
+      observation.fencings = []
+    }
+    return observation
+  }
+
   #observationOf(id: NodeId): Observation {
     const observation = this.#observations.get(id) ?? {
       latest: undefined,
@@ -210,15 +299,28 @@ export class DegradationDetector {
       history: [],
       fencings: [],
       recoveringSinceMs: undefined,
-      isDemoted: false,
+      cause: undefined,
+      causeSinceMs: -Infinity,
     }
     this.#observations.set(id, observation)
     return observation
   }
 }
 
-function isAutomatic({ demotion }: BrokerRegistration): boolean {
+/** Whether the broker is demoted for a measurement, and must be measured to return. */
+function isMeasured({ demotion }: BrokerRegistration): boolean {
   return demotion !== undefined && demotion.cause !== 'operator'
+}
+
+/** Only a broker that is running can hold a place that a healthier one should take. */
+function isActiveAndDegraded(broker: BrokerRegistration): boolean {
+  return isActive(broker) && isDegraded(severityOf(broker.demotion?.cause))
+}
+
+function recoveringFrom(broker: BrokerRegistration, { cause }: Demotion): Demotion {
+  return isOrdered(broker)
+    ? byOperator
+    : { cause: 'recovering', detail: `it was demoted as ${cause}, and is healthy now` }
 }
 
 function returnDelayMs(
@@ -226,7 +328,7 @@ function returnDelayMs(
   { recoveryMs }: DemotionPolicy,
 ): number {
   const factor =
-    2 ** ((demotionHistory?.count ?? 1) - 1) *
+    2 ** Math.max(0, (demotionHistory?.count ?? 0) - 1) *
     (demotion?.cause === 'flapping' ? flappingDelayFactor : 1)
   return recoveryMs * Math.min(delayFactorMax, factor)
 }

@@ -2,21 +2,21 @@
  * Decides the records that begin and end a demotion, and moves a demoted broker's partitions to other replicas.
  *
  * Invariants:
- * - A broker is demoted only while no broker of another failure domain is.
+ * - A partition gives a demoted broker's place only to healthier replicas, so any number of brokers can be demoted.
  * - A demotion never makes a partition leaderless, elects uncleanly or takes an ISR below min ISR.
  */
-import { assert } from '../../../base/assert.ts'
 import { type NodeId, partitionKey } from '../../../base/id.ts'
 import {
   type DemoteBrokerRequest,
   type DemoteBrokerResponse,
   type Demotion,
   type HealthReport,
+  membersToReplace,
 } from '../../api/demotion.ts'
 import { reject } from '../../api/error-code.ts'
 import { minInsyncReplicas } from '../../config/effective-config.ts'
 import { demotionLevel, requireLevel } from '../../metadata/features.ts'
-import { brokersSelectedBy, failureDomainsOf } from '../../metadata/hosts.ts'
+import { brokersSelectedBy } from '../../metadata/hosts.ts'
 import { type BrokerRegistration, type MetadataImage } from '../../metadata/image/image.ts'
 import { originalReplicas } from '../../metadata/image/reassignment.ts'
 import { type BrokerDemotionRecord } from '../../metadata/records/broker.ts'
@@ -24,8 +24,8 @@ import { type PartitionChangeRecord } from '../../metadata/records/partition.ts'
 import { decided } from '../../state-machine/state-machine.ts'
 import { type ClusterView, type Decision, Draft } from '../decision.ts'
 import {
+  brokerSeverity,
   type ImagePartition,
-  isDemoted,
   isEligible,
   registrationAt,
 } from '../replication/eligibility.ts'
@@ -39,21 +39,30 @@ export function demotedBrokers(image: MetadataImage): readonly BrokerRegistratio
   return [...image.brokers.values()].filter(({ demotion }) => demotion !== undefined)
 }
 
-/** The demoted brokers that keep this one from being demoted. */
-export function demotedElsewhere(image: MetadataImage, id: NodeId): readonly BrokerRegistration[] {
-  const domains = failureDomainsOf(image.brokers.values())
-  return demotedBrokers(image).filter((other) => domains.get(other.id) !== domains.get(id))
+export const byOperator: Demotion = { cause: 'operator', detail: 'an operator requested it' }
+
+/**
+ * Whether the demotion lasts until an operator ends it. Its cause is `operator` only while the broker is healthy. An
+ * automatic demotion has a count of at least 1.
+ */
+export function isOrdered({ demotion, demotionHistory }: BrokerRegistration): boolean {
+  return demotion !== undefined && demotionHistory?.count === 0
 }
 
-/** The record that begins an automatic demotion or, without `demotion`, ends one. */
+/** The record that begins an automatic demotion, changes a cause or, without `demotion`, ends an automatic demotion. */
 export function automaticRecord(
-  { id, demotionHistory }: BrokerRegistration,
+  broker: BrokerRegistration,
   demotion: Demotion | undefined,
   wallMs: number,
 ): BrokerDemotionRecord {
-  const { count = 0, atMs = 0 } = demotionHistory ?? {}
-  const record = { type: 'broker-demotion', brokerId: id, atMs: Math.max(0, wallMs) } as const
+  const { count = 0, atMs = 0 } = broker.demotionHistory ?? {}
+  const record = {
+    type: 'broker-demotion',
+    brokerId: broker.id,
+    atMs: Math.max(0, wallMs),
+  } as const
   if (demotion === undefined) return { ...record, count }
+  if (broker.demotion !== undefined) return { ...record, demotion, count }
   return { ...record, demotion, count: wallMs - atMs > forgetAfterMs ? 1 : count + 1 }
 }
 
@@ -79,22 +88,13 @@ export function decideDemoteBroker(
         'INVALID_REQUEST',
         `No other host can take over from broker ${brokerId}. Add a node first.`,
       )
-    const [other] = demotedElsewhere(image, brokerId)
-    if (other !== undefined)
-      return reject(
-        'INVALID_REQUEST',
-        `Broker ${other.id} is already demoted, and only one failure domain can be. First run: sluice broker reinstate ${other.id}`,
-      )
   }
-  const demotion = request.isDemoted
-    ? { cause: 'operator', detail: 'an operator requested it' }
-    : undefined
   const records = selected
-    .filter((broker) => broker.demotion?.cause !== demotion?.cause)
-    .map(({ id }): BrokerDemotionRecord => ({
+    .filter((broker) => (request.isDemoted ? !isOrdered(broker) : broker.demotion !== undefined))
+    .map(({ id, demotion = byOperator }): BrokerDemotionRecord => ({
       type: 'broker-demotion',
       brokerId: id,
-      ...(demotion && { demotion }),
+      ...(request.isDemoted && { demotion }),
       count: 0,
       atMs: 0,
     }))
@@ -111,12 +111,7 @@ export function decideDemotions(
   reportOf: (broker: BrokerRegistration) => HealthReport | undefined,
 ): Decision<{ readonly isWaiting: boolean }> {
   const draft = new Draft(view)
-  for (const record of records) {
-    const others =
-      record.demotion === undefined ? [] : demotedElsewhere(draft.view().image, record.brokerId)
-    assert(others.length === 0, 'a second failure domain is demoted')
-    draft.add([record])
-  }
+  draft.add(records)
   let isWaiting = false
   for (const broker of demotedBrokers(draft.view().image)) {
     const current = draft.view()
@@ -139,7 +134,7 @@ export function decideDemotions(
   return decided(draft.records(), { isWaiting })
 }
 
-/** Takes one partition's leadership and ISR membership from a demoted broker, as far as the other replicas allow. */
+/** Takes one partition's leadership and ISR membership from a demoted broker, as far as healthier replicas allow. */
 function planRelease(
   view: ClusterView,
   target: ImagePartition,
@@ -152,17 +147,19 @@ function planRelease(
     name: target.topic.name,
     replicaCount: originalReplicas(partition).length,
   })
-  const healthy = replicas.filter(
-    (each) => !isDemoted(image, each) && isEligible(image, partition, each),
+  const severity = brokerSeverity(image, id)
+  const healthier = replicas.filter(
+    (each) => brokerSeverity(image, each) < severity && isEligible(image, partition, each),
   )
-  if (isr.some((each) => healthy.includes(each))) {
-    if (isr.length > minIsr) return planChange(view, target, { leaving: id })
-    return leader === id ? planChange(view, target, { replacesLeader: true }) : undefined
-  }
+  const memberCount = isr.filter((each) => healthier.includes(each)).length
+  if (memberCount >= membersToReplace(severity, minIsr))
+    return planChange(view, target, { leaving: id })
+  if (leader !== id) return undefined
+  if (memberCount > 0) return planChange(view, target, { replacesLeader: true })
   // A leader behind a slow link may have removed all of its followers, which are then in the ELR.
-  if (isr.length >= minIsr || healthy.length < minIsr) return undefined
+  if (isr.length >= minIsr || healthier.length < minIsr) return undefined
   const change = planChange(view, target, { leaving: id })
-  return change?.isUnclean !== true && healthy.some((each) => each === change?.leader)
+  return change?.isUnclean !== true && healthier.some((each) => each === change?.leader)
     ? change
     : undefined
 }

@@ -34,22 +34,34 @@ const hungMsMin = 3000
 const resources = ['process', 'disk', 'link'] as const
 type Resource = (typeof resources)[number]
 
-export function diagnose(history: History, thresholds: DemotionThresholds): Diagnosis | undefined {
+/** The slowest call of a broker's recent intervals, or Infinity if too few of them have a measurement. */
+export function peakDiskMs(history: History): number {
+  const readings = history.slice(-recentLength).flatMap((each) => each?.disk?.ownMs ?? [])
+  return readings.length < sustainedLength ? Infinity : Math.max(...readings)
+}
+
+/**
+ * A broker that is slow must differ from most of its peers. One that cannot commit needs only a single peer that can.
+ * `bestPeerDiskMs` is the lowest `peakDiskMs` among them.
+ */
+export function diagnose(
+  history: History,
+  thresholds: DemotionThresholds,
+  bestPeerDiskMs: number,
+): Diagnosis | undefined {
   const latest = history.at(-1)
   if (latest === undefined) return undefined
   const recent = history.slice(-recentLength).filter((each) => each !== undefined)
-  const isAloneFull = ({ report, havePeersSpace }: Comparison): boolean =>
-    report.fullDirectory !== undefined && havePeersSpace
+  const hung = findHung(recent, thresholds, bestPeerDiskMs)
+  if (hung !== undefined) return hung
+  const isFull = ({ report, hasPeerWithSpace }: Comparison): boolean =>
+    report.fullDirectory !== undefined && hasPeerWithSpace
   const { fullDirectory: full } = latest.report
-  if (
-    full !== undefined &&
-    isAloneFull(latest) &&
-    recent.filter(isAloneFull).length >= sustainedLength
-  ) {
+  if (full !== undefined && isFull(latest) && recent.filter(isFull).length >= sustainedLength) {
     const free = `${Math.floor(full.freeBytes / 2 ** 20)} MiB free`
     return {
       cause: 'full-disk',
-      detail: `${full.directory} is full or below its reserve, with ${free}, while its peers have space`,
+      detail: `${full.directory} is full or below its reserve, with ${free}, while another broker has space`,
     }
   }
   for (const resource of resources) {
@@ -99,6 +111,26 @@ function isOutlier({ ownMs, peersMs, noiseMs }: Reading, thresholdMs: number): b
   return ownMs >= Math.max(thresholdMs, outlierFactor * Math.max(peersMs, noiseMs))
 }
 
+function findHung(
+  recent: readonly Comparison[],
+  { latencyMs }: DemotionThresholds,
+  bestPeerMs: number,
+): Diagnosis | undefined {
+  const slow = recent.flatMap(({ disk, report }) => {
+    if (disk === undefined) return []
+    const reading = { ...disk, peersMs: Math.min(disk.peersMs, bestPeerMs), report }
+    return isOutlier(reading, latencyMs) ? reading : []
+  })
+  const longest = slow.findLast(({ ownMs }) => ownMs >= hungMsMin)
+  const isCurrent = slow.at(-1)?.report === recent.at(-1)?.report
+  if (longest === undefined || slow.length < sustainedLength || !isCurrent) return undefined
+  const { ownMs, peersMs, report } = longest
+  return {
+    cause: 'hung-disk',
+    detail: `I/O on ${report.disk?.directory ?? ''} did not return for ${ownMs} ms, against ${peersMs} ms on its peers`,
+  }
+}
+
 function describeSustained(
   resource: Resource,
   slow: readonly Reading[],
@@ -116,16 +148,10 @@ function describeSustained(
       cause: 'slow-link',
       detail: `round trips to it took up to ${ownMs} ms, ${peers} between its peers`,
     }
-  const { directory = '', latencyMs = 0 } = report.disk ?? {}
-  return latencyMs >= hungMsMin
-    ? {
-        cause: 'hung-disk',
-        detail: `I/O on ${directory} did not return for ${latencyMs} ms, ${peers} on its peers`,
-      }
-    : {
-        cause: 'slow-disk',
-        detail: `I/O on ${directory} took up to ${ownMs} ms, ${peers} on its peers`,
-      }
+  return {
+    cause: 'slow-disk',
+    detail: `I/O on ${report.disk?.directory ?? ''} took up to ${ownMs} ms, ${peers} on its peers`,
+  }
 }
 
 /** Brokers report a common stall at different times, so each stall is compared with the intervals around it. */

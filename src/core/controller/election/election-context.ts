@@ -10,7 +10,7 @@ import {
   isEligible,
   registrationAt,
   type ImagePartition,
-  isDemoted,
+  brokerSeverity,
 } from '../replication/eligibility.ts'
 
 /** The new leader, and whether electing it may lose committed records. */
@@ -38,7 +38,7 @@ export interface ElectionContext {
   /** The partition has had no leader since `sluice quorum recover`. */
   readonly isRecovering: boolean
   readonly isEligible: (replica: NodeId) => boolean
-  readonly isDemoted: (replica: NodeId) => boolean
+  readonly severityOf: (replica: NodeId) => number
   /** The broker's report on this log, if it registered the log as unclean. */
   readonly uncleanLogOf: (replica: NodeId) => UncleanReplica | undefined
   /** The log end of a live replica, as reported in this leader epoch. See `LogReports`. */
@@ -105,7 +105,7 @@ export function electionContextOf(
     isForced: intent.isForced === true,
     isRecovering: isRecovering(partition),
     isEligible: isLive,
-    isDemoted: (id) => isDemoted(image, id),
+    severityOf: (id) => brokerSeverity(image, id),
     uncleanLogOf: (id) => uncleanLogOf(view, target, id),
     reportOf: (id) => reportOf(view, target, id),
     isVerified: (id) => {

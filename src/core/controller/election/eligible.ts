@@ -7,6 +7,7 @@
  */
 import { type NodeId } from '../../../base/id.ts'
 import { type LeaderlessLog } from '../../api/broker-heartbeat.ts'
+import { healthiest } from '../replication/eligibility.ts'
 import { type ElectionContext, type ElectionResult } from './election-context.ts'
 import { compareLogs, lacksCommitted } from './log-reports.ts'
 
@@ -18,9 +19,9 @@ interface ReportedLog {
 /** How long two members wait for the remaining replicas, which protects against a rollback of both. */
 const graceMs = 2000
 
-/** Picks the first live ELR member whose log is not in doubt. */
+/** Picks the healthiest live ELR member whose log is not in doubt. */
 export function electEligible(election: ElectionContext): NodeId | undefined {
-  return liveMembersOf(election).find(election.isVerified)
+  return healthiest(liveMembersOf(election).filter(election.isVerified), election.severityOf)
 }
 
 function liveMembersOf({ elr, replicas, isEligible }: ElectionContext): readonly NodeId[] {

@@ -1,6 +1,7 @@
 /** Determines which replicas may be in an ISR or lead (KIP-841, KIP-858). */
 import { type NodeId, type PartitionIndex } from '../../../base/id.ts'
 import { present } from '../../../base/assert.ts'
+import { severityOf } from '../../api/demotion.ts'
 import {
   type BrokerRegistration,
   type MetadataImage,
@@ -15,6 +16,20 @@ export function isActive(broker: BrokerRegistration | undefined): broker is Brok
 
 export function isDemoted(image: MetadataImage, id: NodeId): boolean {
   return image.brokers.get(id)?.demotion !== undefined
+}
+
+export function brokerSeverity(image: MetadataImage, id: NodeId): number {
+  return severityOf(image.brokers.get(id)?.demotion?.cause)
+}
+
+/** The first of the brokers with the lowest severity. */
+export function healthiest(
+  ids: readonly NodeId[],
+  severity: (id: NodeId) => number,
+): NodeId | undefined {
+  let best: NodeId | undefined
+  for (const id of ids) if (best === undefined || severity(id) < severity(best)) best = id
+  return best
 }
 
 /** Whether a replica may be in the ISR: its broker is active and its log directory is online. */

@@ -11,7 +11,7 @@ import { countHosts } from '../../metadata/hosts.ts'
 import { type PartitionRecord } from '../../metadata/records/partition.ts'
 import { type DirectoryPlacement } from '../placement/directories.ts'
 import { placeReplicas } from '../placement/replica-placer.ts'
-import { isActive } from '../replication/eligibility.ts'
+import { brokerSeverity, healthiest, isActive } from '../replication/eligibility.ts'
 
 /** The new partitions of one topic. */
 export interface AssignmentSpec {
@@ -126,8 +126,8 @@ export interface NewPartitionContext {
 }
 
 /**
- * Builds the record of a new partition. All active replicas are in the ISR, and the first of them leads. If they are
- * fewer than min ISR, nothing can be committed yet, so the inactive replicas miss no records and start in the ELR.
+ * Builds the record of a new partition. All active replicas are in the ISR, and the first healthy one leads. If they
+ * are fewer than min ISR, nothing can be committed yet, so the inactive replicas miss no records and start in the ELR.
  */
 export function newPartition(
   image: MetadataImage,
@@ -139,7 +139,7 @@ export function newPartition(
     name: context.topicName,
     replicaCount: replicas.length,
   })
-  const [leader] = isr
+  const leader = healthiest(isr, (id) => brokerSeverity(image, id))
   return {
     type: 'partition',
     topicId: context.topicId,

@@ -62,7 +62,7 @@ export interface BrokerRegistration {
   readonly inControlledShutdown: boolean
   /** A demoted broker leads, and is in an ISR, only where a partition needs it. It stays demoted when it registers again. */
   readonly demotion?: { readonly cause: string; readonly detail: string }
-  /** The number of automatic demotions in close succession, and when the last one began or ended. */
+  /** The number of automatic demotions in close succession, and when the last one began or ended. An operator's has the count 0. */
   readonly demotionHistory?: { readonly count: number; readonly atMs: number }
   /** Offset of the latest record about this broker. */
   readonly changeOffset: Offset

@@ -4,13 +4,15 @@
  */
 import { type BrokerEpoch } from '../../../base/id.ts'
 import {
+  type ControllerTime,
   healthIntervalMs,
   type HealthReport,
   type ReportHealthResponse,
+  severityOf,
 } from '../../../core/api/demotion.ts'
 import { isSuspicious } from '../../../core/controller/demotion/comparison.ts'
 import { demotionPolicy, isHealthMonitored } from '../../../core/controller/demotion/policy.ts'
-import { isDemoted } from '../../../core/controller/replication/eligibility.ts'
+import { brokerSeverity } from '../../../core/controller/replication/eligibility.ts'
 import { TransportFault } from '../../ports/fault.ts'
 import { type Channel } from '../../ports/transport.ts'
 import { type BrokerDeps, type BrokerOptions, currentHello } from '../broker-deps.ts'
@@ -43,6 +45,9 @@ export class HealthReporter {
   #sentCount = 0
   /** The number of the report that `#response` belongs to. */
   #respondedNumber = 0
+  /** When `#response` arrived. */
+  #respondedAtMs = 0
+  #sentAt: ControllerTime | undefined
 
   constructor(
     deps: BrokerDeps,
@@ -78,7 +83,7 @@ export class HealthReporter {
         await this.#stalls.measure(ms, this.#response.isComparing, signal)
       }
       this.#response = calm
-      if (this.#isTransferring && !signal.aborted) this.#prepareLeaders(false)
+      if (this.#isTransferring && !signal.aborted) this.#prepareLeaders(0)
     }
     await this.#connection.close()
   }
@@ -90,17 +95,35 @@ export class HealthReporter {
     const image = metadata.current()
     const { isComparing, wantsTransfers } = this.#response
     const measured = this.#measure(epoch)
-    const isTransferring = this.#response.isDemoted || isDemoted(image, identity.nodeId)
+    // A controller of 0.5.0 names no cause, and demotes only one failure domain.
+    const { isDemoted, cause = isDemoted ? 'operator' : undefined } = this.#response
+    const severity = Math.max(severityOf(cause), brokerSeverity(image, identity.nodeId))
     const isUrgent =
       isComparing ||
-      isTransferring ||
+      severity > 0 ||
       this.#isTransferring ||
       isSuspicious(measured, demotionPolicy(image, nodeConfig))
     if (!isDue && !isUrgent) return
-    const report = { ...measured, ...(isUrgent && this.#prepareLeaders(isTransferring)) }
+    const sentAt = this.#nextSentAt()
+    const report = {
+      ...measured,
+      ...(isUrgent && this.#prepareLeaders(severity)),
+      ...(sentAt && { sentAt }),
+    }
     background.spawn('report-health', async (signal) => this.#send(report, signal))
     this.#links.probe(wantsTransfers)
     if (isComparing) this.#disks.probe(background)
+  }
+
+  /** The controller's time is at least that of its last response, plus the time since that response arrived. */
+  #nextSentAt(): ControllerTime | undefined {
+    const { receivedAt } = this.#response
+    if (receivedAt === undefined) return undefined
+    const { epoch } = receivedAt
+    const ms = receivedAt.ms + Math.floor(this.#deps.ports.clock.nowMs() - this.#respondedAtMs)
+    const previousMs = this.#sentAt?.epoch === epoch ? this.#sentAt.ms : -1
+    this.#sentAt = { epoch, ms: Math.max(ms, previousMs + 1) }
+    return this.#sentAt
   }
 
   #measure(registrationEpoch: BrokerEpoch): HealthReport {
@@ -117,15 +140,16 @@ export class HealthReporter {
     }
   }
 
-  #prepareLeaders(isTransferring: boolean): Pick<HealthReport, 'unreplicated' | 'isTransferring'> {
+  #prepareLeaders(severity: number): Pick<HealthReport, 'unreplicated' | 'isTransferring'> {
     const { peers, ports } = this.#deps
     const brokers = peers.info.bind(peers)
+    const isTransferring = severity > 0
     this.#isTransferring = isTransferring
     const partitions = []
     for (const { state, topicId, topicName: topic, partition } of this.#deps.partitions.all()) {
       const leader = state.leader()
       if (leader === undefined) continue
-      if (leader.prepareTransfer(isTransferring, brokers) && !leader.hasEnoughInSync())
+      if (leader.prepareTransfer(severity, brokers) && !leader.hasEnoughInSync())
         ports.telemetry.log('warn', 'leader-hands-over', { topic, partition })
       if (leader.mayLoseRecordsInTransfer(brokers)) partitions.push({ topicId, partition })
     }
@@ -168,6 +192,7 @@ export class HealthReporter {
       else if (number > this.#respondedNumber) {
         this.#respondedNumber = number
         this.#response = outcome.value
+        this.#respondedAtMs = this.#deps.ports.clock.nowMs()
       }
     } catch (cause) {
       if (!(cause instanceof TransportFault)) throw cause

@@ -299,8 +299,8 @@ export class Admin {
 
   /**
    * Demotes a broker until `reinstateBroker` is called. Its leaderships move in the background, and it leaves each ISR
-   * that keeps `min.insync.replicas` without it. Returns the demoted brokers: the first broker of a host stands for all
-   * of them. `BROKER_ID_NOT_REGISTERED`, or `INVALID_REQUEST` while another failure domain is demoted.
+   * that has enough healthier members. Returns the demoted brokers: the first broker of a host stands for all
+   * of them. `BROKER_ID_NOT_REGISTERED`, or `INVALID_REQUEST` in a cluster of one host.
    */
   async demoteBroker(broker: number, options: CallOptions = {}): Promise<readonly number[]> {
     checkSelector('demoteBroker', options)

@@ -1,4 +1,4 @@
-/** Tests which brokers can be demoted together. */
+/** Tests failure domains, and how the controller uses health reports. */
 import { expect, test } from 'vitest'
 import { failureDomainsOf } from '../../../../src/core/metadata/hosts.ts'
 import { DegradationDetector } from '../../../../src/core/controller/demotion/degradation-detector.ts'
@@ -21,7 +21,7 @@ test.each([
   ['a slow disk', 60, { disk: { directory: '/data', latencyMs: 60 } }, 7],
   ['one long stall', 300, {}, 30],
 ])('close measurement ends in time after %s', (_, delayMs, later, seconds) => {
-  const detector = new DegradationDetector()
+  const detector = new DegradationDetector(1)
   const image = { brokers: new Map([[1, { id: 1, epoch: 1 }]]) }
   const calm = { brokerId: 1, registrationEpoch: 1, delayMs: 0, stallMs: 0, links: [] }
   const isComparing = (report: object, atMs: number) =>
@@ -43,7 +43,7 @@ test.each([
     const policy = { isEnabled: true, latencyMs: 50, roundTripMs: 180, recoveryMs: 10_000 }
     const ids = [1, 2, 3]
     const image = { brokers: new Map(ids.map((id) => [id, { id, epoch: 1, isFenced: false }])) }
-    const detector = new DegradationDetector()
+    const detector = new DegradationDetector(1)
     const records = []
     for (let nowMs = 0; nowMs < 9000; nowMs += 500) {
       const isFaulty = nowMs >= 3000 && nowMs < 8000
@@ -73,7 +73,7 @@ test.each([
   ['one of another registration', 500, { registrationEpoch: 2 }, false],
 ])('a list of partitions may stand in for a report without one: %s', (_, atMs, later, isUsed) => {
   const thresholds = { latencyMs: 50, roundTripMs: 180 }
-  const detector = new DegradationDetector()
+  const detector = new DegradationDetector(1)
   const calm = { brokerId: 1, registrationEpoch: 1, delayMs: 0, stallMs: 0, links: [] }
   const listAfter = (fields: object, nowMs: number) => {
     const report = { ...calm, isTransferring: true, ...fields }
@@ -83,5 +83,61 @@ test.each([
   }
   listAfter({ unreplicated: { partitions: [] } }, 0)
   expect(listAfter(later, atMs) !== undefined).toBe(isUsed)
-  expect(listAfter(later, atMs + 600)).toBeUndefined()
+  expect(listAfter(later, atMs + 1600)).toBeUndefined()
+})
+
+const thresholds = { latencyMs: 50, roundTripMs: 180 }
+const calmReport = {
+  registrationEpoch: 1,
+  delayMs: 0,
+  stallMs: 0,
+  links: [],
+  isTransferring: false,
+}
+
+test.each([
+  ['at once', 0, 'slow-disk'],
+  ['5 s late', 5000, undefined],
+])('reports of a slow disk that arrive %s', (_, lateMs, cause) => {
+  const policy = { ...thresholds, isEnabled: true, recoveryMs: 10_000 }
+  const ids = [1, 2, 3]
+  const image = { brokers: new Map(ids.map((id) => [id, { id, epoch: 1, isFenced: false }])) }
+  const detector = new DegradationDetector(1)
+  const records = []
+  for (let nowMs = 10_000; nowMs < 15_000; nowMs += 500) {
+    for (const brokerId of ids) {
+      const disk = { directory: '/data', latencyMs: brokerId === 1 ? 400 : 1 }
+      const sentAt = { epoch: 1, ms: nowMs - (brokerId === 1 ? lateMs : 0) }
+      detector.report(image, { ...calmReport, brokerId, disk, sentAt }, policy, nowMs)
+    }
+    records.push(...detector.tick(image, policy, { nowMs, wallMs: nowMs }))
+  }
+  expect(records[0]?.demotion?.cause).toBe(cause)
+})
+
+test.each([
+  ['is fresh', 19_900, false, true],
+  ['is late, so that it may lack records with acks=1', 15_000, false, false],
+  ['is late, but of this demotion, which stopped such records', 15_000, true, true],
+  ['is of an earlier demotion', 9000, true, false],
+])('a list of partitions that %s', (_, ms, isTransferring, isUsed) => {
+  const broker = { id: 1, epoch: 1, demotion: { cause: 'operator', detail: '' } }
+  const image = { brokers: new Map([[1, broker]]) }
+  const detector = new DegradationDetector(1)
+  detector.tick(image, { isEnabled: false }, { nowMs: 10_000, wallMs: 0 })
+  const listed = { isTransferring, unreplicated: { partitions: [] }, sentAt: { epoch: 1, ms } }
+  detector.report(image, { ...calmReport, brokerId: 1, ...listed }, thresholds, 20_000)
+  expect(detector.reportOf(broker, 20_000)?.unreplicated !== undefined).toBe(isUsed)
+})
+
+test('a report that was overtaken does not replace the newer one', () => {
+  const broker = { id: 1, epoch: 1 }
+  const image = { brokers: new Map([[1, broker]]) }
+  const detector = new DegradationDetector(1)
+  const report = { ...calmReport, brokerId: 1 }
+  const fullDirectory = { directory: '/data', freeBytes: 0 }
+  detector.report(image, { ...report, sentAt: { epoch: 1, ms: 900 } }, thresholds, 1000)
+  const overtaken = { ...report, fullDirectory, sentAt: { epoch: 1, ms: 400 } }
+  detector.report(image, overtaken, thresholds, 1100)
+  expect(detector.reportOf(broker, 1100)).not.toHaveProperty('fullDirectory')
 })

@@ -1,6 +1,7 @@
 /** Tests when a demoted leader is ready to transfer leadership to an ELR member. */
 import { expect, test } from 'vitest'
 import { nodeId, offset } from '../../../../src/base/id.ts'
+import { severityOf } from '../../../../src/core/api/demotion.ts'
 import { brokerInfoOf, PartitionFixture } from './partition-fixture.ts'
 
 /** Broker 1 leads with five committed and five uncommitted records, and has removed its followers from the ISR. */
@@ -17,7 +18,7 @@ function isolatedLeader({ elr = [2, 3] } = {}): PartitionFixture {
 function isReady(fixture: PartitionFixture, isDemoted = true): boolean {
   const brokers = fixture.brokers.get.bind(fixture.brokers)
   const leader = fixture.leader()
-  leader.prepareTransfer(isDemoted, brokers)
+  leader.prepareTransfer(severityOf(isDemoted ? 'slow-link' : undefined), brokers)
   return leader.isTransferringLeadership() && !leader.mayLoseRecordsInTransfer(brokers)
 }
 

@@ -1,5 +1,6 @@
 /** `sluice broker demote|reinstate`: orders and ends the state that the controller gives a degraded broker. */
 import { type Command } from 'commander'
+import { severityOf } from '../../../../core/api/demotion.ts'
 import { type MetadataResponse } from '../../../../core/api/metadata.ts'
 import { abbreviatedList, partitionNamesWhere } from '../../../doctor/check-cluster.ts'
 import { parseInteger } from '../../../operations/integers.ts'
@@ -41,18 +42,20 @@ async function demote(
     `Broker ${broker} is demoted. To end that: sluice broker reinstate ${broker}`,
   )
   if (wait && leads.length > 0)
-    shell.note(`It still leads ${abbreviatedList(leads)}, because no other replica can take over.`)
+    shell.note(
+      `It still leads ${abbreviatedList(leads)}, because no healthier replica can take over.`,
+    )
 }
 
 function hasHandedOver(cluster: MetadataResponse, ids: readonly number[]): boolean {
-  const demoted = new Set<number>(
-    cluster.brokers.flatMap(({ id, demotion }) => (demotion === undefined ? [] : id)),
-  )
+  const severity = (id: number): number =>
+    severityOf(cluster.brokers.find((one) => one.id === id)?.demotion?.cause)
   const movable = partitionNamesWhere(
     cluster,
-    ({ leader = -1, isr }) => ids.includes(leader) && isr.some((id) => !demoted.has(id)),
+    ({ leader = -1, isr }) =>
+      ids.includes(leader) && isr.some((id) => severity(id) < severity(leader)),
   )
-  return ids.every((id) => demoted.has(id)) && movable.length === 0
+  return ids.every((id) => severity(id) > 0) && movable.length === 0
 }
 
 async function reinstate(id: string, _: object, command: Command): Promise<void> {
