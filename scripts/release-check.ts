@@ -88,6 +88,7 @@ const checks = {
   'crash-campaign': campaign('crash', '--cycles 1000', 'test/crash'),
   'crash-mutants': campaign('crash', '--mutants', 'test/crash'),
   'fresh-seeds': campaign('sim', '--fresh --minutes 30'),
+  'fault-pairs': campaign('sim', '--fresh --scenario pairs --seeds 1000 --minutes 60'),
   'ordinary-year': campaign('sim', '--fresh --scenario ordinary-year --seeds 500 --minutes 120'),
   ...Object.fromEntries(mutantChecks),
   ...Object.fromEntries(upgrades),

@@ -2,7 +2,7 @@
  * `npm run sim`: runs seeds of the deterministic simulator. The last line of output is the verdict. If an invariant is
  * violated, the exit status is 1, and the seed and the command that replays it are printed above the verdict.
  *
- *     npm run sim -- --seeds 1000 [--first-seed 1] [--scenario raft|storage|cluster|counters|groups|queues|jobs|retries|transactions|streams|later|tiered|tables|mirror|recovery|year|ordinary-year]
+ *     npm run sim -- --seeds 1000 [--first-seed 1] [--scenario raft|storage|cluster|pairs|counters|groups|queues|jobs|retries|transactions|streams|later|tiered|tables|mirror|recovery|year|ordinary-year]
  *     npm run sim -- --seed 17 --scenario cluster [--lines 60]
  *     npm run sim -- --fresh [--minutes 10] [--seeds 1000] [--scenario cluster]
  *     npm run sim -- --mutants [--scenario transactions] [--name "a marker"] [--first-seed 1000 --seeds 300]

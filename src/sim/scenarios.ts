@@ -8,6 +8,7 @@ export const scenarios = {
   addresses: async () => (await import('./network/run-addresses-seed.ts')).runAddressesSeed,
   degraded: async () => (await import('./degraded/run-degraded-seed.ts')).runDegradedSeed,
   demotions: async () => (await import('./degraded/run-demotions-seed.ts')).runDemotionsSeed,
+  pairs: async () => (await import('./pairs/run-pairs-seed.ts')).runPairsSeed,
   counters: async () => (await import('./counters/run-counters-seed.ts')).runCountersSeed,
   groups: async () => (await import('./groups/run-groups-seed.ts')).runGroupsSeed,
   queues: async () => (await import('./queues/run-queues-seed.ts')).runQueuesSeed,

@@ -6,7 +6,7 @@
  */
 import { type Violation } from './history.ts'
 
-const stallMsMax = 15_000
+export const stallMsMax = 15_000
 export const recoveryMsMax = 30_000
 
 export interface TimedOperation {

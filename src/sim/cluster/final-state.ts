@@ -264,7 +264,7 @@ interface KeyedRecord extends SeenRecord {
   readonly key: string
 }
 
-async function recordsIn(bytes: Uint8Array): Promise<readonly KeyedRecord[]> {
+export async function recordsIn(bytes: Uint8Array): Promise<readonly KeyedRecord[]> {
   const records: KeyedRecord[] = []
   const starts: number[] = []
   forEachBatch(bytes, (at) => starts.push(at))

@@ -11,7 +11,7 @@ export interface DegradedNode {
 }
 
 /** Below the default reserve, but above the level at which followers stop too. */
-const lowFreeBytes = 512 * 2 ** 20
+export const lowFreeBytes = 512 * 2 ** 20
 
 export const degradations = {
   'hung-disk': async (target) => hangDisk(target, ''),
@@ -53,7 +53,7 @@ export const degradations = {
 export type Degradation = keyof typeof degradations
 
 /** Each order of magnitude is equally likely. */
-function drawBetween(random: Random, low: number, high: number): number {
+export function drawBetween(random: Random, low: number, high: number): number {
   return Math.round(low * (high / low) ** random.next())
 }
 

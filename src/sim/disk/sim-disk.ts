@@ -11,6 +11,7 @@ import { type SimDatabase } from './sim-database.ts'
 import { DiskFaults } from './sim-disk-faults.ts'
 import { SimInode } from './sim-inode.ts'
 import { type SimProcess } from '../runtime/sim-process.ts'
+import { tickMs } from '../runtime/sim-scheduler.ts'
 
 /** What a path refers to. */
 export type DiskEntry =
@@ -32,10 +33,13 @@ export class SimDisk {
   readonly random: Random
   /** Writes that would exceed this capacity fail with `no-space`. */
   capacityBytes = Infinity
+  /** The capacity of each directory that is a separate volume, which replaces `capacityBytes` there. */
+  readonly volumeBytes = new Map<string, number>()
   /** Multiplier for the latency of every operation. */
   latencyFactor = 1
   /** Added to the latency. `path` is empty unless the operation writes or syncs a file. */
   extraLatencyMs: ((operation: string, path: string) => number) | undefined
+  readonly #hangs = new Set<{ readonly prefix: string; readonly waiting: (() => void)[] }>()
   readonly #locks = new Map<string, SimProcess>()
   #names: Namespace = new Map()
   readonly #durableNames: Namespace = new Map()
@@ -112,19 +116,53 @@ export class SimDisk {
     if (this.#locks.get(directory) === process) this.#locks.delete(directory)
   }
 
-  /** Returns the total size of all files and databases. */
-  usedBytes(): number {
+  /** Returns the total size of all files and databases, or of those in one directory. */
+  usedBytes(directory = ''): number {
     let bytes = 0
-    for (const entry of this.#names.values()) {
+    for (const [path, entry] of this.#names) {
+      if (!path.startsWith(directory)) continue
       if (entry.type === 'file') bytes += entry.inode.size
       if (entry.type === 'database') bytes += entry.database.usedBytes()
     }
     return bytes
   }
 
-  /** Whether another `bytes` fit on the disk. */
-  hasSpace(bytes: number): boolean {
-    return this.capacityBytes === Infinity || this.usedBytes() + bytes <= this.capacityBytes
+  /** Returns the volume that holds `path`. Its directory is empty if it is the whole disk. */
+  volumeOf(path: string): { readonly directory: string; readonly capacityBytes: number } {
+    for (const [directory, capacityBytes] of this.volumeBytes)
+      if (path.startsWith(directory)) return { directory, capacityBytes }
+    return { directory: '', capacityBytes: this.capacityBytes }
+  }
+
+  /** Whether another `bytes` fit on the volume of `path`. */
+  hasSpace(bytes: number, path: string): boolean {
+    const { directory, capacityBytes } = this.volumeOf(path)
+    return capacityBytes === Infinity || this.usedBytes(directory) + bytes <= capacityBytes
+  }
+
+  /** No write or sync of a file under `prefix` completes until the returned function is called. */
+  hang(prefix: string): () => void {
+    const hang = { prefix, waiting: [] as (() => void)[] }
+    this.#hangs.add(hang)
+    return () => {
+      this.#hangs.delete(hang)
+      for (const resume of hang.waiting.splice(0)) resume()
+    }
+  }
+
+  /** Completes an operation on `path` after `delayMs`, or later if the path hangs. Held operations keep their order. */
+  complete(process: SimProcess, path: string, delayMs: number, work: () => void): void {
+    process.after(delayMs, () => {
+      for (const { prefix, waiting } of this.#hangs) {
+        if (!path.startsWith(prefix)) continue
+        const heldCount = waiting.length
+        waiting.push(() => {
+          this.complete(process, path, heldCount * tickMs, work)
+        })
+        return
+      }
+      work()
+    })
   }
 
   /** Draws the latency of an operation, in virtual milliseconds. */

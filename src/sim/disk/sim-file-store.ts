@@ -23,7 +23,8 @@ async function withLatency<T>(
   work: () => T,
 ): Promise<T> {
   return new Promise<T>((resolve, reject) => {
-    target.process.after(target.disk.latencyMs(kind, target.path), () => {
+    const { disk, process, path = '' } = target
+    disk.complete(process, path, disk.latencyMs(kind, path), () => {
       try {
         resolve(work())
       } catch (cause) {
@@ -75,8 +76,9 @@ export function simFileStore(disk: SimDisk, process: SimProcess): FileStore {
     space: async (path) =>
       withLatency(target, 'name', () => {
         if (disk.find(path) === undefined) throw notFound(path)
-        const totalBytes = Math.min(disk.capacityBytes, 2 ** 40)
-        return { freeBytes: Math.max(0, totalBytes - disk.usedBytes()), totalBytes }
+        const { directory, capacityBytes } = disk.volumeOf(path)
+        const totalBytes = Math.min(capacityBytes, 2 ** 40)
+        return { freeBytes: Math.max(0, totalBytes - disk.usedBytes(directory)), totalBytes }
       }),
     lock: async (directory) => withLatency(target, 'name', () => takeLock(target, directory)),
     bootId: async () => withLatency(target, 'name', () => disk.bootId()),
@@ -155,7 +157,7 @@ function openFile(
     if (entry !== undefined) throw new StorageFault('exists', `${path} exists`)
     const parent = parentOf(path)
     if (disk.find(parent)?.type !== 'directory') throw notFound(parent)
-    if (!disk.hasSpace(0)) throw new StorageFault('no-space', `no space for ${path}`)
+    if (!disk.hasSpace(0, path)) throw new StorageFault('no-space', `no space for ${path}`)
     const inode = disk.newInode()
     disk.change([parent], (names) => names.set(path, { type: 'file', inode }))
     return new SimFile(target, { path, inode, options })
@@ -205,7 +207,8 @@ class SimFile implements File {
     const started = this.#startWrite(position, slices)
     const isDurable = this.#options.durable === true
     const inUse = slices.filter(({ length }) => length > 0)
-    process.after(disk.latencyMs(isDurable ? 'sync' : 'write', this.#path), () => {
+    const latencyMs = disk.latencyMs(isDurable ? 'sync' : 'write', this.#path)
+    disk.complete(process, this.#path, latencyMs, () => {
       // A real write reads its buffers until it completes.
       if (inUse.some(({ length }) => length === 0))
         assert(false, `a buffer was freed during a write to ${this.#path}`)
@@ -244,7 +247,7 @@ class SimFile implements File {
   async allocate(length: number): Promise<void> {
     this.#assertWritable()
     const code = this.#target.disk.faults.check('write', this.#path)
-    const hasSpace = this.#target.disk.hasSpace(Math.max(0, length - this.#inode.size))
+    const hasSpace = this.#target.disk.hasSpace(Math.max(0, length - this.#inode.size), this.#path)
     if (code === undefined && hasSpace) this.#inode.grow(length)
     await withLatency(this.#target, 'write', () => {
       if (code !== undefined || !hasSpace)
@@ -271,7 +274,8 @@ class SimFile implements File {
     const injectedWrite =
       this.#options.durable === true ? disk.faults.check('write', this.#path) : undefined
     const growth = Math.max(0, position + length - this.#inode.size)
-    const code = injected ?? injectedWrite ?? (disk.hasSpace(growth) ? undefined : 'no-space')
+    const code =
+      injected ?? injectedWrite ?? (disk.hasSpace(growth, this.#path) ? undefined : 'no-space')
     if (code === undefined) return { write: this.#inode.write(position, slices) }
     // Write-back can fail with any error, and leaves the pages clean.
     if (code === 'io' || (injected !== undefined && this.#options.durable === true)) {

@@ -54,7 +54,8 @@ function openStore(
   if (create) {
     if (entry?.type === 'database' && !replace)
       throw new StorageFault('exists', `${path} is a database already`)
-    if (!disk.hasSpace(0)) throw new StorageFault('no-space', `no space for a database at ${path}`)
+    if (!disk.hasSpace(0, path))
+      throw new StorageFault('no-space', `no space for a database at ${path}`)
     const database = new SimDatabase()
     disk.change([parentOf(path)], (names) => names.set(path, { type: 'database', database }))
     disk.lock(path, process)
@@ -150,7 +151,7 @@ class SimKeyValueStore implements KeyValueStore {
     const written = faults.check('write', this.#path)
     const synced = isSynced ? faults.check('sync', this.#path) : undefined
     const bytes = operations.reduce((sum, operation) => sum + operation.key.length + 64, 0)
-    if (written !== undefined || !this.#access.disk.hasSpace(bytes))
+    if (written !== undefined || !this.#access.disk.hasSpace(bytes, this.#path))
       return { outcome: 'append-fails', code: written ?? 'no-space' }
     return { outcome: synced === undefined ? 'good' : 'sync-fails', code: synced }
   }
@@ -168,16 +169,16 @@ class SimKeyValueStore implements KeyValueStore {
     const nowMs = this.#access.process.scheduler.nowMs()
     this.#busyUntilMs =
       Math.max(this.#busyUntilMs, nowMs) + this.#access.disk.latencyMs(kind, this.#path)
-    return this.#after(this.#busyUntilMs - nowMs, work)
+    return this.#after(this.#busyUntilMs - nowMs, work, this.#path)
   }
 
   #assertOpen(): void {
     if (this.#isClosed) throw new StorageFault('closed', `${this.#path} is closed`)
   }
 
-  async #after<T>(delayMs: number, work: () => T): Promise<T> {
+  async #after<T>(delayMs: number, work: () => T, path = ''): Promise<T> {
     return new Promise<T>((resolve, reject) => {
-      this.#access.process.after(delayMs, () => {
+      this.#access.disk.complete(this.#access.process, path, delayMs, () => {
         try {
           resolve(work())
         } catch (cause) {

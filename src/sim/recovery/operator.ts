@@ -88,7 +88,7 @@ export async function electUnclean(
 }
 
 /** Commands fail while nodes are down; the operator repeats them. */
-async function orUndefined<T>(command: () => Promise<T>): Promise<T | undefined> {
+export async function orUndefined<T>(command: () => Promise<T>): Promise<T | undefined> {
   try {
     return await command()
   } catch (cause) {

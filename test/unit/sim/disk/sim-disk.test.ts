@@ -277,3 +277,34 @@ test('syncing an old write does not undo a later overwrite', async () => {
   })
   expect(after).toEqual(numbered(2, 100))
 })
+
+test('a hung directory holds its writes until it is released, and spares other directories', async () => {
+  const completed = await onMachine(1, async ({ disk }, { files }) => {
+    const order: string[] = []
+    const write = async (directory: string): Promise<void> => {
+      await files.makeDirectory(directory)
+      await writeAt(await files.open(`${directory}/f`, { mode: 'create' }), 0, [numbered(0, 8)])
+      order.push(directory)
+    }
+    const release = disk.hang('/hung')
+    const held = write('/hung')
+    for (const directory of ['/one', '/two']) await write(directory)
+    release()
+    await held
+    return order
+  })
+  expect(completed).toEqual(['/one', '/two', '/hung'])
+})
+
+test('a directory on a separate volume fills up on its own', async () => {
+  await onMachine(1, async ({ disk }, { files }) => {
+    const write = async (directory: string): Promise<void> => {
+      await files.makeDirectory(directory)
+      await writeAt(await files.open(`${directory}/f`, { mode: 'create' }), 0, [numbered(0, 200)])
+    }
+    disk.volumeBytes.set('/small', 100)
+    await write('/large')
+    await expect(write('/small')).rejects.toMatchObject({ code: 'no-space' })
+    expect(await files.space('/small')).toEqual({ freeBytes: 100, totalBytes: 100 })
+  })
+})
