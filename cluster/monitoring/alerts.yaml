@@ -136,6 +136,14 @@ groups:
           summary: A certificate in the {{ $labels.store }} of listener {{ $labels.listener }} on {{ $labels.instance }} expires within 14 days, or has expired.
           action: Replace the file. The node loads it without a restart.
           runbook_url: docs/operations/alerts-cluster.md#a-certificate-is-expiring
+      - alert: SluiceHandshakeFailing
+        expr: max without (process) (sluice_certificate_handshake_problems) > 0
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.instance }} has rejected a changed certificate, or cannot open new connections to another node.'
+          action: Restart no node until this is fixed; sluice doctor shows the reason.
+          runbook_url: docs/operations/alerts-cluster.md#a-handshake-would-fail
       - alert: SluiceObjectStoreFailing
         expr: sluice_object_store_failing_seconds > 0 or sluice_object_store_affected_topics > 0
         for: 5m

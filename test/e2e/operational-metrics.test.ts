@@ -245,7 +245,7 @@ test('no label value is chosen by a client, and every label is in the catalog', 
   // A new label must have a bounded set of values, which no request can extend.
   const bounded = [
     ...['topic', 'partition', 'consumergroup', 'directory', 'listener', 'process', 'request'],
-    ...['protocol', 'reason', 'mechanism', 'resource_type', 'quota', 'store', 'version'],
+    ...['protocol', 'reason', 'mechanism', 'resource_type', 'quota', 'store', 'kind', 'version'],
     ...['nodejs_version', 'duty', 'condition', 'node_id', 'coordinator'],
     ...['cause', 'detail'], // One value for each demoted broker.
   ]

@@ -129,6 +129,7 @@ const cases: readonly Case[] = [
     ['expired', { [certificate]: '0x60' }, 5],
     ['renewed', { [certificate]: `${day}x3 ${90 * day}x60` }],
   ]),
+  ...gaugeCases('HandshakeFailing', 'sluice_certificate_handshake_problems', { forMinutes: 5 }),
   ...gaugeCases('ObjectStoreFailing', 'sluice_object_store_failing_seconds', { forMinutes: 5 }),
   ...gaugeCases('ObjectStoreFailing', 'sluice_object_store_affected_topics', { forMinutes: 5 }),
   ...gaugeCases('UploadLag', 'sluice_object_store_upload_lag_seconds', {

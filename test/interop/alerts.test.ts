@@ -185,6 +185,13 @@ describe.runIf(isEnabled && hasS3Server() && process.getuid?.() === 0)('on one n
     await expectFiring(prometheus)
   })
 
+  test('a certificate that the node rejects fires an alert, until it is replaced', async () => {
+    issue(-0.01)
+    await expectFiring(prometheus, 'HandshakeFailing')
+    issue(90)
+    await expectFiring(prometheus)
+  })
+
   test('an unavailable object store fires its alerts, until the records are uploaded', async () => {
     const config = { 'remote.storage.enable': 'true' }
     await client.admin.createTopic('tiered', { partitions: 1, config })

@@ -13,6 +13,8 @@ export interface CertificateOptions {
   readonly hosts?: string
   /** The validity period. Default: 2. Use -1 for an expired certificate. */
   readonly days?: number
+  /** More lines of openssl's extension file, such as `extendedKeyUsage=serverAuth`. */
+  readonly extensions?: readonly string[]
 }
 
 /** A certificate authority in a temporary directory, which is removed on disposal. */
@@ -37,7 +39,7 @@ export class TestCa {
       join(this.dir, `${name}.${extension}`),
     ) as [string, string, string, string]
     openssl(['req', ...newKey, '-keyout', key, '-out', request, '-utf8', '-subj', subject])
-    writeFileSync(names, `subjectAltName=${hosts}\n`)
+    writeFileSync(names, [`subjectAltName=${hosts}`, ...(options.extensions ?? []), ''].join('\n'))
     const certificate = openssl([
       ...['x509', '-req', '-in', request, '-CA', this.file, '-CAkey', this.#key],
       ...['-set_serial', String(Date.now()), '-days', String(days), '-extfile', names],

@@ -127,8 +127,13 @@ export const securityEvents: LogEvents = {
   ),
   'certificates-unusable': error(
     'waits',
-    'A replaced TLS certificate could not be loaded. The old one is still in use.',
+    'A changed keystore or truststore is unusable, or would fail a handshake. The previous one is still in use.',
     'Fix the file that `reason` names before the node restarts.',
+  ),
+  'node-handshake-failed': error(
+    'waits',
+    "A new connection to another node fails on that node's certificate, or on this node's certificate or password.",
+    '[Fix the cause](../operations/alerts-cluster.md#a-handshake-would-fail) that `reason` gives before any node restarts.',
   ),
   'token-keys-missing': error(
     'stops',

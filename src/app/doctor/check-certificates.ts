@@ -1,4 +1,8 @@
-/** Reports certificates that have expired or soon will. Open connections keep working, so nothing else shows it. */
+/**
+ * Reports certificates that expire or were rejected, and failing handshakes between nodes. Open connections keep
+ * working, so nothing else shows these.
+ */
+import { type HandshakeProblem } from '../../core/api/health.ts'
 import { type HealthReports } from './check-duties.ts'
 import { bad, type Finding, ok } from './finding.ts'
 import { formatDuration } from './format-units.ts'
@@ -6,7 +10,32 @@ import { formatDuration } from './format-units.ts'
 /** As in the alert `SluiceCertificateExpiring`. */
 const warningMs = 14 * 86_400_000
 
-export function checkCertificates(health: HealthReports): readonly Finding[] {
+export function checkCertificates(
+  health: HealthReports,
+  ofFenced: HealthReports = new Map(),
+): readonly Finding[] {
+  const problems = [...health.values(), ...ofFenced.values()].flatMap((report) =>
+    typeof report === 'string' ? [] : (report.handshakes?.problems ?? []),
+  )
+  const nodesByCause = new Map<string, readonly number[]>()
+  for (const problem of problems) {
+    const cause = describe(problem)
+    nodesByCause.set(cause, [...new Set(nodesByCause.get(cause)).add(problem.nodeId)])
+  }
+  const findings = Array.from(nodesByCause, ([cause, ids]) =>
+    bad('certificates', `Node ${ids.toSorted((one, other) => one - other).join(', ')} ${cause}`),
+  )
+  const expiry = checkExpiry(health)
+  return [...findings, ...expiry.filter(({ isOk }) => !isOk || findings.length === 0)]
+}
+
+function describe({ peerId, reason }: HandshakeProblem): string {
+  return peerId === undefined
+    ? `rejected its changed certificate files, and still uses the previous ones. Fix the files before it restarts. ${reason}`
+    : `cannot open new connections to node ${peerId}. Fix this before any node restarts. ${reason}`
+}
+
+function checkExpiry(health: HealthReports): readonly Finding[] {
   const all = [...health].flatMap(([id, report]) =>
     typeof report === 'string' || report.certificate === undefined
       ? []

@@ -34,6 +34,8 @@ export interface ClusterInfo {
   /** The IDs of hanging transactions. Undefined unless every coordinator responded. */
   readonly hanging: readonly string[] | undefined
   readonly health: HealthReports
+  /** A fenced broker may be running, and know why it cannot reach the controllers. */
+  readonly healthOfFenced?: HealthReports
   /** `super.users` by broker ID, for brokers that have an authorizer and returned their configuration. */
   readonly superUsers: ReadonlyMap<number, string>
   /** Brokers that accept OAuth tokens for any audience. */
@@ -53,7 +55,7 @@ export function checkCluster(info: ClusterInfo): readonly Finding[] {
     .map((check) => check(info))
     .concat(checkDemotions(info.metadata.brokers))
     .concat(checkDuties(info.health, info.directories), checkSuperUsers(info), checkAudience(info))
-    .concat(checkCertificates(info.health))
+    .concat(checkCertificates(info.health, info.healthOfFenced))
 }
 
 /** The findings as the HTTP API returns them, for the console's overview. */

@@ -34,6 +34,10 @@ export async function gatherCluster(admin: Admin): Promise<ClusterInfo> {
       return found.map((directory) => ({ ...directory, broker: id }))
     }),
   ])
+  // A dead broker costs the whole timeout, so fenced ones are queried only if TLS may be why they are fenced.
+  const isPlain = [...health.values()].some((each) => typeof each !== 'string' && !each.certificate)
+  const fenced = metadata.brokers.filter(({ isFenced }) => isFenced && !isPlain)
+  const healthOfFenced = await gatherHealth(admin, fenced)
   // A source's snapshot is one long transaction. The `connectors` check reports a source that hangs.
   const ids = hanging
     ?.map(({ transactionalId }) => transactionalId)
@@ -45,6 +49,7 @@ export async function gatherCluster(admin: Admin): Promise<ClusterInfo> {
     directories: directories.flat(),
     unresponsive,
     health,
+    healthOfFenced,
     ...security,
   }
 }

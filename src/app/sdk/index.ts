@@ -107,6 +107,7 @@ export {
 export type {
   BrokerHealth,
   DutyHealth,
+  HandshakeProblem,
   HealthProblem,
   RestorePointSummary,
 } from '../../core/api/health.ts'

@@ -5,6 +5,7 @@ import { limitedCompressor } from '../../edge/compression/limited-compressor.ts'
 import { itemLimitsOf } from '../../core/config/memory-plan.ts'
 import { memoryLimits } from '../../edge/system/memory/memory-limits.ts'
 import { nodeAuthenticator } from '../../edge/grpc/auth/node-authenticator.ts'
+import { NodeHandshakes } from '../../edge/grpc/auth/node-handshakes.ts'
 import { SocketListeners } from '../../edge/listener/listeners.ts'
 import { GrpcTransport } from '../../edge/grpc/client/transport.ts'
 import { kafkaConnector } from '../../edge/kafka/source-connection.ts'
@@ -56,12 +57,9 @@ export function systemPorts(
   const host = new HostMetrics(nodeSettings)
   const clock = systemClock(host.eventLoopDelay)
   const tls = openNodeTls(nodeSettings, { clock, telemetry })
-  const transport = new GrpcTransport({
-    clock,
-    telemetry,
-    tlsFor: tls.client,
-    authenticatorFor: nodeAuthenticator(nodeSettings),
-  })
+  const outgoing = { clock, telemetry, authenticatorFor: nodeAuthenticator(nodeSettings) }
+  const transport = new GrpcTransport({ ...outgoing, tlsFor: tls.client })
+  const handshakes = new NodeHandshakes({ ...outgoing, tls, nodeId: nodeSettings['node.id'] })
   const compressor = limitedCompressor(nativeCompressor())
   const entropy = systemEntropy()
   const inner = { clock, telemetry, entropy, transport, compressor }
@@ -83,13 +81,14 @@ export function systemPorts(
     telemetry,
     entropy,
     cpuMs: threadCpuMs,
-    metrics: () => [...host.metrics(), tls.expiryMetric()],
+    metrics: () => [...host.metrics(), tls.expiryMetric(), handshakes.metric()],
     files: systemFileStore({
       usesDirectIo: nodeSettings['log.direct.io.enable'],
       syncLatencyOf: host.syncLatencyOf,
     }),
     stores: levelStores(),
     transport,
+    handshakes,
     listeners: {
       firstExpiry: () => listeners.firstExpiry(),
       listen: async (listen) => {

@@ -77,6 +77,21 @@ const restorePointSummary = shape({
  */
 export type RestorePointSummary = Value<typeof restorePointSummary>
 
+const handshakeProblem = shape({
+  /** The node that has the problem. A broker also reports those of dedicated controllers. */
+  nodeId: count,
+  /** The node to which a new connection fails. Absent if the node has rejected a change of its certificates. */
+  peerId: optional(count),
+  /** The cause and its remedy. */
+  reason: text,
+})
+/**
+ * A problem with the certificates or credentials of a node, which open connections may still hide.
+ *
+ * @interface
+ */
+export type HandshakeProblem = Value<typeof handshakeProblem>
+
 export const describeHealth = {
   /** Describes the receiving broker from its own state. It sends no request to the object store or a mirror's source. */
   request: shape({}),
@@ -85,6 +100,13 @@ export const describeHealth = {
     duties: list(dutyHealth),
     /** Only from the broker that takes the restore points. */
     restorePoint: optional(restorePointSummary),
+    /** Rejected certificates, and failing handshakes between nodes. Absent if there are none. */
+    handshakes: optional(
+      shape({
+        /** At least one problem. */
+        problems: list(handshakeProblem),
+      }),
+    ),
     /** The certificate of the node's listeners that expires first. Absent without TLS. */
     certificate: optional(
       shape({

@@ -1,8 +1,8 @@
-/** Reports when the certificates of a node's listeners expire. A scrape reloads changed files, as a new connection does. */
+/** Reports when the certificates of a node's listeners expire. */
 import { X509Certificate } from 'node:crypto'
 import { pemPartsOf } from '../../core/certificate/pem.ts'
 import { type Metric, metric } from '../../engine/ports/telemetry.ts'
-import { type Certificates, type LoadedCertificates } from './certificates.ts'
+import { type CurrentCertificates, type LoadedCertificates } from './certificates.ts'
 import { type BrokerHealth } from '../../core/api/health.ts'
 
 /** The earliest expiry in each store, in seconds since the Unix epoch. Infinity for an empty store. */
@@ -10,11 +10,11 @@ type Expiries = Readonly<Record<'keystore' | 'truststore', number>>
 
 const parsed = new WeakMap<LoadedCertificates, Expiries>()
 
-export function certificateMetric(byListener: ReadonlyMap<string, Certificates>): Metric {
+export function certificateMetric(byListener: ReadonlyMap<string, CurrentCertificates>): Metric {
   return metric('sluice_certificate_expiry_timestamp_seconds', samplesOf(byListener))
 }
 
-function samplesOf(byListener: ReadonlyMap<string, Certificates>): readonly {
+function samplesOf(byListener: ReadonlyMap<string, CurrentCertificates>): readonly {
   readonly labels: { readonly listener: string; readonly store: string }
   readonly value: number
 }[] {
@@ -26,7 +26,7 @@ function samplesOf(byListener: ReadonlyMap<string, Certificates>): readonly {
 }
 
 export function firstExpiryOf(
-  byListener: ReadonlyMap<string, Certificates>,
+  byListener: ReadonlyMap<string, CurrentCertificates>,
   wallMs: number,
 ): BrokerHealth['certificate'] {
   const [first] = samplesOf(byListener).toSorted((one, other) => one.value - other.value)

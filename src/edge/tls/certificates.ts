@@ -1,11 +1,12 @@
 /**
- * Loads a keystore and a truststore. Files are reloaded when they change, so new connections use new certificates
- * without a restart. If the new files are unusable, for example because one is half written or the key has not been
- * replaced yet, the previous certificates stay in effect.
+ * Loads a keystore and a truststore. A node reloads its files when they change, so new connections use new certificates
+ * without a restart. If the new files are unusable or fail the node's check, the previous certificates stay in effect.
  */
 import { createPrivateKey, X509Certificate } from 'node:crypto'
-import { readFileSync, statSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
+import { stat } from 'node:fs/promises'
 import { createSecureContext, type SecureContext, type SecureVersion } from 'node:tls'
+import { isDeepStrictEqual } from 'node:util'
 import { subjectOf } from '../../core/certificate/distinguished-name.ts'
 import { type PemParts, pemPartsOf } from '../../core/certificate/pem.ts'
 import type { Clock } from '../../engine/ports/clock.ts'
@@ -49,20 +50,25 @@ export interface LoadedCertificates {
   readonly context: SecureContext
 }
 
-/** Files are checked for changes at most once in this interval. */
-const checkIntervalMs = 1000
+/** Rejected files are tried again after this time, because a certificate may become valid, or a peer may come to trust it. */
+const retryIntervalMs = 5000
 /** A certificate that expires within this time is logged as a warning. */
 const expiryWarningMs = 30 * 86_400_000
-/** The validity is logged again on the first connection of each day, because a node may outlive its certificate. */
+/** The validity is logged again each day, because a node may outlive its certificate. */
 const logIntervalMs = 86_400_000
+
+/** The certificates that are in effect now. */
+export type CurrentCertificates = Pick<Certificates, 'current'>
+
+type Pem = LoadedCertificates['pem']
 
 export class Certificates {
   readonly #options: CertificateOptions
   readonly #deps: { readonly clock: Clock; readonly telemetry: Telemetry }
   #loaded: LoadedCertificates
-  #fileStamp: string
-  #checkedAtMs: number
-  #lastLogged: { readonly certificate: X509Certificate; readonly atMs: number } | undefined
+  #fileStamp: string | undefined
+  #rejection: { readonly reason: string; readonly atMs: number } | undefined
+  #loggedAtMs = 0
 
   /** Throws `CertificateError` if the certificates are unusable. */
   constructor(
@@ -71,62 +77,87 @@ export class Certificates {
   ) {
     this.#options = options
     this.#deps = deps
-    this.#checkedAtMs = deps.clock.nowMs()
-    this.#fileStamp = fileStampOf(options)
-    this.#loaded = this.#load()
+    this.#loaded = this.#load({ ...readIdentity(options), ...readTrust(options) })
+    this.#logValidity()
   }
 
-  /** Returns the latest usable certificates, and reloads them if their files have changed. */
   current(): LoadedCertificates {
-    const { clock, telemetry } = this.#deps
-    if (clock.nowMs() - this.#checkedAtMs < checkIntervalMs) return this.#loaded
-    this.#checkedAtMs = clock.nowMs()
-    if (this.#lastLogged !== undefined && clock.nowMs() - this.#lastLogged.atMs >= logIntervalMs)
-      this.#logValidity(this.#lastLogged.certificate)
-    const fileStamp = fileStampOf(this.#options)
-    if (fileStamp === this.#fileStamp) return this.#loaded
-    this.#fileStamp = fileStamp
-    try {
-      this.#loaded = this.#load()
-    } catch (cause) {
-      if (!(cause instanceof CertificateError)) throw cause
-      telemetry.log('error', 'certificates-unusable', { reason: cause.message })
-    }
     return this.#loaded
   }
 
-  #load(): LoadedCertificates {
-    const { keystore, keyPassword, truststore, allowed } = this.#options
-    const parts = keystore.map(partsOf)
-    const certificates = parts.flatMap((each) => each.certificates)
-    const [key] = parts.flatMap((each) => each.keys)
-    const names = keystore.map(nameOf).join(' and ')
-    if (keystore.length > 0 && (key === undefined || certificates.length === 0)) {
-      const missing = key === undefined ? 'private key' : 'certificate'
-      throw new CertificateError(`Found no ${missing} in ${names}.`)
+  /** Why the files on disk are not in effect, if they are not. */
+  rejection(): string | undefined {
+    return this.#rejection?.reason
+  }
+
+  /** The files or settings that the certificates come from, for messages. */
+  names(): string {
+    const { keystore, truststore } = this.#options
+    return [...keystore, ...(truststore ? [truststore] : [])].map(nameOf).join(' and ')
+  }
+
+  /** Adopts changed files, unless `check` returns a reason against them. Calls must not overlap. */
+  async reload(check: (next: LoadedCertificates) => Promise<string | undefined>): Promise<void> {
+    const { clock, telemetry } = this.#deps
+    if (clock.nowMs() - this.#loggedAtMs >= logIntervalMs) this.#logValidity()
+    const fileStamp = await fileStampOf(this.#options)
+    const isRetryDue = clock.nowMs() - (this.#rejection?.atMs ?? Infinity) >= retryIntervalMs
+    if (fileStamp === this.#fileStamp && !isRetryDue) return
+    this.#fileStamp = fileStamp
+    const options = this.#options
+    const kept = this.#loaded.pem
+    const reason = await this.#adopt(check, () => ({
+      ...readIdentity(options),
+      ...readTrust(options),
+    }))
+    // One bad store does not hold back the other. A new certificate may also pass once its CA has been adopted.
+    if (reason !== undefined && options.truststore !== undefined) {
+      await this.#adopt(check, () => ({ ...kept, ...readTrust(options) }))
+      await this.#adopt(check, () => ({ ...this.#loaded.pem, ...readIdentity(options) }))
     }
-    const caCertificates = truststore && partsOf(truststore).certificates
-    if (truststore !== undefined && caCertificates?.length === 0)
-      throw new CertificateError(`Found no certificate in ${nameOf(truststore)}.`)
+    if (reason !== undefined && reason !== this.#rejection?.reason)
+      telemetry.log('error', 'certificates-unusable', { reason })
+    this.#rejection = reason === undefined ? undefined : { reason, atMs: clock.nowMs() }
+  }
+
+  async #adopt(
+    check: (next: LoadedCertificates) => Promise<string | undefined>,
+    read: () => Pem,
+  ): Promise<string | undefined> {
+    let next: LoadedCertificates
+    try {
+      next = this.#load(read())
+    } catch (cause) {
+      if (!(cause instanceof CertificateError)) throw cause
+      return cause.message
+    }
+    const { pem } = this.#loaded
+    if (isDeepStrictEqual(next.pem, pem)) return undefined
+    const reason = await check(next)
+    if (reason !== undefined) return `The change of ${this.names()} does not work. ${reason}`
+    this.#loaded = next
+    if (next.pem.cert !== pem.cert) this.#logValidity()
+    return undefined
+  }
+
+  #load(stores: Pem): LoadedCertificates {
+    const { keystore, keyPassword, allowed } = this.#options
+    const names = keystore.map(nameOf).join(' and ')
+    const { cert = '', key } = stores
     const pem = {
       ...allowed,
-      ...(key !== undefined && { cert: certificates.join(''), key }),
+      ...stores,
       ...(keyPassword !== undefined && { passphrase: keyPassword }),
-      ...(caCertificates !== undefined && { ca: [...caCertificates] }),
     }
     try {
       // Always pass a passphrase. Otherwise Node would prompt on the terminal for the password of an encrypted key.
       const privateKey =
         key === undefined ? undefined : createPrivateKey({ key, passphrase: keyPassword ?? '' })
-      const certificate =
-        privateKey === undefined ? undefined : new X509Certificate(certificates[0] ?? '')
-      if (privateKey !== undefined && certificate?.checkPrivateKey(privateKey) === false)
+      if (privateKey !== undefined && !new X509Certificate(cert).checkPrivateKey(privateKey))
         throw new CertificateError(
           `The private key in ${names} does not match the first certificate.`,
         )
-      const loaded = { pem, context: createSecureContext(pem) }
-      if (certificate !== undefined) this.#logValidity(certificate)
-      return loaded
+      return { pem, context: createSecureContext(pem) }
     } catch (cause) {
       if (cause instanceof CertificateError) throw cause
       throw new CertificateError(`${names} cannot be used: ${reasonOf(cause, key ?? '')}.`, {
@@ -135,10 +166,12 @@ export class Certificates {
     }
   }
 
-  #logValidity(certificate: X509Certificate): void {
-    const { raw, validFromDate, validToDate } = certificate
+  #logValidity(): void {
     const { clock, telemetry } = this.#deps
-    this.#lastLogged = { certificate, atMs: clock.nowMs() }
+    const { cert } = this.#loaded.pem
+    if (cert === undefined) return
+    const { raw, validFromDate, validToDate } = new X509Certificate(cert)
+    this.#loggedAtMs = clock.nowMs()
     const leftMs = validToDate.getTime() - clock.wallMs()
     const isNotYetValid = validFromDate.getTime() > clock.wallMs()
     telemetry.log(leftMs < expiryWarningMs || isNotYetValid ? 'warn' : 'info', 'certificate', {
@@ -147,6 +180,23 @@ export class Certificates {
       until: validToDate.toISOString(),
     })
   }
+}
+
+function readIdentity({ keystore }: CertificateOptions): Pem {
+  if (keystore.length === 0) return {}
+  const parts = keystore.map(partsOf)
+  const certificates = parts.flatMap((each) => each.certificates)
+  const [key] = parts.flatMap((each) => each.keys)
+  if (key !== undefined && certificates.length > 0) return { cert: certificates.join(''), key }
+  const missing = key === undefined ? 'private key' : 'certificate'
+  throw new CertificateError(`Found no ${missing} in ${keystore.map(nameOf).join(' and ')}.`)
+}
+
+function readTrust({ truststore }: CertificateOptions): Pem {
+  if (truststore === undefined) return {}
+  const { certificates } = partsOf(truststore)
+  if (certificates.length > 0) return { ca: [...certificates] }
+  throw new CertificateError(`Found no certificate in ${nameOf(truststore)}.`)
 }
 
 function nameOf(source: CertificateSource): string {
@@ -165,14 +215,13 @@ function partsOf(source: CertificateSource): PemParts {
 }
 
 /** Returns a string that changes whenever one of the files is written or replaced. */
-function fileStampOf({ keystore, truststore }: CertificateOptions): string {
-  return [...keystore, truststore]
-    .map((source) => {
-      if (source === undefined || !('path' in source)) return ''
-      const stat = statSync(source.path, { throwIfNoEntry: false })
-      return `${stat?.ino ?? ''}/${stat?.size ?? ''}/${stat?.mtimeMs ?? ''}`
-    })
-    .join(' ')
+async function fileStampOf({ keystore, truststore }: CertificateOptions): Promise<string> {
+  const stamps = [...keystore, truststore].map(async (source) => {
+    if (source === undefined || !('path' in source)) return ''
+    const found = await stat(source.path).catch(() => undefined)
+    return `${found?.ino ?? ''}/${found?.size ?? ''}/${found?.mtimeMs ?? ''}`
+  })
+  return (await Promise.all(stamps)).join(' ')
 }
 
 function reasonOf(cause: unknown, key: string): string {

@@ -4,10 +4,10 @@
  */
 import { isIP, type Socket } from 'node:net'
 import { connect, type TLSSocket } from 'node:tls'
-import type { Certificates } from './certificates.ts'
+import type { CurrentCertificates } from './certificates.ts'
 
 export interface ClientTls {
-  readonly certificates: Certificates
+  readonly certificates: CurrentCertificates
   /** Whether the server's certificate must match the host name. */
   readonly verifiesHostname: boolean
   /** The name to verify, if it differs from the host. */
@@ -74,6 +74,8 @@ function describeTlsError(
       return `The certificate of ${address} has expired.`
     case 'CERT_NOT_YET_VALID':
       return `The certificate of ${address} is not valid yet: check the clocks of both hosts.`
+    case 'INVALID_PURPOSE':
+      return `The certificate of ${address} is not for servers: its extendedKeyUsage must include serverAuth, and its keyUsage digitalSignature.`
     case 'ERR_TLS_CERT_ALTNAME_INVALID':
       return `The certificate of ${address} does not match the host name ${name}. It is valid for: ${cause.message.replace(/^.*altnames: /, '')}`
     case 'ERR_SSL_WRONG_VERSION_NUMBER':

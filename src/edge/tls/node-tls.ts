@@ -4,13 +4,14 @@
  */
 import { getCiphers } from 'node:tls'
 import { present } from '../../base/assert.ts'
-import { findListener, listenerNameOf } from '../../base/listener-name.ts'
+import { findListener, listenerNameOf, parseListener } from '../../base/listener-name.ts'
 import { type PrincipalMapper, readPrincipalRules } from '../../core/certificate/principal-rules.ts'
 import { settingOfListener } from '../../core/config/settings/listener-settings.ts'
 import { isEncrypted, protocolOf } from '../../core/config/security-protocol.ts'
 import { type SettingKey, type Settings } from '../../core/config/settings.ts'
 import type { Clock } from '../../engine/ports/clock.ts'
 import type { Metric, Telemetry } from '../../engine/ports/telemetry.ts'
+import { type CheckedListener } from './certificate-checks.ts'
 import { certificateMetric } from './certificate-metrics.ts'
 import type { ClientTls } from './client-handshake.ts'
 import {
@@ -33,6 +34,8 @@ export interface NodeTls {
    */
   readonly client: (listener: string | undefined) => ClientTls | undefined
   readonly expiryMetric: () => Metric
+  /** Each keystore with its truststore, and the listeners that this node opens with them. */
+  readonly stores: ReadonlyMap<Certificates, readonly CheckedListener[]>
 }
 
 /**
@@ -47,6 +50,7 @@ export function openNodeTls(
   const controllers = settings['controller.listener.names']
   const bySources = new Map<string, Certificates>()
   const byListener = new Map<string, Certificates>()
+  const stores = new Map<Certificates, readonly CheckedListener[]>()
   for (const listener of new Set([...ownListeners, ...controllers])) {
     if (!isEncrypted(protocolOf(settings, listener))) continue
     const options = sourcesOf(settings, listener)
@@ -59,8 +63,10 @@ export function openNodeTls(
     const certificates = bySources.get(sources) ?? new Certificates(options, deps)
     bySources.set(sources, certificates)
     byListener.set(listener, certificates)
+    stores.set(certificates, [...(stores.get(certificates) ?? []), ...opened(settings, listener)])
   }
   return {
+    stores,
     expiryMetric: () => certificateMetric(byListener),
     server: (listener) => {
       const certificates = byListener.get(listener)
@@ -77,11 +83,38 @@ export function openNodeTls(
       const known = findListener([...ownListeners, ...controllers], named ?? '')
       const listener = known ?? controllers[0] ?? ''
       const certificates = byListener.get(listener)
-      const key = 'ssl.endpoint.identification.algorithm'
-      const verifiesHostname = settingOfListener(settings, listener, key) === 'https'
-      return certificates && { certificates, verifiesHostname }
+      return (
+        certificates && { certificates, verifiesHostname: verifiesHostname(settings, listener) }
+      )
     },
   }
+}
+
+function verifiesHostname(settings: Settings, listener: string): boolean {
+  return settingOfListener(settings, listener, 'ssl.endpoint.identification.algorithm') === 'https'
+}
+
+/** Describes the listener, or returns nothing if the node's roles do not open it. */
+function opened(settings: Settings, name: string): readonly CheckedListener[] {
+  const isController = settings['controller.listener.names'].includes(name)
+  const addressIn = (listeners: readonly string[]): ReturnType<typeof parseListener> =>
+    listeners.map(parseListener).find((each) => each?.listener === name)
+  const bound = addressIn(settings.listeners)
+  const role = isController ? 'controller' : 'broker'
+  if (bound === undefined || !settings['process.roles'].includes(role)) return []
+  const { host, port } = addressIn(settings['advertised.listeners']) ?? bound
+  return [
+    {
+      name,
+      host,
+      port,
+      verifiesHostname: verifiesHostname(settings, name),
+      clientAuth: settingOfListener(settings, name, 'ssl.client.auth'),
+      mapPrincipal: principalMapperOf(settings, name),
+      isInterNode: isController || name === settings['inter.broker.listener.name'],
+      usesCertificatePrincipal: protocolOf(settings, name) === 'SSL',
+    },
+  ]
 }
 
 /** Parses the rules that map certificate subjects to principals. */

@@ -9,10 +9,10 @@ import { createServer, type Server, type TLSSocket } from 'node:tls'
 import { subjectOf } from '../../core/certificate/distinguished-name.ts'
 import type { PrincipalMapper } from '../../core/certificate/principal-rules.ts'
 import type { Settings } from '../../core/config/settings.ts'
-import type { Certificates, LoadedCertificates } from './certificates.ts'
+import type { CurrentCertificates, LoadedCertificates } from './certificates.ts'
 
 export interface ServerTls {
-  readonly certificates: Certificates
+  readonly certificates: CurrentCertificates
   readonly clientAuth: Settings['ssl.client.auth']
   /** Maps a certificate subject to a principal name. A client whose subject matches no rule is rejected. */
   readonly mapPrincipal: PrincipalMapper

@@ -172,6 +172,7 @@ export class Node {
     }
     const node = new Node(options, { nodeId, clusterId })
     try {
+      await node.#listeners.startHandshakes(node.#background)
       await node.#openDirectories()
       for (const listener of planned) await node.#listeners.open(listener)
       await node.#openComponents()

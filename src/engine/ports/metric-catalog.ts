@@ -157,6 +157,10 @@ export const metricCatalog = {
     'Sum of the throttle times of those requests, in seconds.',
     'quota',
   ),
+  sluice_certificate_handshake_problems: gauge(
+    'Changed certificate files that the node has rejected (`renewal`), and listeners of other nodes with which a new TLS or SASL handshake fails (`peer`).',
+    'kind',
+  ),
   sluice_certificate_expiry_timestamp_seconds: gauge(
     'Unix time at which the first certificate expires in the keystore or truststore that the listener currently uses.',
     'listener',

@@ -9,6 +9,7 @@ import { type FileStore } from './file-store.ts'
 import { type KafkaConnector } from './kafka-connector.ts'
 import { type KeyValueStores } from './key-value-store.ts'
 import { type ObjectStore } from './object-store.ts'
+import { type Handshakes } from './security/handshakes.ts'
 import { type Passwords } from './security/passwords.ts'
 import { type Secrets } from './security/secrets.ts'
 import { type TableEncoder } from './table-encoder.ts'
@@ -43,6 +44,8 @@ export interface Ports {
   readonly tableEncoder?: TableEncoder
   /** If absent, clients cannot authenticate. */
   readonly passwords?: Passwords
+  /** If absent, the node does not test its certificates and credentials. */
+  readonly handshakes?: Handshakes
   /** If absent, backups leave out the credentials of users. */
   readonly cipher?: Cipher
   /** If absent, there is no audit log. */

@@ -3,6 +3,8 @@
  * authorization, in that order.
  */
 import { type Endpoint } from '../../../core/api/endpoint.ts'
+import { type Outcome } from '../../../core/api/error-code.ts'
+import { type BrokerHealth } from '../../../core/api/health.ts'
 import { connectionLimitsOf } from '../../../core/config/connection-limits.ts'
 import { maxReauthMsOf } from '../../../core/config/settings/listener-settings.ts'
 import { usesSasl } from '../../../core/config/security-protocol.ts'
@@ -35,6 +37,10 @@ import {
   controllerService,
 } from './node-handlers.ts'
 import { type NodeSecurity } from '../security/node-security.ts'
+import { protectingNodeUsers } from '../security/node-users.ts'
+import { readJaasCredentials } from '../../../core/security/jaas-config.ts'
+import { startHandshakes } from '../security/start-handshakes.ts'
+import { type Lifecycle } from '../../runtime/lifecycle.ts'
 import { StartFailure } from '../start-failure.ts'
 import { ClientUsage } from '../../../core/access/client-usage.ts'
 
@@ -76,13 +82,21 @@ export class NodeListeners {
     })
   }
 
+  /** Tests the listeners' certificates, now and when they change. Throws `StartFailure`. */
+  async startHandshakes(background: Lifecycle): Promise<void> {
+    const { ports, settings, identity, images, security, targets } = this.#deps
+    const cluster = { clusterId: identity.clusterId, images, quorum: targets.quorum }
+    const authorizer = security.authorization?.authorizer
+    await startHandshakes({ ports, settings, authorizer, ...cluster }, background)
+  }
+
   /** Opens a listener. Throws `StartFailure` if its address cannot be bound. */
   async open(planned: PlannedListener): Promise<void> {
     const { ports, settings, identity, security, audit, counters, targets } = this.#deps
     const isBrokerListener = planned.role === 'broker'
     const service = isBrokerListener
       ? brokerService(targets, identity.nodeId)
-      : controllerService(targets)
+      : this.#controllerService(planned)
     const { endpoint, protocol } = planned
     const { authorization } = security
     const authenticator = security.authenticatorOf(endpoint.listener)
@@ -126,6 +140,22 @@ export class NodeListeners {
       throw new StartFailure('PORT_IN_USE', message, { cause })
     }
     audit.onListenerOpened(options)
+  }
+
+  #controllerService({ protocol }: PlannedListener): ListenerService {
+    const { ports, settings, identity, images, targets } = this.#deps
+    const { clock, handshakes } = ports
+    const health = async (): Promise<Outcome<BrokerHealth>> => {
+      const problems = handshakes?.problems() ?? []
+      const value = { duties: [], ...(problems.length > 0 && { handshakes: { problems } }) }
+      return Promise.resolve({ ok: true, value })
+    }
+    const isSecured = handshakes !== undefined && protocol !== 'PLAINTEXT'
+    const service = controllerService(targets, isSecured ? { 'describe-health': health } : {})
+    const username = readJaasCredentials(settings['sasl.jaas.config'])?.username
+    if (!usesSasl(protocol) || username === undefined) return service
+    const deps = { clock, images, nodeId: identity.nodeId, username }
+    return { ...service, handler: protectingNodeUsers(service.handler, deps) }
   }
 
   #lookups({ listener }: Endpoint): Pick<ListenOptions, 'topics' | 'topicsSeenBy'> {

@@ -10,7 +10,6 @@ import { type Settings } from '../../../../src/core/config/settings.ts'
 import { produceApi } from '../../../../src/core/wire/schemas/log.ts'
 import { type ClientTls } from '../../../../src/edge/tls/client-handshake.ts'
 import { Certificates, type CertificateSource } from '../../../../src/edge/tls/certificates.ts'
-import { type Clock } from '../../../../src/engine/ports/clock.ts'
 import { type Listener } from '../../../../src/engine/ports/transport.ts'
 import { TestCa } from '../../../processes/certificates.ts'
 import { TestKafkaClient } from '../kafka/test-kafka-client.ts'
@@ -31,12 +30,12 @@ const storeOf = (path: string): CertificateSource => ({ path, password: '' })
 const topics = { idOf: () => topic, nameOf: () => 'orders' }
 const request = { timeoutMs: 5000 }
 
-function certificates(own?: string, trusted = ca.file, clock?: Clock): Certificates {
+function certificates(own?: string, trusted = ca.file): Certificates {
   const options = {
     keystore: own === undefined ? [] : [storeOf(own)],
     truststore: storeOf(trusted),
   }
-  return new Certificates(options, { ...hostDeps, ...(clock && { clock }) })
+  return new Certificates(options, hostDeps)
 }
 
 function clientTls(own?: string, trusted = ca.file): ClientTls {
@@ -178,11 +177,8 @@ test('a plaintext client is disconnected immediately, and the reason is logged',
 })
 
 test('new connections use a certificate that was replaced on disk', async () => {
-  let skewMs = 0
-  const { clock } = hostDeps
-  const skewedClock = { ...clock, nowMs: () => clock.nowMs() + skewMs }
   const file = ca.issue('renewed', { subject: '/CN=first' })
-  const serverCertificates = certificates(file, ca.file, skewedClock)
+  const serverCertificates = certificates(file)
   await using fixture = await open('none', serverCertificates)
   const subject = async (): Promise<string | undefined> => {
     const socket = connectTls({ port: fixture.port, host: '127.0.0.1', ca: ca.text })
@@ -193,6 +189,6 @@ test('new connections use a certificate that was replaced on disk', async () => 
   }
   expect(await subject()).toBe('CN=first')
   renameSync(ca.issue('next', { subject: '/CN=second' }), file)
-  skewMs = 2000
+  await serverCertificates.reload(async () => Promise.resolve(undefined))
   expect(await subject()).toBe('CN=second')
 })

@@ -88,7 +88,7 @@ test('unusable files are rejected with an actionable message', () => {
   expect(resultOf(mixed)).toContain('does not match the first certificate')
 })
 
-test('an expiring certificate is logged daily, and is reloaded when its symbolic link changes', () => {
+test('an expiring certificate is logged daily, and is reloaded when its symbolic link changes', async () => {
   let nowMs = 0
   const logged: string[] = []
   const link = join(ca.dir, 'mounted')
@@ -109,10 +109,10 @@ test('an expiring certificate is logged daily, and is reloaded when its symbolic
       },
     },
   )
-  for (nowMs of [3_600_000, 86_400_000, 90_000_000]) certificates.current()
+  for (nowMs of [3_600_000, 86_400_000, 90_000_000])
+    await certificates.reload(async () => Promise.resolve(undefined))
   mount('renewed', 90)
-  nowMs += 1000
-  certificates.current()
+  await certificates.reload(async () => Promise.resolve(undefined))
   expect(logged).toEqual(['warn CN=ending', 'warn CN=ending', 'info CN=renewed'])
 })
 

@@ -30,9 +30,15 @@ export function describeHealth(deps: HandlerDeps): Outcome<BrokerHealth> {
     clockHealth(deps.clocks.status()),
   ].filter((duty) => duty !== undefined)
   const certificate = deps.ports.listeners.firstExpiry?.()
+  const problems = deps.ports.handshakes?.problems() ?? []
   const restorePoint = backups.newestPoint()
   return {
     ok: true,
-    value: { duties, ...(restorePoint && { restorePoint }), ...(certificate && { certificate }) },
+    value: {
+      duties,
+      ...(restorePoint && { restorePoint }),
+      ...(certificate && { certificate }),
+      ...(problems.length > 0 && { handshakes: { problems } }),
+    },
   }
 }
