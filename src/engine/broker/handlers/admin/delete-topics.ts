@@ -42,7 +42,7 @@ export async function deleteTopics(
   if (unconfirmed.length === 0) return outcome
   const brokers = unconfirmed.toSorted((one, other) => one - other).join(', ')
   const results = outcome.value.topics.map(({ name, error }) => {
-    const message = `topic ${name} is being deleted, but broker ${brokers} has not confirmed that in time and may still accept its records: do not reuse the name until sluice doctor reports no problem`
+    const message = `topic ${name} is being deleted, but broker ${brokers} has not confirmed that in time and may still accept its records: do not reuse the name until this command passes: sluice doctor`
     return { name, error: error ?? ({ code: 'REQUEST_TIMED_OUT', message } as const) }
   })
   return { ok: true, value: { topics: results } }
