@@ -53,6 +53,7 @@ export class QuorumState {
   readonly clusterId: ClusterId
   readonly local: ReplicaKey
   readonly localEndpoint: Endpoint | undefined
+  readonly listedAddresses: NonNullable<RaftStart['listedAddresses']>
   readonly timeouts: AdaptiveTimeouts
   readonly random: Random
   readonly guard: RaftStart['guard']
@@ -81,6 +82,7 @@ export class QuorumState {
     this.clusterId = start.clusterId
     this.local = start.local
     this.localEndpoint = start.localEndpoint
+    this.listedAddresses = start.listedAddresses ?? []
     this.timeouts = new AdaptiveTimeouts(start.times)
     this.random = start.random
     this.guard = start.guard

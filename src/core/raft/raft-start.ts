@@ -32,6 +32,8 @@ export interface RaftStart {
   readonly local: ReplicaKey
   /** The address of this node's controller listener. */
   readonly localEndpoint?: Endpoint
+  /** `controller.quorum.bootstrap.servers`: the addresses that a voter may move to. */
+  readonly listedAddresses?: readonly Pick<Endpoint, 'host' | 'port'>[]
   readonly saved?: ElectionState
   readonly log: RaftLog
   readonly times: RaftTimes

@@ -41,7 +41,7 @@ export function explainNoLeader(quorum: QuorumDiagnostics): string {
   if (distrust !== undefined) return `No response from the quorum. ${distrust}`
   const recorded = quorum.mismatchedEndpoint()
   if (recorded !== undefined)
-    return `The quorum has no leader yet. The metadata log records this controller at ${recorded}, but it listens elsewhere, so the other voters cannot reach it. Restore that address (listeners, advertised.listeners, or DNS). To change the address of a voter while the others are running, see: sluice quorum remove-voter --help`
+    return `The quorum has no leader yet. The metadata log records this controller at ${recorded}, but it listens elsewhere. If it has moved, list the new addresses in controller.quorum.bootstrap.servers on every controller, and start a majority. Otherwise restore that address (listeners, advertised.listeners, or DNS).`
   const silent = quorum.unreachable()
   const delay = quorum.checkpointer.guard.delay()
   const others = silent.length === 0 ? 'the other voters' : silent.join(', ')

@@ -26,6 +26,7 @@ import { type Channel, type Transport } from '../ports/transport.ts'
 import { RejectionMonitor } from '../runtime/rejection-monitor.ts'
 import { type ClusterClock } from './cluster-clock.ts'
 import { describeFetched } from './fetched-range.ts'
+import { type QuorumAddress, VoterAddresses } from './voter-addresses.ts'
 
 /** A response, or the fact that none arrived. */
 export type RequestResult =
@@ -38,13 +39,6 @@ export type RequestResult =
 
 /** Why the peer's quorum or its listener rejected a request. */
 type RejectionCause = ItemError | TransportFault
-
-interface QuorumAddress {
-  readonly host: string
-  readonly port: number
-  /** Absent for a bootstrap server, which is always a controller listener. */
-  readonly listener?: string
-}
 
 export interface QuorumChannelsOptions {
   readonly transport: Transport
@@ -108,6 +102,7 @@ const noResponse: RequestResult = { type: 'none', isRejected: false }
 export class QuorumChannels {
   readonly #options: QuorumChannelsOptions
   readonly #bootstrap: readonly QuorumAddress[]
+  readonly #voters: VoterAddresses
   readonly #channels = new Map<string, Channel>()
   /** The addresses whose last request got no response, with the cause. */
   readonly #unreachable = new Map<string, TransportFault>()
@@ -120,6 +115,11 @@ export class QuorumChannels {
   constructor(options: QuorumChannelsOptions) {
     this.#options = options
     this.#bootstrap = options.bootstrapServers.flatMap((text) => parseHostPort(text) ?? [])
+    this.#voters = new VoterAddresses({
+      ...options,
+      bootstrap: this.#bootstrap,
+      channelTo: (address) => this.#channelTo(address),
+    })
   }
 
   /** `onProgress` is called repeatedly while the request waits for a slow link. */
@@ -132,7 +132,10 @@ export class QuorumChannels {
     if (address === undefined) return noResponse
     if (onProgress !== undefined) this.#waiting.set(onProgress, address)
     try {
-      const result = await this.#exchange(this.#channelTo(address), send.request, signal)
+      const channel = this.#channelTo(address)
+      const result = await this.#exchange(channel, send.request, signal)
+      if (send.to.type === 'node' && !signal.aborted)
+        this.#voters.observe(send.to.nodeId, address, channel.peer()?.nodeId)
       this.#unreachable.delete(nameOf(address))
       this.#trackRejection(send.request.api, address, rejectionIn(result))
       if (result.type === 'answer') this.#checkDuplicateId(result.response.leader.leaderId)
@@ -140,6 +143,8 @@ export class QuorumChannels {
     } catch (cause) {
       if (!(cause instanceof TransportFault)) throw cause
       if (!signal.aborted) this.#unreachable.set(nameOf(address), cause)
+      if (send.to.type === 'node' && !signal.aborted)
+        this.#voters.observe(send.to.nodeId, address, undefined)
       if (cause.code === 'rejected' || cause.code === 'untrusted')
         this.#trackRejection(send.request.api, address, cause)
       if (cause.code === 'rejected')
@@ -269,7 +274,7 @@ export class QuorumChannels {
   }
 
   #addressOf(to: Destination): QuorumAddress | undefined {
-    if (to.type === 'node') return to.endpoint
+    if (to.type === 'node') return this.#voters.addressOf(to.nodeId, to.endpoint)
     const addresses = [...this.#bootstrap, ...this.#options.voterEndpoints()]
     const address = addresses[this.#nextBootstrap % Math.max(1, addresses.length)]
     this.#nextBootstrap += 1

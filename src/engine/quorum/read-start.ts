@@ -3,6 +3,7 @@
  * snapshot and its log. `checkStart` verifies that this state is safe to join the quorum with.
  */
 import { epoch, offset, type ClusterId, type DirectoryId, type NodeId } from '../../base/id.ts'
+import { parseHostPort } from '../../base/listener-name.ts'
 import { seededRandom } from '../../base/random.ts'
 import { type Endpoint } from '../../core/api/endpoint.ts'
 import { type SnapshotId } from '../../core/api/quorum.ts'
@@ -58,6 +59,9 @@ export async function readStart(options: QuorumMember): Promise<StartState> {
     clusterId,
     local: { nodeId, directoryId },
     ...(controllerListener && { localEndpoint: controllerListener }),
+    listedAddresses: settings['controller.quorum.bootstrap.servers'].flatMap(
+      (text) => parseHostPort(text) ?? [],
+    ),
     ...(saved && { saved }),
     log,
     times: {

@@ -20,6 +20,7 @@ import {
   type ReplicaKey,
   type SnapshotId,
 } from '../../api/quorum.ts'
+import { AddressRecorder } from '../address-recorder.ts'
 import { type VoterChange } from '../event.ts'
 import { planHighWatermark } from '../high-watermark.ts'
 import { FetchPurgatory } from '../fetch-purgatory.ts'
@@ -80,6 +81,7 @@ export class Leader implements Role {
   readonly #purgatory = new FetchPurgatory()
   #announcements: readonly Announcement[] = []
   #replicas: readonly ReplicaProgress[] = []
+  readonly #addresses = new AddressRecorder()
   #change: PendingChange | undefined
   #addition: PendingAddition | undefined
 
@@ -112,11 +114,12 @@ export class Leader implements Role {
     }
     this.#state.timeouts.noteStableFor(nowMs - this.#electedAtMs)
     this.#commit(nowMs)
-    if (this.#state.highWatermark() > this.epochStartOffset)
-      this.#state.guard?.committedEpoch(this.#state.epoch())
+    const isActive = this.#state.highWatermark() > this.epochStartOffset
+    if (isActive) this.#state.guard?.committedEpoch(this.#state.epoch())
     this.#completeChange()
     const isRemoved = !this.#state.isVoter() && this.#state.isVoterSetCommitted()
     if (isRemoved) return this.resign()
+    if (isActive) this.#addresses.poll(this.#state, this.#replicas, nowMs)
     const log = { logEndOffset: this.#state.logEnd(), highWatermark: this.#state.highWatermark() }
     for (const fetch of this.#purgatory.takeSatisfied(log)) this.#completeFetch(fetch)
     for (const fetch of this.#purgatory.takeExpired(nowMs)) this.#completeFetch(fetch)
