@@ -7,7 +7,7 @@ import { type DescribedLogDir } from '../../core/api/log-directories.ts'
 import { type MetadataResponse } from '../../core/api/metadata.ts'
 import { type DescribeQuorumResponse } from '../../core/api/quorum.ts'
 import { superUserWarnings } from '../../core/controller/security/validate-acl.ts'
-import { hostIdOf } from '../../core/metadata/hosts.ts'
+import { countHosts, hostIdOf } from '../../core/metadata/hosts.ts'
 import { missingAudienceMessage } from '../../core/security/token-audience.ts'
 import { type DoctorView } from '../../core/web/views.ts'
 import { commandLine } from '../../base/command-line.ts'
@@ -53,7 +53,7 @@ export function checkCluster(info: ClusterInfo): readonly Finding[] {
     ...[disks, transactions],
   ]
     .map((check) => check(info))
-    .concat(checkDemotions(info.metadata.brokers))
+    .concat(noteSingleReplicas(info.metadata), checkDemotions(info.metadata.brokers))
     .concat(checkDuties(info.health, info.directories), checkSuperUsers(info), checkAudience(info))
     .concat(checkCertificates(info.health, info.healthOfFenced))
 }
@@ -98,6 +98,19 @@ function checksFailedByOutage(info: ClusterInfo): readonly string[] {
     ...Object.entries(explained).flatMap(([check, isExplained]) => (isExplained ? check : [])),
     ...dutiesFailedByOutage(info.health),
   ]
+}
+
+/** A note, because the operator may have chosen one replica. */
+function noteSingleReplicas({ brokers, topics }: ClusterInfo['metadata']): readonly Finding[] {
+  const hostCount = countHosts(brokers.filter(({ isDraining }) => isDraining !== true))
+  const names = topics
+    .filter(({ partitions }) => partitions.some((one) => one.replicas.length === 1))
+    .map(({ name }) => name)
+  const [first] = names
+  if (hostCount < 2 || first === undefined) return []
+  const command = `sluice topic alter ${first} --replication-factor ${Math.min(3, hostCount)}`
+  const message = `Topics with only one replica are unavailable while its broker is down: ${abbreviatedList(names)}. To add replicas: ${command}`
+  return [note('replication-factor', message)]
 }
 
 function checkAudience({ withoutAudience = [] }: ClusterInfo): readonly Finding[] {

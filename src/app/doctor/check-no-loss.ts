@@ -60,8 +60,8 @@ const replicas: Check = ({ topic, replicaCount: count }) => {
   const check = 'replication-factor'
   if (count >= 3) return ok(check, `Topic ${topic} has ${count} replicas per partition.`)
   const where = count === 1 ? '1 replica' : `${count} replicas`
-  const advice = `recreate it with --replication-factor 3 and copy its records`
-  return bad(check, `Topic ${topic} has a partition with only ${where}: ${advice}.`)
+  const advice = `sluice topic alter ${topic} --replication-factor 3`
+  return bad(check, `Topic ${topic} has a partition with only ${where}. To add replicas: ${advice}`)
 }
 
 const minInSync: Check = ({ topic, replicaCount, config }) => {

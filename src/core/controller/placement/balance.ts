@@ -5,8 +5,8 @@
  *     2. While one broker has at least two replicas more than another, move one.
  *     3. Reorder replicas to balance preferred leaders, which moves no data.
  *
- * A partition keeps its replication factor, and never ends up on fewer racks or hosts than before. Used by
- * `sluice reassign` and `sluice broker drain`.
+ * A partition keeps its replication factor, and never ends up on fewer racks or hosts than before, unless the caller asks
+ * for fewer replicas. Used by `sluice reassign`, `sluice broker drain` and `sluice topic alter`.
  */
 import { present } from '../../../base/assert.ts'
 import { hostIdOf, type HostedBroker, ranksOf } from '../../metadata/hosts.ts'
@@ -42,10 +42,26 @@ export function planBalanceMoves(input: BalanceInput): readonly PlacedReplicas[]
   return layout.changed()
 }
 
-/** Like `planBalanceMoves`, but only moves the replicas of unlisted brokers. */
-export function planDrainMoves(input: BalanceInput): readonly PlacedReplicas[] | undefined {
+/**
+ * Like `planBalanceMoves`, but only moves the replicas of unlisted brokers. With `mayDrop`, a replica that has no broker
+ * to go to is removed, unless it is the last.
+ */
+export function planDrainMoves(
+  input: BalanceInput,
+  mayDrop = false,
+): readonly PlacedReplicas[] | undefined {
   const layout = new Layout(input)
-  return layout.drainUnlisted() ? layout.changed() : undefined
+  return layout.drainUnlisted(mayDrop) ? layout.changed() : undefined
+}
+
+/** Gives each partition of a topic `factor` replicas. Returns undefined if there are too few hosts. */
+export function planFactorMoves(
+  input: BalanceInput,
+  topic: string,
+  factor: number,
+): readonly PlacedReplicas[] | undefined {
+  const layout = new Layout(input)
+  return layout.resize(topic, factor) ? layout.changed() : undefined
 }
 
 interface PlannedPartition {
@@ -89,15 +105,29 @@ class Layout {
   }
 
   /** Moves all replicas off unlisted brokers. Returns false if a replica has no broker to go to. */
-  drainUnlisted(): boolean {
+  drainUnlisted(mayDrop = false): boolean {
     for (const placed of this.#placed)
       for (const from of placed.replicas) {
         if (this.#staying.has(from)) continue
         const free = this.#byLoad().filter(({ id }) => this.#isFree(placed, from, id))
         const to = free.find(({ id }) => this.#mayMove(placed, from, id, true)) ?? free[0]
-        if (to === undefined) return false
-        this.#move(placed, from, to.id)
+        if (to !== undefined) this.#move(placed, from, to.id)
+        else if (mayDrop && placed.replicas.length > 1) this.#drop(placed, from)
+        else return false
       }
+    return true
+  }
+
+  resize(topic: string, factor: number): boolean {
+    for (const placed of this.#placed.filter((one) => one.topic === topic)) {
+      while (placed.replicas.length > factor) this.#drop(placed, this.#bestToDrop(placed))
+      while (placed.replicas.length < factor) {
+        const to = this.#bestToAdd(placed)
+        if (to === undefined) return false
+        placed.replicas = [...placed.replicas, to]
+        this.#put(placed, to)
+      }
+    }
     return true
   }
 
@@ -127,7 +157,7 @@ class Layout {
 
   changed(): readonly PlacedReplicas[] {
     return this.#placed
-      .filter(({ before, replicas }) => replicas.some((id, at) => id !== before.replicas[at]))
+      .filter(({ before, replicas }) => replicas.join() !== before.replicas.join())
       .map(({ before, replicas }) => ({ ...before, replicas }))
   }
 
@@ -164,8 +194,43 @@ class Layout {
     return best?.placed
   }
 
+  /** Prefers a broker that takes no replicas, then one that shares its rack, then one with many of the topic's. */
+  #bestToDrop(placed: PlannedPartition): number {
+    const scoreOf = (id: number): number =>
+      (this.#brokers.some((one) => one.id === id) ? 0 : 4e9) +
+      (this.#sharesRack(placed, id) ? 2e9 : 0) +
+      this.#topicCountOf(placed, id)
+    // The sort is stable, so the preferred leader goes last among equals.
+    const [best] = placed.replicas.toReversed().toSorted((a, b) => scoreOf(b) - scoreOf(a))
+    return present(best, 'a replica')
+  }
+
+  /** Prefers an unused rack, then a broker with few of the topic's replicas, then one with few in all. */
+  #bestToAdd(placed: PlannedPartition): number | undefined {
+    const costOf = ({ id }: BalanceBroker): number =>
+      (this.#sharesRack(placed, id) ? 2e9 : 0) + this.#topicCountOf(placed, id)
+    const free = this.#byLoad().filter(({ id }) => this.#isFree(placed, undefined, id))
+    return free.toSorted((left, right) => costOf(left) - costOf(right))[0]?.id
+  }
+
+  #sharesRack({ replicas }: PlannedPartition, id: number): boolean {
+    return replicas.some((other) => other !== id && this.#racks.get(other) === this.#racks.get(id))
+  }
+
+  #drop(
+    placed: PlannedPartition,
+    from: number,
+    replicas = placed.replicas.filter((id) => id !== from),
+  ): void {
+    this.#countLeader(placed.replicas[0], -1)
+    this.#partitionsByBroker.get(from)?.delete(placed)
+    this.#countTopic(placed, from, -1)
+    placed.replicas = replicas
+    this.#countLeader(placed.replicas[0], 1)
+  }
+
   /** Whether the host of `to` has no replica of the partition, ignoring the one on `from`. */
-  #isFree({ replicas }: PlannedPartition, from: number, to: number): boolean {
+  #isFree({ replicas }: PlannedPartition, from: number | undefined, to: number): boolean {
     const hostId = this.#hosts.get(to)
     return replicas.every((id) => id === from || this.#hosts.get(id) !== hostId)
   }
@@ -181,12 +246,9 @@ class Layout {
   }
 
   #move(placed: PlannedPartition, from: number, to: number): void {
-    this.#countLeader(placed.replicas[0], -1)
-    this.#partitionsByBroker.get(from)?.delete(placed)
-    this.#countTopic(placed, from, -1)
-    placed.replicas = placed.replicas.map((id) => (id === from ? to : id))
+    const replicas = placed.replicas.map((id) => (id === from ? to : id))
+    this.#drop(placed, from, replicas)
     this.#put(placed, to)
-    this.#countLeader(placed.replicas[0], 1)
   }
 
   /**

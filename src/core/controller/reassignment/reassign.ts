@@ -18,12 +18,14 @@ import { supportsReassignment } from '../../metadata/features.ts'
 import { type MetadataImage, type PartitionRegistration } from '../../metadata/image/image.ts'
 import { isReassigning, originalReplicas } from '../../metadata/image/reassignment.ts'
 import { type PartitionChangeRecord } from '../../metadata/records/partition.ts'
+import { type TopicTargetFactorRecord } from '../../metadata/records/topic.ts'
 import { decided } from '../../state-machine/state-machine.ts'
 import { type ClusterView, type Decision } from '../decision.ts'
 import { DirectoryPlacement } from '../placement/directories.ts'
 import { registrationAt, type ImagePartition } from '../replication/eligibility.ts'
 import { partitionsWhere } from '../replication/partitions.ts'
 import { planChange } from '../replication/plan-change.ts'
+import { planTargetFactor } from '../topics/target-factor.ts'
 import { type Assignment } from './completion.ts'
 
 type RequestedReassignment = AlterReassignmentsRequest['partitions'][number]
@@ -42,8 +44,7 @@ export function decideAlterReassignments(
   const directories = new DirectoryPlacement(view.image)
   const seen = new Set<string>()
   const records: PartitionChangeRecord[] = []
-  /** Topics for which the operator lowers the replication factor, so that they must not grow again. */
-  const resized = new Set<TopicId>()
+  const factors = new Map<TopicId, TopicTargetFactorRecord>()
   const partitions = reassignments.map((reassignment): ReassignmentResult => {
     const { topic, partition } = reassignment
     const name = `${topic}-${partition}`
@@ -53,19 +54,18 @@ export function decideAlterReassignments(
     seen.add(name)
     if ('code' in outcome)
       return { topic, partition, error: { code: outcome.code, message: outcome.message } }
-    const change = planChange(view, outcome.imagePartition, { assignment: outcome.assignment })
+    const { imagePartition, assignment } = outcome
+    const before = originalReplicas(registrationAt(imagePartition)).length
+    const after = reassignment.replicas?.length ?? before
+    const factor = planTargetFactor(view, imagePartition.topic, { before, after })
+    if (factor !== undefined && 'code' in factor)
+      return { topic, partition, error: { code: factor.code, message: factor.message } }
+    if (factor !== undefined) factors.set(factor.topicId, factor)
+    const change = planChange(view, imagePartition, { assignment })
     if (change !== undefined) records.push(change)
-    const { id, targetFactor } = outcome.imagePartition.topic
-    const count = originalReplicas(registrationAt(outcome.imagePartition)).length
-    if (targetFactor !== undefined && (reassignment.replicas?.length ?? count) < count)
-      resized.add(id)
     return { topic, partition }
   })
-  const cleared = Array.from(
-    resized,
-    (topicId) => ({ type: 'topic-target-factor', topicId }) as const,
-  )
-  return decided([...records, ...cleared], { partitions })
+  return decided([...records, ...factors.values()], { partitions })
 }
 
 /** Lists the reassignments in progress. */

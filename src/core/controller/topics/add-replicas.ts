@@ -8,13 +8,6 @@
  * 1 for two replicas and 2 for three, and that many are already in sync.
  */
 import { type DirectoryId, type NodeId, partitionIndex } from '../../../base/id.ts'
-import {
-  offsetsTopic,
-  scheduledTopic,
-  shareStateTopic,
-  transactionsTopic,
-} from '../../api/internal-topics.ts'
-import { type Settings } from '../../config/settings.ts'
 import { supportsReassignment } from '../../metadata/features.ts'
 import {
   type BrokerRegistration,
@@ -30,16 +23,7 @@ import { DirectoryPlacement } from '../placement/directories.ts'
 import { isActive } from '../replication/eligibility.ts'
 import { type SoftState } from '../soft-state.ts'
 import { brokersToPlaceOn } from './assignment.ts'
-import { schemasTopic } from '../../api/schemas.ts'
-import { takeoverOf } from '../../metadata/schemas-topic.ts'
-
-const factorKeys = {
-  [offsetsTopic]: 'offsets.topic.replication.factor',
-  [shareStateTopic]: 'share.coordinator.state.topic.replication.factor',
-  [transactionsTopic]: 'transaction.state.log.replication.factor',
-  [schemasTopic]: 'offsets.topic.replication.factor',
-  [scheduledTopic]: 'scheduled.topic.replication.factor',
-} as const satisfies Readonly<Record<string, keyof Settings>>
+import { configuredFactorOf, targetFactorOf } from './target-factor.ts'
 
 /** Limits one batch of the metadata log. Later checks continue with the other topics. */
 const recordCountMax = 1000
@@ -49,23 +33,18 @@ export function decideAddReplicas(
   view: ClusterView,
   { isStable }: Pick<SoftState, 'isStable'>,
 ): Decision<{ readonly addedCount: number; readonly isWaiting: boolean }> {
-  const { image, nodeConfig } = view
+  const { image } = view
   const directories = new DirectoryPlacement(image)
   const active = brokersToPlaceOn(image).filter(isActive)
   const brokers = active
     .filter(({ id }) => isStable(id))
     .toSorted((left, right) => left.id - right.id)
-  const internal = Object.entries(factorKeys).flatMap(([name, key]) => {
-    const id = image.topicIds.get(name)
-    const topic = id === undefined ? undefined : image.topics.get(id)
-    if (topic === undefined || (name === schemasTopic && takeoverOf(image) === undefined)) return []
-    return [{ ...topic, targetFactor: nodeConfig.settings[key] }]
-  })
-  const others = [...image.topics.values()].filter(({ name }) => !Object.hasOwn(factorKeys, name))
+  const topics = [...image.topics.values()]
+  const isInternal = (topic: TopicImage): boolean => configuredFactorOf(view, topic) !== undefined
   const by = { image, brokers, directories, isReassignment: supportsReassignment(image) }
   const records: PartitionChangeRecord[] = []
-  for (const topic of [...internal, ...others]) {
-    const replicationFactor = topic.targetFactor ?? 0
+  for (const topic of [...topics.filter(isInternal), ...topics.filter((one) => !isInternal(one))]) {
+    const replicationFactor = targetFactorOf(view, topic) ?? 0
     if (topic.partitions.some(({ replicas }) => replicas.length < replicationFactor))
       records.push(...grow(topic, { ...by, replicationFactor }))
     if (records.length >= recordCountMax) break

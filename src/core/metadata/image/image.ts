@@ -99,7 +99,7 @@ export interface TopicImage {
   readonly id: TopicId
   readonly name: string
   readonly partitions: readonly PartitionRegistration[]
-  /** The replication factor to grow to as hosts join, if the topic took the default while the cluster was too small. */
+  /** The replication factor to grow to as hosts join (`controller/topics/target-factor.ts`). */
   readonly targetFactor?: number
 }
 

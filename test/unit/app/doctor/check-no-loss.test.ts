@@ -53,7 +53,7 @@ test.each<[string, NoLossInfo, string, RegExp]>([
     'a replication factor of 2',
     { ...withSetting('min.insync.replicas', '2'), replicaCount: 2 },
     'replication-factor',
-    /only 2 replicas: recreate it with --replication-factor 3/,
+    /only 2 replicas. To add replicas: sluice topic alter \w+ --replication-factor 3/,
   ],
   [
     'an out-of-sync replica',

@@ -23,9 +23,14 @@ import { parseInteger } from '../../../operations/integers.ts'
 interface DrainOptions {
   readonly wait: boolean
   readonly throttle?: string
+  readonly fewerReplicas?: boolean
 }
 
 const cordonKey = 'cordoned.log.dirs'
+const fewerReplicasOption = [
+  '--fewer-replicas',
+  'remove the replicas that no other broker can take; topics regain them when brokers join',
+] as const
 
 export function addDrainCommands(broker: Command): void {
   broker
@@ -33,6 +38,7 @@ export function addDrainCommands(broker: Command): void {
     .description('Move all replicas off a broker, and assign it no new ones')
     .option('--no-wait', 'do not wait until the broker is empty')
     .option(...throttleOption)
+    .option(...fewerReplicasOption)
     .action(drain)
   broker
     .command('undrain <id>')
@@ -42,6 +48,7 @@ export function addDrainCommands(broker: Command): void {
     .command('decommission <id>')
     .description('Drain a broker, wait until it stops, and unregister it')
     .option(...throttleOption)
+    .option(...fewerReplicasOption)
     .action(decommission)
 }
 
@@ -50,7 +57,7 @@ async function drain(id: string, options: DrainOptions, command: Command): Promi
   const broker = parseInteger(id, { what: 'sluice broker drain' })
   const rate = options.throttle === undefined ? undefined : throttleRate(options.throttle)
   await withClient(shell, async (client) => {
-    const leftCount = await drainBroker(shell, client, { broker, wait: options.wait, rate })
+    const leftCount = await drainBroker(shell, client, { ...options, broker, rate })
     const text =
       leftCount === 0
         ? `Broker ${broker} is drained: it has no replicas and gets no new ones.`
@@ -72,7 +79,7 @@ async function undrain(id: string, _: object, command: Command): Promise<void> {
 
 async function decommission(
   id: string,
-  options: Pick<DrainOptions, 'throttle'>,
+  options: Omit<DrainOptions, 'wait'>,
   command: Command,
 ): Promise<void> {
   const shell = Shell.of(command)
@@ -80,7 +87,8 @@ async function decommission(
   const rate = options.throttle === undefined ? undefined : throttleRate(options.throttle)
   const voterIds = await withClient(shell, async (client) => {
     const stop = howToStop((await client.admin.describeCluster()).brokers, broker)
-    await drainBroker(shell, client, { broker, wait: true, rate })
+    await requireQuorumWithout(client, broker)
+    await drainBroker(shell, client, { ...options, broker, wait: true, rate })
     const sinceMs = performance.now()
     const { brokers } = await client.admin.describeCluster()
     const brokerIds = brokersSelectedBy(brokers, broker)
@@ -102,6 +110,16 @@ async function decommission(
     shell.note(
       `Node ${id} is still a voter of the metadata quorum. To remove it: sluice quorum remove-voter ${id}`,
     )
+}
+
+/** The command tells the operator to stop the node, which a quorum of two voters does not survive. */
+async function requireQuorumWithout({ admin }: Client, id: number): Promise<void> {
+  const { voters } = await admin.describeQuorum()
+  if (voters.length !== 2 || !voters.some(({ nodeId }) => nodeId === id)) return
+  throw new CommandError(
+    'FAILED',
+    `Node ${id} is one of two voters, so the metadata quorum would stop with it. First run: sluice quorum remove-voter ${id}`,
+  )
 }
 
 /**
@@ -138,12 +156,13 @@ export async function drainBroker(
   options: {
     readonly broker: number
     readonly wait: boolean
+    readonly fewerReplicas?: boolean
     /** The throttle to set first. Null removes the throttle, and undefined leaves it unchanged. */
     readonly rate: number | null | undefined
   },
 ): Promise<number> {
   const { admin } = client
-  const { broker, wait, rate } = options
+  const { broker, wait, rate, fewerReplicas } = options
   const before = await admin.describeCluster({ topics: 'all' })
   const ids = before.brokers.map((one) => one.id)
   if (!ids.some((one) => one === broker))
@@ -153,7 +172,7 @@ export async function drainBroker(
     )
   const brokerIds = brokersSelectedBy(before.brokers, broker)
   // This throws if the replicas have no possible target, before any broker is cordoned.
-  const planned = planDrain(before, brokerIds)
+  const planned = planDrain(before, brokerIds, fewerReplicas)
   noteBlockingBrokers(shell, before, [...planned, ...reassignmentsOff(before, brokerIds)])
   if (rate !== undefined) await setThrottle(shell, client, rate)
   await setCordon(client, brokerIds, '*')
@@ -162,7 +181,10 @@ export async function drainBroker(
   const totalCount = countPartitionsOn(before, brokerIds)
   for (;;) {
     const cluster = await admin.describeCluster({ topics: 'all' })
-    const [rejected] = await startPlannedReassignments(client, planDrain(cluster, brokerIds))
+    const [rejected] = await startPlannedReassignments(
+      client,
+      planDrain(cluster, brokerIds, fewerReplicas),
+    )
     if (rejected !== undefined) throw new CommandError('FAILED', rejected.message)
     const leftCount = countPartitionsOn(cluster, brokerIds)
     // Metadata that does not show the cordon yet may also lack the newest topic.

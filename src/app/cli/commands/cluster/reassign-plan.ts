@@ -5,6 +5,7 @@ import { type MetadataResponse } from '../../../../core/api/metadata.ts'
 import {
   planBalanceMoves,
   planDrainMoves,
+  planFactorMoves,
   type PlacedReplicas,
 } from '../../../../core/controller/placement/balance.ts'
 import { countHosts } from '../../../../core/metadata/hosts.ts'
@@ -77,20 +78,45 @@ export async function planBalance({ admin }: Client, options: PlanOptions): Prom
   }
 }
 
-/** The reassignments that move all replicas off the brokers in `from`, and nothing else. */
+/** The reassignments that move all replicas off the brokers in `from`, and nothing else. See `planDrainMoves` for `mayDrop`. */
 export function planDrain(
   cluster: MetadataResponse,
   from: readonly number[],
+  mayDrop = false,
 ): readonly PlacedReplicas[] {
   const partitions = assignmentsOf(cluster, undefined)
   const others = cluster.brokers.filter(({ id }) => !from.includes(id))
   const brokers = others.filter(({ isFenced, isDraining }) => !isFenced && isDraining !== true)
   // Replicas on other draining brokers stay where they are: the drain of that broker moves them.
   const resting = others.filter((broker) => !brokers.includes(broker))
-  const moves = planDrainMoves({ brokers, resting, partitions })
-  if (moves === undefined)
-    throw tooFewBrokersError(partitions, brokers, brokersDown({ brokers: others }))
-  return moves
+  const moves = planDrainMoves({ brokers, resting, partitions }, mayDrop)
+  if (moves !== undefined) return moves
+  const { message } = tooFewBrokersError(partitions, brokers, brokersDown({ brokers: others }))
+  const hint = brokers.length > 0 ? ' To continue with fewer replicas, add --fewer-replicas.' : ''
+  throw new CommandError('FAILED', message + hint)
+}
+
+/** The reassignments that give each partition of a topic `factor` replicas. */
+export function planFactor(
+  cluster: MetadataResponse,
+  topic: string,
+  factor: number,
+): readonly PlacedReplicas[] {
+  if (!cluster.topics.some(({ name }) => name === topic))
+    throw new CommandError('FAILED', `Topic ${topic} does not exist.`)
+  const brokers = cluster.brokers.filter(
+    ({ isFenced, isDraining }) => !isFenced && isDraining !== true,
+  )
+  const resting = cluster.brokers.filter((broker) => !brokers.includes(broker))
+  const partitions = assignmentsOf(cluster, undefined)
+  const moves = planFactorMoves({ brokers, resting, partitions }, topic, factor)
+  if (moves !== undefined) return moves
+  const down = brokersDown(cluster)
+  const advice = down.length > 0 ? `${areDown(down)}: restart the stopped brokers, or add` : 'Add'
+  throw new CommandError(
+    'FAILED',
+    `${factor} replicas of ${topic} need ${factor} hosts, but only ${countHosts(brokers)} can take replicas. ${advice} a broker.`,
+  )
 }
 
 /** Brokers that are down but not draining keep their replicas. */

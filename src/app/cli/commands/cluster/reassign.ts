@@ -215,10 +215,10 @@ export async function waitForNextPoll(
 }
 
 /** Resolves once none of the partitions is being reassigned. */
-async function waitForReassignments(
+export async function waitForReassignments(
   shell: Shell,
   { admin }: Client,
-  moves: readonly NewReassignment[],
+  moves: readonly Pick<NewReassignment, 'topic' | 'partition'>[],
 ): Promise<void> {
   shell.catchInterrupt()
   const sinceMs = performance.now()

@@ -24,9 +24,11 @@ import { parsePosition } from '../../../operations/positions.ts'
 import { DeletionGuard, type GuardOptions, yesOption } from '../../deletion-guard.ts'
 import { RecordCounter } from '../../../operations/record-loss.ts'
 import { counted } from '../../../../base/counted.ts'
+import { changeReplicationFactor } from './topic-replicas.ts'
 
 /** Maximum number of topics that are described concurrently. */
 const concurrencyMax = 16
+
 /** A deletion does not wait longer for the number of its records. */
 const countingMsMax = 3000
 
@@ -45,6 +47,7 @@ Examples:
   sluice topic list
   sluice topic describe orders --json
   sluice topic alter orders --partitions 12
+  sluice topic alter orders --replication-factor 3
   sluice topic delete orders
   sluice topic delete-records orders --before 2026-11-23T08:00:00Z
   sluice topic delete-records orders --partition 0 --before 1000`
@@ -81,8 +84,9 @@ export function addCommand(program: Command): void {
     .action(describe)
   topic
     .command('alter <name>')
-    .description('Add partitions or change settings')
+    .description('Add partitions, or change the replication factor or settings')
     .option('--partitions <n>', 'new total number of partitions')
+    .option('--replication-factor <n>', 'new number of replicas; waits until they are in sync')
     .option('--force', 'add partitions although keys then miss their records, state or jobs')
     .option('--config <key=value>', 'topic setting (repeatable)', collect)
     .option(...yesOption)
@@ -241,21 +245,29 @@ function topicJson(topic: TopicDetail, options: DescribeOptions): PrintedTopic {
 
 async function alter(
   name: string,
-  options: GuardOptions & { partitions?: string; config?: readonly string[]; force?: boolean },
+  options: GuardOptions & Omit<CreateOptions, 'ifNotExists'> & { readonly force?: boolean },
   command: Command,
 ): Promise<void> {
   const shell = Shell.of(command)
-  const { partitions, config = [], force } = options
-  if (partitions === undefined && config.length === 0)
-    throw new CommandError('USAGE', 'Specify what to change: --partitions N or --config key=value.')
+  const { partitions, replicationFactor, config = [], force } = options
+  if ((partitions ?? replicationFactor) === undefined && config.length === 0)
+    throw new CommandError(
+      'USAGE',
+      'Specify what to change: --partitions N, --replication-factor N or --config key=value.',
+    )
   const settings = Object.fromEntries(config.map(parseKeyValue))
   const partitionCount = partitions === undefined ? undefined : count(partitions, '--partitions')
+  const factor =
+    replicationFactor === undefined
+      ? undefined
+      : parseInteger(replicationFactor, { what: '--replication-factor', min: 1, max: 0x7fff })
   await withClient(shell, async (client) => {
     const { admin } = client
     // Partitions are added last, because that could not be undone if a setting were rejected.
     if (config.length > 0)
       await new DeletionGuard(shell, options).alterConfig(client, { type: 'topic', name }, settings)
     printConfigWarnings(shell, 'topic', settings)
+    if (factor !== undefined) await changeReplicationFactor(shell, client, { topic: name, factor })
     if (partitionCount === undefined) return
     await admin.createPartitions(name, partitionCount, { force })
     // @warning requested: `topic alter --partitions` names the Streams applications that read the topic. One with state stops, which needs `--force`.
