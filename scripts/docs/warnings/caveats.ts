@@ -166,9 +166,9 @@ export const caveats: readonly Caveat[] = [
     'A node that crashes may not have stored the audit records of its last 5 s.',
   ),
   caveat(
-    'known-fault',
-    /can lack committed (metadata|records)/,
-    'If disks are restored from copies while another node is down, an election can lose committed metadata or records.',
+    'hardware',
+    /can lack committed (metadata|records)|Lost change|discard the lost metadata/,
+    'If disks are restored from copies while another node is down, that node keeps what the others lack, and a command brings it back.',
   ),
   caveat(
     'stops',

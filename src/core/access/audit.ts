@@ -6,7 +6,8 @@ import { type TopicId } from '../../base/id.ts'
 import { type ApiName, type Apis } from '../api/apis.ts'
 import { type ItemError, type Outcome } from '../api/error-code.ts'
 import { type Authorizer, resourceTypeOfDenial } from './authorizer.ts'
-import { type AuditedChange, changesOf, formatAcl, onTopic } from './changes.ts'
+import { formatAcl } from '../security/acl.ts'
+import { type AuditedChange, changesOf, onTopic } from './changes.ts'
 
 /** One administrative change or one denied access. */
 export interface AuditEvent {

@@ -10,7 +10,7 @@ import { partitionKeyOf } from '../api/entry-limits.ts'
 import { type MutatingApi } from '../api/operations.ts'
 import { scheduleIdOf } from '../api/scheduled.ts'
 import { topicOfTable } from '../api/tables.ts'
-import { type Acl, type RequestOperation, clusterName, type Resource } from '../security/acl.ts'
+import { formatAcl, type RequestOperation, clusterName, type Resource } from '../security/acl.ts'
 import { topicOfSubject } from './guards/schemas.ts'
 import { tableActionOperations } from './guards/tables.ts'
 
@@ -295,6 +295,10 @@ const changesByApi: { readonly [A in MutatingApi]: ChangesOf<A> } = {
   ],
   'update-features': ({ request: { updates, validateOnly } }) =>
     (validateOnly ? [] : updates).map(({ name, level }) => onCluster('alter', `${name}=${level}`)),
+  'restore-metadata': ({ request, response }) =>
+    (request.validateOnly ? [] : response.restored).map((change) =>
+      onCluster('alter', `restored: ${change}`),
+    ),
   'create-acls': ({ request, response }) =>
     succeeded(request.acls, response.results).map((acl) =>
       onCluster('alter', `added: ${formatAcl(acl)}`),
@@ -341,11 +345,4 @@ export function changesOf<A extends ApiName>(
 ): readonly AuditedChange[] {
   const rows: { readonly [B in ApiName]?: ChangesOf<B> } = changesByApi
   return rows[api]?.(completed) ?? []
-}
-
-/** Formats an ACL, such as `User:ann allow read topic orders`. */
-export function formatAcl({ principal, permission, operation, host, ...pattern }: Acl): string {
-  const name = pattern.patternType === 'prefixed' ? `${pattern.name}*` : pattern.name
-  const from = host === '*' ? '' : ` from ${host}`
-  return `${principal} ${permission} ${operation} ${pattern.resourceType} ${name}${from}`
 }

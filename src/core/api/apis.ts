@@ -93,6 +93,7 @@ import { type Kind, type Value } from './shape.ts'
 import { schemaApis } from './schemas.ts'
 import { tableApis } from './tables.ts'
 import { demoteBroker, probeBroker, reportHealth } from './demotion.ts'
+import { restoreMetadata } from './restore-metadata.ts'
 import { describeClients } from './clients.ts'
 
 export const apis = {
@@ -155,6 +156,7 @@ export const apis = {
   'list-reassignments': listReassignments,
   'describe-features': describeFeatures,
   'update-features': updateFeatures,
+  'restore-metadata': restoreMetadata,
   'init-producer-id': initProducerId,
   'allocate-producer-ids': allocateProducerIds,
   'describe-log-dirs': describeLogDirs,

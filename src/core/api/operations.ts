@@ -181,6 +181,12 @@ const operations = {
     viaBrokers: true,
     isIdempotent: true,
   },
+  'restore-metadata': {
+    service: 'Cluster',
+    handledBy: 'active-controller',
+    viaBrokers: true,
+    isIdempotent: true,
+  },
   'update-features': {
     service: 'Cluster',
     handledBy: 'active-controller',

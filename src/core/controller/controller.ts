@@ -20,6 +20,8 @@ import { type ClusterView, type Decision } from './decision.ts'
 import { decideElectLeaders, decideRebalance } from './election/elect-leaders.ts'
 import { decideBootstrap } from './feature/bootstrap.ts'
 import { decideUpdateFeatures } from './feature/update.ts'
+import { decideRestoreMetadata } from './lost-metadata/restore.ts'
+import { decideSkipIdentifiers } from './lost-metadata/skip-identifiers.ts'
 import { decideAllocateProducerIds } from './producer-ids/allocate.ts'
 import { decideAlterMirror, decideNoteCopies } from './mirrors/alter.ts'
 import { decideSyncMirror } from './mirrors/sync.ts'
@@ -66,6 +68,7 @@ const deciders: Deciders = {
   'demote-broker': decideDemoteBroker,
   'report-health': (_, report, context) => decided([], context.reportHealth(report)),
   'update-features': decideUpdateFeatures,
+  'restore-metadata': decideRestoreMetadata,
   'describe-acls': decideDescribeAcls,
   'create-acls': decideCreateAcls,
   'delete-acls': decideDeleteAcls,
@@ -133,6 +136,11 @@ export class Controller {
   /** Decides the bootstrap records of a new cluster. */
   decideBootstrap(first: readonly MetadataRecord[]): ReturnType<typeof decideBootstrap> {
     return decideBootstrap(this.#view(), first)
+  }
+
+  /** Decides to skip the epochs and producer IDs that lost metadata may have used. */
+  decideSkipIdentifiers(): ReturnType<typeof decideSkipIdentifiers> {
+    return decideSkipIdentifiers(this.#view())
   }
 
   /** Applies records that were appended at `at`. This is the only method that changes the image. */

@@ -18,6 +18,8 @@ export interface QuorumCheckpoint {
   readonly unconfirmedElections?: readonly UnconfirmedElection[]
   /** The end of the entries that were both committed and on this disk. */
   readonly committed?: EpochEnd | undefined
+  /** Set if the node stopped because a leader lacked some of those. That leader's log has its own entries from here on. */
+  readonly forkedAt?: EpochEnd
 }
 
 interface GuardOptions {
@@ -172,20 +174,20 @@ export class RollbackGuard {
     if (newer.length > 0) this.#elections = [...this.#elections, ...newer].slice(-electionCountMax)
   }
 
-  /** Whether a fetch response shows that its leader lacks entries that this node knew to be committed. */
-  wouldLoseCommitted(
+  /** Where the leader's log leaves this node's, if the response shows that it lacks entries that were committed. */
+  forkIn(
     { diverging, unconfirmedElections = [] }: QuorumFetchResult,
     committed: EpochEnd | undefined,
-  ): boolean {
-    if (committed === undefined) return false
+  ): EpochEnd | undefined {
+    if (committed === undefined) return undefined
     // A delayed response may diverge from entries that were committed after it was sent.
     const { epoch: firstEpoch = 0, endOffset: firstEnd = 0 } = this.#committedAtStart ?? {}
     if (diverging !== undefined && (diverging.epoch < firstEpoch || diverging.endOffset < firstEnd))
-      return true
-    return unconfirmedElections.some(
-      ({ epoch, lastEpoch, lastOffset }) =>
-        epoch > committed.epoch && isBefore({ epoch: lastEpoch, endOffset: lastOffset }, committed),
-    )
+      return diverging
+    return unconfirmedElections
+      .filter(({ epoch }) => epoch > committed.epoch)
+      .map(({ lastEpoch, lastOffset }) => ({ epoch: lastEpoch, endOffset: lastOffset }))
+      .find((end) => isBefore(end, committed))
   }
 
   /** False if a log with this end lacks committed entries that this node's broker has applied. */

@@ -131,3 +131,10 @@ export function aclKey(acl: Acl): string {
   const { resourceType, patternType, name, principal, host, operation, permission } = acl
   return JSON.stringify([resourceType, patternType, name, principal, host, operation, permission])
 }
+
+/** Formats an ACL, such as `User:ann allow read topic orders`. */
+export function formatAcl({ principal, permission, operation, host, ...pattern }: Acl): string {
+  const name = pattern.patternType === 'prefixed' ? `${pattern.name}*` : pattern.name
+  const from = host === '*' ? '' : ` from ${host}`
+  return `${principal} ${permission} ${operation} ${pattern.resourceType} ${name}${from}`
+}

@@ -8,6 +8,7 @@ import { reject, type Rejection } from '../../core/api/error-code.ts'
 import { type DescribeQuorumResponse } from '../../core/api/quorum.ts'
 import { type Notifier } from '../runtime/notifier.ts'
 import { type LeaderLog } from '../state-machine/leader-log.ts'
+import { type QuorumCheckpointer } from '../quorum/quorum-checkpointer.ts'
 import { notController } from './not-controller.ts'
 
 /** The metadata log, as the controller sees it. */
@@ -21,6 +22,7 @@ export interface ControllerLog {
   }
   /** The epoch in which this node may act as the controller, and the offset that its image must reach first. */
   readonly activeSince: () => { readonly epoch: Epoch; readonly offset: Offset } | undefined
+  readonly checkpointer: Pick<QuorumCheckpointer, 'isUnconfirmed'>
   /** Steps down as leader. Resolves once `activeSince()` is undefined. */
   readonly resign: () => Promise<void>
   /** The voters and observers. Undefined unless this node leads. */

@@ -244,6 +244,10 @@ export class ControllerRuntime {
       detector,
       lifecycle,
     })
+    if (quorum.checkpointer.isUnconfirmed(epoch))
+      lifecycle.spawn('controller-skip', async () => {
+        await term.perform(() => controller.decideSkipIdentifiers())
+      })
     this.#lifecycle.spawn('controller-bootstrap', async () => {
       await term.perform(() => controller.decideBootstrap(this.#options.firstRecords))
     })

@@ -26,19 +26,15 @@ import { recoveryEpoch, recoveryOffset } from '../../core/raft/recovery.ts'
 import { VoterSet } from '../../core/raft/voter-set.ts'
 import { encodeBatch } from '../../core/record/batch-writer.ts'
 import { encodeControlRecord } from '../../core/record/control-record.ts'
-import { type Ports } from '../ports/ports.ts'
-import { CommittedLog } from '../quorum/committed-log.ts'
-import { loadMetadata } from '../quorum/metadata-loader.ts'
-import { MetadataPublisher } from '../quorum/metadata-publisher.ts'
 import { readStart } from '../quorum/read-start.ts'
 import { SnapshotFiles } from '../quorum/snapshot-files.ts'
 import { ElectionStore } from '../storage/election-store.ts'
-import { LogDirectory } from '../storage/log-directory.ts'
+import { type LogDirectory } from '../storage/log-directory.ts'
 import { type PartitionLog } from '../storage/partition-log.ts'
-import { metadataStorageSettings } from '../storage/storage-settings.ts'
-import { checkDirectory, faultsAsFailures, pathsOf } from './directories.ts'
+import { checkDirectory, pathsOf } from './directories.ts'
 import { planListeners, rolesOf } from './listeners/listener-plan.ts'
 import { StartFailure } from './start-failure.ts'
+import { imageAt, type StoppedNodePorts, withMetadataDirectory } from './stopped-metadata.ts'
 
 /** Describes the surviving controller's metadata log. */
 export interface SurvivingLog extends DataLoss {
@@ -55,7 +51,7 @@ export interface SurvivingLog extends DataLoss {
 }
 
 export interface RecoverQuorumOptions {
-  readonly ports: Pick<Ports, 'clock' | 'entropy' | 'files' | 'stores' | 'telemetry'>
+  readonly ports: StoppedNodePorts
   readonly settings: Settings
   /** The nodes whose log directories are lost. Defaults to the other voters. */
   readonly lostBrokers?: readonly number[]
@@ -68,34 +64,13 @@ export async function recoverQuorum(options: RecoverQuorumOptions): Promise<bool
   const { ports, settings } = options
   const { metadata: path } = pathsOf(settings)
   const endpoint = controllerEndpoint(settings)
-  const { clusterId, nodeId } = await checkDirectory(ports.files, path, {})
-  return faultsAsFailures(path, async () => {
-    const directory = await LogDirectory.open({
-      ports,
-      path,
-      clusterId,
-      nodeId,
-      settings: metadataStorageSettings(settings),
-      markEachGroup: true,
-    })
+  return withMetadataDirectory({ ports, path, settings }, async (directory, marker) => {
+    const { clusterId, nodeId } = marker
+    const election = await ElectionStore.open({ files: ports.files, path: `${path}/election` })
     try {
-      const election = await ElectionStore.open({ files: ports.files, path: `${path}/election` })
-      try {
-        return await takeOver({
-          ...options,
-          path,
-          directory,
-          election,
-          clusterId,
-          nodeId,
-          endpoint,
-        })
-      } finally {
-        await election.close()
-      }
+      return await takeOver({ ...options, path, directory, election, clusterId, nodeId, endpoint })
     } finally {
-      const fault = await directory.close()
-      if (fault !== undefined) throw fault
+      await election.close()
     }
   })
 }
@@ -135,7 +110,7 @@ async function takeOver(node: StoppedNode): Promise<boolean> {
   const { endOffset, epochs, start } = raft.log
   const last = epochs.at(-1)?.epoch ?? start?.epoch ?? epoch(0)
   const writtenAtMs = await log.greatestTimestampMs({ upTo: endOffset, below: Infinity })
-  const known = await imageAtEnd(log, image)
+  const known = await imageAt(log, image, log.endOffset())
   const otherVoters = voters.map((voter) => voter.nodeId).filter((id) => id !== nodeId)
   const lostBrokers = brokersOn(
     known,
@@ -233,24 +208,6 @@ async function ownDirectoryIds({
     }
   }
   return ids
-}
-
-/** Returns the image after replaying the entire log, including records that are not known to be committed. */
-async function imageAtEnd(
-  log: PartitionLog,
-  snapshot: MetadataImage | undefined,
-): Promise<MetadataImage> {
-  const committed = new CommittedLog(log)
-  committed.resumeFrom(snapshot)
-  committed.advance(log.endOffset())
-  const images = new MetadataPublisher()
-  const isDone = new AbortController()
-  const loading = loadMetadata(committed, images, isDone.signal)
-  const loaded = images.published.until(() => images.current().offset >= log.endOffset())
-  await Promise.race([loading, loaded])
-  isDone.abort()
-  await loading
-  return images.current()
 }
 
 /** Returns this controller's advertised address. */

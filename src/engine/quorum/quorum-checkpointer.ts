@@ -2,7 +2,7 @@
  * Stores the state of `core/raft/rollback-guard.ts` in the metadata directory, once a second and at shutdown. A
  * generation is announced only when it is durable, so a crash never makes a voter look stale.
  */
-import { offset, type DirectoryId } from '../../base/id.ts'
+import { offset, type DirectoryId, type Epoch } from '../../base/id.ts'
 import {
   type ElectionDelay,
   type QuorumCheckpoint,
@@ -14,7 +14,7 @@ import { type EpochEnd } from '../../core/record/epoch-history.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { type Ports } from '../ports/ports.ts'
 import { sleep } from '../runtime/sleep.ts'
-import { CheckpointFile } from '../storage/checkpoint-file.ts'
+import { CheckpointFile, type CheckpointPorts } from '../storage/checkpoint-file.ts'
 import { type QuorumMember } from './read-start.ts'
 
 type CheckpointerOptions = Pick<QuorumMember, 'identity' | 'log' | 'settings' | 'knownEnd'> & {
@@ -23,12 +23,21 @@ type CheckpointerOptions = Pick<QuorumMember, 'identity' | 'log' | 'settings' | 
 
 const intervalMs = 1000
 
+export function quorumCheckpointFile(
+  ports: CheckpointPorts,
+  directory: string,
+): CheckpointFile<QuorumCheckpoint> {
+  return new CheckpointFile(ports, `${directory}/quorum-checkpoint`)
+}
+
 export class QuorumCheckpointer {
   readonly guard: RollbackGuard
   readonly #options: CheckpointerOptions
   readonly #file: CheckpointFile<QuorumCheckpoint>
   #raft: (() => Raft) | undefined
   #committed: EpochEnd | undefined
+  #forkedAt: EpochEnd | undefined
+  #saving: Promise<boolean> | undefined
   #reportedDelay: ElectionDelay | undefined
 
   private constructor(
@@ -47,8 +56,7 @@ export class QuorumCheckpointer {
   }
 
   static async open(options: CheckpointerOptions): Promise<QuorumCheckpointer> {
-    const path = `${options.log.directory().path}/quorum-checkpoint`
-    const file = new CheckpointFile<QuorumCheckpoint>(options.ports, path)
+    const file = quorumCheckpointFile(options.ports, options.log.directory().path)
     return new QuorumCheckpointer(options, file, await file.load())
   }
 
@@ -64,15 +72,19 @@ export class QuorumCheckpointer {
 
   /** Returns the fault that must stop the node if the response would truncate committed entries. */
   conflictIn(response: RaftResponse): StorageFault | undefined {
-    if (
-      response.api !== 'quorum-fetch' ||
-      !this.guard.wouldLoseCommitted(response, this.committedEnd())
-    )
-      return undefined
+    if (response.api !== 'quorum-fetch') return undefined
+    const forkedAt = this.guard.forkIn(response, this.committedEnd())
+    if (forkedAt === undefined) return undefined
+    this.#forkedAt ??= forkedAt
     const message =
-      `The quorum leader lacks committed metadata that ${this.#options.log.directory().path} has, so a controller was started from an older copy of its disk. ` +
-      'This node stops and keeps its data. To continue from it, stop all nodes and see: sluice quorum recover --help'
+      'The quorum leader lacks committed metadata that this node has, so a controller was started from an older copy of its disk. ' +
+      `This node stops and keeps its data. To return the metadata and its records to the cluster, run: sluice quorum restore-metadata ${this.#options.log.directory().path}`
     return new StorageFault('corrupt', message)
+  }
+
+  /** Whether the election of this epoch may have lost committed metadata. */
+  isUnconfirmed(epoch: Epoch): boolean {
+    return this.guard.unconfirmedElections().some((one) => one.epoch === epoch)
   }
 
   /** Runs until `signal` aborts, and then writes a last checkpoint. */
@@ -88,11 +100,18 @@ export class QuorumCheckpointer {
       isReported = true
       const generations = this.guard.planGenerations(voterIdsOf(raft()))
       const unconfirmedElections = this.guard.unconfirmedElections()
-      if (
-        await this.#file.save({ generations, unconfirmedElections, committed: this.committedEnd() })
-      )
-        this.guard.learn(generations)
+      const committed = this.committedEnd()
+      this.#saving = this.#file.save({ generations, unconfirmedElections, committed })
+      if (await this.#saving) this.guard.learn(generations)
     }
+  }
+
+  /** Stores what `conflictIn` found, for `sluice quorum restore-metadata`. The node must have halted. */
+  async saveFork(): Promise<void> {
+    if (this.#forkedAt === undefined) return
+    await this.#saving
+    const stored = (await this.#file.load()) ?? { generations: [] }
+    await this.#file.save({ ...stored, committed: this.committedEnd(), forkedAt: this.#forkedAt })
   }
 
   #reportDelay(): void {

@@ -479,6 +479,7 @@ export class Quorum {
     // Their responses may have been queued behind the failed write.
     this.#incoming.abandon()
     this.#lifecycle.spawn('quorum-recovery', async (signal) => {
+      await this.checkpointer.saveFork()
       if (cause instanceof StorageFault && (await this.#awaitFreeSpace(signal))) {
         await this.#restart()
       } else if (!signal.aborted) this.#options.onFailure?.(cause)

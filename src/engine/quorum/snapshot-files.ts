@@ -199,6 +199,14 @@ export class SnapshotFiles {
     }
   }
 
+  /** Durably deletes the snapshots that end after `end`. */
+  async deleteAfter(end: Offset): Promise<void> {
+    for (const id of await this.list()) {
+      if (id.endOffset > end) await this.#files.remove(this.pathOf(id))
+    }
+    await this.syncNames()
+  }
+
   pathOf({ endOffset, epoch: last }: SnapshotId): string {
     const name = `${String(endOffset).padStart(20, '0')}-${String(last).padStart(10, '0')}`
     return `${this.#directory}/${name}.snapshot`

@@ -20,7 +20,6 @@ test('the known faults only become fewer', () => {
   expect(faults.map(({ origin, meaning }) => (origin === 'manual' ? meaning : origin))).toEqual([
     'oauth-audience-not-checked',
     'metadata-permissions-unchanged',
-    'If disks are restored from copies while another node is down, an election can lose committed metadata or records.',
     'A join keeps its result if the row of its table arrives after the lookup.',
     'A record that is out of order within its partition reaches an aggregate out of order, and the order of some intermediate updates can vary.',
   ])

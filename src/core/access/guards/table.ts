@@ -97,6 +97,7 @@ export const guards: { readonly [A in ApiName]: Guard<A> } = {
   'list-reassignments': describesCluster,
   'unregister-broker': altersCluster,
   'demote-broker': altersCluster,
+  'restore-metadata': altersCluster,
   'update-features': altersCluster,
   'describe-acls': describesCluster,
   'create-acls': altersCluster,

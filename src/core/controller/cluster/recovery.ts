@@ -14,7 +14,7 @@ const epochMax = 0x7fffffff
 /**
  * Exceeds the number of producer IDs allocated in that time. A reused ID would make new records look like duplicates.
  */
-const producerIdStep = 1_000_000_000
+export const producerIdStep = 1_000_000_000
 
 /**
  * Whether a partition has had no leader since a recovery. This is encoded in its leader epoch, which avoids a new
@@ -53,7 +53,8 @@ export function recoveredImage(
   return { ...image, brokers, topics, nextProducerId: image.nextProducerId + producerIdStep }
 }
 
-function recoveredPartition(before: PartitionRegistration): PartitionRegistration {
+/** The partition without a leader, and with epochs beyond any that may have been assigned. */
+export function recoveredPartition(before: PartitionRegistration): PartitionRegistration {
   const { leader: _, ...partition } = before
   const { replicas, isr, elr } = partition
   return {

@@ -2,8 +2,13 @@
  * Converts an image to records that recreate it when applied to the empty image. Adding an image field without a writer
  * here is a compile error, because the field would be lost when the log's prefix is deleted.
  */
-import { brokerEpoch, nodeId, partitionIndex } from '../../../base/id.ts'
-import { type BrokerRegistration, type MetadataImage, type TopicImage } from '../image/image.ts'
+import { brokerEpoch, nodeId, partitionIndex, type TopicId } from '../../../base/id.ts'
+import {
+  type BrokerRegistration,
+  type MetadataImage,
+  type PartitionRegistration,
+  type TopicImage,
+} from '../image/image.ts'
 import { mirrorRecords } from '../image/mirrors.ts'
 import { scramMechanisms } from '../../security/scram.ts'
 import { type MetadataRecord } from '../records/record.ts'
@@ -38,11 +43,12 @@ const writers: {
       }
     }
   },
-  *nextProducerId({ nextProducerId }) {
-    // A snapshot does not need to know which broker got the last block.
-    const placeholder = { brokerId: nodeId(0), brokerEpoch: brokerEpoch(0) }
-    yield { type: 'producer-ids', ...placeholder, nextProducerId }
-  },
+  nextProducerId: ({ nextProducerId }) => [nextProducerIdRecord(nextProducerId)],
+}
+
+/** Sets the next producer ID without giving a block to a broker. */
+export function nextProducerIdRecord(nextProducerId: number): MetadataRecord {
+  return { type: 'producer-ids', brokerId: nodeId(0), brokerEpoch: brokerEpoch(0), nextProducerId }
 }
 
 /** Yields the records lazily. The image is immutable, so the caller may pause between them. */
@@ -80,7 +86,7 @@ function* brokerRecords(broker: BrokerRegistration): Generator<MetadataRecord> {
   }
 }
 
-function* topicRecords({
+export function* topicRecords({
   id: topicId,
   name,
   partitions,
@@ -89,16 +95,17 @@ function* topicRecords({
   yield { type: 'topic', topicId, name }
   if (targetFactor !== undefined)
     yield { type: 'topic-target-factor', topicId, replicationFactor: targetFactor }
-  for (const [index, registration] of partitions.entries()) {
-    const topicPartition = { topicId, partition: partitionIndex(index) }
-    const { leaderEpoch, partitionEpoch, uncleanElectionCount, ...rest } = registration
-    yield { type: 'partition', ...topicPartition, ...rest }
-    yield {
-      type: 'partition-state',
-      ...topicPartition,
-      leaderEpoch,
-      partitionEpoch,
-      uncleanElectionCount,
-    }
-  }
+  for (const [index, registration] of partitions.entries())
+    yield* partitionRecords(topicId, index, registration)
+}
+
+export function* partitionRecords(
+  topicId: TopicId,
+  index: number,
+  registration: PartitionRegistration,
+): Generator<MetadataRecord> {
+  const at = { topicId, partition: partitionIndex(index) }
+  const { leaderEpoch, partitionEpoch, uncleanElectionCount, ...rest } = registration
+  yield { type: 'partition', ...at, ...rest }
+  yield { type: 'partition-state', ...at, leaderEpoch, partitionEpoch, uncleanElectionCount }
 }

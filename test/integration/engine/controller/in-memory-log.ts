@@ -41,6 +41,8 @@ export class InMemoryLog implements ControllerLog {
       ? { epoch: this.#epoch, isLeader: false }
       : { epoch: this.#epoch, leaderId: nodeId(1), isLeader: true }
 
+  readonly checkpointer = { isUnconfirmed: (): boolean => false }
+
   readonly activeSince = (): ReturnType<ControllerLog['activeSince']> =>
     this.#since === undefined ? undefined : { epoch: this.#epoch, offset: this.#since }
 

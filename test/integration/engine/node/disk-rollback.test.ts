@@ -334,7 +334,7 @@ describe('a voter whose copy was taken while the lagging voter was down', () => 
         await startWithoutSecond(on, topicCount)
         await on.sleep(5000)
         expect(on.isRunning(on.node(2))).toBe(false)
-        expect(logOf(on)).toContain('The quorum leader lacks committed metadata')
+        expect(logOf(on)).toContain('run: sluice quorum restore-metadata /metadata')
       },
       topicCount === 0
         ? {}

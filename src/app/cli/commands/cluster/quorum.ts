@@ -17,6 +17,7 @@ import { exitStatus } from '../../../operations/failure.ts'
 import { collect, Shell } from '../../shell.ts'
 import { replicaStatusOf } from '../../../operations/node-status.ts'
 import { parseInteger } from '../../../operations/integers.ts'
+import { addRestoreMetadata } from './restore-metadata.ts'
 
 const help = `
 Examples:
@@ -102,6 +103,7 @@ export function addCommand(program: Command): void {
     .option('--yes', 'do not ask for confirmation')
     .addHelpText('after', recoverHelp)
     .action(recover)
+  addRestoreMetadata(quorum)
 }
 
 interface RecoverOptions {
