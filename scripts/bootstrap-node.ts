@@ -8,6 +8,7 @@ import { networkInterfaces } from 'node:os'
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { clusterId, directoryId, epoch, nodeId, offset } from '../src/base/id.ts'
+import { isLoopbackHost } from '../src/base/listener-name.ts'
 import { parseKeyValue, readConfig } from '../src/app/config/read-config.ts'
 import { fullDisks } from '../src/app/local-cluster/full-disks.ts'
 import {
@@ -22,6 +23,7 @@ import { storagePorts } from '../src/app/server/storage-ports.ts'
 import { protocolVersions } from '../src/core/api/hello.ts'
 import { type DescribeQuorumResponse } from '../src/core/api/quorum.ts'
 import { readProperties, writeProperties } from '../src/core/config/properties.ts'
+import { explainOpenListeners } from '../src/core/config/security-policy.ts'
 import { type Settings } from '../src/core/config/settings.ts'
 import { nodeAuthenticator } from '../src/edge/grpc/auth/node-authenticator.ts'
 import { GrpcTransport } from '../src/edge/grpc/client/transport.ts'
@@ -31,7 +33,7 @@ import { formatNode } from '../src/engine/node/format-node.ts'
 
 const help = `Sets up a node on this host and starts it in the background.
 
-  ./scripts/bootstrap-node --id 1                        create a single-node cluster
+  ./scripts/bootstrap-node --id 1 --host 127.0.0.1       create a single-node cluster
   ./scripts/bootstrap-node --id 2 --seed 10.0.0.1:7093   join as a broker; the seed is any running node
 
   --host ADDRESS   advertised address (default: the local address that reaches the seed)
@@ -39,7 +41,9 @@ const help = `Sets up a node on this host and starts it in the background.
   --dir DIR        directory for the configuration, log and data (default .sluice/node-ID)
   --settings FILE  cluster-wide settings (TLS, authentication, ACLs); can be another node's configuration file
   --set KEY=VALUE  add or override a setting, such as this node's ssl.keystore.location (repeatable)
-  --dry-run        print the plan without applying it`
+  --dry-run        print the plan without applying it
+
+Beyond loopback, a node needs authentication, or --set security.exceptions=anonymous-clients.`
 
 const readyTimeoutMs = 120_000
 const requestTimeoutMs = 10_000
@@ -167,7 +171,7 @@ async function prepare(options: NodeOptions): Promise<void> {
     ...overrides,
     'node.id': String(id),
     'process.roles': isFirst ? 'broker,controller' : 'broker',
-    listeners: listenersAt('0.0.0.0'),
+    listeners: listenersAt(isLoopbackHost(host) ? bracketed(host) : '0.0.0.0'),
     'advertised.listeners': listenersAt(bracketed(host)),
     'http.listener': `127.0.0.1:${requiredPorts.http}`,
     'controller.quorum.bootstrap.servers': quorum.map(formatAddress).join(','),
@@ -180,8 +184,10 @@ async function prepare(options: NodeOptions): Promise<void> {
   console.log(`Node ${id} ${role}:`)
   console.log(`  advertised address: ${bracketed(host)}:${port} (override it with --host)`)
   console.log(`  configuration, log and data are in ${dir}, which is formatted first`)
-  if (isDryRun) return
   const settings = await settingsOf(values)
+  const exposure = explainOpenListeners(settings)
+  if (exposure !== undefined) throw new Error(`${exposure} Use --set or --settings.`)
+  if (isDryRun) return
   await mkdir(data, { recursive: true })
   const self = {
     nodeId: nodeId(id),

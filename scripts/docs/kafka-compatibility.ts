@@ -69,7 +69,7 @@ export function compatibilityPage(): Page {
     'A new cluster has the highest levels. Sluice does not serve the levels at which Kafka turns a feature off, or those of older Kafka releases.',
     table(['Feature', 'Sluice levels', 'Kafka 4.3 levels'], featureRows()),
     '## Settings',
-    'A Kafka `server.properties` starts a Sluice node. [Configuration](configuration.md) lists the settings that have an effect. Every other broker, topic or group setting of Kafka 4.3 is listed below.',
+    'A Kafka `server.properties` starts a Sluice node, with a [security exception](../security/exceptions.md) if it leaves a listener open. [Configuration](configuration.md) lists the settings that have an effect. Every other broker, topic or group setting of Kafka 4.3 is listed below.',
     '### Defaults that differ',
     flushNote,
     table(['Setting', 'Kafka', 'Sluice', 'Consequence'], defaults),

@@ -104,7 +104,11 @@ export const kips: readonly (readonly [string, string, string])[] = [
   ],
   ['612', 'Connection rate limits', 'Supported, per broker, listener and IP address'],
   ['714', 'Client telemetry', 'Not supported'],
-  ['801', 'StandardAuthorizer (ACLs)', 'Supported'],
+  [
+    '801',
+    'StandardAuthorizer (ACLs)',
+    'Supported. Unlike in Kafka, authentication turns it on, the nodes’ SASL user is a super user, and removing a user or changing its password ends its sessions.',
+  ],
   ['848', 'Consumer group protocol', 'Supported, also in one group with classic members'],
   ['890', 'Transaction verification and an epoch per transaction', 'Supported'],
   [

@@ -31,6 +31,11 @@ export function isWildcardHost(host: string): boolean {
   return ['', '0.0.0.0', '::'].includes(host)
 }
 
+/** Whether traffic to this host stays on the local host. Any name but `localhost` could resolve to another address. */
+export function isLoopbackHost(host: string): boolean {
+  return /^(?:localhost\.?|(?:::ffff:)?127(?:\.\d{1,3}){3}|::1|\[::1\])$/i.test(host)
+}
+
 /** Parses `host:port`. The brackets around an IPv6 address are optional. */
 export function parseHostPort(text: string): HostPort | undefined {
   const [, host, port] = /^\[?([^\s/[\]]+?)\]?:(\d+)$/.exec(text.trim()) ?? []

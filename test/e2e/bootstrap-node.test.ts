@@ -61,6 +61,7 @@ test('the script sets up a cluster with TLS and SASL from a settings file and ce
     `ssl.keystore.location=${join(dir, 'first.pem')}`,
     `ssl.truststore.location=${join(dir, 'ca.pem')}`,
     'listener.name.quorum.ssl.client.auth=required',
+    'super.users=User:CN=first;User:CN=second',
   ]
   writeFileSync(shared, lines.join('\n'))
   const planned = await planNodes({ nodeCount: 2, isSplit: false, ports: 'auto' })

@@ -421,7 +421,7 @@ test('settings can hide records and forbid changes; behind a proxy, the printed 
   const port = http.split(':')[1] ?? ''
   appendFileSync(
     configFileOf(dir),
-    `\nhttp.records.enable=false\nhttp.changes.enable=false\nhttp.listener=0.0.0.0:${port}\n`,
+    `\nhttp.records.enable=false\nhttp.changes.enable=false\nhttp.listener=0.0.0.0:${port}\nsecurity.exceptions=anonymous-clients\n`,
   )
   await running.cluster.start(3)
   const third = new WebApi(http)

@@ -39,7 +39,9 @@ beforeAll(async () => {
       response.writeHead(401).end(JSON.stringify({ error: `not ${password}` }))
     else {
       tokenCount += 1
-      const token = new SignJWT({ sub: 'admin' }).setProtectedHeader({ alg: 'ES256' })
+      const token = new SignJWT({ sub: 'admin', aud: 'source' }).setProtectedHeader({
+        alg: 'ES256',
+      })
       token
         .setExpirationTime('5m')
         .sign(keys.privateKey)
@@ -62,6 +64,7 @@ beforeAll(async () => {
       'sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER',
       `sasl.jaas.config=ScramLoginModule required username="admin" password="${password}";`,
       `sasl.oauthbearer.jwks.endpoint.url=${origin}/jwks`,
+      'sasl.oauthbearer.expected.audience=source',
       'connections.max.reauth.ms=2000',
       'offsets.topic.num.partitions=1',
     ],

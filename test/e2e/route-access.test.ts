@@ -3,14 +3,13 @@
  * tables, so a new route is tested without a new row, and is expected to deny a user without ACLs unless it is listed here.
  */
 import { randomBytes } from 'node:crypto'
-import { appendFile, readFile } from 'node:fs/promises'
+import { appendFile } from 'node:fs/promises'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { configFileOf, logFileOf } from '../../src/app/local-cluster/node-process.ts'
+import { configFileOf } from '../../src/app/local-cluster/node-process.ts'
 import { Client, serde } from '../../src/app/sdk/index.ts'
 import { families } from '../../src/app/web/route-families.ts'
 import { type EndpointName } from '../../src/core/web/endpoints.ts'
 import { waitForMetadata } from '../processes/wait-for-metadata.ts'
-import { sluice } from '../processes/command.ts'
 import { freePort } from '../processes/free-port.ts'
 import {
   longFetchTimeout,
@@ -41,6 +40,7 @@ beforeAll(async () => {
     'super.users=User:admin',
     'listener.name.client.sasl.enabled.mechanisms=SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER',
     'sasl.oauthbearer.jwks.endpoint.url=file:///nonexistent/keys.json',
+    'sasl.oauthbearer.expected.audience=sluice',
     // This has no effect, because every listener requires authentication.
     'http.anonymous.enable=true',
     'audit.log.topic=audit',
@@ -136,8 +136,9 @@ const forEveryUser = [
 const loaded = await Promise.all(families.map(async ({ load }) => load()))
 const routes = loaded.flatMap(({ audience, routes: own }) =>
   // `{part}` only repeats the rejection of an unsupported feature for longer paths.
+  // Local callers of `/metrics` need no credentials, and `ways-in.test.ts` has the others.
   own
-    .filter(({ path }) => !path.includes('{part}'))
+    .filter(({ path }) => !path.includes('{part}') && path !== '/metrics')
     .map(({ method, path }) => ({ audience, method, path, name: `${method} ${path}` })),
 )
 type Route = Pick<(typeof routes)[number], 'method' | 'path'>
@@ -262,15 +263,6 @@ test('a quota applies to records that another broker process leads', async () =>
   expect((await call(route, as('limited'), { body })).status).toBe(200)
   // At least 45 kB at 20 kB/s, of which the first second is free.
   expect(performance.now() - startMs).toBeGreaterThan(1200)
-})
-
-test('OAuth without an expected audience is a warning at start and a finding of doctor', async () => {
-  const log = await readFile(logFileOf(secured.status.nodes[0]?.dir ?? ''), 'utf8')
-  expect(log).toContain('oauth-audience-not-checked')
-  const env = { SLUICE_USER: 'admin', SLUICE_PASSWORD: secret }
-  const { status, stdout } = await sluice(['doctor', '--bootstrap', secured.bootstrap], { env })
-  expect(status).toBe(1)
-  expect(stdout).toMatch(/Security problem on broker 1, 1001: .*expected\.audience/)
 })
 
 test('an open node serves its heap to local callers until it may hold a secret, and stays usable while it is secured', async () => {

@@ -8,7 +8,7 @@ import { afterAll, expect, onTestFinished, test } from 'vitest'
 import { planNodes } from '../../src/app/local-cluster/plan.ts'
 import { metadataApi } from '../../src/core/wire/schemas/cluster.ts'
 import { command } from '../processes/bundled.ts'
-import { sluice } from '../processes/command.ts'
+import { sluice, sluiceProcess } from '../processes/command.ts'
 import { TestKafkaClient } from '../unit/edge/kafka/test-kafka-client.ts'
 
 const tempDir = mkdtempSync(join(tmpdir(), 'sluice-kafka-file-'))
@@ -17,7 +17,7 @@ afterAll(() => {
   rmSync(tempDir, { recursive: true, force: true })
 })
 
-test('Kafka’s server.properties starts a node that auto-creates topics', async () => {
+test('Kafka’s server.properties, with the one line that its error names, starts a node that auto-creates topics', async () => {
   const [plan] = await planNodes({ nodeCount: 1, isSplit: false, ports: 'auto' })
   const { grpc = 0, quorum = 0, http = 0 } = plan?.ports ?? {}
   const config = join(tempDir, 'server.properties')
@@ -52,7 +52,11 @@ http.listener=127.0.0.1:${http}
 `,
   )
   expect((await sluice(['format', '--config', config, '--standalone'])).status).toBe(0)
-  const node = spawn(process.execPath, [command, 'start', '--config', config])
+  // Kafka's file has no authentication, and binds to all interfaces.
+  const refused = await sluiceProcess(['start', '--config', config])
+  const [line = ''] = /security\.exceptions=\S+/.exec(refused.stderr) ?? []
+  expect([refused.status, line]).toEqual([2, 'security.exceptions=anonymous-clients'])
+  const node = spawn(process.execPath, [command, 'start', '--config', config, '--set', line])
   const exited = once(node, 'exit')
   onTestFinished(async () => {
     node.kill('SIGKILL')

@@ -29,6 +29,7 @@ beforeAll(async () => {
       `ssl.keystore.location=${node}`,
       `ssl.truststore.location=${authority.file}`,
       'ssl.client.auth=required',
+      'super.users=User:CN=node;User:CN=alice',
     ],
   })
 }, 240_000)

@@ -103,6 +103,7 @@ async function configure(dir: string, others: readonly string[]) {
     'process.roles=broker,controller',
     `listeners=CLIENT://${bootstrap},USERS://${saslAddress},CONTROLLER://${quorum}`,
     'listener.security.protocol.map=CLIENT:PLAINTEXT,USERS:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT',
+    'security.exceptions=anonymous-nodes,no-acls',
     `http.listener=${await address()}`,
     `controller.quorum.bootstrap.servers=${quorum}`,
     `log.dirs=${join(nodeDir, 'data')}`,

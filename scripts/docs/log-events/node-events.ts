@@ -140,11 +140,6 @@ export const securityEvents: LogEvents = {
     "The OAuth issuer's keys could not be fetched.",
     'Check that the node can reach `url` and trusts its CA.',
   ),
-  'oauth-audience-not-checked': warn(
-    'known-fault',
-    'Tokens that were issued for other applications are accepted.',
-    'Set `sasl.oauthbearer.expected.audience`.',
-  ),
   'jaas-option-ignored': warn(
     'input',
     'An option in `sasl.jaas.config` is unsupported or unusable.',
@@ -154,11 +149,6 @@ export const securityEvents: LogEvents = {
     'input',
     'An entry of `super.users` can never match a principal.',
     'Correct it as `reason` says.',
-  ),
-  'metadata-permissions-unchanged': warn(
-    'known-fault',
-    'Files of the metadata directory, which holds credentials, could not be made private.',
-    "Make the node's user the owner of that directory and its files, and restart.",
   ),
   'audit-lines-lost': warn(
     'waits',

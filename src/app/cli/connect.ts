@@ -116,6 +116,7 @@ export async function withClientInRack<T>(
     refusedTimeoutMs: shell.options.timeoutMs ?? connectRetryMs,
     requestTimeoutMs: shell.options.timeoutMs ?? defaultTimeoutMs,
     logger: retryLogger(shell),
+    allowPlaintextCredentials: shell.options.allowPlaintextCredentials,
     ...(rack !== undefined && { rack }),
     ...(tls !== undefined && { tls }),
     ...(login !== undefined && { sasl: login }),

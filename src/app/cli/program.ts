@@ -44,6 +44,10 @@ export function createProgram(): Command {
       '--token-file <file>',
       'authenticate with the OAuth access token in this file (env SLUICE_TOKEN_FILE)',
     )
+    .option(
+      '--allow-plaintext-credentials',
+      'send tokens and mirror passwords to other hosts without TLS (env SLUICE_ALLOW_PLAINTEXT_CREDENTIALS=true)',
+    )
     .option('--json', 'print machine-readable JSON')
     .option('--timeout <duration>', 'time out after this duration, such as 500ms or 30s')
     .option('--quiet', 'print no notes or progress on stderr')

@@ -21,6 +21,7 @@ export interface GlobalOptions {
   readonly tls: TlsFiles | undefined
   /** Undefined if the command does not authenticate. */
   readonly login: CommandCredentials | undefined
+  readonly allowPlaintextCredentials: boolean
 }
 
 export interface Table {
@@ -47,6 +48,7 @@ export class Shell {
       quiet: quiet === true,
       tls: tlsFilesOf(options),
       login: credentialsOf(options, (text) => notes.push(text)),
+      allowPlaintextCredentials: String(options['allowPlaintextCredentials']) === 'true',
     })
     for (const note of notes) shell.note(note)
     return shell

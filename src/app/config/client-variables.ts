@@ -9,6 +9,7 @@ export const optionVariables = {
   user: 'SLUICE_USER',
   passwordFile: 'SLUICE_PASSWORD_FILE',
   tokenFile: 'SLUICE_TOKEN_FILE',
+  allowPlaintextCredentials: 'SLUICE_ALLOW_PLAINTEXT_CREDENTIALS',
 } as const
 
 /** All variables, including those without an option. */

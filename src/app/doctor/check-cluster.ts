@@ -8,7 +8,7 @@ import { type MetadataResponse } from '../../core/api/metadata.ts'
 import { type DescribeQuorumResponse } from '../../core/api/quorum.ts'
 import { superUserWarnings } from '../../core/controller/security/validate-acl.ts'
 import { countHosts, hostIdOf } from '../../core/metadata/hosts.ts'
-import { missingAudienceMessage } from '../../core/security/token-audience.ts'
+import { exceptionRisks } from '../../core/config/security-policy.ts'
 import { type DoctorView } from '../../core/web/views.ts'
 import { commandLine } from '../../base/command-line.ts'
 import { checkDuties, dutiesFailedByOutage, type HealthReports } from './check-duties.ts'
@@ -38,8 +38,8 @@ export interface ClusterInfo {
   readonly healthOfFenced?: HealthReports
   /** `super.users` by broker ID, for brokers that have an authorizer and returned their configuration. */
   readonly superUsers: ReadonlyMap<number, string>
-  /** Brokers that accept OAuth tokens for any audience. */
-  readonly withoutAudience?: readonly number[]
+  /** By broker ID: the values of `security.exceptions`, and `http.anonymous.enable` if it is set. */
+  readonly exceptions?: ReadonlyMap<number, readonly string[]>
 }
 
 /** A voter that lags by more than this could not take over promptly. */
@@ -54,8 +54,8 @@ export function checkCluster(info: ClusterInfo): readonly Finding[] {
   ]
     .map((check) => check(info))
     .concat(noteSingleReplicas(info.metadata), checkDemotions(info.metadata.brokers))
-    .concat(checkDuties(info.health, info.directories), checkSuperUsers(info), checkAudience(info))
-    .concat(checkCertificates(info.health, info.healthOfFenced))
+    .concat(checkDuties(info.health, info.directories), checkSuperUsers(info))
+    .concat(checkExceptions(info), checkCertificates(info.health, info.healthOfFenced))
 }
 
 /** The findings as the HTTP API returns them, for the console's overview. */
@@ -113,10 +113,18 @@ function noteSingleReplicas({ brokers, topics }: ClusterInfo['metadata']): reado
   return [note('replication-factor', message)]
 }
 
-function checkAudience({ withoutAudience = [] }: ClusterInfo): readonly Finding[] {
-  if (withoutAudience.length === 0) return []
-  const where = `Security problem on broker ${withoutAudience.join(', ')}`
-  return [bad('oauth-audience', `${where}: ${missingAudienceMessage}`)]
+/** Notes, because the operator chose them, and a rolling restart waits for a `doctor` that passes. */
+function checkExceptions({ exceptions }: ClusterInfo): readonly Finding[] {
+  const risks = {
+    ...exceptionRisks,
+    'http.anonymous.enable': 'a listener without authentication may stay open beside secured ones',
+  }
+  return Object.entries(risks).flatMap(([name, risk]) => {
+    const ids = [...(exceptions ?? [])].flatMap(([id, own]) => (own.includes(name) ? id : []))
+    if (ids.length === 0) return []
+    const setting = name in exceptionRisks ? `security.exceptions=${name}` : `${name}=true`
+    return note('security', `Not secure: ${risk} (${setting} on broker ${ids.join(', ')}).`)
+  })
 }
 
 /** One finding for each `super.users` entry that matches no principal, naming all brokers that have it. */

@@ -3,7 +3,7 @@
  * bootstrap address and then connects to each broker's advertised address (`advertised.listeners`), so all of those
  * must be reachable from the client's host.
  */
-import { isIP } from 'node:net'
+import { isLoopbackHost } from '../../base/listener-name.ts'
 import { type Address, addressText } from '../../core/client/address.ts'
 import { mapBounded } from '../../engine/runtime/semaphore.ts'
 import {
@@ -63,7 +63,7 @@ function checkBroker(
     return { isOk: false, check, message }
   }
   const reachable = `set advertised.listeners of broker ${id} to an address that clients can reach`
-  if (isLoopback(broker.host) && !isLoopback(bootstrap.host))
+  if (isLoopbackHost(broker.host) && !isLoopbackHost(bootstrap.host))
     return failure('is a loopback address', reachable)
   if (isWildcard(broker.host)) return failure('is a wildcard address', reachable)
   const duplicate = brokers.find((other) => other.id !== id && addressText(other) === hostPort)
@@ -132,10 +132,6 @@ function brokerAdvice(failure: ProbeFailure, reachable: string): string {
     default:
       return reachable
   }
-}
-
-function isLoopback(host: string): boolean {
-  return host === 'localhost' || host === '::1' || (isIP(host) === 4 && host.startsWith('127.'))
 }
 
 function isWildcard(host: string): boolean {

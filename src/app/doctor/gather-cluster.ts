@@ -3,7 +3,6 @@
  * error.
  */
 import { connectorOfTopic } from '../../core/ownership/names.ts'
-import { acceptsAnyAudience } from '../../core/security/token-audience.ts'
 import { type Admin } from '../../engine/client/admin/admin.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
 import { type ClusterInfo } from './check-cluster.ts'
@@ -91,26 +90,23 @@ async function gatherHealth(
 async function gatherSecurity(
   admin: Admin,
   brokers: ClusterInfo['metadata']['brokers'],
-): Promise<Pick<ClusterInfo, 'superUsers' | 'withoutAudience'>> {
+): Promise<Pick<ClusterInfo, 'superUsers' | 'exceptions'>> {
   const all = await Promise.all(
     brokers.map(async ({ id }) => {
       const entries = await admin
         .describeConfig({ type: 'broker', name: String(id) }, { timeoutMs: probeTimeoutMs })
         .catch(() => [])
       const valueOf = (name: string): string => entries.find(({ key }) => key === name)?.value ?? ''
-      const listOf = (name: string): readonly string[] => valueOf(name).match(/[^,\s]+/g) ?? []
-      const mechanisms = entries
-        .filter(({ key }) => key.endsWith('sasl.enabled.mechanisms'))
-        .flatMap(({ key }) => listOf(key))
-      return { id, valueOf, listOf, mechanisms }
+      return { id, valueOf }
     }),
   )
   const authorizing = all.filter(({ valueOf }) => valueOf('authorizer.class.name') !== '')
-  const withoutAudience = all.filter(({ listOf, mechanisms }) =>
-    acceptsAnyAudience(mechanisms, listOf('sasl.oauthbearer.expected.audience')),
-  )
+  const exceptionsOf = (valueOf: (name: string) => string): readonly string[] => [
+    ...(valueOf('security.exceptions').match(/[^,\s]+/g) ?? []),
+    ...(valueOf('http.anonymous.enable') === 'true' ? ['http.anonymous.enable'] : []),
+  ]
   return {
     superUsers: new Map(authorizing.map(({ id, valueOf }) => [id, valueOf('super.users')])),
-    withoutAudience: withoutAudience.map(({ id }) => id),
+    exceptions: new Map(all.map(({ id, valueOf }) => [id, exceptionsOf(valueOf)])),
   }
 }

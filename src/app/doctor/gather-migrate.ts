@@ -29,17 +29,16 @@ import { type SourceInfo, type TargetInfo } from './check-migrate.ts'
 export async function gatherSource(
   access: SourceAccess,
   chosen: MirrorSelection,
+  allowsPlaintext = false,
 ): Promise<SourceInfo | TransportFault> {
   const clock = systemClock()
+  const kafka = kafkaConnector(clock, allowsPlaintext ? undefined : '--allow-plaintext-credentials')
   // The command runs with its user's own permissions, so references need no allowlist here.
   const secrets = systemSecrets({
     'mirror.secrets.allowed.paths': ['/'],
     'mirror.secrets.allowlist.pattern': '.*',
   })
-  const source = new SourceCluster(
-    { clock, kafka: kafkaConnector(clock), passwords: systemPasswords, secrets },
-    access,
-  )
+  const source = new SourceCluster({ clock, kafka, passwords: systemPasswords, secrets }, access)
   try {
     return await orFault(inspectSource(source, chosen))
   } finally {

@@ -40,6 +40,7 @@ import { type CallOptions, type ProducerOptions } from '../../engine/client/reco
 import { type TopicHandle, type TopicSerdes } from '../../engine/client/topic-handle.ts'
 import { withStandardName } from '../../engine/ports/log-event-names.ts'
 import { type LogLevel, type Telemetry } from '../../engine/ports/telemetry.ts'
+import { guardPlaintext, requireLoopback } from './plaintext-guard.ts'
 import { optionVariables } from '../config/client-variables.ts'
 import { callerTlsOf, type TlsOptions } from './client-tls.ts'
 import { streamsPorts } from './streams-ports.ts'
@@ -70,6 +71,11 @@ export interface SdkClientOptions extends ClientOptions {
         /** An access token, or a function that returns one. It is called at each authentication, so it can refresh the token. */
         readonly token: string | (() => string | Promise<string>)
       }
+  /**
+   * Lets a client without `tls` send an access token, or the literal secrets of a mirror, to other hosts than loopback.
+   * Default: `false`.
+   */
+  readonly allowPlaintextCredentials?: boolean
   /**
    * Triggers a young-generation garbage collection after every 8 MiB fetched, which avoids full collections while a
    * consumer reads a backlog. With `false`, this client never triggers a collection or sets a V8 flag. Default: `true`.
@@ -105,17 +111,20 @@ export class Client {
   constructor(options: SdkClientOptions = {}, ports?: Omit<ClientPorts, 'telemetry'>) {
     useNativeCrc32c()
     checkIsObject(options, "{ bootstrap: '127.0.0.1:7092' }")
-    const { logger, tls, sasl, forceGarbageCollection = true, ...given } = options
+    const { logger, tls, sasl, forceGarbageCollection = true, ...others } = options
+    const { allowPlaintextCredentials = false, ...given } = others
     const clientOptions = withBootstrapVariable(given)
-    if (typeof (forceGarbageCollection as unknown) !== 'boolean') {
-      const message = `forceGarbageCollection must be true or false, not a value of type ${typeof forceGarbageCollection}`
+    const flags = { forceGarbageCollection, allowPlaintextCredentials }
+    for (const [name, value] of Object.entries<unknown>(flags)) {
+      if (typeof value === 'boolean') continue
+      const message = `${name} must be true or false, not a value of type ${typeof value}`
       throw new SluiceError('INVALID_ARGUMENT', message)
     }
     const telemetry = telemetryOf(logger)
     this.#log = telemetry.log
     const hostOptions = {
       ...clientOptions,
-      forceGarbageCollection,
+      ...flags,
       ...(tls !== undefined && { tls }),
       ...(sasl !== undefined && { sasl }),
     }
@@ -238,16 +247,20 @@ function hostPorts(
   let lastToken: string | undefined
   const credentials =
     options.sasl && checkedCredentials(options.sasl, (token) => (lastToken = token))
+  const transport = new GrpcTransport({
+    clock,
+    telemetry,
+    tlsFor: () => tls,
+    authenticatorFor: () => credentials,
+    ...(options.forceGarbageCollection === true && { onResponse: countReceivedBytes }),
+  })
+  const isGuarded = tls === undefined && options.allowPlaintextCredentials !== true
+  const hasToken = credentials instanceof TokenAuthenticator
+  if (isGuarded && hasToken) requireLoopback(options.bootstrap)
   return {
     clock,
     entropy: systemEntropy(),
-    transport: new GrpcTransport({
-      clock,
-      telemetry,
-      tlsFor: () => tls,
-      authenticatorFor: () => credentials,
-      ...(options.forceGarbageCollection === true && { onResponse: countReceivedBytes }),
-    }),
+    transport: isGuarded ? guardPlaintext(transport, hasToken) : transport,
     compressor: nativeCompressor(),
     passwords: systemPasswords,
     ...streamsPorts(options, () => lastToken),

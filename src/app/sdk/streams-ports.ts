@@ -19,6 +19,10 @@ const lazyStores: KeyValueStores = {
     const { levelStores } = await import('../../edge/leveldb/level-stores.ts')
     return levelStores().open(path, options)
   },
+  makePrivate: async (directory) => {
+    const { levelStores } = await import('../../edge/leveldb/level-stores.ts')
+    return levelStores().makePrivate?.(directory)
+  },
 }
 
 /** Each thread creates its own client from `clientOptions`. `lastToken` is what a token callback last returned. */

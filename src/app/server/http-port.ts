@@ -6,10 +6,11 @@
 import { randomBytes, randomInt, timingSafeEqual } from 'node:crypto'
 import { type IncomingMessage, type ServerResponse } from 'node:http'
 import { present } from '../../base/assert.ts'
-import { parseHostPort } from '../../base/listener-name.ts'
+import { isLoopbackHost, parseHostPort } from '../../base/listener-name.ts'
 import { type Settings } from '../../core/config/settings.ts'
-import { anonymousRules } from '../../core/web/admission.ts'
+import { anonymousRules, isOpenScrape } from '../../core/web/admission.ts'
 import { type HttpListener, openHttpListener } from '../../edge/http/http-listener.ts'
+import { requestInfoOf } from '../../edge/http/request-info.ts'
 import { StartFailure } from '../../engine/node/start-failure.ts'
 import { type Web } from '../web/web.ts'
 import { type BrokerSupervisor } from './broker-supervisor.ts'
@@ -61,6 +62,9 @@ export class HttpPort {
             await Promise.all([http.#started.node.metrics(), supervisor?.metrics() ?? []])
           ).flat()
         },
+        protectsMetrics: (request) =>
+          http.#started !== undefined &&
+          !isOpenScrape(httpProtection(http.#started).rules, requestInfoOf(request)),
         handler: async (request, response) => http.#handle(request, response),
         tls: () => http.#started && httpProtection(http.#started).tls,
       })
@@ -103,7 +107,7 @@ export class HttpPort {
       return
     // A pod's output goes to log collectors, and `kubectl port-forward` gives local access without a key.
     if (process.env['KUBERNETES_SERVICE_HOST'] !== undefined) return
-    if (/^(127\.|localhost$|\[?::1\]?$)/.test(this.#host)) return
+    if (isLoopbackHost(this.#host)) return
     const address = this.address.replace(/^(0\.0\.0\.0|\[?::\]?):(?=\d+$)/, '127.0.0.1:')
     process.stdout.write(`This link opens the console, once: http://${address}/#key=${this.#key}\n`)
   }
@@ -130,6 +134,7 @@ export class HttpPort {
       openWeb(started, {
         takeKey: (key) => this.#redeemKey(key),
         secretInHeap: this.#secretInHeap,
+        scrape: present(this.#server, 'the listener of an open port').scrape,
       }),
     )
     return this.#web

@@ -3,6 +3,7 @@
  * mutual TLS. A controller-only node uses its controller listeners instead.
  */
 import { hostname } from 'node:os'
+import { hasException } from '../../core/config/security-policy.ts'
 import { type AdmissionRules } from '../../core/web/admission.ts'
 import { type ServerTls } from '../../edge/tls/tls-acceptor.ts'
 import { type Authenticator } from '../../engine/ports/security/authenticator.ts'
@@ -38,6 +39,7 @@ export function httpProtection({ node, settings, listeners }: SystemNode): HttpP
       hasTls: tls !== undefined,
       allowsRemoteAccess: settings['http.remote.access.enable'],
       allowsPlaintextAuth: settings['http.plaintext.login.enable'],
+      hasPublicMetrics: hasException(settings, 'public-metrics'),
       hostNames: [...names, hostname(), settings['http.listener'].replace(/:\d+$/, '')].map(
         (name) => name.toLowerCase(),
       ),

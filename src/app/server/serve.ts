@@ -74,6 +74,10 @@ export async function serve(
       telemetry,
       isOtherwiseReady: () => !running.isStopping && supervisor.whyNotServing() === undefined,
       onFailure: (cause) => {
+        if (cause instanceof StartFailure && cause.code === 'INVALID_CONFIG') {
+          process.stderr.write(`sluice: ${cause.message}\n`)
+          process.exit(2)
+        }
         exitWithError(running, 'node-failed', cause)
       },
     })

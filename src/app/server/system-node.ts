@@ -1,9 +1,11 @@
 /** Starts a `Node` on the real host, with the system implementations of the engine ports. Logs go to stderr. */
 import { destination, type DestinationStream } from 'pino'
 import { nodeId } from '../../base/id.ts'
+import { explainOpenListeners } from '../../core/config/security-policy.ts'
 import { type Settings } from '../../core/config/settings.ts'
 import { CertificateError } from '../../edge/tls/keystore.ts'
 import { systemTelemetry } from '../../edge/system/system-telemetry.ts'
+import { planListeners } from '../../engine/node/listeners/listener-plan.ts'
 import { Node } from '../../engine/node/node.ts'
 import { StartFailure } from '../../engine/node/start-failure.ts'
 import { type Ports } from '../../engine/ports/ports.ts'
@@ -67,6 +69,9 @@ export async function startSystemNode(
   },
 ): Promise<SystemNode> {
   const { signal, onFailure } = options
+  planListeners(settings) // An invalid listener is reported before an open one.
+  const exposure = explainOpenListeners(settings)
+  if (exposure !== undefined) throw new StartFailure('INVALID_CONFIG', exposure)
   const telemetry = options.telemetry ?? (await nodeTelemetry(settings))
   const listeners: OpenedListener[] = []
   let isServing = (): boolean => false

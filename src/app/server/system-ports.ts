@@ -1,4 +1,5 @@
 /** Creates the engine ports of a real node. This is the only place that selects their implementations. */
+import { hasException } from '../../core/config/security-policy.ts'
 import { settings, type Settings } from '../../core/config/settings.ts'
 import { nativeCompressor } from '../../edge/compression/codecs.ts'
 import { limitedCompressor } from '../../edge/compression/limited-compressor.ts'
@@ -35,6 +36,8 @@ export interface OpenedListener {
   readonly listen: ListenOptions
   readonly tls: ServerTls | undefined
 }
+
+const plaintextOptOut = 'plaintext-credentials in security.exceptions on every broker'
 
 /** The bundle is at the same depth in `dist` as this file is in `src`, so the relative path works for both. */
 const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
@@ -98,7 +101,10 @@ export function systemPorts(
       },
     },
     compressor,
-    kafka: kafkaConnector(clock),
+    kafka: kafkaConnector(
+      clock,
+      hasException(nodeSettings, 'plaintext-credentials') ? undefined : plaintextOptOut,
+    ),
     secrets: systemSecrets(nodeSettings),
     passwords: systemPasswords,
     cipher: systemCipher,

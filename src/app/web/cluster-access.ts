@@ -41,6 +41,8 @@ export class WebContext {
   readonly rules: AdmissionRules
   /** The kind of secret that the heap of this process may contain, if any. */
   readonly secretInHeap: () => string | undefined
+  /** Returns the text of `/metrics`. */
+  readonly scrape: () => Promise<Uint8Array>
   readonly started: SystemNode
   /** The inter-broker listener, or the first listener of a controller-only node. */
   readonly listen: ListenOptions
@@ -52,11 +54,12 @@ export class WebContext {
 
   constructor(
     started: SystemNode,
-    deps: Pick<WebContext, 'authenticator' | 'rules' | 'secretInHeap'>,
+    deps: Pick<WebContext, 'authenticator' | 'rules' | 'secretInHeap' | 'scrape'>,
   ) {
     this.authenticator = deps.authenticator
     this.rules = deps.rules
     this.secretInHeap = deps.secretInHeap
+    this.scrape = deps.scrape
     const { listeners, ports } = started
     const all = listeners.map(({ listen }) => listen)
     const listen = all.find((each) => each.endpoint.listener === each.interBrokerListener) ?? all[0]
@@ -181,14 +184,14 @@ export class ClusterAccess {
     return this.shared.listen.topicsSeenBy?.(this.#caller).rejectionTo === undefined
   }
 
-  /** Throws `SluiceError` unless the caller may alter the cluster. Unlike `requirePermission`, it also works on a controller-only node. */
-  async requireOperator(): Promise<void> {
+  /** Throws `SluiceError` unless the caller has this permission on the cluster. Unlike `requirePermission`, it also works on a controller-only node. */
+  async requireOnCluster(operation: 'describe' | 'alter'): Promise<void> {
     // The guard responds to `check-rights` itself, so this handler is reached only for an unrestricted caller.
     const allowed: RequestHandler = {
       handle: async () => Promise.resolve({ ok: true, value: { results: [] } as never }),
     }
     const handler = this.shared.listen.guard?.(allowed) ?? allowed
-    const rights = [{ operation: 'alter', resourceType: 'cluster', name: clusterName }] as const
+    const rights = [{ operation, resourceType: 'cluster', name: clusterName }] as const
     const outcome = await handler.handle('check-rights', { rights }, this.context())
     if (!outcome.ok) throw errorOfRejection(outcome)
     const error = outcome.value.results[0]?.error

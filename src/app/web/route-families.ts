@@ -13,6 +13,7 @@ interface FamilyRow {
 export const families: readonly FamilyRow[] = [
   { roots: ['api'], load: async () => (await import('./api/api.ts')).api },
   { roots: ['iceberg'], load: async () => (await import('./iceberg/routes.ts')).catalog },
+  { roots: ['metrics'], load: async () => (await import('./metrics.ts')).metricsRoutes },
   { roots: ['debug'], load: async () => (await import('../../edge/http/debug.ts')).debugRoutes },
   {
     roots: [

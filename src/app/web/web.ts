@@ -19,14 +19,11 @@ export interface Web {
   readonly close: () => Promise<void>
 }
 
-interface WebOptions extends Pick<WebContext, 'secretInHeap'> {
+interface WebOptions extends Pick<WebContext, 'secretInHeap' | 'scrape'> {
   readonly takeKey: (key: string) => boolean
 }
 
-export function openWeb(
-  started: SystemNode,
-  { takeKey: consumeKey, secretInHeap }: WebOptions,
-): Web {
+export function openWeb(started: SystemNode, { takeKey: consumeKey, ...ofPort }: WebOptions): Web {
   const { clock, telemetry } = started.ports
   const protection = httpProtection(started)
   const authenticator = new WebAuthenticator({
@@ -34,7 +31,7 @@ export function openWeb(
     authenticator: protection.authenticator,
     consumeKey,
   })
-  const shared = new WebContext(started, { authenticator, rules: protection.rules, secretInHeap })
+  const shared = new WebContext(started, { authenticator, rules: protection.rules, ...ofPort })
   if (shared.listen.topics !== undefined) shared.service(StatusPoller)
   const server = new WebServer({
     rules: protection.rules,

@@ -14,7 +14,7 @@ import { type Format } from './define.ts'
 const mechanisms = [...scramMechanisms, 'PLAIN', 'OAUTHBEARER']
 
 /** The values of `security.exceptions`, apart from `none`. */
-const securityExceptions = [
+export const securityExceptions = [
   'anonymous-clients',
   'anonymous-nodes',
   'no-acls',

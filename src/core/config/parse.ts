@@ -16,6 +16,7 @@ import {
   respelledListeners,
 } from './settings/listener-settings.ts'
 import { nearestWord } from '../../base/nearest.ts'
+import { enforcesAclsByDefault, explainGaps } from './security-policy.ts'
 import { protocolNamed, validateInterBrokerProtocol } from './security-protocol.ts'
 import {
   givenKeys,
@@ -24,6 +25,7 @@ import {
   type Settings,
   settings,
 } from './settings.ts'
+import { standardAuthorizer } from './settings/access-settings.ts'
 import { encryptionKeyLengthMin } from './settings/backup-settings.ts'
 import { rackAwareSelector } from './settings/replication-settings.ts'
 import { isSettingKey } from './settings/topic-settings.ts'
@@ -98,8 +100,6 @@ export function parseSettings(layers: readonly SettingLayer[]): ParsedSettings {
   if (!nodeResult.ok) return nodeResult
   // Per-listener overrides are parsed second, because their keys depend on which listeners exist.
   const node = settingsOf(nodeResult.sourced)
-  const unused = unusedWarnings(nodeResult.malformed, node)
-  if (!unused.ok) return unused
   const own = layers.map((layer) => ({ layer, values: listenerValuesIn(layer, node) }))
   const listenerResult = parseKeys(
     [...new Set(own.flatMap(({ values }) => [...values.keys()]))],
@@ -108,11 +108,16 @@ export function parseSettings(layers: readonly SettingLayer[]): ParsedSettings {
   if (!listenerResult.ok) return listenerResult
   const [malformed] = listenerResult.malformed
   if (malformed !== undefined) return { ok: false, message: malformed.message }
-  const sourced = withListenersRespelled([...nodeResult.sourced, ...listenerResult.sourced])
+  const sourced = withDefaultAuthorizer(
+    withListenersRespelled([...nodeResult.sourced, ...listenerResult.sourced]),
+  )
   const values = settingsOf(sourced)
+  const unused = unusedWarnings(nodeResult.malformed, values)
+  if (!unused.ok) return unused
   const securityError =
     layers.map((layer) => securityErrorIn(layer, values)).find((one) => one !== undefined) ??
-    interBrokerError(layers, values)
+    interBrokerError(layers, values) ??
+    emptyAuthorizerError(layers, values)
   if (securityError !== undefined) return { ok: false, message: securityError }
   // @warning none: Collects the warnings of the functions below.
   const warnings = [
@@ -199,6 +204,26 @@ function parseKeys(
 function settingsOf(sourced: readonly SourcedSetting[]): Settings {
   // Each value was parsed with the declaration of its key, so it has that key's type.
   return Object.fromEntries(sourced.map(({ key, value }) => [key, value])) as Settings
+}
+
+function withDefaultAuthorizer(sourced: readonly SourcedSetting[]): readonly SourcedSetting[] {
+  if (!enforcesAclsByDefault(settingsOf(sourced))) return sourced
+  return sourced.map((one) =>
+    one.key === 'authorizer.class.name' && one.source === 'default'
+      ? { ...one, value: standardAuthorizer }
+      : one,
+  )
+}
+
+function emptyAuthorizerError(
+  layers: readonly SettingLayer[],
+  values: Settings,
+): string | undefined {
+  const key = 'authorizer.class.name'
+  const layer = layers.find((one) => key in one.values)
+  if (layer === undefined || values[key] !== '' || !enforcesAclsByDefault(values)) return undefined
+  const message = `Setting ${layer.nameOf?.(key) ?? key} in ${layer.where} is empty, but authentication turns ACLs on: remove it.`
+  return explainGaps(values, [{ exception: 'no-acls', message }])
 }
 
 function withListenersRespelled(sourced: readonly SourcedSetting[]): readonly SourcedSetting[] {

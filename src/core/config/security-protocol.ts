@@ -50,9 +50,10 @@ export function validateProtocolMap(
   const missing = [...listeners, ...settings['controller.listener.names']].find(
     (name) => !names.includes(name.toUpperCase()) && protocolNamed(name) === undefined,
   )
+  const strongest = securityProtocols.findLast((one) => pairs.some(([, given]) => given === one))
   return pairs.length === 0 || missing === undefined
     ? undefined
-    : `${key} has no protocol for the listener ${missing}: add ${missing}:PLAINTEXT or ${missing}:SSL`
+    : `${key} has no protocol for the listener ${missing}: add ${missing}:${strongest ?? 'PLAINTEXT'}`
 }
 
 /**

@@ -1,7 +1,7 @@
 /**
  * Admission control for the HTTP port, based on a request's source address and on the headers that identify the page
- * that sent it. `edge/http` runs these checks before it authenticates the caller or reads the body. Health and metrics
- * requests bypass them.
+ * that sent it. `edge/http` runs these checks before it authenticates the caller or reads the body. Health checks
+ * bypass them.
  */
 
 /** An HTTP error response. `code` is machine-readable, and `message` is for users. */
@@ -25,6 +25,8 @@ export interface AdmissionRules {
   readonly allowsRemoteAccess: boolean
   /** `http.plaintext.login.enable`. */
   readonly allowsPlaintextAuth: boolean
+  /** `public-metrics` in `security.exceptions`. */
+  readonly hasPublicMetrics?: boolean
   /** The node's host names, in lowercase. `*` matches any name. */
   readonly hostNames: readonly string[]
 }
@@ -87,6 +89,13 @@ export function anonymousRules(rules: AdmissionRules): AdmissionRules {
   return rules.allowsAnonymous
     ? { ...rules, requiresCredentials: false, requiresCertificate: false }
     : rules
+}
+
+/** Whether a request may read `/metrics`, which names topics and groups, without any other check. */
+export function isOpenScrape(rules: AdmissionRules, request: RequestInfo): boolean {
+  const { requiresCredentials, requiresCertificate, hasPublicMetrics } = anonymousRules(rules)
+  if (hasPublicMetrics === true || !(requiresCredentials || requiresCertificate)) return true
+  return request.isLocal && checkOrigin(rules, request, true) === undefined
 }
 
 /**

@@ -9,8 +9,8 @@ import { HttpError, type RouteFamily, type WebResponse, type WebRequest } from '
 
 /** The node's dependencies of the debug routes. */
 export interface DebugContext {
-  /** Rejects unless the caller may alter the cluster. */
-  readonly requireOperator: () => Promise<void>
+  /** Rejects unless the caller has this permission on the cluster. */
+  readonly requireOnCluster: (operation: 'alter') => Promise<void>
   /** The kind of secret that the heap may contain; undefined when it has none. */
   readonly secretInHeap: () => string | undefined
 }
@@ -36,7 +36,7 @@ async function cpuProfile(
   { query, signal }: WebRequest,
   context: DebugContext,
 ): Promise<WebResponse> {
-  await context.requireOperator()
+  await context.requireOnCluster('alter')
   const seconds = query.get('seconds') ?? '10'
   if (!/^\d{1,3}$/.test(seconds) || Number(seconds) < 1 || Number(seconds) > secondsMax)
     throw new HttpError(
@@ -60,7 +60,7 @@ async function cpuProfile(
 
 /** Blocks the process while V8 walks its heap: a second or two for a few hundred MiB. */
 async function heapSnapshot({ signal }: WebRequest, context: DebugContext): Promise<WebResponse> {
-  await context.requireOperator()
+  await context.requireOnCluster('alter')
   // No `await` between this check and the snapshot: a secret could arrive in between.
   const secret = context.secretInHeap()
   if (secret !== undefined) {

@@ -1,6 +1,6 @@
 /**
  * Opens a node's HTTP port, which accepts both plaintext and TLS connections. It serves `/livez` and `/readyz` (200, or
- * 503 with the reason) and `/metrics` without authentication. All other paths go to `handler`, normally a `WebServer`.
+ * 503 with the reason) without authentication, and `/metrics` to callers that need none. All other requests go to `handler`, normally a `WebServer`.
  */
 import { type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import { createServer as createPort, type Socket } from 'node:net'
@@ -25,6 +25,8 @@ export interface HttpListenerOptions {
   readonly whyNotReady: () => string | undefined
   /** Collects the metrics for `/metrics`. Rejects while they are not available. */
   readonly metrics: () => Promise<readonly Metric[]>
+  /** Whether a request for `/metrics` goes to `handler`, which authenticates it. By default none does. */
+  readonly protectsMetrics?: (request: IncomingMessage) => boolean
   /** Handles all other paths. If absent, they return 404. */
   readonly handler?: (request: IncomingMessage, response: ServerResponse) => Promise<void>
   /** Returns the TLS options, or undefined while the node has no certificate. */
@@ -33,6 +35,8 @@ export interface HttpListenerOptions {
 
 export interface HttpListener {
   readonly port: number
+  /** Returns the text of `/metrics`. */
+  readonly scrape: Scrape
   readonly close: () => Promise<void>
 }
 
@@ -75,6 +79,7 @@ export async function openHttpListener(options: HttpListenerOptions): Promise<Ht
   const address = port.address()
   return {
     port: typeof address === 'object' && address !== null ? address.port : options.port,
+    scrape,
     close: async () =>
       new Promise<void>((resolve) => {
         port.close(() => {
@@ -169,7 +174,8 @@ async function handleRequest(
 ): Promise<void> {
   const [path = ''] = (request.url ?? '').split('?')
   if (path === '/livez') respond(response, 200, 'live')
-  else if (path === '/metrics') respondWithMetrics(response, scrape)
+  else if (path === '/metrics' && options.protectsMetrics?.(request) !== true)
+    respondWithMetrics(response, scrape)
   else if (path === '/readyz') {
     const reason = options.whyNotReady()
     if (reason === undefined) respond(response, 200, 'ready')

@@ -26,6 +26,8 @@ export interface WebRequest {
   readonly caller: WebCaller
   /** The credentials with which the request was admitted, in the form of an `Authorization` header. */
   readonly authorization: string
+  /** Whether the caller's user has been removed, or its password changed, since. */
+  readonly isRevoked?: (() => boolean) | undefined
   /** Aborted when the client disconnects or the port closes. */
   readonly signal: AbortSignal
 }

@@ -12,7 +12,7 @@ import { firstOfBusiest } from '../../base/fair-eviction.ts'
 import { anonymous } from '../../core/api/request-context.ts'
 import { bearerMessage } from '../../core/security/bearer.ts'
 import { type Clock } from '../../engine/ports/clock.ts'
-import { type Authenticator } from '../../engine/ports/security/authenticator.ts'
+import { type Authenticator, type SaslStep } from '../../engine/ports/security/authenticator.ts'
 import { HttpError } from './routes.ts'
 
 export interface WebAuthenticatorOptions {
@@ -23,10 +23,14 @@ export interface WebAuthenticatorOptions {
   readonly consumeKey: (key: string) => boolean
 }
 
-interface Session {
+export interface WebIdentity {
+  readonly principal: string
+  readonly isRevoked?: SaslStep['isRevoked']
+}
+
+interface Session extends WebIdentity {
   /** The `Authorization` header that created the session. */
   readonly authorization: string
-  readonly principal: string
   usedAtMs: number
 }
 
@@ -65,10 +69,10 @@ export class WebAuthenticator {
     return session === undefined || this.hasCredentials(session.authorization)
   }
 
-  /** Returns the client's principal. Throws `HttpError`. */
-  async identify(authorization: string, peer: string): Promise<string> {
+  /** Throws `HttpError`. */
+  async identify(authorization: string, peer: string): Promise<WebIdentity> {
     const { authenticator } = this.#options
-    if (authenticator === undefined) return anonymous
+    if (authenticator === undefined) return { principal: anonymous }
     const given = parseAuthorization(authorization)
     const { scheme, value } =
       given.scheme === 'session'
@@ -90,7 +94,8 @@ export class WebAuthenticator {
     const outcome = await exchange.evaluate(
       scheme === 'basic' ? saslPlainMessage(value) : bearerMessage(value),
     )
-    if (outcome.ok) return outcome.value.principal ?? anonymous
+    if (outcome.ok)
+      return { principal: outcome.value.principal ?? anonymous, isRevoked: outcome.value.isRevoked }
     const status = outcome.code === 'SASL_AUTHENTICATION_FAILED' ? 401 : 503
     throw new HttpError(status, outcome.code, outcome.message)
   }
@@ -99,7 +104,7 @@ export class WebAuthenticator {
    * Creates a session for a client that was admitted with this header, and returns its token. An existing session is
    * replaced by the new one, so a link that contains a token works only once.
    */
-  createSession(header: string, principal: string): string {
+  createSession(header: string, principal: string, isRevoked?: () => boolean): string {
     const { scheme, value } = parseAuthorization(header)
     const authorization =
       scheme === 'session' ? (this.#session(value)?.authorization ?? '') : header
@@ -108,6 +113,7 @@ export class WebAuthenticator {
     this.#sessions.set(hashOf(token), {
       authorization,
       principal,
+      isRevoked,
       usedAtMs: this.#options.clock.nowMs(),
     })
     if (this.#sessions.size > sessionCountMax) this.#evictOne()
@@ -118,10 +124,10 @@ export class WebAuthenticator {
    * Like `createSession`, but returns a token for the `Bearer` scheme. A client that refreshes its token keeps it,
    * because its other requests may still be in flight.
    */
-  createBearerToken(header: string, principal: string): string {
+  createBearerToken(header: string, principal: string, isRevoked?: () => boolean): string {
     const { scheme, value } = parseAuthorization(header)
     const isLive = scheme === 'session' && this.#session(value) !== undefined
-    return bearerPrefix + (isLive ? value : this.createSession(header, principal))
+    return bearerPrefix + (isLive ? value : this.createSession(header, principal, isRevoked))
   }
 
   endSession(authorization: string): void {
@@ -142,6 +148,8 @@ export class WebAuthenticator {
     const nowMs = this.#options.clock.nowMs()
     this.#sessions.delete(hash)
     if (session === undefined || nowMs - session.usedAtMs > idleMsMax) return undefined
+    // It stays ended if the same password is set again.
+    if (session.isRevoked?.() === true) return undefined
     session.usedAtMs = nowMs
     this.#sessions.set(hash, session)
     return session

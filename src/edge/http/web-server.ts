@@ -4,7 +4,6 @@
  * streams are limited, so that connections remain available for health checks and metrics.
  */
 import { type IncomingMessage, type ServerResponse } from 'node:http'
-import { TLSSocket } from 'node:tls'
 import { anonymous } from '../../core/api/request-context.ts'
 import {
   anonymousRules,
@@ -12,16 +11,15 @@ import {
   checkCaller,
   checkOrigin,
   checkLocalOnly,
-  type RequestInfo,
   type WebRejection,
 } from '../../core/web/admission.ts'
-import { isLocalCaller } from '../../core/web/local-caller.ts'
 import { matchPath, takeNamesFromQuery } from '../../core/web/path-pattern.ts'
 import { type Telemetry } from '../../engine/ports/telemetry.ts'
 import { type ListenOptions } from '../../engine/ports/transport.ts'
 import { type ItemBudget } from '../listener/item-budget.ts'
 import { peerOf, principalOf } from '../tls/tls-acceptor.ts'
 import { beginEvents, writeStream, writeBuffered } from './responses.ts'
+import { headerOf, requestInfoOf } from './request-info.ts'
 import { jsonOf, withBody } from './request-body.ts'
 import {
   HttpError,
@@ -31,7 +29,7 @@ import {
   type WebCaller,
   type WebRequest,
 } from './routes.ts'
-import { type WebAuthenticator } from './web-authenticator.ts'
+import { type WebAuthenticator, type WebIdentity } from './web-authenticator.ts'
 
 export interface WebServerOptions<Context> {
   readonly rules: AdmissionRules
@@ -104,16 +102,23 @@ export class WebServer<Context> {
     let principal = anonymous
     try {
       const credentials = await this.#credentialsOf(exchange)
-      principal = await this.#authentications.run(anonymous, async () =>
+      const identity = await this.#authentications.run(anonymous, async () =>
         this.#admit(request, family, credentials.authorization),
       )
+      principal = identity.principal
       const result = await this.#requests.run(principal, async () =>
-        this.#call(exchange, credentials, principal),
+        this.#call(exchange, credentials, identity),
       )
+      // A read may have waited. A change is acknowledged, even if it was to the caller's own password.
+      if (request.method === 'GET') throwIfRevoked(identity)
       if ('events' in result)
-        await this.#streams.run(principal, async () => this.#stream(exchange, result.events))
-      else if ('stream' in result) await writeStream(response, result, family.contentType)
-      else await writeBuffered(response, result, family.contentType)
+        await this.#streams.run(principal, async () =>
+          this.#stream(exchange, result.events, identity),
+        )
+      else if ('stream' in result) {
+        const stream = untilRevoked(result.stream, identity)
+        await writeStream(response, { ...result, stream }, family.contentType)
+      } else await writeBuffered(response, result, family.contentType)
     } catch (cause) {
       if (cause instanceof HttpError && cause.isDenial) {
         const route = `${request.method ?? ''} ${path.slice(0, 200)}`
@@ -140,7 +145,7 @@ export class WebServer<Context> {
   async #call(
     exchange: HttpExchange<Context>,
     credentials: Credentials,
-    principal: string,
+    { principal, isRevoked }: WebIdentity,
   ): Promise<WebResponse> {
     const { request, response, family, path, abort } = exchange
     const { route, params: inPath } = routeOf(family.routes, request.method ?? '', path, response)
@@ -157,6 +162,7 @@ export class WebServer<Context> {
         json: () => jsonOf(body, this.#options.bodyBudget.requestCountMax),
         caller: callerOf(request, principal),
         authorization: credentials.authorization,
+        isRevoked,
         signal: abort.signal,
       }
       return route.handle(webRequest, this.#options.contextOf(webRequest))
@@ -172,19 +178,19 @@ export class WebServer<Context> {
     )
   }
 
-  /** Runs the access checks and returns the client's principal. Throws `HttpError`. */
+  /** Runs the access checks and returns the client's identity. Throws `HttpError`. */
   async #admit(
     request: IncomingMessage,
     { audience }: RouteFamily<Context>,
     authorization: string,
-  ): Promise<string> {
+  ): Promise<WebIdentity> {
     const { authenticator } = this.#options
     const requestInfo = requestInfoOf(request)
     const rules = authenticator.hasCredentials(authorization)
       ? this.#options.rules
       : anonymousRules(this.#options.rules)
     throwIf(checkOrigin(rules, requestInfo, audience === 'page'))
-    if (audience === 'page') return anonymous
+    if (audience === 'page') return { principal: anonymous }
     if (audience === 'local') throwIf(checkLocalOnly(requestInfo))
     throwIf(
       checkCaller(
@@ -193,13 +199,14 @@ export class WebServer<Context> {
         audience === 'all' || authenticator.hasKeyAccess(authorization),
       ),
     )
-    if (!rules.requiresCredentials) return principalOf(request.socket) ?? anonymous
+    if (!rules.requiresCredentials) return { principal: principalOf(request.socket) ?? anonymous }
     return authenticator.identify(authorization, peerOf(request.socket))
   }
 
   async #stream(
     { request, response, family, path, abort }: HttpExchange<Context>,
     events: Extract<WebResponse, { readonly events: unknown }>['events'],
+    identity: WebIdentity,
   ): Promise<void> {
     const send = beginEvents(response, abort.signal)
     const end = (cause: unknown): void => {
@@ -212,7 +219,10 @@ export class WebServer<Context> {
       response.write(':\n\n')
       this.#admit(request, family, headerOf(request, 'authorization')).catch(end)
     }, recheckMs)
-    await events(send).catch(end)
+    await events(async (event) => {
+      if (identity.isRevoked?.() === true) end(revoked())
+      else await send(event)
+    }).catch(end)
     clearInterval(timer)
     abort.abort()
     response.end()
@@ -301,28 +311,24 @@ function routeOf<Context>(
   throw new HttpError(405, 'METHOD_NOT_ALLOWED', `${shortPath} accepts ${allowed}, not ${method}.`)
 }
 
-function requestInfoOf(request: IncomingMessage): RequestInfo {
-  const { socket } = request
-  const { remoteAddress = '', localAddress = '', localPort = 0 } = socket
-  const host = headerOf(request, 'host')
-  const headerNames = Object.keys(request.headers)
-  return {
-    host,
-    origin: headerOf(request, 'origin'),
-    fetchSite: headerOf(request, 'sec-fetch-site'),
-    fetchDest: headerOf(request, 'sec-fetch-dest'),
-    isLocal: isLocalCaller({ remoteAddress, localAddress, localPort, headerNames, host }),
-    isEncrypted: socket instanceof TLSSocket,
-    hasCertificate: principalOf(socket) !== undefined,
-  }
-}
-
 function callerOf({ socket }: IncomingMessage, principal: string): WebCaller {
   return { principal, clientId: 'http', peer: peerOf(socket) }
 }
 
-function headerOf({ headers }: IncomingMessage, name: string): string {
-  return String(headers[name] ?? '')
+async function* untilRevoked<T>(chunks: AsyncIterable<T>, identity: WebIdentity): AsyncIterable<T> {
+  for await (const chunk of chunks) {
+    throwIfRevoked(identity)
+    yield chunk
+  }
+}
+
+function throwIfRevoked({ isRevoked }: WebIdentity): void {
+  if (isRevoked?.() === true) throw revoked()
+}
+
+function revoked(): HttpError {
+  const message = 'The user was removed, or has a new password: authenticate again.'
+  return new HttpError(401, 'SASL_AUTHENTICATION_FAILED', message)
 }
 
 function throwIf(rejection: WebRejection | undefined): void {

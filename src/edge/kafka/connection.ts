@@ -256,7 +256,7 @@ export class KafkaConnection {
         send([])
         return
       }
-      if (authenticator.isExpired) {
+      if (authenticator.isExpired || authenticator.isRevoked) {
         send([])
         this.drain()
         return
@@ -355,7 +355,11 @@ export class KafkaConnection {
   }
 
   #finish(exchange: InFlightRequest, step: FinalStep): void {
-    if ('response' in step) this.#respond(exchange, step.response as object)
+    // A fetch that was waiting would return records that were written after the revocation.
+    if (this.#authenticator?.isRevoked === true && fetchApis.has(exchange.api.schema.name)) {
+      this.#disconnect('its user was removed, or has a new password')
+      exchange.send([])
+    } else if ('response' in step) this.#respond(exchange, step.response as object)
     else {
       this.#mute()
       exchange.send([])

@@ -48,6 +48,7 @@ interface SaslSession {
   readonly principal: string
   readonly mechanism: string
   readonly expiresAtMs: number
+  readonly isRevoked: SaslStep['isRevoked']
 }
 
 export class KafkaAuthenticator {
@@ -74,6 +75,11 @@ export class KafkaAuthenticator {
   /** True if the session lifetime has passed and the client has not reauthenticated. */
   get isExpired(): boolean {
     return this.#session !== undefined && this.#options.clock.nowMs() >= this.#session.expiresAtMs
+  }
+
+  /** True if the user has been removed, or its password changed, since the client authenticated. */
+  get isRevoked(): boolean {
+    return this.#session?.isRevoked?.() === true
   }
 
   /**
@@ -144,7 +150,7 @@ export class KafkaAuthenticator {
       return reject('ILLEGAL_SASL_STATE', 'SaslHandshake must be sent first')
     const outcome = await handshake.exchange.evaluate(message)
     if (!outcome.ok || outcome.value.principal === undefined) return outcome
-    const { principal } = outcome.value
+    const { principal, isRevoked } = outcome.value
     if (this.#session !== undefined && this.#session.principal !== principal)
       return reject(
         'SASL_AUTHENTICATION_FAILED',
@@ -156,7 +162,7 @@ export class KafkaAuthenticator {
       this.#options.sessionLifetimeMsMax(handshake.mechanism),
     )
     const expiresAtMs = lifetimeMs === 0 ? Infinity : clock.nowMs() + lifetimeMs
-    this.#session = { principal, mechanism: handshake.mechanism, expiresAtMs }
+    this.#session = { principal, mechanism: handshake.mechanism, expiresAtMs, isRevoked }
     this.#handshake = undefined
     this.#options.onAuthenticated()
     return outcome

@@ -19,9 +19,10 @@ import { CertificateError } from '../tls/keystore.ts'
 import { ResponseAssembler } from './response-assembler.ts'
 import { SourceTokens } from './source-tokens.ts'
 
-export function kafkaConnector(clock: Clock): KafkaConnector {
+export function kafkaConnector(clock: Clock, plaintextOptOut?: string): KafkaConnector {
   const tokens = new SourceTokens(clock)
   return {
+    plaintextOptOut,
     open: (target) => new SourceConnection(target, clock),
     token: async (credentials) => tokens.get(credentials),
   }

@@ -3,7 +3,7 @@
  * never repaired. Compression is off because the values are small rows. An open database uses at most two write buffers
  * plus the block cache.
  */
-import { access, open, rm } from 'node:fs/promises'
+import { access, mkdir, open, rm } from 'node:fs/promises'
 import path from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { Level } from 'level'
@@ -16,6 +16,7 @@ import {
   type KeyValueStore,
   type KeyValueStores,
 } from '../../engine/ports/key-value-store.ts'
+import { inheritPrivacy, makePrivate } from '../system/files/private-directories.ts'
 import { guardedOpen } from './guarded-open.ts'
 import { withStorageFault, toStorageFault } from './level-fault.ts'
 
@@ -47,6 +48,11 @@ export function levelStores(sizes: LevelSizes = {}): KeyValueStores {
       if (create && replace)
         await withStorageFault(`delete ${at}`, async () => rm(at, { recursive: true, force: true }))
       return openLevel(at, create, sizes)
+    },
+    makePrivate: async (directory) => {
+      // `open` reports a directory that cannot be created.
+      await mkdir(directory, { recursive: true }).catch(() => undefined)
+      return makePrivate(directory)
     },
   }
 }
@@ -84,6 +90,7 @@ async function openLevel(at: string, isNew: boolean, sizes: LevelSizes): Promise
       await level.close()
       throw cause
     })
+    await inheritPrivacy(at)
     return new LevelStore(at, level)
   })
 }
@@ -194,6 +201,7 @@ class LevelStore implements KeyValueStore {
 
   async close(): Promise<void> {
     await withStorageFault(`close ${this.#path}`, async () => this.#level.close())
+    await inheritPrivacy(this.#path)
   }
 }
 

@@ -8,7 +8,7 @@ import fs from 'node:fs/promises'
 import path from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { StorageFault } from '../../engine/ports/fault.ts'
-import { type DirectoryLock, writeAt } from '../../engine/ports/file-store.ts'
+import { type DirectoryLock, type FileStore, writeAt } from '../../engine/ports/file-store.ts'
 import {
   type ByteRange,
   type ObjectStore,
@@ -17,6 +17,7 @@ import {
 } from '../../engine/ports/object-store.ts'
 import { lockDirectory } from '../system/files/directory-lock.ts'
 import { systemCodeOf } from '../system/files/file-fault.ts'
+import { makePrivate } from '../system/files/private-directories.ts'
 import { systemFileStore } from '../system/files/system-file-store.ts'
 
 /** Holds temporary files and locks. No key starts with a dot. */
@@ -26,18 +27,35 @@ const tempFileAgeMsMax = 3_600_000
 const lockRetryMs = 2
 const lockExpiryMs = 5000
 const swapPrefix = 'swap-'
+/** Marks the temporary file of a private object. */
+const privateSuffix = '.private'
 
 const operatorCodes = ['EACCES', 'EPERM', 'EROFS', 'ENOENT', 'ENOTDIR', 'EISDIR']
 
 export class DirectoryStore implements ObjectStore {
   readonly url: string
   readonly #root: string
-  readonly #files = systemFileStore()
+  readonly #files: FileStore
   #cleanedAtMs = -Infinity
 
-  constructor(url: string, root: string) {
+  /** With `isShared`, new files get the modes that the umask allows. */
+  constructor(url: string, root: string, isShared = false) {
     this.url = url
     this.#root = path.resolve(root)
+    this.#files = systemFileStore({
+      isPrivate: (at) =>
+        !isShared && (at.endsWith(privateSuffix) || isPrivateKey(path.relative(this.#root, at))),
+    })
+  }
+
+  /** The root may hold anything, and a cluster's directory may lead to its tables, so both keep their modes. */
+  async makePrivate(prefix: string): Promise<string | undefined> {
+    for (const name of await this.list(prefix).catch(() => [])) {
+      const key = prefix + name
+      const problem = isPrivateKey(key) ? await makePrivate(this.#pathOf(key)) : undefined
+      if (problem !== undefined) return problem
+    }
+    return undefined
   }
 
   async get(key: string): Promise<VersionedObject | undefined> {
@@ -66,7 +84,7 @@ export class DirectoryStore implements ObjectStore {
       const tempDirectory = path.join(this.#root, internalDirectory, 'drafts')
       await this.#files.makeDirectory(tempDirectory)
       await this.#removeStaleTempFiles(tempDirectory)
-      await this.#write(key, path.join(tempDirectory, randomUUID()), slices, () => {
+      await this.#write(key, path.join(tempDirectory, tempNameOf(key)), slices, () => {
         // The caller may have repeated the call and then freed the slices, which leaves this file without its bytes.
         if (signal.aborted)
           throw new ObjectStoreFault(`writing ${key} in ${this.url} was cancelled`)
@@ -84,7 +102,7 @@ export class DirectoryStore implements ObjectStore {
       // Keys are hashed onto 256 locks, so lock directories never need to be cleaned up.
       const name = versionOf(Buffer.from(key)).slice(0, 2)
       const directory = path.join(this.#root, internalDirectory, 'locks', name)
-      const tempFile = path.join(directory, swapPrefix + randomUUID())
+      const tempFile = path.join(directory, swapPrefix + tempNameOf(key))
       const lock = await this.#lock(directory, signal)
       try {
         const isWritten = await this.#write(key, tempFile, [bytes], async () => {
@@ -223,6 +241,16 @@ async function fenceOthers(tempFile: string): Promise<void> {
   for (const name of await fs.readdir(dir))
     if (name.startsWith(swapPrefix) && name !== base)
       await fs.rm(path.join(dir, name), { force: true })
+}
+
+/** Everything in a cluster's directory is private, except its Iceberg tables, which query engines read. */
+function isPrivateKey(key: string): boolean {
+  const [cluster = '', name] = key.split(/[/\\]/)
+  return name !== undefined && !cluster.startsWith('.') && name !== 'iceberg'
+}
+
+function tempNameOf(key: string): string {
+  return randomUUID() + (isPrivateKey(key) ? privateSuffix : '')
 }
 
 function versionOf(bytes: Uint8Array): string {

@@ -1,6 +1,7 @@
 /** Opens the object store that `remote.log.storage.url` names. Only the code for that type of store is loaded. */
 import { fileURLToPath } from 'node:url'
 import { formats } from '../../core/config/formats.ts'
+import { hasException } from '../../core/config/security-policy.ts'
 import { type Settings } from '../../core/config/settings.ts'
 import { type ObjectStore, ObjectStoreFault } from '../../engine/ports/object-store.ts'
 import { keepFreedMemory } from '../system/memory/freed-memory.ts'
@@ -10,6 +11,8 @@ export interface StoreAddress {
   readonly url: string
   readonly endpoint: string
   readonly region: string
+  /** Other users of the host may read the files of a `file:` store. */
+  readonly isShared?: boolean
 }
 
 export function storeAddressOf(settings: Settings): StoreAddress {
@@ -17,6 +20,7 @@ export function storeAddressOf(settings: Settings): StoreAddress {
     url: settings['remote.log.storage.url'],
     endpoint: settings['remote.log.storage.endpoint'],
     region: settings['remote.log.storage.region'],
+    isShared: hasException(settings, 'shared-directories'),
   }
 }
 
@@ -34,7 +38,7 @@ export async function openObjectStore(address: StoreAddress): Promise<ObjectStor
     throw unusable(`The object store URL must be ${formats.storeUrl.expected}, not '${url}'`)
   if (url.startsWith('file:')) {
     const { DirectoryStore } = await import('./directory-store.ts')
-    return new DirectoryStore(url, fileURLToPath(url))
+    return new DirectoryStore(url, fileURLToPath(url), address.isShared)
   }
   if (endpoint !== '' && !(formats.storeEndpoint.pattern.test(endpoint) && URL.canParse(endpoint)))
     throw unusable(

@@ -10,6 +10,7 @@ import { toBase64 } from '../../base/base64.ts'
 import { MalformedBytesError, utf8 } from '../../base/bytes.ts'
 import { type SourceAccess, type SourceCredentials } from '../../core/api/mirrors.ts'
 import { type Address, addressText } from '../../core/client/address.ts'
+import { plaintextCredentialsOf } from '../../core/mirror/plaintext-credentials.ts'
 import { bearerMessage } from '../../core/security/bearer.ts'
 import { ScramClient, type ScramMechanism } from '../../core/security/scram.ts'
 import { type ServedVersions } from '../../core/wire/apis/plan.ts'
@@ -99,6 +100,12 @@ export class SourceLink {
     if (kafka === undefined) throw this.#fault('refused', 'is outside of this cluster’s network')
     const known = this.#connection?.isOpen() === true ? this.#connection : undefined
     if (known !== undefined && clock.nowMs() < this.#reauthAtMs) return known
+    const exposed = plaintextCredentialsOf(this.#access, this.address.host)
+    if (exposed !== undefined && kafka.plaintextOptOut !== undefined)
+      throw this.#fault(
+        'rejected',
+        `would need ${exposed}: use TLS or SCRAM, or accept the risk with ${kafka.plaintextOptOut}`,
+      )
     const credentials =
       this.#access.login && (await resolveCredentials(this.#access.login, secrets))
     const tls = this.#access.tls && (await resolveTls(this.#access.tls, secrets))

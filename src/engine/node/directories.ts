@@ -3,6 +3,7 @@
  * `StartFailure` messages for the operator.
  */
 import { type ClusterId, type NodeId } from '../../base/id.ts'
+import { explainGaps, hasException } from '../../core/config/security-policy.ts'
 import { type Settings } from '../../core/config/settings.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { type Ports } from '../ports/ports.ts'
@@ -66,20 +67,23 @@ export async function checkDirectory(
   return marker
 }
 
-/**
- * Restricts the metadata directory to the node's OS user, because its log and snapshots hold SCRAM keys and literal
- * mirror credentials. This also covers files written by older releases and files that LevelDB created itself.
- */
-export async function protectMetadata(
-  { files, telemetry }: Pick<Ports, 'files' | 'telemetry'>,
-  path: string,
-): Promise<void> {
-  const [first, ...others] = (await files.makePrivate?.(path)) ?? []
-  if (first !== undefined)
-    telemetry.log('warn', 'metadata-permissions-unchanged', {
-      path: first,
-      count: 1 + others.length,
-    })
+/** Restricts the node's directories to its OS user. Throws `StartFailure` if other users can still read one. */
+export async function protectDirectories(files: Ports['files'], settings: Settings): Promise<void> {
+  const { data, metadata } = pathsOf(settings)
+  // The metadata holds SCRAM keys and literal mirror credentials, so it is restricted wherever that is possible.
+  const problem = await files.makePrivate?.(metadata)
+  if (hasException(settings, 'shared-directories')) return
+  throwIfShared(settings, problem)
+  if (!settings['process.roles'].includes('broker')) return
+  for (const path of data) throwIfShared(settings, await files.makePrivate?.(path))
+}
+
+/** Takes the result of `makePrivate`. */
+export function throwIfShared(settings: Settings, problem: string | undefined): void {
+  if (problem === undefined) return
+  const message = `${problem}: use a directory that the node’s user owns, such as a subdirectory of the volume, on a file system with modes.`
+  const gaps = [{ exception: 'shared-directories', message }] as const
+  throw new StartFailure('INVALID_CONFIG', explainGaps(settings, gaps))
 }
 
 /** Returns the cluster ID that a directory is formatted with, or undefined if it is not formatted. */

@@ -14,7 +14,7 @@ import { formatMetadataLog } from '../quorum/format-metadata-log.ts'
 import { LogDirectory } from '../storage/log-directory.ts'
 import { metadataPolicy, metadataStorageSettings } from '../storage/storage-settings.ts'
 import { markerName } from '../storage/directory/marker.ts'
-import { checkDirectory, faultsAsFailures, pathsOf } from './directories.ts'
+import { checkDirectory, faultsAsFailures, protectDirectories, pathsOf } from './directories.ts'
 import { writeBootstrapRecords } from './bootstrap-records.ts'
 import { rolesOf } from './listeners/listener-plan.ts'
 import { StartFailure } from './start-failure.ts'
@@ -95,10 +95,8 @@ export async function formatNode(options: FormatNodeOptions): Promise<FormattedN
     )
     return { path, directoryId }
   }
+  await protectDirectories(files, settings)
   const metadata = await format(paths.metadata, isController ? self?.directoryId : undefined)
-  // Restrict access before the initial users are written, and again afterwards for the files that LevelDB creates
-  // itself.
-  await files.makePrivate?.(paths.metadata)
   if (isInitialVoter) await writeVoters(options, paths.metadata)
   const { firstUsers = [] } = options
   if (isInitialVoter && firstUsers.length > 0) {
@@ -106,7 +104,6 @@ export async function formatNode(options: FormatNodeOptions): Promise<FormattedN
       writeBootstrapRecords(files, paths.metadata, firstUsers),
     )
   }
-  await files.makePrivate?.(paths.metadata)
   const formatted: FormattedDirectory[] = []
   for (const path of data) formatted.push(await format(path))
   return { metadata, data: formatted }

@@ -1,24 +1,51 @@
-/**
- * Stops a controller whose release does not support the cluster's `metadata.version`. A broker is rejected when it
- * registers, but a controller does not register, and could be elected to process records that it does not understand.
- */
-import { metadataVersionFeature, metadataVersionMax } from '../../core/metadata/features.ts'
+/** Stops a node that does not fit the cluster's `metadata.version`, which it learns only after it has started. */
+import { explainUpgradeChoice, type SecurityGap } from '../../core/config/security-policy.ts'
+import { type Settings } from '../../core/config/settings.ts'
+import {
+  metadataVersionFeature,
+  metadataVersionMax,
+  safeDefaultsLevel,
+} from '../../core/metadata/features.ts'
+import { plaintextCredentialsOf } from '../../core/mirror/plaintext-credentials.ts'
 import { type MetadataPublisher } from '../quorum/metadata-publisher.ts'
 import { StartFailure } from './start-failure.ts'
 
+interface VersionWatch {
+  readonly settings: Settings
+  readonly isCaughtUp: () => boolean
+  readonly signal: AbortSignal
+}
+
 /**
- * Throws `StartFailure` once the level is too high. Images from before the node has caught up are ignored, because the
- * level may have been lowered since.
+ * Throws `StartFailure` if the node must stop. Images from before the node has caught up are ignored, because the level
+ * may have changed since.
  */
 export async function watchMetadataVersion(
   images: MetadataPublisher,
-  { isCaughtUp, signal }: { readonly isCaughtUp: () => boolean; readonly signal: AbortSignal },
+  { settings, isCaughtUp, signal }: VersionWatch,
 ): Promise<void> {
   const level = (): number => images.current().features.get(metadataVersionFeature) ?? 0
-  const isTooHigh = (): boolean => level() > metadataVersionMax && isCaughtUp()
-  if (!(await images.published.until(isTooHigh, { signal }))) return
+  const isKnown = (): boolean => (level() > 0 || images.current().brokers.size > 0) && isCaughtUp()
+  if (!(await images.published.until(isKnown, { signal }))) return
+  // A broker has caught up before it is unfenced, so it has not served a client yet.
+  const choice =
+    level() < safeDefaultsLevel ? explainUpgradeChoice(settings, mirrorGaps(images)) : undefined
+  if (choice !== undefined) throw new StartFailure('INVALID_CONFIG', choice)
+  // A broker is rejected when it registers. A controller does not register, and could be elected to process records
+  // that it does not understand.
+  if (!settings['process.roles'].includes('controller')) return
+  if (!(await images.published.until(() => level() > metadataVersionMax, { signal }))) return
   throw new StartFailure(
     'INVALID_CONFIG',
     `The cluster is at ${metadataVersionFeature} ${level()}, but this release supports at most ${metadataVersionMax}: start the release that the other nodes run.`,
   )
+}
+
+function mirrorGaps(images: MetadataPublisher): readonly SecurityGap[] {
+  return [...images.current().mirrors.sources.values()].flatMap(({ settings }) => {
+    const what = plaintextCredentialsOf(settings)
+    if (what === undefined) return []
+    const message = `The mirror of ${settings.from} sends ${what}, and would stop.`
+    return [{ exception: 'plaintext-credentials', message }]
+  })
 }

@@ -39,7 +39,7 @@ import {
   checkDirectory,
   faultsAsFailures,
   pathsOf,
-  protectMetadata,
+  protectDirectories,
   retryWhileDiskFull,
   type NodeIdentity,
 } from './directories.ts'
@@ -171,11 +171,16 @@ export class Node {
       await checkDataDirectories(ports.files, paths.data, { nodeId, clusterId })
     }
     const node = new Node(options, { nodeId, clusterId })
+    await protectDirectories(ports.files, settings)
     try {
       await node.#listeners.startHandshakes(node.#background)
       await node.#openDirectories()
       for (const listener of planned) await node.#listeners.open(listener)
       await node.#openComponents()
+      const isCaughtUp = (): boolean => node.#isCaughtUp()
+      node.#background.spawn('metadata-version', async (signal) =>
+        watchMetadataVersion(node.#images, { settings, isCaughtUp, signal }),
+      )
       return node
     } catch (cause) {
       await node.close()
@@ -324,9 +329,7 @@ export class Node {
     await this.#background.close()
     await this.#election?.close()
     await this.#broker?.closeDirectories()
-    if (this.#metadataDirectory === undefined) return
-    await this.#metadataDirectory.close()
-    await protectMetadata(this.#options.ports, pathsOf(this.#options.settings).metadata)
+    await this.#metadataDirectory?.close()
   }
 
   async #openDirectories(): Promise<void> {
@@ -350,7 +353,6 @@ export class Node {
         signal,
       }),
     )
-    await protectMetadata(ports, paths.metadata)
     this.#election = await faultsAsFailures(paths.metadata, async () =>
       ElectionStore.open({ files: ports.files, path: `${paths.metadata}/election` }),
     )
@@ -453,9 +455,6 @@ export class Node {
       },
     })
     this.#controller.start()
-    this.#background.spawn('metadata-version', async (signal) =>
-      watchMetadataVersion(this.#images, { isCaughtUp: () => this.#isCaughtUp(), signal }),
-    )
   }
 
   /** Whether this node's metadata image has been current at any time since startup. */

@@ -1,9 +1,10 @@
 /** Opens and probes a broker's object store at node startup. */
+import { hasException } from '../../core/config/security-policy.ts'
 import { type Settings } from '../../core/config/settings.ts'
 import { ObjectStoreFault } from '../ports/object-store.ts'
 import { type Ports } from '../ports/ports.ts'
 import { StoreCheck } from '../tiered/store-check.ts'
-import { type NodeIdentity } from './directories.ts'
+import { type NodeIdentity, throwIfShared } from './directories.ts'
 import { StartFailure } from './start-failure.ts'
 
 /** Throws `StartFailure` if the store is unusable, but not if it is merely unreachable. */
@@ -15,6 +16,8 @@ export async function openStoreCheck(
   try {
     const store = await ports.openObjectStore?.(settings)
     if (store === undefined) throw new ObjectStoreFault('This kind of node has no object store')
+    if (!hasException(settings, 'shared-directories'))
+      throwIfShared(settings, await store.makePrivate?.(`${identity.clusterId}/`))
     return await StoreCheck.atStart(store, { ports, ...identity })
   } catch (cause) {
     if (!(cause instanceof ObjectStoreFault)) throw cause

@@ -108,10 +108,10 @@ export interface FileStore {
    */
   readonly space: (path: string) => Promise<FileSystemSpace>
   /**
-   * Makes a directory, its contents and everything that this store creates in it later accessible to the owner only. Never rejects:
-   * it returns the paths whose mode could not be changed. Absent where files have no modes.
+   * Makes a directory, its contents and everything that this store creates there later accessible to the owner only. Never
+   * rejects: it describes the directory if other users can still read it. Absent where files have no modes.
    */
-  readonly makePrivate?: (directory: string) => Promise<readonly string[]>
+  readonly makePrivate?: (directory: string) => Promise<string | undefined>
   /** Locks a directory through its lock file. Rejects with `locked` if another process holds the lock. */
   readonly lock: (directory: string) => Promise<DirectoryLock>
   /**

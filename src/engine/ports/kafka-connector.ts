@@ -29,6 +29,8 @@ export interface SourceToken {
 }
 
 export interface KafkaConnector {
+  /** If set, passwords and tokens go without TLS only to loopback, and errors give this as the way to allow more. */
+  readonly plaintextOptOut?: string | undefined
   /** Returns immediately. A failure to connect surfaces in the first `exchange`. */
   readonly open: (target: KafkaEndpoint) => KafkaConnection
   /** Returns a cached or new access token from the OAuth client credentials grant (RFC 6749 §4.4). Rejects with `TransportFault`. */

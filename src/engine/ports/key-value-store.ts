@@ -66,4 +66,9 @@ export interface OpenStoreOptions {
 
 export interface KeyValueStores {
   readonly open: (path: string, options: OpenStoreOptions) => Promise<KeyValueStore>
+  /**
+   * Creates a directory for databases, and restricts it and its contents to the owner. Never rejects: it describes the
+   * directory if other users can still read it. Absent where files have no modes.
+   */
+  readonly makePrivate?: (directory: string) => Promise<string | undefined>
 }

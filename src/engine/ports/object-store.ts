@@ -38,6 +38,11 @@ export interface ByteRange {
 }
 
 export interface ObjectStore {
+  /**
+   * Restricts the existing objects of a cluster, except its tables, to their owner. Never rejects: it describes a path
+   * that other users can still read. Absent where objects have no modes.
+   */
+  readonly makePrivate?: (clusterPrefix: string) => Promise<string | undefined>
   /** The store's location, for display. */
   readonly url: string
   /** Reads a complete object. Returns undefined if it does not exist. */

@@ -302,6 +302,8 @@ class ContainerCluster implements ChaosCluster {
       ...nodeSettings,
       ...this.#deps.storeSettings,
       ...this.security?.settings(certificateDirectory),
+      // The harness reads the metrics through a published port.
+      'security.exceptions': this.security === undefined ? 'anonymous-clients' : 'public-metrics',
       'node.id': String(node.id),
       'process.roles': roles.join(','),
       listeners: listeners.join(','),

@@ -69,6 +69,7 @@ export const clusterHandlers = {
       token: access.shared.authenticator.createSession(
         request.header('authorization'),
         request.caller.principal,
+        request.isRevoked,
       ),
     }),
 

@@ -19,7 +19,7 @@ export function authorizationOf(body: Uint8Array): string | undefined {
 }
 
 export async function issueToken(
-  { body, authorization, caller }: WebRequest,
+  { body, authorization, caller, isRevoked }: WebRequest,
   { shared }: ClusterAccess,
 ): Promise<WebResponse> {
   if (!grantTypes.includes(formOf(body).get('grant_type') ?? ''))
@@ -34,7 +34,7 @@ export async function issueToken(
   }
   return Promise.resolve({
     json: {
-      access_token: authenticator.createBearerToken(authorization, caller.principal),
+      access_token: authenticator.createBearerToken(authorization, caller.principal, isRevoked),
       token_type: 'bearer',
       expires_in: refreshAfterSeconds,
       issued_token_type: 'urn:ietf:params:oauth:token-type:access_token',

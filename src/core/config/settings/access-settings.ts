@@ -2,6 +2,8 @@
 import { boolean, choice, int, list, secret, text } from '../define.ts'
 import { formats } from '../formats.ts'
 
+export const standardAuthorizer = 'org.apache.kafka.metadata.authorizer.StandardAuthorizer'
+
 export const accessSettings = {
   'security.exceptions': list(
     'static',
@@ -29,7 +31,7 @@ export const accessSettings = {
   'sasl.oauthbearer.expected.audience': list(
     'static',
     [],
-    'Accepted audiences (aud) of access tokens. If empty, tokens that the issuer made for any other application are accepted too.',
+    'Accepted audiences (aud) of access tokens. OAUTHBEARER requires at least one.',
   ),
   'sasl.oauthbearer.expected.issuer': text(
     'static',
@@ -55,13 +57,13 @@ export const accessSettings = {
   'authorizer.class.name': choice(
     'static',
     '',
-    ['', 'org.apache.kafka.metadata.authorizer.StandardAuthorizer'],
-    'Set to Kafka’s StandardAuthorizer on every node to enforce ACLs. If empty, authorization is disabled.',
+    ['', standardAuthorizer],
+    'Kafka’s StandardAuthorizer enforces ACLs. It is the default if clients authenticate, unless security.exceptions has no-acls.',
   ),
   'super.users': text(
     'static',
     '',
-    'Principals that bypass ACLs, separated by semicolons: User:admin;User:operator.',
+    'Principals that bypass ACLs, separated by semicolons: User:admin;User:operator. The user with which nodes authenticate to each other is always one.',
     formats.superUsers,
   ),
   'audit.log.topic': text(

@@ -33,6 +33,7 @@ export interface Identity {
   readonly principal: string | undefined
   /** When the authentication expires. Absent or Infinity if it does not. */
   readonly expiresAtMs?: number
+  readonly isRevoked?: SaslStep['isRevoked']
 }
 
 /**
@@ -51,6 +52,7 @@ interface SaslSession {
   mechanism: string
   principal: string | undefined
   expiresAtMs: number
+  isRevoked: SaslStep['isRevoked']
   usedAtMs: number
   /** Whether the authenticator is evaluating a message. */
   isBusy: boolean
@@ -94,8 +96,10 @@ export class SaslSessions {
     const session = this.#connections.get(connectionOf(peer))?.get(sessionId)
     const nowMs = clock.nowMs()
     if (session?.principal !== undefined && nowMs < session.expiresAtMs) {
+      const { principal, expiresAtMs, isRevoked } = session
+      if (isRevoked?.() === true) return sessionRevoked()
       session.usedAtMs = nowMs
-      return { ok: true, principal: session.principal, expiresAtMs: session.expiresAtMs }
+      return { ok: true, principal, expiresAtMs, isRevoked }
     }
     // This also covers a client whose idle connection was closed: grpc-js reconnects silently, and the client sends its
     // old session ID.
@@ -130,7 +134,8 @@ export class SaslSessions {
         }
         this.#options.onAuthenticated(peer)
         const expiresAtMs = this.#expiryOf(outcome.value, credentials.mechanism)
-        callback({ ok: true, principal: outcome.value.principal, expiresAtMs })
+        const { principal, isRevoked } = outcome.value
+        callback({ ok: true, principal, expiresAtMs, isRevoked })
       },
       (cause: unknown) => {
         callback(reject('THROTTLED', `The credentials could not be verified: ${String(cause)}.`))
@@ -200,6 +205,7 @@ export class SaslSessions {
       return reject('SASL_AUTHENTICATION_FAILED', 'A different user requires a separate session.')
     if (session.exchange === exchange) session.exchange = undefined
     session.principal = principal
+    session.isRevoked = outcome.value.isRevoked
     session.expiresAtMs = this.#expiryOf(outcome.value, session.mechanism)
     return outcome
   }
@@ -222,6 +228,7 @@ function newSession(): SaslSession {
     mechanism: '',
     principal: undefined,
     expiresAtMs: Infinity,
+    isRevoked: undefined,
     usedAtMs: 0,
     isBusy: false,
   }
@@ -270,6 +277,11 @@ function notAuthenticated(): Rejection {
   const message =
     'This listener requires authentication: give the client a username and password (sasl), or pass --user to the CLI.'
   return reject('SASL_AUTHENTICATION_FAILED', message)
+}
+
+/** The client reconnects, and succeeds if it has the current password. */
+export function sessionRevoked(): AuthenticationFailure {
+  return sessionExpired('The user was removed, or has a new password: authenticate again')
 }
 
 function sessionExpired(

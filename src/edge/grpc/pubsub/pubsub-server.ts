@@ -85,8 +85,11 @@ export function registerPubSub(
       const { request, release } = admitted.value
       const { expiresAtMs = Infinity } = identity
       if (expiresAtMs !== Infinity) sink.endAt(expiresAtMs)
-      const contextWithTimeout = (timeoutMs: number): RequestContext =>
-        contextOf(service, peer, identity, { timeoutMs, signal: sink.signal })
+      sink.isRevoked = identity.isRevoked
+      const contextWithTimeout = (timeoutMs: number): RequestContext => {
+        sink.endIfRevoked()
+        return contextOf(service, peer, identity, { timeoutMs, signal: sink.signal })
+      }
       const end = (rejection: Rejection | undefined): void => {
         release()
         sink.end(rejection)
@@ -162,6 +165,7 @@ function servePublish(
  * client reads nothing for a minute.
  */
 class CallSink {
+  isRevoked: Identity['isRevoked']
   readonly #call: SubscribeCall
   readonly #clock: Clock
   readonly #streams: Set<Drainable>
@@ -184,6 +188,7 @@ class CallSink {
   }
 
   async send(record: Written<wire.SubscribedRecord>): Promise<void> {
+    this.endIfRevoked()
     if (this.signal.aborted || this.#call.write({ record })) return
     await new Promise<void>((resolve) => {
       const stallTimer = this.#clock.after(responseStallMsMax, () => {
@@ -208,6 +213,13 @@ class CallSink {
       this.#expiry = reject('SASL_AUTHENTICATION_FAILED', message)
       this.drain()
     })
+  }
+
+  endIfRevoked(): void {
+    if (this.isRevoked?.() !== true) return
+    const message = 'The user of this call was removed, or has a new password.'
+    this.#expiry = reject('SASL_AUTHENTICATION_FAILED', message)
+    this.drain()
   }
 
   /** Stops the subscription's readers. `end` is called once they have stopped. */

@@ -33,7 +33,7 @@ import {
   streamUnsentBytesMax,
 } from '../limits.ts'
 import type { ConnectionMemory } from '../../listener/memory-pool.ts'
-import type { AuthenticationFailure } from '../auth/sasl-sessions.ts'
+import { type AuthenticationFailure, sessionRevoked } from '../auth/sasl-sessions.ts'
 import type { Mapping } from '../mapping/mapping.ts'
 import { type CallerInfo, ServerRequestContext } from '../../listener/request-context.ts'
 import { sessionExpiredStatus } from '../status.ts'
@@ -212,8 +212,13 @@ export class ServerStream<A extends ApiName> {
       release()
       const running = this.#running.take(correlationId)
       if (running !== undefined) {
-        const sentBytes = this.#respond(correlationId, outcome)
-        service.listen.clients?.sent(context, sentBytes)
+        // A fetch that was waiting would return records that were written after the revocation.
+        if (this.#isFetch && identity?.isRevoked?.() === true)
+          this.#rejectUnauthenticated(sessionRevoked())
+        else {
+          const sentBytes = this.#respond(correlationId, outcome)
+          service.listen.clients?.sent(context, sentBytes)
+        }
         this.#onSettled(running)
       }
       this.#memory.expect(-responseBytes) // A cancelled fetch may have been reading until now.

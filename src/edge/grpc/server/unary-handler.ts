@@ -25,6 +25,7 @@ import {
   helloRejectionKey,
 } from '../metadata-keys.ts'
 import { ServerRequestContext } from '../../listener/request-context.ts'
+import { sessionRevoked } from '../auth/sasl-sessions.ts'
 import { sessionExpiredStatus } from '../status.ts'
 import { holdResponse } from './unary-response.ts'
 import { operationOf } from '../../../core/api/operations.ts'
@@ -97,7 +98,10 @@ export function unaryHandler<A extends ApiName>(
         listen.onResponse?.('grpc', api, startMs, done)
         release()
         releaseBytes()
-        respond(done, context)
+        // A read that was waiting could return what was written after the revocation.
+        if ((isRead || api.endsWith('fetch')) && identity.isRevoked?.() === true)
+          callback(sessionExpiredStatus(sessionRevoked()))
+        else respond(done, context)
       })
     })
   }

@@ -77,7 +77,8 @@ async function acquire(directory: string, content: string, expiryMs = Infinity):
 async function tryCreate(file: string, content: string): Promise<boolean> {
   const tempFile = `${file}.${randomUUID()}`
   try {
-    await fs.writeFile(tempFile, content, { flag: 'wx' })
+    const { mode } = await fs.stat(path.dirname(file))
+    await fs.writeFile(tempFile, content, { flag: 'wx', mode: mode & 0o666 })
     await fs.link(tempFile, file)
     return true
   } catch (cause) {

@@ -13,11 +13,13 @@ import { openFileCountMax } from '../../listener/open-files.ts'
 import { AlignedBuffers, DirectIo, hasDirectIo } from './direct-io.ts'
 import { lockDirectory } from './directory-lock.ts'
 import { withStorageFault, systemCodeOf } from './file-fault.ts'
-import { PrivateDirectories } from './private-directories.ts'
+import { makePrivate } from './private-directories.ts'
 import { SystemFile } from './system-file.ts'
 
 interface SystemFileStoreOptions {
   readonly hasDurableOpen?: boolean
+  /** Selects absolute paths that are created for their owner only, besides those below `makePrivate`'s directories. */
+  readonly isPrivate?: (at: string) => boolean
   /** Lets `uncached` writes use O_DIRECT, which only Linux has. Defaults to true. */
   readonly usesDirectIo?: boolean
   /** Returns the histogram for the syncs of a file. Called once, when the file is opened. */
@@ -32,8 +34,16 @@ export function systemFileStore({
   hasDurableOpen = process.platform === 'linux',
   usesDirectIo = true,
   syncLatencyOf,
+  isPrivate: isSelected,
 }: SystemFileStoreOptions = {}): FileStore {
-  const privateDirectories = new PrivateDirectories()
+  const privateRoots = new Set<string>()
+  const isPrivate = (given: string): boolean => {
+    const at = path.resolve(given)
+    return (
+      isSelected?.(at) === true ||
+      [...privateRoots].some((root) => (at + path.sep).startsWith(root))
+    )
+  }
   const buffers = usesDirectIo && hasDirectIo ? new AlignedBuffers() : undefined
   return {
     descriptorCountMax: openFileCountMax(),
@@ -44,7 +54,7 @@ export function systemFileStore({
         const handle = await fs.open(
           file,
           flagsOf(options, isDurable && hasDurableOpen),
-          privateDirectories.modesAt(file).file,
+          isPrivate(file) ? 0o600 : 0o666,
         )
         return new SystemFile(file, handle, {
           canWrite: options.mode !== 'read',
@@ -58,8 +68,11 @@ export function systemFileStore({
       }),
     list: async (directory) =>
       withStorageFault(`list ${directory}`, async () => (await fs.readdir(directory)).sort()),
-    makeDirectory: async (directory) => makeDirectory(directory, privateDirectories),
-    makePrivate: async (directory) => privateDirectories.add(directory),
+    makeDirectory: async (directory) => makeDirectory(directory, isPrivate),
+    makePrivate: async (directory) => {
+      privateRoots.add(path.resolve(directory) + path.sep)
+      return makePrivate(directory)
+    },
     syncDirectory,
     truncate: async (file, length) =>
       withStorageFault(`truncate ${file}`, async () => fs.truncate(file, length)),
@@ -114,15 +127,12 @@ async function stat(file: string): Promise<Stats | undefined> {
 }
 
 /** Creates the missing directories, outermost first, and syncs the parent of each. */
-async function makeDirectory(
-  directory: string,
-  privateDirectories: PrivateDirectories,
-): Promise<void> {
+async function makeDirectory(directory: string, isPrivate: (at: string) => boolean): Promise<void> {
   await withStorageFault(`create ${directory}`, async () => {
     const missing: string[] = []
     for (let at = directory; (await stat(at)) === undefined; at = path.dirname(at)) missing.push(at)
     for (const each of missing.reverse()) {
-      await fs.mkdir(each, privateDirectories.modesAt(each).directory).catch((cause: unknown) => {
+      await fs.mkdir(each, isPrivate(each) ? 0o700 : 0o777).catch((cause: unknown) => {
         if (systemCodeOf(cause) === 'ENOTDIR') throw notADirectory(path.dirname(each))
         if (systemCodeOf(cause) !== 'EEXIST') throw cause
       })

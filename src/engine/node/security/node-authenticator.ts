@@ -49,6 +49,8 @@ export interface AuthenticatorOptions {
 interface KnownUser {
   readonly name: string
   readonly credentials: readonly [ScramCredential, ...ScramCredential[]]
+  /** The one that is in the metadata. The other is the nodes' password, which only their settings can change. */
+  readonly stored: ScramCredential | undefined
 }
 
 interface NodeCredential {
@@ -155,10 +157,14 @@ export class NodeAuthenticator {
       evaluate: async (bytes) => {
         if (session !== undefined) {
           const { server, known } = session
-          const response = server.finish(bytes, known.credentials)
-          return response === undefined
-            ? this.#rejectCredentials(known.name)
-            : authenticated(known.name, response)
+          for (const credential of known.credentials) {
+            const response = server.finish(bytes, [credential])
+            if (response === undefined) continue
+            return credential === known.stored
+              ? this.#authenticatedUser(known.name, { mechanism, credential }, response)
+              : authenticated(known.name, response)
+          }
+          return this.#rejectCredentials(known.name)
         }
         const first = readClientFirst(bytes)
         if (first === undefined) return this.#rejectMalformed(mechanism)
@@ -190,13 +196,16 @@ export class NodeAuthenticator {
       )
       return {
         name,
+        stored,
         credentials: stored === undefined ? [nodeCredential] : [nodeCredential, stored],
       }
     }
     if (acceptsOnlyTokens(enabled)) return passwordsDisabled()
     if (!(await awaitUsers())) return notReady()
     const stored = user(name)?.[mechanism]
-    return stored === undefined ? this.#rejectCredentials(name) : { name, credentials: [stored] }
+    return stored === undefined
+      ? this.#rejectCredentials(name)
+      : { name, stored, credentials: [stored] }
   }
 
   async #nodeCredential(
@@ -230,9 +239,31 @@ export class NodeAuthenticator {
       if (stored === undefined) continue
       const verified = await this.#verifyPassword(mechanism, login, stored)
       if (!verified.ok) return verified
-      if (verified.value) return authenticated(username, noBytes)
+      if (verified.value)
+        return this.#authenticatedUser(username, { mechanism, credential: stored }, noBytes)
     }
     return this.#rejectCredentials(username)
+  }
+
+  /** Completes an authentication, for as long as the metadata has the credential that the client has proved. */
+  async #authenticatedUser(
+    name: string,
+    {
+      mechanism,
+      credential,
+    }: { readonly mechanism: ScramMechanism; readonly credential: ScramCredential },
+    bytes: Uint8Array,
+  ): Promise<Outcome<SaslStep>> {
+    const isRevoked = (): boolean => {
+      const current = this.#options.user(name)?.[mechanism]
+      // Loading a snapshot replaces the objects.
+      return (
+        current === undefined ||
+        (current !== credential && !equalBytes(current.storedKey, credential.storedKey))
+      )
+    }
+    if (isRevoked()) return this.#rejectCredentials(name)
+    return { ok: true, value: { bytes, principal: `User:${name}`, isRevoked } }
   }
 
   async #verifyPassword(

@@ -3,6 +3,7 @@
  * requests, because such a cluster would never become ready.
  */
 import { anonymous, localNodePrincipal } from '../../../core/api/request-context.ts'
+import { interNodeListeners } from '../../../core/config/security-policy.ts'
 import { usesSasl, protocolOf } from '../../../core/config/security-protocol.ts'
 import {
   allMechanisms,
@@ -20,10 +21,6 @@ import {
   readJaasOptions,
   unsupportedOptionMessage,
 } from '../../../core/security/jaas-config.ts'
-import {
-  acceptsAnyAudience,
-  missingAudienceMessage,
-} from '../../../core/security/token-audience.ts'
 import { type Authenticator } from '../../ports/security/authenticator.ts'
 import { type Ports } from '../../ports/ports.ts'
 import { type MetadataPublisher } from '../../quorum/metadata-publisher.ts'
@@ -53,19 +50,16 @@ const startupWaitMsMax = 10_000
 export function nodeSecurity({ settings, ports, images, isCaughtUp }: SecurityDeps): NodeSecurity {
   const nodes = readJaasCredentials(settings['sasl.jaas.config'])
   checkSaslSettings(settings, nodes)
-  const mechanisms = allMechanisms(settings)
-  if (acceptsAnyAudience(mechanisms, settings['sasl.oauthbearer.expected.audience']))
-    ports.telemetry.log('warn', 'oauth-audience-not-checked', { reason: missingAudienceMessage })
   for (const name of readJaasOptions(settings['sasl.jaas.config'])?.keys() ?? []) {
     const reason = unsupportedOptionMessage(name)
     if (reason !== undefined) ports.telemetry.log('warn', 'jaas-option-ignored', { reason })
   }
-  const superUsers = superUsersOf(settings['super.users'])
+  const superUsers = superUsersFor(settings, nodes)
   const hasAuthorizer = settings['authorizer.class.name'] !== ''
   if (hasAuthorizer) {
     for (const { name, reason } of unmatchableSuperUsers(settings['super.users']))
       ports.telemetry.log('warn', 'super-user-is-nobody', { name, reason })
-    checkNodesAreSuperUsers(settings, nodes, superUsers)
+    checkNodesAreSuperUsers(settings, superUsers)
   }
   const { clock, passwords, tokens } = ports
   const authenticator =
@@ -95,12 +89,14 @@ export function nodeSecurity({ settings, ports, images, isCaughtUp }: SecurityDe
   }
 }
 
-/** The listeners that nodes use to reach each other. */
-function interNodeListeners(settings: Settings): readonly string[] {
-  const interBroker = settings['process.roles'].includes('broker')
-    ? [settings['inter.broker.listener.name']]
-    : []
-  return [...interBroker, ...settings['controller.listener.names']]
+/** The entries of `super.users`, and the user with which nodes authenticate to each other. */
+function superUsersFor(
+  settings: Settings,
+  nodes: PasswordCredentials | undefined,
+): ReadonlySet<string> {
+  const isUsed = interNodeListeners(settings).some((name) => usesSasl(protocolOf(settings, name)))
+  const own = isUsed && nodes !== undefined ? [`User:${nodes.username}`] : []
+  return new Set([...superUsersOf(settings['super.users']), ...own])
 }
 
 function checkSaslSettings(settings: Settings, nodes: PasswordCredentials | undefined): void {
@@ -109,6 +105,11 @@ function checkSaslSettings(settings: Settings, nodes: PasswordCredentials | unde
   if (mechanisms.includes('OAUTHBEARER') && jwksUrl === '')
     throw invalid(
       'OAUTHBEARER in sasl.enabled.mechanisms needs sasl.oauthbearer.jwks.endpoint.url: the JWKS URL of the token issuer',
+    )
+  const audiences = settings['sasl.oauthbearer.expected.audience']
+  if (mechanisms.includes('OAUTHBEARER') && audiences.length === 0)
+    throw invalid(
+      'OAUTHBEARER in sasl.enabled.mechanisms needs sasl.oauthbearer.expected.audience: the aud claim of the tokens for this cluster. Without it, a token for any other application would be accepted',
     )
   const saslListener = interNodeListeners(settings).find((name) =>
     usesSasl(protocolOf(settings, name)),
@@ -119,24 +120,15 @@ function checkSaslSettings(settings: Settings, nodes: PasswordCredentials | unde
     )
 }
 
-function checkNodesAreSuperUsers(
-  settings: Settings,
-  nodes: PasswordCredentials | undefined,
-  superUsers: ReadonlySet<string>,
-): void {
-  for (const listener of interNodeListeners(settings)) {
-    const protocol = protocolOf(settings, listener)
-    // With SSL, a node's principal comes from its certificate.
-    if (protocol === 'SSL') continue
-    const principal = usesSasl(protocol) ? `User:${nodes?.username ?? ''}` : anonymous
-    if (superUsers.has(principal)) continue
-    throw invalid(
-      `with authorizer.class.name, nodes have to be super users, and on the listener ${listener} (${protocol}) they are ${principal}: ` +
-        (principal === anonymous
-          ? 'map it to SASL_PLAINTEXT or SASL_SSL in listener.security.protocol.map'
-          : `add ${principal} to super.users`),
-    )
-  }
+/** On a SASL listener nodes are super users anyway, and on a TLS listener their certificates name them. */
+function checkNodesAreSuperUsers(settings: Settings, superUsers: ReadonlySet<string>): void {
+  const plain = interNodeListeners(settings).find(
+    (name) => protocolOf(settings, name) === 'PLAINTEXT',
+  )
+  if (plain === undefined || superUsers.has(anonymous)) return
+  throw invalid(
+    `with authorizer.class.name, nodes have to be super users, and on the listener ${plain} (PLAINTEXT) they are ${anonymous}: map it to SASL_PLAINTEXT or SASL_SSL in listener.security.protocol.map`,
+  )
 }
 
 function invalid(message: string): StartFailure {

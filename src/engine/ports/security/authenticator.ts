@@ -11,6 +11,8 @@ export interface SaslStep {
   readonly principal?: string
   /** How long the client's credentials remain valid. Absent if they do not expire. */
   readonly validMs?: number
+  /** Whether the user has been removed, or its password changed, since. Absent if the credentials cannot be revoked. */
+  readonly isRevoked?: () => boolean
 }
 
 /** One client's SASL exchange. Messages are processed one at a time. */

@@ -30,18 +30,23 @@ export function stateDirectoryOf(
 ): StateDirectory | undefined {
   if (stores === undefined || stateDir === '') return undefined
   const memory = { bytesMax: cachedBytesMax, taskCount: 0 }
-  return { open: stores.open, directory: `${stateDir}/${applicationId}`, memory }
+  return { ...stores, directory: `${stateDir}/${applicationId}`, memory }
 }
 
 /**
- * Locks the directory until the result is closed. Throws `INVALID_ARGUMENT` if another process holds the lock, or if
- * the directory belongs to another cluster.
+ * Locks the directory until the result is closed. Throws `INVALID_ARGUMENT` if another process holds the lock, if
+ * the directory belongs to another cluster, or if it cannot be made private to its owner.
  */
 export async function lockStateDirectory(
-  stores: Pick<KeyValueStores, 'open'>,
+  stores: KeyValueStores,
   path: string,
   clusterId: string,
 ): Promise<KeyValueStore> {
+  const problem = await stores.makePrivate?.(path)
+  if (problem !== undefined) {
+    const message = `${problem}: use a stateDir that this process's user owns, on a file system with modes`
+    throw new SluiceError('INVALID_ARGUMENT', message)
+  }
   const lock = await openLock(stores, path)
   const storedId = await lock.get(clusterKey)
   if (storedId === undefined) {

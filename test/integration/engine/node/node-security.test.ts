@@ -35,7 +35,7 @@ function startError(changes: Partial<Settings>, logged: unknown[] = []): string 
 test('a node whose requests other nodes would reject does not start, and reports what to change', () => {
   expect(startError({})).toBeUndefined()
   expect(startError(authorizer)).toMatch(/CLIENT \(PLAINTEXT\) they are User:ANONYMOUS: map it/)
-  expect(startError({ ...authorizer, ...sasl })).toMatch(/add User:node to super.users/)
+  expect(startError({ ...authorizer, ...sasl })).toBeUndefined()
   const superUsers = { 'super.users': 'User:admin; User:node' }
   expect(startError({ ...authorizer, ...sasl, ...superUsers })).toBeUndefined()
   const listed = (names: string): string | undefined =>
@@ -46,9 +46,12 @@ test('a node whose requests other nodes would reject does not start, and reports
   )
 })
 
-test('OAUTHBEARER on one listener needs a JWKS URL', () => {
+test('OAUTHBEARER on one listener needs a JWKS URL and an audience', () => {
   const tokens = { ...sasl, 'listener.name.client.sasl.enabled.mechanisms': ['OAUTHBEARER'] }
   expect(startError(tokens)).toMatch(/needs sasl.oauthbearer.jwks.endpoint.url/)
+  const keys = { ...tokens, 'sasl.oauthbearer.jwks.endpoint.url': 'file:///keys.json' }
+  expect(startError(keys)).toMatch(/needs sasl.oauthbearer.expected.audience/)
+  expect(startError({ ...keys, 'sasl.oauthbearer.expected.audience': ['sluice'] })).toBeUndefined()
 })
 
 test('each listener accepts only its own SASL mechanisms', async () => {
@@ -57,6 +60,7 @@ test('each listener accepts only its own SASL mechanisms', async () => {
     SLUICE_LISTENER_NAME_OLD_PLAIN_SASL_ENABLED_MECHANISMS: 'PLAIN',
     SLUICE_LISTENER_NAME_TOKENS_SASL_ENABLED_MECHANISMS: 'OAUTHBEARER',
     SLUICE_SASL_OAUTHBEARER_JWKS_ENDPOINT_URL: 'file:///keys.json',
+    SLUICE_SASL_OAUTHBEARER_EXPECTED_AUDIENCE: 'sluice',
   }
   const parsed = parseSettings([environmentLayer(variables, []).layer])
   if (!parsed.ok) return expect.fail(parsed.message)

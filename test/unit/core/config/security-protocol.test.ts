@@ -24,7 +24,7 @@ test('a map with an invalid, duplicate or missing entry is rejected', () => {
   expect(validateProtocolMap(mapped('CLIENT:TLS'), ['CLIENT'])).toContain("not 'CLIENT:TLS'")
   expect(validateProtocolMap(mapped('A:PLAINTEXT:SSL'), [])).toContain("not 'A:PLAINTEXT:SSL'")
   expect(validateProtocolMap(mapped('A:SSL', 'a:SSL'), [])).toContain('lists A twice')
-  expect(validateProtocolMap(mapped('CLEINT:SSL'), ['CLIENT'])).toContain('add CLIENT:PLAINTEXT')
+  expect(validateProtocolMap(mapped('CLEINT:SSL'), ['CLIENT'])).toContain('add CLIENT:SSL')
   const controllers = { ...mapped('CLIENT:SSL'), 'controller.listener.names': ['CONTROLLER'] }
   expect(validateProtocolMap(controllers, ['CLIENT'])).toContain('the listener CONTROLLER')
 })

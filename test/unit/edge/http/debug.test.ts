@@ -29,7 +29,10 @@ const server = new WebServer({
     inFlightCountMax: 1_000_000,
   }),
   familyOf: async () => Promise.resolve(debugRoutes),
-  contextOf: () => ({ requireOperator: async () => Promise.resolve(), secretInHeap: () => 'keys' }),
+  contextOf: () => ({
+    requireOnCluster: async () => Promise.resolve(),
+    secretInHeap: () => 'keys',
+  }),
   rejectionOf: () => undefined,
 })
 const { port, close } = await openHttpListener({

@@ -7,6 +7,7 @@ import { request as plainRequest } from 'node:http'
 import { request as secureRequest } from 'node:https'
 import { text } from 'node:stream/consumers'
 import { type Command } from 'commander'
+import { isLoopbackHost } from '../../../../base/listener-name.ts'
 import { addressText, parseAddresses } from '../../../../core/client/address.ts'
 import { readState } from '../../../local-cluster/state-file.ts'
 import { CommandError } from '../../../operations/failure.ts'
@@ -94,9 +95,8 @@ async function consoleUrl(addresses: readonly string[], options: GlobalOptions):
     if (url === null)
       throw new CommandError('USAGE', `The address must be host:port or a URL, not '${address}'.`)
     // The node would reject plaintext credentials too, but only after they had crossed the network.
-    const isPrivate =
-      url.protocol === 'https:' || /^(127\.[\d.]+|localhost|\[::1\])$/.test(url.hostname)
-    if (authorization !== undefined && !isPrivate)
+    const isPrivate = url.protocol === 'https:' || isLoopbackHost(url.hostname)
+    if (authorization !== undefined && !isPrivate && !options.allowPlaintextCredentials)
       throw new CommandError(
         'USAGE',
         `Credentials are sent to ${url.host} only over TLS. Add --tls or --tls-ca FILE, or omit the credentials.`,

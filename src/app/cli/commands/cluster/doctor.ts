@@ -116,7 +116,11 @@ async function migrate(
   const { gatherSource, gatherTarget } = await import('../../../doctor/gather-migrate.ts')
   const chosen = rejectUnmatchable(options) ?? parseSelection({ ...options, groups: '.*' })
   if (!chosen.ok) throw new CommandError('USAGE', chosen.message)
-  const source = await gatherSource(sourceAccessOf(options, shell), chosen)
+  const source = await gatherSource(
+    sourceAccessOf(options, shell),
+    chosen,
+    shell.options.allowPlaintextCredentials,
+  )
   if (source instanceof Error)
     throw new CommandError('FAILED', `Cannot query the source cluster: ${source.message}.`)
   printFindings(

@@ -30,7 +30,7 @@ interface AclOptions {
 const help = `
 Operations: ${operationNames.join(', ')}.
 Allowing read, write, delete or alter also allows describe. A deny ACL overrides any allow ACL.
-ACLs are enforced only when authorizer.class.name is set on every node.
+ACLs are enforced if clients authenticate, or if authorizer.class.name is set on every node.
 
 Examples:
   sluice acl list

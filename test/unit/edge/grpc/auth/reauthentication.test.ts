@@ -146,12 +146,12 @@ test('a client whose idle connection was closed authenticates on a new connectio
   expect(await client.call()).toBe('done')
 })
 
-test('a deleted user loses access when the session expires', async () => {
+test('a deleted user loses access at once', async () => {
   await using client = await open()
   expect(await client.send()).toBe('done')
   client.removeUser()
-  expect(await client.send()).toBe('done')
-  client.advance(60_000)
+  expect(await client.send()).toBe('disconnected')
+  client.advance(1000)
   expect(await client.send()).toBe('SASL_AUTHENTICATION_FAILED')
 })
 
