@@ -11,7 +11,7 @@ import { type Expiry, expiryOf } from '../operators/row-expiry.ts'
 import { readTopic, writeTopic } from '../operators/source-sink.ts'
 import { type StoreSpec } from '../stores/store.ts'
 import { TopologyError } from '../topology-error.ts'
-import { keySerdeOf, markExact, valueSerdeOf } from './store-serdes.ts'
+import { keySerdeOf, markExact, repartitionSerdeOf } from './store-serdes.ts'
 
 /** A hundred years. */
 const ttlMsMax = 3_155_760_000_000
@@ -150,7 +150,7 @@ export function addRepartition<K, V>(
   const { graph } = plan
   const { name, operator } = topic
   const key = keySerdeOf(plan.key)
-  const value = valueSerdeOf(plan.value)
+  const value = repartitionSerdeOf(plan.value)
   graph.addInternalTopic({ name, partitionCount: topic.partitionCount }, operator)
   const sink = { name, key, value } as never // the sink and the source use the same serdes
   graph.add<K, V, never, never>(

@@ -42,11 +42,17 @@ const json = withFormat<unknown>(
   ),
 )
 
-/** Returns the serde with which values are stored or repartitioned. Default: JSON. */
+/** Like `valueSerdeOf`. A topic has no cache, so Avro and Protobuf may apply their defaults there, as they always do. */
+export function repartitionSerdeOf<T>(given: Serde<T> | undefined): Serde<T> {
+  const isJson = (formatOf(innermostSerde(given ?? json)) ?? 'JSON').startsWith('JSON')
+  return given === undefined || isJson ? valueSerdeOf(given) : given
+}
+
+/** Returns the serde with which values are stored. Default: JSON. */
 export function valueSerdeOf<T>(given: Serde<T> = json as Serde<T>): Serde<T> {
   const format = formatOf(innermostSerde(given))
-  // The other built-in serdes check the types of their values.
-  if (format !== undefined && !format.startsWith('JSON')) return given
+  // These reject what they cannot write exactly.
+  if (format === 'text' || format === 'int64') return given
   const exact = exactSerdes.get(given) ?? markExact(checking(given))
   exactSerdes.set(given, exact)
   return exact as Serde<T> // it was made for this serde
@@ -60,8 +66,11 @@ function checking<T>(inner: Serde<T>): Serde<T> {
     if (value === undefined || value === null || (isPlainJson && isJsonData(value, 0))) return
     const difference = differenceOf(value, deserialize(bytes()), 0)
     if (difference === undefined) return
+    const remedy = /^(?:AVRO|PROTOBUF)/.test(formatOf(innermostSerde(inner)) ?? '')
+      ? 'Return the value as its schema reads it, with every field that has a default, or change the schema, such as from float to double'
+      : 'Use plain data, such as a number for a date, or pass a serde that restores the value as the option "value" of the operator that returns it'
     throw new TypeError(
-      `value${difference}, so results would change with a restart. Use plain data, such as a number for a date, or pass a serde that restores the value as the option "value" of the operator that returns it`,
+      `value${difference}, so results would change with a restart. ${remedy}`,
     )
   }
   const serde: Serde<T> = {
@@ -148,6 +157,7 @@ function differenceOf(written: unknown, read: unknown, depth: number): string | 
   if (kind !== 'an array' && kind !== 'an object') return undefined
   const [fields, readFields] = [written, read] as Readonly<Record<string, unknown>>[]
   for (const name of Object.keys({ ...fields, ...readFields })) {
+    if (name === '$typeName') continue // Protobuf adds it to each message
     const difference = differenceOf(fields?.[name], readFields?.[name], depth + 1)
     if (difference !== undefined)
       return (kind === 'an array' ? `[${name}]` : `.${name}`) + difference
