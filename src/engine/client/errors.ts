@@ -81,6 +81,8 @@ export const clientCodes = {
   JOB_NOT_FOUND: false,
   /** The job has finished, but its status and result were evicted at the memory limit. Do not add it again. */
   JOB_STATUS_EVICTED: false,
+  /** A query asked a Streams store for windows that are past its `retentionMs`. Their results are no longer known. */
+  WINDOW_EXPIRED: false,
   /** A PostgreSQL connector cannot continue until an operator acts. The message has the SQL or the command. */
   CONNECTOR_FAILED: false,
   /** PostgreSQL is unreachable, restarting or busy. A running connector retries this itself. */

@@ -11,7 +11,7 @@ import { type StoreSpec } from '../../core/topology/stores/store.ts'
 import { isTimeGap, timeGaps } from '../../core/topology/time/time-gaps.ts'
 import { Topology } from '../../core/topology/topology.ts'
 import { withDefaults } from '../client/client.ts'
-import { SluiceError } from '../client/errors.ts'
+import { isCancelledOrClosed, SluiceError } from '../client/errors.ts'
 import { type AppRunner } from './runtime/app-runner.ts'
 import { LocalRunner } from './runtime/local-runner.ts'
 import { ThreadedRunner } from './runtime/threaded-runner.ts'
@@ -138,7 +138,7 @@ export class StreamsApp {
       await this.#runner.start(this.#finishedResolvers.reject)
     } catch (cause) {
       this.finished.catch(() => undefined) // the caller of `start` receives this error
-      this.#finishedResolvers.reject(cause)
+      if (!(this.#isClosed && isCancelledOrClosed(cause))) this.#finishedResolvers.reject(cause)
       throw cause
     }
   }

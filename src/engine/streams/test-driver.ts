@@ -26,6 +26,7 @@ import { driverHost } from './async/driver-host.ts'
 import { TaskCalls } from './async/task-calls.ts'
 import { refuseGaps, type TimeGap } from '../../core/topology/time/time-gaps.ts'
 import { TimePlan } from '../../core/topology/time/time-plan.ts'
+import { windowExpiredError } from './queries/store-query.ts'
 
 /** The year 2100, so that a test can use any event time although its wall clock starts at 0. */
 const presentMs = 4_102_444_800_000
@@ -276,7 +277,7 @@ export class TopologyTestDriver {
   ): {
     /** Returns all rows of the store. */
     readonly all: () => readonly StoreRow<K, V>[]
-    /** Returns the value of a key, or `undefined`. For a window store, also pass the window start. */
+    /** Returns the value of a key, or `undefined`. For a window store, also pass the window start. Throws `WINDOW_EXPIRED` like `StoreView.get`. */
     readonly get: (
       key: K extends Windowed<infer I> ? I : K,
       windowStartMs?: number,
@@ -292,8 +293,15 @@ export class TopologyTestDriver {
     }
     const all = (): readonly StoreRow<K, V>[] =>
       [...rows.entries()].flatMap(([key, value]) => store.readRow(key, value) as StoreRow<K, V>[]) // the table's own store
-    const get = (key: unknown, windowStartMs?: number): V | undefined =>
-      all().find((row) => isRowOf(row.key, key, windowStartMs))?.value
+    const get = (key: unknown, windowStartMs?: number): V | undefined => {
+      if (windowStartMs !== undefined && name !== undefined) {
+        const time = { fromMs: windowStartMs, toMs: windowStartMs }
+        const isExpired = windowStartMs < (store.keptFromMs ?? -Infinity)
+        if (isExpired && store.find?.(key as never, time).length === 0)
+          throw windowExpiredError(name, windowStartMs)
+      }
+      return all().find((row) => isRowOf(row.key, key, windowStartMs))?.value
+    }
     return { all, get }
   }
 

@@ -28,6 +28,10 @@ export interface Store {
    * that are internal to an operator.
    */
   find?(key: never, time: TimeRange): readonly StoreRow[]
+  /** In a window store, `find` returns no window before this time. @internal */
+  readonly keptFromMs?: number
+  /** In an index, adds the entry for a stored row of its table. @internal */
+  readonly indexRow?: (key: Uint8Array, value: Uint8Array) => void
 }
 
 /** A time range, inclusive at both ends. */
@@ -61,6 +65,8 @@ export interface StoreSpec<S extends Store = Store> {
   readonly holds?: string
   /** How long rows are retained after their timestamp. If undefined, they are retained until deleted. */
   readonly retentionMs: number | undefined
+  /** For an index, the name of its table's store. @internal */
+  readonly indexes?: string
   /** True if the store keeps rows in the time buckets of `TimeRows`. @internal */
   readonly hasBuckets?: boolean
   readonly open: (rows: StoreBacking) => S

@@ -154,11 +154,16 @@ export class WindowStore<K, V> {
     return [...closing].sort(([one], [other]) => (one < other ? -1 : 1)).map(([, window]) => window)
   }
 
+  get keptFromMs(): number {
+    const newestMs = Math.max(this.#newestMs, this.rows.newestMs)
+    return Math.min(newestMs, this.#watermarkMs) - this.#config.retentionMs + 1
+  }
+
   /** Returns the windows of a key that start within the time range. */
   find(key: K, { fromMs, toMs }: TimeRange): readonly StoreRow[] {
-    const { sizeMs, retentionMs } = this.#config
+    const { sizeMs } = this.#config
     const newestMs = Math.max(this.#newestMs, this.rows.newestMs)
-    const oldestMs = Math.max(0, fromMs, newestMs - retentionMs + 1)
+    const oldestMs = Math.max(0, fromMs, this.keptFromMs)
     // Sessions are stored by their end, which can be arbitrarily later than their start.
     const lastMs = sizeMs === undefined ? this.rows.lastMs : Math.min(toMs, newestMs)
     return this.rows

@@ -11,6 +11,7 @@ import {
   type StoreSpec,
 } from '../../../core/topology/stores/store.ts'
 import { type Task } from '../../../core/topology/task.ts'
+import { SluiceError } from '../../client/errors.ts'
 import { StorageFault } from '../../ports/fault.ts'
 import { type PlannedTask } from '../plan/task-plan.ts'
 import { type TaskState } from '../state/task-state.ts'
@@ -24,6 +25,16 @@ export interface StoreQuery {
   /** The range of window start times. */
   readonly fromMs: number
   readonly toMs: number
+}
+
+/** `expired` if the store no longer has any window of the query's range. */
+export type FoundRows = readonly StoreRow[] | 'expired'
+
+export function windowExpiredError(store: string, startMs: number): SluiceError {
+  return new SluiceError(
+    'WINDOW_EXPIRED',
+    `the store ${store} no longer has the windows up to ${startMs}: read the results from an output topic, or raise its retentionMs to keep later ones longer`,
+  )
 }
 
 /** A task whose stores can be queried. */
@@ -43,7 +54,7 @@ export async function findRows(
   holder: QueryableTask,
   spec: QueryableStore,
   query: StoreQuery,
-): Promise<readonly StoreRow[] | undefined> {
+): Promise<FoundRows | undefined> {
   try {
     return await rowsOf(holder, spec, query)
   } catch (cause) {
@@ -56,11 +67,13 @@ async function rowsOf(
   { task, state }: QueryableTask,
   spec: QueryableStore,
   query: StoreQuery,
-): Promise<readonly StoreRow[]> {
+): Promise<FoundRows> {
   const store = task.openedStore(spec)
   const { key, fromKey, toKey } = query
-  if (key !== undefined)
-    return store?.find?.(spec.serdes.key.deserialize(key) as never, query) ?? []
+  if (key !== undefined) {
+    const rows = store?.find?.(spec.serdes.key.deserialize(key) as never, query) ?? []
+    return rows.length === 0 && query.toMs < (store?.keptFromMs ?? -Infinity) ? 'expired' : rows
+  }
   const found: StoreRow[] = []
   await state.visit(spec, (rowKey, value) => {
     for (const row of store?.readRow(rowKey, value) ?? []) {
@@ -79,19 +92,20 @@ export function keyBytes(spec: QueryableStore, row: StoreRow): Uint8Array {
   return spec.serdes.key.serialize(key) ?? new Uint8Array(0)
 }
 
-/** Encodes a store name and a query as JSON. */
+/** Encodes a store name and a query as JSON. The last item, which release 0.5.0 omits, allows the response `expired`. */
 export function encodeQuery(store: string, { key, fromKey, toKey, ...times }: StoreQuery): string {
   const texts = [key, fromKey, toKey].map((bytes) =>
     bytes === undefined ? null : textFromBytes(bytes),
   )
-  return JSON.stringify([store, ...texts, times.fromMs, times.toMs])
+  return JSON.stringify([store, ...texts, times.fromMs, times.toMs, true])
 }
 
-function decodeQuery(text: string): { readonly store: string; readonly query: StoreQuery } {
-  type EncodedQuery = [string, string | null, string | null, string | null, number, number]
-  const [store, key, fromKey, toKey, fromMs, toMs] = JSON.parse(text) as EncodedQuery // written by `encodeQuery`
+function decodeQuery(text: string): { readonly store: string; readonly query: StoreQuery; readonly knowsExpired: boolean } {
+  type EncodedQuery = [string, string | null, string | null, string | null, number, number, true?]
+  const [store, key, fromKey, toKey, fromMs, toMs, knowsExpired = false] = JSON.parse(text) as EncodedQuery // written by `encodeQuery`
   return {
     store,
+    knowsExpired,
     query: {
       ...(key !== null && { key: bytesFromText(key) }),
       ...(fromKey !== null && { fromKey: bytesFromText(fromKey) }),
@@ -110,11 +124,12 @@ export async function serveQuery(
   holder: (QueryableTask & { readonly planned: Pick<PlannedTask, 'changelogs'> }) | undefined,
   text: string,
 ): Promise<string | undefined> {
-  const { store, query } = decodeQuery(text)
+  const { store, query, knowsExpired } = decodeQuery(text)
   const spec = [...(holder?.planned.changelogs.keys() ?? [])].find(({ name }) => name === store)
   if (holder === undefined || spec?.serdes === undefined) return undefined
   const queryable = spec as QueryableStore // checked above: the store has serdes
   const rows = await findRows(holder, queryable, query)
+  if (rows === 'expired') return knowsExpired ? rows : '[]'
   return rows && encodeRows(queryable, rows)
 }
 
@@ -140,7 +155,8 @@ function encodeRows(spec: QueryableStore, rows: readonly StoreRow[]): string {
   return JSON.stringify(encoded)
 }
 
-export function decodeRows({ serdes }: QueryableStore, text: string): readonly StoreRow[] {
+export function decodeRows({ serdes }: QueryableStore, text: string): FoundRows {
+  if (text === 'expired') return text
   return (JSON.parse(text) as EncodedRow[]).map(([keyText, value, timestampMs, window]) => {
     const key = serdes.key.deserialize(bytesFromText(keyText))
     return {

@@ -16,6 +16,8 @@ import {
   type QueryableTask,
   type StoreQuery,
   encodeQuery,
+  type FoundRows,
+  windowExpiredError,
 } from './store-query.ts'
 import { type PlannedTask } from '../plan/task-plan.ts'
 
@@ -25,9 +27,15 @@ import { type PlannedTask } from '../plan/task-plan.ts'
  * the task for ten seconds. `RowKey` is `Windowed<K>` in a window store.
  */
 export interface StoreView<K, V, RowKey = K> {
-  /** Returns the value of a key, or `undefined`. For a window store, also pass the window start. */
+  /**
+   * Returns the value of a key, or `undefined`. For a window store, also pass the window start. Rejects with
+   * `WINDOW_EXPIRED` if that window is past the store's retention.
+   */
   readonly get: (key: K, windowStartMs?: number) => Promise<V | undefined>
-  /** Returns a key's windows that start between `fromMs` and `toMs`, inclusive, oldest first. */
+  /**
+   * Returns a key's windows that start between `fromMs` and `toMs`, inclusive, oldest first. Expired ones are
+   * omitted, and it rejects with `WINDOW_EXPIRED` if the whole range has expired.
+   */
   readonly windows: (
     key: K,
     fromMs: number,
@@ -98,24 +106,24 @@ async function findEverywhere(
   locator: TaskLocator,
   query: StoreQuery,
 ): Promise<readonly StoreRow[]> {
+  const rowsOf = (found: readonly FoundRows[]): readonly StoreRow[] =>
+    found.flatMap((rows) => (rows === 'expired' ? [] : rows))
   const globals = locator.globals()
   if (globals?.task.openedStore(store) !== undefined)
-    return (await findRows(globals, store, query)) ?? []
+    return rowsOf([(await findRows(globals, store, query)) ?? []])
   const owners = [...locator.planned().entries()].filter(([, { changelogs }]) =>
     changelogs.has(store),
   )
-  const findIn = async (tasks: typeof owners): Promise<readonly StoreRow[]> => {
-    const found = await mapBounded(concurrentQueryMax, tasks, async ([task]) => {
+  const findIn = async (tasks: typeof owners): Promise<readonly FoundRows[]> =>
+    mapBounded(concurrentQueryMax, tasks, async ([task]) => {
       const holder = locator.localTask(task)
       const rows = holder && (await findRows(holder, store, query))
       return (
         rows ?? decodeRows(store, await locator.queryRemote(task, encodeQuery(store.name, query)))
       )
     })
-    return found.flat()
-  }
   const { key } = query
-  if (key === undefined) return findIn(owners)
+  if (key === undefined) return rowsOf(await findIn(owners))
   // Try the key's default partition first. A source topic may have been written with a custom partitioner.
   const likely = owners.filter(
     ([, { partition }]) => partition === partitionOfKey(key, owners.length),
@@ -124,6 +132,8 @@ async function findEverywhere(
   const isRepartitioned = owners.some(([, { topics }]) =>
     topics.some(({ name, fullName }) => name !== fullName),
   )
-  if (found.length > 0 || isRepartitioned) return found
-  return findIn(owners.filter((one) => !likely.includes(one)))
+  const others = isRepartitioned ? [] : owners.filter((one) => !likely.includes(one))
+  const rows = rowsOf(rowsOf(found).length > 0 ? found : await findIn(others))
+  if (rows.length === 0 && found.includes('expired')) throw windowExpiredError(store.name, query.toMs)
+  return rows
 }

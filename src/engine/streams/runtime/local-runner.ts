@@ -43,6 +43,7 @@ export class LocalRunner implements AppRunner {
   #running: Promise<void> | undefined
   #worker: StreamThread | undefined
   #plan: TaskPlan | undefined
+  #failure: { readonly cause: unknown } | undefined
   #isPaused = false
   /** True while older instances run the tasks. `start` resolves, because a rolling upgrade stops them only then. */
   #isWaiting = false
@@ -97,6 +98,7 @@ export class LocalRunner implements AppRunner {
       )
     }
     const worker = (): StreamThread => {
+      this.#checkRunning()
       if (this.#worker !== undefined) return this.#worker
       if (this.#isWaiting)
         throw new SluiceError(
@@ -115,6 +117,14 @@ export class LocalRunner implements AppRunner {
     })
   }
 
+  /** The rows of a stopped thread may include changes that were never committed. */
+  #checkRunning(): void {
+    const cause = this.#failure?.cause
+    if (cause instanceof Error)
+      throw new SluiceError('CLOSED', `the application has stopped: ${cause.message}`, { cause })
+    if (this.#stop.signal.aborted) throw new SluiceError('CLOSED', 'the application is closed')
+  }
+
   /** A query that is interrupted by a change of plan is repeated on the next thread. */
   async #query(worker: StreamThread, task: number, query: string): Promise<string> {
     const taskId = this.#plan?.tasks[task]?.id
@@ -122,6 +132,7 @@ export class LocalRunner implements AppRunner {
       return await worker.query(task, query)
     } catch (cause) {
       await this.#changed.until(() => !this.#isSwitching)
+      this.#checkRunning()
       if (this.#worker === undefined || this.#worker === worker) throw cause
       const index = this.#plan?.tasks.findIndex(({ id }) => id === taskId)
       return this.#query(this.#worker, index ?? task, query)
@@ -143,10 +154,9 @@ export class LocalRunner implements AppRunner {
       await directory?.close()
       throw cause
     }
-    let failure: { readonly cause: unknown } | undefined
     this.#running = this.#run(plan)
       .catch((cause: unknown) => {
-        failure = { cause }
+        this.#failure = { cause }
         onFailure(cause)
         this.#changed.notify()
       })
@@ -156,12 +166,12 @@ export class LocalRunner implements AppRunner {
       })
     const isSettled = (): boolean =>
       signal.aborted ||
-      failure !== undefined ||
+      this.#failure !== undefined ||
       this.#isWaiting ||
       this.#worker?.areTasksRunning() === true
     while (!isSettled())
       await Notifier.any([this.#changed, this.#worker?.changed ?? this.#changed], { signal })
-    if (failure !== undefined) throw failure.cause
+    if (this.#failure !== undefined) throw this.#failure.cause
   }
 
   async #run(first: TaskPlan): Promise<void> {
