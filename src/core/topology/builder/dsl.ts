@@ -463,8 +463,8 @@ export interface WindowedCogroup<K, A, M> {
 
 /** A regrouped table, ready for aggregation. */
 export interface KGroupedTable<K, V> {
-  /** Counts the rows in each group. */
-  count(options: Stored): KTable<K, number>
+  /** Counts the rows in each group. With `ttlMs`, a group expires once its count has been 0 for that long. */
+  count(options: Stored & Expiring): KTable<K, number>
   /** Combines the values in each group. `add` applies a row's new value; `subtract` removes its old one. */
   reduce(
     add: (state: V, value: V) => V | undefined,

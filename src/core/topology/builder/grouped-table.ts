@@ -8,15 +8,17 @@ import { aggregateTable, changeSerde, type TableAggregation } from '../operators
 import { materializablePlan, storesOf } from '../operators/table.ts'
 import { type Present } from '../record.ts'
 import { tableStore } from '../stores/table-store.ts'
+import { TopologyError } from '../topology-error.ts'
 import {
   type DslFactory,
+  type Expiring,
   type KGroupedTable,
   type KTable,
   type StateStored,
   type Stored,
 } from './dsl.ts'
-import { presenceSerde, addRepartition } from './plans.ts'
-import { checkNames, checkOptions } from './options.ts'
+import { checkedExpiry, presenceSerde, addRepartition } from './plans.ts'
+import { checkOptions } from './options.ts'
 import { markExact, valueSerdeOf } from './store-serdes.ts'
 
 interface GroupedRows<K, V> {
@@ -35,8 +37,8 @@ export class GroupedTable<K, V> implements KGroupedTable<K, V> {
     this.#rows = rows
   }
 
-  count(options: Stored): KTable<K, number> {
-    checkNames('count', options, ['name', 'store'])
+  count(options: Stored & Expiring): KTable<K, number> {
+    checkOptions('count', options, 'count')
     const aggregation = {
       add: (state = 0) => state + 1,
       subtract: (state: number) => state - 1,
@@ -81,7 +83,7 @@ export class GroupedTable<K, V> implements KGroupedTable<K, V> {
 
   #aggregate<A>(
     kind: string,
-    options: Partial<Stored> & { readonly value: Serde<A> | undefined },
+    options: Partial<Stored> & Expiring & { readonly value: Serde<A> | undefined },
     inputSerde: Serde<V> | undefined,
     aggregator: {
       readonly aggregation: TableAggregation<K, V, A>
@@ -91,7 +93,12 @@ export class GroupedTable<K, V> implements KGroupedTable<K, V> {
     const { graph, node: parent, key } = this.#rows
     const store = storeNameOf(graph, kind, options)
     const name = graph.nameFor(kind, options.name ?? store)
-    checkOptions(name, options, 'derivedTable')
+    if (kind !== 'count' && options.ttlMs !== undefined)
+      throw new TopologyError(
+        `${name} has no option ttlMs, because its rows may still be subtracted: set ttlMs on the table that is grouped, and return undefined from subtract to delete an empty group`,
+      )
+    if (kind !== 'count') checkOptions(name, options, 'derivedTable')
+    const expiry = checkedExpiry(store, key, options)
     const changes = markExact(changeSerde(valueSerdeOf(inputSerde)))
     // An update may move a row to another group, so changes are always repartitioned.
     const stream = addRepartition(
@@ -115,11 +122,13 @@ export class GroupedTable<K, V> implements KGroupedTable<K, V> {
       key,
       value,
       aggregation: aggregator.aggregation,
+      expiry,
     })
     const node = graph.add(operator, {
       name,
       parents: [stream.node],
-      stores: () => storesOf(rows),
+      stores: () => [...storesOf(rows), ...(expiry ? [expiry.index] : [])],
+      ...(expiry && { time: { hasTimers: true } }),
       functions: aggregator.functions,
     })
     const { topics } = stream

@@ -31,6 +31,9 @@ export interface FillStep {
 export function fillObstacle(context: FillContext, store: Target): string | undefined {
   const { flow, missing } = context
   const path = [...pathTo(context, [store])]
+  const indexed = flow.stores.find(({ name }) => name === store.name)?.indexes
+  if (indexed !== undefined && ![...missing].some(({ name }) => name === indexed))
+    return `ttlMs was added to ${indexed}, whose rows were computed without it`
   if (readsSeveralTopics(flow, store)) return 'it combines several topics'
   const following = flow
     .targetsAt(flow.downstream(store.nodes))

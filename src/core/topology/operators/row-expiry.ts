@@ -1,8 +1,9 @@
 /**
  * Deletes the rows of a table or an aggregate once they have not been written for `ttlMs` of event time. An index in a
- * second store orders the keys by the time at which they may expire. An update leaves the index alone: its entry is
- * moved when it comes due, so a busy row costs one index write per time to live.
+ * second store orders the keys by their rows' timestamps, so it stays valid when `ttlMs` changes. An update leaves the
+ * index alone: its entry is moved when it comes due, so a busy row costs one index write per time to live.
  */
+import { int64At } from '../../../base/big-endian.ts'
 import { defensiveSerde } from '../../../base/deep-copy.ts'
 import { type Serde } from '../../../base/serde.ts'
 import { type OperatorContext, type RecordHandler } from '../operator.ts'
@@ -19,28 +20,39 @@ const noValue = new Uint8Array(0)
 const presence: Serde<true> = { serialize: () => noValue, deserialize: () => true }
 
 class ExpiryIndex<K> {
-  /** At most the time of the first entry. */
+  /** At most the time at which the first entry is due. */
   firstMs: number
+  readonly #ttlMs: number
   readonly #key: Serde<K>
   readonly #rows: OrderedRows<true>
 
-  constructor(backing: StoreBacking, key: Serde<K>) {
+  constructor(backing: StoreBacking, key: Serde<K>, ttlMs: number) {
+    this.#ttlMs = ttlMs
     this.#key = defensiveSerde(storedKeySerde(backing, key))
     this.#rows = new OrderedRows(backing, presence)
     const first = this.#rows.next('')
-    this.firstMs = first === undefined ? Infinity : timeOfSortKey(first.sortKey)
+    this.firstMs = first === undefined ? Infinity : timeOfSortKey(first.sortKey) + ttlMs
   }
 
-  add(key: K, timeMs: number): void {
-    this.#rows.set(timeSortKey(timeMs) + textFromBytes(bytesOf(this.#key, key)), true)
-    this.firstMs = Math.min(this.firstMs, timeMs)
+  add(key: K, dueMs: number): void {
+    this.#add(bytesOf(this.#key, key), dueMs - this.#ttlMs)
+  }
+
+  /** A stored row of a `TableStore` starts with its timestamp. */
+  indexRow(key: Uint8Array, value: Uint8Array): void {
+    this.#add(key, int64At(value, 0))
+  }
+
+  #add(key: Uint8Array, timestampMs: number): void {
+    this.#rows.set(timeSortKey(timestampMs) + textFromBytes(key), true)
+    this.firstMs = Math.min(this.firstMs, timestampMs + this.#ttlMs)
   }
 
   /** Removes the first entry, if it is due at `timeMs`. */
   take(timeMs: number): { readonly key: K; readonly dueMs: number } | undefined {
     if (timeMs < this.firstMs) return undefined
     const { sortKey } = this.#rows.next('') ?? {}
-    this.firstMs = sortKey === undefined ? Infinity : timeOfSortKey(sortKey)
+    this.firstMs = sortKey === undefined ? Infinity : timeOfSortKey(sortKey) + this.#ttlMs
     if (sortKey === undefined || timeMs < this.firstMs) return undefined
     this.#rows.delete(sortKey)
     return { key: this.#key.deserialize(bytesFromText(sortKey.slice(8))), dueMs: this.firstMs }
@@ -65,12 +77,13 @@ export interface Expiry<K> {
 export function expiryOf<K>(store: string, key: Serde<K>, ttlMs: number): Expiry<K> {
   const index = {
     name: `${store}-expiry`,
+    indexes: store,
     isOrdered: true,
     // Without transactions, a row must not survive a crash without its entry.
     isChangeBuffer: true,
     holds: storeFormat('expiry times', { key }),
     retentionMs: undefined,
-    open: (backing: StoreBacking) => new ExpiryIndex(backing, key),
+    open: (backing: StoreBacking) => new ExpiryIndex(backing, key, ttlMs),
     written: { key, value: presence },
   }
   return { ttlMs, index }

@@ -5,12 +5,13 @@
 import { copyOf, copyWith } from '../../../base/deep-copy.ts'
 import { registerWrapper, type Serde } from '../../../base/serde.ts'
 import { ByteReader, ByteWriter } from '../../../base/bytes.ts'
-import { type Operator } from '../operator.ts'
-import { type Change, keyOrNone } from '../record.ts'
+import { type Operator, type RecordHandler } from '../operator.ts'
+import { type Change, keyOrNone, type StreamRecord } from '../record.ts'
 import { type StoreSpec } from '../stores/store.ts'
 import { type TableStore } from '../stores/table-store.ts'
 import { requireSync, requirePair } from '../topology-error.ts'
 import { identityWith } from './foreign-key-join.ts'
+import { type Expiry, withExpiry } from './row-expiry.ts'
 import { changeOutput, type MaterializationPlan } from './table.ts'
 
 /**
@@ -66,12 +67,15 @@ export function aggregateTable<K, V, A>(config: {
   readonly key: Serde<K>
   readonly value: Serde<A>
   readonly aggregation: TableAggregation<K, V, A>
+  /** Only for a count. */
+  readonly expiry: Expiry<K> | undefined
 }): Operator<K, Change<V>, K, Change<A>> {
   const { add, subtract } = config.aggregation
   return (context) => {
     const store = context.open(config.store)
     const output = changeOutput(context, config.plan, config.key)
-    return ({ key, value: change, timestampMs, headers }) => {
+    const write: RecordHandler<K | undefined, Change<V>> = ({ key, value: change, timestampMs, headers }) => {
+      if (key === undefined) return // `regroup` forwards no such record
       const row = store.get(key)
       const old = row?.value
       let state = old === undefined ? undefined : copyWith(config.value, old)
@@ -87,6 +91,20 @@ export function aggregateTable<K, V, A>(config: {
       const value = { value: sent, old: output.needsOld ? old : undefined, isLatest: true }
       output.send({ key, value, timestampMs: timeMs, headers })
     }
+    if (config.expiry === undefined) return write
+    // A group with rows must not expire, because they will be subtracted from it.
+    const emptyGroups = {
+      get: (key: K) => {
+        const row = store.get(key)
+        return row?.value === 0 ? row : undefined
+      },
+    }
+    const remove = (tombstone: StreamRecord<K, undefined>): void => {
+      const old = output.needsOld ? store.get(tombstone.key)?.value : undefined
+      store.put(tombstone.key, undefined, tombstone.timestampMs)
+      output.send({ ...tombstone, value: { value: undefined, old, isLatest: true } })
+    }
+    return withExpiry(context, config.expiry, { store: emptyGroups, write, remove })
   }
 }
 

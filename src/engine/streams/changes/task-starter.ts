@@ -86,7 +86,19 @@ export class TaskStarter {
       })
       return undefined
     }
-    return StreamTask.begin(await open(), progress, context, signal)
+    const task = await StreamTask.begin(await open(), progress, context, signal)
+    await this.#indexExistingRows(task)
+    return task
+  }
+
+  /** `ttlMs` can be added to a store only through `acceptChanges`. Its rows need index entries, or they would never expire. */
+  async #indexExistingRows({ planned, task, state }: StreamTask): Promise<void> {
+    const { stores } = planned.part
+    for (const index of stores) {
+      const table = stores.find(({ name }) => name === index.indexes)
+      if (table === undefined || !this.#app.options.acceptChanges.includes(index.name)) continue
+      await state.visit(table, (key, value) => task.openedStore(index)?.indexRow?.(key, value))
+    }
   }
 
   /**

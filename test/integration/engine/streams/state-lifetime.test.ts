@@ -1,4 +1,5 @@
 /** State expires by event time: no stop deletes it, and changelogs do not keep what has expired. */
+import { spawnSync } from 'node:child_process'
 import { expect, test } from 'vitest'
 import { seededRandom } from '../../../../src/base/random.ts'
 import { windows } from '../../../../src/core/topology/builder/windows.ts'
@@ -210,4 +211,104 @@ test('a count with ttlMs restarts after each gap, whatever the partitions and re
   for (const [key, count] of await fixture.read('out')) (found[key] ??= []).push(count)
   expect(found).toEqual(expected)
   expect(await rowsOf(app, 'live')).toEqual({ live: 1 })
+})
+
+test.each(['table', 'count'])(
+  'with ttlMs, the changelogs of a %s have the same size on disk after ten times the keys',
+  async (kind) => {
+    await using fixture = await appFixture({ in: 1 })
+    const { cluster, client } = fixture
+    await using producer = client.producer()
+    const sizes: number[] = []
+    for (let round = 0; round < 10; round++) {
+      const records = pairs(10_000 + 1000 * round, 11_000 + 1000 * round, Infinity)
+      for (let at = 0; at < records.length; at += 500) {
+        const part = records.slice(at, at + 500)
+        await producer.sendMany(
+          numbers('in'),
+          part.map(([key, value]) => ({ key, value, timestampMs: value * 5 })),
+        )
+        await producer.flush()
+        await (await fixture.run(living[kind] as Define)).close()
+      }
+      // With the default settings, a segment is compacted after a week, and a tombstone stays for a day.
+      await cluster.advance(8 * dayMs)
+      const [{ logs = [] } = {}] = await client.admin.describeLogDirs(1)
+      const changelogs = logs.filter(({ topic }) => topic.endsWith('-changelog'))
+      sizes.push(changelogs.reduce((sum, { bytes }) => sum + bytes, 0))
+    }
+    expect(sizes[0]).toBeGreaterThan(5000)
+    expect(sizes.at(-1)).toBeLessThan(1.2 * Math.max(...sizes.slice(0, 2)))
+  },
+)
+
+test.each(['table', 'count'])(
+  'with ttlMs, a %s holds the same memory after ten times the keys',
+  (kind) => {
+    const program = new URL('task-memory.ts', import.meta.url).pathname
+    const growthBytes = (ttlMs: number): number => {
+      const args = ['--expose-gc', program, kind, String(ttlMs)]
+      const { stdout, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' })
+      expect(stderr).toBe('')
+      const [first = 0, last = NaN] = stdout.split(' ').map(Number)
+      return last - first
+    }
+    // A store reclaims its garbage in steps of 1 MiB.
+    expect(growthBytes(1000)).toBeLessThan(2_500_000)
+    expect(growthBytes(dayMs)).toBeGreaterThan(15_000_000)
+  },
+)
+
+test.each([
+  { kind: 'table', options: {} },
+  { kind: 'count', options: { stateDir: '/state' } },
+])('ttlMs is added to a store only on request, and then expires its old rows: %o', async ({ kind, options }) => {
+  await using fixture = await appFixture({ in: 2 }, options)
+  const version =
+    (ttl: { readonly ttlMs?: number }): Define =>
+    (builder) =>
+      kind === 'table'
+        ? builder.table(numbers('in'), { store: 'rows', ...ttl })
+        : timed(builder).groupBy((_, key) => key).count({ store: 'rows', ...ttl })
+  const keysAfter = async (key: string, timeMs: number, ttlMs: number): Promise<string> => {
+    await sendAt(fixture, 'in', key, timeMs)
+    const app = await fixture.run(version({ ttlMs }))
+    await fixture.cluster.advance(3000)
+    const rows = await rowsOf(app, 'rows')
+    await app.close()
+    return Object.keys(rows).sort().join('')
+  }
+  for (const [at, key] of [...'abcd'].entries()) await sendAt(fixture, 'in', key, 1000 * (at + 1))
+  await (await fixture.run(version({}))).close()
+  await expect(fixture.run(version({ ttlMs: 10_000 }))).rejects.toThrow(
+    /ttlMs was added to rows.*acceptChanges: \['rows-expiry', 'rows'\]/,
+  )
+  const acceptChanges = ['rows-expiry', 'rows']
+  await (await fixture.run(version({ ttlMs: 10_000 }), { acceptChanges })).close()
+  expect(await keysAfter('e', 11_500, 10_000)).toBe('bcde')
+  expect(await keysAfter('f', 13_500, 20_000)).toBe('bcdef')
+  expect(await keysAfter('g', 14_500, 2000)).toBe('fg')
+})
+
+test('with ttlMs, the count of a regrouped table deletes only its empty groups', async () => {
+  await using fixture = await appFixture({ in: 2 })
+  await using producer = fixture.client.producer()
+  const define: Define = (builder) =>
+    builder
+      .table(numbers('in'), { store: 'rows' })
+      .groupBy((value) => [`g${value}`, value])
+      .count({ store: 'groups', ttlMs: 1000 })
+  const groupsAfter = async (key: string, value: number, timestampMs: number) => {
+    await producer.send(numbers('in'), { key, value, timestampMs })
+    const app = await fixture.run(define)
+    await fixture.cluster.advance(3000)
+    const groups = await rowsOf(app, 'groups')
+    await app.close()
+    return groups
+  }
+  expect(await groupsAfter('a', 1, 100)).toEqual({ g1: 1 })
+  expect(await groupsAfter('b', 2, 5000)).toEqual({ g1: 1, g2: 1 })
+  expect(await groupsAfter('a', 2, 6000)).toEqual({ g1: 0, g2: 2 })
+  expect(await groupsAfter('c', 3, 7500)).toEqual({ g2: 2, g3: 1 })
+  expect(await groupsAfter('b', 1, 20_000)).toEqual({ g1: 1, g2: 1, g3: 1 })
 })

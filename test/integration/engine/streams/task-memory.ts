@@ -1,0 +1,42 @@
+/**
+ * Prints the memory that a task holds after 30,000 and after 300,000 keys. Its arguments are `table` or `count`, and
+ * `ttlMs`. It has a process of its own, because the logs of a test cluster are in the test's memory.
+ */
+import { utf8 } from '../../../../src/base/bytes.ts'
+import { StreamsBuilder } from '../../../../src/core/topology/builder/streams-builder.ts'
+import { MemoryRows } from '../../../../src/core/topology/stores/rows.ts'
+import { Task } from '../../../../src/core/topology/task.ts'
+import { streamsDefaults } from '../../../../src/core/config/client-defaults.ts'
+import { serde } from '../../../../src/engine/client/serde.ts'
+import { topic } from '../../../../src/engine/client/topic-handle.ts'
+
+const [kind, ttlMs] = process.argv.slice(2)
+const options = { store: 'rows', ttlMs: Number(ttlMs) }
+const input = topic('in', { key: serde.string, value: serde.string })
+const builder = new StreamsBuilder()
+if (kind === 'table') builder.table(input, options)
+else builder.stream(input).groupByKey().count(options)
+const task = new Task(
+  {
+    subtopology: builder.build(),
+    partition: 0,
+    emit: () => undefined,
+    rows: () => new MemoryRows(),
+    rowsMax: streamsDefaults.cachedRowsMax,
+    isCaching: false,
+  },
+  0,
+)
+
+let count = 0
+const sizes = [30_000, 300_000].map((keyCount) => {
+  for (; count < keyCount; count++) {
+    const key = utf8(`visitor-${1_000_000 + count}`)
+    task.process('in', { key, value: key, timestampMs: count, headers: [] }, count)
+    if (count % 500 === 0) task.commit()
+  }
+  for (let round = 0; round < 3; round++) gc?.()
+  const { heapUsed, arrayBuffers } = process.memoryUsage()
+  return heapUsed + arrayBuffers
+})
+process.stdout.write(sizes.join(' '))
