@@ -44,7 +44,8 @@ const hints: Readonly<Record<string, string>> = {
   emit: 'emit is an option of windowedBy',
   retentionMs:
     'retentionMs is an option of windowed aggregations, and other rows expire with ttlMs',
-  ttlMs: 'ttlMs is an option of table, toTable, count and the other unwindowed aggregations of a stream',
+  ttlMs:
+    'ttlMs is an option of table, toTable, count and the other unwindowed aggregations of a stream',
   timestampExtractor: 'use timestamp',
   timeZone:
     'a window has a fixed size, but local days last 23 to 25 hours: include the local date in the key instead',

@@ -69,9 +69,7 @@ function checking<T>(inner: Serde<T>): Serde<T> {
     const remedy = /^(?:AVRO|PROTOBUF)/.test(formatOf(innermostSerde(inner)) ?? '')
       ? 'Return the value as its schema reads it, with every field that has a default, or change the schema, such as from float to double'
       : 'Use plain data, such as a number for a date, or pass a serde that restores the value as the option "value" of the operator that returns it'
-    throw new TypeError(
-      `value${difference}, so results would change with a restart. ${remedy}`,
-    )
+    throw new TypeError(`value${difference}, so results would change with a restart. ${remedy}`)
   }
   const serde: Serde<T> = {
     serialize: (value) => {

@@ -74,7 +74,12 @@ export function aggregateTable<K, V, A>(config: {
   return (context) => {
     const store = context.open(config.store)
     const output = changeOutput(context, config.plan, config.key)
-    const write: RecordHandler<K | undefined, Change<V>> = ({ key, value: change, timestampMs, headers }) => {
+    const write: RecordHandler<K | undefined, Change<V>> = ({
+      key,
+      value: change,
+      timestampMs,
+      headers,
+    }) => {
       if (key === undefined) return // `regroup` forwards no such record
       const row = store.get(key)
       const old = row?.value

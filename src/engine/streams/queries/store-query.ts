@@ -100,9 +100,15 @@ export function encodeQuery(store: string, { key, fromKey, toKey, ...times }: St
   return JSON.stringify([store, ...texts, times.fromMs, times.toMs, true])
 }
 
-function decodeQuery(text: string): { readonly store: string; readonly query: StoreQuery; readonly knowsExpired: boolean } {
+function decodeQuery(text: string): {
+  readonly store: string
+  readonly query: StoreQuery
+  readonly knowsExpired: boolean
+} {
   type EncodedQuery = [string, string | null, string | null, string | null, number, number, true?]
-  const [store, key, fromKey, toKey, fromMs, toMs, knowsExpired = false] = JSON.parse(text) as EncodedQuery // written by `encodeQuery`
+  const [store, key, fromKey, toKey, fromMs, toMs, knowsExpired = false] = JSON.parse(
+    text,
+  ) as EncodedQuery // written by `encodeQuery`
   return {
     store,
     knowsExpired,

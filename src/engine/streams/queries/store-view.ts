@@ -7,6 +7,7 @@ import { compareBytes } from '../../../base/bytes.ts'
 import { partitionOfKey } from '../../../core/client/murmur2.ts'
 import { type StoreRow, type StoreSpec } from '../../../core/topology/stores/store.ts'
 import { TopologyError } from '../../../core/topology/topology-error.ts'
+import { SluiceError } from '../../client/errors.ts'
 import { mapBounded } from '../../runtime/semaphore.ts'
 import {
   findRows,
@@ -81,6 +82,10 @@ export function createStoreView(
     findEverywhere(store, locator, query)
   return {
     get: async (key, windowStartMs) => {
+      if (store.retentionMs !== undefined && windowStartMs === undefined) {
+        const message = `the store ${store.name} has windows: call get(key, windowStartMs) or windows(key, fromMs, toMs)`
+        throw new SluiceError('INVALID_ARGUMENT', message)
+      }
       const time =
         windowStartMs === undefined ? anyTime : { fromMs: windowStartMs, toMs: windowStartMs }
       const rows = await find({ key: bytesOf(key), ...time })
@@ -134,6 +139,7 @@ async function findEverywhere(
   )
   const others = isRepartitioned ? [] : owners.filter((one) => !likely.includes(one))
   const rows = rowsOf(rowsOf(found).length > 0 ? found : await findIn(others))
-  if (rows.length === 0 && found.includes('expired')) throw windowExpiredError(store.name, query.toMs)
+  if (rows.length === 0 && found.includes('expired'))
+    throw windowExpiredError(store.name, query.toMs)
   return rows
 }

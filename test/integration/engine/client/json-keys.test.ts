@@ -162,7 +162,7 @@ test('a Streams application groups, windows, queries and writes equal keys as on
   })
   for (const key of ids.flatMap((id) => [shopFirst(id), idFirst(id)])) {
     expect(await app.store('counts').get(key)).toBe(2)
-    expect(await app.store('windows').get(key)).toBe(2)
+    expect(await app.store('windows').get(key, 1e12)).toBe(2)
   }
   expect(await app.store('counts').range(shopFirst(10), shopFirst(12))).toHaveLength(3)
   expect(await storedKeys(cluster.client(), 'out')).toHaveLength(ids.length)

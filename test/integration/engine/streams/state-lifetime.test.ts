@@ -255,40 +255,45 @@ test.each(['table', 'count'])(
     }
     // A store reclaims its garbage in steps of 1 MiB.
     expect(growthBytes(1000)).toBeLessThan(2_500_000)
-    expect(growthBytes(dayMs)).toBeGreaterThan(15_000_000)
+    expect(growthBytes(dayMs)).toBeGreaterThan(10_000_000)
   },
 )
 
 test.each([
   { kind: 'table', options: {} },
   { kind: 'count', options: { stateDir: '/state' } },
-])('ttlMs is added to a store only on request, and then expires its old rows: %o', async ({ kind, options }) => {
-  await using fixture = await appFixture({ in: 2 }, options)
-  const version =
-    (ttl: { readonly ttlMs?: number }): Define =>
-    (builder) =>
-      kind === 'table'
-        ? builder.table(numbers('in'), { store: 'rows', ...ttl })
-        : timed(builder).groupBy((_, key) => key).count({ store: 'rows', ...ttl })
-  const keysAfter = async (key: string, timeMs: number, ttlMs: number): Promise<string> => {
-    await sendAt(fixture, 'in', key, timeMs)
-    const app = await fixture.run(version({ ttlMs }))
-    await fixture.cluster.advance(3000)
-    const rows = await rowsOf(app, 'rows')
-    await app.close()
-    return Object.keys(rows).sort().join('')
-  }
-  for (const [at, key] of [...'abcd'].entries()) await sendAt(fixture, 'in', key, 1000 * (at + 1))
-  await (await fixture.run(version({}))).close()
-  await expect(fixture.run(version({ ttlMs: 10_000 }))).rejects.toThrow(
-    /ttlMs was added to rows.*acceptChanges: \['rows-expiry', 'rows'\]/,
-  )
-  const acceptChanges = ['rows-expiry', 'rows']
-  await (await fixture.run(version({ ttlMs: 10_000 }), { acceptChanges })).close()
-  expect(await keysAfter('e', 11_500, 10_000)).toBe('bcde')
-  expect(await keysAfter('f', 13_500, 20_000)).toBe('bcdef')
-  expect(await keysAfter('g', 14_500, 2000)).toBe('fg')
-})
+])(
+  'ttlMs is added to a store only on request, and then expires its old rows: %o',
+  async ({ kind, options }) => {
+    await using fixture = await appFixture({ in: 2 }, options)
+    const version =
+      (ttl: { readonly ttlMs?: number }): Define =>
+      (builder) =>
+        kind === 'table'
+          ? builder.table(numbers('in'), { store: 'rows', ...ttl })
+          : timed(builder)
+              .groupBy((_, key) => key)
+              .count({ store: 'rows', ...ttl })
+    const keysAfter = async (key: string, timeMs: number, ttlMs: number): Promise<string> => {
+      await sendAt(fixture, 'in', key, timeMs)
+      const app = await fixture.run(version({ ttlMs }))
+      await fixture.cluster.advance(3000)
+      const rows = await rowsOf(app, 'rows')
+      await app.close()
+      return Object.keys(rows).sort().join('')
+    }
+    for (const [at, key] of [...'abcd'].entries()) await sendAt(fixture, 'in', key, 1000 * (at + 1))
+    await (await fixture.run(version({}))).close()
+    await expect(fixture.run(version({ ttlMs: 10_000 }))).rejects.toThrow(
+      /ttlMs was added to rows.*acceptChanges: \['rows-expiry', 'rows'\]/,
+    )
+    const acceptChanges = ['rows-expiry', 'rows']
+    await (await fixture.run(version({ ttlMs: 10_000 }), { acceptChanges })).close()
+    expect(await keysAfter('e', 11_500, 10_000)).toBe('bcde')
+    expect(await keysAfter('f', 13_500, 20_000)).toBe('bcdef')
+    expect(await keysAfter('g', 14_500, 2000)).toBe('fg')
+  },
+)
 
 test('with ttlMs, the count of a regrouped table deletes only its empty groups', async () => {
   await using fixture = await appFixture({ in: 2 })

@@ -24,6 +24,7 @@ test('a query of an expired window rejects, in the process of its task and in an
     await expect(store.windows('k', 0, 2000)).rejects.toMatchObject(expired)
     expect([await store.get('k', 8000), await store.get('k', 9000)]).toEqual([1, undefined])
     expect(await store.windows('k', 0, 9000)).toHaveLength(1)
+    await expect(store.get('k')).rejects.toThrow('call get(key, windowStartMs)')
   }
 })
 
@@ -53,7 +54,12 @@ test('a query of an application that has stopped rejects with the cause', async 
     builder
       .stream(numbers('in'))
       .groupByKey()
-      .reduce(() => { throw new Error('a bug') }, { store: 'rows' })
+      .reduce(
+        () => {
+          throw new Error('a bug')
+        },
+        { store: 'rows' },
+      )
   const app = await fixture.run(define)
   await fixture.send('in', pairs(0, 2, 1))
   await expect(app.finished).rejects.toThrow('a bug')

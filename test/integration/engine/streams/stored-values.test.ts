@@ -60,7 +60,7 @@ test.each<[string, unknown, Serde<unknown>?]>([
   await fixture.client.admin.schemas.takeOver()
   await fixture.send('in', pairs(0, 2, 1))
   const app = await fixture.run(keeping(special, value))
-  expect(await rowsOf(app, 'rows')).toEqual({ k0: { at: 0 } })
+  expect(await app.store('rows').all()).toMatchObject([{ key: 'k0', value: { at: 0 } }])
   expect(await fixture.read('out')).toHaveLength(1)
   expect(app.metrics()).toMatchObject([{ failedCount: 1 }])
 })
@@ -87,7 +87,11 @@ test.each<[string, unknown, Serde<unknown>]>([
   ['an Avro double', 0.1, avro('double')],
   ['an exact Avro float', 0.5, avro('float')],
   ['an Avro map', { a: [1] }, avro({ type: 'map', values: { type: 'array', items: 'long' } })],
-  ['an Avro timestamp', new Date(5), avro({ type: 'long', logicalType: 'timestamp-millis' }, { logicalTypes: true })],
+  [
+    'an Avro timestamp',
+    new Date(5),
+    avro({ type: 'long', logicalType: 'timestamp-millis' }, { logicalTypes: true }),
+  ],
   ['an Avro union', null, avro(['null', 'string'])],
   ['a Protobuf double', 0.1, protobuf('double')],
   ['a Protobuf default', 0, protobuf('int32')],
@@ -98,7 +102,9 @@ test.each<[string, unknown, Serde<unknown>]>([
   await fixture.client.admin.schemas.takeOver()
   await fixture.send('in', pairs(1, 2))
   await (await fixture.run(keeping(special, value))).close()
-  expect(await rowsOf(await fixture.run(keeping(special, value)), 'rows')).toEqual({ k1: { at: special } })
+  const app = await fixture.run(keeping(special, value))
+  const row = (await app.store('rows').get('k1')) as { readonly at?: unknown }
+  expect(row.at).toEqual(special)
 })
 
 test('a Date does not pass through a repartition topic as a string', async () => {

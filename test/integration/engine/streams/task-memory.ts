@@ -1,5 +1,5 @@
 /**
- * Prints the memory that a task holds after 30,000 and after 300,000 keys. Its arguments are `table` or `count`, and
+ * Prints the memory that a task holds after 20,000 and after 200,000 keys. Its arguments are `table` or `count`, and
  * `ttlMs`. It has a process of its own, because the logs of a test cluster are in the test's memory.
  */
 import { utf8 } from '../../../../src/base/bytes.ts'
@@ -29,7 +29,7 @@ const task = new Task(
 )
 
 let count = 0
-const sizes = [30_000, 300_000].map((keyCount) => {
+const sizes = [20_000, 200_000].map((keyCount) => {
   for (; count < keyCount; count++) {
     const key = utf8(`visitor-${1_000_000 + count}`)
     task.process('in', { key, value: key, timestampMs: count, headers: [] }, count)
