@@ -7,7 +7,7 @@ const sections: readonly (readonly [string, RegExp])[] = [
   ['Controller', /^kafka_controller_|^sluice_broker_demoted/],
   ['Metadata quorum', /raftmetrics|snapshotemitter|metadata_log|metadata_version/],
   ['State that clients create', /produceridcount|^sluice_(producer|coordinator)_/],
-  ['Replication', /replicamanager/],
+  ['Replication', /replicamanager|^sluice_log_(corrupt|repaired)_/],
   ['Topics', /brokertopicmetrics|^kafka_topic_/],
   ['Requests', /^kafka_network_|^sluice_request_|^sluice_quota_/],
   ['Connections and security', /socketservermetrics|_connections_|_acl_|_certificate_/],

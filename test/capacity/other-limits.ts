@@ -54,6 +54,7 @@ export const otherLimits: Readonly<Record<string, readonly string[]>> = {
     'core/replica/sequence-ranges.ts#sequenceRangeCountMax',
     'edge/http/http-listener.ts#connectionCountMax',
     'edge/leveldb/level-stores.ts#openFilesMax',
+    'engine/broker/repair/log-repairer.ts#recentCountMax',
     'engine/broker/share/leader-share-partition.ts#memberCountMax',
     'core/coordinator/share/permit-ledger.ts#startsCountMax',
     'core/raft/rollback-guard.ts#electionCountMax',

@@ -202,8 +202,11 @@
         - 'topic.replicaCount >= 3 ? 2 : 1'
         - '1'
 
-- sentence: The record then survives as long as one of those replicas does, until retention, compaction or a deletion removes it.
+- sentence: The record then survives as long as any replica has an intact copy, until retention, compaction or a deletion removes it.
   tests:
+    - file: integration/engine/broker/storage/corrupt-ranges
+      title: a replica that returns with the only intact copy repairs the leader, and the follower that was sent a hole
+      mutant: a corrupt range is not repaired
     - file: integration/engine/node/disk-loss
       title: an unclean election by ${trigger} does not pick a replaced disk while the survivor is down
       mutant: 'recovery: a replica on a replaced disk wins while the survivor is down'
@@ -225,10 +228,10 @@
     - file: integration/engine/node/disk-loss
       title: a forced election discards the log of an offline replica
 
-- sentence: The controller also makes one automatically if each of the last in-sync replicas may have lost unsynced records, failed a write or found a corrupt range.
+- sentence: The controller also makes one automatically if each of the last in-sync replicas may have lost unsynced records or failed a write.
   tests:
-    - file: sim/groups
-      title: a partition gets a leader after one leader fails a write and its successor restarts with a corrupt range
+    - file: unit/core/controller/unclean-election
+      title: the election at risk, if the log of a leader that resigned %s
       mutant:
         - core/controller/election/unclean.ts
         - "registered === undefined && report.doubt === 'stale' ? undefined : report"
@@ -705,7 +708,7 @@
   tests:
     - file: integration/engine/broker/storage/corrupt-markers
       title: a corrupt leader that $who serves the records after the corruption, but no aborted ones
-      mutant: 'skipped marker: a re-elected leader serves the records of its transaction'
+      mutant: 'skipped marker: a leader serves the records of its transaction'
     - file: integration/engine/broker/storage/corrupt-markers
       title: a transaction with a corrupt marker does not block read_committed consumers after it
       mutant: 'skipped marker: its transaction stays open'

@@ -171,6 +171,13 @@ const cases: readonly Case[] = [
   ...healthCases('BackupPartial', 'backups', 'partial', 15),
   ...gaugeCases('ErasureOverdue', 'sluice_erasure_overdue_bytes', { forMinutes: 5 }),
   ...healthCases('ReplicaDiverged', 'replication', 'diverged', 1),
+  ...healthCases('RecordsLost', 'replication', 'lost', 1),
+  ...healthCases('ReplicaCorrupt', 'replication', 'corrupt', 5),
+  ...casesOf('CorruptionRepaired', [
+    ['a new repair', { sluice_log_repaired_ranges_total: '3x9 4x60' }, 11],
+    ['old repairs', { sluice_log_repaired_ranges_total: '3x60' }],
+    ['a restart', { sluice_log_repaired_ranges_total: '3x9 0x60' }],
+  ]),
   ...healthCases('RestoreUnfinished', 'restores', 'unfinished', 30),
   ...healthCases('MirrorPartial', 'mirrors', 'partial', 15),
   ...healthCases('ScheduleBlocked', 'schedules', 'blocked', 5),

@@ -210,9 +210,7 @@ test('a flipped bit in a segment file fails reads of that range as corrupt, and 
       world.kill()
       // The corruption is remembered and affects nothing else: every acknowledged record keeps its offset.
       const again = await world.open()
-      expect(again.report.uncleanLogs).toMatchObject([
-        { topicId: topicOf(0), reason: 'damaged', endOffset: 6 },
-      ])
+      expect(again.report.uncleanLogs).toEqual([])
       const same = await createLog(again, 0)
       expect(same.corruptFrom()).toBe(2)
       await expect(same.read({ from: offset(2), bytesMax: 1 })).rejects.toMatchObject({

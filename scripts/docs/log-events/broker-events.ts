@@ -18,7 +18,6 @@ export const replicationEvents: LogEvents = {
   'isrs-asked': info('A leader requested ISR changes for many partitions at once.'),
   'partition-role': debug('A replica became a leader or a follower.'),
   'log-truncated': debug('A follower truncated records that the leader does not have.'),
-  'damaged-log-cut': debug('A follower truncated its corrupt log, to fetch it again.'),
   'replica-fetch-failed': debug('A follower could not reach the leader.'),
   'replica-fetch-refused': debug("The leader rejected a follower's fetch."),
   'replica-fetch-unusable': debug('A follower could not use the records that it fetched.'),
@@ -83,8 +82,16 @@ export const storageEvents: LogEvents = {
   ),
   'extent-damaged': error(
     'hardware',
-    'A range of a log is corrupt, or cannot be read because of `cause`. The replica is rebuilt from the leader.',
-    'Check the disk. See [Integrity checks](../operations/storage.md#integrity-checks).',
+    'A range of a log is corrupt, or cannot be read because of `cause`. The broker repairs it from another replica.',
+    'Check the disk. See [Corrupt records](../operations/corrupt-records.md).',
+  ),
+  'range-repaired': info(
+    'A corrupt range was repaired. `source` is the broker that had the records, or `store`.',
+  ),
+  'range-lost': error(
+    'hardware',
+    'No replica has an intact copy of a corrupt range. Reads of it fail, and writes continue.',
+    'See [Records that no replica has](../operations/corrupt-records.md#records-that-no-replica-has).',
   ),
   'quarantine-lifted': info('A quarantined range of a log is intact, and is served again.'),
   'log-write-failed': error(

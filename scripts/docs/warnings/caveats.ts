@@ -148,7 +148,7 @@ export const caveats: readonly Caveat[] = [
   caveat(
     'hardware',
     /last in-sync replicas may have lost|^Records may have been lost/,
-    'If all last in-sync replicas are damaged, the controller elects the one with the longest log.',
+    'If all last in-sync replicas may have lost records, the controller elects the replica with the longest log.',
   ),
   caveat(
     'hardware',

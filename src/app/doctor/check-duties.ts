@@ -143,6 +143,14 @@ const wordings: { readonly [D in Duty]: Readonly<Record<DutyCondition<D>, Wordin
         `The leader of a partition of ${topics} lacks committed records, because disks were restored from older copies`,
         'The replica that has them keeps them, and does not replicate. To choose the replica whose log continues, see --replica in: sluice elect unclean --help',
       ],
+      corrupt: ({ topics }) => [
+        `A replica of ${topics} is corrupt on disk, and is not repaired yet`,
+        'The repair needs a replica that has those records. Start the brokers that are down, upgrade those that run 0.5.0, and check the disk.',
+      ],
+      lost: ({ topics }) => [
+        `Records of ${topics} are corrupt on disk, and no replica has an intact copy`,
+        'Consumers stop at them. All other records are readable, and writes continue. Check the disks. To move a group past them: sluice group reset-offsets --help',
+      ],
     },
     clocks: {
       skewed: ({ duration }) => [
@@ -197,6 +205,7 @@ export function checkDuties(
       ? store
       : [...store, ...passed(duty, problems.has(duty), known)]
   })
+  if (!problems.has('replication')) findings.push(...describeRepairs(sorted))
   if (silent !== '')
     findings.push(
       bad(
@@ -212,6 +221,19 @@ export function checkDuties(
       ),
     )
   return findings
+}
+
+function describeRepairs(
+  reports: readonly (readonly [number, BrokerHealth | string])[],
+): readonly Finding[] {
+  const counts = reports.flatMap(([id, report]) =>
+    typeof report === 'string' || report.repairedRangeCount === undefined
+      ? []
+      : `${report.repairedRangeCount} on broker ${id}`,
+  )
+  if (counts.length === 0) return []
+  const message = `Corrupt ranges of logs were repaired: ${counts.join(', ')}. Check the disks. The log event extent-corrupt names each range.`
+  return [note('replication', message)]
 }
 
 /** The checks whose only problems are partitions without a leader, or brokers that do not respond. */

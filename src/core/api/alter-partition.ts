@@ -28,7 +28,7 @@ export const partitionAlteration = shape({
   partitionEpoch,
   newIsr: list(shape({ brokerId: nodeId, brokerEpoch })),
   /**
-   * The leader resigns because its log has failed or is corrupt, or because no follower can fetch from it. The
+   * The leader resigns because its log has failed or cannot be repaired, or because no follower can fetch from it. The
    * controller elects another leader, or the same one at a higher epoch, and removes it from the ISR if another replica
    * can lead.
    */

@@ -56,6 +56,7 @@ import {
 import { describeResources } from './describe-resources.ts'
 import { alterReassignments, listReassignments } from './reassignments.ts'
 import { registerBroker, unregisterBroker } from './register-broker.ts'
+import { readRange } from './read-range.ts'
 import { replicaFetch } from './replica-fetch.ts'
 import { changeScheduled, describeScheduled, listScheduled } from './scheduled.ts'
 import { changeSchedule, listSchedules } from './schedules.ts'
@@ -141,6 +142,7 @@ export const apis = {
   'list-schedules': listSchedules,
   'change-schedule': changeSchedule,
   'replica-fetch': replicaFetch,
+  'read-range': readRange,
   metadata,
   'create-topics': createTopics,
   'delete-topics': deleteTopics,

@@ -23,7 +23,7 @@ export const dutyConditions = {
     'near-size-limit',
   ],
   tables: ['failing', 'paused', 'offline', 'behind'],
-  replication: ['diverged'],
+  replication: ['diverged', 'corrupt', 'lost'],
   clocks: ['skewed', 'unconfirmed'],
 } as const
 
@@ -107,6 +107,8 @@ export const describeHealth = {
         problems: list(handshakeProblem),
       }),
     ),
+    /** The corrupt ranges that the broker has repaired since it started. Absent if there are none. */
+    repairedRangeCount: optional(count),
     /** The certificate of the node's listeners that expires first. Absent without TLS. */
     certificate: optional(
       shape({

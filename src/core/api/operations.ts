@@ -119,6 +119,7 @@ const operations = {
   ...tableOperations,
 
   'replica-fetch': { service: 'Replication', handledBy: 'partition-leader' },
+  'read-range': { service: 'Replication', handledBy: 'any-broker', isRead: true },
   'probe-broker': { service: 'Replication', handledBy: 'any-broker', isRead: true },
 
   metadata: { service: 'Cluster', handledBy: 'any-broker', isRead: true },

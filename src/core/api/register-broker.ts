@@ -27,7 +27,7 @@ import {
  * Why a log is unclean:
  * - `interval`: the only reason is that writes that were not yet fsynced may be lost.
  * - `corrupt`: acknowledged records below the recovery point may be lost.
- * - `damaged`: all fsynced offsets are present, but some ranges are unreadable.
+ * - `damaged`: all fsynced offsets are present, but some ranges are unreadable. Only brokers of 0.5.0 report it.
  */
 const uncleanReason = enumOf(['interval', 'corrupt', 'damaged'])
 

@@ -38,10 +38,7 @@ export const replicaPosition = shape({
   /** The follower's high watermark. A leader with a higher one responds immediately. */
   highWatermark: offset,
   logStartOffset: offset,
-  /**
-   * The follower's log is corrupt from `durableOffset` on. The follower is not caught up until it has fetched that
-   * range again.
-   */
+  /** The follower's log has a corrupt range. Brokers of 0.5.0 also lower `durableOffset` to its start. */
   isDamaged: optional(trueOrAbsent),
   /**
    * The follower's directory accepts no writes. It wants no records, and only reports the leader epoch that it follows.
@@ -65,8 +62,13 @@ export const replicaFetched = shape({
   highWatermark: offset,
   logStartOffset: offset,
   records,
-  /** No committed data depends on this follower now, so it may truncate its corrupt range and fetch it again. */
+  /** The leader no longer has every tombstone that the follower may have missed, so the follower must reset its log. */
   mayRebuild: optional(trueOrAbsent),
+  /**
+   * No replica can supply the range at the fetch offset. The follower stores it as corrupt, and continues after it. It
+   * comes with an error, which makes a follower of 0.5.0 back off.
+   */
+  hole: optional(shape({ first: offset, next: offset, epoch })),
   /** When the records were first appended, unless they are new. A rebuilt replica would otherwise restart their retention. */
   appendTimes: nonEmptyList(shape({ next: offset, atMs: count })),
 })

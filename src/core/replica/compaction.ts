@@ -158,25 +158,24 @@ export function* filterBatch(
   }
 }
 
-/** Removes the records below a log start offset. The header keeps its timestamps, so that replicas agree on them. */
-export function* dropRecordsBelow(
+/** Removes the records that `isRetained` rejects. The header keeps its timestamps. */
+export function* retainRecords(
   { batch, records }: InflatedBatch,
-  start: Offset,
+  isRetained: (record: RecordCursor) => boolean,
 ): Generator<undefined, FilterResult> {
   const cursor = new RecordCursor().openInflated(batch, 0, records)
-  let droppedCount = 0
-  let from = 0
-  while (cursor.next() && cursor.offset < start) {
-    from = cursor.recordEnd
-    droppedCount += 1
-    if (droppedCount % yieldRecordCount === 0) yield
+  const ranges: number[] = []
+  for (let from = 0, seen = 1; cursor.next(); from = cursor.recordEnd, seen++) {
+    if (isRetained(cursor)) ranges.push(from, cursor.recordEnd)
+    if (seen % yieldRecordCount === 0) yield
   }
-  if (droppedCount === 0) return { type: 'whole' }
-  if (droppedCount === recordCount(batch, 0)) return { type: 'empty' }
+  const count = ranges.length / 2
+  if (count === recordCount(batch, 0)) return { type: 'whole' }
+  if (count === 0) return { type: 'empty' }
   return {
     type: 'fewer',
-    records: records.subarray(from),
-    recordCount: recordCount(batch, 0) - droppedCount,
+    records: yield* concatRanges(records, ranges),
+    recordCount: count,
     baseTimestampMs: baseTimestampMs(batch, 0),
     maxTimestampMs: maxTimestampMs(batch, 0),
     hasDeleteHorizon: deleteHorizonMs(batch, 0) !== undefined,

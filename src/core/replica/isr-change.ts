@@ -25,7 +25,7 @@ export interface FollowerProgress {
   readonly endAtFetch: Offset
   /** The follower refuses connections, so its process has probably exited, or it has stopped confirming reads. */
   readonly isSuspect: boolean
-  /** The follower's log is corrupt. It cannot be in sync or lead until it has fetched those records again. */
+  /** The follower's log has a corrupt range, so it serves no consumers. It can still be in sync. */
   readonly isCorrupt: boolean
 }
 
@@ -101,7 +101,7 @@ export function mustLeave(
   context: Pick<IsrContext, 'highWatermark' | 'endOffset' | 'nowMs' | 'lagMsMax'>,
 ): boolean {
   if (follower === undefined) return false
-  if (follower.isSuspect || follower.isCorrupt) return true
+  if (follower.isSuspect) return true
   // An ISR member once had everything below the high watermark, so its disk has lost records.
   if ((follower.durableOffset ?? Infinity) < context.highWatermark) return true
   const isCaughtUp =

@@ -62,7 +62,7 @@ export interface IsrProposal {
   readonly leaderEpoch: Epoch
   readonly partitionEpoch: PartitionEpoch
   readonly newIsr: readonly { readonly brokerId: NodeId; readonly brokerEpoch: BrokerEpoch }[]
-  /** An ISR or ELR member that must lose its eligibility, because its log is corrupt or lacks committed records. */
+  /** An ISR or ELR member that must lose its eligibility, because its log lacks committed records. */
   readonly lacking?: NodeId
 }
 
@@ -137,19 +137,6 @@ export class Leader {
     return [...new Set([...this.#registration.isr, ...proposed])]
   }
 
-  /**
-   * Whether a replica may discard its log and fetch it again. It may if its log is corrupt or lacks committed records,
-   * and it is not electable. Only the leader can decide this, because the follower's metadata may not show yet that it
-   * is in the ISR.
-   */
-  mayRebuild(id: NodeId, durable: Offset): boolean {
-    const follower = this.#followers.get(id)
-    const known = follower?.durableOffset ?? durable
-    const isIncomplete =
-      follower?.isCorrupt === true || Math.max(known, durable) < this.#highWatermark
-    return isIncomplete && !this.isElectable(id)
-  }
-
   /** Whether a replica can become the next leader, because it is in the maximal ISR or the ELR. */
   isElectable(id: NodeId): boolean {
     return this.#electableReplicas().includes(id)
@@ -220,19 +207,10 @@ export class Leader {
     follower.fetchedAtMs = fetch.nowMs
     follower.endAtFetch = end
     follower.isSuspect = false
-    follower.isCorrupt = false
+    follower.isCorrupt = fetch.position?.isDamaged === true
     return (
       this.advanceHighWatermark() || (lowBefore !== undefined && this.lowWatermark() > lowBefore)
     )
-  }
-
-  /** Marks a follower's log as corrupt, until a later fetch no longer reports that. */
-  followerReportedCorruption(
-    fetch: Pick<FollowerFetch, 'brokerId' | 'brokerEpoch' | 'nowMs'>,
-  ): void {
-    const before = this.#followers.get(fetch.brokerId)
-    assert(before !== undefined, 'a fetch from a non-replica was not rejected')
-    this.#progressOf(before, fetch).isCorrupt = true
   }
 
   /** Called after an append. Followers that had reached the previous log end offset were caught up until now. */
@@ -346,19 +324,12 @@ export class Leader {
     return this.advanceHighWatermark()
   }
 
-  /**
-   * Finds an ISR or ELR member whose log is corrupt, or ends below the high watermark and so has lost records. The
-   * follower's corruption report is needed too: after all replicas restart, the high watermark stays at the log start
-   * offset until enough of them are in sync.
-   */
+  /** Finds an ISR or ELR member whose log ends below the high watermark, and so has lost records. */
   #findIncompleteReplica(): NodeId | undefined {
     const { isr, elr } = this.#registration
-    return [...elr, ...isr].find((id) => {
-      const follower = this.#followers.get(id)
-      return (
-        follower?.isCorrupt === true || (follower?.durableOffset ?? Infinity) < this.#highWatermark
-      )
-    })
+    return [...elr, ...isr].find(
+      (id) => (this.#followers.get(id)?.durableOffset ?? Infinity) < this.#highWatermark,
+    )
   }
 
   /** Whether every replica is in the ISR and may stay there. This is the fast path for most fetches. */

@@ -61,6 +61,7 @@ import { JobRetention } from './share/job-retention.ts'
 import { alterCluster, createSchedules, createSchemaRegistry, createTiers } from './wiring.ts'
 import { featureWritePolicies } from './write-policy-wiring.ts'
 import { type ReplicaCheckpoints } from './replica-checkpoints.ts'
+import { LogRepairer, type LogRepairerDeps } from './repair/log-repairer.ts'
 import { DivergedReplicas } from './replication/diverged-replicas.ts'
 import { type DiskSample } from '../../core/api/demotion.ts'
 import { type ProbedDirectory } from './health/disk-prober.ts'
@@ -147,6 +148,7 @@ interface LeaderDeps {
   readonly recordCounter: RecordCounter
   readonly isr: AlterPartitionManager
   readonly storage: StorageFailureHandler
+  readonly repairer: LogRepairer
   readonly producerMaintenance: ProducerMaintenance
   readonly appender: Appender
   readonly sessions: ReplicaFetchSessions
@@ -314,12 +316,8 @@ function createLeaderDeps({ settings }: BrokerOptions, base: BaseDeps): LeaderDe
     lagMsMax: settings['replica.lag.time.max.ms'],
     brokers: (id) => peers.info(id),
   })
-  const storage = new StorageFailureHandler({
-    telemetry,
-    purgatory,
-    announcer,
-    isr,
-    canLead: (id) => id !== identity.nodeId && peers.info(id)?.isActive === true,
+  const { storage, repairer } = createFailureDeps(base, isr, (hosted) => {
+    producerMaintenance.load(hosted)
   })
   const retention = createRetentionDeps(base, storage)
   const producerMaintenance = new ProducerMaintenance({
@@ -351,11 +349,37 @@ function createLeaderDeps({ settings }: BrokerOptions, base: BaseDeps): LeaderDe
     partitions,
     isr,
     storage,
+    repairer,
     throttle: base.throttle,
     hasFollowerReads: hasFollowerReads(base.nodeConfig.settings),
   })
   announcer.setFollowers(sessions)
-  return { isr, storage, producerMaintenance, appender, sessions, ...retention }
+  return { isr, storage, repairer, producerMaintenance, appender, sessions, ...retention }
+}
+
+function createFailureDeps(
+  base: BaseDeps,
+  isr: AlterPartitionManager,
+  loadProducers: LogRepairerDeps['loadProducers'],
+): Pick<LeaderDeps, 'storage' | 'repairer'> {
+  const { ports, purgatory, announcer } = base
+  const repairer: LogRepairer = new LogRepairer({
+    ...base,
+    localId: base.identity.nodeId,
+    loadProducers,
+    resign: (hosted) => {
+      storage.resign(hosted)
+    },
+  })
+  const { telemetry } = ports
+  const storage = new StorageFailureHandler({
+    telemetry,
+    purgatory,
+    announcer,
+    isr,
+    repairs: repairer,
+  })
+  return { storage, repairer }
 }
 
 function createRetentionDeps(
@@ -371,7 +395,7 @@ function createRetentionDeps(
 function createReplicationDeps(
   { settings, storeCheck, checkpoints }: BrokerOptions,
   base: BaseDeps,
-  { isr, storage, producerMaintenance, sessions, freshness, jobRetention }: LeaderDeps,
+  { isr, storage, repairer, producerMaintenance, sessions, freshness, jobRetention }: LeaderDeps,
 ): ReplicationDeps {
   const {
     ports,
@@ -386,6 +410,7 @@ function createReplicationDeps(
   const diverged = new DivergedReplicas(ports.telemetry)
   const fetchers = new ReplicaFetcherManager({
     diverged,
+    repairer,
     ports,
     registrationState,
     peers,

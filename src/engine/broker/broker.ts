@@ -267,6 +267,10 @@ export class Broker {
     ]
   }
 
+  repairMetrics(): readonly Metric[] {
+    return this.#deps.repairer.metrics()
+  }
+
   /** Metrics of whole-cluster backups. */
   backupMetrics(): readonly Metric[] {
     return this.#deps.backups.metrics()

@@ -110,6 +110,7 @@ export async function brokerMetrics(
     ...broker.mirrorMetrics(),
     ...broker.tableMetrics(),
     ...broker.clientStateMetrics(),
+    ...broker.repairMetrics(),
     ...broker.backupMetrics(),
     ...(await healthMetrics(broker)),
     ...(await groupMetrics(broker)),

@@ -81,7 +81,9 @@ export class Appender {
   checkReady(hosted: HostedPartition): Rejection | undefined {
     const isLed = hosted.state.leader() !== undefined && this.#deps.registrationState.isServing()
     const isReady = hosted.hasSpace() && !hosted.isPaused() && hosted.producers.isCurrent()
-    return isLed && isReady ? undefined : this.#rejectionFor(hosted, isLed)
+    return isLed && isReady && !this.#deps.storage.awaitsRepair(hosted)
+      ? undefined
+      : this.#rejectionFor(hosted, isLed)
   }
 
   /**
@@ -225,6 +227,8 @@ export class Appender {
       )
     if (hosted.isPaused())
       return reject('NOT_READY', `${name} is changing its log directory: try again`)
+    if (hosted.producers.isCurrent())
+      return reject('NOT_READY', `${name} is repairing a corrupt range: try again`)
     maintenance.load(hosted)
     return reject('NOT_READY', `${name} is still loading its producer state`)
   }

@@ -7,8 +7,6 @@
  *   that arrive meanwhile are applied after it.
  * - The log start offset advances only while no truncation or directory switch is running, and both wait for it.
  * - After a failed write, the replica does not lead until a higher leader epoch.
- * - The replica never reports known corrupt records as durable. It truncates and refetches them only once the leader
- *   confirms that it is not electable.
  */
 import {
   partitionKey,
@@ -396,21 +394,18 @@ export class HostedPartition {
     const leaderEpoch = isFull ? this.state.following()?.leaderEpoch : followed
     if (leaderEpoch === undefined) return undefined
     const { log, topicId, partition } = this
-    const durableOffset = log.durableOffset()
-    const corruptFrom = log.corruptFrom()
     const lastFetchedEpoch = log.lastEpoch()
     const position: Writable<ReplicaPosition> = {
       topicId,
       partition,
       leaderEpoch,
       fetchOffset: log.endOffset(),
-      durableOffset:
-        corruptFrom === undefined ? durableOffset : offset(Math.min(durableOffset, corruptFrom)),
+      durableOffset: log.durableOffset(),
       highWatermark: this.state.highWatermark(),
       logStartOffset: log.startOffset(),
     }
     if (lastFetchedEpoch !== undefined) position.lastFetchedEpoch = lastFetchedEpoch
-    if (corruptFrom !== undefined) position.isDamaged = true
+    if (log.corruptFrom() !== undefined) position.isDamaged = true
     if (isFull) position.isFull = true
     const isFoundCompacted =
       this.#isAsFound && lastFetchedEpoch !== undefined && isCompacted(this.#config)
@@ -423,6 +418,12 @@ export class HostedPartition {
     const lowest = this.#lowestTruncation
     this.#lowestTruncation = Infinity
     return lowest
+  }
+
+  /** Notes that a repair has removed deletions that a state machine or a future log may have yet to see. */
+  recordsRewritten(): void {
+    this.#lowestTruncation = Math.min(this.#lowestTruncation, this.log.startOffset())
+    this.validFutureLogDirectory = undefined
   }
 
   /** Runs a truncation or reset of a follower's log, then applies the deferred metadata update. */

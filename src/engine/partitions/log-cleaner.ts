@@ -80,7 +80,7 @@ export class LogCleaner {
   #directoryCount = 1
   /** Shared by all directories, because the setting is a total. */
   readonly #throttle: Throttle
-  /** The range end at which compaction failed for each corrupt log. It is not retried until that range grows. */
+  /** The range end at which compaction failed for each corrupt log. It waits until that range grows or is repaired. */
   readonly #corrupt = new WeakMap<HostedPartition, number>()
 
   constructor(deps: LogCleanerDeps) {
@@ -177,7 +177,7 @@ export class LogCleaner {
         const plan = { from: log.cleanedTo(), upTo, dirtyRatio: 1 }
         const hasAdvanced = await this.#compactAlone({ hosted, plan }, log.directory(), signal)
         if (log.cleanedTo() >= upTo) break
-        if (this.#corrupt.get(hosted) === upTo) return 'it has a corrupt range'
+        if (this.#isBlocked(hosted, upTo)) return 'it has a corrupt range'
         await log.roll() // The merged segment may be the last one.
         if (hasAdvanced) continue
       }
@@ -232,7 +232,11 @@ export class LogCleaner {
   #dueOf(hosted: HostedPartition, directory: ParentDirectory): DueCompaction | undefined {
     const plan = this.#planOf(hosted)
     if (plan === undefined || hosted.log.directory() !== directory) return undefined
-    return this.#corrupt.get(hosted) === plan.upTo ? undefined : { hosted, plan }
+    return this.#isBlocked(hosted, plan.upTo) ? undefined : { hosted, plan }
+  }
+
+  #isBlocked(hosted: HostedPartition, upTo: number): boolean {
+    return this.#corrupt.get(hosted) === upTo && hosted.log.corruptFrom() !== undefined
   }
 
   #planOf(hosted: HostedPartition): CompactionPlan | undefined {

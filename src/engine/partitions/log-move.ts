@@ -117,7 +117,7 @@ async function copyChunk(
   const [from, upTo] = [future.endOffset(), log.durableOffset()]
   const epochMax = log.lastEpoch()
   if (from >= upTo || epochMax === undefined) return { bytes: 0, isCaughtUp: true }
-  // Verify in the read, because only corruption that a read detects is quarantined and then refetched from the leader.
+  // Verify in the read, because only corruption that a read detects is quarantined and then repaired.
   const { slices, bytes, nextOffset } = await log.read({
     from,
     upTo,

@@ -116,6 +116,16 @@ export class ProducerStateManager {
     return undefined
   }
 
+  /** Whether the outcome of a transactional batch at this offset is unknown, because a skipped range may hide it. */
+  isUndecided(at: Offset): boolean {
+    return this.firstUndecidedFrom(at) === at
+  }
+
+  /** Whether the state lacks the batches of a corrupt range. */
+  hasSkipped(): boolean {
+    return (this.#state?.skipped().length ?? 0) > 0 && this.#skipsInLog().length > 0
+  }
+
   /** The aborted transactions that overlap an offset range. */
   abortedIn(from: Offset, upTo: Offset): readonly AbortedRange[] {
     return this.#state?.transactions.abortedIn(from, upTo) ?? []
@@ -346,7 +356,7 @@ export class ProducerStateManager {
   }
 
   /**
-   * Whether the log no longer lists a skipped range as corrupt. That happens if compaction produced an intact copy, or
+   * Whether the log no longer lists a skipped range as corrupt. That happens after a repair of any part of it, or
    * if the directory was reopened after failing to persist the quarantine.
    */
   #isSkipObsolete(state = this.#state): boolean {
@@ -422,9 +432,10 @@ function hasCorruptMarker(bytes: Uint8Array): boolean {
 
 function areListedAsCorrupt(
   skips: readonly SkippedRange[],
-  log: Pick<PartitionLog, 'corruptRanges'>,
+  log: Pick<PartitionLog, 'corruptRanges' | 'startOffset'>,
 ): boolean {
-  return skips.every((skip) =>
-    log.corruptRanges().some(({ first, next }) => first < skip.next && skip.next <= next),
-  )
+  return skips.every((skip) => {
+    const from = Math.max(skip.first, log.startOffset())
+    return log.corruptRanges().some(({ first, next }) => first <= from && skip.next <= next)
+  })
 }

@@ -2,7 +2,12 @@
 import { MalformedBytesError } from '../../base/bytes.ts'
 import { type Offset } from '../../base/id.ts'
 import { batchHeaderBytes, compression } from '../../core/record/batch-header.ts'
-import { dropRecordsBelow, sealEmpty, sealFiltered } from '../../core/replica/compaction.ts'
+import {
+  type FilterResult,
+  retainRecords,
+  sealEmpty,
+  sealFiltered,
+} from '../../core/replica/compaction.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { type Ports } from '../ports/ports.ts'
 import { TimeSlicer } from '../runtime/time-slicer.ts'
@@ -19,14 +24,27 @@ export async function trimBatch(
   try {
     const records =
       codec === 'none' ? packed : await compressor.decompress(codec, packed, inflatedBytesMax)
-    const kept = await new TimeSlicer(clock).run(dropRecordsBelow({ batch, records }, start))
-    if (kept.type === 'whole') return batch
-    if (kept.type === 'empty') return sealEmpty(batch)
-    return sealFiltered(batch, kept, await compressor.compress(codec, kept.records))
+    const filter = retainRecords({ batch, records }, ({ offset }) => offset >= start)
+    return await sealResult(compressor, batch, await new TimeSlicer(clock).run(filter))
   } catch (cause) {
     if (!(cause instanceof MalformedBytesError)) throw cause
     throw new StorageFault('corrupt', `the batch at log start offset ${start} is malformed`, {
       cause,
     })
   }
+}
+
+/** Builds what remains of a filtered batch. An emptied batch keeps its header. */
+export async function sealResult(
+  compressor: Ports['compressor'],
+  batch: Uint8Array,
+  result: FilterResult,
+): Promise<Uint8Array> {
+  if (result.type === 'whole') return batch
+  if (result.type === 'empty') return sealEmpty(batch)
+  return sealFiltered(
+    batch,
+    result,
+    await compressor.compress(compression(batch, 0), result.records),
+  )
 }

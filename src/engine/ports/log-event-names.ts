@@ -13,7 +13,6 @@ export const standardEventNames: ReadonlyMap<string, string> = new Map([
   ['broker-starts-again', 'broker-start-resumed'],
   ['broker-waits-for-room', 'log-directory-full-at-startup'],
   ['client-refused', 'connection-rejected'],
-  ['damaged-log-cut', 'corrupt-log-truncated'],
   ['defect', 'uncaught-exception'],
   ['directory-takes-no-writes', 'log-directory-write-failed'],
   ['extent-damaged', 'extent-corrupt'],

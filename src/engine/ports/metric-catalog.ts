@@ -188,6 +188,10 @@ export const metricCatalog = {
   kafka_server_replicamanager_produceridcount: gauge(
     'Idempotent producers that this broker tracks, counted once in each partition.',
   ),
+  sluice_log_corrupt_ranges: gauge(
+    'Corrupt ranges in the replicas of this broker that are not repaired yet.',
+  ),
+  sluice_log_repaired_ranges_total: counter('Corrupt ranges that this broker has repaired.'),
   sluice_producer_evictions_total: counter(
     'Producers that a partition forgot before they expired, to stay within its limit or producer.state.max.bytes.',
   ),

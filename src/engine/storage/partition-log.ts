@@ -12,6 +12,7 @@ import {
 } from '../../base/id.ts'
 import { type EpochHistory } from '../../core/record/epoch-history.ts'
 import { parseBatches, type ParsedBatches } from '../../core/record/parsed-batches.ts'
+import { type EpochRange } from '../../core/replica/repair/range-parts.ts'
 import { type DiskSpace } from './directory/directory-space.ts'
 import { type LogPolicy } from './log-policy.ts'
 import {
@@ -26,11 +27,19 @@ import {
   type TimeQuery,
 } from './log-query.ts'
 import { type HeldEntry } from './log/held-entries.ts'
+import { type CheckedRange } from './log/log-reader.ts'
+import { extentBytesMax } from './log/placement.ts'
 import { type CorruptRange } from './log/log-state.ts'
 import { batchAtTime, greatestTimestampMs } from './log/timestamp-search.ts'
 import { type OpenLog } from './log/open-log.ts'
 import { clean } from './maintenance/cleaner.ts'
 import { type CompactionResult, type CompactionTask } from './maintenance/compaction-task.ts'
+import {
+  inspectRange,
+  type Replacement,
+  replaceRange,
+  type StoredRange,
+} from './maintenance/range-repair.ts'
 
 /**
  * Which writes a directory accepts. Reads work in every state.
@@ -94,7 +103,7 @@ export class PartitionLog {
     return this.#log.state.durable
   }
 
-  /** Returns the first offset known to be corrupt. The log cannot be trusted from there on until it is truncated. */
+  /** Returns the first offset known to be corrupt. */
   corruptFrom(): Offset | undefined {
     return this.#log.state.corruptFrom()
   }
@@ -102,6 +111,36 @@ export class PartitionLog {
   /** Returns the known corrupt ranges in offset order. The array is replaced whenever they change. */
   corruptRanges(): readonly CorruptRange[] {
     return this.#log.state.damaged
+  }
+
+  /**
+   * Reads the stored range that contains `at`, even if it is quarantined, and divides it into intact and corrupt parts.
+   * Returns undefined if the offset is deleted or has no row yet.
+   */
+  async inspect(at: Offset): Promise<StoredRange | undefined> {
+    await this.#directory.reopening
+    return inspectRange(this.#log.deps, this.#log.state, at)
+  }
+
+  /** Replaces a range that `inspect` returned. Resolves when durable, or with false if the range has changed since. */
+  async replace(stored: StoredRange, replacement: Replacement): Promise<boolean> {
+    return replaceRange(this.#log.deps, this.#log.state, stored, replacement)
+  }
+
+  /** Verifies the next batches on disk, and quarantines what is corrupt. Returns undefined if none has a row. */
+  async verify(from: Offset): Promise<CheckedRange | undefined> {
+    await this.#directory.reopening
+    return this.#log.deps.reader.check(this.#log.state, from, extentBytesMax)
+  }
+
+  /** Appends offsets whose records are unknown, as a corrupt range. Nothing else may be appended until it resolves. */
+  async appendHole(range: EpochRange): Promise<void> {
+    return this.#log.appendHole(range)
+  }
+
+  /** Resolves when every earlier append has its row. */
+  async checkpoint(): Promise<void> {
+    return this.#log.checkpoint()
   }
 
   /** Returns the leader epoch history, including appends in flight. Callers must not modify it. */

@@ -157,11 +157,10 @@ export class TieredPartition implements RemoteRecords {
 
   read(query: RemoteQuery): RemoteRead {
     const manifest = this.#manifests.current()
+    // A repair also reads records that are local.
+    const end = offset(Math.max(this.#hosted.log.startOffset(), query.from + 1))
     if (manifest !== undefined)
-      return this.#trackReadProblem(
-        query,
-        this.#reader.read(manifest, this.#hosted.log.startOffset(), query),
-      )
+      return this.#trackReadProblem(query, this.#reader.read(manifest, end, query))
     this.maintainIfDue()
     const empty = { slices: [], nextOffset: query.from, bytes: 0, aborted: [] }
     if (this.#problem === undefined || this.#isProblemReported) return empty

@@ -37,7 +37,7 @@ const countedEvents: Readonly<Record<string, string>> = {
   'broker-demoted': 'demotions',
   'log-moved': 'log moves',
   'partitions-moved': 'reassignments',
-  'damaged-log-cut': 'rebuilds',
+  'range-repaired': 'rebuilds',
   'snapshot-taken': 'snapshots',
   'snapshot-installed': 'snapshots installed',
 }

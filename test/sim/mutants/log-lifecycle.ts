@@ -56,18 +56,11 @@ export const logLifecycleMutants: readonly Mutant[] = [
   },
   {
     ...defaults,
-    name: 'a leader with corrupt records does not resign',
-    file: 'src/engine/partitions/storage-failure-handler.ts',
-    find: '      this.failed(hosted, cause)\n',
-    replacement: '',
-    stagedIn: 'test/integration/engine/broker/storage/corruption.test.ts',
-  },
-  {
-    ...defaults,
-    name: 'a replica reports records that it knows are corrupt as durable',
-    file: 'src/engine/partitions/hosted-partition.ts',
-    find: 'const corruptFrom = log.corruptFrom()',
-    replacement: 'const corruptFrom: Offset | undefined = undefined',
+    name: 'a corrupt range is not repaired',
+    file: 'src/engine/broker/repair/repair-attempt.ts',
+    find: 'if (supplied.length === 0) continue',
+    replacement: 'if (supplied.length >= 0) continue',
+    stagedIn: 'test/integration/engine/broker/storage/corrupt-ranges.test.ts',
   },
   {
     ...defaults,
@@ -138,7 +131,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
   {
     name: 'a move keeps its future log although the compacted source log was fetched again',
     file: 'src/engine/partitions/hosted-partition.ts',
-    find: 'this.validFutureLogDirectory = undefined',
+    find: '        this.validFutureLogDirectory = undefined',
     replacement: '',
     scenario: 'cluster',
     seedCountMax: 1,

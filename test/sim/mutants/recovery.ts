@@ -89,8 +89,8 @@ export const recoveryMutants: readonly Mutant[] = [
   {
     name: 'rollback: a rolled-back compacted log misses tombstones',
     file: 'src/engine/broker/replication/partition-update.ts',
-    find: 'mayMissTombstones === true',
-    replacement: 'false',
+    find: 'mayMissTombstones !== true',
+    replacement: 'fetchOffset >= 0',
     scenario: 'cluster',
     seedCountMax: 1,
     stagedIn: 'test/integration/engine/node/disk-rollback.test.ts',

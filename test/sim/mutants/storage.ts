@@ -174,7 +174,7 @@ export const storageMutants: readonly Mutant[] = [
     ...defaults,
     name: 'table rows reference relocated bytes before those bytes are synced',
     file: 'src/engine/storage/maintenance/extent-rewriter.ts',
-    find: 'for (const { file } of this.#handles) await guard.run(async () => file.sync())',
+    find: 'for (const { file } of this.#handles) await this.#deps.guard.run(async () => file.sync())',
     replacement: '',
   },
   {

@@ -52,6 +52,30 @@ groups:
           summary: A partition leader lacks committed records that a follower has.
           action: Run sluice doctor for the partition, and choose the replica whose log continues.
           runbook_url: docs/operations/restore-disk-copy.md#a-replica-has-diverged
+      - alert: SluiceRecordsLost
+        expr: max(sluice_health_problems{duty="replication",condition="lost"}) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: Records are corrupt on disk, and no replica has an intact copy.
+          action: Run sluice doctor for the offsets, and check the disks.
+          runbook_url: docs/operations/corrupt-records.md#records-that-no-replica-has
+      - alert: SluiceReplicaCorrupt
+        expr: max(sluice_health_problems{duty="replication",condition="corrupt"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: A corrupt range of a log waits for a replica that may have an intact copy.
+          action: Run sluice doctor for the offsets, and start the brokers that are down.
+          runbook_url: docs/operations/corrupt-records.md#a-range-waits-for-a-replica
+      - alert: SluiceCorruptionRepaired
+        expr: increase(sluice_log_repaired_ranges_total[1h]) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} has repaired corrupt records in the last hour.'
+          action: Check its disks; the log event extent-corrupt names each range.
+          runbook_url: docs/operations/corrupt-records.md#a-range-was-repaired
       - alert: SluiceErasureOverdue
         expr: max(sluice_erasure_overdue_bytes) > 0
         for: 5m

@@ -75,6 +75,7 @@ export const guards: { readonly [A in ApiName]: Guard<A> } = {
   'call-table-writer': isNode,
 
   'replica-fetch': isNode,
+  'read-range': isNode,
   'probe-broker': isNode,
 
   metadata: cluster.metadata,

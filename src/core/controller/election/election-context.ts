@@ -3,6 +3,7 @@ import { type NodeId, partitionKey } from '../../../base/id.ts'
 import { type LeaderlessLog } from '../../api/broker-heartbeat.ts'
 import { topicSetting } from '../../config/effective-config.ts'
 import { isCompacted } from '../../config/settings/topic-settings.ts'
+import { requireLevel, safeDefaultsLevel } from '../../metadata/features.ts'
 import { type PartitionRegistration, type UncleanReplica } from '../../metadata/image/image.ts'
 import { isRecovering } from '../cluster/recovery.ts'
 import { type ClusterView } from '../decision.ts'
@@ -31,6 +32,8 @@ export interface ElectionContext {
   readonly wantsPreferred: boolean
   readonly allowsUnclean: () => boolean
   readonly isCompacted: () => boolean
+  /** Whether every follower verifies its leader's log before it resets its own. */
+  readonly verifiesResets: () => boolean
   /** The live replica that the administrator has chosen. */
   readonly designated: NodeId | undefined
   /** An administrator wants a leader now, even if offline or unreported replicas may have more records. */
@@ -101,6 +104,7 @@ export function electionContextOf(
         [key]: topicSetting(image, nodeConfig, { name: target.topic.name, key }),
       })
     },
+    verifiesResets: () => requireLevel(image, safeDefaultsLevel, 'A verified reset') === undefined,
     designated: intent.designated,
     isForced: intent.isForced === true,
     isRecovering: isRecovering(partition),

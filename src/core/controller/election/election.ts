@@ -4,7 +4,7 @@
  *     clean      an ISR member (the preferred replica, if that is requested and it is in the ISR)
  *     eligible   an ELR member, which has every record below the high watermark (KIP-966)
  *     compared   the longest log of an ELR member, if each may have been restored from an older copy
- *     at risk    the longest log, once all last known ELR members are back and none is corrupt
+ *     at risk    the longest log of any replica, once all last known ELR members are back and none has lost its log
  *     unclean    the live replica with the most complete log, if allowed; may lose records
  *
  * After `sluice quorum recover`, `after-recovery.ts` replaces the first four.

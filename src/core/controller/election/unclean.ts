@@ -9,22 +9,35 @@ import { compareLogs, isLostLog, type LogEnd } from './log-reports.ts'
 
 /**
  * Applies when the ISR and ELR are empty, and waits until every last known ELR member is back. If each of those logs is
- * unclean only because it may have lost unsynced records or has unreadable ranges, the one with the greatest (last
- * epoch, end offset) leads. Reads of a corrupt range fail; all other records are served.
+ * unclean only because it may have lost unsynced records, the log with the greatest (last epoch, end offset) leads.
+ * Another replica may have left the ISR with records that the members have lost since, so it is compared too. With a
+ * min ISR of 1 nothing else vouches for the single member, so the election then also waits for offline replicas.
  */
 export function electAtRisk(election: ElectionContext): NodeId | undefined {
-  if (election.isr.length > 0 || election.elr.length > 0) return undefined
-  const logs = election.lastKnownElr.map((replica) => ({
-    replica,
-    log: logAtRiskOf(election, replica),
-  }))
-  const best = logs.every(({ log }) => log !== undefined) ? longest(logs)?.replica : undefined
-  return best === undefined || mayEraseIntactCopy(election, best) ? undefined : best
+  const { isr, elr, lastKnownElr, replicas } = election
+  if (isr.length > 0 || elr.length > 0 || lastKnownElr.length === 0) return undefined
+  const logs = lastKnownElr.map((replica) => ({ replica, log: logAtRiskOf(election, replica) }))
+  if (logs.some(({ log }) => log === undefined)) return undefined
+  for (const replica of replicas.filter((id) => !lastKnownElr.includes(id))) {
+    const log = election.isEligible(replica) ? election.reportOf(replica) : 'offline'
+    if (typeof log !== 'string') logs.push({ replica, log })
+    const isAwaited =
+      log === 'offline'
+        ? lastKnownElr.length === 1 && mayReturn(election, replica)
+        : log === 'pending'
+    if (isAwaited) return undefined
+  }
+  const leader = longest(logs)?.replica
+  return leader === undefined || mayEraseIntactCopy(election, leader) ? undefined : leader
+}
+
+function mayReturn(election: ElectionContext, replica: NodeId): boolean {
+  return !election.isBeingAdded(replica) && !election.isDeclaredLost(replica)
 }
 
 /**
  * Returns undefined while the election must wait for the replica. A log that became unclean while its broker was
- * running is not in the registration, and one that is may since have been truncated for its repair.
+ * running is not in the registration, and one that is may have been truncated since.
  */
 function logAtRiskOf(election: ElectionContext, replica: NodeId): LogEnd | undefined {
   const registered = election.uncleanLogOf(replica)
@@ -35,11 +48,12 @@ function logAtRiskOf(election: ElectionContext, replica: NodeId): LogEnd | undef
 }
 
 /**
- * The election resets a compacted log that is still catching up. That log may have the only intact copy of a range that
- * is corrupt on the leader, so every other replica must first report that it is not in that state.
+ * The election resets a compacted log that is still catching up. Brokers of 0.5.0 do that even if it has the only intact
+ * copy of a range, so while there may be some, every other replica must first report that it is not in that state.
  */
 function mayEraseIntactCopy(election: ElectionContext, leader: NodeId): boolean {
-  if (election.uncleanLogOf(leader)?.reason === 'interval') return false
+  if (election.verifiesResets() || election.uncleanLogOf(leader)?.reason === 'interval')
+    return false
   return election.replicas.some((replica) => {
     if (replica === leader) return false
     const report = election.isEligible(replica) ? election.reportOf(replica) : 'offline'

@@ -27,6 +27,7 @@ import { type ProtobufWriter } from './protobuf-writer.ts'
 type Forgotten = ReplicaFetchRequest['forgotten'][number]
 type AppendTime = NonNullable<ReplicaFetched['appendTimes']>[number]
 type Diverging = NonNullable<ReplicaFetched['diverging']>
+type Hole = NonNullable<ReplicaFetched['hole']>
 
 /** The decoder stops at the first entry without a valid topic ID, and an entry with one takes this many bytes. */
 const entryBytesMin = 26
@@ -149,6 +150,7 @@ function writeReplicaFetched(writer: ProtobufWriter, fetched: ReplicaFetched): v
   if (fetched.mayRebuild === true) writer.int(8, 1)
   if (fetched.appendTimes !== undefined)
     for (const time of fetched.appendTimes) writer.message(9, writeAppendTime, time)
+  if (fetched.hole !== undefined) writer.message(10, writeHole, fetched.hole)
 }
 
 function readReplicaFetched(reader: ProtobufReader): ReplicaFetched {
@@ -158,12 +160,14 @@ function readReplicaFetched(reader: ProtobufReader): ReplicaFetched {
   let diverging: Diverging | undefined
   let records: Uint8Array | undefined
   let appendTimes: AppendTime[] | undefined
+  let hole: Hole | undefined
   for (let field; (field = reader.next(ints)) !== 0;) {
     if (field === 1) id = reader.topicId()
     else if (field === 3) error = reader.message(readItemError)
     else if (field === 4) diverging = reader.message(readDiverging)
     else if (field === 7) records = reader.records()
     else if (field === 9) (appendTimes ??= []).push(reader.message(readAppendTime))
+    else if (field === 10) hole = reader.message(readHole)
   }
   const fetched: Writable<ReplicaFetched> = {
     topicId: id ?? missingTopicId(),
@@ -176,6 +180,7 @@ function readReplicaFetched(reader: ProtobufReader): ReplicaFetched {
   if (diverging !== undefined) fetched.diverging = diverging
   if ((ints[8] ?? 0) !== 0) fetched.mayRebuild = true
   if (appendTimes !== undefined) fetched.appendTimes = appendTimes
+  if (hole !== undefined) fetched.hole = hole
   return fetched
 }
 
@@ -188,6 +193,18 @@ function readAppendTime(reader: ProtobufReader): AppendTime {
   const ints = intFieldsUpTo(2)
   while (reader.next(ints) !== 0) continue
   return { next: readOffset(ints[1]), atMs: ints[2] ?? 0 }
+}
+
+function writeHole(writer: ProtobufWriter, { first, next, epoch }: Hole): void {
+  writer.int(1, first)
+  writer.int(2, next)
+  writer.int(3, epoch)
+}
+
+function readHole(reader: ProtobufReader): Hole {
+  const ints = intFieldsUpTo(3)
+  while (reader.next(ints) !== 0) continue
+  return { first: readOffset(ints[1]), next: readOffset(ints[2]), epoch: readEpoch(ints[3]) }
 }
 
 function writeDiverging(writer: ProtobufWriter, { epoch, endOffset }: Diverging): void {

@@ -41,6 +41,7 @@ import { writeTransactionMarkers } from './write-transaction-markers.ts'
 import { type RegistryApi } from '../../../core/api/schemas.ts'
 import { type TableApi } from '../../../core/api/tables.ts'
 import { fetchOffsets, rejectIfDeleted } from './group-offsets.ts'
+import { serveRange } from '../repair/serve-range.ts'
 import { probeBroker } from './probe-broker.ts'
 
 type HandlerOutcome<A extends ApiName> = Outcome<Apis[A]['response']>
@@ -145,6 +146,7 @@ const handlers: { readonly [A in BrokerApi]: Handler<A> } = {
   'change-schedule': async ({ schedules }, request, context) =>
     schedules.changeSchedule(request, context),
   'replica-fetch': replicaFetch,
+  'read-range': serveRange,
   'probe-broker': probeBroker,
   metadata,
   'describe-configs': async (deps, request, context) => {

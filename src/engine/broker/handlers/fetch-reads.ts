@@ -146,8 +146,6 @@ function planPartition(
     if (plan === undefined) return request.needsAllOffsets && { entry, hosted }
     return { ...plan, followerGeneration: hosted.producers.generation() }
   }
-  if (hosted !== undefined && request.isolation === 'committed')
-    resignIfMarkerMayBeLost(deps, hosted, entry)
   const error = validate(deps, hosted, entry)
   if (hosted === undefined) return { entry, ...(error && { error }) }
   if (error !== undefined) return { entry, hosted, error }
@@ -197,21 +195,8 @@ function undecidedError(deps: BrokerDeps, hosted: HostedPartition, at: Offset): 
 }
 
 function unrecoverableError(what: string): ItemError {
-  const message = `${what}, and no other in-sync replica has it. Records after the corrupt range are readable. To find the range, run on the host of the broker: sluice log verify PATH`
+  const message = `${what}, and no other replica has it. Records after the corrupt range are readable. To find the range, run: sluice doctor`
   return { code: 'CORRUPT_MESSAGE', message }
-}
-
-/**
- * A corrupt range may hide the marker of earlier records, so this leader could mistake an aborted transaction for part
- * of the producer's next one. It resigns before serving those records, rather than when the consumer reaches the range.
- */
-function resignIfMarkerMayBeLost(
-  deps: BrokerDeps,
-  hosted: HostedPartition,
-  entry: PartitionFetch,
-): void {
-  const isBefore = hosted.log.corruptRanges().some(({ first }) => entry.fetchOffset < first)
-  if (isBefore && hosted.state.leader() !== undefined) deps.storage.checkCorruption(hosted)
 }
 
 function addReads(

@@ -6,16 +6,17 @@ import { offset, type NodeId, type Offset } from '../../../base/id.ts'
 import { type ReplicaFetched, type ReplicaPosition } from '../../../core/api/replica-fetch.ts'
 import { isCompacted } from '../../../core/config/settings/topic-settings.ts'
 import { planTruncation } from '../../../core/replica/fetch-check.ts'
+import { type EpochRange } from '../../../core/replica/repair/range-parts.ts'
 import { type Announcer } from '../../partitions/announcer.ts'
 import { planFollowerAppends, type PlannedAppends } from '../../partitions/follower-append.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
 import { type ProducerMaintenance } from '../../partitions/producer-maintenance.ts'
 import { type Purgatory } from '../../partitions/purgatory.ts'
 import { type StorageFailureHandler } from '../../partitions/storage-failure-handler.ts'
-import { StorageFault } from '../../ports/fault.ts'
 import { type Lifecycle } from '../../runtime/lifecycle.ts'
 import { type RejectionMonitor } from '../../runtime/rejection-monitor.ts'
 import { type PartitionLog } from '../../storage/partition-log.ts'
+import { type LogRepairer } from '../repair/log-repairer.ts'
 import { type DivergedReplicas } from './diverged-replicas.ts'
 import { type ReplicationQuotaManager } from './replication-quota-manager.ts'
 
@@ -28,6 +29,7 @@ export interface FollowerWriterDeps {
   readonly announcer: Announcer
   readonly throttle: ReplicationQuotaManager
   readonly diverged: DivergedReplicas
+  readonly repairer: LogRepairer
 }
 
 /** The fetcher that a writer works for. */
@@ -62,21 +64,21 @@ export class FollowerWriter {
   }
 
   apply(update: Update): void {
-    const { hosted, fetched } = update
-    const { error, diverging } = fetched
-    const corruptFrom = fetched.mayRebuild === true ? untrustedFrom(update) : undefined
+    const { hosted, fetched, sent } = update
+    const { error, diverging, hole } = fetched
     if (!this.#mayApply(update)) this.#backOff(hosted)
+    else if (hole !== undefined) this.#appendHole(update, hole)
     else if (error !== undefined)
       this.#finishWith(hosted, async () => this.#handleError(hosted, fetched))
-    else if (corruptFrom !== undefined)
-      this.#finishWith(hosted, async () => this.#rebuild(hosted, corruptFrom))
+    else if (fetched.mayRebuild === true && sent.mayMissTombstones === true)
+      this.#finishWith(hosted, async () => this.#refetchAll(hosted, 'older-copy'))
     else if (diverging !== undefined)
       this.#finishWith(hosted, async () => this.#truncateDiverged(hosted, diverging))
     else this.#validate(update)
   }
 
   /**
-   * Resets the log after an unclean election if it cannot be trusted, and returns true if a reset has begun.
+   * Resets the log after an unclean election if it cannot be trusted, and returns true if a reset has begun or is due.
    *
    * Compaction may have removed records in favour of newer ones that this log does not have yet, and the new leader may
    * lack those. An empty log is also reset if its producer state may describe records that the election lost. No
@@ -90,7 +92,7 @@ export class FollowerWriter {
       hosted.uncleanElectionsChecked = count
       return false
     }
-    this.#reset(hosted, count)
+    if (this.#deps.repairer.mayReset(hosted)) this.#reset(hosted, count)
     return true
   }
 
@@ -247,30 +249,49 @@ export class FollowerWriter {
     const end = planTruncation(hosted.log, diverging)
     // If compaction removed records in favour of newer ones that are now truncated, only the leader has the removed
     // records, so the whole log is fetched again.
-    const isWhole = end >= hosted.log.supersededBy()
+    if (end < hosted.log.supersededBy()) return this.#refetchAll(hosted, 'diverged')
     this.#owner.log('log-truncated', {
       ...logFieldsOf(hosted),
-      isWhole,
       from: hosted.log.endOffset(),
       to: end,
     })
-    await this.#truncate(hosted, async (log) =>
-      isWhole ? log.truncateTo(end) : log.restartAt(log.startOffset()),
-    )
+    return this.#truncate(hosted, async (log) => log.truncateTo(end))
   }
 
-  /** Truncates a log before its corrupt range, so that the records are fetched again. */
-  async #rebuild(hosted: HostedPartition, from: Offset): Promise<void> {
-    this.#owner.log('damaged-log-cut', {
-      ...logFieldsOf(hosted),
-      from: hosted.log.endOffset(),
-      to: from,
+  /** Empties a compacted log, or backs off while it may have the only intact copy of a record. */
+  async #refetchAll(hosted: HostedPartition, reason: 'older-copy' | 'diverged'): Promise<void> {
+    const { log } = hosted
+    if (!this.#deps.repairer.mayReset(hosted)) {
+      this.#owner.retryLater(hosted)
+      return
+    }
+    const range = { from: log.endOffset(), to: log.startOffset() }
+    this.#owner.log('log-truncated', { ...logFieldsOf(hosted), ...range, reason })
+    await this.#truncate(hosted, async () => log.restartAt(log.startOffset()))
+  }
+
+  /** Continues the log after a range that no replica can supply. Like a truncation, that reloads the producer state. */
+  #appendHole({ hosted, fetched, sent }: Update, hole: EpochRange): void {
+    const { log, producers } = hosted
+    const end = log.endOffset()
+    const isNext = end === sent.fetchOffset && hole.first <= end && end < hole.next
+    if (!isNext || hole.epoch > sent.leaderEpoch || hole.epoch < (log.lastEpoch() ?? 0)) {
+      this.#backOff(hosted)
+      return
+    }
+    if (isCompacted(hosted.config())) log.raiseSuperseded(fetched.highWatermark)
+    producers.save()
+    const append = async (): Promise<void> => {
+      // The log start offset may lie inside a batch, which a repair must be able to store.
+      if (hole.first < end && log.startOffset() === end) await log.restartAt(hole.first)
+      const first = log.endOffset()
+      await log.appendHole({ ...hole, first })
+      hosted.appendTimes.appended(first)
+    }
+    this.#finishWith(hosted, async () => {
+      await this.#truncate(hosted, append)
+      this.#deps.repairer.start(hosted)
     })
-    // Reset a compacted log, because the leader may have removed tombstones for records that would remain here.
-    const isWhole = isCompacted(hosted.config()) || hosted.log.supersededBy() > from
-    await this.#truncate(hosted, async (log) =>
-      isWhole ? log.restartAt(log.startOffset()) : truncateBefore(log, from),
-    )
   }
 
   async #handleError(hosted: HostedPartition, fetched: ReplicaFetched): Promise<void> {
@@ -301,11 +322,6 @@ export class FollowerWriter {
   }
 }
 
-/** Where a log that the leader allows to rebuild must be truncated, if anywhere. */
-function untrustedFrom({ hosted: { log }, sent }: Update): Offset | undefined {
-  return log.corruptFrom() ?? (sent.mayMissTombstones === true ? log.startOffset() : undefined)
-}
-
 /**
  * Whether an empty log has producer state that may come from a diverged history. Its position has no epoch, so the
  * leader cannot validate it as it does for other logs (`fetch-check.ts`).
@@ -316,16 +332,6 @@ function hasUnverifiedProducers({ log, state }: HostedPartition, localId: NodeId
   const { isr, elr, leaderEpoch } = registration
   if (isr.includes(localId) || elr.includes(localId)) return false
   return log.endOffset() === log.startOffset() && log.producersSnapshot()?.epoch !== leaderEpoch
-}
-
-/** Truncates a log to `from`, or resets it if the corruption prevents locating that offset. */
-async function truncateBefore(log: PartitionLog, from: Offset): Promise<void> {
-  try {
-    await log.truncateTo(from)
-  } catch (cause) {
-    if (!(cause instanceof StorageFault) || cause.code !== 'corrupt') throw cause
-    await log.restartAt(log.startOffset())
-  }
 }
 
 function logFieldsOf(hosted: HostedPartition): Readonly<Record<string, unknown>> {

@@ -7,10 +7,12 @@ import { type HostedPartition } from '../../partitions/hosted-partition.ts'
 import { type StorageFailureHandler } from '../../partitions/storage-failure-handler.ts'
 import { StorageFault } from '../../ports/fault.ts'
 import { type LogRead } from '../../storage/log-query.ts'
+import { type LogRepairer } from '../repair/log-repairer.ts'
 import { type ReplicationQuotaManager } from './replication-quota-manager.ts'
 
 export interface UpdateDeps {
   readonly storage: StorageFailureHandler
+  readonly repairer: LogRepairer
   readonly throttle: ReplicationQuotaManager
 }
 
@@ -37,7 +39,7 @@ export function readUpdate(
     if (read instanceof Promise) return awaitRead(deps, hosted, read, target)
     return withRecords(deps, hosted, target, read)
   } catch (cause) {
-    return readError(deps, hosted, cause)
+    return readError(deps, hosted, target, cause)
   }
 }
 
@@ -55,7 +57,7 @@ async function awaitRead(
     const message = `leader epoch ${leaderEpoch} ended`
     return fetchedOf(hosted, { error: { code: 'NOT_LEADER_OR_FOLLOWER', message } })
   } catch (cause) {
-    return readError(deps, hosted, cause)
+    return readError(deps, hosted, follower, cause)
   }
 }
 
@@ -71,17 +73,27 @@ function withRecords(
   return appendTimes === undefined ? fetched : { ...fetched, appendTimes }
 }
 
-function readError(deps: UpdateDeps, hosted: HostedPartition, cause: unknown): ReplicaFetched {
+function readError(
+  deps: UpdateDeps,
+  hosted: HostedPartition,
+  { position, followerId }: Follower,
+  cause: unknown,
+): ReplicaFetched {
   if (!(cause instanceof StorageFault)) throw cause
   deps.storage.readFailed(hosted, cause)
-  return fetchedOf(hosted, { error: { code: 'KAFKA_STORAGE_ERROR', message: cause.message } })
+  const isLeader = hosted.state.checkEpoch(position.leaderEpoch) === 'right'
+  const hole = isLeader
+    ? deps.repairer.holeFor(hosted, followerId, position.fetchOffset)
+    : undefined
+  const error = { code: 'KAFKA_STORAGE_ERROR', message: cause.message } as const
+  return fetchedOf(hosted, { error, ...(hole && { hole }) })
 }
 
 /** Returns the update for an invalid position, or undefined if it waits for newer metadata. */
 export function notServed(
+  deps: UpdateDeps,
   hosted: HostedPartition,
-  replicaId: NodeId,
-  position: ReplicaPosition,
+  follower: Follower,
   verdict: Exclude<FetchVerdict, { readonly type: 'serve' }>,
 ): ReplicaFetched | undefined {
   switch (verdict.type) {
@@ -92,7 +104,7 @@ export function notServed(
     case 'diverging':
       return fetchedOf(hosted, {
         diverging: { epoch: verdict.epoch, endOffset: verdict.endOffset },
-        ...(mayRebuild(hosted, replicaId, position) && { mayRebuild: true }),
+        ...(rebuildUpdate(deps, hosted, follower)?.mayRebuild === true && { mayRebuild: true }),
       })
     default:
       return unreachable(verdict)
@@ -134,36 +146,24 @@ export function hasOnlyOffsets({
   return error === undefined && diverging === undefined && rebuilds !== true && records.length === 0
 }
 
-/** Whether the follower's log is corrupt below any point of divergence, so that truncation would not repair it. */
-export function isCorruptBeforeDivergence(
-  verdict: FetchVerdict,
-  position: ReplicaPosition,
-): boolean {
-  if (position.isDamaged !== true) return false
-  if (verdict.type === 'diverging') return position.durableOffset < verdict.endOffset
-  return verdict.type === 'serve'
-}
-
 /**
- * Whether to let a follower rebuild its log. A durable offset below the fetch offset means that its log is corrupt or
- * that its writes are still in flight. A leader with a corrupt log never allows it, because it cannot resend every
- * record and the follower may have the only intact copy.
- *
- * An older copy of a compacted log is rebuilt too if the leader can no longer send it every tombstone.
+ * Returns the update for an older copy of a compacted log, if the leader can no longer send it every tombstone. A
+ * follower of 0.5.0 resets its log without verifying this one, so it waits while it may have a range that is corrupt here.
  */
-export function mayRebuild(
+export function rebuildUpdate(
+  { repairer }: UpdateDeps,
   hosted: HostedPartition,
-  replicaId: NodeId,
-  { durableOffset, fetchOffset, mayMissTombstones }: ReplicaPosition,
-): boolean {
-  const { state, log } = hosted
-  if (mayMissTombstones === true && fetchOffset < hosted.tombstonesRemovedBelow())
-    return log.corruptFrom() === undefined
-  return (
-    durableOffset < fetchOffset &&
-    log.corruptFrom() === undefined &&
-    state.leader()?.mayRebuild(replicaId, durableOffset) === true
+  { position, followerId }: Follower,
+): ReplicaFetched | undefined {
+  if (
+    position.mayMissTombstones !== true ||
+    position.fetchOffset >= hosted.tombstonesRemovedBelow()
   )
+    return undefined
+  if (hosted.log.corruptFrom() === undefined || repairer.isExhausted(hosted, followerId))
+    return fetchedOf(hosted, { mayRebuild: true })
+  const message = 'the leader is repairing a corrupt range'
+  return fetchedOf(hosted, { error: { code: 'KAFKA_STORAGE_ERROR', message } })
 }
 
 export function hasPendingRound(hosted: HostedPartition, followerId: NodeId): boolean {
@@ -173,7 +173,7 @@ export function hasPendingRound(hosted: HostedPartition, followerId: NodeId): bo
 /** An update without records. */
 export function fetchedOf(
   hosted: HostedPartition,
-  update: Partial<Pick<ReplicaFetched, 'error' | 'diverging' | 'mayRebuild'>>,
+  update: Partial<Pick<ReplicaFetched, 'error' | 'diverging' | 'mayRebuild' | 'hole'>>,
 ): ReplicaFetched {
   return { ...recordsOf(hosted, []), ...update }
 }

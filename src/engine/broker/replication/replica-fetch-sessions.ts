@@ -36,12 +36,11 @@ import {
   hasOnlyOffsets,
   hasPendingRound,
   isCaughtUp,
-  isCorruptBeforeDivergence,
   isUrgentFor,
   lacksOffsets,
-  mayRebuild,
   notServed,
   readUpdate,
+  rebuildUpdate,
   type UpdateDeps,
 } from './partition-update.ts'
 import { type AlterPartitionManager } from './alter-partition-manager.ts'
@@ -276,6 +275,7 @@ export class ReplicaFetchSessions {
     const fetcher = state.session
     const { replicaId, brokerEpoch: epoch } = fetcher
     const verdict = checkReplicaFetch(hosted.state, hosted.log, { position, fetcher })
+    if (verdict.type !== 'serve') return undefined
     const { durableOffset, logStartOffset, highWatermark } = position
     const fetch = {
       brokerId: replicaId,
@@ -286,16 +286,14 @@ export class ReplicaFetchSessions {
       nowMs,
       position,
     }
-    const hasMoved = verdict.type === 'serve' && leader.followerFetched(fetch)
-    if (isCorruptBeforeDivergence(verdict, position)) leader.followerReportedCorruption(fetch)
-    else if (verdict.type !== 'serve') return undefined
+    const hasMoved = leader.followerFetched(fetch)
     this.#deps.isr.maybeUpdateIsr(hosted, nowMs)
     if (hasMoved) {
       this.#deps.purgatory.checkAndComplete(hosted)
       // For this session, `fetch` or `readUpdate` compares the offsets next.
       for (const each of this.#sessions) if (each !== state) this.#defer(each, hosted, nowMs)
     }
-    return verdict.type === 'serve' ? hosted : undefined
+    return hosted
   }
 
   /** Sends a partition's offsets with later records, or alone after a delay. */
@@ -426,15 +424,15 @@ export class ReplicaFetchSessions {
   ): ReplicaFetched | Promise<ReplicaFetched> | undefined {
     const fetcher = state.session
     const { replicaId } = fetcher
+    const follower = { position, bytesMax, followerId: replicaId }
     if (position.isFull === true)
       return hasPendingRound(hosted, replicaId) ? fetchedOf(hosted, {}) : undefined
     if (!isStillAccepted(hosted.state, hosted.log, replicaId, position)) {
       const verdict = checkReplicaFetch(hosted.state, hosted.log, { position, fetcher })
-      if (verdict.type !== 'serve') return notServed(hosted, replicaId, position, verdict)
+      if (verdict.type !== 'serve') return notServed(this.#deps, hosted, follower, verdict)
       this.#acknowledgeEarlyPosition(state, position, hosted)
     }
-    if (mayRebuild(hosted, replicaId, position)) return fetchedOf(hosted, { mayRebuild: true })
-    return readUpdate(this.#deps, hosted, { position, bytesMax, followerId: replicaId })
+    return rebuildUpdate(this.#deps, hosted, follower) ?? readUpdate(this.#deps, hosted, follower)
   }
 
   /** Records a position that arrived before this broker became the leader. */

@@ -363,7 +363,7 @@ function rangeOf(
 }
 
 /** True if the fault means that a segment file, or part of it, is missing or unreadable. */
-function isUnreadable(cause: unknown): boolean {
+export function isUnreadable(cause: unknown): boolean {
   return cause instanceof StorageFault && (cause.code === 'io' || cause.code === 'not-found')
 }
 

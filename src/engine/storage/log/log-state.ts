@@ -19,6 +19,7 @@ import { assert } from '../../../base/assert.ts'
 import { offset, type Offset, type PartitionIndex, type TopicId } from '../../../base/id.ts'
 import { EpochHistory } from '../../../core/record/epoch-history.ts'
 import { type ParsedBatches } from '../../../core/record/parsed-batches.ts'
+import { subtractRange } from '../../../core/replica/repair/range-parts.ts'
 import { type CacheMode } from '../../ports/file-store.ts'
 import { Notifier } from '../../runtime/notifier.ts'
 import { type IncarnationDeps } from '../directory/incarnation-deps.ts'
@@ -103,7 +104,7 @@ class MutableLogState {
    * rewrites.
    */
   layout = 0
-  /** Quarantined ranges, whose data on disk differs from what was written. Truncating a range away removes it. */
+  /** Quarantined ranges, whose data on disk differs from what was written. A repair or a truncation removes them. */
   damaged: readonly CorruptRange[] = []
   heldBytes = 0
   /** The size of all appends of this incarnation. */
@@ -339,11 +340,21 @@ class MutableLogState {
 
   /** Like `place`, for extents that recovery found beyond the end of the log. */
   replayPlaced(extents: readonly Extent[]): void {
+    this.#extendBy(extents)
+    this.durable = this.placedEnd
+  }
+
+  /** Like `place`, for extents beyond the end of the log that stand for unreadable records. */
+  placeHole(extents: readonly Extent[]): void {
+    this.#extendBy(extents)
+    for (const extent of extents) this.addCorruptRange(extent)
+  }
+
+  #extendBy(extents: readonly Extent[]): void {
     this.tail.clear()
     for (const { epoch, first } of extents) this.epochs.assign(epoch, first)
     this.place(extents)
     this.end = this.placedEnd
-    this.durable = this.placedEnd
   }
 
   /** Returns placed extents, starting with the one that contains `from`. */
@@ -392,8 +403,14 @@ class MutableLogState {
     return range.first < this.start ? this.start : range.first
   }
 
-  /** Evicts cached batches that compaction has replaced, so that readers see the compacted records. */
-  applyRewrite({ isApplied, joined, from }: Rewrite): void {
+  /** Evicts cached batches that compaction or a repair has replaced, so that readers see the new ones. */
+  applyRewrite({ isApplied, joined, from, repaired, corrupt = [] }: Rewrite): void {
+    if (isApplied && repaired !== undefined) {
+      this.tail.dropBefore(repaired.next)
+      this.damaged = subtractRange(this.damaged, repaired)
+      for (const range of corrupt) this.addCorruptRange(range)
+      this.#setCorruptRanges(this.damaged.filter(({ next }) => next > this.start))
+    }
     const [first] = from
     const last = from.at(-1)
     if (!isApplied || joined === undefined || first === undefined || last === undefined) return
@@ -427,6 +444,7 @@ class MutableLogState {
 
   /** Truncates the in-memory state at `end`, which must be a batch boundary. The caller truncates the table. */
   truncateTo(end: Offset): void {
+    const endBefore = this.end
     this.layout += 1
     this.tail.truncateTo(end)
     this.epochs.truncateTo(end)
@@ -435,7 +453,8 @@ class MutableLogState {
     this.durable = minOffset(this.durable, end)
     this.tableEnd = minOffset(this.tableEnd, end)
     this.placedEnd = minOffset(this.placedEnd, end)
-    this.#filterCorruptRanges(({ first }) => first < end)
+    if (this.damaged.length > 0)
+      this.#setCorruptRanges(subtractRange(this.damaged, { first: end, next: endBefore }))
   }
 
   /** Empties the in-memory state and restarts the log at `at`. */
@@ -449,13 +468,16 @@ class MutableLogState {
     this.#leaderSupersededBy = at
   }
 
-  /**
-   * Keeps only the corrupt ranges that satisfy `isKept`. If none remain, the log is clean again, unless it was already
-   * unclean when it was opened: records may then also be missing at its end, which the controller must learn.
-   */
   #filterCorruptRanges(isKept: (range: CorruptRange) => boolean): void {
-    if (this.damaged.length === 0) return
-    this.damaged = this.damaged.filter(isKept)
+    if (this.damaged.length > 0) this.#setCorruptRanges(this.damaged.filter(isKept))
+  }
+
+  /**
+   * If no range remains, the log is clean again, unless it was already unclean when it was opened: records may then
+   * also be missing at its end, which the controller must learn.
+   */
+  #setCorruptRanges(ranges: readonly CorruptRange[]): void {
+    this.damaged = ranges
     if (this.damaged.length === 0 && this.#isUncleanByCorruption)
       this.updateRow({ unclean: undefined })
   }

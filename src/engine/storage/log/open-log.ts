@@ -9,6 +9,7 @@
 import { assert } from '../../../base/assert.ts'
 import { offset as offsetOf, type Offset } from '../../../base/id.ts'
 import { type ParsedBatches } from '../../../core/record/parsed-batches.ts'
+import { type EpochRange } from '../../../core/replica/repair/range-parts.ts'
 import { StorageFault } from '../../ports/fault.ts'
 import { Semaphore } from '../../runtime/semaphore.ts'
 import { failLater, type GroupCommit } from '../journal/group-commit.ts'
@@ -16,12 +17,14 @@ import { type TruncationEntry } from '../journal/journal-group.ts'
 import { type JournalGeneration } from '../journal/journal-ring.ts'
 import { type FlushMode, type LogPolicy } from '../log-policy.ts'
 import { type AppendListener, isBehind } from '../log-query.ts'
+import { quarantineRow } from '../table/extent.ts'
+import { put } from '../table/log-table.ts'
 import { dropRowsMax, type TableDeps } from '../table/segment-table.ts'
 import { type ExtentRewriter } from '../maintenance/extent-rewriter.ts'
 import { type Checkpointer } from '../maintenance/checkpointer.ts'
 import { type LogReader } from './log-reader.ts'
 import { type LogState, logName } from './log-state.ts'
-import { maxOffset, sliceRun, runOf, type RunSummary } from './run.ts'
+import { maxOffset, sliceRun, runOf, type RunSummary, unreadableRun } from './run.ts'
 import { type TailEntry } from './tail.ts'
 
 export interface OpenLogDeps extends TableDeps {
@@ -75,6 +78,28 @@ export class OpenLog {
   /** See `PartitionLog.restartAt`. */
   async restartAt(offset: Offset): Promise<void> {
     await this.#runExclusive(async () => this.#restart(offset))
+  }
+
+  /** See `PartitionLog.appendHole`. It bypasses the journal, which holds only valid batches. */
+  async appendHole(range: EpochRange): Promise<void> {
+    const { state } = this
+    const { checkpointer, rewriter, mark, table } = this.deps
+    await this.#runExclusive(async () => {
+      await checkpointer.checkpoint([state])
+      await this.#untilIdle()
+      const copier = rewriter.beginCopy(state)
+      await copier.addHole(unreadableRun(range), await mark.allocateId('file'))
+      const extents = await copier.take()
+      this.deps.guard.assertWritable()
+      assert(state.end === range.first, `a hole at ${range.first}, the log ends at ${state.end}`)
+      state.writer.abandon()
+      state.placeHole(extents)
+      const settledThrough = this.#commit.ring.lastGroup()
+      table.enqueue({ rows: extents.map((extent) => put(quarantineRow(state.logId, extent))) })
+      table.enqueue({ log: state, act: { type: 'extents', extents }, settledThrough })
+      await table.flushMarked()
+      state.setDurable(range.next)
+    })
   }
 
   /** Drops the log. The drop is durable when this resolves, and the rows and files are removed later. */
@@ -285,13 +310,20 @@ export class OpenLog {
     const { state } = this
     const { table, reader } = this.deps
     const [extent] = offset < state.table.end ? await table.extentsAt(state.logId, offset, 1) : []
-    // None of the extent remains, so it need not be readable. This is how a corrupt extent is truncated away.
+    // None of the extent remains, so it need not be readable.
     if (extent?.first === offset) return { boundary: offset, shortened: undefined }
     const entry = state.tail.find(offset)
     const first = extent?.first ?? entry?.run.first
     if (first === undefined)
       throw new StorageFault('corrupt', `no row for offset ${offset} of ${logName(state)}`)
-    const bytes = extent ? await reader.bytesOfExtent(state, extent, false) : entry?.bytes
+    const bytes = extent
+      ? await reader.bytesOfExtent(state, extent, false).catch(unlessCorrupt)
+      : entry?.bytes
+    // The batch boundaries of a corrupt extent are unknown. Its bytes stay, because a repair may salvage some.
+    if (extent !== undefined && bytes === undefined) {
+      const rest = unreadableRun({ ...extent, next: offset }, extent.maxTimestampMs)
+      return { boundary: offset, shortened: { ...rest, length: extent.length } }
+    }
     const limit = { upTo: offset, bytesMax: Infinity, atLeastOne: true }
     const before = bytes && sliceRun(bytes, first, limit)
     if (before === undefined) return { boundary: first, shortened: undefined }
@@ -406,4 +438,9 @@ export class OpenLog {
     })
     await this.deps.table.flush()
   }
+}
+
+function unlessCorrupt(cause: unknown): undefined {
+  if (cause instanceof StorageFault && cause.code === 'corrupt') return undefined
+  throw cause
 }

@@ -19,6 +19,7 @@ import {
 } from '../../../core/record/batch-header.ts'
 import { hasValidOffsetAndEpoch, verifyParsed } from '../../../core/record/verify-batch.ts'
 import { parseBatches, type ParsedBatches } from '../../../core/record/parsed-batches.ts'
+import { type EpochRange } from '../../../core/replica/repair/range-parts.ts'
 
 /** A summary of the batch headers of a run. */
 export interface RunSummary {
@@ -99,6 +100,19 @@ function summarize(
   }
   if (first === undefined || next === undefined || runEpoch === undefined) return undefined
   return { first, next, epoch: runEpoch, batchCount, maxTimestampMs, headersCrc, length }
+}
+
+/** Describes offsets whose records cannot be read. No bytes match it. */
+export function unreadableRun({ first, next, epoch }: EpochRange, maxTimestampMs = -1): RunSummary {
+  return {
+    first,
+    next,
+    epoch,
+    batchCount: 0,
+    maxTimestampMs,
+    headersCrc: 0,
+    length: batchHeaderBytes,
+  }
 }
 
 /** Extends `joined` by the next run, whose batches are `bytes`. It reads only their headers, for the CRC. */

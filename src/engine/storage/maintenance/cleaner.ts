@@ -39,7 +39,7 @@ import { type CompactionResult, type CompactionTask } from './compaction-task.ts
 import { type LogReader } from '../log/log-reader.ts'
 import { type LogState, logName } from '../log/log-state.ts'
 import { extentBytesMax } from '../log/placement.ts'
-import { batchesOf, runOf } from '../log/run.ts'
+import { batchesOf, minOffset, runOf } from '../log/run.ts'
 import { type Extent } from '../table/extent.ts'
 import { type TableSegment } from '../table/rows.ts'
 import { type TableDeps } from '../table/segment-table.ts'
@@ -96,7 +96,9 @@ class Compaction {
   }
 
   async run(): Promise<CompactionResult> {
-    const { from, segmentBytes, retentionMs = -1, appendedByMs } = this.#task
+    const { segmentBytes, retentionMs = -1, appendedByMs } = this.#task
+    // A repair may have made the log dirty since the task was planned.
+    const from = minOffset(this.#task.from, this.#log.table.cleanedTo)
     // `log.table` may already list segments whose rows are not yet readable. Exclude them.
     const upTo = Math.min(this.#task.upTo, this.#log.tableEnd)
     const sealed = this.#log.table.sealedSegments().filter(({ next }) => next <= upTo)

@@ -64,11 +64,14 @@ export class ExtentMover {
     for (const bytes of copied.values()) releaseSlice(bytes)
   }
 
-  async #isCurrent({ logId }: LogState, { next, fileId, position }: Extent): Promise<boolean> {
+  async #isCurrent(
+    { logId }: LogState,
+    { first, next, fileId, position }: Extent,
+  ): Promise<boolean> {
     const key = extentKey('extent', logId, next - 1)
     const value = await this.#deps.table.store.get(key)
     const now = value && decodeExtent({ key, value })
-    return now?.fileId === fileId && now.position === position
+    return now?.first === first && now.fileId === fileId && now.position === position
   }
 
   async #bytesOf(log: LogState, extent: Extent): Promise<Uint8Array | undefined> {

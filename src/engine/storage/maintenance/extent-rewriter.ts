@@ -1,5 +1,5 @@
 /**
- * Copies a log's extents to a new location, for compaction and for the evacuation of mostly dead files. The copies are
+ * Copies a log's extents to a new location, for compaction, repairs and the evacuation of mostly dead files. The copies are
  * written to shared files and synced. One table batch then points the rows at them, which makes the old bytes dead. A
  * crash before that batch leaves the old rows intact and the copies dead.
  *
@@ -14,7 +14,7 @@ import { type SharedWriters } from '../files/shared-writers.ts'
 import { type LogState } from '../log/log-state.ts'
 import { extentBytesMax } from '../log/placement.ts'
 import { type RunSummary } from '../log/run.ts'
-import { extentRow, type Extent } from '../table/extent.ts'
+import { extentRow, type Extent, quarantineRow } from '../table/extent.ts'
 import { extentKey } from '../table/keys.ts'
 import { put, remove, type Rewrite } from '../table/log-table.ts'
 import { type TableDeps } from '../table/segment-table.ts'
@@ -67,6 +67,9 @@ export class ExtentCopier {
   readonly #version: number
   readonly #handles = new Set<SegmentHandle>()
   readonly #to: Extent[] = []
+  /** The first offsets of the copies that stand for unreadable records. */
+  readonly #holes = new Set<Offset>()
+  readonly #corrupt: Extent[] = []
   #runs: { readonly run: RunSummary; readonly segmentId: number }[] = []
   #slices: Uint8Array[] = []
   #bytes = 0
@@ -85,21 +88,38 @@ export class ExtentCopier {
     this.#bytes += run.length
   }
 
+  /** Gives bytes to an `unreadableRun`, because every row refers to some. */
+  async addHole(run: RunSummary, segmentId: number): Promise<void> {
+    this.#holes.add(run.first)
+    await this.add(run, [new Uint8Array(run.length)], segmentId)
+  }
+
+  /** Leaves a corrupt part of a replaced extent where it is. */
+  keepCorrupt(extent: Extent): void {
+    this.#corrupt.push(extent)
+  }
+
+  /** Makes the copies durable and returns them. The caller must give them their rows. */
+  async take(): Promise<readonly Extent[]> {
+    await this.#sync()
+    this.#release()
+    return this.#to
+  }
+
   /**
    * Replaces the extents in `from` with the copies. Returns false, and changes nothing, if the log's rows have changed.
    */
   async replace(
     from: readonly Extent[],
-    options: Pick<Rewrite, 'joined' | 'cleanedTo' | 'isPrefix'> = {},
+    options: Pick<Rewrite, 'joined' | 'cleanedTo' | 'isPrefix' | 'repaired'> = {},
   ): Promise<boolean> {
-    const { guard, clock } = this.#deps
-    await this.#write()
-    for (const { file } of this.#handles) await guard.run(async () => file.sync())
+    await this.#sync()
     const { logId } = this.#log
-    const turns = new TimeSlicer(clock)
-    const rows: KeyValueOperation[] = []
+    const turns = new TimeSlicer(this.#deps.clock)
+    const corrupt = [...this.#corrupt, ...this.#to.filter(({ first }) => this.#holes.has(first))]
+    const rows: KeyValueOperation[] = corrupt.map((extent) => put(quarantineRow(logId, extent)))
     const kept = new Set<Offset>()
-    for (const extent of this.#to) {
+    for (const extent of [...this.#to, ...this.#corrupt]) {
       kept.add(extent.next)
       rows.push(put(extentRow(logId, extent)))
       await turns.pause()
@@ -113,6 +133,8 @@ export class ExtentCopier {
       from,
       to: this.#to,
       rows,
+      kept: this.#corrupt,
+      corrupt,
       ...options,
       isApplied: false,
     })
@@ -125,12 +147,21 @@ export class ExtentCopier {
   }
 
   async #finish(rewrite: Rewrite): Promise<boolean> {
-    const { table, files } = this.#deps
-    for (const handle of this.#handles) files.release(handle)
-    this.#handles.clear()
+    const { table } = this.#deps
+    this.#release()
     table.enqueue({ log: this.#log, act: { type: 'rewrite', rewrite } })
     await table.flush()
     return rewrite.isApplied
+  }
+
+  #release(): void {
+    for (const handle of this.#handles) this.#deps.files.release(handle)
+    this.#handles.clear()
+  }
+
+  async #sync(): Promise<void> {
+    await this.#write()
+    for (const { file } of this.#handles) await this.#deps.guard.run(async () => file.sync())
   }
 
   async #write(): Promise<void> {

@@ -400,10 +400,10 @@ async function findStrays({ deps, image, rings, foundFiles }: RecoveryContext): 
   return { strayFiles, emptyFiles }
 }
 
+/** A corrupt range does not make a log unclean: the log has all its offsets, and the range is repaired in place. */
 function uncleanLog(state: LogState): readonly UncleanLog[] {
-  const { row, damaged: corrupt, topicId, partition, end } = state
-  const reason: UncleanLog['reason'] | undefined =
-    corrupt.length === 0 || row.unclean === 'corrupt' ? row.unclean : 'damaged'
+  const { row, topicId, partition, end } = state
+  const reason = row.unclean
   if (reason === undefined || row.role === 'future') return []
   const lastEpoch = state.epochs.lastEpoch()
   const log = { topicId, partition, reason, endOffset: end }

@@ -58,6 +58,11 @@ export function extentRow(logId: number, extent: Extent): KeyValueEntry {
   return { key, value }
 }
 
+/** Encodes the row that quarantines an extent. It applies while it has the value of the extent's row. */
+export function quarantineRow(logId: number, extent: Extent): KeyValueEntry {
+  return { ...extentRow(logId, extent), key: extentKey('quarantine', logId, extent.next - 1) }
+}
+
 /** Decodes an extent row. Returns undefined if its length, CRC or format is wrong. */
 export function decodeExtent(row: KeyValueEntry): Extent | undefined {
   const { key, value } = row

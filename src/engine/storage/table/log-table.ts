@@ -11,6 +11,7 @@
 import { assert, present } from '../../../base/assert.ts'
 import { offset as offsetOf, type Offset } from '../../../base/id.ts'
 import { type EpochEntry } from '../../../core/record/epoch-history.ts'
+import { type OffsetRange } from '../../../core/replica/repair/range-parts.ts'
 import { type KeyValueEntry, type KeyValueOperation } from '../../ports/key-value-store.ts'
 import { decodeExtent, extentRow, type Extent } from './extent.ts'
 import { lastOffsetOf, segmentKey } from './keys.ts'
@@ -36,7 +37,13 @@ export interface Rewrite {
   readonly joined?: MergedSegments
   /** True if `from` are the log's first extents, and `to` is their part from the log start offset on. */
   readonly isPrefix?: boolean
-  /** Set by the last rewrite of a compaction: everything below this offset is then compacted. */
+  /** The range that a repair replaces. It lies in one segment, and may lack rows. */
+  readonly repaired?: OffsetRange & { readonly supersededBy: Offset | undefined }
+  /** The parts of `from` that stay where they are, with new rows. */
+  readonly kept?: readonly Extent[]
+  /** The extents of `to` and `kept` that are quarantined. */
+  readonly corrupt?: readonly Extent[]
+  /** Everything below this offset is compacted. The last rewrite of a compaction raises it, and a repair may lower it. */
   readonly cleanedTo?: Offset | undefined
   /** True if the table applied the rewrite. */
   isApplied: boolean
@@ -150,13 +157,15 @@ export class LogTable {
    * were read. Otherwise the copies become dead bytes.
    */
   planRewrite(rewrite: Rewrite, mayApply: boolean, shared: SharedTally): TablePlan {
-    const { version, from, to, rows, joined, cleanedTo } = rewrite
+    const { version, from, to, kept = [], rows, joined, cleanedTo } = rewrite
     const isApplied = mayApply && version === this.version
     rewrite.isApplied = isApplied
     for (const extent of to) shared.add(extent)
-    for (const extent of isApplied ? from : to) shared.remove(extent)
+    const keptBytes = isApplied ? kept.reduce((sum, { length }) => sum + length, 0) : 0
+    assert(keptBytes === 0 || from.length === 1, 'a rewrite keeps parts of several extents')
+    for (const extent of isApplied ? from : to) shared.remove(extent, keptBytes)
     if (!isApplied) return { operations: [], obsolete: [] }
-    for (const extent of to) shared.list(this.logId, extent)
+    for (const extent of [...to, ...kept]) shared.list(this.logId, extent)
     this.cleanedTo = cleanedTo ?? this.cleanedTo
     this.extentCount += to.length - from.length
     return joined === undefined ? { operations: rows, obsolete: [] } : this.#merge(joined, to, rows)
@@ -173,6 +182,38 @@ export class LogTable {
     assert(remainder.base <= this.start, 'erasure removes live records')
     this.segments[0] = remainder
     return { ...plan, operations: [...plan.operations, put(this.#rowOf(remainder))] }
+  }
+
+  /** Like `planRewrite`, for a repair. `rows` are all extent rows of the segment, and `stale` the range's quarantine rows. */
+  planRepair(
+    rewrite: Rewrite,
+    found: { readonly rows: readonly KeyValueEntry[]; readonly stale: readonly KeyValueEntry[] },
+    mayApply: boolean,
+    shared: SharedTally,
+  ): TablePlan {
+    const { first, next, supersededBy } = present(rewrite.repaired, 'a repaired range')
+    const { extentCount } = this
+    const plan = this.planRewrite(rewrite, mayApply, shared)
+    if (!rewrite.isApplied) return plan
+    const before = present(
+      this.segments.find((each) => each.next >= next),
+      'a repaired segment',
+    )
+    const isReplaced = ({ key }: KeyValueEntry): boolean =>
+      first <= lastOffsetOf(key) && lastOffsetOf(key) < next
+    const extents = found.rows
+      .flatMap((row) => (isReplaced(row) ? [] : (decodeExtent(row) ?? [])))
+      .concat(rewrite.to, rewrite.kept ?? [])
+      .sort((left, right) => left.first - right.first)
+    const sum = emptySegment(before.fileId, before.base)
+    for (const extent of extents) addToSegment(sum, extent)
+    // Other rows of the segment may be lost too.
+    const segment = { ...sum, next: before.next, epochs: before.epochs }
+    this.segments[this.segments.indexOf(before)] = segment
+    this.extentCount = extentCount - before.extentCount + segment.extentCount
+    if (supersededBy !== undefined) this.supersede(supersededBy)
+    const removed = [...found.rows.filter(isReplaced), ...found.stale].map(remove)
+    return { ...plan, operations: [...removed, ...plan.operations, put(this.#rowOf(segment))] }
   }
 
   #merge(

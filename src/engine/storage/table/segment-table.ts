@@ -236,7 +236,9 @@ export class SegmentTable {
       const { log, act, row, settledThrough } = change
       const { table, policy } = log
       const readsRows =
-        act.type === 'rewrite' ? act.rewrite.isPrefix === true : act.type !== 'extents'
+        act.type === 'rewrite'
+          ? act.rewrite.isPrefix === true || act.rewrite.repaired !== undefined
+          : act.type !== 'extents'
       if (readsRows && (changed.has(log) || operations.length >= dropRowsMax)) break
       const plan = await this.#plan(change, shared)
       changes.push(change)
@@ -275,6 +277,10 @@ export class SegmentTable {
       const remainder = await this.#remainderOf(table, act.rewrite)
       return table.planPrefix(act.rewrite, this.#mayRewrite(log) ? remainder : undefined, shared)
     }
+    if (act.type === 'rewrite' && act.rewrite.repaired !== undefined) {
+      const found = await this.#rowsAround(table, act.rewrite.repaired)
+      return table.planRepair(act.rewrite, found, this.#mayRewrite(log), shared)
+    }
     if (act.type === 'rewrite') return table.planRewrite(act.rewrite, this.#mayRewrite(log), shared)
     let quarantineRange = rangeOfLog('quarantine', logId)
     let plan: TablePlan
@@ -302,6 +308,23 @@ export class SegmentTable {
     const isTruncation = (change: QueuedChange): boolean =>
       'log' in change && change.log === log && change.act.type === 'truncate'
     return log.phase === 'open' && !this.#queue.some(isTruncation)
+  }
+
+  async #rowsAround(
+    { logId, segments }: LogTable,
+    { first, next }: NonNullable<Rewrite['repaired']>,
+  ): Promise<Parameters<LogTable['planRepair']>[1]> {
+    const segment = segments.find((each) => each.next >= next)
+    const between = async (
+      kind: 'extent' | 'quarantine',
+      from: Offset,
+      to: Offset,
+    ): ReturnType<typeof allRows> =>
+      allRows(this.store, { from: extentKey(kind, logId, from), to: extentKey(kind, logId, to) })
+    return {
+      rows: segment === undefined ? [] : await between('extent', segment.base, segment.next),
+      stale: await between('quarantine', first, next),
+    }
   }
 
   /** Sums up the first segment as it is after the rewrite of its prefix. Returns undefined if its rows do not fit. */

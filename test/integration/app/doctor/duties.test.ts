@@ -12,6 +12,7 @@ import { onSchedule, secured } from '../../engine/schedule/schedule-fixture.ts'
 import { storeSettings } from '../../engine/tiered/tiered-fixture.ts'
 import { backUp, failures, mirror } from './duty-failures.ts'
 import { type Failure } from './failure.ts'
+import { corruptFirstReplica, scrubbing } from './replica-failures.ts'
 
 const minuteCount = 32
 const alertQueries = alertRules()
@@ -140,6 +141,20 @@ test('a cluster on which every duty works passes, and says what it has checked',
     expect(view.findings.at(-4)?.message).toMatch(/is \d s old and has 1 of 2 topics/)
     expect(overviewOf(view).map(({ kind }) => kind)).toEqual(['healthy'])
     await expectAlert(on, 'healthy')
+  })
+})
+
+test('a repaired range passes, with a note and a metric that report it', async () => {
+  await onCluster({ brokerCount: 3, settings: scrubbing }, async (on) => {
+    await corruptFirstReplica(on, [1, 2])
+    await on.brokers.sleep(15_000)
+    const { ok, findings } = await doctor(on)
+    expect(ok).toBe(true)
+    expect(findings.map(({ message }) => message).join()).toMatch(/repaired: 1 on broker 1\./)
+    const metrics = (await on.brokers.node(1).node?.metrics()) ?? []
+    const valueOf = (name: string) => metrics.find((one) => one.name === name)?.samples[0]?.value
+    expect(valueOf('sluice_log_repaired_ranges_total')).toBe(1)
+    expect(valueOf('sluice_log_corrupt_ranges')).toBe(0)
   })
 })
 

@@ -9,7 +9,7 @@ import { clockFailures } from './clock-failures.ts'
 import { type Failure, healStore, killLeaderOf, orders, send, setStore } from './failure.ts'
 import { retentionFailures } from './retention-failures.ts'
 import { tableFailures } from './table-failures.ts'
-import { divergeThird } from '../../engine/node/rollback-fixture.ts'
+import { replicaFailures } from './replica-failures.ts'
 import { erasureFailures } from './erasure-failures.ts'
 
 const cluster = { type: 'cluster', name: '' } as const
@@ -482,18 +482,6 @@ export const failures: {
   },
   erasure: erasureFailures,
   tables: tableFailures,
-  replication: {
-    diverged: [
-      {
-        name: 'two disks were restored from older copies',
-        alert: 'ReplicaDiverged',
-        says: /lacks committed records.*broker 3 has offsets 1 to 1 of t-0/i,
-        brokerCount: 3,
-        provoke: async ({ brokers }) => divergeThird(brokers),
-        repair: async ({ client }) =>
-          client.admin.electLeaders([{ topic: 't', partition: 0 }], { unclean: true, replica: 3 }),
-      },
-    ],
-  },
+  replication: replicaFailures,
   clocks: clockFailures,
 }

@@ -1,7 +1,12 @@
 /** Corrupts the batches in a simulated broker's segment files. It avoids the padding, which nothing reads. */
+import { present } from '../../../../src/base/assert.ts'
+import { offset } from '../../../../src/base/id.ts'
 import { pageBytes } from '../../../../src/engine/ports/file-store.ts'
 import { segmentHeaderBytes } from '../../../../src/engine/storage/files/segment-files.ts'
 import { type SimDisk } from '../../../../src/sim/disk/sim-disk.ts'
+import { type KeyedRecord, keyedRecordsOf } from '../../../../src/sim/storage/keyed-log.ts'
+import { type BrokerFixture } from './broker-fixture.ts'
+import { verifyBatch } from '../../../../src/core/record/verify-batch.ts'
 
 export type CorruptedPart = 'header' | 'body' | 'last body'
 
@@ -16,4 +21,55 @@ export function corruptSegments(disk: SimDisk, where: CorruptedPart): void {
     const end = bytes.findLastIndex((byte) => byte !== 0)
     disk.flipBit(path, { header: start + 20, body: start + 500, 'last body': end - 500 }[where])
   }
+}
+
+/** Corrupts the batch that contains a text, in each of a broker's segment files. A `sector` also ends the batch before it. */
+export function corruptRecord(
+  fixture: BrokerFixture,
+  broker: number,
+  text: string,
+  part: 'body' | 'length' | 'base offset' | 'sector' = 'body',
+): void {
+  const { disk } = fixture.node(broker).machine
+  let count = 0
+  for (const path of disk.filePaths()) {
+    const entry = /\/data\/.*\.segment$/.test(path) ? disk.find(path) : undefined
+    if (entry?.type !== 'file') continue
+    const bytes = Buffer.from(entry.inode.read(0, entry.inode.size))
+    for (let at = -1; (at = bytes.indexOf(text, at + 1)) >= 0; count++) {
+      let start = at
+      while (start > 0 && verifyBatch(bytes, start) !== undefined) start -= 1
+      const sector = Array.from({ length: 200 }, (_, index) => start - 100 + index)
+      const positions = {
+        body: [at + 50],
+        length: [start + 10],
+        'base offset': [start + 7],
+        sector,
+      }
+      for (const position of positions[part]) disk.flipBit(path, position)
+    }
+  }
+  if (count === 0) throw new Error(`No segment file of broker ${broker} has ${text}`)
+}
+
+/** The records of a broker's replica of the topic `t`, without the offsets that it cannot read. */
+export async function readableRecords(
+  fixture: BrokerFixture,
+  broker: number,
+): Promise<readonly KeyedRecord[]> {
+  const { log } = present(fixture.replica(broker, 't'), 'a replica')
+  const records: KeyedRecord[] = []
+  for (let from = log.startOffset(); from < log.endOffset();)
+    try {
+      const { slices, nextOffset } = await log.read({
+        from,
+        bytesMax: 65_536,
+        verifiesBodies: true,
+      })
+      records.push(...keyedRecordsOf(slices))
+      from = nextOffset
+    } catch {
+      from = offset(from + 1)
+    }
+  return records
 }

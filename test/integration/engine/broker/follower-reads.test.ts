@@ -392,7 +392,7 @@ test('a consumer that meets corruption on a follower loses nothing, and the foll
       await using reading = fixture.consume()
       await fixture.sourceOfNext(reading)
       expect(on.cluster.telemetry.lines()).toContainEqual(
-        expect.objectContaining({ node: 'node-2', event: 'damaged-log-cut' }),
+        expect.objectContaining({ node: 'node-2', event: 'range-repaired' }),
       )
       await on.sleep(6000)
       await using later = fixture.consume()

@@ -65,13 +65,16 @@ const endingAt = (end: number) => ({ lastEpoch: epoch(0), endOffset: offset(end)
 /** Replica 0 resigned after a failed write. Replica 1 then restarted with an unclean log that ended at offset 50. */
 function winnerAtRisk(
   reports: readonly unknown[],
-  { reason = 'damaged', isCompacted = true } = {},
+  { reason = 'damaged', isCompacted = true, verifiesResets = false, lastKnownElr = [0, 1] } = {},
 ) {
   return electAtRisk({
     replicas: reports.map((_, id) => id),
     isr: [],
     elr: [],
-    lastKnownElr: [0, 1],
+    lastKnownElr,
+    verifiesResets: () => verifiesResets,
+    isBeingAdded: () => false,
+    isDeclaredLost: () => false,
     isCompacted: () => isCompacted,
     isEligible: (id) => reports[id] !== 'down',
     uncleanLogOf: (id) => (id === 1 ? { reason, ...endingAt(50) } : undefined),
@@ -98,12 +101,13 @@ test.each([
   expect(winnerAtRisk([endingAt(40), report])).toBe(winner)
 })
 
-test('a log that may have a corrupt range is not elected if that would reset another', () => {
+test('with brokers of 0.5.0, a log that may have a corrupt range is not elected if that would reset another', () => {
   const partial = { ...endingAt(40), isPartial: true }
   expect(winnerAtRisk([partial, endingAt(50)])).toBeUndefined()
   expect(winnerAtRisk([partial, endingAt(50)], { isCompacted: false })).toBeUndefined()
   expect(winnerAtRisk([endingAt(60), endingAt(50), partial])).toBeUndefined()
   expect(winnerAtRisk([partial, endingAt(50)], { reason: 'interval' })).toBe(1)
+  expect(winnerAtRisk([partial, endingAt(50)], { verifiesResets: true })).toBe(1)
 })
 
 test.each([
@@ -117,3 +121,15 @@ test.each([
     expect(winnerAtRisk([endingAt(40), endingAt(50), third], { isCompacted })).toBe(winner)
   },
 )
+
+test.each([
+  ['is longer', endingAt(60), 0],
+  ['is as long', endingAt(50), 1],
+  ['is shorter', endingAt(40), 1],
+  ['is not reported yet', 'pending', undefined],
+  ['is down', 'down', undefined],
+])('the election at risk with a single member, if another replica %s', (_, report, winner) => {
+  expect(winnerAtRisk([report, endingAt(50)], { reason: 'interval', lastKnownElr: [1] })).toBe(
+    winner,
+  )
+})

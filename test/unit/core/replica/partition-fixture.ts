@@ -164,12 +164,6 @@ export class PartitionFixture {
     })
   }
 
-  /** Applies a follower fetch that reports a corrupt log. */
-  reportCorruption(id: number): void {
-    const fetch = { brokerId: nodeId(id), brokerEpoch: firstBrokerEpoch(id), nowMs: this.nowMs }
-    this.leader().followerReportedCorruption(fetch)
-  }
-
   /** Runs the leader's ISR decision and returns the proposed ISR. */
   proposeIsr(): readonly number[] | undefined {
     const proposal = this.leader().decideIsr({

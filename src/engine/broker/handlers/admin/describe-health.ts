@@ -26,11 +26,12 @@ export function describeHealth(deps: HandlerDeps): Outcome<BrokerHealth> {
     scheduleHealth(image, scheduled),
     queueHealth(deps.shares.leader.orderedShares(), deps.jobRetention.symptoms()),
     deps.tables.manager.health(),
-    replicaHealth(deps.identity.nodeId, deps.diverged.list()),
+    replicaHealth(deps.identity.nodeId, deps.diverged.list(), deps.repairer.list()),
     clockHealth(deps.clocks.status()),
   ].filter((duty) => duty !== undefined)
   const certificate = deps.ports.listeners.firstExpiry?.()
   const problems = deps.ports.handshakes?.problems() ?? []
+  const repairedRangeCount = deps.repairer.repairedCount()
   const restorePoint = backups.newestPoint()
   return {
     ok: true,
@@ -39,6 +40,7 @@ export function describeHealth(deps: HandlerDeps): Outcome<BrokerHealth> {
       ...(restorePoint && { restorePoint }),
       ...(certificate && { certificate }),
       ...(problems.length > 0 && { handshakes: { problems } }),
+      ...(repairedRangeCount > 0 && { repairedRangeCount }),
     },
   }
 }

@@ -1,5 +1,5 @@
 /**
- * Tests replicas of compacted topics that refetch their log: deleted keys stay deleted, and producers that the replica
+ * Tests replicas of compacted topics that repair or refetch their log: deleted keys stay deleted, and producers that the replica
  * no longer knows can resume.
  */
 import { expect, test } from 'vitest'
@@ -13,7 +13,7 @@ import {
 } from '../../../../../src/sim/storage/keyed-log.ts'
 import { alter, withBrokers } from '../broker-fixture.ts'
 
-test('a deleted key stays deleted on a follower that refetches a corrupt range', async () => {
+test('a deleted key stays deleted on a follower that repairs a corrupt range', async () => {
   await withBrokers(
     2,
     async (fixture) => {
@@ -61,7 +61,7 @@ test('a deleted key stays deleted on a follower that refetches a corrupt range',
       )
       const corruptFrom = () => fixture.replica(2, 't')?.log.corruptFrom()
       await fixture.until(() =>
-        fixture.cluster.telemetry.lines().some(({ event }) => event === 'damaged-log-cut'),
+        fixture.cluster.telemetry.lines().some(({ event }) => event === 'range-repaired'),
       )
       await fixture.until(() => corruptFrom() === undefined)
       await fixture.until(() => fixture.replica(1, 't')?.state.registration()?.isr.length === 2)
@@ -71,49 +71,6 @@ test('a deleted key stays deleted on a follower that refetches a corrupt range',
       'log.tail.cache.bytes': '0',
       'log.cleaner.backoff.ms': '200',
       'log.scrub.interval.ms': '3000',
-    },
-  )
-})
-
-test('no automatic election resets a follower that has the only intact copy of a range', async () => {
-  await withBrokers(
-    3,
-    async (fixture) => {
-      const configs = { 'cleanup.policy': 'compact', 'min.insync.replicas': '1' }
-      const id = await fixture.topic('t', [1, 2], configs)
-      const put = async (from: number, to: number) => {
-        for (let n = from; n < to; n++)
-          await fixture.produce(1, id, { bytes: keyedBatch(0, [[`k${n}`, 'x'.repeat(20_000)]]) })
-      }
-      const followerEnd = () => fixture.replica(2, 't')?.log.endOffset() ?? 0
-      await put(0, 20)
-      fixture.cluster.stop(fixture.node(2), 'kill')
-      while ((await fixture.describe('t')).isr.length > 1) await fixture.sleep(10)
-      await put(20, 400)
-      // The follower is cut off while it is catching up.
-      fixture.cluster.start(fixture.node(2))
-      await fixture.until(() => followerEnd() > 20)
-      const { links } = fixture.cluster.network
-      links.cut(fixture.node(1).host, fixture.node(2).host)
-      await fixture.sleep(1500)
-      const { disk } = fixture.node(1).machine
-      disk.flipBit(
-        disk.filePaths().find((path) => /^\/data\/.*\.segment$/.test(path)) ?? '',
-        90_000,
-      )
-      await fixture.sleep(10_000)
-      expect(fixture.replica(1, 't')?.log.corruptFrom()).toBeLessThan(20)
-      fixture.cluster.stop(fixture.node(1), 'kill')
-      links.healAll()
-      fixture.cluster.start(fixture.node(1))
-      await fixture.sleep(10_000)
-      expect(followerEnd()).toBeGreaterThan(20)
-      expect((await fixture.describe('t')).leader).toBeUndefined()
-    },
-    {
-      'log.tail.cache.bytes': '0',
-      'log.scrub.interval.ms': '3000',
-      'replica.fetch.response.max.bytes': '65536',
     },
   )
 })

@@ -100,13 +100,16 @@ async function skipAbort(
   }
 }
 
-test('a leader resigns before serving read_committed records whose marker may be corrupt', async () => {
+test('a leader repairs a marker that it has skipped before it serves read_committed records or takes writes', async () => {
   await withBrokers(
     3,
     async (fixture) => {
       const read = await skipAbort(fixture, [1, 2])
-      expect(await read(1)).toBe('NOT_LEADER_OR_FOLLOWER')
+      const { topicId } = present(fixture.replica(1, 't'), 'a replica')
+      const [first, produced] = await Promise.all([read(1), fixture.produce(1, topicId)])
+      expect([first, produced.error?.code]).toEqual(['KAFKA_STORAGE_ERROR', 'NOT_READY'])
       await fixture.sleep(1000)
+      expect((await fixture.produce(1, topicId)).error).toBeUndefined()
       expect(await read(await fixture.leaderOf('t'))).toBe('hidden')
     },
     settings,
@@ -197,7 +200,7 @@ test('a transaction with a corrupt marker does not block read_committed consumer
         const text = Buffer.concat(fetched?.records ?? []).toString()
         return fetched?.error?.code ?? /aborted|plain/.exec(text)?.[0]
       }
-      await read(0) // The leader resigns and is re-elected.
+      await read(0) // Starts the repair.
       await fixture.sleep(3000)
       expect([await read(0), await read(2)]).toEqual(['CORRUPT_MESSAGE', 'plain'])
       fixture.replica(1, 't')?.producers.save()

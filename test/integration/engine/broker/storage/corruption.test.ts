@@ -21,11 +21,20 @@ function corrupt(fixture: BrokerFixture, id: number, where: CorruptedPart = 'hea
   corruptSegments(fixture.node(id).machine.disk, where)
 }
 
-/** Waits until broker `id` has detected its corruption, refetched the records and rejoined the ISR. */
+/** Waits until broker `id` has detected its corruption and repaired it. */
 async function awaitRepair(fixture: BrokerFixture, id: number): Promise<void> {
-  await fixture.until(() => fixture.replica(id, 't')?.log.corruptFrom() !== undefined)
-  await fixture.until(() => fixture.replica(id, 't')?.log.corruptFrom() === undefined)
-  await fixture.until(() => fixture.replica(id, 't')?.state.registration()?.isr.length === 3)
+  const { telemetry } = fixture.cluster
+  for (let left = 600; left > 0; left--) {
+    if (
+      telemetry
+        .lines()
+        .some(({ node, event }) => node === `node-${id}` && event === 'range-repaired')
+    )
+      break
+    await fixture.sleep(100)
+  }
+  await fixture.sleep(3000)
+  expect(fixture.replica(id, 't')?.state.registration()?.isr).toHaveLength(3)
   expect(await isReadable(fixture.replica(id, 't'))).toBe(true)
 }
 
@@ -42,7 +51,7 @@ async function isReadable(hosted: HostedPartition | undefined): Promise<boolean>
   return hosted.log.endOffset() === batchCount
 }
 
-test('a leader with a corrupt log rejoins the ISR only after refetching from its successor', async () => {
+test('a leader with a corrupt log repairs it from a follower, and keeps leading', async () => {
   await withBrokers(
     3,
     async (fixture) => {
@@ -50,18 +59,14 @@ test('a leader with a corrupt log rejoins the ISR only after refetching from its
       await fill(fixture, id)
       corrupt(fixture, 1)
       expect(await fixture.fetch(1, id)).toMatchObject({ error: { code: 'KAFKA_STORAGE_ERROR' } })
-      await fixture.until(() => fixture.replica(2, 't')?.state.registration()?.leader !== 1)
-      await fixture.until(() => fixture.replica(2, 't')?.state.registration()?.isr.length === 3)
-      expect(await isReadable(fixture.replica(1, 't'))).toBe(true)
-      expect(fixture.replica(1, 't')?.log.corruptFrom()).toBeUndefined()
-      await fixture.until(() => fixture.replica(1, 't')?.state.leader() !== undefined)
+      await awaitRepair(fixture, 1)
       expect((await fixture.fetch(1, id))?.records.length).toBeGreaterThan(0)
     },
     settings,
   )
 })
 
-test('a timestamp lookup that hits a corrupt batch body fails over to the next leader', async () => {
+test('a timestamp lookup that hits a corrupt batch body succeeds after the repair', async () => {
   await withBrokers(
     3,
     async (fixture) => {
@@ -97,13 +102,12 @@ test('a corrupt range without another replica returns CORRUPT_MESSAGE, and nothi
       await fill(fixture, id)
       corrupt(fixture, 1)
       const { leaderEpoch = 0 } = fixture.replica(1, 't')?.state.registration() ?? {}
-      // The first error is retriable, because another replica might take over. Later ones are permanent.
+      // The first error is retriable, because a repair might succeed. Later ones are permanent.
       for (const code of ['KAFKA_STORAGE_ERROR', 'CORRUPT_MESSAGE', 'CORRUPT_MESSAGE']) {
         expect(await fixture.fetch(1, id)).toMatchObject({ error: { code } })
         await fixture.sleep(1000)
       }
-      // The leader resigned once and was re-elected, because it is the only replica.
-      expect(fixture.replica(1, 't')?.state.registration()?.leaderEpoch).toBe(leaderEpoch + 1)
+      expect(fixture.replica(1, 't')?.state.registration()?.leaderEpoch).toBe(leaderEpoch)
       expect(fixture.replica(1, 't')?.log.endOffset()).toBe(batchCount)
       expect((await fixture.fetch(1, id, { from: batchCount - 1 }))?.records.length).toBe(1)
     },
@@ -111,7 +115,7 @@ test('a corrupt range without another replica returns CORRUPT_MESSAGE, and nothi
   )
 })
 
-test('a replica that restarts with known corruption rejoins the ISR only after refetching', async () => {
+test('a replica that restarts with known corruption repairs it', async () => {
   await withBrokers(
     3,
     async (fixture) => {
@@ -130,8 +134,8 @@ test('a replica that restarts with known corruption rejoins the ISR only after r
       links.healAll()
       await fixture.until(() => fixture.replica(2, 't')?.state.registration()?.isr.length === 2)
       fixture.cluster.start(fixture.node(1))
-      await fixture.until(() => fixture.replica(2, 't')?.state.registration()?.isr.length === 3)
-      expect(await isReadable(fixture.replica(1, 't'))).toBe(true)
+      await fixture.sleep(15_000)
+      await awaitRepair(fixture, 1)
     },
     settings,
   )
@@ -198,8 +202,9 @@ test('a sole replica with corruption leads again after a restart and serves its 
       fixture.cluster.stop(fixture.node(1), 'power-loss')
       fixture.cluster.start(fixture.node(1))
       await fixture.until(() => fixture.replica(1, 't')?.state.leader() !== undefined)
-      expect(await fixture.fetch(1, id)).toMatchObject({ error: { code: 'KAFKA_STORAGE_ERROR' } })
-      await fixture.until(() => fixture.replica(1, 't')?.state.leader() !== undefined)
+      await fixture.fetch(1, id)
+      await fixture.sleep(500)
+      expect(await fixture.fetch(1, id)).toMatchObject({ error: { code: 'CORRUPT_MESSAGE' } })
       expect((await fixture.fetch(1, id, { from: batchCount - 1 }))?.records.length).toBe(1)
       expect(fixture.replica(1, 't')?.log.endOffset()).toBe(batchCount)
     },
@@ -281,7 +286,7 @@ test.each([
   },
 )
 
-test('a corrupt follower is repaired even if the ISR drops below min.insync.replicas', async () => {
+test('a corrupt follower is repaired without the ISR dropping below min.insync.replicas', async () => {
   await withBrokers(
     3,
     async (fixture) => {
@@ -294,8 +299,8 @@ test('a corrupt follower is repaired even if the ISR drops below min.insync.repl
       fixture.cluster.scheduler.afterEachEvent(() => {
         if (fixture.replica(1, 't')?.state.registration()?.elr.length !== 0) wasEligible = true
       })
-      await fixture.until(() => corruptFrom() !== undefined)
       await fixture.sleep(60_000)
+      expect(await isReadable(fixture.replica(2, 't'))).toBe(true)
       expect(wasEligible).toBe(false)
       expect(await fixture.describe('t')).toMatchObject({ isr: [1, 2], elr: [] })
       expect(corruptFrom()).toBeUndefined()

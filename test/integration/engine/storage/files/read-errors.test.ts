@@ -7,9 +7,7 @@ import { type PartitionLog } from '../../../../../src/engine/storage/partition-l
 import {
   appendTo,
   createLog,
-  partition,
   StorageFixture,
-  topicOf,
 } from '../../../../../src/sim/storage/storage-fixture.ts'
 
 const host = openSimHost()
@@ -30,7 +28,7 @@ async function withLog(
   })
 }
 
-test('an unreadable segment is corruption, and the next open reports it', async () => {
+test('an unreadable segment is corruption, which the next open still knows', async () => {
   await withLog(async (world, directory, log) => {
     const { faults } = world.machine.disk
     const pathPrefix = `${world.path}/segments`
@@ -39,8 +37,7 @@ test('an unreadable segment is corruption, and the next open reports it', async 
     await expect(read()).rejects.toMatchObject({ code: 'corrupt' })
     await directory.close()
     world.kill()
-    const { report } = await world.open()
-    expect(report.uncleanLogs).toMatchObject([{ topicId: topicOf(0), partition }])
+    expect((await createLog(await world.open(), 0)).corruptFrom()).toBe(0)
   })
 })
 

@@ -78,21 +78,20 @@ test('the scrubber finds a flipped bit in a body within its period, and the batc
     expect(directory.scrubCursor()?.lastEndedAtMs).toBeGreaterThan(0)
     world.powerOff()
     const again = await world.open()
-    expect(again.report.uncleanLogs).toMatchObject([
-      { topicId: topicOf(0), reason: 'damaged', endOffset: batchCount },
-    ])
+    expect(again.report.uncleanLogs).toEqual([])
     expect((await createLog(again, 0)).corruptFrom()).toBe(from)
   })
 })
 
-test('after a power loss, a log with flush=interval still reports its corrupt range', async () => {
+test('after a power loss, a log with flush=interval still knows its corrupt range', async () => {
   await withLogs(async (world, directory, [log]) => {
     flipBody(world, 7)
     await world.sleep(intervalMs)
     await log.configure(sizeOnlyPolicy('interval', 2 ** 20))
     world.powerOff()
     const again = await world.open()
-    expect(again.report.uncleanLogs).toMatchObject([{ topicId: topicOf(0), reason: 'damaged' }])
+    expect(again.report.uncleanLogs).toMatchObject([{ topicId: topicOf(0), reason: 'interval' }])
+    expect((await createLog(again, 0)).corruptFrom()).toBe(7)
   })
 })
 

@@ -1,0 +1,188 @@
+/**
+ * Replaces a stored range of a log in place, for its repair (`engine/broker/repair`). The intact parts are copied like
+ * any rewrite, and one table batch swaps the extent rows and the quarantine rows.
+ *
+ * Invariant: a part that stays corrupt keeps its bytes and is quarantined. Its row matches no other bytes than the
+ * original ones, so even without the quarantine it is never read as records.
+ */
+import { concatBytes } from '../../../base/bytes.ts'
+import { portableCrc32c } from '../../../base/crc32c.ts'
+import { offset, type Offset } from '../../../base/id.ts'
+import { nextOffset, stampBatch } from '../../../core/record/batch-header.ts'
+import { encodeGap } from '../../../core/record/producer-reset.ts'
+import {
+  type CorruptPart,
+  type EpochRange,
+  type IntactPart,
+  joinIntact,
+  type RangePart,
+  salvageBodies,
+  salvageEnds,
+} from '../../../core/replica/repair/range-parts.ts'
+import { isUnreadable } from '../log/log-reader.ts'
+import { type LogState } from '../log/log-state.ts'
+import { type OpenLogDeps } from '../log/open-log.ts'
+import { extentBytesMax } from '../log/placement.ts'
+import { matchesRun, maxOffset, minOffset, runOf, unreadableRun } from '../log/run.ts'
+import { decodeExtent, type Extent } from '../table/extent.ts'
+import { extentsFrom } from '../table/keys.ts'
+import { forEachRow } from '../table/scan-rows.ts'
+import { type ExtentCopier } from './extent-rewriter.ts'
+
+interface LocatedRange extends EpochRange {
+  readonly segmentId: number
+  /** Undefined if the row is lost. */
+  readonly extent: Extent | undefined
+}
+
+/** One extent, or the offsets of lost rows within one segment and leader epoch. */
+export interface StoredRange extends LocatedRange {
+  readonly parts: readonly RangePart[]
+}
+
+export interface Replacement {
+  /** They cover the same offsets as the stored range. */
+  readonly parts: readonly RangePart[]
+  /** Set if the parts may be compacted differently. It is the `supersededBy` of the log that they come from. */
+  readonly supersededBy?: Offset | undefined
+}
+
+/** See `PartitionLog.inspect`. */
+export async function inspectRange(
+  deps: OpenLogDeps,
+  log: LogState,
+  at: Offset,
+): Promise<StoredRange | undefined> {
+  const { layout } = log
+  const range = await locate(deps, log, at)
+  const parts = range && (await partsOf(deps, log, range))
+  if (layout !== log.layout) return inspectRange(deps, log, at)
+  return range && parts && { ...range, parts }
+}
+
+async function partsOf(
+  { files }: OpenLogDeps,
+  log: LogState,
+  { extent, first, next }: LocatedRange,
+): Promise<readonly RangePart[]> {
+  if (extent === undefined) return [{ first, next }]
+  const { fileId, position, length } = extent
+  const cached = concatBytes(log.tail.read({ from: first, bytesMax: length }, next)?.slices ?? [])
+  if (matchesRun(cached, extent, true)) return salvageBodies(cached, first)
+  try {
+    const bytes = await files.use(fileId, async (file) => file.read(position, length))
+    if (matchesRun(bytes, extent, false)) return salvageBodies(bytes, first)
+    if (bytes.length === length) return salvageEnds(bytes, extent, log.supersededBy() > first)
+  } catch (cause) {
+    if (!isUnreadable(cause)) throw cause
+  }
+  return [{ first, next, stored: { at: 0, length } }]
+}
+
+async function locate(
+  { table }: OpenLogDeps,
+  log: LogState,
+  at: Offset,
+): Promise<LocatedRange | undefined> {
+  if (at < log.start || at >= log.tableEnd) return undefined
+  const extent = await table.nextValidExtent(log.logId, at)
+  if (extent !== undefined && extent.first <= at) {
+    const { first, next, epoch, segmentId } = extent
+    return next <= log.tableEnd ? { first, next, epoch, segmentId, extent } : undefined
+  }
+  const segment = log.table.segments.find(({ next }) => next > at)
+  const epochs = segment?.epochs ?? []
+  const index = epochs.findLastIndex(({ startOffset }) => startOffset <= at)
+  const entry = epochs[index]
+  if (segment === undefined || entry === undefined) return undefined
+  let first = maxOffset(segment.base, entry.startOffset)
+  const before = { ...extentsFrom(log.logId, first), to: extentsFrom(log.logId, at).from }
+  await forEachRow(table.store, before, (row) => {
+    first = decodeExtent(row)?.next ?? first
+  })
+  const end = epochs[index + 1]?.startOffset ?? segment.next
+  const next = minOffset(minOffset(end, log.tableEnd), extent?.first ?? end)
+  return { first, next, epoch: entry.epoch, segmentId: segment.fileId, extent: undefined }
+}
+
+/** See `PartitionLog.replace`. */
+export async function replaceRange(
+  deps: OpenLogDeps,
+  log: LogState,
+  stored: StoredRange,
+  { parts, supersededBy }: Replacement,
+): Promise<boolean> {
+  const { rewriter, guard, table } = deps
+  guard.assertWritable()
+  return rewriter.runExclusive(log, async () => {
+    const copier = rewriter.beginCopy(log)
+    const { first, next, extent } = stored
+    if (!isSameRange(await locate(deps, log, maxOffset(first, log.start)), stored)) return false
+    const { row } = log
+    try {
+      for (const part of joinIntact(parts))
+        if (part.batches === undefined) await keepCorrupt(copier, stored, part)
+        else await copyIntact(copier, stored, part)
+      const cleanedTo =
+        supersededBy === undefined ? undefined : minOffset(log.table.cleanedTo, first)
+      const repaired = { first, next, supersededBy }
+      if (!(await copier.replace(extent ? [extent] : [], { repaired, cleanedTo }))) return false
+    } finally {
+      await copier.discard()
+    }
+    if (log.row.unclean !== row.unclean) await table.updateLogRows([log], {})
+    return true
+  })
+}
+
+function isSameRange(now: LocatedRange | undefined, before: LocatedRange): boolean {
+  return (
+    now?.first === before.first &&
+    now.next === before.next &&
+    now.epoch === before.epoch &&
+    now.segmentId === before.segmentId &&
+    now.extent?.fileId === before.extent?.fileId &&
+    now.extent?.position === before.extent?.position
+  )
+}
+
+async function keepCorrupt(
+  copier: ExtentCopier,
+  { extent, epoch, segmentId }: StoredRange,
+  { first, next, stored, header }: CorruptPart,
+): Promise<void> {
+  const run = unreadableRun({ first, next, epoch }, extent?.maxTimestampMs)
+  if (extent === undefined || stored === undefined) {
+    await copier.addHole(run, segmentId)
+    return
+  }
+  const place = { segmentId, fileId: extent.fileId, position: extent.position + stored.at }
+  const known = header && { batchCount: 1, headersCrc: portableCrc32c(header) }
+  const isWhole = first === extent.first && next === extent.next
+  copier.keepCorrupt(isWhole ? extent : { ...run, ...place, length: stored.length, ...known })
+}
+
+async function copyIntact(
+  copier: ExtentCopier,
+  { epoch, segmentId }: StoredRange,
+  { first, next, batches }: IntactPart,
+): Promise<void> {
+  const last = batches.at(-1)
+  const gap = encodeGap(next)
+  stampBatch(gap, 0, { baseOffset: offset(next - 1), leaderEpoch: epoch })
+  // An extent ends with a batch.
+  const all = last !== undefined && nextOffset(last, 0) === next ? batches : [...batches, gap]
+  let covered = first
+  let group: Uint8Array[] = []
+  let groupBytes = 0
+  for (const [index, batch] of all.entries()) {
+    group.push(batch)
+    groupBytes += batch.length
+    if (groupBytes + (all[index + 1]?.length ?? Infinity) <= extentBytesMax) continue
+    const run = runOf(group, covered)
+    await copier.add(run, [concatBytes(group)], segmentId)
+    covered = run.next
+    group = []
+    groupBytes = 0
+  }
+}
