@@ -190,8 +190,8 @@ export const storageMutants: readonly Mutant[] = [
     stagedIn: 'test/integration/engine/partitions/producer-state-manager.test.ts',
     name: 'a read reports corruption in a truncated range as a loss of the preceding records',
     file: 'src/engine/storage/log/log-reader.ts',
-    find: 'return extents.filter(({ first }) => first < log.tableEnd)',
-    replacement: 'return extents',
+    find: 'return found.filter(({ first }) => first < log.tableEnd)',
+    replacement: 'return found',
   },
   {
     ...defaults,

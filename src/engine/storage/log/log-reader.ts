@@ -31,6 +31,9 @@ import { type TableDeps } from '../table/segment-table.ts'
 /** Enough for several 1 MiB responses, even if the extents are small. */
 const extentsPerSeek = 64
 
+/** A read that loses this many races with a move fails without a quarantine. */
+const readAttemptsMax = 10
+
 /** The result of `LogReader.check`. */
 export interface CheckedRange {
   readonly extentCount: number
@@ -124,7 +127,7 @@ export class LogReader {
 
   async #readOnce(log: LogState, query: LogQuery): Promise<LogRead> {
     for (let attempt = 1; ; attempt++) {
-      const { layout } = log
+      const { layout, tableEnd } = log
       assertInRange(log, query.from)
       const upTo = readLimitOf(log, query)
       const fromMemory = query.from >= upTo ? emptyRead(query.from) : log.tail.read(query, upTo)
@@ -154,9 +157,15 @@ export class LogReader {
       }
       // The table may have changed since these extents were looked up.
       this.#extentCache.invalidate(log)
-      if (attempt < 3) continue
-      const missing = await this.#missingRange(log, query.from)
-      if (layout !== log.layout) continue
+      const missing = from < tableEnd ? await this.#missingRange(log, from) : undefined
+      if (layout !== log.layout || from < log.start) continue
+      if (missing === undefined) {
+        if (attempt < readAttemptsMax) continue
+        throw new StorageFault(
+          'closed',
+          `offset ${from} of ${logName(log)} kept moving during the read`,
+        )
+      }
       await quarantine(this.#deps, log, { range: missing })
       if (layout !== log.layout) continue
       throw new StorageFault('corrupt', `no row for offset ${query.from} of ${logName(log)}`)
@@ -186,7 +195,8 @@ export class LogReader {
     try {
       if (last === undefined) {
         const range = await this.#missingRange(log, at)
-        if (layout === log.layout && at >= log.start) await quarantine(this.#deps, log, { range })
+        if (range !== undefined && layout === log.layout && at >= log.start)
+          await quarantine(this.#deps, log, { range })
         return checked([], at, false)
       }
       await this.#readSpan(log, extents, { layout, verifiesBodies: true })
@@ -197,10 +207,15 @@ export class LogReader {
     }
   }
 
-  /** Returns the range from an offset that has no row up to the next valid row. */
-  async #missingRange(log: LogState, from: Offset): Promise<CorruptRange> {
+  /**
+   * Returns the range from an offset below the table's end up to the next valid row. Returns undefined if the offset has a
+   * row, so that an empty lookup was a race with a move of its extent.
+   */
+  async #missingRange(log: LogState, from: Offset): Promise<CorruptRange | undefined> {
+    const { tableEnd } = log
     const row = await this.#deps.table.nextValidExtent(log.logId, from)
-    return { first: from, next: row !== undefined && row.first > from ? row.first : log.tableEnd }
+    if (row !== undefined && row.first <= from) return undefined
+    return { first: from, next: row?.first ?? tableEnd }
   }
 
   /**
@@ -289,7 +304,7 @@ export class LogReader {
 
   /**
    * Returns the extents starting at `from`: from the cache if it has enough, otherwise from one table seek. Even a limit
-   * of 0 bytes needs one extent, because the caller takes an empty result for a lost row.
+   * of 0 bytes needs one extent, or the caller would find nothing to read.
    */
   async #extentsFor(log: LogState, { from, bytesMax }: LogQuery): Promise<readonly Extent[]> {
     const known = this.#extentCache.find(log, from)
@@ -307,7 +322,11 @@ export class LogReader {
   async #extentsAt(log: LogState, from: Offset, countMax: number): Promise<readonly Extent[]> {
     if (from >= log.tableEnd) return log.placedFrom(from, countMax)
     const extents = await this.#deps.table.extentsAt(log.logId, from, countMax)
-    return extents.filter(({ first }) => first < log.tableEnd)
+    // A corrupt row ends a scan, and may hide a valid row of the same offset.
+    const hidden =
+      extents.length > 0 ? undefined : await this.#deps.table.nextValidExtent(log.logId, from)
+    const found = hidden !== undefined && hidden.first <= from ? [hidden] : extents
+    return found.filter(({ first }) => first < log.tableEnd)
   }
 
   /** After a failed read, retries each extent alone and returns the first that fails again. */

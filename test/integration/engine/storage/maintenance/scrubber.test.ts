@@ -185,3 +185,21 @@ test('a log that recovery finds unclean stays unclean, even if replay truncates 
     ])
   })
 })
+
+test('a lookup that finds nothing quarantines no records that have a valid row', async () => {
+  await withLogs(async (world, _, [log]) => {
+    const from = log.endOffset()
+    await appendTo(log, 'three ', { bytes: 5000, count: 3 })
+    await appendTo(log, 'last ', { bytes: 5000 })
+    await world.sleep(intervalMs)
+    // A row that cannot be decoded ends the scan before the row of the batch.
+    const table = world.machine.disk.find(`${world.path}/table`)
+    if (table?.type !== 'database') throw new Error('no table')
+    const { database } = table
+    const junk = { type: 'put', key: extentKey('extent', 1, from), value: new Uint8Array(3) }
+    database.finish(database.begin([junk]), { isSynced: true, outcome: 'good' })
+    expect(await log.read({ from, bytesMax: 1 })).toMatchObject({ nextOffset: from + 3 })
+    await world.sleep(intervalMs)
+    expect(log.corruptFrom()).toBeUndefined()
+  })
+})
