@@ -62,8 +62,8 @@ export const recoveryMutants: readonly Mutant[] = [
   {
     name: 'rollback: an ELR member leads although its log is in doubt',
     file: 'src/core/controller/election/eligible.ts',
-    find: '.find(election.isVerified)',
-    replacement: '.at(0)',
+    find: '.filter(election.isVerified)',
+    replacement: '',
     scenario: 'cluster',
     seedCountMax: 1,
     stagedIn: 'test/integration/engine/node/disk-rollback.test.ts',
