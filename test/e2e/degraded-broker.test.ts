@@ -89,6 +89,9 @@ test.runIf(canFaultDisks())(
       leads: [],
     })
     expect((await run('broker', 'list')).stdout).toMatch(/3 +demoted/)
+    await expect.poll(partition, polling).toMatchObject({ isr: [1, 2] })
+    for (const words of [['broker', 'safe-to-stop', '1'], ['logdirs', 'erase'], ['doctor']])
+      expect(await run(...words)).toMatchObject({ status: 0 })
     expect(await run('broker', 'reinstate', '3')).toMatchObject({ status: 0 })
     await expect.poll(partition, polling).toMatchObject({ leader: 3, isr: [3, 1, 2] })
   },

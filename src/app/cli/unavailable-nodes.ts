@@ -2,9 +2,12 @@
  * Notes and warnings about unavailable nodes: brokers that are down and affect a command, and a missing active
  * controller, without which metadata may be stale.
  */
+import { groupBy } from '../../base/group-by.ts'
 import { type MetadataResponse } from '../../core/api/metadata.ts'
 import { type NewReassignment } from '../../engine/client/admin/reassignment-admin.ts'
-import { type BrokerHealth, isFaulty } from '../doctor/leaderless-advice.ts'
+import { abbreviatedList } from '../doctor/check-cluster.ts'
+import { standbyIds } from '../doctor/check-demotions.ts'
+import { adviseLeaderless, type BrokerHealth, isFaulty } from '../doctor/leaderless-advice.ts'
 import { type Client } from '../sdk/client.ts'
 import { withClient } from './connect.ts'
 import { describeFailure } from '../operations/failure.ts'
@@ -76,7 +79,7 @@ export function areDown(ids: readonly number[]): string {
 }
 
 /**
- * Names the brokers that block reassignments: new replicas that are down, and retained replicas that are out of sync,
+ * Names what blocks reassignments: a missing leader, new replicas that are down, and retained replicas that are out of sync,
  * since a partition drops a replica only when all others are in sync. `moves` holds the target replicas, and `cluster`
  * is the metadata from before the reassignments started.
  */
@@ -87,13 +90,26 @@ export function noteBlockingBrokers(
 ): void {
   const down = brokersDown(cluster)
   const topics = new Map(cluster.topics.map(({ name, partitions }) => [name, partitions]))
+  const standbys = standbyIds(cluster.brokers)
+  const leaderless = moves.filter(({ topic, partition }) => {
+    const now = topics.get(topic)?.[partition]
+    return now !== undefined && now.leader === undefined
+  })
+  for (const [topic, waiting] of groupBy(leaderless, (move) => move.topic)) {
+    const states = waiting.flatMap(({ partition }) => topics.get(topic)?.[partition] ?? [])
+    const names = abbreviatedList(waiting.map(({ partition }) => `${topic}-${partition}`))
+    const advice = adviseLeaderless(states, { fencedIds: down, faultyIds: [] }, topic)
+    shell.note(`The reassignment of ${names} waits for a leader to copy from. ${advice}`)
+  }
   const blocking = moves.flatMap(({ topic, partition, replicas: target }) => {
     const now = topics.get(topic)?.[partition]
     const current: readonly number[] = now?.replicas ?? []
     const isr: readonly number[] = now?.isr ?? []
-    const removesReplica = current.some((id) => !target.includes(id))
+    const needsAll = now?.leader !== undefined && current.some((id) => !target.includes(id))
     return target.filter((id) =>
-      current.includes(id) ? removesReplica && !isr.includes(id) : down.includes(id),
+      current.includes(id)
+        ? needsAll && !isr.includes(id) && !standbys.includes(id)
+        : down.includes(id),
     )
   })
   for (const id of new Set(blocking))

@@ -15,7 +15,7 @@ import { checkDuties, dutiesFailedByOutage, type HealthReports } from './check-d
 import { type StoreDirectory } from './check-object-store.ts'
 import { note, bad, type Finding, ok } from './finding.ts'
 import { adviseLeaderless, isFaulty } from './leaderless-advice.ts'
-import { checkDemotions } from './check-demotions.ts'
+import { checkDemotions, describeStandbys, standbyIds } from './check-demotions.ts'
 import { checkCertificates } from './check-certificates.ts'
 
 /** A log directory of a broker that responded. */
@@ -213,6 +213,7 @@ const replicas: Check = ({ metadata }) => {
     return (
       checkColocatedReplicas(metadata) ??
       noteReassignments(metadata) ??
+      noteStandbys(metadata) ??
       ok('replicas', 'Every replica is in sync.')
     )
   const why = `Replicas of ${abbreviatedList(names)} are out of sync, and one more failure may stop writes`
@@ -221,29 +222,50 @@ const replicas: Check = ({ metadata }) => {
       .flatMap(({ partitions }) => partitions)
       .map((one) => ({ replicas: missingReplicas(metadata, one), isr: [] })),
   )
-  return bad(
-    'replicas',
-    `${why}: check whether broker ${ids.join(', ')} is down, slow or out of disk space.`,
+  const demoted = ids.filter((id) =>
+    metadata.brokers.some((one) => one.id === id && !one.isFenced && one.demotion !== undefined),
   )
+  const others = ids.filter((id) => !demoted.includes(id))
+  const advice = [
+    ...(others.length > 0
+      ? [`check whether broker ${others.join(', ')} is down, slow or out of disk space`]
+      : []),
+    ...(demoted.length > 0
+      ? [`remove the cause for which broker ${demoted.join(', ')} is demoted`]
+      : []),
+  ]
+  return bad('replicas', `${why}: ${advice.join(', and ')}.`)
 }
 
-/** The replicas that should be in sync and are not. One that a reassignment is adding counts only if its broker is down. */
+/** The replicas that should be in sync and are not. One that a reassignment is adding counts only if its broker is down, and a standby never. */
 function missingReplicas(
   metadata: ClusterInfo['metadata'],
   { replicas: all, isr, addingReplicas = [] }: DescribedPartition,
 ): readonly number[] {
   const isUp = (id: number): boolean =>
     metadata.brokers.some((one) => one.id === id && !one.isFenced)
-  return all.filter((id) => !isr.includes(id) && !(addingReplicas.includes(id) && isUp(id)))
+  const standbys = standbyIds(metadata.brokers)
+  return all.filter(
+    (id) =>
+      !isr.includes(id) && !standbys.includes(id) && !(addingReplicas.includes(id) && isUp(id)),
+  )
 }
 
 function noteReassignments(metadata: ClusterInfo['metadata']): Finding | undefined {
-  const names = partitionNamesWhere(metadata, ({ isr, replicas: all }) => isr.length < all.length)
+  const names = partitionNamesWhere(metadata, ({ isr, addingReplicas = [] }) =>
+    addingReplicas.some((id) => !isr.includes(id)),
+  )
   if (names.length === 0) return undefined
   return note(
     'replicas',
     `A reassignment is copying ${abbreviatedList(names)}, and all other replicas are in sync. See: sluice reassign status`,
   )
+}
+
+function noteStandbys(metadata: ClusterInfo['metadata']): Finding | undefined {
+  const ids = brokersOutOfSync(metadata.topics.flatMap(({ partitions }) => partitions))
+  if (ids.length === 0) return undefined
+  return note('replicas', `${describeStandbys(ids)} All other replicas are in sync.`)
 }
 
 /** Finds partitions with two replicas on one host. Replicas that a reassignment is removing do not count. */

@@ -1,5 +1,5 @@
 /** The `sluice doctor` findings for demoted brokers: the cause, the controller's measurement and what to check. */
-import { type DemotionCause } from '../../core/api/demotion.ts'
+import { type DemotionCause, isStandby } from '../../core/api/demotion.ts'
 import { type BrokerDescription } from '../../core/api/metadata.ts'
 import { bad, type Finding, note } from './finding.ts'
 
@@ -12,6 +12,14 @@ const advice: Readonly<Record<string, string>> = {
   flapping: 'Check its log and its host for crashes, pauses and outages',
   'slow-link': "Check its host's network for congestion and packet loss",
 } satisfies Record<Exclude<DemotionCause, 'operator'>, string>
+
+export function standbyIds(brokers: readonly BrokerDescription[]): readonly number[] {
+  return brokers.filter(isStandby).map(({ id }) => id)
+}
+
+export function describeStandbys(ids: readonly number[]): string {
+  return `Broker ${ids.join(', ')} is demoted, so it replicates outside the ISR, and rejoins when another broker fails.`
+}
 
 export function checkDemotions(brokers: readonly BrokerDescription[]): readonly Finding[] {
   return brokers.flatMap(({ id, demotion }) => {

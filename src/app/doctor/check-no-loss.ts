@@ -4,6 +4,7 @@
  * them.
  */
 import { isUnlimitedRetention } from '../../core/config/value.ts'
+import { describeStandbys } from './check-demotions.ts'
 import { bad, type Finding, ok } from './finding.ts'
 
 /** A group's progress in one partition. */
@@ -27,6 +28,8 @@ export interface NoLossInfo {
   readonly outOfSync: readonly number[]
   /** The brokers that host those replicas. */
   readonly brokersOutOfSync: readonly number[]
+  /** The brokers that are outside an ISR only because they are demoted. */
+  readonly standbys?: readonly number[]
   /** Set while no controller is active, because the ISR is then no longer updated. */
   readonly isStale?: boolean
   /** The topic's effective configuration. */
@@ -75,13 +78,14 @@ const minInSync: Check = ({ topic, replicaCount, config }) => {
   return bad(check, `${why}: ${advice}`)
 }
 
-const inSync: Check = ({ topic, outOfSync, brokersOutOfSync, isStale = false }) => {
+const inSync: Check = ({ topic, outOfSync, brokersOutOfSync, standbys = [], isStale = false }) => {
   const check = 'in-sync'
   if (isStale)
     return bad(
       check,
       'No controller is active, so the in-sync replicas are unknown. See: sluice doctor',
     )
+  if (outOfSync.length === 0 && standbys.length > 0) return ok(check, describeStandbys(standbys))
   if (outOfSync.length === 0) return ok(check, 'Every replica is in sync.')
   const where = `${topic}-${outOfSync.join(',')}`
   const advice = `start broker ${brokersOutOfSync.join(', ')} if it is down, or see why: sluice why topic ${topic}`

@@ -2,7 +2,8 @@
  * The checks of `sluice broker safe-to-stop`: what would become unavailable if a broker, or all brokers of a host,
  * stopped now. Operators run it before a restart, an upgrade or host maintenance.
  */
-import { type MetadataResponse } from '../../core/api/metadata.ts'
+import { canCommit, severityOf } from '../../core/api/demotion.ts'
+import { type BrokerDescription, type MetadataResponse } from '../../core/api/metadata.ts'
 import { type DescribeQuorumResponse } from '../../core/api/quorum.ts'
 import { minInsyncReplicas, topicResource } from '../../core/config/effective-config.ts'
 import { brokersSelectedBy, type HostedBroker } from '../../core/metadata/hosts.ts'
@@ -10,13 +11,15 @@ import { brokersOutOfSync, abbreviatedList, partitionNamesWhere } from './check-
 import { bad, type Finding, ok } from './finding.ts'
 
 export interface StopInfo {
-  readonly brokers: readonly HostedBroker[]
+  readonly brokers: readonly (HostedBroker & Partial<Pick<BrokerDescription, 'demotion'>>)[]
   readonly topics: MetadataResponse['topics']
   readonly quorum: Pick<DescribeQuorumResponse, 'voters'>
   /** The configured `min.insync.replicas` of each topic. */
   readonly minIsr: ReadonlyMap<string, string>
   /** Brokers that did not respond. They do not count as in sync, whatever the metadata says. */
   readonly unresponsive: readonly number[]
+  /** The standbys that have shown that they are caught up, by the name of the partition. They would rejoin its ISR. */
+  readonly standbys?: ReadonlyMap<string, readonly number[]>
   /** Voters that did not fetch from the leader in time. */
   readonly unresponsiveVoters: readonly number[]
 }
@@ -31,7 +34,8 @@ type CountRemaining = (isr: readonly number[]) => number
 export function checkStop(id: number, given: StopInfo): readonly Finding[] {
   const ids = brokersSelectedBy(given.brokers, id)
   const counts = (broker: number): boolean =>
-    ids.includes(broker) || !given.unresponsive.includes(broker)
+    ids.includes(broker) ||
+    (!given.unresponsive.includes(broker) && canCommit(severityOf(demotionOf(given, broker))))
   const topics = given.topics.map((topic) => ({
     ...topic,
     partitions: topic.partitions.map((one) => ({ ...one, isr: one.isr.filter(counts) })),
@@ -50,36 +54,55 @@ function checkPartitions(countRemaining: CountRemaining, info: StopInfo): Findin
   const alone = partitionNamesWhere(info, isAlone)
   if (alone.length === 0) return ok('partitions', 'Every partition has another replica in sync.')
   const why = `${abbreviatedList(alone)} would go offline, because no other replica is in sync`
-  const others = outOfSync(info, isAlone)
+  const { others, demotions } = outOfSync(info, isAlone)
   const wait = others === '' ? '' : `wait for broker ${others}, or `
-  return bad('partitions', `${why}: ${wait}give the topic more replicas.`)
+  return bad('partitions', `${why}: ${wait}give the topic more replicas.${demotions}`)
 }
 
 function checkWrites(countRemaining: CountRemaining, info: StopInfo): Finding {
-  const isShort: PartitionFilter = ({ isr, replicas }, name) => {
+  const isShort: PartitionFilter = ({ partition, isr, replicas }, name) => {
     const value = info.minIsr.get(name) ?? '-1'
     const configs = new Map([[topicResource(name), { 'min.insync.replicas': value }]])
     const least = minInsyncReplicas({ configs }, { name, replicaCount: replicas.length })
     const left = countRemaining(isr)
-    return left > 0 && left < isr.length && left < least
+    const joining = info.standbys?.get(`${name}-${partition}`) ?? []
+    return left > 0 && left < isr.length && left + countRemaining(joining) < least
   }
   const short = partitionNamesWhere(info, isShort)
   if (short.length === 0) return ok('writes', 'Enough replicas stay in sync for acks=all.')
   const why = `${abbreviatedList(short)} would reject writes with acks=all (min.insync.replicas)`
-  const others = outOfSync(info, isShort)
+  const { others, demotions } = outOfSync(info, isShort)
+  if (others === '' && demotions !== '') return bad('writes', `${why}.${demotions}`)
   const advice =
     others === '' ? 'give the topic more replicas' : `wait until broker ${others} is in sync`
-  return bad('writes', `${why}: ${advice}.`)
+  return bad('writes', `${why}: ${advice}.${demotions}`)
 }
 
 type PartitionFilter = Parameters<typeof partitionNamesWhere>[1]
 
-/** The out-of-sync brokers of the matching partitions, formatted as `2, 3`. */
-function outOfSync({ topics }: StopInfo, matches: PartitionFilter): string {
-  const matching = topics.flatMap(({ name, partitions }) =>
+function demotionOf({ brokers }: StopInfo, id: number): string | undefined {
+  return brokers.find((one) => one.id === id)?.demotion?.cause
+}
+
+/**
+ * The out-of-sync brokers of the matching partitions, formatted as `2, 3`. Waiting does not bring a demoted one into an
+ * ISR, so those are named in separate sentences.
+ */
+function outOfSync(
+  info: StopInfo,
+  matches: PartitionFilter,
+): { readonly others: string; readonly demotions: string } {
+  const matching = info.topics.flatMap(({ name, partitions }) =>
     partitions.filter((partition) => matches(partition, name)),
   )
-  return brokersOutOfSync(matching).join(', ')
+  const ids = brokersOutOfSync(matching)
+  const demoted = ids.filter((id) => demotionOf(info, id) !== undefined)
+  const sentences = demoted.map((id) => ` Broker ${id} is demoted (${demotionOf(info, id) ?? ''}).`)
+  const ordered = demoted.find((id) => demotionOf(info, id) === 'operator')
+  if (ordered !== undefined) sentences.push(` To end that: sluice broker reinstate ${ordered}`)
+  else if (demoted.length > 0) sentences.push(' For the cause, see: sluice doctor')
+  const others = ids.filter((id) => !demoted.includes(id))
+  return { others: others.join(', '), demotions: sentences.join('') }
 }
 
 function checkQuorum(

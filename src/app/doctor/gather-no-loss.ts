@@ -2,6 +2,7 @@
 import { offsetsTopic } from '../../core/api/internal-topics.ts'
 import { type Admin } from '../../engine/client/admin/admin.ts'
 import { brokersOutOfSync } from './check-cluster.ts'
+import { standbyIds } from './check-demotions.ts'
 import { type NoLossInfo, type PartitionProgress } from './check-no-loss.ts'
 
 /** Describes a topic and, optionally, a group that consumes it. Rejects if either does not exist. */
@@ -14,15 +15,21 @@ export async function gatherNoLoss(
   const entries = await admin.describeConfig({ type: 'topic', name: topic })
   const config = new Map(entries.map(({ key, value }) => [key, value]))
   const { brokers, controllerId } = await admin.describeCluster()
+  const standbys = standbyIds(brokers)
+  const expected = partitions.map((one) => ({
+    ...one,
+    replicas: one.replicas.filter((id) => one.isr.includes(id) || !standbys.includes(id)),
+  }))
   const info = {
     topic,
     isStale: controllerId === undefined,
     config,
     replicaCount: fewestReplicas(partitions),
-    outOfSync: partitions
+    outOfSync: expected
       .filter(({ isr, replicas }) => isr.length < replicas.length)
       .map(({ partition }) => partition),
-    brokersOutOfSync: brokersOutOfSync(partitions),
+    brokersOutOfSync: brokersOutOfSync(expected),
+    standbys: brokersOutOfSync(partitions).filter((id) => standbys.includes(id)),
   }
   if (groupName === undefined) return info
   const read = await readPartitions(admin, { topic, groupName, config })

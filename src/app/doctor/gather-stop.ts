@@ -2,6 +2,7 @@
  * Collects the input of `check-stop.ts`. The metadata lists a hung node as in sync until a timeout expires, so each
  * node that would take over must prove that it is alive now: a broker by responding, a voter by fetching.
  */
+import { groupBy } from '../../base/group-by.ts'
 import { type MetadataResponse } from '../../core/api/metadata.ts'
 import { brokersSelectedBy } from '../../core/metadata/hosts.ts'
 import { requestAnyBroker } from '../../engine/client/cluster/request-any-broker.ts'
@@ -9,6 +10,7 @@ import { SluiceError } from '../../engine/client/errors.ts'
 import { mapBounded } from '../../engine/runtime/semaphore.ts'
 import { sleep } from '../../engine/runtime/sleep.ts'
 import { type Client } from '../sdk/client.ts'
+import { standbyIds } from './check-demotions.ts'
 import { type StopInfo } from './check-stop.ts'
 
 /** Maximum number of concurrent requests for topic configurations. */
@@ -34,7 +36,68 @@ export async function gatherStop(
     return [name, entries.find(({ key }) => key === 'min.insync.replicas')?.value ?? '-1'] as const
   })
   const { brokers, topics } = cluster
-  return { brokers, topics, quorum, minIsr: new Map(minIsr), unresponsive, unresponsiveVoters }
+  const standbys = await awaitStandbys(client, cluster, timeoutMs)
+  return {
+    brokers,
+    topics,
+    quorum,
+    minIsr: new Map(minIsr),
+    standbys,
+    unresponsive,
+    unresponsiveVoters,
+  }
+}
+
+/** Finds the standbys whose logs reach, within the timeout, the ends that the leaders' logs have now. */
+async function awaitStandbys(
+  client: Client,
+  { brokers, topics }: MetadataResponse,
+  timeoutMs: number,
+): Promise<ReadonlyMap<string, readonly number[]>> {
+  const ids = standbyIds(brokers)
+  const awaited = topics.flatMap(({ name: topic, partitions }) =>
+    partitions.flatMap(({ partition, leader, replicas, isr }) =>
+      replicas
+        .filter((id) => ids.includes(id) && !isr.includes(id))
+        .flatMap((id) =>
+          leader === undefined ? [] : { name: `${topic}-${partition}`, id, leader },
+        ),
+    ),
+  )
+  const { clock } = client.connection().ports
+  const endAtMs = clock.nowMs() + timeoutMs
+  const targets = await logEndsOf(client, new Set(awaited.map(({ leader }) => leader)), timeoutMs)
+  for (;;) {
+    const ends = await logEndsOf(client, new Set(awaited.map(({ id }) => id)), timeoutMs)
+    const caughtUp = awaited.filter(
+      ({ name, id, leader }) =>
+        (ends.get(`${name}@${id}`) ?? -1) >= (targets.get(`${name}@${leader}`) ?? Infinity),
+    )
+    if (caughtUp.length === awaited.length || clock.nowMs() >= endAtMs) {
+      const byName = groupBy(caughtUp, ({ name }) => name)
+      return new Map(Array.from(byName, ([name, all]) => [name, all.map(({ id }) => id)]))
+    }
+    await sleep(clock, pollMs)
+  }
+}
+
+/** The end offsets of the writable logs of those brokers that respond, by `TOPIC-PARTITION@BROKER`. */
+async function logEndsOf(
+  { admin }: Client,
+  brokers: ReadonlySet<number>,
+  timeoutMs: number,
+): Promise<ReadonlyMap<string, number>> {
+  const ends = new Map<string, number>()
+  await mapBounded(concurrencyMax, [...brokers], async (id) => {
+    const directories = await admin.describeLogDirs(id, { timeoutMs }).catch((cause: unknown) => {
+      if (cause instanceof SluiceError) return []
+      throw cause
+    })
+    for (const { state, logs } of directories)
+      for (const { topic, partition, endOffset, isFuture } of state === 'online' ? logs : [])
+        if (!isFuture) ends.set(`${topic}-${partition}@${id}`, endOffset)
+  })
+  return ends
 }
 
 /** The newest metadata that any broker has, and the unfenced brokers that do not respond. */

@@ -70,7 +70,12 @@ function Storage({ broker, directories, partitions }: BrokerDetailView): VNode {
       label: 'Replicas',
       value: count(broker.replicaCount),
       ...(outOfSyncCount > 0
-        ? ({ detail: `${count(outOfSyncCount)} out of sync`, tone: 'bad' } as const)
+        ? broker.state === 'demoted'
+          ? ({
+              detail: `${count(outOfSyncCount)} outside the ISR while demoted`,
+              tone: 'warn',
+            } as const)
+          : ({ detail: `${count(outOfSyncCount)} out of sync`, tone: 'bad' } as const)
         : { detail: 'all in sync' }),
     },
     {
@@ -164,9 +169,9 @@ const partitionColumns: readonly Column<BrokerDetailView['partitions'][number]>[
   {
     head: 'Role',
     by: ({ isLeader, isInSync }) => (isInSync ? Number(isLeader) : 2),
-    cell: ({ isLeader, isInSync }) => (
-      <Badge tone={isLeader ? 'good' : isInSync ? 'plain' : 'bad'}>
-        {isLeader ? 'leader' : isInSync ? 'follower' : 'out of sync'}
+    cell: ({ isLeader, isInSync, isDemoted }) => (
+      <Badge tone={isLeader ? 'good' : isInSync ? 'plain' : isDemoted ? 'warn' : 'bad'}>
+        {isLeader ? 'leader' : isInSync ? 'follower' : isDemoted ? 'demoted' : 'out of sync'}
       </Badge>
     ),
   },

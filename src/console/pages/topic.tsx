@@ -98,8 +98,16 @@ function Buttons({ name }: { readonly name: string }): VNode {
 type PartitionRow = TopicView['partitions'][number]
 
 function Partitions({ topic: { name, partitions } }: { readonly topic: TopicView }): VNode {
-  const canElectPreferred = ({ leader, replicas: [first], isr }: PartitionRow): boolean =>
-    first !== undefined && first !== leader && isr.includes(first)
+  const canElectPreferred = ({
+    leader,
+    replicas: [first],
+    isr,
+    demotedReplicas,
+  }: PartitionRow): boolean =>
+    first !== undefined &&
+    first !== leader &&
+    isr.includes(first) &&
+    !demotedReplicas.includes(first)
   const aside = (
     <span class="actions">
       {partitions.some(canElectPreferred) && (
@@ -191,6 +199,7 @@ function Replica({
   if (partition.addingReplicas.includes(id)) return <Badge tone="warn">adding broker {id}</Badge>
   if (partition.removingReplicas.includes(id))
     return <Badge tone="warn">removing broker {id}</Badge>
+  if (partition.demotedReplicas.includes(id)) return <Badge tone="warn">broker {id} demoted</Badge>
   return partition.isr.includes(id) ? (
     <Badge tone="plain">{id}</Badge>
   ) : (

@@ -11,6 +11,7 @@ import {
   flag,
   list,
   nodeId,
+  nonEmptyList,
   offset,
   optional,
   partition,
@@ -58,6 +59,18 @@ export function membersToReplace(severity: number, minIsrCount: number): number 
   return canCommit(severity) ? Math.max(2, minIsrCount) : minIsrCount
 }
 
+/**
+ * Whether a broker runs and is demoted only as a precaution. Its replicas follow their leaders outside the ISR, and rejoin
+ * when another broker fails, so their absence from an ISR is no fault.
+ */
+export function isStandby(broker: {
+  readonly isFenced?: boolean
+  readonly demotion?: { readonly cause: string }
+}): boolean {
+  const severity = severityOf(broker.demotion?.cause)
+  return broker.isFenced !== true && severity > 0 && !isDegraded(severity)
+}
+
 /** Why a broker is demoted. */
 export const demotion = shape({
   /** `operator`, `recovering`, `hung-disk`, `slow-disk`, `full-disk`, `starved`, `flapping` or `slow-link`. A newer release may report others. */
@@ -71,6 +84,18 @@ export type Demotion = Value<typeof demotion>
 export const healthIntervalMs = 500
 export const probePaddingBytesMax = 256 * 1024
 
+/** A leader's view of one partition. */
+const replicationProgress = shape({
+  topicId,
+  partition,
+  logStartOffset: offset,
+  /** No committed record is at this offset or above. */
+  committedOffset: offset,
+  /** Every replica has the records below this offset, and they are committed. */
+  replicatedOffset: offset,
+})
+export type ReplicationProgress = Value<typeof replicationProgress>
+
 export const probeBroker = {
   request: shape({
     /** The sender. */
@@ -79,6 +104,8 @@ export const probeBroker = {
     paddingBytes: count,
     /** Deleted topics. The receiver accepts no records for them until it has applied this metadata offset. */
     deletion: optional(shape({ topics: list(text), offset })),
+    /** The partitions whose progress the sender wants to know. */
+    partitions: nonEmptyList(shape({ topicId, partition })),
   }),
   /** A broker whose metadata directory has hung or is full learns these facts only from its peers. */
   response: shape({
@@ -88,6 +115,8 @@ export const probeBroker = {
     controllerEpoch: epoch,
     controller: optional(endpoint),
     padding: bytes,
+    /** Of the requested partitions that the receiver leads. */
+    progress: nonEmptyList(replicationProgress),
   }),
 }
 export type ProbeBrokerRequest = Value<typeof probeBroker.request>

@@ -21,7 +21,7 @@ import {
   type Value,
   integer,
 } from './shape.ts'
-import { transactionIdentity } from './transactions.ts'
+import { followsCoordinator, transactionIdentity } from './transactions.ts'
 
 /**
  * Identifies the member that commits or fetches offsets. A non-member omits it, and may commit only while the group is
@@ -60,6 +60,7 @@ export const commitOffsets = {
         addsGroup: optional(trueOrAbsent),
       }),
     ),
+    followsCoordinator,
     /** Never moves a committed offset backwards, so that a delayed request cannot rewind the group. */
     onlyForward: optional(trueOrAbsent),
     /** Set by a mirror. The commit is rejected unless `fence` is the last one that the coordinator issued for this source. */

@@ -45,6 +45,9 @@ export type TopicWithPartitions = Value<typeof topicWithPartitions>
 export const transactionIdentity = shape({ ...producerIdentity.fields, transactionalId: text })
 export type TransactionIdentity = Value<typeof transactionIdentity>
 
+/** The broker completes the request at the current coordinator, because the client would not retry it. */
+export const followsCoordinator = kafkaOnly(trueOrAbsent)
+
 export const addPartitionsToTransaction = {
   /** Adds partitions to the producer's transaction, and starts one if none is open. */
   request: shape({
@@ -54,6 +57,7 @@ export const addPartitionsToTransaction = {
      * Only verifies that all partitions are already in the transaction, and rejects the request otherwise (KIP-890).
      */
     verifyOnly: optional(trueOrAbsent),
+    followsCoordinator,
   }),
   /** The request succeeds or fails for all partitions together. */
   response: shape({
@@ -66,7 +70,7 @@ export type AddPartitionsToTransactionResponse = Value<typeof addPartitionsToTra
 
 export const addOffsetsToTransaction = {
   /** Adds the group's `__consumer_offsets` partition to the transaction. */
-  request: shape({ ...transactionIdentity.fields, groupId: text }),
+  request: shape({ ...transactionIdentity.fields, groupId: text, followsCoordinator }),
   response: emptyMessage,
 }
 
@@ -79,6 +83,7 @@ export const endTransaction = {
     raisesEpoch: flag,
     /** An abort also succeeds if the transaction has timed out or an operator has aborted it, as in Kafka's EndTxn 5. */
     acceptsEarlierAbort: optional(trueOrAbsent),
+    followsCoordinator,
   }),
   /**
    * The outcome is final, although the markers may not be written yet. The producer ID and epoch are for the next

@@ -12,7 +12,13 @@ import { reject, type Rejection } from '../api/error-code.ts'
 import { anonymous, type RequestContext } from '../api/request-context.ts'
 
 /** Estimates of the heap for one entry, with its tracking in the engine but without its strings. */
-export const entryBytes = { group: 1536, member: 2048, offset: 256, transactionalId: 512 } as const
+export const entryBytes = {
+  group: 1536,
+  member: 2048,
+  offset: 256,
+  shareState: 1024,
+  transactionalId: 512,
+} as const
 
 export interface StateGrowth {
   readonly bytes: number
@@ -38,7 +44,7 @@ const userWeight = 1 / 3
 const overdraft = { ownFraction: 1 / 8, multiple: 3 }
 
 export class StateBudget {
-  readonly #usedBytes: () => number
+  #usedBytes: () => number
   readonly #bytesMax: number
   readonly #what: keyof typeof remedies
   readonly #createdBytes = new RecentMap<string, number>(ownerCountMax)
@@ -47,6 +53,12 @@ export class StateBudget {
     this.#what = what
     this.#bytesMax = bytesMax
     this.#usedBytes = usedBytes
+  }
+
+  /** Counts the state of another coordinator too. */
+  include(bytes: () => number): void {
+    const others = this.#usedBytes
+    this.#usedBytes = () => others() + bytes()
   }
 
   usedRatio(): number {

@@ -38,6 +38,7 @@ export const brokerDetailView = object({
         isInternal: flag,
         isLeader: flag,
         isInSync: flag,
+        isDemoted: described('It is in the ISR only if the partition needs it.', flag),
         path: nullable(text),
         movingTo: described('The target directory of a move in progress.', nullable(text)),
         bytes: nullable(integer),

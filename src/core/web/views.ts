@@ -147,6 +147,7 @@ export const topicView = object({
       replicas: ids,
       isr: ids,
       elr: ids,
+      demotedReplicas: described('They are in the ISR only where it needs them.', ids),
       addingReplicas: ids,
       removingReplicas: ids,
       startOffset: nullable(integer),

@@ -23,6 +23,7 @@ import { type StateMachineSpec } from '../state-machine/coordinator-shard.ts'
 import { createBackups } from './backup-wiring.ts'
 import { BrokerLifecycle, type RegistrationRejected } from './broker-lifecycle.ts'
 import { createBrokerDeps, type BrokerDeps, type BrokerOptions } from './broker-deps.ts'
+import { DemotedReplicas } from './replication/demoted-replicas.ts'
 import { isUpToDateImage } from './broker-identity.ts'
 import { detectFollowerCrashes } from './replication/follower-crash-detector.ts'
 import { waitingJobs } from './share/counts/waiting-jobs.ts'
@@ -110,7 +111,7 @@ export class Broker {
       }),
     })
     const shares = {
-      coordinator: new ShareCoordinator(deps, coordinate(deps, shareStatePlan)),
+      coordinator: new ShareCoordinator(deps, coordinate(deps, shareStatePlan), groups.budget),
       leader: new SharePartitionManager(deps),
     }
     const mirrors = createMirrors(deps, groups, async (api, request, deadlineAtMs) =>
@@ -198,6 +199,14 @@ export class Broker {
   /** Whether the latest metadata image is up to date. A restarted broker first replays older images. */
   hasUpToDateImage(): boolean {
     return isUpToDateImage(this.#deps.metadata.current(), this.#deps.identity)
+  }
+
+  lagMsMax(): number {
+    return this.#options.settings['replica.lag.time.max.ms']
+  }
+
+  isCaughtUpStandby(): boolean {
+    return this.#deps.demotedReplicas.isCaughtUpStandby()
   }
 
   /** Whether the broker has been unfenced since it started. Until then its listeners reject requests. */
@@ -416,9 +425,10 @@ export class Broker {
 function createUpkeep(
   deps: BrokerDeps,
   { backups, shares }: Pick<HandlerDeps, 'backups' | 'shares'>,
-): Pick<HandlerDeps, 'tables' | 'cleaner' | 'erasure'> {
+): Pick<HandlerDeps, 'tables' | 'cleaner' | 'erasure' | 'demotedReplicas'> {
   const { ports, time, nodeConfig, metadata, partitions, moves, tableHolds } = deps
   const { freshness, replicas, background } = deps
+  const demotedReplicas = new DemotedReplicas(deps)
   const cleaner = new LogCleaner({
     ports,
     time,
@@ -432,6 +442,7 @@ function createUpkeep(
     },
     hosted: () => partitions.all(),
     isMoving: ({ key }) => moves.isMoving(key),
+    replicatedOffset: async (hosted) => demotedReplicas.replicatedOffset(hosted),
     limitRemoval: (hosted, limit) => tableHolds.limit(hosted, limit),
     isPaused: (hosted) => backups.participant.pausesCompaction(hosted),
     unread: new UnreadOffsets(deps),
@@ -440,7 +451,8 @@ function createUpkeep(
   return {
     tables: createTables(deps),
     cleaner,
-    erasure: new ErasureManager({ ...deps, cleaner, sweepJobs }),
+    erasure: new ErasureManager({ ...deps, cleaner, sweepJobs, demotedReplicas }),
+    demotedReplicas,
   }
 }
 

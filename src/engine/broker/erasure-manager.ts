@@ -14,9 +14,11 @@ import { Notifier } from '../runtime/notifier.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { type BrokerDeps } from './broker-deps.ts'
 import { requireCurrent } from './handlers/catch-up.ts'
+import { type DemotedReplicas } from './replication/demoted-replicas.ts'
 
 interface ErasureDeps extends BrokerDeps {
   readonly cleaner: LogCleaner
+  readonly demotedReplicas: DemotedReplicas
   /** Deletes the expired job results of the share state that this broker leads. */
   readonly sweepJobs: () => Promise<void>
 }
@@ -136,7 +138,7 @@ export class ErasureManager {
     await sweepJobs()
     if (isRequested) await sleep(ports.clock, replicationMs, signal)
     const unapplied = await this.#applyDeletions(signal)
-    const lagging = isRequested ? this.#laggingReplicas() : []
+    const lagging = isRequested ? await this.#laggingReplicas(signal) : []
     const uncompacted = await cleaner.compactNow(
       isRequested ? () => 'all' : periodicScopeOf,
       signal,
@@ -200,14 +202,15 @@ export class ErasureManager {
     return registration?.replicas.includes(identity.nodeId) === true
   }
 
-  #laggingReplicas(): readonly ErasureProblem[] {
-    const { partitions, identity } = this.#deps
-    return [...partitions.all()]
-      .filter(({ state }) => state.registration()?.isr.includes(identity.nodeId) !== true)
-      .map(({ topicName: topic, partition }) => ({
-        topic,
-        message: `${topic}-${partition} is out of sync, and may not know of a deletion`,
-      }))
+  async #laggingReplicas(signal: AbortSignal): Promise<readonly ErasureProblem[]> {
+    const { demotedReplicas, metadata, identity } = this.#deps
+    const lagging = await demotedReplicas.lagging(signal)
+    const cause = metadata.current().brokers.get(identity.nodeId)?.demotion?.cause
+    const reason = cause === undefined ? '' : `: the broker is demoted (${cause})`
+    return lagging.map(({ topicName: topic, partition }) => ({
+      topic,
+      message: `${topic}-${partition} is out of sync, and may not know of a deletion${reason}`,
+    }))
   }
 }
 

@@ -27,14 +27,19 @@ export class CatchUpTracker {
 
   /**
    * Explains why a serving broker is not ready yet. `unreached` says which peers cannot reach it. Once it has caught up,
-   * returns undefined until `reset`.
+   * returns undefined until `reset`. A standby catches up without joining an ISR.
    */
-  whyNotCaughtUp(image: MetadataImage, broker: NodeId, unreached?: string): string | undefined {
+  whyNotCaughtUp(
+    image: MetadataImage,
+    broker: NodeId,
+    unreached?: string,
+    isCaughtUpStandby?: () => boolean,
+  ): string | undefined {
     if (this.#isDone) return undefined
     this.#sinceMs ??= this.#clock.nowMs()
     const count = countBehind(image, broker)
     this.#isDone =
-      (count === 0 && unreached === undefined) ||
+      ((count === 0 || isCaughtUpStandby?.() === true) && unreached === undefined) ||
       this.#clock.nowMs() - this.#sinceMs >= catchUpMsMax
     if (this.#isDone) return undefined
     return (

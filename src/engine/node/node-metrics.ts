@@ -103,7 +103,7 @@ export async function brokerMetrics(
 ): Promise<readonly Metric[]> {
   if (broker === undefined) return []
   return [
-    ...(await replicaMetrics([...broker.hosted()], clock)),
+    ...(await replicaMetrics([...broker.hosted()], { image, lagMsMax: broker.lagMsMax() }, clock)),
     ...(await diskMetrics(broker, image)),
     ...broker.scheduleMetrics(),
     ...broker.shareMetrics(),

@@ -234,7 +234,12 @@ export class Node {
     if (broker === undefined) return quorum.leaderId === undefined ? this.whyNotReady() : undefined
     const unreached = this.#broker?.whyNotReady()
     if (broker.state === 'running')
-      return this.#catchUp.whyNotCaughtUp(this.#images.current(), this.#identity.nodeId, unreached)
+      return this.#catchUp.whyNotCaughtUp(
+        this.#images.current(),
+        this.#identity.nodeId,
+        unreached,
+        () => this.#broker?.broker()?.isCaughtUpStandby() === true,
+      )
     this.#catchUp.reset()
     return explainDemotion(this.#images.current(), this.#identity.nodeId) ?? this.whyNotReady()
   }

@@ -1,5 +1,9 @@
 /** Computes the metrics of a broker's replicas at scrape time, in one pass that lets requests run in between. */
+import { type NodeId, offset } from '../../base/id.ts'
+import { isStandby } from '../../core/api/demotion.ts'
+import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { isReassigning, originalReplicas } from '../../core/metadata/image/reassignment.ts'
+import { type FollowerProgress, mustLeave } from '../../core/replica/isr-change.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
 import { type Clock } from '../ports/clock.ts'
 import { type Metric, metric, type Sample } from '../ports/telemetry.ts'
@@ -7,12 +11,13 @@ import { inSlices } from '../runtime/time-slicer.ts'
 
 export async function replicaMetrics(
   hosted: readonly HostedPartition[],
+  { image, lagMsMax }: { readonly image: MetadataImage; readonly lagMsMax: number },
   clock: Clock,
 ): Promise<readonly Metric[]> {
   const total = { underReplicated: 0, reassigning: 0, underMinIsr: 0, isrShrinks: 0, isrExpands: 0 }
   const topics = new Map<string, { records: number; bytes: number }>()
   const leaderOffsets: Sample[] = []
-  const add = ({ topicName: topic, partition, counts, state }: HostedPartition): void => {
+  const add = ({ topicName: topic, partition, counts, state, log }: HostedPartition): void => {
     total.isrShrinks += counts.isrShrinks
     total.isrExpands += counts.isrExpands
     const { records, bytes } = topics.get(topic) ?? { records: 0, bytes: 0 }
@@ -20,8 +25,19 @@ export async function replicaMetrics(
     const leader = state.leader()
     if (leader === undefined) return
     const registration = leader.registration()
-    if (!originalReplicas(registration).every((id) => registration.isr.includes(id)))
-      total.underReplicated += 1
+    const isKeepingUp = (follower: FollowerProgress | undefined): boolean =>
+      follower?.durableOffset !== undefined &&
+      // Outside the ISR, a follower may be just below the high watermark.
+      !mustLeave(follower, {
+        highWatermark: offset(0),
+        endOffset: log.endOffset(),
+        nowMs: clock.nowMs(),
+        lagMsMax,
+      })
+    const isInSync = (id: NodeId): boolean =>
+      registration.isr.includes(id) ||
+      (isStandby(image.brokers.get(id) ?? {}) && isKeepingUp(leader.follower(id)))
+    if (!originalReplicas(registration).every(isInSync)) total.underReplicated += 1
     if (isReassigning(registration)) total.reassigning += 1
     if (!leader.hasEnoughInSync()) total.underMinIsr += 1
     const labels = { topic, partition: String(partition) }

@@ -119,7 +119,7 @@ export class HostedPartition {
   #lowestTruncation = Infinity
   /** Whether the log has only been truncated since it was found on disk. */
   #isAsFound = true
-  /** Tombstones are removed only while every replica is in the ISR. This limits them since that was last true. */
+  /** While a replica is outside the ISR, tombstones are removed only below this offset. */
   #tombstoneLimit = Infinity
   #wasIsrFull = false
   #pendingUpdate: PartitionUpdate | undefined
@@ -255,6 +255,11 @@ export class HostedPartition {
     else if (this.#wasIsrFull)
       this.#tombstoneLimit = Math.max(this.state.highWatermark(), this.tombstonesRemovedBelow())
     this.#wasIsrFull = isFull
+  }
+
+  /** Call this before a compaction that removes tombstones although a replica is outside the ISR. */
+  mayRemoveTombstonesBelow(end: number): void {
+    this.#tombstoneLimit = Math.max(this.#tombstoneLimit, end)
   }
 
   /** This log has every tombstone and transaction marker from the returned offset on. */
@@ -434,12 +439,15 @@ export class HostedPartition {
     )
     this.#isBusy = true
     let failure: { readonly cause: unknown } | undefined
+    const committed = this.state.highWatermark()
     try {
       try {
         await this.#awaitStartMoves()
         await operation(this.log)
       } finally {
         this.#lowestTruncation = Math.min(this.#lowestTruncation, this.log.endOffset())
+        // Committed records that are fetched again come from a log that may have removed more tombstones.
+        if (this.log.endOffset() < committed) this.mayRemoveTombstonesBelow(committed)
         this.validFutureLogDirectory = undefined
         this.producers.invalidate()
       }

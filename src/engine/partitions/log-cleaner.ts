@@ -4,7 +4,7 @@
  * `core/replica/compaction-plan.ts` decides what is due.
  */
 import { type AgeOf, Ages } from '../../base/ages.ts'
-import { offset } from '../../base/id.ts'
+import { offset, type Offset } from '../../base/id.ts'
 import { hasInternalPrefix } from '../../core/api/internal-topics.ts'
 import {
   dynamicSetting,
@@ -43,6 +43,8 @@ export interface LogCleanerDeps {
   readonly hosted: () => Iterable<HostedPartition>
   /** Whether the log is being moved to another directory. */
   readonly isMoving: (hosted: HostedPartition) => boolean
+  /** The offset below which every replica has the records. Infinity while all replicas are in the ISR. */
+  readonly replicatedOffset: (hosted: HostedPartition) => Promise<number>
   /** Whether a backup needs the log to stay as it is. */
   readonly isPaused?: (hosted: HostedPartition) => boolean
   readonly limitRemoval?: LimitRemoval
@@ -276,6 +278,7 @@ export class LogCleaner {
     const generation = hosted.producers.generation()
     if (!(await hasDiskSpace(directory, hosted.log, config['segment.bytes']))) return false
     const ends = await hosted.committedEnds(signal)
+    const replicated = await this.#deps.replicatedOffset(hosted)
     // If the producer state was invalidated meanwhile, it no longer lists the aborted transactions.
     if (ends === undefined || hosted.producers.generation() !== generation) return false
     const { topicName: topic, partition } = hosted
@@ -287,7 +290,7 @@ export class LogCleaner {
         nowMs: wallMs,
         deleteRetentionMs:
           unconfirmedMs === undefined ? config['delete.retention.ms'] : distantHorizonMs,
-        keepsTombstonesFrom: this.#mustKeepTombstones(hosted) ? offset(0) : hosted.replayedTo?.(),
+        keepsTombstonesFrom: this.#keepsTombstonesFrom(hosted, replicated),
         unreadFrom: this.#waitsForGroups(hosted)
           ? async () => this.#deps.unread.startOf(hosted)
           : undefined,
@@ -320,13 +323,14 @@ export class LogCleaner {
   }
 
   /**
-   * Whether another replica or a future log may be behind. It would miss a tombstone that is removed now, and resurrect
-   * the deleted value when it takes over.
+   * Another replica or a future log that is behind would miss a tombstone that is removed now, and resurrect the deleted
+   * value when it takes over.
    */
-  #mustKeepTombstones(hosted: HostedPartition): boolean {
-    const registration = hosted.state.registration()
-    if (registration === undefined || this.#deps.isMoving(hosted)) return true
-    return registration.isr.length < registration.replicas.length
+  #keepsTombstonesFrom(hosted: HostedPartition, replicated: number): Offset | undefined {
+    if (this.#deps.isMoving(hosted)) return offset(0)
+    if (replicated === Infinity) return hosted.replayedTo?.()
+    hosted.mayRemoveTombstonesBelow(replicated)
+    return offset(Math.min(replicated, hosted.replayedTo?.() ?? Infinity))
   }
 
   /**

@@ -80,7 +80,7 @@ export const metricCatalog = {
   kafka_server_replicamanager_partitioncount: gauge('Replicas on this broker.'),
   kafka_server_replicamanager_leadercount: gauge('Partitions that this broker leads.'),
   kafka_server_replicamanager_underreplicatedpartitions: gauge(
-    'Partitions led by this broker that have a replica outside the ISR, not counting replicas that a reassignment is adding.',
+    'Partitions led by this broker that have a replica outside the ISR, not counting replicas that a reassignment is adding, or healthy demoted ones that are caught up.',
   ),
   kafka_server_replicamanager_underminisrpartitioncount: gauge(
     'Partitions led by this broker whose ISR is smaller than min.insync.replicas. They reject writes with acks=all.',

@@ -173,7 +173,7 @@ function directoryOf(
 
 /** The rows come from the metadata, so a broker that is down still has them, without sizes. */
 function replicasOf(
-  { id }: BrokerDescription,
+  { id, isFenced, demotion }: BrokerDescription,
   topics: readonly VisibleTopic[],
   directories: readonly DescribedLogDir[],
 ): BrokerDetailView['partitions'] {
@@ -196,6 +196,7 @@ function replicasOf(
           isInternal: isInternalTopic(topic),
           isLeader: leader === id,
           isInSync: isr.includes(id),
+          isDemoted: !isFenced && demotion !== undefined,
           path: log?.path ?? null,
           movingTo: logs.get(`${topic} ${partition} true`)?.path ?? null,
           bytes: log?.bytes ?? null,

@@ -29,6 +29,7 @@ import {
   type TopicView,
 } from '../../../core/web/views.ts'
 import { tasksOf } from '../../../engine/client/admin/group-admin.ts'
+import { standbyIds } from '../../doctor/check-demotions.ts'
 import { type StoreDirectory } from '../../doctor/check-object-store.ts'
 import { clusterOf, type VisibleTopic, unwrap } from '../visible-topics.ts'
 import { type ClusterAccess } from '../cluster-access.ts'
@@ -132,17 +133,21 @@ export class VisibleStatus {
 
   topicRow(topic: VisibleTopic): TopicRow {
     const { partitions } = topic
+    const standbys = standbyIds(this.cluster.brokers)
     return {
       ...this.#topicSummary(topic),
       partitions: partitions.length,
       trend: this.#history.trend([seriesName('rate', { topic: topic.name })], this.#status.atMs),
       leaderlessCount: partitions.filter(({ leader }) => leader === undefined).length,
-      outOfSyncCount: partitions.filter(({ isr, replicas }) => isr.length < replicas.length).length,
+      outOfSyncCount: partitions.filter(({ isr, replicas }) =>
+        replicas.some((id) => !isr.includes(id) && !standbys.includes(id)),
+      ).length,
     }
   }
 
   topic(topic: VisibleTopic): TopicView {
     const polled = this.#status.topics.get(topic.id)?.partitions
+    const demoted = this.cluster.brokers.filter((one) => brokerStateOf(one) === 'demoted')
     const partitions = topic.partitions.map((described) => {
       const { partition, leader = null, leaderEpoch, replicas, isr, elr } = described
       const { start = null, end = null, stable = null, bytes = null } = polled?.[partition] ?? {}
@@ -153,6 +158,7 @@ export class VisibleStatus {
         replicas,
         isr,
         elr,
+        demotedReplicas: replicas.filter((id) => demoted.some((one) => one.id === id)),
         addingReplicas: described.addingReplicas ?? [],
         removingReplicas: described.removingReplicas ?? [],
         startOffset: start,

@@ -38,7 +38,7 @@ export const memorySettings = {
   'coordinator.state.max.bytes': int(
     'static',
     512 * mib,
-    'Heap for the groups and committed offsets on a broker, and as much again for transactional IDs, in bytes. A client that has used up its share cannot create more. The default shrinks to an eighth of the heap.',
+    'Heap for the groups, committed offsets and share state on a broker, and as much again for transactional IDs, in bytes. A client that has used up its share cannot create more. The default shrinks to an eighth of the heap.',
     { min: mib },
   ),
 } as const

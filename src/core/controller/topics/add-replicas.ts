@@ -8,6 +8,7 @@
  * 1 for two replicas and 2 for three, and that many are already in sync.
  */
 import { type DirectoryId, type NodeId, partitionIndex } from '../../../base/id.ts'
+import { canCommit, isStandby, severityOf } from '../../api/demotion.ts'
 import { supportsReassignment } from '../../metadata/features.ts'
 import {
   type BrokerRegistration,
@@ -37,7 +38,7 @@ export function decideAddReplicas(
   const directories = new DirectoryPlacement(image)
   const active = brokersToPlaceOn(image).filter(isActive)
   const brokers = active
-    .filter(({ id }) => isStable(id))
+    .filter(({ id, demotion }) => isStable(id) && canCommit(severityOf(demotion?.cause)))
     .toSorted((left, right) => left.id - right.id)
   const topics = [...image.topics.values()]
   const isInternal = (topic: TopicImage): boolean => configuredFactorOf(view, topic) !== undefined
@@ -69,7 +70,9 @@ function grow(
   const records: PartitionChangeRecord[] = []
   for (const [index, partition] of topic.partitions.entries()) {
     const { replicas, isr } = partition
-    if (replicas.length >= replicationFactor || isr.length < replicas.length) continue
+    const isPresent = (id: NodeId): boolean =>
+      isr.includes(id) || isStandby(image.brokers.get(id) ?? {})
+    if (replicas.length >= replicationFactor || !replicas.every(isPresent)) continue
     if (isReassigning(partition)) continue
     const hosts = new Set(replicas.map((id) => hostIdOf(image.brokers.get(id) ?? { id })))
     const isHostAvailable = (broker: BrokerRegistration): boolean =>

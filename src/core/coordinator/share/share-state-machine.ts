@@ -36,6 +36,7 @@ import {
   type StateMachine,
   type RecordCodec,
 } from '../../state-machine/state-machine.ts'
+import { entryBytes } from '../state-budget.ts'
 import { decodeJobRecord, encodeJobRecord, type JobRecord } from './job-records.ts'
 import { JobTable } from './job-table.ts'
 import {
@@ -84,6 +85,7 @@ export class ShareStateMachine implements StateMachine<ShareCoordinatorRecord> {
   /** The number of stored states of each topic, so that a sweep need not visit them. */
   readonly #countsByTopic = new Map<TopicId, number>()
   #replayedCount = 0
+  #bytes = 0
   /** The states that may have locks or permits, so that a periodic check need not visit the others. */
   readonly #leaseCandidates = new Set<StoredRecord>()
   /** The revision shared by all groups that have no state. */
@@ -92,6 +94,11 @@ export class ShareStateMachine implements StateMachine<ShareCoordinatorRecord> {
   /** Changes with every record. */
   get revision(): number {
     return this.#replayedCount
+  }
+
+  /** An estimate of the heap for the delivery states. The job statuses have their own limit. */
+  bytes(): number {
+    return this.#bytes
   }
 
   /** Returns the states for which `hasLeases` holds. The others are not tested again until they are written. */
@@ -128,6 +135,8 @@ export class ShareStateMachine implements StateMachine<ShareCoordinatorRecord> {
     const sizeBefore = states.size
     const before = states.get(partitionKey(key))
     if (before !== undefined) this.#leaseCandidates.delete(before)
+    this.#bytes +=
+      stateBytes(key.groupId, value?.state) - stateBytes(key.groupId, before?.value.state)
     if (value === undefined) states.delete(partitionKey(key))
     else {
       const stored = { ...key, value }
@@ -146,7 +155,11 @@ export class ShareStateMachine implements StateMachine<ShareCoordinatorRecord> {
     }
   }
 
-  decideClaim(request: ClaimShareStateRequest): StateDecision<ClaimShareStateResponse> {
+  /** With `ifNew`, a partition without a state gets that error. */
+  decideClaim(
+    request: ClaimShareStateRequest,
+    ifNew?: ItemError,
+  ): StateDecision<ClaimShareStateResponse> {
     const { groupId, claimId } = request
     if (claimId === '') return reject('INVALID_REQUEST', 'The claim ID is missing.')
     const records: ShareStateRecord[] = []
@@ -159,6 +172,10 @@ export class ShareStateMachine implements StateMachine<ShareCoordinatorRecord> {
       const stored = this.#find(groupId, topicPartition)
       if (stored === undefined ? requested.needsState === true : stored.leaderEpoch > leaderEpoch)
         return { ...topicPartition, error: fenced, state: new Uint8Array(0) }
+      if (stored === undefined && ifNew !== undefined) {
+        const error = { code: ifNew.code, message: ifNew.message }
+        return { ...topicPartition, error, state: new Uint8Array(0) }
+      }
       const { partitionCount, state } =
         stored ?? initialState(requested, firstCountOf(requested.topicId))
       const value = { leaderEpoch, claimId, sequence: 0, partitionCount, state }
@@ -289,6 +306,11 @@ function initialState(
     partitionCount,
     state: encodeShare(initialShare(isAdded ? logStartOffset : startOffset)),
   }
+}
+
+/** 0 without a state. */
+export function stateBytes(groupId: string, state: Uint8Array | undefined): number {
+  return state === undefined ? 0 : entryBytes.shareState + groupId.length + state.length
 }
 
 function tombstoneOf({ groupId, topicId: id, partition }: StoredRecord): ShareStateRecord {

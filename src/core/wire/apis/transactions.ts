@@ -22,6 +22,13 @@ const fencedFrom = 2
 /** The first version in which each transaction bumps the producer epoch. */
 const endTxnRaisesEpochFrom = 5
 
+/** KafkaJS sends at most this version of each of these APIs, and does not retry their coordinator errors. */
+const kafkaJsVersion = 1
+
+function retriesOf(version: number): { readonly followsCoordinator?: true } {
+  return version <= kafkaJsVersion ? { followsCoordinator: true } : {}
+}
+
 /** Only the versions that clients use are served. Later versions are for brokers. */
 export const addPartitionsToTxn = kafkaApi(addPartitionsToTxnApi, {
   needs: ['add-partitions-to-transaction'],
@@ -64,7 +71,7 @@ export const addPartitionsToTxn = kafkaApi(addPartitionsToTxnApi, {
     }))
     return {
       operation: 'add-partitions-to-transaction',
-      request: { transactionalId, producerId, producerEpoch, topics },
+      request: { transactionalId, producerId, producerEpoch, topics, ...retriesOf(version) },
       next: (outcome) => respond(() => producerErrorOf(outcome, version >= fencedFrom)),
     }
   },
@@ -74,7 +81,7 @@ export const addOffsetsToTxn = kafkaApi(addOffsetsToTxnApi, {
   needs: ['add-offsets-to-transaction'],
   plan: (request, { version }) => ({
     operation: 'add-offsets-to-transaction',
-    request,
+    request: { ...request, ...retriesOf(version) },
     next: (outcome) => ({
       response: { errorCode: producerErrorOf(outcome, version >= fencedFrom) },
     }),
@@ -91,6 +98,7 @@ export const endTxn = kafkaApi(endTxnApi, {
         ...identity,
         isCommit,
         raisesEpoch,
+        ...retriesOf(version),
         ...(raisesEpoch && { acceptsEarlierAbort: true }),
       },
       next: (outcome) => ({
@@ -163,6 +171,7 @@ export const txnOffsetCommit = kafkaApi(txnOffsetCommitApi, {
           ...(version < addsGroupBefore && { addsGroup: true }),
         },
         predatesMemberEpochs: true,
+        ...retriesOf(version),
         partitions: requested.entries,
       },
       next: respond,

@@ -26,6 +26,7 @@ import { describeProducers } from './admin/describe-producers.ts'
 import { explain } from './admin/explain.ts'
 import { fetch } from './fetch.ts'
 import { findCoordinator, withAwaitedBrokers } from './find-coordinator.ts'
+import { followCoordinator, type FollowedApi } from './follow-coordinator.ts'
 import { forward } from './forward.ts'
 import { initProducerId } from './init-producer-id.ts'
 import { listOffsets } from './list-offsets.ts'
@@ -86,7 +87,7 @@ const handlers: { readonly [A in BrokerApi]: Handler<A> } = {
   'sync-group': groupHandler('sync-group'),
   heartbeat: groupHandler('heartbeat'),
   'leave-group': groupHandler('leave-group'),
-  'commit-offsets': offsetChangeHandler('commit-offsets'),
+  'commit-offsets': following('commit-offsets', offsetChangeHandler('commit-offsets')),
   'fetch-offsets': fetchOffsets,
   'delete-offsets': groupHandler('delete-offsets'),
   'describe-groups': groupHandler('describe-groups'),
@@ -98,7 +99,7 @@ const handlers: { readonly [A in BrokerApi]: Handler<A> } = {
   'alter-share-offsets': offsetChangeHandler('alter-share-offsets'),
   'share-fetch': async ({ shares }, request, context) => shares.leader.fetch(request, context),
   'claim-share-state': async ({ shares }, request, context) =>
-    shares.coordinator.execute(request, context, (states) => states.decideClaim(request)),
+    shares.coordinator.claim(request, context),
   'save-share-state': async ({ shares }, request, context) =>
     shares.coordinator.save(request, context),
   'reset-share-state': async ({ shares }, request, context) =>
@@ -109,9 +110,15 @@ const handlers: { readonly [A in BrokerApi]: Handler<A> } = {
   'count-records': async ({ recordCounter }, request) => recordCounter.handle(request),
   'read-share-backlogs': async ({ shares }, request, context) =>
     shares.coordinator.readBacklogs(request, context),
-  'add-partitions-to-transaction': transactionHandler('add-partitions-to-transaction'),
-  'add-offsets-to-transaction': transactionHandler('add-offsets-to-transaction'),
-  'end-transaction': transactionHandler('end-transaction'),
+  'add-partitions-to-transaction': following(
+    'add-partitions-to-transaction',
+    transactionHandler('add-partitions-to-transaction'),
+  ),
+  'add-offsets-to-transaction': following(
+    'add-offsets-to-transaction',
+    transactionHandler('add-offsets-to-transaction'),
+  ),
+  'end-transaction': following('end-transaction', transactionHandler('end-transaction')),
   'describe-transactions': transactionHandler('describe-transactions'),
   'list-transactions': async (deps, request, context) =>
     withAwaitedBrokers(
@@ -192,6 +199,15 @@ function offsetChangeHandler<A extends 'commit-offsets' | 'alter-share-offsets'>
 
 function transactionHandler<A extends TransactionApi>(api: A): Handler<A> {
   return ({ transactions }, request, context) => transactions.handle(api, request, context)
+}
+
+function following<A extends FollowedApi>(api: A, handler: Handler<A>): Handler<A> {
+  return (deps, request, context) => {
+    const local = handler(deps, request, context)
+    return request.followsCoordinator === true
+      ? followCoordinator(deps, { api, request }, local, context)
+      : local
+  }
 }
 
 function schemaHandler<A extends RegistryApi>(api: A): Handler<A> {

@@ -13,6 +13,7 @@ import { type Tables } from '../table-wiring.ts'
 import { type MissingTopicLog } from './missing-topic-log.ts'
 import { type PeerMetadata } from '../health/peer-metadata.ts'
 import { type LogCleaner } from '../../partitions/log-cleaner.ts'
+import { type DemotedReplicas } from '../replication/demoted-replicas.ts'
 import { type ErasureManager } from '../erasure-manager.ts'
 
 /** Adds the coordinators, which are built on top of the broker's other components. */
@@ -25,6 +26,7 @@ export interface HandlerDeps extends BrokerDeps {
   readonly tables: Tables
   readonly cleaner: LogCleaner
   readonly erasure: ErasureManager
+  readonly demotedReplicas: DemotedReplicas
   readonly groups: GroupCoordinator
   readonly shares: {
     readonly coordinator: ShareCoordinator

@@ -5,11 +5,13 @@
 import { assert } from '../../../base/assert.ts'
 import { type PartitionIndex, type TopicId, partitionKey } from '../../../base/id.ts'
 import { RecentMap } from '../../../base/recent-map.ts'
-import { type Outcome, reject } from '../../../core/api/error-code.ts'
+import { type Outcome, reject, type Rejection } from '../../../core/api/error-code.ts'
 import { shareStateTopic } from '../../../core/api/internal-topics.ts'
 import { type DescribeJobsRequest, type DescribeJobsResponse } from '../../../core/api/jobs.ts'
-import { type RequestContext } from '../../../core/api/request-context.ts'
+import { anonymous, type RequestContext } from '../../../core/api/request-context.ts'
 import {
+  type ClaimShareStateRequest,
+  type ClaimShareStateResponse,
   type ResetShareStateRequest,
   type ResetShareStateResponse,
   type SaveShareStateRequest,
@@ -21,6 +23,7 @@ import {
 import { type GroupsDocument } from '../../../core/backup/restore-point.ts'
 import { dynamicSetting } from '../../../core/config/effective-config.ts'
 import { coordinatorPartition } from '../../../core/coordinator/coordinator-partition.ts'
+import { type PartitionId } from '../../../core/replica/fetch-session.ts'
 import { backUpJobs } from '../../../core/coordinator/share/job-backup.ts'
 import {
   type JobContext,
@@ -39,8 +42,10 @@ import {
   shareStateCodec,
   type ShareCoordinatorRecord,
   ShareStateMachine,
+  stateBytes,
   type StoredRecord,
 } from '../../../core/coordinator/share/share-state-machine.ts'
+import { type StateBudget } from '../../../core/coordinator/state-budget.ts'
 import { supportsJobLifecycle, supportsJobStatus } from '../../../core/metadata/features.ts'
 import { decided, type Decision } from '../../../core/state-machine/state-machine.ts'
 import { type Metric, metric } from '../../ports/telemetry.ts'
@@ -71,6 +76,7 @@ const evictionLogPauseMs = 60_000
 export class ShareCoordinator {
   readonly #deps: BrokerDeps
   readonly #coordinator: CoordinatorRuntime<ShareStateMachine, ShareCoordinatorRecord>
+  readonly #budget: StateBudget
   /** The IDs of the most recently committed resets. */
   readonly #recentResetIds = new RecentMap<string, true>(resetIdCountMax)
   /** Revisions of different state machine instances are not comparable, so a token identifies its instance. */
@@ -84,7 +90,10 @@ export class ShareCoordinator {
   constructor(
     deps: BrokerDeps,
     coordinator: CoordinatorRuntime<ShareStateMachine, ShareCoordinatorRecord>,
+    budget: StateBudget,
   ) {
+    this.#budget = budget
+    budget.include(() => coordinator.sum((states) => states.bytes()))
     this.#deps = deps
     this.#coordinator = coordinator
   }
@@ -100,6 +109,30 @@ export class ShareCoordinator {
       return reject('NOT_COORDINATOR', `This broker does not know ${shareStateTopic} yet.`)
     const shard = this.#coordinator.shardFor(coordinatorPartition(groupId, topic.partitions.length))
     return shard.ok ? shard.value.execute(decide, context) : shard
+  }
+
+  /** A partition that the group already consumes can always be claimed, whatever the budget says about the others. */
+  async claim(
+    request: ClaimShareStateRequest,
+    context: RequestContext,
+  ): Promise<Outcome<ClaimShareStateResponse>> {
+    return this.execute(request, context, (states) =>
+      states.decideClaim(request, this.#admit(states, request.groupId, request.partitions)),
+    )
+  }
+
+  /** Charges the states that do not exist yet. Brokers send these requests, so the group's ID stands for the client. */
+  #admit(
+    states: ShareStateMachine,
+    groupId: string,
+    partitions: readonly PartitionId[],
+  ): Rejection | undefined {
+    const known = states.statesOf(groupId)
+    const count = partitions.filter((id) => !known.has(partitionKey(id))).length
+    if (count === 0) return undefined
+    const bytes = count * stateBytes(groupId, new Uint8Array(0))
+    const owner = { principal: anonymous, clientId: `share group ${groupId}` }
+    return this.#budget.admit(owner, { bytes, isNew: known.size === 0 })
   }
 
   /** Stores states. For a group with limits it also grants permits, or waits until it could. */
@@ -290,6 +323,9 @@ export class ShareCoordinator {
       const isStale =
         !isDuplicate && !(readVersion === version && clock.nowMs() < Number(expiresAtMs))
       added = isStale ? { isStale } : { token: `${version}@${clock.nowMs() + tokenTtlMs}` }
+      const started = request.partitions.filter(({ startOffset }) => startOffset !== undefined)
+      const rejection = this.#admit(states, request.groupId, isDuplicate || isStale ? [] : started)
+      if (rejection !== undefined) return rejection
       const decision = states.decideReset(
         isDuplicate || isStale ? { groupId: request.groupId, partitions: [] } : request,
       )

@@ -39,3 +39,35 @@ test.each(Object.entries(creations))('%s', async (api, requestOf) => {
     { 'coordinator.state.max.bytes': '1048576' },
   )
 })
+
+test('share state counts toward the budget, and a group keeps the partitions that it has', async () => {
+  await withBrokers(
+    1,
+    async (fixture) => {
+      const topicId = await fixture.topic('t', [1])
+      await fixture.request(1, 'find-coordinator', { type: 'share group', keys: ['a'] })
+      await fixture.sleep(1000)
+      const claim = async (groupId: string): Promise<string> => {
+        const offsets = { startOffset: 0, logStartOffset: 0, partitionCount: 100, leaderEpoch: 0 }
+        const partitions = Array.from({ length: 100 }, (_, partition) => ({
+          topicId,
+          partition,
+          ...offsets,
+        }))
+        const outcome = await fixture.request(1, 'claim-share-state', {
+          groupId,
+          claimId: 'c',
+          partitions,
+        })
+        return outcome.ok ? (outcome.value.partitions[0].error?.message ?? 'ok') : outcome.message
+      }
+      let count = 0
+      while (count < 100 && (await claim(`faulty-${count}`)) === 'ok') count += 1
+      expect(await claim(`faulty-${count}`)).toContain('coordinator.state.max.bytes')
+      expect(count).toBeLessThan(10)
+      expect(await claim('faulty-0')).toBe('ok')
+      expect(await claim('billing')).toBe('ok')
+    },
+    { 'coordinator.state.max.bytes': '1048576' },
+  )
+})

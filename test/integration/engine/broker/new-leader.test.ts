@@ -101,3 +101,41 @@ test('a held request is rejected as soon as another broker turns out to be the c
     expect(fixture.nowMs() - startMs).toBeLessThan(100)
   })
 })
+
+test('a transaction of a client that does not retry completes at any broker, also while its coordinators move', async () => {
+  await withBrokers(3, async (fixture) => {
+    const topicId = await fixture.topic('t', [1, 2, 3])
+    await fixture.request(1, 'find-coordinator', { type: 'group', keys: ['g'] })
+    const lookup = { type: 'transaction', keys: ['tx'] } as const
+    const found = await fixture.request(1, 'find-coordinator', lookup)
+    await fixture.sleep(2000)
+    const nodeId = present(
+      found.ok ? found.value.coordinators[0].nodeId : undefined,
+      'a coordinator',
+    )
+    const init = await fixture.request(nodeId, 'init-producer-id', { transactionalId: 'tx' })
+    const { producerId, producerEpoch } = present(init.ok ? init.value : undefined, 'a producer')
+    const identity = { transactionalId: 'tx', producerId, producerEpoch }
+    const requests = {
+      'add-partitions-to-transaction': { ...identity, topics: [{ topic: 't', partitions: [0] }] },
+      'add-offsets-to-transaction': { ...identity, groupId: 'g' },
+      'commit-offsets': {
+        groupId: 'g',
+        transaction: { ...identity, addsGroup: true },
+        partitions: [{ topicId, partition: 0, offset: 0, metadata: '' }],
+      },
+      'end-transaction': { ...identity, isCommit: true, raisesEpoch: false },
+    }
+    for (const brokerId of [1, 2, 3]) {
+      await fixture.request(1, 'demote-broker', { brokerId, isDemoted: true })
+      for (const endAtMs = fixture.nowMs() + 2000; fixture.nowMs() < endAtMs;) {
+        for (const [api, request] of Object.entries(requests))
+          expect(
+            await fixture.request(brokerId, api, { ...request, followsCoordinator: true }),
+          ).toMatchObject({ ok: true })
+        await fixture.sleep(50)
+      }
+      await fixture.request(1, 'demote-broker', { brokerId, isDemoted: false })
+    }
+  })
+})

@@ -158,3 +158,19 @@ test.each([
   const found = checkCluster({ ...healthy, health: new Map([[1, { duties: [], certificate }]]) })
   expect(found.find(({ check }) => check === 'certificates')).toMatchObject({ isOk })
 })
+
+test.each([
+  ['operator', [], true, /^Broker 3 is demoted, so it replicates outside the ISR/],
+  ['slow-disk', [], false, /remove the cause for which broker 3 is demoted\.$/],
+  ['operator', [3], false, /check whether broker 3 is down/],
+])('the replicas of a broker demoted as %s, with %j down', (cause, fenced, isOk, message) => {
+  const demoted = brokers(...fenced).map((one) =>
+    one.id === 3 ? { ...one, demotion: { cause, detail: '' } } : one,
+  )
+  const topics = [{ name: 'orders', partitions: [partition(0, { isr: all.slice(0, 2) })] }]
+  const found = checkCluster(cluster([], { metadata: { brokers: demoted, topics } }))
+  expect(found.find(({ check }) => check === 'replicas')).toMatchObject({
+    isOk,
+    message: expect.stringMatching(message) as unknown,
+  })
+})

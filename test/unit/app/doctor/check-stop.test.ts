@@ -87,3 +87,23 @@ test('each reason not to stop names the node that is missing', () => {
   expect(firstFailure(stateWith([1, 2]))).toContain('wait until broker 3 is in sync')
   expect(firstFailure(stateWith([1, 2, 3], { lagMs: 60_000 }))).toContain('Controller 2 is down')
 })
+
+const demoted = (cause: string) =>
+  all.map((id) => ({ id, ...(id === 3 && { demotion: { cause, detail: '' } }) }))
+
+test.each<[string, StopInfo, string]>([
+  [
+    'is caught up',
+    { ...stateWith([1, 2]), brokers: demoted('operator'), standbys: new Map([['orders-0', [3]]]) },
+    'safe',
+  ],
+  ['lags', { ...stateWith([1, 2]), brokers: demoted('operator') }, 'sluice broker reinstate 3'],
+  [
+    'is in the ISR with a hung disk',
+    { ...stateWith([1, 2, 3]), brokers: demoted('hung-disk') },
+    'Broker 3 is demoted (hung-disk)',
+  ],
+])('a demoted broker that %s', (_, state, advice) => {
+  const failure = checkStop(1, state).find(({ isOk }) => !isOk)?.message
+  expect(failure ?? 'safe').toContain(advice)
+})

@@ -97,3 +97,19 @@ test('a topic stops growing once an operator has lowered its replication factor'
   harness.startBrokers(3)
   expect(growAll(harness, 'orders')).toBe(1)
 })
+
+test('a partition grows although a demoted broker is outside its ISR', () => {
+  const harness = new ControllerHarness({ 'offsets.topic.replication.factor': 4 })
+  harness.startBrokers(1, 2, 3)
+  harness.create(offsets, { assignments: [[1, 2, 3]] })
+  harness.alterIsr(offsets, 0, { isr: [1, 2] })
+  harness.startBrokers(4)
+  expect(harness.addReplicas()).toMatchObject({ value: { addedCount: 0 } })
+  harness.perform({ ok: true, records: [demotionOf(3)], reply: () => undefined })
+  expect(harness.addReplicas()).toMatchObject({ value: { addedCount: 1 } })
+})
+
+function demotionOf(brokerId: number) {
+  const demotion = { cause: 'operator', detail: '' }
+  return { type: 'broker-demotion', brokerId, demotion, count: 0, atMs: 0 }
+}

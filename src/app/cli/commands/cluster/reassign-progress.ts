@@ -1,6 +1,7 @@
 /** Computes the progress of ongoing partition reassignments for `sluice reassign status`. */
 import { type MetadataResponse } from '../../../../core/api/metadata.ts'
 import { originalReplicas, targetReplicas } from '../../../../core/metadata/image/reassignment.ts'
+import { standbyIds } from '../../../doctor/check-demotions.ts'
 import { type Client } from '../../../sdk/client.ts'
 import { isUnreachable } from '../../../operations/failure.ts'
 import { throttlesOf } from './reassign-throttle.ts'
@@ -53,12 +54,15 @@ export async function reassignmentProgress(
     }),
   )
   const rates = new Map((await throttles).map((one) => [one.broker, one]))
+  const standbys = standbyIds(cluster.brokers)
   return moving.map((move) => {
     const { topic, partition, addingReplicas, removingReplicas } = move
     const { leader, isr = [] } = stateOf(cluster, topic, partition) ?? {}
     const leaderBytes = bytesOf.get(`${topic}-${partition}@${leader ?? ''}`)
     const awaited = targetReplicas(move).filter(
-      (id) => addingReplicas.includes(id) || (removingReplicas.length > 0 && !isr.includes(id)),
+      (id) =>
+        addingReplicas.includes(id) ||
+        (removingReplicas.length > 0 && !isr.includes(id) && !standbys.includes(id)),
     )
     const awaitedReplicas = awaited.map((broker) => {
       const bytes = bytesOf.get(`${topic}-${partition}@${broker}`)
