@@ -1,9 +1,10 @@
-# Three nodes, each both broker and controller, on three hosts, without TLS or authentication.
+# Three nodes, each both broker and controller, on three hosts, with SASL and without TLS.
+# The first pod generates the password of the user admin, in the Secret sluice-admin.
 #
 #   kubectl apply -f cluster/kubernetes/sluice.yaml
 #   kubectl exec sluice-0 -- node scripts/entry/sluice.js topic list
 #
-# Before the first start, set your image (twice) and your storage class in a copy: see docs/operations/docker-kubernetes.md.
+# Before the first start, set your image (three times) and your storage class in a copy: see docs/operations/docker-kubernetes.md.
 #
 # Generated from the default values of cluster/helm/sluice. After a change to the chart, run:
 #   INTEROP=all npm test -- test/interop/helm-chart --update
@@ -41,6 +42,19 @@ metadata:
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/name: sluice
 ---
+# Source: sluice/templates/secret.yaml
+# The first pod writes the user name and a random password here.
+apiVersion: v1
+kind: Secret
+metadata:
+  name: sluice-admin
+  labels:
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/name: sluice
+  annotations:
+    helm.sh/resource-policy: keep
+
+---
 # Source: sluice/templates/config.yaml
 apiVersion: v1
 kind: ConfigMap
@@ -51,7 +65,7 @@ metadata:
     app.kubernetes.io/name: sluice
 data:
   node.yaml: "{}"
-  release.json: "{\"controllerCount\":3,\"external\":null,\"hasDedicatedControllers\":false,\"listeners\":[],\"name\":\"sluice\",\"protocol\":\"PLAINTEXT\",\"rackLabel\":\"\",\"securingRound\":0,\"superUsers\":[],\"volumeCount\":1}"
+  release.json: "{\"controllerCount\":3,\"external\":null,\"hasDedicatedControllers\":false,\"listeners\":[],\"name\":\"sluice\",\"protocol\":\"SASL_PLAINTEXT\",\"rackLabel\":\"\",\"securingRound\":0,\"securityExceptions\":[],\"superUsers\":[],\"volumeCount\":1}"
   start.mjs: |
     // The command of every pod. It prepares the node and then runs `sluice start` in this process, which receives SIGTERM.
     import { readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -170,6 +184,7 @@ data:
         listeners: own.map(({ name, port }) => `${name}://${env.LISTEN_ADDRESS}:${port}`),
         'advertised.listeners': own.map(({ name, address }) => `${name}://${address}`),
         'listener.security.protocol.map': Object.entries(protocols).map((entry) => entry.join(':')),
+        'security.exceptions': exceptionsOf(release),
         'controller.listener.names': controller,
         ...(isBroker && { 'inter.broker.listener.name': client[0] }),
         'http.listener': `${env.LISTEN_ADDRESS}:7080`,
@@ -196,6 +211,14 @@ data:
           String(value),
         ]),
       )
+    }
+
+    /** Never empty, because an upgraded node requires a choice, which the chart has already asked for. */
+    function exceptionsOf({ protocol, listeners, securityExceptions }) {
+      const isOpen =
+        !protocol.startsWith('SASL_') || listeners.some((one) => one.authentication === 'none')
+      const all = [...(isOpen ? ['anonymous-clients'] : []), ...securityExceptions]
+      return all.length > 0 ? all : ['none']
     }
 
     /** Whether the plain listeners are still open beside the secured ones. */
@@ -442,6 +465,28 @@ data:
       const ofType = (wanted) => addresses.find(({ type }) => type === wanted)?.address
       return ofType('ExternalIP') ?? ofType('InternalIP')
     }
+  credentials.mjs: |
+    // Fills the Secret NAME-admin with a random password, unless another pod has. It runs before the node's container, whose
+    // variables come from that Secret. The templates thus contain no random value, and the plain manifest no password.
+    import { randomBytes } from 'node:crypto'
+    import { kubernetes, namespacePath, retry } from './clients.mjs'
+
+    const { env } = process
+    const path = `${namespacePath}/secrets/${env.SECRET}`
+
+    async function generate() {
+      const { metadata, data = {} } = await kubernetes(path)
+      if (data.password !== undefined) return
+      // With the version, the change fails if another pod has been faster.
+      await kubernetes(path, {
+        metadata: { resourceVersion: metadata.resourceVersion },
+        stringData: { username: 'admin', password: randomBytes(24).toString('hex') },
+      })
+    }
+
+    process.on('SIGTERM', () => process.exit(1))
+    // A restart does not depend on the API server.
+    if (env.SLUICE_PASSWORD === undefined) await retry('the password', generate)
   clients.mjs: |
     // Access to the Kubernetes API, as the pod's service account, and to the Sluice cluster, through the sluice command.
     import { execFile } from 'node:child_process'
@@ -537,7 +582,7 @@ metadata:
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/name: sluice
 data:
-  release.json: "{\"controllerCount\":3,\"external\":null,\"hasDedicatedControllers\":false,\"listeners\":[],\"name\":\"sluice\",\"protocol\":\"PLAINTEXT\",\"rackLabel\":\"\",\"securingRound\":0,\"superUsers\":[],\"volumeCount\":1}"
+  release.json: "{\"controllerCount\":3,\"external\":null,\"hasDedicatedControllers\":false,\"listeners\":[],\"name\":\"sluice\",\"protocol\":\"SASL_PLAINTEXT\",\"rackLabel\":\"\",\"securingRound\":0,\"securityExceptions\":[],\"superUsers\":[],\"volumeCount\":1}"
   rollout.mjs: |
     // Replaces the pods of the nodes after their template has changed. Kubernetes' own rolling update stops a healthy pod
     // while another is down, and never gets past a pod that cannot become ready on its own.
@@ -605,6 +650,13 @@ data:
       if (outdated.length === 0 && down.length === 0)
         return { status: 'All pods are up to date and ready.', isDone: true }
 
+      // `kubectl apply` has no upgrade check. The first pod with SASL could not join, and would cost the cluster its redundancy.
+      if (sets.some(requiresSasl) && outdated.some(({ isReady, hasSasl }) => isReady && !hasSasl))
+        return {
+          status:
+            'The running pods have no authentication, and the new template turns it on. To keep the cluster open, render the chart with allowAnonymous=true. To close it now, with downtime, delete all pods at once.',
+        }
+
       // An old pod that is down can still come back, but perhaps not with a template that fails elsewhere.
       const failing = down.find(({ isOutdated, isFailing }) => !isOutdated && isFailing)
       if (failing !== undefined)
@@ -638,11 +690,26 @@ data:
           uid: pod.metadata.uid,
           isOutdated: pod.metadata.labels['controller-revision-hash'] !== status.updateRevision,
           isReady: ready?.status === 'True',
+          hasSasl: hasUser(pod.spec),
           forMs: nowMs - Date.parse(ready?.lastTransitionTime ?? pod.metadata.creationTimestamp),
           isRunning: node?.state.running !== undefined,
           isFailing: node?.restartCount > 0 || /Err|BackOff|Invalid/.test(node?.state.waiting?.reason),
         }
       })
+    }
+
+    /** In a securing round, which has the port `secure`, pods with and without SASL reach each other. */
+    function requiresSasl({ spec }) {
+      const ports = nodeContainerOf(spec.template.spec).ports.map(({ name }) => name)
+      return hasUser(spec.template.spec) && ports.includes('clients') && !ports.includes('secure')
+    }
+
+    function hasUser(spec) {
+      return nodeContainerOf(spec)?.env?.some(({ name }) => name === 'SLUICE_USER') === true
+    }
+
+    function nodeContainerOf({ containers }) {
+      return containers.find(({ name }) => name === 'sluice')
     }
 
     function namesOf(nodes) {
@@ -733,6 +800,10 @@ rules:
   - apiGroups: ['']
     resources: [configmaps]
     resourceNames: [sluice-identity]
+    verbs: [get, patch]
+  - apiGroups: ['']
+    resources: [secrets]
+    resourceNames: [sluice-admin]
     verbs: [get, patch]
 ---
 # Source: sluice/templates/rollout.yaml
@@ -859,7 +930,7 @@ spec:
         app.kubernetes.io/instance: sluice
         app.kubernetes.io/name: sluice
       annotations:
-        checksum/nodes: a46522a22796053c1b53bba64029f3fdbab20ae197ee7b737e9f27ecb2eb7610
+        checksum/nodes: bc52570ecdf3dd54d73bb5bd45cedd966493a7db050be99218161d91629296c1
     spec:
       serviceAccountName: sluice-rollout
       enableServiceLinks: false
@@ -935,7 +1006,7 @@ spec:
         app.kubernetes.io/instance: sluice
         app.kubernetes.io/name: sluice
       annotations:
-        checksum/config: d0210c5ce315a11e2e9e7e9ec4500a2c29bd8ba783ffa24bf0ae633de37b96cc
+        checksum/config: 67216d14cee13620eae67e55d2c9a355c2b5518b8aba43ccb195dcfa9943a829
         kubectl.kubernetes.io/default-container: sluice
         prometheus.io/port: "7080"
         prometheus.io/scrape: "true"
@@ -958,6 +1029,40 @@ spec:
                 matchLabels:
                   app: sluice
               topologyKey: kubernetes.io/hostname
+      initContainers:
+        - name: credentials
+          image: "sluice"
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+              - ALL
+            readOnlyRootFilesystem: true
+          command: [node, /etc/sluice/chart/credentials.mjs]
+          env:
+            - name: NAMESPACE
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.namespace
+            - name: SERVICE_ACCOUNT_DIR
+              value: /var/run/secrets/kubernetes.io/serviceaccount
+            - name: SECRET
+              value: sluice-admin
+            - name: SLUICE_PASSWORD
+              valueFrom:
+                secretKeyRef:
+                  name: sluice-admin
+                  key: password
+                  optional: true
+          resources:
+            limits:
+              memory: 4Gi
+            requests:
+              cpu: "1"
+              memory: 2Gi
+          volumeMounts:
+            - name: chart
+              mountPath: /etc/sluice/chart
       containers:
         - name: sluice
           image: "sluice"
@@ -989,6 +1094,16 @@ spec:
               value: /var/run/secrets/kubernetes.io/serviceaccount
             - name: SLUICE_BOOTSTRAP
               value: sluice.$(NAMESPACE).svc:7092
+            - name: SLUICE_PASSWORD
+              valueFrom:
+                secretKeyRef:
+                  name: "sluice-admin"
+                  key: password
+            - name: SLUICE_USER
+              valueFrom:
+                secretKeyRef:
+                  name: "sluice-admin"
+                  key: username
             - name: LISTEN_ADDRESS
               value: "0.0.0.0"
             - name: DATA_DIR

@@ -12,7 +12,12 @@ import { isInstalled, outputOf } from './external-programs.ts'
 import { areAvailable, programPath } from './kubernetes/programs.ts'
 
 const chart = 'cluster/helm/sluice'
-const monitored = { podMonitor: { enabled: true }, prometheusRule: { enabled: true } }
+const monitored = {
+  podMonitor: { enabled: true },
+  prometheusRule: { enabled: true },
+  securityExceptions: ['public-metrics'],
+}
+const open = { allowAnonymous: true }
 const external = { enabled: true, allowAnonymous: true }
 const secret = { enabled: true, secretName: 'secret' }
 const apps = { name: 'apps', port: 7100 }
@@ -66,8 +71,15 @@ describe.runIf(areAvailable('helm'))('the Helm chart (with helm or micromamba)',
     [{ brokers: { replicas: 1 } }, 'controllers.replicas (3) exceeds brokers.replicas (1)'],
     [{ fullnameOverride: 'a'.repeat(42) }, 'at most 41'],
     [{ tls: { enabled: true } }, 'tls.secretName'],
-    [{ sasl: { secretName: 'admin' } }, 'sasl.enabled'],
-    [{ external: { enabled: true } }, 'Enable SASL'],
+    [{ sasl: { enabled: false } }, 'set allowAnonymous=true'],
+    [{ ...open, sasl: { secretName: 'admin' } }, 'allowAnonymous turns SASL off'],
+    [{ podMonitor: { enabled: true } }, 'Set podMonitor.secretName'],
+    [{ podMonitor: { enabled: true, secretName: 'scrape' } }, 'its password without TLS'],
+    [{ listeners: [{ ...apps, mechanisms: ['PLAIN'] }] }, 'add plaintext-credentials'],
+    [{ config: { 'sasl.enabled.mechanisms': 'PLAIN' } }, 'add plaintext-credentials'],
+    [{ config: { 'security.exceptions': 'no-acls' } }, 'The chart sets security.exceptions'],
+    [{ tls: secret, config: { 'sasl.enabled.mechanisms': 'OAUTHBEARER' } }, 'expected.audience'],
+    [{ ...open, external: { enabled: true } }, 'Enable SASL'],
     [{ external: { ...external, host: 'example.com' } }, 'must contain {id}'],
     [{ external, brokers: { processes: 2 } }, 'brokers.processes=1'],
     [{ ...monitored, networkPolicy: { enabled: true } }, 'would block Prometheus'],
@@ -78,20 +90,20 @@ describe.runIf(areAvailable('helm'))('the Helm chart (with helm or micromamba)',
     [{ listeners: [{ name: 'client', port: 7100 }] }, 'name client is taken'],
     [{ listeners: [{ name: 'apps', port: 7093 }] }, 'belongs to the chart'],
     [{ listeners: [{ name: 'apps', port: 7100, tls: true }] }, 'needs TLS'],
-    [{ listeners: [{ name: 'apps', port: 7100, authentication: 'sasl' }] }, 'Set sasl.enabled'],
+    [{ ...open, listeners: [{ ...apps, authentication: 'sasl' }] }, 'Remove allowAnonymous'],
     [{ sasl: secret, external: { enabled: true, authentication: 'certificate' } }, 'needs TLS'],
     [{ sasl: secret, external: { enabled: true, authentication: 'none' } }, 'allowAnonymous'],
-    [{ listeners: [{ ...apps, mechanisms: ['PLAIN'] }] }, 'does not use SASL'],
+    [{ ...open, listeners: [{ ...apps, mechanisms: ['PLAIN'] }] }, 'does not use SASL'],
     [{ sasl: secret, listeners: [{ ...apps, mechanisms: ['GSSAPI'] }] }, 'mechanisms'],
     [
-      { sasl: secret, external: { enabled: true, mechanisms: ['OAUTHBEARER'] } },
+      { tls: secret, external: { enabled: true, mechanisms: ['OAUTHBEARER'] } },
       'jwks.endpoint.url',
     ],
     [
       { sasl: secret, securingRound: 1, listeners: [{ ...apps, mechanisms: ['PLAIN'] }] },
       'until securingRound 3',
     ],
-    [{ securingRound: 1 }, 'needs tls.enabled or sasl.enabled'],
+    [{ ...open, securingRound: 1 }, 'has nothing to turn on'],
     [{ securingRound: 1, tls: secret, controllers: { replicas: 1 } }, 'three controllers'],
     [{ config: { 'advertised.listeners': 'CLIENT://a:1' } }, 'The chart sets advertised.listeners'],
     [{ config: { 'log.retention.hourz': 5 } }, 'log.retention.hourz is not a setting'],
@@ -102,6 +114,18 @@ describe.runIf(areAvailable('helm'))('the Helm chart (with helm or micromamba)',
     [{ config: { 'backup.topics': ['a', 'b'] }, objectStore }, 'must be a regular expression'],
   ])('rejects %j', async (values, message) => {
     await expect(render(values, '')).rejects.toThrow(message)
+  })
+
+  test('Prometheus authenticates over TLS, with a name that the certificate has', async () => {
+    const podMonitor = { enabled: true, secretName: 'scrape' }
+    const [monitor] = await render({ podMonitor, tls: secret }, 'PodMonitor')
+    expect(monitor?.spec?.['podMetricsEndpoints']).toMatchObject([
+      {
+        scheme: 'https',
+        basicAuth: { password: { name: 'scrape', key: 'password' } },
+        tlsConfig: { serverName: 'sluice.shop.svc', ca: { secret: { name: 'secret' } } },
+      },
+    ])
   })
 
   test('a warehouse gets the credentials of objectStore without tiered storage', async () => {
@@ -138,11 +162,11 @@ describe.runIf(areAvailable('helm'))('the Helm chart (with helm or micromamba)',
       'auto.create.topics.enable': true,
     }
     for (const config of [...roundsOf(rows, 'valid'), ofKafka])
-      await render({ config, objectStore }, '')
+      await render({ ...open, config, objectStore }, '')
     const { settings: defaults } = parseSettings([]) as { readonly settings: never }
     const unused = rows.filter(({ key }) => missingFeatureOf(key, defaults) !== undefined)
     expect(unused.length).toBeGreaterThan(0)
-    for (const config of roundsOf(unused, 'invalid')) await render({ config }, '')
+    for (const config of roundsOf(unused, 'invalid')) await render({ ...open, config }, '')
     const used = rows.filter((row) => !unused.includes(row))
     for (const config of [used, unused].flatMap((some) => roundsOf(some, 'invalid'))) {
       const values = { objectStore, tls: secret, sasl: secret }

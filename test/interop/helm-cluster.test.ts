@@ -1,10 +1,12 @@
 /** Installs the Helm chart on a real API server, and runs real nodes from the resources that it stores. */
-import { readFileSync, rmSync } from 'node:fs'
+import { mkdtempDisposableSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { Client } from '../../src/app/sdk/index.ts'
 import { freePort } from '../processes/free-port.ts'
 import { hasS3Server, s3Credentials, startS3Server } from '../processes/s3-server.ts'
+import { lastRelease } from '../rolling/releases.ts'
 import { outputOf } from './external-programs.ts'
 import { ApiServer } from './kubernetes/api-server.ts'
 import { Namespace } from './kubernetes/namespace.ts'
@@ -97,6 +99,61 @@ describe.runIf(isEnabled)('the Helm chart (INTEROP=all, with Kubernetes or micro
   }, 900_000)
 
   afterAll(async () => api.close())
+
+  test('by default the pods generate one password, which clients need and an upgrade keeps', async () => {
+    await using space = new Namespace(api, 'default-values')
+    await space.create()
+    await space.upgrade({})
+    await startPods(space, ...three)
+    await space.exec('sluice-1', 'topic create orders')
+    const generated = async (): Promise<string> => {
+      const path = space.path('secrets/sluice-admin')
+      return atob((await api.call<{ data: { password: string } }>('GET', path)).data.password)
+    }
+    const sasl = { username: 'admin', password: await generated() }
+    expect(sasl.password).toMatch(/^[\da-f]{48}$/)
+    const bootstrap = `${space.addressOf('sluice-0')}:7092`
+    await using anonymous = new Client({ bootstrap })
+    await expect(anonymous.admin.listTopics()).rejects.toThrow(/authenticat/i)
+    await using admin = new Client({ bootstrap, sasl })
+    expect(JSON.stringify(await admin.admin.listTopics())).toContain('orders')
+
+    await space.upgrade({ config: { 'num.partitions': 2 } })
+    await space.stop('sluice-2')
+    await space.start('sluice-2', { KUBERNETES_SERVICE_PORT: String(await freePort()) })
+    await space.ready('sluice-2')
+    await space.helm(['uninstall', 'sluice'])
+    await space.upgrade({})
+    expect(await generated()).toBe(sasl.password)
+  })
+
+  test('an upgrade from the last chart names the one value that locks nobody out', async () => {
+    using dir = mkdtempDisposableSync(join(tmpdir(), 'sluice-chart-'))
+    const extract = `git archive ${lastRelease.name} cluster/helm | tar -x -C ${dir.path}`
+    await outputOf('sh', ['-c', extract])
+    const released = join(dir.path, 'cluster/helm/sluice')
+    const sasl = { enabled: true, secretName: 'admin' }
+    const cases = [
+      ['open', {}, 'set allowAnonymous=true', { allowAnonymous: true }],
+      ['securing', {}, 'securingRound secures it', { securingRound: 1 }],
+      ['sasl', { sasl }, 'securityExceptions={public-metrics}', { securityExceptions: ['none'] }],
+    ] as const
+    for (const [name, values, message, choice] of cases) {
+      await using space = new Namespace(api, `was-${name}`)
+      await space.create()
+      await createSecrets(space)
+      await space.upgrade(values, released)
+      const before = await space.templateOf('sluice')
+      await expect(space.upgrade({ ...values, upgradeCheck: { enabled: false } })).rejects.toThrow(
+        message,
+      )
+      const reuse = ['upgrade', 'sluice', 'cluster/helm/sluice', '--reuse-values']
+      await expect(space.helm(reuse)).rejects.toThrow(/allowAnonymous=true|public-metrics/)
+      expect(await space.templateOf('sluice')).toEqual(before)
+      await space.upgrade({ ...values, ...choice })
+      if (name === 'open') await expect(space.upgrade({})).rejects.toThrow(message)
+    }
+  })
 
   test('with TLS, SASL, racks and load balancers, brokers scale up and down and survive a lost volume and an API outage', async () => {
     await using space = new Namespace(api, 'secure')
@@ -205,6 +262,7 @@ describe.runIf(isEnabled)('the Helm chart (INTEROP=all, with Kubernetes or micro
     await createSecrets(space)
     const values = (replicas: number) => ({
       tls: { enabled: true, secretName: 'tls' },
+      allowAnonymous: true,
       brokers: { replicas: 2 },
       controllers: { replicas },
     })
@@ -256,7 +314,7 @@ describe.runIf(isEnabled)('the Helm chart (INTEROP=all, with Kubernetes or micro
     },
   )
 
-  test('the plain manifest updates a cluster that the manifest of release 0.2 created', async () => {
+  test('a manifest with allowAnonymous updates a cluster that the manifest of release 0.2 created', async () => {
     await using space = new Namespace(api, 'plain')
     await space.create()
     const path = 'cluster/kubernetes/sluice.yaml'
@@ -276,7 +334,13 @@ describe.runIf(isEnabled)('the Helm chart (INTEROP=all, with Kubernetes or micro
     await space.exec('sluice-0', 'topic create orders')
     const { clusterId } = await space.exec<Quorum>('sluice-0', 'quorum status')
 
-    await api.run('kubectl', apply, readFileSync(path, 'utf8').replace('"0.0.0.0"', '$(POD_IP)'))
+    const template = ['template', 'sluice', 'cluster/helm/sluice', '--no-hooks', '--values=-']
+    const values = JSON.stringify({ allowAnonymous: true, listenAddress: '$(POD_IP)' })
+    await api.run(
+      'kubectl',
+      apply,
+      await api.run('helm', [...template, '--namespace=plain'], values),
+    )
     await restart(space, ...three.toReversed())
     await expectVoters(space, [0, 1, 2])
     expect(JSON.stringify(await space.exec('sluice-0', 'topic list'))).toContain('orders')
@@ -318,6 +382,7 @@ describe.runIf(isEnabled)('the Helm chart (INTEROP=all, with Kubernetes or micro
         loadBalancerSourceRanges: ['192.0.2.0/24'],
       },
       networkPolicy: { enabled: true, monitoring: [{ namespaceSelector: {} }] },
+      securityExceptions: ['public-metrics'],
       podMonitor: monitoring,
       prometheusRule: monitoring,
       podLabels: { team: '123' },

@@ -74,15 +74,21 @@ tls:
     configMapName: ''
     key: ca.crt
 
+# Turns off SASL and ACLs, which gives every client that reaches a pod full access.
+allowAnonymous: false
+
 # ACLs, SASL/SCRAM between the nodes, and the default for every client listener. For a running cluster, see securingRound.
 sasl:
-  enabled: false
   # A Secret with the keys username and password. Nodes authenticate to each other as this super user.
+  # Default: the Secret NAME-admin, with a password that the first pod generates.
   secretName: ''
   # Additional super users, such as User:operator.
   superUsers: []
 
-# Turns on tls and sasl in a running cluster without downtime: upgrade with 1, 2 and 3 in turn, and keep 3.
+# The setting security.exceptions, such as [public-metrics] or [plaintext-credentials].
+securityExceptions: []
+
+# Turns on TLS and SASL in a running cluster without downtime: upgrade with 1, 2 and 3 in turn, and keep 3.
 securingRound: 0
 
 # Additional listeners for clients inside Kubernetes. Only name and port are required.
@@ -92,7 +98,7 @@ securingRound: 0
 #     tls: true
 #     # A Secret with the keys tls.crt and tls.key. Default: tls.secretName.
 #     secretName: apps-tls
-#     # sasl, certificate or none. Default: sasl if sasl.enabled is set.
+#     # sasl, certificate or none. Default: sasl, unless allowAnonymous is set.
 #     authentication: sasl
 #     # SCRAM-SHA-256, SCRAM-SHA-512, PLAIN or OAUTHBEARER. Default: sasl.enabled.mechanisms in config.
 #     mechanisms: [PLAIN]
@@ -169,6 +175,8 @@ networkPolicy:
 podMonitor:
   enabled: false
   interval: 30s
+  # A Secret with the keys username and password, of a user that may describe the cluster.
+  secretName: ''
   labels: {}
 prometheusRule:
   enabled: false

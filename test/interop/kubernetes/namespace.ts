@@ -15,6 +15,7 @@ import { type ApiServer } from './api-server.ts'
 interface KeyReference {
   readonly name: string
   readonly key: string
+  readonly optional?: boolean
 }
 
 interface Variable {
@@ -38,6 +39,7 @@ interface PodTemplate {
   readonly metadata: object
   readonly spec: {
     readonly serviceAccountName?: string
+    readonly initContainers?: readonly Container[]
     readonly containers: readonly [Container]
     readonly volumes?: readonly {
       readonly name: string
@@ -98,9 +100,9 @@ export class Namespace {
   }
 
   /** Installs or upgrades the release `sluice`. Rejects with the log of the upgrade check if that fails. */
-  async upgrade(values: object): Promise<void> {
+  async upgrade(values: object, chart = 'cluster/helm/sluice'): Promise<void> {
     const all = JSON.stringify({ listenAddress: '$(POD_IP)', ...values })
-    await this.helm(['upgrade', '--install', 'sluice', 'cluster/helm/sluice', '--values=-'], all)
+    await this.helm(['upgrade', '--install', 'sluice', chart, '--values=-'], all)
   }
 
   async helm(args: readonly string[], input = ''): Promise<void> {
@@ -151,6 +153,11 @@ export class Namespace {
     }
     writeFileSync(join(this.#dir, 'hosts.next'), JSON.stringify(this.#hosts))
     renameSync(join(this.#dir, 'hosts.next'), join(this.#dir, 'hosts'))
+    for (const container of template.spec.initContainers ?? []) {
+      const spec = { ...template.spec, containers: [container] as const }
+      const { status, output } = await this.#run(pod, { ...template, spec }, overrides ?? {})
+      if ((await status) !== 0) throw new Error(`An init container of ${pod} failed: ${output.all}`)
+    }
     this.#pods.set(pod, await this.#run(pod, template, overrides ?? {}))
   }
 
@@ -209,9 +216,11 @@ export class Namespace {
     const expand = (text: string): string =>
       (mounts.some((mount) => text.startsWith(mount)) ? root : '') +
       text.replaceAll(/\$\((\w+)\)/g, (whole, name: string) => env[name] ?? whole)
-    for (const { name, value, valueFrom } of variables)
-      env[name] =
+    for (const { name, value, valueFrom } of variables) {
+      const text =
         valueFrom === undefined ? expand(value ?? '') : await this.#valueOf(pod, valueFrom)
+      if (text !== undefined) env[name] = text
+    }
     for (const [name, value] of Object.entries(overrides)) env[name] = expand(value)
     return launch([...command, ...args].map(expand), env)
   }
@@ -229,7 +238,10 @@ export class Namespace {
     }
   }
 
-  async #valueOf(pod: string, source: NonNullable<Variable['valueFrom']>): Promise<string> {
+  async #valueOf(
+    pod: string,
+    source: NonNullable<Variable['valueFrom']>,
+  ): Promise<string | undefined> {
     const fields: Record<string, string> = {
       'metadata.name': pod,
       'metadata.namespace': this.name,
@@ -239,6 +251,11 @@ export class Namespace {
     }
     const reference = source.secretKeyRef ?? source.configMapKeyRef
     const kind = source.secretKeyRef === undefined ? 'configmaps' : 'secrets'
+    if (reference?.optional === true)
+      return this.#data(kind, reference.name).then(
+        (data) => data[reference.key],
+        () => undefined,
+      )
     const values = reference === undefined ? fields : await this.#data(kind, reference.name)
     const value = values[reference?.key ?? source.fieldRef?.fieldPath ?? '']
     if (value === undefined) throw new Error(`no value for ${JSON.stringify(source)}`)
@@ -247,7 +264,7 @@ export class Namespace {
 
   async #data(kind: 'configmaps' | 'secrets', name: string): Promise<Record<string, string>> {
     const path = this.path(`${kind}/${name}`)
-    const { data } = await this.#api.call<{ data: Record<string, string> }>('GET', path)
+    const { data = {} } = await this.#api.call<{ data?: Record<string, string> }>('GET', path)
     if (kind === 'configmaps') return data
     return Object.fromEntries(
       Object.entries(data).map(([key, value]) => [key, Buffer.from(value, 'base64').toString()]),

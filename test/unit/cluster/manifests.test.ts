@@ -11,6 +11,9 @@ import { expect, test } from 'vitest'
 import { parse, parseAllDocuments } from 'yaml'
 import { addCommand } from '../../../src/app/cli/commands/node/start.ts'
 import { advertisedListenerWarnings } from '../../../src/app/config/advertised-listeners.ts'
+import { adminSettings, leavesSecurityOpen } from '../../../src/app/config/generated-credentials.ts'
+import { parseKeyValue } from '../../../src/app/config/read-config.ts'
+import { explainOpenListeners } from '../../../src/core/config/security-policy.ts'
 import { environmentLayer, parseSettings } from '../../../src/core/config/parse.ts'
 import { readProperties } from '../../../src/core/config/properties.ts'
 import { type Settings } from '../../../src/core/config/settings.ts'
@@ -74,9 +77,33 @@ test('the compose files use only existing settings and flags', () => {
     const given = command.slice(1).map((argument) => argument.split('=')[0])
     expect(given.filter((flag) => !flags.has(flag))).toEqual([])
     const settings = validSettings(environment, imageSettings)
+    expect(given).toContain('--admin-password-file')
+    expect(leavesSecurityOpen(settings)).toBe(true)
+    const password = String.raw`a"b\c`
+    const added = Object.fromEntries(adminSettings(settings, password).map(parseKeyValue))
+    const secured = validSettings(environment, { ...imageSettings, ...added })
+    expect(explainOpenListeners(secured)).toBe(undefined)
+    expect(readJaasCredentials(secured['sasl.jaas.config'])?.password).toBe(password)
     if (settings['process.roles'].includes('controller'))
       expect(command.at(-1)).toContain(`${settings['node.id']}@${controllerAddress(settings)}:`)
   }
+})
+
+test.each([
+  { SLUICE_SECURITY_EXCEPTIONS: 'anonymous-clients' },
+  { SLUICE_LISTENER_SECURITY_PROTOCOL_MAP: 'CLIENT:SSL,CONTROLLER:SSL' },
+  { SLUICE_SASL_JAAS_CONFIG: 'ScramLoginModule required username="ann" password="secret";' },
+])('the image generates no credentials with %j', (environment) => {
+  expect(leavesSecurityOpen(validSettings(environment, imageSettings))).toBe(false)
+})
+
+test('the Kubernetes manifest requires SASL on every listener, and contains no password', () => {
+  const settings = podSettings({}, {})
+  const protocols = settings['listener.security.protocol.map'].map((one) => one.split(':')[1])
+  expect(new Set(protocols)).toEqual(new Set(['SASL_PLAINTEXT']))
+  expect(settings['security.exceptions']).toEqual(['none'])
+  const secret = parseAllDocuments(manifest).find((one) => one.get('kind') === 'Secret')
+  expect(Object.keys(secret?.toJS() as object)).toEqual(['apiVersion', 'kind', 'metadata'])
 })
 
 test('the Kubernetes manifest contains the current scripts of the Helm chart', () => {
@@ -151,7 +178,11 @@ test('each listener has its own protocol, authentication and certificate', () =>
     { name: 'mesh', port: 7003, authentication: 'sasl', tls: false, mechanisms: ['PLAIN'] },
     { name: 'open', port: 7004, authentication: 'none', tls: false },
   ]
-  const settings = podSettings({ protocol: 'SASL_SSL', listeners }, { LISTENER_TLS_DIR: '/tls' })
+  const securityExceptions = ['plaintext-credentials']
+  const settings = podSettings(
+    { protocol: 'SASL_SSL', listeners, securityExceptions },
+    { LISTENER_TLS_DIR: '/tls' },
+  )
   expect(settings['listener.security.protocol.map'].slice(-4)).toEqual([
     'SAME:SASL_SSL',
     'MUTUAL:SSL',
@@ -214,7 +245,7 @@ function composeContainers(file: string): readonly Container[] {
   }
   return Object.values(services).map(({ command, environment }) => ({
     command,
-    environment: stringValues(environment),
+    environment: stringValues({ ...environment, SLUICE_SECURITY_EXCEPTIONS: '' }),
   }))
 }
 
@@ -251,7 +282,9 @@ function podSettings(release: object, variables: Variables): Settings {
     SLUICE_TLS_KEY: 'tls.key',
     ...variables,
   }
-  return validSettings(settingsOf({ ...defaults, ...release }, env, {}))
+  const settings = validSettings(settingsOf({ ...defaults, ...release }, env, {}))
+  expect(explainOpenListeners(settings)).toBe(undefined)
+  return settings
 }
 
 function stringValues(values: Readonly<Record<string, unknown>>): Readonly<Record<string, string>> {

@@ -27,10 +27,14 @@ const states = {
 } as const
 
 /** `pods` describes those of each StatefulSet by ordinal, as in `old ready`, `new starting` or `absent`. */
-function planOf(pods: Readonly<Record<string, readonly string[]>>, observedGeneration = 2): string {
+function planOf(
+  pods: Readonly<Record<string, readonly string[]>>,
+  observedGeneration = 2,
+  spec = specOf([], ['clients']),
+): string {
   const sets = Object.entries(pods).map(([name, { length }]) => ({
     metadata: { name, generation: 2 },
-    spec: { replicas: length },
+    spec: { replicas: length, template: { spec } },
     status: { observedGeneration, updateRevision: 'new' },
   }))
   const items = Object.entries(pods).flatMap(([set, texts]) =>
@@ -40,11 +44,17 @@ function planOf(pods: Readonly<Record<string, readonly string[]>>, observedGener
   return isDone ? 'done' : (healthy?.name ?? broken?.map(({ name }) => name).join() ?? 'wait')
 }
 
+function specOf(variables: readonly string[], ports: readonly string[]): object {
+  const named = (names: readonly string[]): object[] => names.map((name) => ({ name }))
+  return { containers: [{ name: 'sluice', env: named(variables), ports: named(ports) }] }
+}
+
 function podOf(name: string, text: string): object {
   const [isReady, seconds, container] = states[text.slice(4) as keyof typeof states]
   const lastTransitionTime = new Date(nowMs - 1000 * seconds).toISOString()
   return {
     metadata: { name, labels: { 'controller-revision-hash': text.slice(0, 3) } },
+    spec: specOf([], ['clients']),
     status: {
       conditions: [{ type: 'Ready', status: isReady ? 'True' : 'False', lastTransitionTime }],
       containerStatuses: container && [{ name: 'sluice', ...container }],
@@ -92,4 +102,12 @@ test('no ready pod is replaced while any pod of either StatefulSet is down', () 
 
 test('nothing is done before Kubernetes has seen the new template', () => {
   expect(planOf({ s: ['new ready'] }, 1)).toBe('wait')
+})
+
+test('a serving cluster without SASL gets no pod that requires it, except in a securing round', () => {
+  const pods = { s: ['old ready', 'old ready', 'old ready'] }
+  const closed = specOf(['SLUICE_USER'], ['clients'])
+  expect(planOf(pods, 2, closed)).toBe('wait')
+  expect(planOf(pods, 2, specOf(['SLUICE_USER'], ['clients', 'secure']))).toBe('s-2')
+  expect(planOf({ s: ['old pending', 'old pending'] }, 2, closed)).toBe('s-1,s-0')
 })

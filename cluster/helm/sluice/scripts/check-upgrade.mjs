@@ -30,10 +30,19 @@ async function securityProblems(current) {
   const [lower] = from < to ? [current] : [wanted]
   const isFirstRound = from + to === 1 && lower.protocol === 'PLAINTEXT'
   if (from + to === 1 && !isFirstRound)
-    return ['securingRound 1 follows only a release without tls and sasl. Restore securingRound.']
+    return ['securingRound 1 follows only a release without TLS and SASL. Restore securingRound.']
+  const [hadSasl, hasSasl] = [current, wanted].map(({ protocol }) => protocol.startsWith('SASL_'))
+  if (hasSasl && !hadSasl && !isFirstRound)
+    return [
+      'This release runs without authentication, and turning it on would lock its clients out. To keep it open, set allowAnonymous=true. Afterwards, securingRound secures it without downtime.',
+    ]
+  if (hadSasl && hasSasl && !current.securityExceptions && wanted.securityExceptions.length === 0)
+    return [
+      'Prometheus now needs credentials for /metrics. To keep it open, set securityExceptions={public-metrics}. To close it, set securityExceptions={none}.',
+    ]
   if (current.protocol !== wanted.protocol && !isFirstRound)
     return [
-      `The protocol cannot change from ${current.protocol} to ${wanted.protocol} in one rolling update. Restore tls.enabled and sasl.enabled. To secure a cluster that has neither, also set securingRound=1.`,
+      `The protocol cannot change from ${current.protocol} to ${wanted.protocol} in one rolling update. Restore tls.enabled and allowAnonymous. To secure a cluster that has neither TLS nor SASL, also set securingRound=1.`,
     ]
   if (Math.abs(to - from) > 1)
     return [`securingRound cannot change from ${from} to ${to}. Change it by one in each upgrade.`]
@@ -63,8 +72,9 @@ async function configProblems() {
     DATA_DIR: '/data',
     LISTENER_TLS_DIR: '/tls',
   }
+  const notGenerated = { SLUICE_USER: 'admin', SLUICE_PASSWORD: 'unknown' }
   const settings = Object.entries(
-    settingsOf(wanted, { ...env, ...pod }, { externalAddress: 'check:7094' }),
+    settingsOf(wanted, { ...notGenerated, ...env, ...pod }, { externalAddress: 'check:7094' }),
   )
   // The other commands of this script ignore these variables.
   for (const [name, value] of settings) env[name] = value

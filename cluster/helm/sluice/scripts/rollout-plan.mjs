@@ -16,6 +16,13 @@ export function planRollout(sets, pods, { nowMs, minReadyMs }) {
   if (outdated.length === 0 && down.length === 0)
     return { status: 'All pods are up to date and ready.', isDone: true }
 
+  // `kubectl apply` has no upgrade check. The first pod with SASL could not join, and would cost the cluster its redundancy.
+  if (sets.some(requiresSasl) && outdated.some(({ isReady, hasSasl }) => isReady && !hasSasl))
+    return {
+      status:
+        'The running pods have no authentication, and the new template turns it on. To keep the cluster open, render the chart with allowAnonymous=true. To close it now, with downtime, delete all pods at once.',
+    }
+
   // An old pod that is down can still come back, but perhaps not with a template that fails elsewhere.
   const failing = down.find(({ isOutdated, isFailing }) => !isOutdated && isFailing)
   if (failing !== undefined)
@@ -49,11 +56,26 @@ function nodesOf({ metadata, spec, status }, pods, nowMs) {
       uid: pod.metadata.uid,
       isOutdated: pod.metadata.labels['controller-revision-hash'] !== status.updateRevision,
       isReady: ready?.status === 'True',
+      hasSasl: hasUser(pod.spec),
       forMs: nowMs - Date.parse(ready?.lastTransitionTime ?? pod.metadata.creationTimestamp),
       isRunning: node?.state.running !== undefined,
       isFailing: node?.restartCount > 0 || /Err|BackOff|Invalid/.test(node?.state.waiting?.reason),
     }
   })
+}
+
+/** In a securing round, which has the port `secure`, pods with and without SASL reach each other. */
+function requiresSasl({ spec }) {
+  const ports = nodeContainerOf(spec.template.spec).ports.map(({ name }) => name)
+  return hasUser(spec.template.spec) && ports.includes('clients') && !ports.includes('secure')
+}
+
+function hasUser(spec) {
+  return nodeContainerOf(spec)?.env?.some(({ name }) => name === 'SLUICE_USER') === true
+}
+
+function nodeContainerOf({ containers }) {
+  return containers.find(({ name }) => name === 'sluice')
 }
 
 function namesOf(nodes) {

@@ -67,6 +67,7 @@ export function settingsOf(release, env, { rack, externalAddress }) {
     listeners: own.map(({ name, port }) => `${name}://${env.LISTEN_ADDRESS}:${port}`),
     'advertised.listeners': own.map(({ name, address }) => `${name}://${address}`),
     'listener.security.protocol.map': Object.entries(protocols).map((entry) => entry.join(':')),
+    'security.exceptions': exceptionsOf(release),
     'controller.listener.names': controller,
     ...(isBroker && { 'inter.broker.listener.name': client[0] }),
     'http.listener': `${env.LISTEN_ADDRESS}:7080`,
@@ -93,6 +94,14 @@ export function settingsOf(release, env, { rack, externalAddress }) {
       String(value),
     ]),
   )
+}
+
+/** Never empty, because an upgraded node requires a choice, which the chart has already asked for. */
+function exceptionsOf({ protocol, listeners, securityExceptions }) {
+  const isOpen =
+    !protocol.startsWith('SASL_') || listeners.some((one) => one.authentication === 'none')
+  const all = [...(isOpen ? ['anonymous-clients'] : []), ...securityExceptions]
+  return all.length > 0 ? all : ['none']
 }
 
 /** Whether the plain listeners are still open beside the secured ones. */

@@ -34,6 +34,15 @@ labels: {{- include "sluice.labels" (first .) | nindent 2 }}
 {{ .Values.serviceAccount.existing | default (include "sluice.name" .) }}
 {{- end }}
 
+{{/* Not empty if the pods generate the password of the nodes' user. */}}
+{{- define "sluice.generatesPassword" -}}
+{{ if not (or .Values.allowAnonymous .Values.sasl.secretName) }}true{{ end }}
+{{- end }}
+
+{{- define "sluice.saslSecret" -}}
+{{ .Values.sasl.secretName | default (print (include "sluice.name" .) "-admin") }}
+{{- end }}
+
 {{/* Selects the pods of all nodes. */}}
 {{- define "sluice.nodeSelector" -}}
 matchExpressions:

@@ -9,9 +9,10 @@ brokers: scaling would restart the running ones.
   "controllerCount" .Values.controllers.replicas
   "hasDedicatedControllers" .Values.controllers.dedicated
   "volumeCount" (.Values.brokers.persistence.count | default 1)
-  "protocol" (printf "%s%s" (ternary "SASL_" "" .Values.sasl.enabled) (ternary "SSL" "PLAINTEXT" .Values.tls.enabled))
+  "protocol" (printf "%s%s" (ternary "SASL_" "" (not .Values.allowAnonymous)) (ternary "SSL" "PLAINTEXT" .Values.tls.enabled))
   "securingRound" (.Values.securingRound | default 0)
   "listeners" (include "sluice.listeners" . | fromJsonArray)
+  "securityExceptions" (.Values.securityExceptions | default list)
   "superUsers" .Values.sasl.superUsers
   "rackLabel" (ternary .Values.racks.nodeLabel "" .Values.racks.enabled)
   "external" (ternary (pick $external "type" "host" "port" "firstNodePort") nil $external.enabled)
@@ -78,7 +79,7 @@ release.json: {{ include "sluice.release" $root | quote }}
 
 {{- define "sluice.nodeFiles" -}}
 node.yaml: {{ include "sluice.nodeConfig" . | quote }}
-{{ include "sluice.scripts" (list . (list "start.mjs" "settings.mjs" "identity.mjs" "placement.mjs" "clients.mjs")) }}
+{{ include "sluice.scripts" (list . (list "start.mjs" "settings.mjs" "identity.mjs" "placement.mjs" "credentials.mjs" "clients.mjs")) }}
 {{- end }}
 
 {{/* The fields that all pods have in common. */}}
@@ -142,7 +143,7 @@ securityContext: {{- toYaml . | nindent 2 }}
   value: /var/run/secrets/kubernetes.io/serviceaccount
 {{- end }}
 
-{{/* With these variables, the sluice command works in the pod without options. */}}
+{{/* With these variables, the sluice command works in the pod without options. The context may have isPasswordOptional. */}}
 {{- define "sluice.clientEnv" -}}
 {{ include "sluice.apiEnv" . }}
 - name: SLUICE_BOOTSTRAP
@@ -155,13 +156,16 @@ securityContext: {{- toYaml . | nindent 2 }}
 - name: SLUICE_TLS_KEY
   value: /etc/sluice/tls/tls.key
 {{- end }}
-{{- if .Values.sasl.enabled }}
+{{- if not .Values.allowAnonymous }}
 {{- range $variable, $key := dict "SLUICE_USER" "username" "SLUICE_PASSWORD" "password" }}
 - name: {{ $variable }}
   valueFrom:
     secretKeyRef:
-      name: {{ quote $.Values.sasl.secretName }}
+      name: {{ include "sluice.saslSecret" $ | quote }}
       key: {{ $key }}
+      {{- if $.isPasswordOptional }}
+      optional: true
+      {{- end }}
 {{- end }}
 {{- end }}
 {{- end }}

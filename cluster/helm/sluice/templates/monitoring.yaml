@@ -13,6 +13,25 @@ spec:
     - port: http
       path: /metrics
       interval: {{ .Values.podMonitor.interval }}
+      {{- with .Values.podMonitor.secretName }}
+      basicAuth:
+        username: { name: {{ quote . }}, key: username }
+        password: { name: {{ quote . }}, key: password }
+      {{- with $.Values.tls }}
+      {{- if .enabled }}
+      scheme: https
+      tlsConfig:
+        # Prometheus connects to the address of the pod, which the certificate does not name.
+        serverName: {{ include "sluice.name" $ }}.{{ $.Release.Namespace }}.svc
+        ca:
+          {{- if (.ca).configMapName }}
+          configMap: { name: {{ quote .ca.configMapName }}, key: {{ .ca.key | default "ca.crt" | quote }} }
+          {{- else }}
+          secret: { name: {{ quote .secretName }}, key: ca.crt }
+          {{- end }}
+      {{- end }}
+      {{- end }}
+      {{- end }}
       relabelings:
         - action: replace
           targetLabel: job

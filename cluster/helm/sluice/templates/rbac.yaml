@@ -17,6 +17,12 @@ rules:
     resources: [configmaps]
     resourceNames: [{{ $name }}-identity]
     verbs: [get, patch]
+  {{- if include "sluice.generatesPassword" . }}
+  - apiGroups: ['']
+    resources: [secrets]
+    resourceNames: [{{ include "sluice.saslSecret" . }}]
+    verbs: [get, patch]
+  {{- end }}
   {{- if $external.enabled }}
   - apiGroups: ['']
     resources: [services]

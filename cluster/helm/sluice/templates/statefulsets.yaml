@@ -78,8 +78,33 @@ spec:
           whenUnsatisfiable: DoNotSchedule
           labelSelector: {{- toYaml $selector | nindent 12 }}
       {{- end }}
-      {{- with $.Values.initContainers }}
-      initContainers: {{- toYaml . | nindent 8 }}
+      {{- if or (include "sluice.generatesPassword" $) $.Values.initContainers }}
+      initContainers:
+        {{- if include "sluice.generatesPassword" $ }}
+        - name: credentials
+          {{- include "sluice.containerFields" $ | nindent 10 }}
+          command: [node, /etc/sluice/chart/credentials.mjs]
+          env:
+            {{- include "sluice.apiEnv" $ | nindent 12 }}
+            - name: SECRET
+              value: {{ include "sluice.saslSecret" $ }}
+            - name: SLUICE_PASSWORD
+              valueFrom:
+                secretKeyRef:
+                  name: {{ include "sluice.saslSecret" $ }}
+                  key: password
+                  optional: true
+          {{- /* The node's own values keep the pod's requests and its QoS class. */}}
+          {{- with $set.resources }}
+          resources: {{- toYaml . | nindent 12 }}
+          {{- end }}
+          volumeMounts:
+            - name: chart
+              mountPath: /etc/sluice/chart
+        {{- end }}
+        {{- with $.Values.initContainers }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
       {{- end }}
       containers:
         - name: sluice

@@ -63,7 +63,9 @@ spec:
           {{- include "sluice.containerFields" . | nindent 10 }}
           command: [node, /etc/sluice/chart/check-upgrade.mjs]
           env:
-            {{- include "sluice.clientEnv" . | nindent 12 }}
+            {{- /* No pod has generated the password yet if this upgrade turns SASL on. */}}
+            {{- $context := dict "Values" .Values "Release" .Release "isPasswordOptional" (include "sluice.generatesPassword" .) }}
+            {{- include "sluice.clientEnv" $context | nindent 12 }}
             - name: BROKER_REPLICAS
               value: {{ int .Values.brokers.replicas | quote }}
             - name: BROKER_PROCESSES

@@ -28,7 +28,7 @@
 {{- $usesTokens := toJson $mechanisms | upper | contains "OAUTHBEARER" }}
 {{- /* A node only warns about a malformed setting of a feature that is off. */}}
 {{- $isUsed := dict
-  "super.users" (or .Values.sasl.enabled (get $config "authorizer.class.name"))
+  "super.users" (or (not .Values.allowAnonymous) (get $config "authorizer.class.name"))
   "sasl.oauthbearer.jwks.endpoint.url" $usesTokens
   "ssl.enabled.protocols" .Values.tls.enabled
   "ssl.principal.mapping.rules" .Values.tls.enabled
@@ -62,6 +62,9 @@
 {{- $variables := include "sluice.extraEnvNames" . | fromJsonArray }}
 {{- if and $usesTokens (not (or (get $config "sasl.oauthbearer.jwks.endpoint.url") (has "SLUICE_SASL_OAUTHBEARER_JWKS_ENDPOINT_URL" $variables))) }}
   {{- $problems = append $problems "OAUTHBEARER needs the keys of the token issuer. Set sasl.oauthbearer.jwks.endpoint.url." }}
+{{- end }}
+{{- if and $usesTokens (not (or (get $config "sasl.oauthbearer.expected.audience") (has "SLUICE_SASL_OAUTHBEARER_EXPECTED_AUDIENCE" $variables))) }}
+  {{- $problems = append $problems "OAUTHBEARER would accept the tokens of other applications. Set sasl.oauthbearer.expected.audience." }}
 {{- end }}
 {{- $hasStore := or .Values.objectStore.url (has "SLUICE_REMOTE_LOG_STORAGE_URL" $variables) }}
 {{- if and (get $config "backup.topics") (not $hasStore) }}

@@ -5,8 +5,9 @@ import { parseAllDocuments } from 'yaml'
 import { until } from '../../../chaos/until.ts'
 import { TestCa } from '../../../processes/certificates.ts'
 import { outputOf } from '../../external-programs.ts'
+import { type Access } from './load.ts'
 
-export type Values = Readonly<Record<string, object | number>>
+export type Values = Readonly<Record<string, object | number | boolean>>
 
 const limitMs = 900_000
 const small = { antiAffinity: 'none', resources: { requests: { cpu: '50m', memory: '256Mi' } } }
@@ -75,6 +76,7 @@ export class Installation implements AsyncDisposable {
       const pod = ['spec', 'template', 'spec']
       document.deleteIn([...pod, 'affinity'])
       document.setIn([...pod, 'containers', 0, 'resources'], small.resources)
+      document.setIn([...pod, 'initContainers', 0, 'resources'], small.resources)
     }
     await this.apply({ kind: 'List', items: documents.map((one) => one.toJS() as object) })
     await this.kubectl('rollout status deployment/sluice-rollout --timeout=10m')
@@ -84,6 +86,13 @@ export class Installation implements AsyncDisposable {
   async sluice<T>(line: string, input = ''): Promise<T> {
     const command = `exec -i sluice-0 -- node scripts/entry/sluice.js ${line} --json`
     return JSON.parse(await this.kubectl(command, input)) as T
+  }
+
+  /** The address and the generated credentials of a release with the default values. */
+  async access(): Promise<Access> {
+    const encoded = await this.kubectl('get secret sluice-admin --output=jsonpath={.data.password}')
+    const sasl = { username: 'admin', password: atob(encoded) }
+    return { bootstrap: this.address('sluice-bootstrap', 7092), sasl }
   }
 
   async uidOf(pod: string): Promise<string> {

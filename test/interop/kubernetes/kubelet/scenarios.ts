@@ -40,7 +40,7 @@ export const scenarios = {
 /** Measures a rolling restart and a deleted pod. It uses the plain manifest, which has the chart's defaults. */
 async function restart(release: Installation): Promise<void> {
   await release.applyManifest()
-  const access = { bootstrap: release.address('sluice-bootstrap', 7092) }
+  const access = await release.access()
   using load = new Load()
   await load.start(access)
   const untilLeading = async (pod: string): Promise<void> => {
@@ -68,7 +68,10 @@ async function upgrade(release: Installation): Promise<void> {
   const access = { bootstrap: release.address('sluice', 7092) }
   using load = new Load()
   await load.start(access)
-  await load.measure('upgrade from the last release', async () => release.upgrade({}))
+  await assert.rejects(release.upgrade({}), /set allowAnonymous=true/)
+  await load.measure('upgrade from the last release', async () =>
+    release.upgrade({ allowAnonymous: true }),
+  )
   await load.measure('rollback', async () => release.helm('rollback sluice 1 --wait'))
   await load.verify(access)
 }
@@ -122,7 +125,7 @@ async function repair(release: Installation): Promise<void> {
 /** Adds a broker, drains and removes it, and replaces a controller's lost volume. */
 async function scale(release: Installation): Promise<void> {
   await release.upgrade({})
-  const access = { bootstrap: release.address('sluice-bootstrap', 7092) }
+  const access = await release.access()
   using load = new Load()
   await load.start(access)
   await load.measure('scale up', async () => {
@@ -149,7 +152,7 @@ async function scale(release: Installation): Promise<void> {
 /** Deletes the active one of three dedicated controllers. */
 async function controllers(release: Installation): Promise<void> {
   await release.upgrade({ controllers: { dedicated: true, replicas: 3 }, brokers: { replicas: 2 } })
-  const access = { bootstrap: release.address('sluice-bootstrap', 7092) }
+  const access = await release.access()
   using load = new Load()
   await load.start(access)
   const stallMs = await load.measure('deleted controller', async () => {
@@ -167,7 +170,7 @@ async function controllers(release: Installation): Promise<void> {
 
 /** Turns on TLS and SASL under load, and renews the certificate. */
 async function secure(release: Installation): Promise<void> {
-  await release.upgrade({})
+  await release.upgrade({ allowAnonymous: true })
   await createSecrets(release)
   using load = new Load()
   const plain = { bootstrap: release.address('sluice-bootstrap', 7092) }

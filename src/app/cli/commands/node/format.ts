@@ -194,7 +194,8 @@ function replacementNote(id: number): string {
 }
 
 /** The cluster ID of the node's metadata directory, or undefined if the directory is not formatted. */
-async function formattedClusterId(settings: Settings): Promise<string | undefined> {
+/** Undefined if the node's metadata directory is not formatted. */
+export async function formattedClusterId(settings: Settings): Promise<string | undefined> {
   const [{ readClusterId, pathsOf }, { storagePorts }] = await Promise.all([
     import('../../../../engine/node/directories.ts'),
     import('../../../server/storage-ports.ts'),
