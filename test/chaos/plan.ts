@@ -29,9 +29,22 @@ export const faultKinds = [
   'renewal',
   'withdrawal',
   'upgrade',
+  'corruption',
+  'demotion',
 ] as const
 
 export type FaultKind = (typeof faultKinds)[number]
+
+/** Faults that no client notices, each with the faults that may follow it. A kill follows if the run has none of those. */
+const sequels: Readonly<Partial<Record<FaultKind, readonly FaultKind[]>>> = {
+  corruption: ['kill', 'freeze', 'restart', 'cut', 'hung-disk', 'wiped-disk'],
+  demotion: ['kill', 'freeze', 'cut', 'hung-disk', 'slow-disk', 'full-disk'],
+}
+
+/** Whether a fault is always the first of a pair. The cluster must stay available through such a pair. */
+export function isStanding(kind: FaultKind): boolean {
+  return kind in sequels
+}
 
 /** The target of a fault. `leader` is the leader of the fault's partition, and `one` is any single node. */
 export type TargetRole = 'leader' | 'controller' | 'one' | 'everybody'
@@ -91,6 +104,8 @@ const rolesOf: Readonly<Record<FaultKind, readonly TargetRole[]>> = {
   renewal: ['everybody'],
   withdrawal: ['everybody'],
   upgrade: ['leader', 'controller', 'one'],
+  corruption: ['everybody'],
+  demotion: ['one'],
 }
 
 const faultMsMin = 1000
@@ -130,10 +145,25 @@ export function planChaos(options: {
     const [kind] = unusedKinds.splice(random.below(unusedKinds.length), 1)
     return drawFault(present(kind, 'a kind of fault'), random)
   }
+  const drawSequel = (standing: FaultKind): PlannedFault => {
+    const possible = kinds.filter((kind) => sequels[standing]?.includes(kind) === true)
+    const unused = possible.filter((kind) => unusedKinds.includes(kind))
+    const choices = unused.length > 0 ? unused : possible
+    const kind = choices[random.below(choices.length)] ?? 'kill'
+    if (seconds !== 'each') unusedKinds = unusedKinds.filter((other) => other !== kind)
+    const fault = drawFault(kind, random)
+    return fault.role === 'everybody' ? { ...fault, role: 'one' } : fault
+  }
   for (let ms = 0; seconds === 'each' ? steps.length < kinds.length : ms < seconds * 1000;) {
     const last = steps.at(-1) ?? []
     const fault = draw()
-    // A run checks failover and availability only during a single fault.
+    if (isStanding(fault.kind)) {
+      const sequel = drawSequel(fault.kind)
+      steps.push([{ ...fault, durationMs: sequel.durationMs }, sequel])
+      ms += sequel.durationMs + recoveryMs
+      continue
+    }
+    // A run checks failover and availability only during a single fault, or after a standing one.
     const mayPair = seconds !== 'each' && last.length === 1 && fault.kind !== 'upgrade'
     const isPair = random.chance(pairShare) && mayPair
     if (isPair && [...last, fault].every(({ role }) => role !== 'everybody')) {

@@ -22,7 +22,14 @@ import {
   rollingRestart,
   wipedDisk,
 } from './faults/process-faults.ts'
-import { type ChaosPlan, type FaultKind, type PlannedFault, type FaultStep } from './plan.ts'
+import { corruption, demotion } from './faults/standing-faults.ts'
+import {
+  type ChaosPlan,
+  isStanding,
+  type FaultKind,
+  type PlannedFault,
+  type FaultStep,
+} from './plan.ts'
 import { describeRoles, type ClusterRoles, workTopic } from './roles.ts'
 import { password } from './cluster/security.ts'
 import { type ChaosStore } from './cluster/object-store.ts'
@@ -112,6 +119,8 @@ class ChaosRun {
       renewal: renewal(operator),
       withdrawal: withdrawal(operator),
       upgrade: upgrade(operator),
+      corruption: corruption(operator),
+      demotion: demotion(operator),
     }
   }
 
@@ -223,7 +232,7 @@ class ChaosRun {
     const names = targeted.map(
       ({ fault, ids }) => `${fault.kind} ${fault.role} (${ids.join(', ')})`,
     )
-    const atMs = performance.now()
+    let atMs = performance.now()
     const activeFaults: ActiveFault[] = []
     const observations: string[] = []
     let probed: Promise<void> | undefined
@@ -233,21 +242,24 @@ class ChaosRun {
           await this.#faults[fault.kind](this.#cluster, { ids, choice: fault.choice }),
         )
         this.#counts.set(fault.kind, (this.#counts.get(fault.kind) ?? 0) + 1)
+        if (isStanding(fault.kind)) atMs = performance.now()
       }
       // A slow leader may keep its ISR while it commits too late for the short timeouts of the other producers.
       if (step.some(({ kind }) => kind === 'slow')) probed = workload.probe()
       await pause(Math.max(...step.map(({ durationMs }) => durationMs)))
-      const [only] = targeted
-      if (targeted.length === 1 && only?.ids.length === 1)
+      const [only, ...others] = targeted.filter(({ fault }) => !isStanding(fault.kind))
+      if (others.length === 0 && only?.ids.length === 1)
         observations.push(
           ...(await this.#expectAvailability({ ...only, activeFaults, before }, workload, atMs)),
         )
+      for (const one of activeFaults) await one.verify?.()
     } finally {
       for (const one of activeFaults) observations.push(await one.heal())
     }
     const healedAtMs = performance.now()
     await probed
     await this.#untilHealthy(recoveryMsMax, () => workload.stalledSince(healedAtMs))
+    for (const one of activeFaults) await one.verify?.()
     if (reassignment !== undefined)
       observations.push(
         await awaitReassignment(this.#admin, this.#until, {
@@ -335,7 +347,7 @@ class ChaosRun {
     const { nodes } = this.#cluster
     return step.map((fault) => {
       const { kind, role, partition, choice } = fault
-      const needsBroker = diskFaults.includes(kind) || kind === 'wiped-disk'
+      const needsBroker = diskFaults.includes(kind) || kind === 'wiped-disk' || kind === 'demotion'
       const candidates = nodes.filter(
         ({ id, isBroker }) => !taken.has(id) && (isBroker || !needsBroker),
       )
@@ -348,7 +360,7 @@ class ChaosRun {
       }[role]
       const isFree = holder !== undefined && candidates.some(({ id }) => id === holder)
       const ids = role === 'everybody' ? nodes.map(({ id }) => id) : [isFree ? holder : any]
-      for (const id of ids) taken.add(id)
+      if (kind !== 'corruption') for (const id of ids) taken.add(id)
       return { fault, ids }
     })
   }

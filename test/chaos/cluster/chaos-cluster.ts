@@ -42,6 +42,8 @@ export interface ChaosCluster {
   readonly thaw: (id: number) => Promise<void>
   /** Deletes the data directories of a stopped broker and formats new ones. */
   readonly wipe: (id: number) => Promise<void>
+  /** Flips a bit of the record that contains `marker`. Resolves with false if no segment file of the broker has it. */
+  readonly flipBit: (id: number, marker: string) => Promise<boolean>
   /** Fills a node's disk. Resolves with a function that frees the space. */
   readonly fillDisk: (id: number) => Promise<() => Promise<void>>
   /** Degrades a node's disk. Resolves with a function that repairs it, and counts the affected calls. */
@@ -92,6 +94,11 @@ export function nodesOf({
 /** Whether a fault needs the preloaded library of `faulty-disk.ts`. */
 export function degradesDisk(kind: FaultKind): boolean {
   return kind === 'hung-disk' || kind === 'slow-disk'
+}
+
+/** A run with corruption has no tail cache, which would hide it until long after the run. */
+export function settingsFor(kinds: ReadonlySet<FaultKind>): Readonly<Record<string, string>> {
+  return kinds.has('corruption') ? { 'log.tail.cache.bytes': '0' } : {}
 }
 
 /** Settings of every node, scaled down for a test. All others keep their defaults. */

@@ -13,6 +13,7 @@ import {
   clockLibrary,
   clockVariables,
   fill,
+  flipBitArguments,
   mountDisk,
   setClockFile,
 } from './disks-and-clocks.ts'
@@ -28,6 +29,7 @@ import {
   type ClusterNode,
   type ClusterOptions,
   nodeSettings,
+  settingsFor,
   degradesDisk,
 } from './chaos-cluster.ts'
 import {
@@ -234,6 +236,12 @@ class ContainerCluster implements ChaosCluster {
     ])
   }
 
+  async flipBit(id: number, marker: string): Promise<boolean> {
+    const command = ['node', ...flipBitArguments(`${data}/records`, marker)]
+    const { stdout } = await run('docker', ['exec', this.#container(id).id, ...command])
+    return stdout !== '0'
+  }
+
   async fillDisk(id: number): Promise<() => Promise<void>> {
     return fill(this.#diskOf(id))
   }
@@ -300,6 +308,7 @@ class ContainerCluster implements ChaosCluster {
     ]
     const settings: Readonly<Record<string, string>> = {
       ...nodeSettings,
+      ...settingsFor(options.kinds),
       ...this.#deps.storeSettings,
       ...this.security?.settings(certificateDirectory),
       // The harness reads the metrics through a published port.

@@ -69,3 +69,23 @@ export async function clockOf(httpAddress: string): Promise<number> {
   })
   return Date.parse(headers.get('date') ?? '')
 }
+
+/**
+ * Returns the arguments of Node.js that flip a bit behind `marker` in the segment files of a log directory, in place.
+ * The program prints the number of flips. It is inline, so that it also runs in a container.
+ */
+export function flipBitArguments(directory: string, marker: string): readonly string[] {
+  const program = `
+    const [directory, marker] = process.argv.slice(1)
+    let count = 0
+    for (const path of fs.globSync(directory + '/segments/*.segment')) {
+      const file = fs.openSync(path, 'r+')
+      const bytes = fs.readFileSync(file)
+      for (let at = bytes.indexOf(marker); at >= 0; at = bytes.indexOf(marker, at + 1)) {
+        const position = at + marker.length
+        count += fs.writeSync(file, Uint8Array.of(bytes[position] ^ 1), 0, 1, position)
+      }
+    }
+    process.stdout.write(String(count))`
+  return ['-e', program, directory, marker]
+}

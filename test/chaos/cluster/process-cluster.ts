@@ -27,6 +27,7 @@ import {
   clockLibrary,
   clockVariables,
   fill,
+  flipBitArguments,
   mountDisk,
   setClockFile,
 } from './disks-and-clocks.ts'
@@ -41,6 +42,7 @@ import {
   type ClusterNode,
   type ClusterOptions,
   nodeSettings,
+  settingsFor,
   degradesDisk,
 } from './chaos-cluster.ts'
 import {
@@ -95,6 +97,7 @@ export async function openProcessCluster(
   const security = isSecured ? await ClusterSecurity.open(parent, []) : undefined
   const set = Object.entries({
     ...(options.baseSettings ?? nodeSettings),
+    ...settingsFor(options.kinds),
     ...(await options.store?.openAt(host)),
     ...security?.settings(security.directory),
     ...options.settings,
@@ -283,6 +286,13 @@ export class ProcessCluster implements ChaosCluster {
     const { 'log.dirs': data = '' } = readProperties(await readFile(file, 'utf8'))
     await rm(data, { recursive: true })
     await run(process.execPath, [sluice, 'format', '--config', file, '--ignore-formatted'])
+  }
+
+  async flipBit(id: number, marker: string): Promise<boolean> {
+    const file = configFileOf(this.nodeDir(id))
+    const { 'log.dirs': data = '' } = readProperties(await readFile(file, 'utf8'))
+    const { stdout } = await run(process.execPath, flipBitArguments(data, marker))
+    return stdout !== '0'
   }
 
   async fillDisk(id: number): Promise<() => Promise<void>> {

@@ -5,6 +5,8 @@ import { type ChaosCluster } from '../cluster/chaos-cluster.ts'
 export interface ActiveFault {
   /** Whether the target nodes cannot keep their roles, so that other nodes must take over. */
   readonly forcesFailover: boolean
+  /** Rejects if the fault has cost anything. Called during the step's second fault, and after the recovery. */
+  readonly verify?: () => Promise<void>
   /** Removes the fault. Resolves with evidence that it had an effect, or rejects with `IneffectiveFaultError`. */
   readonly heal: () => Promise<string>
 }
