@@ -47,6 +47,8 @@ export interface PairShape extends NodesShape, FaultPair {
   readonly overlapMs: number
   /** Whether consumers read while both faults last. Otherwise corruption can stay latent until the end. */
   readonly readsEarly: boolean
+  /** Whether the quorum and replication checkers run after each event. They are slow, and know no wiped disks. */
+  readonly checksNodes: boolean
 }
 
 export const compactedTopic = 'compacted'
@@ -95,6 +97,7 @@ export function pairShape(random: Random, fixed: Partial<FaultPair>): PairShape 
     ),
     overlapMs: random.chance(0.1) ? 25_000 : 1000 + random.below(3000),
     readsEarly: random.chance(0.75),
+    checksNodes: random.chance(0.3) && second !== 'lost-disk',
   }
 }
 

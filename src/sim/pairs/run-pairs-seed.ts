@@ -36,7 +36,8 @@ export function pairsScenario(fixed: Partial<FaultPair>): RunSeed {
     const { cluster, monitor } = context
     await runUntilViolation(scheduler, violations, {
       inspect: () => {
-        monitor.refreshImage(cluster)
+        if (shape.checksNodes) monitor.inspect(cluster)
+        else monitor.refreshImage(cluster)
       },
       main: async () => new PairRun(context, violations).runPhases(),
       eventCountMax,
@@ -67,9 +68,12 @@ function prepare(
   const count = (name: string): void => {
     counts[name] = (counts[name] ?? 0) + 1
   }
+  const monitor = new ClusterMonitor(violate)
   const cluster = new SimCluster(scheduler, shape, {
     violate,
-    onResponse: () => undefined,
+    onResponse: (served) => {
+      if (shape.checksNodes) monitor.onResponse(served)
+    },
     onLog: ({ event }) => {
       if (event === 'broker-demoted') count('demotions')
     },
@@ -77,7 +81,7 @@ function prepare(
   const voters = shape.nodes.filter(({ roles }) => roles.includes('controller'))
   const injections = new Injections(voters.map(({ id }) => id))
   const checker = new PairChecker(injections)
-  return { cluster, shape, monitor: new ClusterMonitor(violate), injections, checker, count }
+  return { cluster, shape, monitor, injections, checker, count }
 }
 
 class PairRun {
