@@ -43,6 +43,13 @@ export class PairChecker {
     return (this.#sent.get(name) ?? []).filter(isAcknowledged)
   }
 
+  /** The offsets that F2 or F5 apply to, in ascending order. */
+  expectedOffsets(target: PlacedPartition): readonly number[] {
+    return this.#newest(target)
+      .filter(({ id }) => this.#injections.hasIntactCopy(target, id))
+      .map(({ offset }) => offset)
+  }
+
   /** `waitedMs` is how long the partition's current write has waited since the latest fault. */
   checkWrite(target: PlacedPartition, waitedMs: number): readonly Violation[] {
     if (waitedMs <= stallMsMax || !this.#injections.mustAcceptWrites(target)) return []

@@ -17,33 +17,42 @@ export interface ConsumedRun {
   readonly records: readonly SeenRecord[]
 }
 
-/** Consumes the offsets below `end`, for at most `msMax`. */
+/** A consumer rightly waits at a record that only an unreachable replica may have, so each attempt is limited. */
+const attemptMs = 1500
+
+/** Consumes a partition to its end. After an error or a timeout, it seeks to the next of the `expected` offsets. */
 export async function consume(
   client: ClusterClient,
   { topic, partition }: PlacedPartition,
-  limits: { readonly end: number; readonly msMax: number; readonly clock: Clock },
+  { expected, clock }: { readonly expected: readonly number[]; readonly clock: Clock },
 ): Promise<readonly ConsumedRun[]> {
-  const abort = new AbortController()
-  const timer = limits.clock.after(limits.msMax, () => {
-    abort.abort()
-  })
   const runs: ConsumedRun[] = []
-  for (let from = 0; from < limits.end && !abort.signal.aborted;) {
+  for (let from: number | undefined = 0; from !== undefined;) {
     const records: SeenRecord[] = []
     runs.push({ from, records })
+    const abort = new AbortController()
+    const timer = clock.after(attemptMs, () => {
+      abort.abort()
+    })
     const consumer = client.consumer()
     const options = { partitions: [partition], from, until: 'end', signal: abort.signal } as const
     try {
       for await (const record of consumer.subscribe(topic, options))
         records.push({ offset: record.offset, value: sentValueOf(record) })
-      from = limits.end
+      from = undefined
     } catch (cause) {
       if (!(cause instanceof SluiceError)) throw cause
-      from = Math.max(from, (records.at(-1)?.offset ?? -1) + 1) + 1
+      const last = records.at(-1)?.offset
+      const reached: number = last ?? from ?? 0
+      // After two attempts without a record, the partition is unavailable, and the caller starts again.
+      from =
+        last === undefined && runs.at(-2)?.records.length === 0
+          ? undefined
+          : expected.find((one) => one > reached)
     }
+    timer.cancel()
     await consumer.close()
   }
-  timer.cancel()
   return runs
 }
 

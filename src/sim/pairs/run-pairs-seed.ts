@@ -169,7 +169,7 @@ class PairRun {
   async #consume(target: PlacedPartition): Promise<readonly Violation[]> {
     const { cluster, checker } = this.#context
     const end = this.#endOf(target)
-    const limits = { end, msMax: recoveryMsMax, clock: cluster.clock }
+    const limits = { expected: checker.expectedOffsets(target), clock: cluster.clock }
     const runs = await consume(this.#clients.client, target, limits)
     for (const { from, records } of runs)
       this.#violations.push(
