@@ -23,6 +23,11 @@ import { checkDeadline, remainingMs, type Deadline } from './deadline.ts'
 
 /** Timeout of one attempt. A coordinator that takes longer may have failed silently, so it is looked up again. */
 const attemptMs = 5000
+/**
+ * Timeout of a lookup after a failed attempt. A dead host is a likely cause of that failure, and the lookup may pick it
+ * before it is fenced. The first lookup waits longer, because it may create the coordinators' topic.
+ */
+const repeatedLookupMs = 2000
 
 /** A group or a transactional id. */
 export interface CoordinatorKey {
@@ -133,7 +138,10 @@ export class CoordinatorClient {
     for (;;) {
       const { type, createsNothing } = this.#target
       const request = { type, keys: [this.key], ...(createsNothing && { createsNothing }) }
-      const found = await requestAnyBroker(this.#cluster, 'find-coordinator', request, { deadline })
+      const found = await requestAnyBroker(this.#cluster, 'find-coordinator', request, {
+        deadline,
+        ...(this.#failingSinceMs !== undefined && { firstAttemptMs: repeatedLookupMs }),
+      })
       const { nodeId, error } = found.coordinators[0] ?? {}
       const isKnown = this.#cluster.cache.brokers.some(({ id }) => id === nodeId)
       if (nodeId !== undefined && isKnown) {

@@ -30,6 +30,8 @@ export interface AnyBrokerOptions {
   readonly to?: number | (() => Promise<number>)
   /** Whether the request is safe to retry after a lost response. Default: as declared for the API. */
   readonly isIdempotent?: boolean
+  /** For a read that a broker answers at once: the timeout of the first attempt at each broker. */
+  readonly firstAttemptMs?: number
 }
 
 /** Tries one broker after another, or only the broker `to`, until one responds. Rejects with `SluiceError`. */
@@ -55,7 +57,12 @@ async function requestWithRetries<A extends AnyBrokerApi>(
     readonly request: Apis[A]['request']
     readonly attempts: { wasResponseLost: boolean }
   },
-  { deadline, to, isIdempotent = operationOf(call.api).isIdempotent === true }: AnyBrokerOptions,
+  {
+    deadline,
+    to,
+    firstAttemptMs = readAttemptMs,
+    isIdempotent = operationOf(call.api).isIdempotent === true,
+  }: AnyBrokerOptions,
 ): Promise<Apis[A]['response']> {
   const { api, request, attempts } = call
   const { clock, entropy } = cluster.ports
@@ -64,7 +71,7 @@ async function requestWithRetries<A extends AnyBrokerApi>(
   const tooLateMs = Math.min(150, remainingMs(clock, deadline) / 5)
   const sinceMs = clock.nowMs()
   let last: SluiceError | undefined
-  for (;;) {
+  for (let attemptMs = firstAttemptMs; ; attemptMs = readAttemptMs) {
     checkDeadline(clock, deadline, { what, why: () => last ?? cluster.waits.reason() })
     if (cluster.isClosed) throw new SluiceError('CLOSED', 'the client is closed')
     if (cluster.cache.clusterId === undefined) await cluster.refreshUntilReached(deadline)
@@ -74,7 +81,7 @@ async function requestWithRetries<A extends AnyBrokerApi>(
     const candidates =
       target === undefined ? cluster.candidates() : [cluster.addressOfBroker(target)]
     for (const address of candidates) {
-      const outcome = await sendOne(cluster, address, { api, request, deadline })
+      const outcome = await sendOne(cluster, address, { api, request, deadline, attemptMs })
       if (outcome.ok) return outcome.value
       const { error } = outcome
       if (error.isRetriable) cluster.waits.failed({ what, why: error, sinceMs })
@@ -116,12 +123,17 @@ type BrokerResult<T> =
 async function sendOne<A extends AnyBrokerApi>(
   cluster: ClusterView,
   address: Address,
-  call: { readonly api: A; readonly request: Apis[A]['request']; readonly deadline: Deadline },
+  call: {
+    readonly api: A
+    readonly request: Apis[A]['request']
+    readonly deadline: Deadline
+    readonly attemptMs: number
+  },
 ): Promise<BrokerResult<Apis[A]['response']>> {
-  const { api, request, deadline } = call
+  const { api, request, deadline, attemptMs } = call
   const isRead = operationOf(api).isRead === true
   const leftOfCallMs = remainingMs(cluster.ports.clock, deadline, 1)
-  const timeoutMs = isRead ? Math.min(leftOfCallMs, readAttemptMs) : leftOfCallMs
+  const timeoutMs = isRead ? Math.min(leftOfCallMs, attemptMs) : leftOfCallMs
   const signal = deadline.signal === undefined ? {} : { signal: deadline.signal }
   let outcome: Outcome<Apis[A]['response']>
   try {
