@@ -1,15 +1,26 @@
 /** Runs fixed seeds of the `pairs` scenario, and a few of each pair that once cost records or writes. */
 import { test } from 'vitest'
-import { pairsScenario } from '../../src/sim/pairs/run-pairs-seed.ts'
+import { pairsScenario, runPairsSeed } from '../../src/sim/pairs/run-pairs-seed.ts'
 import { expectSeeds } from './expect-seeds.ts'
 
-test.each([{ first: 'demotion', second: 'hung-directory' }] as const)(
-  'a hung disk fails over after $first',
-  async (pair) => {
-    await expectSeeds(
-      pairsScenario(pair),
-      { firstSeed: 1, seedCount: 3 },
-      { 'partitions that outlast a pair': 3 },
-    )
-  },
-)
+const outlasting = 'partitions that outlast a pair'
+
+test('a second fault costs only the writes and records that the two faults make unavailable', async () => {
+  const floors = { [outlasting]: 10, demotions: 2, compactions: 5 }
+  await expectSeeds(runPairsSeed, { firstSeed: 1, seedCount: 8 }, floors)
+})
+
+test('replicas that are corrupt in different records repair each other', async () => {
+  const scenario = pairsScenario({ first: 'corruption', second: 'rolling-restart' })
+  await expectSeeds(scenario, { firstSeed: 51, seedCount: 3 }, { 'flipped bits': 8 })
+})
+
+test.each(['demotion'] as const)('a hung disk fails over after the fault %s', async (first) => {
+  const scenario = pairsScenario({ first, second: 'hung-directory' })
+  await expectSeeds(scenario, { firstSeed: 1, seedCount: 3 }, { [outlasting]: 3 })
+})
+
+test('offset commits resume in time, although the lookup of their coordinator picks a dead host', async () => {
+  const scenario = pairsScenario({ first: 'corruption', second: 'dead-host' })
+  await expectSeeds(scenario, { firstSeed: 14, seedCount: 1 }, { [outlasting]: 0 })
+})

@@ -55,7 +55,7 @@ export class Injections {
     const isInDoubt = this.#injected.some(
       ({ type, node }) => node === only.node && ['crashed', 'unwritable', 'low'].includes(type),
     )
-    return !isInDoubt || replicas.every((replica) => !this.#has('down', replica))
+    return !isInDoubt || replicas.every(({ node }) => this.#isRunning(node))
   }
 
   /** Whether a record has an intact copy on a replica that works now. */

@@ -55,6 +55,11 @@ test.each([
   ['two of three replicas fail', [down(4), hung(5)], target],
   ['two of three controllers fail', [down(1), hung(2, '/metadata')], target],
   ['no working replica has space', [low(4), down(5)], on(4, 5)],
+  [
+    'a crashed replica cannot be compared',
+    [hung(4, '/metadata'), { type: 'crashed', node: 5 } as const],
+    on(4, 5),
+  ],
   ['the in-sync replica of two is dead', [hung(4, '/more'), down(5)], on(4, 5)],
   [
     'the last replica of two has crashed',
