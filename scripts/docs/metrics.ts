@@ -12,7 +12,7 @@ const sections: readonly (readonly [string, RegExp])[] = [
   ['Requests', /^kafka_network_|^sluice_request_|^sluice_quota_/],
   ['Connections and security', /socketservermetrics|_connections_|_acl_|_certificate_/],
   ['Consumer groups', /_consumergroup_|^sluice_fetch_out_of_range_/],
-  ['Disks', /^kafka_log_|^sluice_(log_directory|metadata_directory|disk|erasure)_/],
+  ['Disks', /^kafka_log_|^sluice_(log_directory|metadata_directory|directory|disk|erasure)_/],
   ['Tiered storage', /^sluice_object_store_/],
   ['Health', /^sluice_(health|clock)_/],
   ['Backups', /^sluice_backup_/],

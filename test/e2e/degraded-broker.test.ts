@@ -1,7 +1,7 @@
 /** Tests a hung disk on real processes: the thread pool, the demotion, its diagnosis and the operator's commands. */
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -14,6 +14,7 @@ import {
   prepareFaultyDisk,
   withFaultyDisk,
 } from '../processes/faulty-disk.ts'
+import { freePort } from '../processes/free-port.ts'
 import { longFetchTimeout, startTemporaryCluster } from '../processes/temporary-cluster.ts'
 
 const polling = { timeout: 60_000, interval: 250 }
@@ -46,6 +47,44 @@ test('three hung directories leave threads for another directory, DNS and passwo
     String(await once(child.stdout, 'data', { signal: AbortSignal.timeout(polling.timeout) })),
   ).toBe('done')
 })
+
+test.runIf(canFaultDisks())(
+  'a single node reports its hung disk, and exits after SIGTERM without marking it clean',
+  async () => {
+    const [disk, home] = [temporaryDirectory(), temporaryDirectory()]
+    await prepareFaultyDisk(disk)
+    const [client, quorum, http] = [await freePort(), await freePort(), await freePort()]
+    const settings = [
+      `listeners=CLIENT://127.0.0.1:${client},CONTROLLER://127.0.0.1:${quorum}`,
+      `http.listener=127.0.0.1:${http}`,
+      `log.dirs=${home}/data`,
+    ].flatMap((setting) => ['--set', setting])
+    const entry = fileURLToPath(new URL('../../scripts/entry/sluice.js', import.meta.url))
+    const child = spawn(
+      process.execPath,
+      [entry, 'start', '--format-if-new', '--standalone', ...settings],
+      { env: { ...process.env, ...withFaultyDisk(disk) }, stdio: ['ignore', 'pipe', 'pipe'] },
+    )
+    onTestFinished(() => {
+      child.kill('SIGKILL')
+    })
+    let output = ''
+    for (const stream of [child.stdout, child.stderr])
+      stream.on('data', (chunk) => (output += String(chunk)))
+    await expect.poll(() => output, polling).toContain('sluice ready')
+    const get = async (path: string) => (await fetch(`http://127.0.0.1:${http}${path}`, { signal: AbortSignal.timeout(20_000) })).text()
+
+    await injectDiskFault(disk, { type: 'hung' })
+    await sluice(['topic', 'create', 't', '--timeout', '2s', '--bootstrap', `127.0.0.1:${client}`])
+    await expect.poll(async () => get('/readyz'), polling).toContain('A disk hangs')
+    expect(await get('/metrics')).toMatch(/^sluice_directory_hung_seconds\S+ [1-9]/m)
+    child.kill('SIGTERM')
+    const signal = AbortSignal.timeout(polling.timeout)
+    expect(await once(child, 'close', { signal })).toEqual([null, 'SIGKILL'])
+    expect(output).toMatch(/"hung":\["\w+ of \S+ has not returned.*shutdown-incomplete/)
+    expect(readFileSync(`${home}/metadata/sluice.properties`, 'utf8')).toContain('state=running')
+  },
+)
 
 test.runIf(canFaultDisks())(
   'a broker with a hung disk is demoted and named, and an operator can do the same',

@@ -14,7 +14,11 @@ import { type Ports } from '../../src/engine/ports/ports.ts'
 
 const [healthy = '', ...hung] = process.argv.slice(2)
 const system = systemFileStore()
-const io = new DirectoryIo(systemClock(), [healthy, ...hung], system.threadCount)
+const io = new DirectoryIo(
+  { clock: systemClock(), telemetry: { log: () => undefined } },
+  [healthy, ...hung],
+  system.threadCount,
+)
 const { files } = scheduledPorts({ files: system } as Ports, io)
 const blocked = hung.flatMap((path) =>
   Array.from({ length: 40 }, async () => files.open(`${path}/fifo`, { mode: 'read' })),

@@ -2,7 +2,16 @@
  * A real node with several log directories (JBOD): listing them, moving a log, adding a directory, and rejecting an
  * invalid one.
  */
-import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
@@ -122,11 +131,11 @@ test.each([
   expect(rejected.stderr.trimEnd().split('\n')).toHaveLength(1)
 })
 
-test('a directory can be added, and an unformatted, missing or copied one is rejected by name', async () => {
+test('a directory can be added, a copied one is rejected by name, and a missing one stays offline and untouched', async () => {
   await running.cluster.stop(1)
-  const unformatted = await startWith(first, second, third)
+  const unformatted = await startWith(third)
   expect(unformatted.status).toBe(1)
-  expect(unformatted.stderr).toContain(`${third} is not formatted. Format it first`)
+  expect(unformatted.stderr).toContain(`${third} is not formatted. If its disk is not mounted`)
 
   const config = configFileOf(nodeDirOf(running.dir, 1))
   const both = `${first},${second}`
@@ -134,8 +143,7 @@ test('a directory can be added, and an unformatted, missing or copied one is rej
   const plain = await sluice(['format', '--config', config, '--standalone'])
   expect(plain.status).toBe(1)
   expect(plain.stderr).toMatch(/is already formatted; nothing was changed/)
-  const { stderr } = await sluice(['start', '--config', config])
-  const [, named = ''] = /: sluice (format .*)\n$/.exec(stderr) ?? []
+  const [, named = ''] = /: sluice (format .*) --set KEY=VALUE\n$/.exec(unformatted.stderr) ?? []
   const added = await sluice([...named.split(' '), '--json'])
   expect(added).toMatchObject({ status: 0, stderr: '' })
   expect(JSON.parse(added.stdout)).toMatchObject({ data: { length: 3, 2: { path: third } } })
@@ -158,7 +166,12 @@ test('a directory can be added, and an unformatted, missing or copied one is rej
 
   await running.cluster.stop(1)
   rmSync(second, { recursive: true })
-  const gone = await startWith(first, second, third)
-  expect(gone.status).toBe(1)
-  expect(gone.stderr).toContain(`${second} is not formatted`)
+  mkdirSync(second, { mode: 0o755 })
+  // An additional broker formats its own directories, inside those of the node.
+  writeFileSync(config, `${readFileSync(config, 'utf8')}\nbroker.processes=2\nbroker.processes.port.step=0\n`)
+  await running.cluster.start(1)
+  expect((await cli(['consume', 'orders'])).stdout).toBe(`${lines}after\n`)
+  expect((await cli(['doctor'])).stdout).toContain(`${second} of broker 1 is offline`)
+  expect(readdirSync(first)).toContainEqual(expect.stringMatching(/^broker-/))
+  expect([readdirSync(second), statSync(second).mode & 0o777]).toEqual([[], 0o755])
 }, 60_000)

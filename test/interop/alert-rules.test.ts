@@ -90,6 +90,7 @@ const cases: readonly Case[] = [
   ...casesOf('BrokerDemoted', [
     ['by an operator', { 'sluice_broker_demoted{cause="operator"}': '1x60' }],
   ]),
+  ...gaugeCases('DiskHung', 'sluice_directory_hung_seconds', { bad: 12 }),
   ...gaugeCases('DiskFull', 'sluice_log_directory_takes_records', { good: 1, bad: 0 }),
   ...casesOf('DiskFilling', [
     ['near the reserve', disk('149x60'), 10],

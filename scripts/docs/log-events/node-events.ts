@@ -33,6 +33,22 @@ export const nodeEvents: LogEvents = {
     'The node failed while it was shutting down, and exits.',
     'Read `cause`. The next start recovers as after a crash.',
   ),
+  'shutdown-incomplete': error(
+    'stops',
+    'The node exits without finishing the steps and closing the directories in `unfinished`. `hung` lists the file operations that did not return.',
+    '[Check the disk](../operations/hung-disk.md#shutdown), or raise `shutdown.close.timeout.ms` if nothing hung. The next start recovers those directories as after a crash.',
+  ),
+  'disk-hung': error(
+    'waits',
+    'The `operation` on `file` has not returned for `durationMs`. Work on `directory` waits for it.',
+    '[Check the disk and the kernel log](../operations/hung-disk.md).',
+  ),
+  'disk-responds': info('No file operation in `directory` hangs any more.'),
+  'controller-resigned': warn(
+    'waits',
+    'The active controller resigned because its metadata disk hangs. Another one takes over.',
+    '[Check the disk](../operations/hung-disk.md) that `reason` names.',
+  ),
   'further-broker-ended': error(
     'waits',
     'An additional broker process exited and will be restarted.',

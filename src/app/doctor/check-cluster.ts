@@ -11,7 +11,12 @@ import { countHosts, hostIdOf } from '../../core/metadata/hosts.ts'
 import { exceptionRisks } from '../../core/config/security-policy.ts'
 import { type DoctorView } from '../../core/web/views.ts'
 import { commandLine } from '../../base/command-line.ts'
-import { checkDuties, dutiesFailedByOutage, type HealthReports } from './check-duties.ts'
+import {
+  checkDuties,
+  dutiesFailedByOutage,
+  type HealthReports,
+  hungDiskAdvice,
+} from './check-duties.ts'
 import { type StoreDirectory } from './check-object-store.ts'
 import { note, bad, type Finding, ok } from './finding.ts'
 import { adviseLeaderless, isFaulty } from './leaderless-advice.ts'
@@ -88,7 +93,9 @@ function checksFailedByOutage(info: ClusterInfo): readonly string[] {
   const isStale = isQuorumLost(info)
   const explained = {
     brokers: true,
-    controller: info.quorumFailure === undefined,
+    controller:
+      info.quorumFailure === undefined &&
+      info.quorum?.voters.some(({ hungDisk }) => hungDisk !== undefined) !== true,
     leaders: partitions.every((one) => one.leader !== undefined || one.replicas.some(isDown)),
     replicas: isStale || (outOfSync.length > 0 && outOfSync.every(isDown)),
     disks: unresponsive.length > 0,
@@ -176,6 +183,13 @@ const quorum: Check = ({ quorum: known, quorumFailure }) => {
       'controller',
       `${why}: start a majority of the controllers. If most of their disks are lost: sluice quorum recover --help`,
     )
+  }
+  const hung = known.voters.flatMap(({ nodeId, hungDisk }) =>
+    hungDisk === undefined ? [] : `on controller ${nodeId}, ${hungDisk}`,
+  )
+  if (hung.length > 0) {
+    const why = 'A metadata disk hangs, so its controller cannot help to commit changes'
+    return bad('controller', `${why}: ${hung.join('; ')}. ${hungDiskAdvice}`)
   }
   const lagging = known.voters.filter(({ lagMs }) => lagMs > voterLagMsMax)
   if (lagging.length === 0)
@@ -283,7 +297,7 @@ function checkColocatedReplicas(metadata: ClusterInfo['metadata']): Finding | un
   )
 }
 
-const disks: Check = ({ metadata, directories, unresponsive }) => {
+const disks: Check = ({ metadata, directories, unresponsive, health }) => {
   if (unresponsive.length > 0) {
     const who = `Broker ${unresponsive.join(', ')} is up but does not respond to this host`
     return bad(
@@ -293,11 +307,16 @@ const disks: Check = ({ metadata, directories, unresponsive }) => {
   }
   const unhealthy = directories.filter(({ state }) => state !== 'online')
   const whose = metadata.brokers.some(({ isFenced }) => isFenced) ? ' of the running brokers' : ''
-  if (unhealthy.length === 0) return ok('disks', `Every log directory${whose} is writable.`)
+  const isAnyHung = [...health.values()].some(
+    (report) => typeof report !== 'string' && report.duties.some(({ duty }) => duty === 'disk-io'),
+  )
+  const claim = isAnyHung ? 'is open and has free space' : 'is writable'
+  if (unhealthy.length === 0) return ok('disks', `Every log directory${whose} ${claim}.`)
   const names = unhealthy.map(
     ({ broker, path, state }) => `${path} of broker ${broker} is ${state}`,
   )
-  const advice = 'free disk space, reduce retention, or repair the disk and restart its broker'
+  const advice =
+    'free disk space, reduce retention, or mount or repair the disk and restart its broker'
   return bad('disks', `${names.join(', ')}: ${advice}. See: sluice logdirs list`)
 }
 

@@ -23,6 +23,8 @@ type Wording = (facts: {
   readonly duration: string
 }) => readonly [problem: string, remedy: string]
 
+export const hungDiskAdvice =
+  "Check the disk and the host's kernel log. Work on it resumes when it responds. Otherwise stop the node and replace the disk."
 const startBrokers = 'Start the brokers that host its replicas.'
 const checkStore = 'To check the store: sluice backup status'
 
@@ -161,6 +163,9 @@ const wordings: { readonly [D in Duty]: Readonly<Record<DutyCondition<D>, Wordin
         'The cluster time is unconfirmed, so schedules and records with deliverAtMs wait, and expiry is delayed',
         'Synchronize the clocks, and start or unregister the nodes that are down.',
       ],
+    },
+    'disk-io': {
+      hung: () => ['A disk hangs', hungDiskAdvice],
     },
     tables: {
       failing: ({ topics }) => [

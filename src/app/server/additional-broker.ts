@@ -2,6 +2,7 @@
  * The main function of an additional broker process (`broker.processes`), which `BrokerSupervisor` forks. The process
  * receives its settings from the parent node over IPC, reports its status to it, and never outlives it.
  */
+import { dirname } from 'node:path'
 import { type ClusterId, nodeId } from '../../base/id.ts'
 import { allowReadsIntoMessages } from '../../edge/system/sockets/direct-reads.ts'
 import { type Settings } from '../../core/config/settings.ts'
@@ -10,6 +11,8 @@ import { formatNode } from '../../engine/node/format-node.ts'
 import { type Node } from '../../engine/node/node.ts'
 import { StartFailure, type StartFailureCode } from '../../engine/node/start-failure.ts'
 import { type Metric } from '../../engine/ports/telemetry.ts'
+import { markerName } from '../../engine/storage/directory/marker.ts'
+import { exitNow, killProcess } from './exit-now.ts'
 import { heartbeatMs } from './hang-detector.ts'
 import { isHeapSmall } from './heap-size.ts'
 import { releaseStartMemory } from './prepare-process.ts'
@@ -48,7 +51,11 @@ export function runAdditionalBroker(): void {
   const stop = (): void => {
     if (isStopping) return
     isStopping = true
-    Promise.resolve(node?.shutdown()).then(() => process.exit(0), fail)
+    Promise.resolve(node?.shutdown()).then((isComplete) => {
+      if (isComplete === true) process.exit(0)
+      if (isComplete === false) killProcess(failedStatus)
+      exitNow(0)
+    }, fail)
   }
   const reportMetrics = async (): Promise<void> => {
     report({ type: 'metrics', metrics: [...((await node?.metrics()) ?? []), ...processMetrics()] })
@@ -64,8 +71,8 @@ export function runAdditionalBroker(): void {
   process.on('SIGTERM', stop)
   process.on('SIGHUP', () => undefined) // ignored, like SIGINT
   process.on('SIGINT', () => undefined) // Ctrl-C also reaches the node, which decides when to stop
-  process.on('disconnect', () => process.exit(failedStatus)) // the node was killed, and its next start needs the directories
-  if (!process.connected) process.exit(failedStatus)
+  process.on('disconnect', () => exitNow(failedStatus)) // the node was killed, and its next start needs the directories
+  if (!process.connected) exitNow(failedStatus)
   process.on('uncaughtException', crash)
   allowReadsIntoMessages()
 }
@@ -76,7 +83,7 @@ async function start(
 ): Promise<void> {
   const telemetry = await nodeTelemetry(settings)
   if (formatFor !== undefined) await formatMissing(settings, formatFor)
-  const onFailure = (): never => process.exit(failedStatus) // the cause is already logged
+  const onFailure = (): never => exitNow(failedStatus) // the cause is already logged
   const { node } = await startSystemNode(settings, { telemetry, onFailure })
   onStarted(node)
   await node.ready()
@@ -93,10 +100,16 @@ async function start(
 }
 
 async function formatMissing(settings: Settings, clusterId: ClusterId): Promise<void> {
+  const ports = storagePorts()
+  // This broker's directories are inside the node's. An unformatted one of those may be an empty mount point.
+  const mounted: string[] = []
+  for (const path of settings['log.dirs'])
+    if (await ports.files.exists(`${dirname(path)}/${markerName}`).catch(() => false))
+      mounted.push(path)
   try {
     await formatNode({
-      ports: storagePorts(),
-      settings,
+      ports,
+      settings: { ...settings, 'log.dirs': mounted },
       clusterId,
       nodeId: nodeId(settings['node.id']),
       initialControllers: [],
@@ -121,5 +134,5 @@ function fail(cause: unknown): void {
 /** Exits before the next read of a socket, as `allowReadsIntoMessages` requires. */
 function crash(cause: unknown): never {
   process.stderr.write(`${cause instanceof Error ? (cause.stack ?? '') : String(cause)}\n`)
-  process.exit(failedStatus)
+  exitNow(failedStatus)
 }

@@ -2,6 +2,7 @@
  * Runs one node in this process. SIGTERM, SIGINT or SIGHUP starts a controlled shutdown, and a second SIGTERM or SIGINT
  * exits immediately. A bug is logged with the node's state and ends the process.
  */
+import { setTimeout as pause } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { planMemory, sizedSettings } from '../../core/config/memory-plan.ts'
 import { allowReadsIntoMessages } from '../../edge/system/sockets/direct-reads.ts'
@@ -9,11 +10,13 @@ import { memoryLimits } from '../../edge/system/memory/memory-limits.ts'
 import { type Settings } from '../../core/config/settings.ts'
 import { type Node } from '../../engine/node/node.ts'
 import { type NodeStatus } from '../../engine/node/node-status.ts'
+import { shutdownMsMax } from '../../engine/node/shutdown-deadline.ts'
 import { StartFailure } from '../../engine/node/start-failure.ts'
 import { type Endpoint } from '../../core/api/endpoint.ts'
 import { type Telemetry } from '../../engine/ports/telemetry.ts'
 import { readConfig, type LoadedConfig } from '../config/read-config.ts'
 import { BrokerSupervisor } from './broker-supervisor.ts'
+import { exitNow, killProcess } from './exit-now.ts'
 import { logFastPaths } from './fast-paths.ts'
 import { isHeapSmall } from './heap-size.ts'
 import { HttpPort } from './http-port.ts'
@@ -22,6 +25,8 @@ import { nodeTelemetry, startSystemNode } from './system-node.ts'
 
 /** The exit status after a bug or the loss of the node's storage. */
 const failedStatus = 70
+/** How long an additional broker may take to exit after its deadline. */
+const exitMs = 2000
 
 /**
  * Runs a node with the flags of `sluice start`. If it cannot start, prints one sentence on stderr and exits with status
@@ -65,7 +70,12 @@ export async function serve(
   logFastPaths(settings, telemetry)
   for (const note of notes) telemetry.log('warn', 'settings-remark', { remark: note })
   const supervisor = new BrokerSupervisor(settings, telemetry, brokerHeapMib)
-  const running: RunningNode = { telemetry, supervisor, isStopping: false }
+  const running: RunningNode = {
+    telemetry,
+    supervisor,
+    shutdownMs: shutdownMsMax(settings),
+    isStopping: false,
+  }
   installProcessHandlers(running)
   // Open the HTTP port first, because recovering large disks takes longer than orchestrators wait for a liveness probe.
   running.http = await HttpPort.open(settings, supervisor)
@@ -119,6 +129,7 @@ async function readyWithin(node: Node, limitMs: number): Promise<void> {
 interface RunningNode {
   readonly telemetry: Telemetry
   readonly supervisor: BrokerSupervisor
+  readonly shutdownMs: number
   node?: Node
   http?: HttpPort | undefined
   isStopping: boolean
@@ -145,10 +156,14 @@ function installProcessHandlers(running: RunningNode): void {
     running.telemetry.log('info', 'signal-received', { signal })
     // A closing terminal can send SIGHUP twice.
     if (running.isStopping && signal === 'SIGHUP') return
-    if (running.isStopping) process.exit(130)
+    if (running.isStopping) exitNow(130)
     running.isStopping = true
     stop(running).then(
-      () => process.exit(0),
+      (isComplete) => {
+        if (isComplete === true) process.exit(0)
+        if (isComplete === false) killProcess(failedStatus)
+        exitNow(0)
+      },
       (cause: unknown) => {
         exitWithError(running, 'shutdown-failed', cause)
       },
@@ -163,15 +178,25 @@ function installProcessHandlers(running: RunningNode): void {
   allowReadsIntoMessages()
 }
 
-async function stop(running: RunningNode): Promise<void> {
-  await running.http?.close()
-  await running.supervisor.stop()
-  await running.node?.shutdown()
+/** Resolves with whether the shutdown was complete, or with undefined if the node was still starting. */
+async function stop(running: RunningNode): Promise<boolean | undefined> {
+  const { http, supervisor, telemetry, shutdownMs } = running
+  const stopOthers = async (): Promise<boolean> => {
+    await http?.close()
+    await supervisor.stop()
+    return true
+  }
+  // Each additional broker has the same deadline, but the kernel may keep its process while a disk hangs.
+  const areStopped = await Promise.race([stopOthers(), pause(shutdownMs + exitMs, false)])
+  if (!areStopped)
+    telemetry.log('error', 'shutdown-incomplete', { unfinished: ['other processes'], hung: [] })
+  const isComplete = await running.node?.shutdown()
+  return areStopped && isComplete
 }
 
 function exitWithError(running: RunningNode, event: string, cause: unknown): void {
   running.telemetry.log('error', event, { cause, status: statusOf(running.node) })
-  process.exit(failedStatus)
+  exitNow(failedStatus)
 }
 
 /** After a bug, even `status` may throw. */

@@ -9,6 +9,7 @@ import {
   list,
   trueOrAbsent,
   nodeId,
+  nonEmptyList,
   offset,
   optional,
   partition,
@@ -81,6 +82,8 @@ export const brokerHeartbeat = {
     waitMsMax: count,
     /** Directories that went offline since registration. */
     offlineDirectoryIds: list(directoryId),
+    /** Directories that are full or hang, which new replicas should avoid. */
+    unavailableDirectoryIds: nonEmptyList(directoryId),
     /** Replicas that are in a different directory than the metadata records. */
     movedReplicas: list(movedReplica),
     /** Replicas of partitions without a leader. Absent only in the heartbeats of older releases. */

@@ -25,6 +25,7 @@ export const dutyConditions = {
   tables: ['failing', 'paused', 'offline', 'behind'],
   replication: ['diverged', 'corrupt', 'lost'],
   clocks: ['skewed', 'unconfirmed'],
+  'disk-io': ['hung'],
 } as const
 
 export type Duty = keyof typeof dutyConditions

@@ -22,6 +22,7 @@ import {
   real,
   records,
   shape,
+  text,
   type Value,
 } from './shape.ts'
 
@@ -131,6 +132,8 @@ export const quorumFetch = {
     generations,
     /** Older releases omit it. */
     clock: optional(clockReport),
+    /** The operation that hangs in the replica's metadata directory. */
+    hungDisk: optional(text),
   }),
   /** Carries record batches, a diverging epoch to truncate to, or a snapshot to fetch. */
   response: shape({
@@ -214,6 +217,8 @@ export const quorumReplica = shape({
   endpoint: optional(endpoint),
   /** The highest `metadata.version` whose records the replica can read. Absent if it has not reported one. */
   metadataVersionMax: optional(count),
+  /** The operation that hangs in a voter's metadata directory. */
+  hungDisk: optional(text),
 })
 export type QuorumReplica = Value<typeof quorumReplica>
 

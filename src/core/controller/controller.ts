@@ -153,6 +153,7 @@ export class Controller {
       image: this.#image,
       nodeConfig: this.#nodeConfig,
       logReports: this.#context.logReports,
+      isUnavailable: this.#context.isUnavailable,
     }
   }
 }

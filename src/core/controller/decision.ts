@@ -3,6 +3,7 @@
  * returns metadata records, following the rules in `core/state-machine`. A `Draft` lets a decision see the effect of
  * its own earlier records, using the same code that will replay them.
  */
+import { type DirectoryId, type NodeId } from '../../base/id.ts'
 import { type NodeConfigContext } from '../config/effective-config.ts'
 import { applyRecords } from '../metadata/delta/apply.ts'
 import { type MetadataImage } from '../metadata/image/image.ts'
@@ -19,6 +20,8 @@ export interface ClusterView {
   readonly nodeConfig: NodeConfigContext
   /** Absent when the caller has only an image. Elections then know logs only from broker registrations. */
   readonly logReports?: LogReports | undefined
+  /** Whether the broker's last heartbeat reported that the directory is full or hangs. */
+  readonly isUnavailable?: ((id: NodeId, directoryId: DirectoryId) => boolean) | undefined
 }
 
 /** Collects the records of one decision, and provides the image that results from them. */

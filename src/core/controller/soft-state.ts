@@ -5,6 +5,7 @@
 import { type IncarnationId, type NodeId, type Offset, type TopicId } from '../../base/id.ts'
 import { type QuorumReplica } from '../api/quorum.ts'
 import { type BrokerRegistration } from '../metadata/image/image.ts'
+import { type ClusterView } from './decision.ts'
 import { type LogReports } from './election/log-reports.ts'
 import { type HealthReport, type ReportHealthResponse } from '../api/demotion.ts'
 
@@ -28,6 +29,7 @@ export interface SoftState {
   readonly isStable: (id: NodeId) => boolean
   /** The brokers that the broker's last heartbeat reported as not reached. Undefined if it does not report them. */
   readonly unreachedOf?: (id: NodeId) => readonly NodeId[] | undefined
+  readonly isUnavailable?: ClusterView['isUnavailable']
   /** Stores a broker's measurements. */
   readonly reportHealth: (report: HealthReport) => ReportHealthResponse
   readonly newTopicId: () => TopicId

@@ -26,6 +26,7 @@ import {
   requireStore,
   unlessDamaged,
 } from './backup-deps.ts'
+import { unlessHung } from '../runtime/disk-hang.ts'
 import { BrokerCut, type LedPartition } from './broker-cut.ts'
 import { PartitionCopier } from './partition-copier.ts'
 
@@ -157,7 +158,7 @@ export class BackupParticipant {
         cut.check(each)
       }
       try {
-        await each.hosted.compaction
+        await unlessHung([each.hosted.log.directory()], async () => each.hosted.compaction)
         check()
         const { manifest } = previous.get(partitionKey(each.hosted)) ?? {}
         const job = { series, sequence, source: cut.sourceOf(each), previous: manifest, check }

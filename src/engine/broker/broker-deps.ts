@@ -30,6 +30,7 @@ import { Lifecycle } from '../runtime/lifecycle.ts'
 import { SteadyTime } from '../runtime/steady-time.ts'
 import { TimerWheel } from '../runtime/timer-wheel.ts'
 import { type ScheduledRecordManager } from '../schedule/scheduled-record-manager.ts'
+import { type HungOperation } from '../runtime/disk-hang.ts'
 import { type LogDirectories } from '../storage/log-directories.ts'
 import { type AddPartitionsToTransaction } from '../state-machine/add-partitions-to-transaction.ts'
 import { LeaderCalls } from '../state-machine/leader-calls.ts'
@@ -78,7 +79,10 @@ export interface BrokerOptions {
   readonly checkpoints: ReplicaCheckpoints
   readonly metadataDirectory: ProbedDirectory
   /** Times the calls on the node's directories. */
-  readonly io: { readonly takeSample: () => DiskSample | undefined }
+  readonly io: {
+    readonly takeSample: () => DiskSample | undefined
+    readonly hungOperations: () => readonly HungOperation[]
+  }
   readonly metadata: MetadataPublisher
   readonly quorum: Pick<Quorum, 'checkpointer' | 'leadership' | 'leadershipChanged' | 'committed'>
   readonly clocks: Pick<ClusterClock, 'status'>
@@ -97,6 +101,7 @@ export interface BrokerDeps extends BaseDeps, LeaderDeps, ReplicationDeps {
   readonly verifier: TransactionVerifier
   readonly logValidator: LogValidator
   readonly clocks: BrokerOptions['clocks']
+  readonly io: BrokerOptions['io']
   readonly clients: ClientUsage
   readonly deletions: PendingDeletions
   readonly newLeaders: NewLeaders
@@ -196,6 +201,7 @@ export function createBrokerDeps(
     schemas,
     logValidator: new LogValidator({ ...ports, time: base.time }),
     clocks: options.clocks,
+    io: options.io,
     clients: options.clients,
     deletions: new PendingDeletions(() => replicationDeps.replicas.appliedOffset()),
     newLeaders: new NewLeaders({ ...base, ...leaderDeps, ...replicationDeps }),

@@ -280,6 +280,7 @@ export class BrokerLifecycle {
     // Which replicas are in the ELR is known only once the registration has been applied.
     const hasLogsInDoubt =
       replicas.appliedOffset() <= brokerEpoch || this.#deps.checkpoints.hasEligibleInDoubt()
+    const unavailableDirectoryIds = directories.unavailableIds()
     const request = {
       brokerId: identity.nodeId,
       brokerEpoch,
@@ -288,6 +289,7 @@ export class BrokerLifecycle {
       wantsShutdown: this.#wantsShutdown,
       waitMsMax: mayHold ? holdMs : 0,
       offlineDirectoryIds: directories.offlineIds(),
+      ...(unavailableDirectoryIds.length > 0 && { unavailableDirectoryIds }),
       movedReplicas: replicas.movedReplicas(),
       leaderless: { logs: replicas.leaderless.next() },
       ...(brokerIds !== undefined && { unreached: { brokerIds } }),

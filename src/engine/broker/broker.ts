@@ -20,6 +20,7 @@ import { sleep } from '../runtime/sleep.ts'
 import { sweep } from '../runtime/sweep.ts'
 import { CoordinatorRuntime } from '../state-machine/coordinator-runtime.ts'
 import { type StateMachineSpec } from '../state-machine/coordinator-shard.ts'
+import { type ParentDirectory } from '../storage/partition-log.ts'
 import { createBackups } from './backup-wiring.ts'
 import { BrokerLifecycle, type RegistrationRejected } from './broker-lifecycle.ts'
 import { createBrokerDeps, type BrokerDeps, type BrokerOptions } from './broker-deps.ts'
@@ -147,9 +148,7 @@ export class Broker {
     background.spawn('health-reports', async (signal) => health.run(signal))
     background.spawn('lag-check', async (signal) => this.#checkLag(signal))
     background.spawn('producers', async (signal) => maintenance.run(signal))
-    background.spawn('compaction', async (signal) => this.#deps.cleaner.run(signal))
     background.spawn('erasure', async (signal) => this.#deps.erasure.run(signal))
-    background.spawn('log-upkeep', async (signal) => this.#runRetention(signal))
     background.spawn('strays', async (signal) => this.#removeStrays(signal))
     background.spawn('log-moves', async (signal) => this.#moveLogs(signal))
     background.spawn('directory-states', async (signal) => this.#watchDirectories(signal))
@@ -164,7 +163,12 @@ export class Broker {
     background.spawn('schemas', async (signal) => this.#deps.schemas.run(signal))
     background.spawn('backups', async (signal) => this.#deps.backups.run(signal))
     background.spawn('tables', async (signal) => this.#deps.tables.manager.run(signal))
-    background.spawn('replica-checkpoints', async (signal) => this.#saveCheckpoints(signal))
+    // Each directory has its own loops, so that a slow or hung disk delays no other.
+    for (const each of this.#options.directories.all()) {
+      background.spawn('compaction', async (signal) => this.#deps.cleaner.run(each, signal))
+      background.spawn('log-upkeep', async (signal) => this.#runRetention(each, signal))
+      background.spawn('replica-checkpoints', async (signal) => this.#saveCheckpoints(each, signal))
+    }
     background.spawn('unclean-logs', async (signal) => this.#clearUncleanReport(signal))
     this.#deps.tiers?.start(
       createTierTasks(
@@ -327,7 +331,7 @@ export class Broker {
   }
 
   /** `close` ends this task after the broker has stopped acknowledging, so the last checkpoint is final. */
-  async #saveCheckpoints(signal: AbortSignal): Promise<void> {
+  async #saveCheckpoints(directory: ParentDirectory, signal: AbortSignal): Promise<void> {
     const { ports, checkpoints, quorum } = this.#options
     const { registrationState, partitions } = this.#deps
     if (!(await registrationState.changed.until(() => registrationState.hasStarted(), { signal })))
@@ -335,7 +339,10 @@ export class Broker {
     for (;;) {
       const isFinal = signal.aborted
       const hosted = [...partitions.all()]
-      await checkpoints.save(hosted, { isFinal, metadataEnd: quorum.checkpointer.committedEnd() })
+      await checkpoints.save(directory, hosted, {
+        isFinal,
+        metadataEnd: quorum.checkpointer.committedEnd(),
+      })
       if (isFinal) return
       await sleep(ports.clock, ReplicaCheckpoints.intervalMs(hosted.length), signal)
     }
@@ -393,12 +400,13 @@ export class Broker {
     }
   }
 
-  async #runRetention(signal: AbortSignal): Promise<void> {
+  async #runRetention(directory: ParentDirectory, signal: AbortSignal): Promise<void> {
     const { time, partitions, announcer } = this.#deps
     await runRetention(
       {
         ports: this.#options.ports,
         time,
+        directory,
         intervalMs: this.#options.settings['log.retention.check.interval.ms'],
         prepare: async () => this.#deps.jobRetention.prepare(),
         plan: this.#deps.jobRetention.plan,
@@ -418,7 +426,7 @@ export class Broker {
     const { registrationState, replicas } = this.#deps
     await registrationState.changed.until(() => registrationState.isServing(), { signal })
     await replicas.removeStrays(this.#options.settings['file.delete.delay.ms'], signal)
-    if (!signal.aborted) await this.#deps.schedules.removeStrays(this.#options.directories.paths())
+    if (!signal.aborted) await this.#deps.schedules.removeStrays(this.#options.directories.all())
   }
 }
 

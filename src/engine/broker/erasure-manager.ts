@@ -12,6 +12,7 @@ import { trimBatch } from '../partitions/trim-batch.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { Notifier } from '../runtime/notifier.ts'
 import { sleep } from '../runtime/sleep.ts'
+import { tryUnlessHung } from '../runtime/disk-hang.ts'
 import { type BrokerDeps } from './broker-deps.ts'
 import { requireCurrent } from './handlers/catch-up.ts'
 import { type DemotedReplicas } from './replication/demoted-replicas.ts'
@@ -134,22 +135,32 @@ export class ErasureManager {
   }
 
   async #pass(isRequested: boolean, signal: AbortSignal): Promise<readonly ErasureProblem[]> {
-    const { ports, directories, cleaner, schedules, sweepJobs } = this.#deps
+    const { ports, directories, partitions, cleaner, schedules, sweepJobs } = this.#deps
     await sweepJobs()
     if (isRequested) await sleep(ports.clock, replicationMs, signal)
     const unapplied = await this.#applyDeletions(signal)
     const lagging = isRequested ? await this.#laggingReplicas(signal) : []
-    const uncompacted = await cleaner.compactNow(
-      isRequested ? () => 'all' : periodicScopeOf,
-      signal,
-    )
+    const homes = [...partitions.all()].map((hosted) => ({ hosted, home: hosted.log.directory() }))
+    const uncompacted: ErasureProblem[] = []
+    const unpurged: string[] = []
+    for (const each of directories.all()) {
+      const fault = await tryUnlessHung([each], async () => {
+        const scopeOf = isRequested ? (): CompactionScope => 'all' : periodicScopeOf
+        uncompacted.push(...(await cleaner.compactNow(each, scopeOf, signal)))
+        unpurged.push(...(await schedules.purgeIndexes(each.path)))
+      })
+      if (fault !== undefined) unpurged.push(fault.message)
+    }
+    const moved = homes
+      .filter(({ hosted, home }) => hosted.log.directory() !== home)
+      .map(({ hosted }) => `${hosted.topicName}-${hosted.partition} moved during the pass`)
     const task = { trimBatch: trimBatch.bind(undefined, ports), signal }
+    const erasing = directories.all().map(async (each) => {
+      const problems = await tryUnlessHung([each], async () => each.eraser().erase(task))
+      return problems instanceof StorageFault ? problems.message : problems
+    })
     const messages = [
-      ...unapplied,
-      ...(await schedules.purgeIndexes()),
-      ...(
-        await Promise.all(directories.all().map(async (each) => each.eraser().erase(task)))
-      ).flat(),
+      ...new Set([...unapplied, ...unpurged, ...moved, ...(await Promise.all(erasing)).flat()]),
       ...directories.unopened.map(({ path, state }) => `${path} is ${state}`),
       ...directories
         .all()
@@ -177,6 +188,7 @@ export class ErasureManager {
         .every(
           (each) =>
             each.state() === 'offline' ||
+            each.hang.isHung() ||
             each.copies().every(({ state }) => this.#isAssigned(state)),
         )
     if (this.#straysDueAtMs - ports.clock.nowMs() <= shortPauseMs)
@@ -190,7 +202,7 @@ export class ErasureManager {
       await replicas.removeStrays(0, signal).catch((cause: unknown) => {
         if (!(cause instanceof StorageFault)) throw cause
       })
-    await schedules.removeStrays(directories.paths())
+    await schedules.removeStrays(directories.all())
     if (await until(areDropped, ports.clock.nowMs() + catchUpMs)) return []
     const advice = areStraysDue ? '' : ': after a start, it is kept for file.delete.delay.ms'
     return [`the log of a deleted or reassigned partition is not dropped yet${advice}`]

@@ -3,6 +3,7 @@
  * logs are in doubt: those that were found at startup, and whose replica has not been in the ISR since. It also stores
  * their append times, in a second file that is larger and written less often.
  */
+import { present } from '../../base/assert.ts'
 import { type DirectoryId, type IncarnationId, type NodeId, partitionKey } from '../../base/id.ts'
 import { type LogDoubt } from '../../core/api/broker-heartbeat.ts'
 import { type PreviousRegistration } from '../../core/api/register-broker.ts'
@@ -45,6 +46,7 @@ interface DirectoryCheckpoint {
   /** Whether the file names this incarnation. */
   readonly isOpened: boolean
   doubt: LogDoubt | undefined
+  saveCount: number
 }
 
 /** A checkpoint lists every replica, so a broker with many writes it less often. */
@@ -63,7 +65,6 @@ export class ReplicaCheckpoints {
   /** The other replicas, if they are in the ELR. */
   readonly #eligible = new Map<string, PartitionId>()
   #isRegistered = false
-  #saveCount = 0
 
   private constructor(
     options: CheckpointsOptions,
@@ -96,7 +97,7 @@ export class ReplicaCheckpoints {
         const timesPath = `${directory.path}/append-times`
         const timesFile = new CheckpointFile<StoredTimes>(options.ports, timesPath)
         times.set(directory.directoryId, await timesFile.load())
-        return { directory, file, timesFile, stored, isOpened, doubt: 'unverified' }
+        return { directory, file, timesFile, stored, isOpened, doubt: 'unverified', saveCount: 0 }
       })
     return new ReplicaCheckpoints(options, await Promise.all(opening), times)
   }
@@ -176,35 +177,35 @@ export class ReplicaCheckpoints {
     return found
   }
 
-  /** Writes the checkpoints. `hosted` must have all replicas of an up-to-date image. */
+  /** Writes the checkpoint of one directory. `hosted` must have all replicas of an up-to-date image. */
   async save(
+    directory: ParentDirectory,
     hosted: readonly HostedPartition[],
     state: Pick<ReplicaCheckpoint, 'isFinal' | 'metadataEnd'>,
   ): Promise<void> {
     const { incarnationId } = this.#options
-    const savesTimes = this.#saveCount++ % checkpointsPerTimesFile === 0 || state.isFinal === true
-    for (const { appendTimes } of hosted) appendTimes.catchUp()
-    const saving = [...this.#directories.values()].map(async (checkpoint) => {
-      const { directory, file, timesFile, stored } = checkpoint
-      if (directory.state() === 'offline') return
-      const own = hosted.filter(({ log }) => log.directory() === directory)
-      const replicas = byPartition(own, (one) =>
-        replicaEntry(one.state.committed(), this.doubtOf(one)),
-      )
-      const times = savesTimes
-        ? byPartition(own, ({ appendTimes }) => appendTimes.stored())
-        : undefined
-      const { openedBy } = openedCheckpoint(stored, incarnationId)
-      await file.save({
-        openedBy,
-        writtenBy: incarnationId,
-        hasAppendTimes: true,
-        ...state,
-        replicas,
-      })
-      if (times !== undefined) await timesFile.save(times)
+    const checkpoint = present(this.#directories.get(directory.directoryId), 'an open directory')
+    const { file, timesFile, stored } = checkpoint
+    const savesTimes =
+      checkpoint.saveCount++ % checkpointsPerTimesFile === 0 || state.isFinal === true
+    const own = hosted.filter(({ log }) => log.directory() === directory)
+    for (const { appendTimes } of own) appendTimes.catchUp()
+    if (directory.state() === 'offline') return
+    const replicas = byPartition(own, (one) =>
+      replicaEntry(one.state.committed(), this.doubtOf(one)),
+    )
+    const times = savesTimes
+      ? byPartition(own, ({ appendTimes }) => appendTimes.stored())
+      : undefined
+    const { openedBy } = openedCheckpoint(stored, incarnationId)
+    await file.save({
+      openedBy,
+      writtenBy: incarnationId,
+      hasAppendTimes: true,
+      ...state,
+      replicas,
     })
-    await Promise.all(saving)
+    if (times !== undefined) await timesFile.save(times)
   }
 }
 

@@ -47,6 +47,7 @@ import { Notifier } from '../runtime/notifier.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { TimeSlicer } from '../runtime/time-slicer.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
+import { tryUnlessHung } from '../runtime/disk-hang.ts'
 import { type LogDirectories } from '../storage/log-directories.ts'
 import { type PartitionLog } from '../storage/partition-log.ts'
 import { type Announcer } from '../partitions/announcer.ts'
@@ -201,11 +202,12 @@ export class ReplicaManager {
     const all = [...directories.logs(), ...directories.futureLogs()]
     for (const [key, log] of new Map(all.map((one) => [partitionKey(one), one]))) {
       if (this.#partitions.find(log) !== undefined) continue
-      if (this.#opening.has(key) || this.#dropping.has(key)) continue
-      if (this.#isReplica(image, log)) continue
+      if (this.#opening.has(key) || this.#dropping.has(key) || this.#isReplica(image, log)) continue
       const { topicId, partition } = log
-      this.#deps.ports.telemetry.log('warn', 'stray-log-removed', { topicId, partition })
-      await this.#dropLog(log, signal)
+      await tryUnlessHung(directories.withCopyOf(log), async () => {
+        this.#deps.ports.telemetry.log('warn', 'stray-log-removed', { topicId, partition })
+        await this.#dropLog(log, signal)
+      })
     }
     const fileCount = await directories.removeStrays()
     if (fileCount > 0) this.#deps.ports.telemetry.log('warn', 'stray-files-removed', { fileCount })

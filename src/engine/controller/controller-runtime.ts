@@ -216,6 +216,7 @@ export class ControllerRuntime {
         appliedOffsetOf: (id) => heartbeats.appliedOffsetOf(id),
         isStable: (id) =>
           heartbeats.isStable(id, clock.nowMs(), settings['leader.imbalance.delay.ms']),
+        isUnavailable: heartbeats.isUnavailable.bind(heartbeats),
         unreachedOf: (id) => heartbeats.unreachedOf(id),
         reportHealth: (report) => {
           const latest = controller.image()

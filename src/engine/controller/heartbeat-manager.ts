@@ -5,6 +5,7 @@
  */
 import {
   type BrokerEpoch,
+  type DirectoryId,
   type IncarnationId,
   type NodeId,
   type Offset,
@@ -35,6 +36,8 @@ export interface BrokerSession {
   hasSuccessor: boolean
   /** The brokers that it has not reached, if it reports them. */
   unreached: readonly NodeId[] | undefined
+  /** Its directories that are full or hang. */
+  unavailable: readonly DirectoryId[]
 }
 
 const incarnationCountMax = 8
@@ -76,10 +79,12 @@ export class HeartbeatManager {
     leaderless,
     unreached,
     hasLogsInDoubt,
+    unavailableDirectoryIds = [],
   }: BrokerHeartbeatRequest): void {
     const session = this.#sessions.get(brokerId)
     if (session?.epoch !== brokerEpoch) return
     session.unreached = unreached?.brokerIds
+    session.unavailable = unavailableDirectoryIds
     session.hasLogsInDoubt = hasLogsInDoubt === true
     this.#replaced.delete(brokerId)
     if (leaderless === undefined) {
@@ -205,6 +210,11 @@ export class HeartbeatManager {
     return this.#sessions.get(id)?.unreached
   }
 
+  /** See `ClusterView.isUnavailable`. */
+  isUnavailable(id: NodeId, directoryId: DirectoryId): boolean {
+    return this.#sessions.get(id)?.unavailable.includes(directoryId) === true
+  }
+
   /** True if the broker has been unfenced for at least `forMs`. */
   isStable(id: NodeId, nowMs: number, forMs: number): boolean {
     const activeSinceMs = this.#sessions.get(id)?.activeSinceMs
@@ -230,6 +240,7 @@ export class HeartbeatManager {
       hasLogsInDoubt: true,
       hasSuccessor: false,
       unreached: undefined,
+      unavailable: [],
     }
     this.#sessions.set(broker.id, session)
     return session

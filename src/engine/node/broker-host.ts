@@ -16,11 +16,13 @@ import { StorageFault } from '../ports/fault.ts'
 import { type Ports } from '../ports/ports.ts'
 import { Notifier } from '../runtime/notifier.ts'
 import { Lifecycle, type FailureHandler } from '../runtime/lifecycle.ts'
+import { type DiskHang } from '../runtime/disk-hang.ts'
 import {
   awaitFreeSpace,
   LogDirectories,
   type UnopenedDirectory,
 } from '../storage/log-directories.ts'
+import { type LogDirectory } from '../storage/log-directory.ts'
 import { type DirectoryState } from '../storage/partition-log.ts'
 import { dataStorageSettings } from '../storage/storage-settings.ts'
 import { type StoreCheck } from '../tiered/store-check.ts'
@@ -33,6 +35,7 @@ export interface BrokerHostOptions {
   readonly identity: NodeIdentity
   /** Paths of the log directories. */
   readonly paths: readonly string[]
+  readonly hangOf: (path: string) => DiskHang
   readonly onFailure: FailureHandler
 }
 
@@ -158,9 +161,9 @@ export class BrokerHost {
     await this.#directories?.awaitFailureMarkers()
   }
 
-  /** Closes the directories. Everything that uses them must be closed first. */
-  async closeDirectories(): Promise<void> {
-    await this.#directories?.close()
+  /** The open directories. The node closes them, after everything that uses them. */
+  directories(): readonly LogDirectory[] {
+    return this.#directories?.all() ?? []
   }
 
   async #openDirectories(): Promise<void> {
@@ -185,10 +188,10 @@ export class BrokerHost {
   }
 
   #storageOf(paths: readonly string[]): Parameters<typeof awaitFreeSpace>[0] {
-    const { ports, identity, settings } = this.#options
+    const { ports, identity, settings, hangOf } = this.#options
     const directoryCount = this.#options.paths.length
     const storage = dataStorageSettings(settings, directoryCount, ports.files.descriptorCountMax)
-    return { ports, ...identity, paths, settings: storage }
+    return { ports, ...identity, paths, settings: storage, hangOf }
   }
 
   #startBroker(): void {

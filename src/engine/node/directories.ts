@@ -68,14 +68,20 @@ export async function checkDirectory(
 }
 
 /** Restricts the node's directories to its OS user. Throws `StartFailure` if other users can still read one. */
-export async function protectDirectories(files: Ports['files'], settings: Settings): Promise<void> {
+export async function protectDirectories(
+  files: Ports['files'],
+  settings: Settings,
+  missing: readonly string[] = [],
+): Promise<void> {
   const { data, metadata } = pathsOf(settings)
   // The metadata holds SCRAM keys and literal mirror credentials, so it is restricted wherever that is possible.
   const problem = await files.makePrivate?.(metadata)
   if (hasException(settings, 'shared-directories')) return
   throwIfShared(settings, problem)
   if (!settings['process.roles'].includes('broker')) return
-  for (const path of data) throwIfShared(settings, await files.makePrivate?.(path))
+  // A missing disk's mount point may belong to root.
+  for (const path of data)
+    if (!missing.includes(path)) throwIfShared(settings, await files.makePrivate?.(path))
 }
 
 /** Takes the result of `makePrivate`. */
@@ -97,20 +103,27 @@ export async function readClusterId(
 
 /**
  * Runs `checkDirectory` on the log directories. A directory with a failing disk is skipped here and handled when it is
- * opened.
+ * opened. So is an unformatted one, unless all are: it may be the mount point of a disk that is missing.
+ * Returns the unformatted paths.
  */
 export async function checkDataDirectories(
   files: Ports['files'],
   paths: readonly string[],
   expected: NodeIdentity,
-): Promise<void> {
+): Promise<readonly string[]> {
+  const unformatted = new Map<string, StartFailure>()
   for (const path of paths) {
     try {
       await checkDirectory(files, path, expected)
     } catch (cause) {
-      if (!(cause instanceof StartFailure) || cause.code !== 'STORAGE_FAILED') throw cause
+      if (!(cause instanceof StartFailure)) throw cause
+      if (cause.code === 'NOT_FORMATTED') unformatted.set(path, cause)
+      else if (cause.code !== 'STORAGE_FAILED') throw cause
     }
   }
+  const [first] = unformatted.values()
+  if (first !== undefined && unformatted.size === paths.length) throw first
+  return [...unformatted.keys()]
 }
 
 /**
@@ -180,7 +193,7 @@ const failureCodes: Readonly<Record<StorageFault['code'], StartFailureCode>> = {
 
 function failureMessage(code: StartFailureCode, path: string, cause: StorageFault): string {
   if (code === 'NOT_FORMATTED')
-    return `${path} is not formatted. Format it first: sluice format --ignore-formatted`
+    return `${path} is not formatted. If its disk is not mounted, mount it. Format only a new disk: sluice format --ignore-formatted`
   if (code === 'DIRECTORY_IN_USE') return `${path} is in use by another process.`
   if (code === 'ALREADY_FORMATTED') return `${path} is already formatted; nothing was changed.`
   return cause.message.includes(path) ? cause.message : `${path}: ${cause.message}`

@@ -11,6 +11,7 @@ import { type FileStore } from '../ports/file-store.ts'
 import { type Quorum } from '../quorum/raft-driver.ts'
 import { type TakenSnapshot } from '../quorum/snapshot-generator.ts'
 import { type Metric, metric, type Sample } from '../ports/telemetry.ts'
+import { type DirectoryIo } from './io/directory-io.ts'
 import { replicaMetrics } from './replica-metrics.ts'
 import { overdueBytesOf } from '../../core/health/erasure-health.ts'
 
@@ -93,6 +94,16 @@ export async function metadataMetrics(
     if (!(cause instanceof StorageFault)) throw cause
     return [version]
   }
+}
+
+export function hangMetric(io: DirectoryIo): Metric {
+  return metric(
+    'sluice_directory_hung_seconds',
+    io.directories().map(({ path, hang }) => ({
+      labels: { directory: path },
+      value: (hang.oldest()?.durationMs ?? 0) / 1000,
+    })),
+  )
 }
 
 /** Metrics of a broker's partitions and disks. Empty if no broker is running. */

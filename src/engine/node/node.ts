@@ -24,6 +24,7 @@ import { SnapshotGenerator } from '../quorum/snapshot-generator.ts'
 import { type QuorumOptions, Quorum } from '../quorum/raft-driver.ts'
 import { Lifecycle } from '../runtime/lifecycle.ts'
 import { releaseBallastIfFull } from '../storage/directory/directory-space.ts'
+import { describeHang } from '../runtime/disk-hang.ts'
 import { ElectionStore } from '../storage/election-store.ts'
 import { LogDirectory } from '../storage/log-directory.ts'
 import { type PartitionLog } from '../storage/partition-log.ts'
@@ -45,7 +46,13 @@ import {
 } from './directories.ts'
 import { planListeners, type Role, rolesOf } from './listeners/listener-plan.ts'
 import { CatchUpTracker, explainDemotion } from './catch-up.ts'
-import { brokerMetrics, controllerMetrics, metadataMetrics, quorumMetrics } from './node-metrics.ts'
+import {
+  brokerMetrics,
+  controllerMetrics,
+  hangMetric,
+  metadataMetrics,
+  quorumMetrics,
+} from './node-metrics.ts'
 import { nodeClock } from './node-clock.ts'
 import { NodeCounters } from './node-counters.ts'
 import { type NodeStatus } from './node-status.ts'
@@ -54,6 +61,7 @@ import { watchMetadataVersion } from './metadata-version-watch.ts'
 import { NodeAudit } from './security/node-audit.ts'
 import { NodeListeners } from './listeners/node-listeners.ts'
 import { nodeSecurity } from './security/node-security.ts'
+import { ShutdownDeadline, shutdownMsMax } from './shutdown-deadline.ts'
 import { StartFailure } from './start-failure.ts'
 import { DirectoryIo } from './io/directory-io.ts'
 import { scheduledPorts } from './io/scheduled-ports.ts'
@@ -101,7 +109,7 @@ export class Node {
   #snapshots: SnapshotGenerator | undefined
   #controller: ControllerRuntime | undefined
   #broker: BrokerHost | undefined
-  #closing: Promise<void> | undefined
+  #closing: Promise<boolean> | undefined
   #hasFailed = false
   #wasCaughtUp = false
   readonly #counters: NodeCounters
@@ -131,7 +139,8 @@ export class Node {
     )
     const telemetry = this.#counters.countingEvents(options.ports.telemetry)
     const { data, metadata } = pathsOf(options.settings)
-    this.#io = new DirectoryIo(host.ports.clock, [...data, metadata], host.ports.files.threadCount)
+    const paths = rolesOf(options.settings).includes('broker') ? [...data, metadata] : [metadata]
+    this.#io = new DirectoryIo(host.ports, paths, host.ports.files.threadCount)
     this.#options = { ...options, ports: scheduledPorts({ ...options.ports, telemetry }, this.#io) }
     this.#identity = identity
     this.#roles = rolesOf(options.settings)
@@ -167,12 +176,11 @@ export class Node {
       nodeId,
       ...(expected !== undefined && { clusterId: expected }),
     })
-    if (rolesOf(settings).includes('broker')) {
-      await checkDataDirectories(ports.files, paths.data, { nodeId, clusterId })
-    }
     const node = new Node(options, { nodeId, clusterId })
-    await protectDirectories(ports.files, settings)
     try {
+      const data = node.#roles.includes('broker') ? paths.data : []
+      const missing = await checkDataDirectories(node.#options.ports.files, data, node.#identity)
+      await protectDirectories(ports.files, settings, missing)
       await node.#listeners.startHandshakes(node.#background)
       await node.#openDirectories()
       for (const listener of planned) await node.#listeners.open(listener)
@@ -230,6 +238,8 @@ export class Node {
    * node.
    */
   whyNotServing(): string | undefined {
+    const [hung] = this.#io.hungOperations()
+    if (hung !== undefined) return `A disk hangs: ${describeHang(hung)}.`
     const { broker, quorum } = this.status()
     if (broker === undefined) return quorum.leaderId === undefined ? this.whyNotReady() : undefined
     const unreached = this.#broker?.whyNotReady()
@@ -291,6 +301,7 @@ export class Node {
       ...this.#counters.metrics(),
       ...this.#listeners.metrics(),
       ...this.#clocks.metrics(),
+      hangMetric(this.#io),
       ...(ports.metrics?.() ?? []),
       ...(await metadataMetrics(this.#images.current(), ports.files, pathsOf(settings).metadata)),
       ...controllerMetrics(this.#images.current(), this.#controller?.isActive() === true),
@@ -301,14 +312,15 @@ export class Node {
 
   /**
    * Performs a controlled shutdown: moves partition leadership away, resigns as quorum leader, then closes. It proceeds
-   * after `controlled.shutdown.timeout.ms` even if leadership has not moved.
+   * after `controlled.shutdown.timeout.ms` even if leadership has not moved. Returns false if it left work behind,
+   * because a disk hangs or the deadline has passed. The caller must then end the process.
    */
-  async shutdown(): Promise<void> {
-    const { ports } = this.#options
+  async shutdown(): Promise<boolean> {
+    const deadline = this.#newDeadline()
     const isMoved = await this.#broker?.shutdown()
-    ports.telemetry.log('info', 'node-stopping', { leadershipMoved: isMoved })
+    this.#options.ports.telemetry.log('info', 'node-stopping', { leadershipMoved: isMoved })
     if (this.#roles.includes('controller')) await this.#quorum?.resign()
-    await this.#close(closeGraceMs)
+    return (this.#closing ??= this.#closeAll(deadline, closeGraceMs))
   }
 
   /**
@@ -316,25 +328,27 @@ export class Node {
    * first.
    */
   async close(): Promise<void> {
-    await this.#close(0)
+    await (this.#closing ??= this.#closeAll(this.#newDeadline(), 0))
   }
 
-  async #close(graceMs: number): Promise<void> {
-    this.#closing ??= this.#closeAll(graceMs)
-    await this.#closing
+  #newDeadline(): ShutdownDeadline {
+    const { ports, settings } = this.#options
+    return new ShutdownDeadline(ports, this.#io, shutdownMsMax(settings))
   }
 
-  async #closeAll(graceMs: number): Promise<void> {
+  async #closeAll(deadline: ShutdownDeadline, graceMs: number): Promise<boolean> {
     const broker = this.#broker?.closeBroker()
-    await this.#audit.close()
-    await this.#listeners.close(graceMs)
-    await broker
-    await this.#controller?.close()
-    await this.#quorum?.close()
-    await this.#background.close()
-    await this.#election?.close()
-    await this.#broker?.closeDirectories()
-    await this.#metadataDirectory?.close()
+    await deadline.step('audit log', this.#audit.close())
+    await deadline.step('listeners', this.#listeners.close(graceMs))
+    await deadline.step('broker', broker)
+    await deadline.step('controller', this.#controller?.close())
+    await deadline.step('quorum', this.#quorum?.close())
+    await deadline.step('background tasks', this.#background.close())
+    await deadline.step('election state', this.#election?.close())
+    await Promise.all(this.#broker?.directories().map(async (each) => deadline.close(each)) ?? [])
+    if (this.#metadataDirectory !== undefined) await deadline.close(this.#metadataDirectory)
+    this.#io.close()
+    return deadline.finish()
   }
 
   async #openDirectories(): Promise<void> {
@@ -367,6 +381,7 @@ export class Node {
       settings,
       identity: this.#identity,
       paths: paths.data,
+      hangOf: (path) => this.#io.hangOf(path),
       onFailure: (name, cause) => {
         this.#fail(name, cause)
       },
@@ -401,6 +416,7 @@ export class Node {
       log,
       snapshots,
       directory,
+      hang: this.#io.hangOf(path),
       election,
       clocks: this.#clocks,
       settings,
@@ -490,10 +506,9 @@ export class Node {
     // `onFailure` usually exits the process. By then the marker files must record what `flush=interval` has
     // acknowledged.
     this.#background.spawn('failure-marks', async () => {
-      await Promise.all([
-        this.#metadataDirectory?.awaitFailureMarker(),
-        this.#broker?.failuresAreMarked(),
-      ])
+      const deadline = this.#newDeadline()
+      await deadline.step('metadata marker', this.#metadataDirectory?.awaitFailureMarker())
+      await deadline.step('log markers', this.#broker?.failuresAreMarked())
       onFailure?.(cause)
     })
   }

@@ -77,7 +77,7 @@ const distantHorizonMs = 2 ** 43
 
 export class LogCleaner {
   readonly #deps: LogCleanerDeps
-  readonly #ages = new Ages()
+  readonly #ages = new Map<ParentDirectory, Ages>()
   /** Directories are compacted concurrently and share the memory for offset maps. */
   #directoryCount = 1
   /** Shared by all directories, because the setting is a total. */
@@ -93,8 +93,8 @@ export class LogCleaner {
     })
   }
 
-  /** Compacts the due logs every `log.cleaner.backoff.ms`, until `signal` aborts. */
-  async run(signal: AbortSignal): Promise<void> {
+  /** Compacts the due logs of one directory every `log.cleaner.backoff.ms`, until `signal` aborts. */
+  async run(directory: ParentDirectory, signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       await sleep(
         longTermOf(this.#deps.ports.clock),
@@ -104,18 +104,21 @@ export class LogCleaner {
       const directories = new Set<ParentDirectory>()
       for (const hosted of this.#deps.hosted()) {
         directories.add(hosted.log.directory())
-        if (isCompacted(hosted.config())) rollOldSegment(hosted, this.#agesOf(hosted))
+        if (hosted.log.directory() === directory && isCompacted(hosted.config()))
+          rollOldSegment(hosted, this.#agesOf(hosted))
       }
       this.#directoryCount = Math.max(1, directories.size)
-      await Promise.all(
-        [...directories].map(async (directory) => this.#compactAll(directory, signal)),
-      )
-      this.#ages.sweep()
+      await this.#compactAll(directory, signal)
+      this.#ages.get(directory)?.sweep()
     }
   }
 
-  /** Compacts logs including their active segments, but within `min.compaction.lag.ms`. Returns why some were not. */
+  /**
+   * Compacts the logs of one directory including their active segments, but within `min.compaction.lag.ms`. Returns why
+   * some were not.
+   */
   async compactNow(
+    directory: ParentDirectory,
     scopeOf: (hosted: HostedPartition) => CompactionScope,
     signal: AbortSignal,
   ): Promise<readonly ErasureProblem[]> {
@@ -123,6 +126,7 @@ export class LogCleaner {
     const budget = { left: retries.count }
     this.#deps.unread.invalidate()
     for (const hosted of [...this.#deps.hosted()]) {
+      if (hosted.log.directory() !== directory) continue
       if (signal.aborted || !this.#isInScope(hosted, scopeOf(hosted))) continue
       if (await this.#isPostponed(hosted))
         return [
@@ -232,8 +236,8 @@ export class LogCleaner {
   }
 
   #dueOf(hosted: HostedPartition, directory: ParentDirectory): DueCompaction | undefined {
-    const plan = this.#planOf(hosted)
-    if (plan === undefined || hosted.log.directory() !== directory) return undefined
+    const plan = hosted.log.directory() === directory ? this.#planOf(hosted) : undefined
+    if (plan === undefined) return undefined
     return this.#isBlocked(hosted, plan.upTo) ? undefined : { hosted, plan }
   }
 
@@ -344,8 +348,10 @@ export class LogCleaner {
   }
 
   /** Returns the age function for a log's segments. */
-  #agesOf({ key }: HostedPartition): AgeOf {
-    const ageOf = this.#ages.at(this.#deps.time.now())
+  #agesOf({ key, log }: HostedPartition): AgeOf {
+    const ages = this.#ages.get(log.directory()) ?? new Ages()
+    this.#ages.set(log.directory(), ages)
+    const ageOf = ages.at(this.#deps.time.now())
     return (segment, storedAtMs) => ageOf(`${key}/${segment}`, storedAtMs)
   }
 

@@ -1,6 +1,7 @@
 /**
  * Runs the log directory moves that were requested or were found unfinished at startup, like Kafka's
- * ReplicaAlterLogDirsManager. Moves run one at a time, are throttled, and are retried after a storage fault. The source
+ * ReplicaAlterLogDirsManager. Moves run one at a time, are throttled, and are retried after a storage fault. One whose disk hangs
+ * loses its turn. The source
  * log is deleted only after the controller has recorded the new directory.
  */
 import { partitionKey, type DirectoryId } from '../../base/id.ts'
@@ -8,6 +9,7 @@ import { StorageFault } from '../ports/fault.ts'
 import { type Clock } from '../ports/clock.ts'
 import { type Telemetry } from '../ports/telemetry.ts'
 import { Notifier } from '../runtime/notifier.ts'
+import { tryUnlessHung } from '../runtime/disk-hang.ts'
 import { type LogDirectories } from '../storage/log-directories.ts'
 import { type PartitionId } from '../../core/replica/fetch-session.ts'
 import { type HostedPartition } from './hosted-partition.ts'
@@ -44,6 +46,8 @@ export class LogMoveManager {
   readonly #changed = new Notifier()
   /** Partitions that have been hosted here. If one of them disappears, its move is cancelled. */
   readonly #seen = new Set<string>()
+  /** Partitions whose move has started and not ended. There are several only if a disk hangs. */
+  readonly #running = new Set<string>()
 
   constructor(deps: LogMoveManagerDeps) {
     this.#deps = deps
@@ -75,11 +79,24 @@ export class LogMoveManager {
     while (!signal.aborted) {
       let hasFailed = false
       for (const target of [...this.#targets.values()])
-        if (!(await this.#tryOne(target, signal))) hasFailed = true
+        if (!(await this.#tryUnlessHung(target, signal))) hasFailed = true
       await this.#dropCancelled()
-      if (this.#targets.size === 0) await this.#changed.wait({ signal })
-      else if (hasFailed) await this.#changed.wait({ signal, timeout: { clock, ms: retryMs } })
+      const retry = { signal, timeout: { clock, ms: retryMs } }
+      if (this.#targets.size === 0 && this.#running.size === 0) await this.#changed.wait({ signal })
+      else if (hasFailed || this.#targets.size === 0) await this.#changed.wait(retry)
     }
+  }
+
+  async #tryUnlessHung(target: MoveTarget, signal: AbortSignal): Promise<boolean> {
+    const { directories } = this.#deps
+    const key = partitionKey(target)
+    if (this.#running.has(key)) return false
+    const to = directories.all().filter(({ directoryId }) => directoryId === target.to)
+    const isDone = await tryUnlessHung([...directories.withCopyOf(target), ...to], async () => {
+      this.#running.add(key)
+      return this.#tryOne(target, signal).finally(() => this.#running.delete(key))
+    })
+    return isDone === true
   }
 
   /** Returns false if the move must be retried later. */
@@ -144,12 +161,11 @@ export class LogMoveManager {
     for (const { topicId, partition } of directories.movedLogs()) {
       const hosted = find({ topicId, partition })
       if (hosted === undefined || !(await awaitDirectoryAssignment(hosted, signal))) continue
-      try {
-        await directories.dropMoveSources(hosted.log)
-      } catch (cause) {
-        if (!(cause instanceof StorageFault)) throw cause
+      const cause = await tryUnlessHung(directories.withCopyOf(hosted), async () =>
+        directories.dropMoveSources(hosted.log),
+      )
+      if (cause !== undefined)
         telemetry.log('warn', 'log-not-dropped', { topicId, partition, cause })
-      }
     }
   }
 
@@ -158,12 +174,9 @@ export class LogMoveManager {
     const { directories, telemetry } = this.#deps
     for (const { to, copy, ...id } of directories.futureLogs()) {
       if (this.#targets.get(partitionKey(id))?.to === to.directoryId) continue
-      try {
-        await to.dropCopy(id, copy)
-      } catch (cause) {
-        if (!(cause instanceof StorageFault)) throw cause
-        telemetry.log('warn', 'log-not-dropped', { ...id, cause })
-      }
+      if (this.#running.has(partitionKey(id))) continue
+      const cause = await tryUnlessHung([to], async () => to.dropCopy(id, copy))
+      if (cause !== undefined) telemetry.log('warn', 'log-not-dropped', { ...id, cause })
     }
   }
 }

@@ -1,5 +1,5 @@
 /**
- * Enforces retention every `log.retention.check.interval.ms`. A leader advances its log start offset according to the
+ * Enforces retention in one log directory every `log.retention.check.interval.ms`. A leader advances its log start offset according to the
  * topic's settings, and followers take it from fetch responses (`replica-fetcher.ts`). Both delete any segments that
  * remain below their start offset.
  */
@@ -11,6 +11,7 @@ import { type Ports } from '../ports/ports.ts'
 import { longTermOf } from '../runtime/skipped-time.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { type SteadyTime } from '../runtime/steady-time.ts'
+import { type ParentDirectory } from '../storage/partition-log.ts'
 import { type HostedPartition } from './hosted-partition.ts'
 import { rollOldSegment } from './roll-old-segment.ts'
 
@@ -31,6 +32,7 @@ export interface LogRetentionDeps {
   readonly ports: Pick<Ports, 'clock' | 'telemetry'>
   /** The clock that determines record ages. */
   readonly time: SteadyTime
+  readonly directory: ParentDirectory
   readonly intervalMs: number
   readonly hosted: () => Iterable<HostedPartition>
   readonly limitRemoval?: LimitRemoval
@@ -50,6 +52,7 @@ export async function runRetention(deps: LogRetentionDeps, signal: AbortSignal):
     if (signal.aborted) return
     const ageOf = ages.at(deps.time.now())
     for (const hosted of [...deps.hosted()]) {
+      if (hosted.log.directory() !== deps.directory) continue
       const ageOfSegment: AgeOf = (segment, atMs) => ageOf(`${hosted.key}/${segment}`, atMs)
       await enforceRetention(deps, hosted, ageOfSegment)
       if (hosted.config()['cleanup.policy'].includes('delete') || hosted.remote() !== undefined)

@@ -254,6 +254,10 @@ export const metricCatalog = {
     'Free space below which the log directory rejects produce requests (log.dir.reserve.bytes).',
     'directory',
   ),
+  sluice_directory_hung_seconds: gauge(
+    'Age of the oldest file operation that hangs in a log or metadata directory. 0 unless one has run for 5 s.',
+    'directory',
+  ),
   sluice_metadata_directory_free_bytes: gauge(
     'Free space on the disk of the metadata directory, in bytes.',
     'directory',

@@ -26,6 +26,7 @@ import { type Channel, type Transport } from '../ports/transport.ts'
 import { RejectionMonitor } from '../runtime/rejection-monitor.ts'
 import { type ClusterClock } from './cluster-clock.ts'
 import { describeFetched } from './fetched-range.ts'
+import { type HungVoters } from './hung-voters.ts'
 import { type QuorumAddress, VoterAddresses } from './voter-addresses.ts'
 
 /** A response, or the fact that none arrived. */
@@ -58,6 +59,7 @@ export interface QuorumChannelsOptions {
   ) => Promise<FetchSnapshotResult>
   readonly clock: Clock
   readonly clocks: ClusterClock
+  readonly hung: Pick<HungVoters, 'local' | 'note'>
   readonly nodeId: NodeId
   /** Whether this node ID and directory ID are in the voter set. */
   readonly isVoter: () => boolean
@@ -190,8 +192,14 @@ export class QuorumChannels {
       }
       case 'begin-quorum-epoch': {
         const { api, ...body } = request
-        const outcome = await channel.request(api, body, { timeoutMs, signal })
-        return outcome.ok ? responseResult({ api, ...outcome.value }) : rejectedResult(outcome)
+        let hungDisk: string | undefined
+        try {
+          const outcome = await channel.request(api, body, { timeoutMs, signal })
+          if (!outcome.ok && outcome.code === 'KAFKA_STORAGE_ERROR') hungDisk = outcome.message
+          return outcome.ok ? responseResult({ api, ...outcome.value }) : rejectedResult(outcome)
+        } finally {
+          this.#options.hung.note(body.voter.nodeId, hungDisk)
+        }
       }
       case 'end-quorum-epoch': {
         const { api, ...body } = request
@@ -200,7 +208,8 @@ export class QuorumChannels {
       }
       case 'quorum-fetch': {
         const { api, ...rest } = request
-        const body = { ...rest, metadataVersionMax }
+        const hungDisk = this.#options.hung.local()
+        const body = { ...rest, metadataVersionMax, ...(hungDisk !== undefined && { hungDisk }) }
         const waitMs = timeoutMs + body.waitMsMax
         const outcome = await this.#options.clocks.send(body, async (fetch) =>
           channel.request(api, fetch, { timeoutMs: waitMs, signal }),

@@ -31,10 +31,12 @@ import { type Ports } from '../ports/ports.ts'
 import { Notifier } from '../runtime/notifier.ts'
 import { Lifecycle } from '../runtime/lifecycle.ts'
 import { Mailbox } from '../runtime/mailbox.ts'
+import { type DiskHang } from '../runtime/disk-hang.ts'
 import { type LogDirectory } from '../storage/log-directory.ts'
 import { type LogQuery, type LogRead } from '../storage/log-query.ts'
 import { type ClusterClock } from './cluster-clock.ts'
 import { CommittedLog, type CommittedReader } from './committed-log.ts'
+import { HungVoters } from './hung-voters.ts'
 import { IncomingRequests } from './incoming-requests.ts'
 import { PendingProposals, type Proposed } from './pending-proposals.ts'
 import { QuorumChannels, type QuorumRejection, type RequestResult } from './quorum-channels.ts'
@@ -54,6 +56,8 @@ export interface QuorumOptions extends QuorumMember {
   readonly clocks: ClusterClock
   /** The log's directory. If it fills up and later reopens, the quorum node restarts automatically. */
   readonly directory?: Pick<LogDirectory, 'state' | 'stateChanged'>
+  /** Whether that directory hangs. */
+  readonly hang?: DiskHang
   /** Called once if this node stops participating, after a permanent storage failure or a bug. */
   readonly onFailure?: (cause: unknown) => void
 }
@@ -109,6 +113,7 @@ export class Quorum {
   readonly #receiver: SnapshotReceiver
   readonly #stepped = new Notifier()
   readonly #incoming: IncomingRequests
+  readonly #hung: HungVoters
   readonly #handlers: Handlers
   #incarnation: Incarnation
   #savedEpoch: Epoch
@@ -127,7 +132,13 @@ export class Quorum {
     this.#lifecycle = new Lifecycle(telemetry, (_, cause) => {
       this.#fail(cause)
     })
+    this.#hung = new HungVoters({
+      nodeId: options.identity.nodeId,
+      hang: options.hang,
+      voters: () => this.replicas()?.voters,
+    })
     this.#channels = new QuorumChannels({
+      hung: this.#hung,
       transport,
       telemetry,
       clusterId: options.identity.clusterId,
@@ -166,6 +177,7 @@ export class Quorum {
     })
     this.#handlers = {
       ...this.#incoming.handlers(),
+      ...this.#hung.wrap(this.#incoming.handlers()),
       'describe-quorum': async () => Promise.resolve(this.#describe()),
     }
     this.#incarnation = this.#startIncarnation(1, start)
@@ -184,6 +196,9 @@ export class Quorum {
     quorum.#step({ type: 'tick' })
     quorum.#lifecycle.spawn('quorum-checkpoint', async (signal) =>
       quorum.checkpointer.run(() => quorum.#incarnation.raft, signal),
+    )
+    quorum.#lifecycle.spawn('hung-leader', async (signal) =>
+      quorum.#hung.run(options.ports, async () => quorum.resign(), signal),
     )
     return quorum
   }
@@ -538,6 +553,7 @@ export class Quorum {
     }
     const leaderId = this.#options.identity.nodeId
     const log = { highWatermark, logStartOffset, ...(snapshot && { snapshot }) }
-    return { ok: true, value: { leaderId, epoch: leader.epoch, ...log, ...described } }
+    const replicas = { ...described, voters: this.#hung.voters() }
+    return { ok: true, value: { leaderId, epoch: leader.epoch, ...log, ...replicas } }
   }
 }

@@ -34,6 +34,7 @@ import { problemOf } from '../../core/schedule/schedule-state.ts'
 import { type Lane } from '../../core/schedule/schedule.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { type Metric, metric } from '../ports/telemetry.ts'
+import { type DiskHang, tryUnlessHung } from '../runtime/disk-hang.ts'
 import { entryChange, noChange, scheduleChange, windowRelease } from './changes.ts'
 import { notLeader, type Dispatcher, type OccurrenceHooks } from './dispatcher.ts'
 import { decideDryRun } from './dry-run.ts'
@@ -262,10 +263,10 @@ export class ScheduledRecordManager {
   }
 
   /** Erases delivered and cancelled records from all indexes. Returns why some may remain. */
-  async purgeIndexes(): Promise<readonly string[]> {
+  async purgeIndexes(directory: string): Promise<readonly string[]> {
     const problems: string[] = []
     for (const [partition, replica] of [...this.#replicas])
-      if (!(await replica.purgeIndex()))
+      if (replica.log.directory() === directory && !(await replica.purgeIndex()))
         problems.push(
           `the index of ${scheduledTopic}-${partition} is behind its log or is being rebuilt`,
         )
@@ -273,17 +274,20 @@ export class ScheduledRecordManager {
   }
 
   /** Deletes the indexes of partitions that moved out of these log directories while the broker was down. */
-  async removeStrays(directories: readonly string[]): Promise<void> {
-    const { metadata, ports } = this.#deps
-    if (!metadata.current().topicIds.has(scheduledTopic)) return
-    for (const directory of directories) {
-      const indexRoot = `${directory}/${indexDirectoryName}`
-      for (const name of (await ports.files.list(indexRoot).catch(ignoreFault)) ?? []) {
-        const isUsed = [...this.#replicas.values()].some(
-          ({ log }) => String(log.partition) === name && log.directory() === directory,
-        )
-        if (!isUsed) await ports.files.remove(`${indexRoot}/${name}`).catch(ignoreFault)
-      }
+  async removeStrays(directories: readonly { readonly path: string; readonly hang: DiskHang }[]): Promise<void> {
+    if (!this.#deps.metadata.current().topicIds.has(scheduledTopic)) return
+    for (const each of directories)
+      await tryUnlessHung([each], async () => this.#removeStraysIn(each.path))
+  }
+
+  async #removeStraysIn(directory: string): Promise<void> {
+    const { files } = this.#deps.ports
+    const indexRoot = `${directory}/${indexDirectoryName}`
+    for (const name of await files.list(indexRoot)) {
+      const isUsed = [...this.#replicas.values()].some(
+        ({ log }) => String(log.partition) === name && log.directory() === directory,
+      )
+      if (!isUsed) await files.remove(`${indexRoot}/${name}`).catch(ignoreFault)
     }
   }
 

@@ -8,6 +8,7 @@ import {
 } from '../../base/id.ts'
 import { type Ports } from '../ports/ports.ts'
 import { type Notifier } from '../runtime/notifier.ts'
+import { type DiskHang } from '../runtime/disk-hang.ts'
 import { type LogPolicy } from './log-policy.ts'
 import { type StorageSettings } from './storage-settings.ts'
 import { type LogRole } from './table/rows.ts'
@@ -32,6 +33,8 @@ export interface OpenDirectoryOptions {
   readonly settings: StorageSettings
   /** Notified after each change of the directory's state. Default: a new notifier. */
   readonly stateChanged?: Notifier
+  /** Tells whether the directory at a path hangs. Without it, reads wait for the disk however long it takes. */
+  readonly hangOf?: (path: string) => DiskHang
   /**
    * True for the metadata log: each journal group is recorded in the commit mark before it is acknowledged. Default:
    * false.

@@ -34,6 +34,7 @@ import { StorageFault } from '../ports/fault.ts'
 import { Notifier } from '../runtime/notifier.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { type CreateLogOptions, type OpenDirectoryOptions } from './directory-options.ts'
+import { tryUnlessHung, unlessHung } from '../runtime/disk-hang.ts'
 import { isTransient } from './directory/write-guard.ts'
 import { LogDirectory } from './log-directory.ts'
 import { logName } from './log/log-state.ts'
@@ -69,7 +70,6 @@ export interface FutureLog {
 
 /** These faults indicate a configuration error or a shortage rather than a failing disk, so the node does not start. */
 const configurationFaults: ReadonlySet<StorageFault['code']> = new Set([
-  'not-found',
   'denied',
   'locked',
   'no-descriptors',
@@ -124,8 +124,8 @@ export class LogDirectories {
   }
 
   /**
-   * Opens all directories. A failed directory is skipped as long as another one opens. If a directory is missing,
-   * unformatted, locked or owned by another node, it is returned as the reason for the failure and nothing stays open.
+   * Opens all directories. A failed, missing or unformatted directory is skipped as long as another one opens. If a
+   * directory is locked or owned by another node, it is returned as the reason for the failure and nothing stays open.
    */
   static async open(options: OpenDirectoriesOptions): Promise<LogDirectories | UnopenedDirectory> {
     const { paths, ports } = options
@@ -158,10 +158,22 @@ export class LogDirectories {
     return this.#opened.find(({ directoryId }) => directoryId === id)
   }
 
+  /** Returns the directories that have a log of the partition, whether or not it is served. */
+  withCopyOf(id: Pick<PartitionLog, 'topicId' | 'partition'>): readonly LogDirectory[] {
+    return this.#opened.filter((directory) => directory.copyOf(id) !== undefined)
+  }
+
   /** Returns the IDs of the directories that went offline after they were opened. */
   offlineIds(): readonly DirectoryId[] {
     return this.#opened
       .filter((directory) => directory.state() === 'offline')
+      .map(({ directoryId }) => directoryId)
+  }
+
+  /** Returns the IDs of the directories that accept no produced records for now. */
+  unavailableIds(): readonly DirectoryId[] {
+    return this.#opened
+      .filter((directory) => directory.state() !== 'online' || directory.hang.isHung())
       .map(({ directoryId }) => directoryId)
   }
 
@@ -289,8 +301,9 @@ export class LogDirectories {
     while (!signal.aborted) {
       for (const directory of remaining) {
         const isOffline = directory.state() === 'offline'
-        if (isOffline || (await tryWrite(async () => directory.acknowledgeReport())))
-          remaining.delete(directory)
+        const acknowledge = async (): Promise<void> =>
+          unlessHung([directory], async () => directory.acknowledgeReport())
+        if (isOffline || (await tryWrite(acknowledge))) remaining.delete(directory)
       }
       if (remaining.size === 0) return
       await this.stateChanged.wait({ signal })
@@ -300,9 +313,11 @@ export class LogDirectories {
   /** Calls `LogDirectory.removeStrays` on every writable directory. */
   async removeStrays(): Promise<number> {
     let count = 0
-    for (const directory of this.#opened)
-      if (directory.state() !== 'offline' && directory.state() !== 'full')
-        count += await directory.removeStrays()
+    for (const directory of this.#opened) {
+      if (directory.state() === 'offline' || directory.state() === 'full') continue
+      const removed = await tryUnlessHung([directory], async () => directory.removeStrays())
+      if (typeof removed === 'number') count += removed
+    }
     return count
   }
 

@@ -14,6 +14,7 @@ import { sleep } from '../runtime/sleep.ts'
 import { Lifecycle } from '../runtime/lifecycle.ts'
 import { CommitMark } from './directory/commit-mark.ts'
 import { DirectorySpace, type DiskSpace } from './directory/directory-space.ts'
+import { DiskHang } from '../runtime/disk-hang.ts'
 import { type DirectoryIncarnation } from './directory/directory-incarnation.ts'
 import {
   type CreateLogOptions,
@@ -40,7 +41,8 @@ export class LogDirectory {
   readonly path: string
   /** The recovery report from when the directory was opened. */
   report: DirectoryReport
-  /** Notified after each change of `state()`. */
+  readonly hang: DiskHang
+  /** Notified after each change of `state()`, and when a hang begins or ends. */
   readonly stateChanged: Notifier
   /** Resolves when reads may resume. Undefined unless the directory is being reopened. */
   reopening: Promise<void> | undefined
@@ -65,6 +67,7 @@ export class LogDirectory {
   ) {
     this.directoryId = recovered.marker.directoryId
     this.path = options.path
+    this.hang = options.hangOf?.(options.path) ?? new DiskHang()
     this.stateChanged = disk.changed
     this.report = recovered.report
     this.#options = options
@@ -77,6 +80,7 @@ export class LogDirectory {
       if (log.state.row.role !== 'future') this.#serveLog(log)
     this.#adopt(recovered)
     this.#lifecycle.spawn('watch-space', async (signal) => this.#disk.run(signal))
+    this.#lifecycle.spawn('watch-hang', async (signal) => this.hang.relay(disk.changed, signal))
   }
 
   /** Initializes an empty directory. Fails if it is already formatted or contains other files. */

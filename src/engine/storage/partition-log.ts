@@ -14,6 +14,7 @@ import { type EpochHistory } from '../../core/record/epoch-history.ts'
 import { parseBatches, type ParsedBatches } from '../../core/record/parsed-batches.ts'
 import { type EpochRange } from '../../core/replica/repair/range-parts.ts'
 import { type DiskSpace } from './directory/directory-space.ts'
+import { type DiskHang, hangFault, unlessHung } from '../runtime/disk-hang.ts'
 import { type LogPolicy } from './log-policy.ts'
 import {
   type AppendListener,
@@ -55,6 +56,7 @@ export interface ParentDirectory {
   readonly directoryId: DirectoryId
   readonly path: string
   readonly state: () => DirectoryState
+  readonly hang: DiskHang
   readonly space: () => Promise<DiskSpace>
   /** Resolves when reads may resume. Undefined unless the directory is being reopened. */
   readonly reopening: Promise<void> | undefined
@@ -190,12 +192,21 @@ export class PartitionLog {
 
   /**
    * Reads batches, starting with the one that contains `from`. Returns synchronously if they are in memory. Throws or
-   * rejects with a `StorageFault`: `not-found` if the offset is out of range, `corrupt` if the data fails verification.
+   * rejects with a `StorageFault`: `not-found` if the offset is out of range, `corrupt` if the data fails verification,
+   * `io` if the disk hangs. A read that waited for it would hold up the fetches, uploads and backups of other directories.
    */
   read(query: LogQuery): LogRead | Promise<LogRead> {
-    const { reopening } = this.#directory
+    const { reopening, hang } = this.#directory
+    const hung = hang.oldest()
+    if (hung !== undefined && query.isMemoryOnly !== true) {
+      const read = this.read({ ...query, isMemoryOnly: true })
+      const isAtEnd = query.from >= Math.min(query.upTo ?? Infinity, this.endOffset())
+      if (read instanceof Promise || read.bytes > 0 || isAtEnd) return read
+      throw hangFault(hung)
+    }
     if (reopening !== undefined) return this.#readAfter(reopening, query)
-    return this.#log.deps.reader.read(this.#log.state, query)
+    const read = this.#log.deps.reader.read(this.#log.state, query)
+    return read instanceof Promise ? unlessHung([this.#directory], async () => read) : read
   }
 
   /** Returns the offset below which the log is compacted (Kafka's cleaner checkpoint). */
@@ -277,13 +288,17 @@ export class PartitionLog {
    */
   async batchAtTime(query: TimeQuery): Promise<Uint8Array | undefined> {
     await this.#directory.reopening
-    return batchAtTime(this.#log.deps, this.#log.state, query)
+    return unlessHung([this.#directory], async () =>
+      batchAtTime(this.#log.deps, this.#log.state, query),
+    )
   }
 
   /** Returns the maximum timestamp in the batch headers, or -1 if none has one. Rejects like `read`. */
   async greatestTimestampMs(query: MaxTimestampQuery): Promise<number> {
     await this.#directory.reopening
-    return greatestTimestampMs(this.#log.deps, this.#log.state, query)
+    return unlessHung([this.#directory], async () =>
+      greatestTimestampMs(this.#log.deps, this.#log.state, query),
+    )
   }
 
   /** Returns the segments, oldest first. An empty log has none. */

@@ -188,7 +188,7 @@ class SimFile implements File {
 
   async read(position: number, length: number): Promise<Uint8Array> {
     this.#assertOpen()
-    return withLatency(this.#target, 'read', () => {
+    return withLatency({ ...this.#target, path: this.#path }, 'read', () => {
       this.#target.disk.faults.throwIfDue('read', this.#path)
       return this.#inode.read(position, length)
     })

@@ -96,7 +96,7 @@ export const clockMutants: readonly Mutant[] = [
   {
     name: 'compaction is delayed by a clock that was ahead when the records arrived',
     file: 'src/engine/partitions/log-cleaner.ts',
-    find: 'this.#ages.at(this.#deps.time.now())',
+    find: 'ages.at(this.#deps.time.now())',
     replacement: '(_, storedAtMs) => this.#deps.ports.clock.wallMs() - storedAtMs',
     scenario: 'cluster',
     seedCountMax: 1,

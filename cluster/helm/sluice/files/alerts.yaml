@@ -84,6 +84,14 @@ groups:
           summary: Deleted records are still on disk after log.erasure.delay.ms.
           action: Run sluice doctor for the cause, fix it, and run sluice logdirs erase.
           runbook_url: docs/operations/erasure.md#erasure-is-overdue
+      - alert: SluiceDiskHung
+        expr: sluice_directory_hung_seconds > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: A file operation in {{ $labels.directory }} does not return.
+          action: Check the disk and the kernel log; sluice doctor names the operation.
+          runbook_url: docs/operations/hung-disk.md
       - alert: SluiceDiskFull
         expr: min(sluice_log_directory_takes_records) < 1
         for: 1m

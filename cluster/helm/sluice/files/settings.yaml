@@ -353,6 +353,7 @@ rules:
   share.coordinator.threads: {}
   share.coordinator.write.timeout.ms: {}
   share.fetch.purgatory.purge.interval.requests: {}
+  shutdown.close.timeout.ms: {"expected":"an integer from 1000 to 3600000","pattern":"^-?\\d{1,16}$","min":1000,"max":3600000}
   sluice.record.validation: {"expected":"one of uncompressed, full","pattern":"(?i)^(uncompressed|full)$"}
   sluice.scheduled.receipt.ms: {"expected":"an integer from -1 to 31622400000","pattern":"^-?\\d{1,16}$","min":-1,"max":31622400000,"allowsUnlimited":true}
   sluice.schema.key.validation: {"expected":"true or false","pattern":"(?i)^(true|false)$"}

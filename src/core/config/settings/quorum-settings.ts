@@ -121,6 +121,12 @@ export const quorumSettings = {
     10_000,
     'Maximum time that a stopping broker waits to transfer its leaderships, in ms.',
   ),
+  'shutdown.close.timeout.ms': int(
+    'static',
+    15_000,
+    'Time beyond controlled.shutdown.timeout.ms after which a stopping node exits without closing its remaining directories, in ms.',
+    { min: 1000, max: hour },
+  ),
   'auto.leader.rebalance.enable': boolean(
     'dynamic',
     true,

@@ -204,7 +204,7 @@ function endPreviousIncarnation(
   const { brokerId } = request
   const view = draft.view()
   const unclean = new Set(uncleanLogs.map(partitionKey))
-  const placement = new DirectoryPlacement(view.image)
+  const placement = new DirectoryPlacement(view)
   const isHere = ({ replicas }: PartitionRegistration): boolean => replicas.includes(brokerId)
   const changes = partitionsWhere(view.image, isHere).map((target) => {
     const directories = movedDirectories(target, request, placement)

@@ -1,24 +1,28 @@
 /**
  * Assigns a log directory to each new replica (KIP-858): the broker's online directory with the fewest replicas, or the
- * first one on a tie. Replicas assigned earlier in the same decision count too, so one large request is spread as
+ * first one on a tie. A directory that is full or hangs is used only if there is no other. Replicas assigned earlier in the same decision count too, so one large request is spread as
  * evenly as many small ones.
  */
 import { type DirectoryId, type NodeId } from '../../../base/id.ts'
 import { type BrokerRegistration, type MetadataImage } from '../../metadata/image/image.ts'
+import { type ClusterView } from '../decision.ts'
 
 /** Use one instance per decision. */
 export class DirectoryPlacement {
   readonly #image: MetadataImage
+  readonly #isUnavailable: ClusterView['isUnavailable']
   #counts: Map<DirectoryId, number> | undefined
 
-  constructor(image: MetadataImage) {
+  constructor({ image, isUnavailable }: Pick<ClusterView, 'image' | 'isUnavailable'>) {
     this.#image = image
+    this.#isUnavailable = isUnavailable
   }
 
   /** Assigns a directory to one more replica on a broker. Returns undefined if none of its directories is online. */
   take(brokerId: NodeId): DirectoryId | undefined {
-    const broker = this.#image.brokers.get(brokerId)
-    return broker === undefined ? undefined : this.takeAmong(broker.directoryIds)
+    const all = this.#image.brokers.get(brokerId)?.directoryIds ?? []
+    const available = all.filter((id) => this.#isUnavailable?.(brokerId, id) !== true)
+    return this.takeAmong(available.length > 0 ? available : all)
   }
 
   /** Like `take`, but chooses among directories that may not be in the image yet. */

@@ -41,7 +41,7 @@ export function decideAlterReassignments(
 ): Decision<AlterReassignmentsResponse> {
   const rejection = validateRequest(view.image, reassignments.length)
   if (rejection !== undefined) return rejection
-  const directories = new DirectoryPlacement(view.image)
+  const directories = new DirectoryPlacement(view)
   const seen = new Set<string>()
   const records: PartitionChangeRecord[] = []
   const factors = new Map<TopicId, TopicTargetFactorRecord>()

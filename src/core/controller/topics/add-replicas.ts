@@ -35,7 +35,7 @@ export function decideAddReplicas(
   { isStable }: Pick<SoftState, 'isStable'>,
 ): Decision<{ readonly addedCount: number; readonly isWaiting: boolean }> {
   const { image } = view
-  const directories = new DirectoryPlacement(image)
+  const directories = new DirectoryPlacement(view)
   const active = brokersToPlaceOn(image).filter(isActive)
   const brokers = active
     .filter(({ id, demotion }) => isStable(id) && canCommit(severityOf(demotion?.cause)))

@@ -9,6 +9,7 @@ import { isCordoned, minInsyncReplicas } from '../../config/effective-config.ts'
 import { type BrokerRegistration, type MetadataImage } from '../../metadata/image/image.ts'
 import { countHosts } from '../../metadata/hosts.ts'
 import { type PartitionRecord } from '../../metadata/records/partition.ts'
+import { type ClusterView } from '../decision.ts'
 import { type DirectoryPlacement } from '../placement/directories.ts'
 import { placeReplicas } from '../placement/replica-placer.ts'
 import { brokerSeverity, healthiest, isActive } from '../replication/eligibility.ts'
@@ -29,13 +30,14 @@ export type AssignmentPlan =
   | Rejection
 
 /** Places the replicas, or validates a manual assignment. */
-export function planAssignment(image: MetadataImage, spec: AssignmentSpec): AssignmentPlan {
+export function planAssignment(view: ClusterView, spec: AssignmentSpec): AssignmentPlan {
   return spec.assignments === undefined
-    ? placeAutomatically(image, spec)
-    : validateManual(image, spec, spec.assignments)
+    ? placeAutomatically(view, spec)
+    : validateManual(view.image, spec, spec.assignments)
 }
 
-function placeAutomatically(image: MetadataImage, spec: AssignmentSpec): AssignmentPlan {
+function placeAutomatically(view: ClusterView, spec: AssignmentSpec): AssignmentPlan {
+  const { image, isUnavailable } = view
   const brokers = brokersToPlaceOn(image)
   const isDraining = [...image.brokers.keys()].some((id) => isCordoned(image, id))
   const { replicationFactor } = spec
@@ -55,12 +57,15 @@ function placeAutomatically(image: MetadataImage, spec: AssignmentSpec): Assignm
       `No unfenced broker is available for topic ${spec.topicName}. Wait for a broker to be unfenced.`,
     )
   }
+  const canWrite = (broker: BrokerRegistration): boolean =>
+    isActive(broker) && broker.directoryIds.some((id) => isUnavailable?.(broker.id, id) !== true)
+  const isPreferred = brokers.some(canWrite) ? canWrite : isActive
   const candidates = brokers
     .map((broker) => ({
       id: broker.id,
       ...(broker.rack !== undefined && { rack: broker.rack }),
       ...(broker.machine !== undefined && { machine: broker.machine }),
-      isActive: isActive(broker),
+      isActive: isPreferred(broker),
     }))
     .toSorted((left, right) => left.id - right.id)
   return { ok: true, replicas: placeReplicas(candidates, spec) }

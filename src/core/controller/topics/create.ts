@@ -97,7 +97,7 @@ function create(draft: Draft, topic: NewTopic, context: CreateContext): TopicRes
     configs.push({ type: 'config', resource, key: jsonKeyOrderKey, value: 'sorted' })
   }
   const topicId = context.newTopicId()
-  const plan = planAssignment(view.image, {
+  const plan = planAssignment(view, {
     topicName: topic.name,
     partitionCount,
     replicationFactor,
@@ -110,7 +110,7 @@ function create(draft: Draft, topic: NewTopic, context: CreateContext): TopicRes
   draft.add([{ type: 'topic', name: topic.name, topicId }, ...configs])
   if (grows) draft.add([{ type: 'topic-target-factor', topicId, replicationFactor: defaultFactor }])
   const { image } = draft.view()
-  const directories = new DirectoryPlacement(image)
+  const directories = new DirectoryPlacement(draft.view())
   const partitionContext = { topicId, topicName: topic.name, directories }
   draft.add(
     plan.replicas.map((replicas, index) =>

@@ -125,7 +125,7 @@ export function growTopic(
   if (tooMany !== undefined) return tooMany
   const { image } = draft.view()
   const existing = topic.partitions.map(targetReplicas)
-  const plan = planAssignment(image, {
+  const plan = planAssignment(draft.view(), {
     topicName: topic.name,
     partitionCount: newCount,
     replicationFactor: existing[0]?.length ?? 1,
@@ -134,7 +134,7 @@ export function growTopic(
     seed: topic.id,
   })
   if (!plan.ok) return plan
-  const directories = new DirectoryPlacement(image)
+  const directories = new DirectoryPlacement(draft.view())
   const context = { topicId: topic.id, topicName: topic.name, directories }
   draft.add(
     plan.replicas.map((replicas, index) =>

@@ -32,6 +32,10 @@ export class ReplicaFetcherManager {
       if (leaderId !== following?.leaderId) removeFromAll(fetchers, hosted)
     }
     if (following === undefined || hosted.isDropped()) return
+    if (hosted.log.directory().hang.isHung()) {
+      this.#replaceFetchersOf(hosted, following.leaderId)
+      return
+    }
     const fetchers = this.#fetchersFor(following.leaderId)
     if (fetchers['catching-up'].has(hosted)) fetchers['catching-up'].add(hosted)
     else assignByFlushMode(fetchers, hosted)
@@ -70,6 +74,19 @@ export class ReplicaFetcherManager {
     this.#stops.get(id)?.()
     this.#stops.delete(id)
     this.#fetchers.delete(id)
+  }
+
+  /**
+   * Stops fetching into a directory that hangs. A fetcher may be waiting for a write to it, so new fetchers take over the
+   * leader's other partitions.
+   */
+  #replaceFetchersOf(hung: HostedPartition, leaderId: NodeId): void {
+    const fetchers = this.#fetchers.get(leaderId)
+    if (fetchers === undefined || !Object.values(fetchers).some((one) => one.has(hung))) return
+    const all = Object.values(fetchers).flatMap((fetcher) => fetcher.all())
+    for (const hosted of all) removeFromAll(fetchers, hosted)
+    this.forgetLeader(leaderId)
+    for (const hosted of all) this.assign(hosted)
   }
 
   #fetchersFor(leaderId: NodeId): LeaderFetchers {

@@ -133,6 +133,10 @@ export class ReplicaFetcher {
     return this.#partitions.get(hosted)?.hosted === hosted
   }
 
+  all(): readonly HostedPartition[] {
+    return [...this.#partitions.values()].map(({ hosted }) => hosted)
+  }
+
   /** The connection to the leader, while there are partitions to fetch. */
   activeChannel(): Channel | undefined {
     return this.#partitions.size === 0 ? undefined : this.#open?.channel

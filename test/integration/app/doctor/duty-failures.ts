@@ -5,8 +5,9 @@ import { type Duty, type DutyCondition } from '../../../../src/core/api/health.t
 import { retryTopicConfigs } from '../../../../src/core/ownership/names.ts'
 import { RetryAfterError } from '../../../../src/engine/client/handler/retry-after.ts'
 import { type MirrorFixture } from '../../engine/mirror/mirror-fixture.ts'
+import { diskFailures } from './disk-failures.ts'
 import { clockFailures } from './clock-failures.ts'
-import { type Failure, healStore, killLeaderOf, orders, send, setStore } from './failure.ts'
+import { type Failure, healStore, keysOf, killLeaderOf, orders, send, setStore } from './failure.ts'
 import { retentionFailures } from './retention-failures.ts'
 import { tableFailures } from './table-failures.ts'
 import { replicaFailures } from './replica-failures.ts'
@@ -15,10 +16,6 @@ import { erasureFailures } from './erasure-failures.ts'
 const cluster = { type: 'cluster', name: '' } as const
 const shareGroup = { type: 'group', name: 'workers' } as const
 const hourMs = 3_600_000
-
-function keysOf({ brokers }: MirrorFixture, suffix: string): readonly string[] {
-  return [...brokers.cluster.objectStore.objects.keys()].filter((key) => key.endsWith(suffix))
-}
 
 async function enable({ client }: MirrorFixture, topics: string, intervalMs = 1000): Promise<void> {
   await client.admin.alterConfig(cluster, {
@@ -484,4 +481,5 @@ export const failures: {
   tables: tableFailures,
   replication: replicaFailures,
   clocks: clockFailures,
+  'disk-io': diskFailures,
 }

@@ -17,6 +17,10 @@ export interface Failure {
 
 export const orders = { type: 'topic', name: 'orders' } as const
 
+export function keysOf({ brokers }: MirrorFixture, suffix: string): readonly string[] {
+  return [...brokers.cluster.objectStore.objects.keys()].filter((key) => key.endsWith(suffix))
+}
+
 export function setStore(
   { brokers }: MirrorFixture,
   fails: (operation: string, key: string) => boolean,

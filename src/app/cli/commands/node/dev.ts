@@ -13,6 +13,7 @@ import { StartFailure } from '../../../../engine/node/start-failure.ts'
 import { removeCluster, requireClusterOrEmpty } from '../../../local-cluster/cluster-dir.ts'
 import { openState } from '../../../local-cluster/relocate.ts'
 import { type LocalClusterState, writeState } from '../../../local-cluster/state-file.ts'
+import { killProcess } from '../../../server/exit-now.ts'
 import { type HttpPort } from '../../../server/http-port.ts'
 import { prepareProcess, tuneV8 } from '../../../server/prepare-process.ts'
 import { CommandError, exitStatus } from '../../../operations/failure.ts'
@@ -78,7 +79,8 @@ async function dev(options: DevOptions, command: Command): Promise<void> {
     const http = ports.map(({ address }) => address).toSorted()[0]
     if (!signal.aborted && http !== undefined) shell.note(`Console: http://${http}/`)
     await interrupted
-    await Promise.all(nodes.map(async (node) => node.shutdown()))
+    const areComplete = await Promise.all(nodes.map(async (node) => node.shutdown()))
+    if (areComplete.includes(false)) killProcess(exitStatus.failed)
   } catch (cause) {
     // CLOSED means that the command was interrupted during startup. The nodes that did start are closed below.
     if (!(cause instanceof StartFailure) || cause.code !== 'CLOSED') throw cause

@@ -3,11 +3,13 @@ import { type Outcome } from '../../../../core/api/error-code.ts'
 import { type BrokerHealth } from '../../../../core/api/health.ts'
 import { restoreHealth } from '../../../../core/health/backup-health.ts'
 import { clockHealth } from '../../../../core/health/clock-health.ts'
+import { diskHealth } from '../../../../core/health/disk-health.ts'
 import { mirrorHealth } from '../../../../core/health/mirror-health.ts'
 import { queueHealth } from '../../../../core/health/queue-health.ts'
 import { replicaHealth } from '../../../../core/health/replica-health.ts'
 import { scheduleHealth } from '../../../../core/health/schedule-health.ts'
 import { uploadHealth } from '../../../../core/health/upload-health.ts'
+import { describeHang } from '../../../runtime/disk-hang.ts'
 import { type HandlerDeps } from '../handler-deps.ts'
 import { objectStoreOf } from './log-dirs.ts'
 import { erasureHealth } from '../../../../core/health/erasure-health.ts'
@@ -28,6 +30,7 @@ export function describeHealth(deps: HandlerDeps): Outcome<BrokerHealth> {
     deps.tables.manager.health(),
     replicaHealth(deps.identity.nodeId, deps.diverged.list(), deps.repairer.list()),
     clockHealth(deps.clocks.status()),
+    diskHealth(deps.identity.nodeId, deps.io.hungOperations().map(describeHang)),
   ].filter((duty) => duty !== undefined)
   const certificate = deps.ports.listeners.firstExpiry?.()
   const problems = deps.ports.handshakes?.problems() ?? []
