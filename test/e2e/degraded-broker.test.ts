@@ -72,7 +72,10 @@ test.runIf(canFaultDisks())(
     for (const stream of [child.stdout, child.stderr])
       stream.on('data', (chunk) => (output += String(chunk)))
     await expect.poll(() => output, polling).toContain('sluice ready')
-    const get = async (path: string) => (await fetch(`http://127.0.0.1:${http}${path}`, { signal: AbortSignal.timeout(20_000) })).text()
+    const get = async (path: string) =>
+      (
+        await fetch(`http://127.0.0.1:${http}${path}`, { signal: AbortSignal.timeout(20_000) })
+      ).text()
 
     await injectDiskFault(disk, { type: 'hung' })
     await sluice(['topic', 'create', 't', '--timeout', '2s', '--bootstrap', `127.0.0.1:${client}`])

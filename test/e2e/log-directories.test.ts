@@ -168,7 +168,10 @@ test('a directory can be added, a copied one is rejected by name, and a missing 
   rmSync(second, { recursive: true })
   mkdirSync(second, { mode: 0o755 })
   // An additional broker formats its own directories, inside those of the node.
-  writeFileSync(config, `${readFileSync(config, 'utf8')}\nbroker.processes=2\nbroker.processes.port.step=0\n`)
+  writeFileSync(
+    config,
+    `${readFileSync(config, 'utf8')}\nbroker.processes=2\nbroker.processes.port.step=0\n`,
+  )
   await running.cluster.start(1)
   expect((await cli(['consume', 'orders'])).stdout).toBe(`${lines}after\n`)
   expect((await cli(['doctor'])).stdout).toContain(`${second} of broker 1 is offline`)

@@ -165,7 +165,11 @@ export class Reconciler {
       }
       const response: Apis['create-partitions']['response'] =
         change.type === 'create-topic'
-          ? await this.#request('create-topics', { topics: [topic], validateOnly })
+          ? await this.#request('create-topics', {
+              topics: [topic],
+              validateOnly,
+              creationId: this.#client.connection().ports.entropy.uuid(),
+            })
           : await this.#request('create-partitions', {
               topics: [{ name, partitionCount: present(partitionCount, 'the new count') }],
               validateOnly,

@@ -45,6 +45,8 @@ export const createTopics = {
     topics: list(newTopic),
     /** Validates the request without applying it. */
     validateOnly: flag,
+    /** A random UUID that each attempt repeats. A topic that an earlier attempt created then counts as created. */
+    creationId: optional(text),
     pausesAfterwards,
   }),
   /** In request order. */

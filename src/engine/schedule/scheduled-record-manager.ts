@@ -274,7 +274,9 @@ export class ScheduledRecordManager {
   }
 
   /** Deletes the indexes of partitions that moved out of these log directories while the broker was down. */
-  async removeStrays(directories: readonly { readonly path: string; readonly hang: DiskHang }[]): Promise<void> {
+  async removeStrays(
+    directories: readonly { readonly path: string; readonly hang: DiskHang }[],
+  ): Promise<void> {
     if (!this.#deps.metadata.current().topicIds.has(scheduledTopic)) return
     for (const each of directories)
       await tryUnlessHung([each], async () => this.#removeStraysIn(each.path))

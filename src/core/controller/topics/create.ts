@@ -1,4 +1,5 @@
 /** Handles CreateTopics. Each topic is created atomically, with all its partitions and configs. */
+import { isUuid, topicId as toTopicId, type TopicId } from '../../../base/id.ts'
 import { jsonKeyOrderKey } from '../../config/json-key-order.ts'
 import { rejectUnsupportedKeyOrder, sortsByDefault } from '../config/json-key-order.ts'
 import {
@@ -29,6 +30,8 @@ import { rejectUnsupportedProtection } from '../config/protection.ts'
 
 /** A topic that gets fewer replicas by default gains the rest as hosts join (`add-replicas.ts`). */
 const defaultFactor = 3
+/** 48 of an ID's 128 bits. */
+const idPrefixLength = 8
 
 type TopicResult = CreateTopicsResponse['topics'][number]
 
@@ -40,8 +43,12 @@ export function decideCreateTopics(
 ): Decision<CreateTopicsResponse> {
   const draft = new Draft(view)
   let addedCount = 0
+  const prefix = idPrefixOf(request)
+  const newTopicId = (): TopicId => toTopicId(prefix + context.newTopicId().slice(prefix.length))
   const topics = request.topics.map((topic): TopicResult => {
-    const outcome = create(draft, topic, { ...context, addedCount })
+    const earlier = findEarlierAttempt(view, topic.name, prefix)
+    if (earlier !== undefined) return earlier
+    const outcome = create(draft, topic, { ...context, newTopicId, addedCount })
     if ('code' in outcome) {
       return { name: topic.name, error: { code: outcome.code, message: outcome.message } }
     }
@@ -49,6 +56,28 @@ export function decideCreateTopics(
     return outcome
   })
   return decided(request.validateOnly ? [] : draft.records(), { topics })
+}
+
+/**
+ * A topic's ID begins like the `creationId` of its request, so any later controller recognizes a retry. The controller
+ * still draws the rest, because no request may bring back the ID of a deleted topic.
+ */
+function idPrefixOf({ creationId = '' }: CreateTopicsRequest): string {
+  return isUuid(creationId) && !creationId.startsWith('-')
+    ? creationId.slice(0, idPrefixLength)
+    : ''
+}
+
+function findEarlierAttempt(
+  { image }: ClusterView,
+  name: string,
+  prefix: string,
+): TopicResult | undefined {
+  const topicId = image.topicIds.get(name)
+  if (prefix === '' || topicId?.startsWith(prefix) !== true) return undefined
+  const partitions = image.topics.get(topicId)?.partitions ?? []
+  const replicationFactor = partitions[0]?.replicas.length ?? 0
+  return { name, topicId, partitionCount: partitions.length, replicationFactor }
 }
 
 interface CreateContext extends Pick<SoftState, 'newTopicId'> {

@@ -139,7 +139,8 @@ export class Admin {
       }),
       configs: configStrings(config ?? {}),
     }
-    const request = { topics: [topic], validateOnly: options.validateOnly ?? false }
+    const creationId = this.#cluster.ports.entropy.uuid()
+    const request = { topics: [topic], validateOnly: options.validateOnly ?? false, creationId }
     const [response] = (await this.#request('create-topics', request, options)).topics
     if (response?.error?.code === 'TOPIC_ALREADY_EXISTS' && options.ifNotExists === true) {
       return { name, id: undefined, isNew: false }

@@ -214,8 +214,8 @@ export class GroupAdmin {
   ): Promise<readonly ResetOffset[]> {
     checkReset(to, options)
     const deadline = this.#deadline(options)
-    const required = options.topic === undefined ? [] : [nameOf(options.topic)]
-    const topics = await topicsById(this.#deps.cluster, deadline, required)
+    const names = options.topic === undefined ? undefined : [nameOf(options.topic)]
+    const topics = await topicsById(this.#deps.cluster, deadline, names)
     const isShare = await this.#isShare(group, deadline)
     const committed = await this.#committed({ group, isShare }, topics, deadline)
     const topicPartitions = selectPartitions([...topics.values()], [...committed.values()], options)

@@ -12,18 +12,22 @@ export interface Topic {
   readonly partitionCount: number
 }
 
-/** Returns all topics. Waits for the `required` ones, which may have just been created, but never auto-creates them. */
+/** Returns the named topics, or all. Waits for named ones, which may have just been created, but never auto-creates them. */
 export async function topicsById(
   cluster: ClusterView,
   deadline: Deadline,
-  required: readonly string[] = [],
+  names?: readonly string[],
 ): Promise<ReadonlyMap<TopicId, Topic>> {
+  const request =
+    names === undefined
+      ? ({ topics: 'all' } as const)
+      : ({ topics: names, createsNothing: true } as const)
   return retryUnknownTopic(cluster.ports.clock, deadline, async () => {
-    const { topics } = await requestAnyBroker(cluster, 'metadata', { topics: 'all' }, { deadline })
+    const { topics } = await requestAnyBroker(cluster, 'metadata', request, { deadline })
     const found = topics.flatMap(({ id, name, partitions }) =>
       id === undefined ? [] : [{ id, name, partitionCount: partitions.length }],
     )
-    for (const name of required) topicNamed(found, name)
+    for (const name of names ?? []) topicNamed(found, name)
     return new Map(found.map((topic) => [topic.id, topic]))
   })
 }

@@ -58,7 +58,9 @@ async function hungSeconds(on: BrokerFixture): Promise<Record<string, number>> {
   const metrics = (await on.node(1).node?.metrics()) ?? []
   const { samples = [] } =
     metrics.find(({ name }) => name === 'sluice_directory_hung_seconds') ?? {}
-  return Object.fromEntries(samples.map(({ labels, value }) => [labels['directory'] ?? '', value] as const))
+  return Object.fromEntries(
+    samples.map(({ labels, value }) => [labels['directory'] ?? '', value] as const),
+  )
 }
 
 /** Runs a test on one node, with the events that it logs and its own view of the disk. */

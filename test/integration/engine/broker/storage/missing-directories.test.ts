@@ -27,7 +27,8 @@ test.each([
     const calls = Object.entries(ports.files).map(([name, call]: [string, unknown]) => [
       name,
       typeof call === 'function' && name !== 'bootId'
-        ? (path: string, ...rest: unknown[]) => Reflect.apply(call, undefined, [at(path), ...rest]) as unknown
+        ? (path: string, ...rest: unknown[]) =>
+            Reflect.apply(call, undefined, [at(path), ...rest]) as unknown
         : call,
     ])
     return { ...ports, files: Object.fromEntries(calls) as Ports['files'] }

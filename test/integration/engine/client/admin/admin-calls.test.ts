@@ -7,6 +7,7 @@ import { type Client } from '../../../../../src/app/sdk/client.ts'
 import { type TestCluster } from '../../../../../src/app/testkit/index.ts'
 import { type ApiName } from '../../../../../src/core/api/apis.ts'
 import { reject } from '../../../../../src/core/api/error-code.ts'
+import { type MetadataResponse } from '../../../../../src/core/api/metadata.ts'
 import { apiNames, operationOf } from '../../../../../src/core/api/operations.ts'
 import { ClusterClient } from '../../../../../src/engine/client/client.ts'
 import { SluiceError } from '../../../../../src/engine/client/errors.ts'
@@ -45,7 +46,6 @@ const changes: Readonly<Record<string, Change>> = {
     api: 'create-topics',
     perform: async (admin, name) => admin.createTopic(`${name}-2`),
     isApplied: async (admin, name) => hasTopic(admin, `${name}-2`),
-    retryCode: 'TOPIC_ALREADY_EXISTS',
   },
   ifNotExists: {
     api: 'create-topics',
@@ -179,6 +179,50 @@ test.each(['before it happened', 'after it happened'] as const)(
     }
   },
 )
+
+test.each([
+  { between: 'a controller failover', result: 'the first topic' },
+  { between: 'its deletion', result: 'a new topic' },
+  { between: 'its replacement by another client', result: 'TOPIC_ALREADY_EXISTS' },
+])('a creation that is retried after $between gives $result', async ({ between, result }) => {
+  await using cluster = await startCluster(3)
+  const { admin } = cluster.client()
+  let firstId: string | undefined
+  await using client = interceptedClient(cluster, async (api, forward) => {
+    if (api !== 'create-topics' || firstId !== undefined) return forward()
+    await forward()
+    await cluster.advance(100)
+    firstId = (await admin.describeTopic('t')).id
+    if (between.includes('failover')) await cluster.kill((await admin.describeQuorum()).leaderId)
+    else await admin.deleteTopic('t')
+    if (between.includes('replacement')) await admin.createTopic('t')
+    return reject('UNKNOWN_OUTCOME', 'The controller is another one.')
+  })
+  const outcome = await client.admin.createTopic('t').then(
+    ({ id, isNew }) => isNew && (id === firstId ? 'the first topic' : 'a new topic'),
+    (cause: unknown) => cause instanceof SluiceError && cause.code,
+  )
+  expect(outcome).toBe(result)
+})
+
+test('a reset or deletion of the offsets of one topic requests no other metadata', async () => {
+  await using cluster = await startCluster(1)
+  for (const name of ['t', 'other']) await cluster.client().admin.createTopic(name)
+  const described = new Set<string>()
+  await using client = interceptedClient(cluster, async (api, forward) => {
+    const outcome = await forward()
+    if (api === 'metadata' && outcome.ok)
+      for (const { name } of (outcome.value as MetadataResponse).topics) described.add(name)
+    return outcome
+  })
+  const { groups } = client.admin
+  await groups.applyReset(
+    'g',
+    await groups.resetOffsets('g', 'earliest', { topic: 't', dryRun: true }),
+  )
+  await groups.deleteOffsets('g', 't')
+  expect([...described]).toEqual(['t'])
+})
 
 type Mirrors = MirrorFixture['mirrors']
 
