@@ -42,7 +42,6 @@ export const otherLimits: Readonly<Record<string, readonly string[]>> = {
     'core/topology/operators/lookup-misses.ts#sampleCountMax',
     'core/topology/stores/lookup-log.ts#keyCountMax',
     'engine/streams/plan/partitioner-check.ts#keyCountMax',
-    'core/topology/stores/row-history.ts#writeCountMax',
     'base/fair-share.ts#idleCountMax',
     'core/access/client-usage.ts#clientCountMax',
     'core/replica/producer-eviction.ts#partitionProducerCountMax',

@@ -176,16 +176,6 @@ export const caveats: readonly Caveat[] = [
     'At their memory limit, job statuses and results are evicted. A lookup of such a job fails with `JOB_STATUS_EVICTED`.',
   ),
   caveat(
-    'known-fault',
-    /join cannot take back/,
-    'A join keeps its result if the row of its table arrives after the lookup.',
-  ),
-  caveat(
-    'known-fault',
-    /updates .* can (then )?vary|their order can vary|applied when it arrives/,
-    'A record that is out of order within its partition reaches an aggregate out of order, and the order of some intermediate updates can vary.',
-  ),
-  caveat(
     'none',
     /prints these lines|loses its partitions|you can skip it|lost\+found|twice as many|miss the quorum's timeouts|time may be skipped/,
     'Ordinary uses of the words, about no records.',

@@ -46,6 +46,7 @@ export {
   type AsyncFunction,
   type AsyncOptions,
 } from '../../core/topology/async/async-call.ts'
+export { type OutOfOrder } from '../../core/topology/operators/record-sorter.ts'
 export { type Punctuation, type TaskTime } from '../../core/topology/operator.ts'
 export {
   type Forwarded,

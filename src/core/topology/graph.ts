@@ -47,6 +47,8 @@ export interface NodeTime {
   readonly needsOrder?: boolean
   /** True in an ordered aggregation and `toTable`, whose final rows depend on the order of their input. */
   readonly isOrderedAggregate?: boolean
+  /** The store of the recent records of such a node. */
+  readonly history?: StoreSpec
   /** The table in which a node of a table-table or foreign-key join looks up rows. */
   readonly reads?: GraphNode
   /** True in a foreign-key join, where a row's next update may have an earlier timestamp. */

@@ -6,6 +6,7 @@
 import { type FieldOrderCheck } from '../../base/json-key.ts'
 import { type MissCause } from './discards.ts'
 import { type OutputRecord, type StreamRecord } from './record.ts'
+import { type History } from './stores/history.ts'
 import { type Store, type StoreSpec } from './stores/store.ts'
 import { type PastRows } from './stores/undo-log.ts'
 
@@ -73,6 +74,8 @@ export interface OperatorContext<K, V> {
   /** Writes a record to a topic. */
   readonly emit: (record: OutputRecord) => void
   readonly open: <S extends Store>(spec: StoreSpec<S>) => S
+  /** Opens a history that keeps at least `graceMs` of event time. Undefined if `TimePlan.histories` lacks it, and with stream time. */
+  readonly historyOf: <A>(spec: StoreSpec<History<A>>, graceMs: number) => History<A> | undefined
   /** Returns the writes to a table's store that this operator must not see yet. Undefined if it sees all. */
   readonly pastOf: (spec: StoreSpec) => PastRows | undefined
   readonly time: TaskTime
@@ -81,8 +84,8 @@ export interface OperatorContext<K, V> {
    * it must not forward records from before it (`TimePlan.hasUndeclaredDelay`).
    */
   readonly watermark: Watermark | undefined
-  /** See `TimePlan.lookupDelayMs`. Undefined with stream time. */
-  readonly lookupDelayMs: number | undefined
+  /** See `TimePlan.looksUpByTime`. False with stream time. */
+  readonly looksUpByTime: boolean
   /** How long the operators before the table that this one looks up may hold its rows back, in event time. */
   readonly tableDelayMs: number
   /** True if the timestamp is implausibly far in the future. One such record would permanently close all windows. */
@@ -120,10 +123,14 @@ export type DropReason =
   | 'they have no value'
   | 'they have no foreign key'
   | 'they arrived too late'
+  | typeof outOfOrderReason
   | 'their table no longer has the row of their time'
   | 'their table has only a newer row'
   | 'their timestamp is too far in the future'
   | typeof lateRowReason
+
+export const outOfOrderReason =
+  'they are too far out of order for their aggregate. If the order cannot change its result, as in a sum, pass ordered: false. Otherwise raise graceMs'
 
 /** Such a row is reported like a dropped record, but its table applies it. */
 export const lateRowReason =

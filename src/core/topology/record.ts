@@ -32,6 +32,8 @@ export interface Change<V> {
   readonly old: V | undefined
   /** False for an out-of-order record that only updated the history of a versioned table. */
   readonly isLatest: boolean
+  /** The time of the input that caused the change, if that may be earlier than the change's timestamp. */
+  readonly inputMs?: number | undefined
 }
 
 /** A table row's value, with the timestamp of its last update. */

@@ -22,6 +22,7 @@ import {
   type TaskTime,
 } from './operator.ts'
 import { type BytesRecord, type OutputRecord, type StreamRecord } from './record.ts'
+import { type History } from './stores/history.ts'
 import { type LookupLog } from './stores/lookup-log.ts'
 import { VersionedStore } from './stores/versioned-store.ts'
 import { type Rows, RowTooLargeError } from './stores/rows.ts'
@@ -29,7 +30,6 @@ import { type Store, type StoreSpec } from './stores/store.ts'
 import { type TopicTime } from './time/topic-time.ts'
 import { type TimePlan } from './time/time-plan.ts'
 import { TableStore } from './stores/table-store.ts'
-import { type RowHistory } from './stores/row-history.ts'
 import { type TaskClock } from './time/task-clock.ts'
 import { toOperatorError, toRecordError, TopologyError } from './topology-error.ts'
 import { type Subtopology } from './topology.ts'
@@ -65,6 +65,8 @@ export interface TaskOptions {
   readonly globals?: Task | undefined
   /** Undefined with stream time, where a join finds the current row of a table that is not versioned. */
   readonly timePlan?: TimePlan | undefined
+  /** See `TimePlan.histories`. Undefined with stream time. */
+  readonly histories?: TimePlan['histories'] | undefined
   /** The source of watermarks. Without it, operators use stream time. */
   readonly clock?: TaskClock | undefined
   /** Without `clock`, a clock that has no inputs. It releases what watermarks have left in the reorder buffers. */
@@ -129,13 +131,6 @@ export class Task {
   /** The highest timestamp read so far, or -1 before the first record. */
   get streamTimeMs(): number {
     return this.#time.streamTimeMs
-  }
-
-  /** The histories of the tables that streams look up. */
-  histories(): readonly RowHistory<unknown>[] {
-    return [...this.#stores.values()].flatMap((store) =>
-      store instanceof TableStore ? (store.history ?? []) : [],
-    )
   }
 
   /** The logs of the joins that look up tables by time. */
@@ -242,6 +237,16 @@ export class Task {
     return store
   }
 
+  #historyOf<A>(spec: StoreSpec<History<A>>, graceMs: number): History<A> | undefined {
+    const planned = this.#options.histories?.get(spec)
+    if (planned === undefined) return undefined
+    const history = this.#open(spec)
+    history.keepsMs = planned.delayMs + graceMs
+    history.wallMs = () => this.#time.nowMs
+    history.isByTime = planned.isByTime
+    return history
+  }
+
   /** Returns the store for `spec`, if this task has opened it. */
   openedStore(spec: StoreSpec): Store | undefined {
     return this.#stores.get(spec)
@@ -307,7 +312,7 @@ export class Task {
     return {
       forward: timers?.guard(node, forward) ?? this.buffers?.sorting(node, forward) ?? forward,
       watermark: (clock?.hasUndeclaredDelay(node) === true ? clock : timers)?.watermarkOf(node),
-      lookupDelayMs: this.#options.timePlan?.lookupDelayMs(node),
+      looksUpByTime: this.#options.timePlan?.looksUpByTime(node) === true,
       tableDelayMs: clock?.tableDelayMsOf(node) ?? 0,
       forwardTo: (name, record) => {
         const child = names.get(name)
@@ -319,6 +324,7 @@ export class Task {
       },
       emit: this.#options.emit,
       open: (spec) => this.#open(spec),
+      historyOf: (spec, graceMs) => this.#historyOf(spec, graceMs),
       pastOf: (spec) => this.buffers?.pastOf(node, spec),
       time: stageTime === undefined ? this.#time : timeOfStage(this.#time, stageTime),
       advance: (timestampMs, isEventTime) => {

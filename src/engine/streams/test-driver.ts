@@ -185,7 +185,7 @@ export class TopologyTestDriver {
         subtopology: { nodes },
         globals: this.#globals,
         queues: this.#calls?.queues,
-        timePlan: options.time === 'stream-time' ? undefined : plan,
+        ...(options.time !== 'stream-time' && { timePlan: plan, histories: plan.histories }),
         clock,
       },
       this.#nowMs,

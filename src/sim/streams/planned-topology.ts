@@ -96,7 +96,8 @@ export function topologyOf(plan: OperatorPlan): Topology {
 function sendWindows(grouped: KGroupedStream<string, string>, plan: OperatorPlan): void {
   const { window, emit: sends, sizeMs, graceMs } = plan
   const emit = { emit: sends === 'final' ? 'on-window-close' : 'on-update' } as const
-  const stored = { store: 'windows', value: serde.string } as const
+  // The expected results come from stream time, which applies records as they arrive. `spans` is ordered.
+  const stored = { store: 'windows', value: serde.string, ordered: false } as const
   const table =
     window === 'session'
       ? grouped
@@ -138,8 +139,10 @@ function sendJoins(
       .to(resultTopics.pairs)
   if (results.includes('newest'))
     left
-      .toTable({ store: 'newest-left' })
-      .join(right.toTable({ store: 'newest-right' }), joiner, { value: serde.string })
+      .toTable({ store: 'newest-left', ordered: false })
+      .join(right.toTable({ store: 'newest-right', ordered: false }), joiner, {
+        value: serde.string,
+      })
       .toStream()
       .mapValues((pair) => pair ?? '', { value: serde.string })
       .to(resultTopics.newest)

@@ -18,8 +18,6 @@ test('the known faults only become fewer', () => {
   const faults = warnings.filter(({ kind }) => kind === 'known-fault')
   // Remove a line with its fix. Never add one: compute the right result, wait, or reject the call.
   expect(faults.map(({ origin, meaning }) => (origin === 'manual' ? meaning : origin))).toEqual([
-    'A join keeps its result if the row of its table arrives after the lookup.',
-    'A record that is out of order within its partition reaches an aggregate out of order, and the order of some intermediate updates can vary.',
   ])
 })
 

@@ -7,13 +7,14 @@ import { windowedSerde, type Serde, type Windowed } from '../../../base/serde.ts
 import { internalName } from '../../ownership/names.ts'
 import { storeNameOf, type GraphNode, type NodeTime } from '../graph.ts'
 import { type Operator } from '../operator.ts'
-import { aggregate, type Aggregation } from '../operators/aggregate.ts'
+import { aggregate, type AggregateConfig, type Aggregation } from '../operators/aggregate.ts'
 import { type Expiry } from '../operators/row-expiry.ts'
 import { aggregateSessions } from '../operators/session-windows.ts'
 import { aggregateSliding } from '../operators/sliding-windows.ts'
 import { type WindowSource } from '../operators/suppress.ts'
 import { changeOutput, materializablePlan, type MaterializationPlan } from '../operators/table.ts'
 import { aggregateWindows } from '../operators/time-windows.ts'
+import { type OutOfOrder } from '../operators/record-sorter.ts'
 import { type Change } from '../record.ts'
 import { type StoreSpec } from '../stores/store.ts'
 import { tableStore } from '../stores/table-store.ts'
@@ -27,7 +28,13 @@ import {
   type Ordered,
   type WindowStored,
 } from './dsl.ts'
-import { checkedExpiry, presenceSerde, addRepartition, type KStreamPlan } from './plans.ts'
+import {
+  checkedExpiry,
+  checkedSorting,
+  presenceSerde,
+  addRepartition,
+  type KStreamPlan,
+} from './plans.ts'
 import { keySerdeOf, valueSerdeOf } from './store-serdes.ts'
 import { type SessionWindow, type TimeWindow } from './windows.ts'
 
@@ -40,7 +47,7 @@ export interface AggregationInput<K, A> {
   readonly functions: readonly unknown[]
 }
 
-interface AggregateOptions<A> extends Partial<WindowStored>, Emit, Ordered, Expiring {
+interface AggregateOptions<A> extends Partial<WindowStored>, Emit, Ordered, Expiring, OutOfOrder {
   readonly kind: string
   readonly value: Serde<A> | undefined
   readonly window?: TimeWindow | SessionWindow
@@ -71,14 +78,7 @@ export function aggregateInputs<K, A, O extends AggregateOptions<A>>(
     )
   }
   const isShared = inputs.length > 1
-  const streams = inputs.map(({ plan }, at) => {
-    const topic = internalName(`${store}${isShared ? `-${at + 1}` : ''}`, 'repartition')
-    // A count only needs to know whether a value is present.
-    const repartitioned = kind === 'count' ? { ...plan, value: presenceSerde } : plan
-    return plan.isRekeyed
-      ? addRepartition(repartitioned, { name: topic, operator: name, needsKey: true })
-      : plan
-  })
+  const streams = partitionedInputs(inputs, { name, store }, options)
   const key = keySerdeOf(streams.find((stream) => stream.key)?.key) as Serde<K> // table keys are never undefined
   const expiry = checkedExpiry(store, key, options)
   const spec =
@@ -86,9 +86,18 @@ export function aggregateInputs<K, A, O extends AggregateOptions<A>>(
       ? unwindowedAggregation(store, key, value, expiry)
       : windowedAggregation(name, { ...options, window, store }, key, value)
   const isOrdered = options.ordered ?? (kind !== 'count' || expiry !== undefined)
+  const adders = inputs.map(({ aggregation: { add } }, at) => ({ add, value: streams[at]?.value }))
+  const sorting = checkedSorting(
+    { store, key, value, inputs: adders, lifetimeMs: spec.lifetimeMs },
+    {
+      ...options,
+      ordered: isOrdered && kind !== 'count',
+      graceMs: window?.graceMs ?? options.graceMs,
+    },
+  )
   const sides = streams.map((stream) => stream.node)
   const nodes = inputs.map(({ aggregation, functions }, at) =>
-    graph.add(spec.operator(aggregation, isShared ? at : undefined), {
+    graph.add(spec.operator({ aggregation, input: isShared ? at : undefined, sorting }), {
       name: isShared ? `${name}-${at + 1}` : name,
       parents: [(streams[at] as KStreamPlan<K, unknown>).node], // there is one stream per input
       stores: () => [spec.store, ...(expiry ? [expiry.index] : [])],
@@ -96,6 +105,7 @@ export function aggregateInputs<K, A, O extends AggregateOptions<A>>(
       time: {
         ...spec.time,
         sides,
+        ...(sorting && { history: sorting.history }),
         ...(isOrdered && { needsOrder: window === undefined, isOrderedAggregate: true }),
       },
     }),
@@ -118,16 +128,33 @@ export function aggregateInputs<K, A, O extends AggregateOptions<A>>(
   })
 }
 
+/** Adds a repartition topic for each input whose key has changed. */
+function partitionedInputs<K, A>(
+  inputs: readonly AggregationInput<K, A>[],
+  { name, store }: { readonly name: string; readonly store: string },
+  { kind }: AggregateOptions<A>,
+): readonly KStreamPlan<K, unknown>[] {
+  return inputs.map(({ plan }, at) => {
+    const topic = internalName(`${store}${inputs.length > 1 ? `-${at + 1}` : ''}`, 'repartition')
+    // A count only needs to know whether a value is present.
+    const repartitioned = kind === 'count' ? { ...plan, value: presenceSerde } : plan
+    return plan.isRekeyed
+      ? addRepartition(repartitioned, { name: topic, operator: name, needsKey: true })
+      : plan
+  })
+}
+
 /** An aggregation operator and its store. The result table is keyed by `K` or by `Windowed<K>`. */
 interface AggregationSpec<K, A> {
   readonly store: StoreSpec
+  /** See `Sorting`. */
+  readonly lifetimeMs: number
   readonly windows?: WindowSource
   readonly time?: NodeTime
   readonly key: Serde<unknown>
   readonly rows: MaterializationPlan<never, A>
   readonly operator: (
-    aggregation: Aggregation<K, unknown, A>,
-    input: number | undefined,
+    own: Pick<AggregateConfig<K, unknown, A, StoreSpec>, 'aggregation' | 'input' | 'sorting'>,
   ) => Operator<K, unknown, unknown, Change<A>>
 }
 
@@ -144,8 +171,8 @@ function unwindowedAggregation<K, A>(
     key: key as Serde<unknown>,
     rows: rows,
     ...(expiry && { time: { hasTimers: true } }),
-    operator: (aggregation, input) =>
-      aggregate({ store, plan: rows, key, value, aggregation, input, expiry }),
+    lifetimeMs: expiry?.ttlMs ?? Infinity,
+    operator: (own) => aggregate({ store, plan: rows, key, value, expiry, ...own }),
   }
 }
 
@@ -180,8 +207,9 @@ function windowedAggregation<K, A>(
     time: { hasTimers: true, delayMs: isFinal ? retentionMsMin + Number(includesEnd) : 0 },
     key: windowed as Serde<unknown>,
     rows: rows,
-    operator: (aggregation, input) => {
-      const spec = { ...common, aggregation, input }
+    lifetimeMs: retentionMs + 1,
+    operator: (own) => {
+      const spec = { ...common, ...own }
       const operator =
         window.type === 'session'
           ? aggregateSessions({ ...spec, window })

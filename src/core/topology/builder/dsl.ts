@@ -6,6 +6,7 @@
  * A stateful operator requires a store name, and its internal topics are named after the store. Adding another operator
  * therefore never orphans state. The `name` option identifies an operator in `describe()` and in errors.
  */
+import { type OutOfOrder } from '../operators/record-sorter.ts'
 import { type Serde, type Windowed } from '../../../base/serde.ts'
 import { type AsyncFunction, type AsyncOptions } from '../async/async-call.ts'
 import { type Processor, type StoreHandle } from '../operators/processor.ts'
@@ -156,6 +157,7 @@ export interface KStream<K, V> {
   toTable(
     options?: Named &
       Ordered &
+      OutOfOrder &
       Expiring & {
         readonly store?: string
         readonly key?: Serde<Present<K>>
@@ -343,9 +345,9 @@ export interface StateStored<A> extends Stored {
 /** Options of an aggregation whose result may depend on the order of its records. */
 export interface Ordered {
   /**
-   * After a key change or a merge, applies the records of all input partitions in event-time order,
-   * and keeps the order within each. Results then wait for the slowest partition. Pass `false` if the
-   * order cannot matter, as in a sum. Ignored with `time: 'stream-time'`. Default: true.
+   * Applies the records in event-time order. After a key change or a merge, results wait for the
+   * slowest partition. A record that is too far out of order is late. Pass `false` if the order
+   * cannot matter, as in a sum. Ignored with `time: 'stream-time'`. Default: true.
    */
   readonly ordered?: boolean
 }
@@ -385,7 +387,7 @@ export interface KGroupedStream<K, V> {
   /** Combines the values of each key with `fn`. The first value is the initial result. */
   reduce(
     fn: (state: Present<V>, value: Present<V>, key: K) => V,
-    options: Stored & Ordered & Expiring & { readonly value?: Serde<Present<V>> },
+    options: Stored & Ordered & OutOfOrder & Expiring & { readonly value?: Serde<Present<V>> },
   ): KTable<K, Present<V>>
   /**
    * Aggregates the values of each key, starting from `init()`. `fn` returns the new aggregate, or
@@ -394,7 +396,7 @@ export interface KGroupedStream<K, V> {
   aggregate<A>(
     init: () => A,
     fn: (state: A, value: Present<V>, key: K) => A | undefined,
-    options: StateStored<A> & Ordered & Expiring,
+    options: StateStored<A> & Ordered & OutOfOrder & Expiring,
   ): KTable<K, A>
   /** Groups the records of each key into tumbling, hopping or sliding windows. */
   windowedBy(window: TimeWindow, options?: Emit): WindowedKStream<K, V>
@@ -445,7 +447,7 @@ export interface CogroupedKStream<K, A> {
     fn: (state: A, value: Present<V>, key: K) => A | undefined,
   ): CogroupedKStream<K, A>
   /** Aggregates all of the streams into one table, starting each key from `init()`. */
-  aggregate(init: () => A, options: StateStored<A> & Ordered & Expiring): KTable<K, A>
+  aggregate(init: () => A, options: StateStored<A> & Ordered & OutOfOrder & Expiring): KTable<K, A>
   /** Groups the records of each key into tumbling, hopping or sliding windows. */
   windowedBy(window: TimeWindow, options?: Emit): WindowedCogroup<K, A, object>
   /** Groups the records of each key into session windows. */

@@ -8,6 +8,8 @@ import { type Present } from '../record.ts'
 import { type WindowSource } from '../operators/suppress.ts'
 import { type MaterializationPlan, type ValueGetterSupplier } from '../operators/table.ts'
 import { type Expiry, expiryOf } from '../operators/row-expiry.ts'
+import { type Sorting } from '../operators/record-sorter.ts'
+import { historyStore } from '../stores/history.ts'
 import { readTopic, writeTopic } from '../operators/source-sink.ts'
 import { type StoreSpec } from '../stores/store.ts'
 import { TopologyError } from '../topology-error.ts'
@@ -128,6 +130,21 @@ export function checkedExpiry<K>(
       `${store} has ttlMs, so its rows depend on the order of its records: remove ordered: false`,
     )
   return expiryOf(store, key, ttlMs)
+}
+
+/** Validates the option `graceMs`. Returns undefined if the operator applies its records as they arrive. */
+export function checkedSorting<K, A>(
+  { store, ...aggregate }: Omit<Sorting<K, A>, 'history' | 'graceMs'> & { readonly store: string },
+  options: { readonly ordered?: boolean; readonly graceMs?: number | undefined },
+): Sorting<K, A> | undefined {
+  const { ordered = true, graceMs = 0 } = options
+  if (!Number.isSafeInteger(graceMs) || graceMs < 0)
+    throw new TopologyError(
+      `${store} has graceMs ${String(graceMs)}: pass an integer of at least 0 (milliseconds)`,
+    )
+  if (!ordered) return undefined
+  const history = historyStore(`${store}-recent-records`, aggregate.value)
+  return { ...aggregate, history, graceMs }
 }
 
 /** A serde that discards the value. A count only needs to know that a value is present. */

@@ -26,12 +26,14 @@ import {
 } from './dsl.ts'
 import {
   checkedExpiry,
+  checkedSorting,
   checkOtherSide,
   checkTopic,
   isTopic,
   addRepartition,
   type KStreamPlan,
 } from './plans.ts'
+import { type OutOfOrder } from '../operators/record-sorter.ts'
 import { checkNames, checkOptions, type OptionSet } from './options.ts'
 import { inheritedKeySerde, keySerdeOf, valueSerdeOf } from './store-serdes.ts'
 import { addAsyncNode, type AsyncKind } from './async-operators.ts'
@@ -262,6 +264,7 @@ export class Stream<K, V> implements KStream<K, V> {
   toTable(
     options: Named &
       Ordered &
+      OutOfOrder &
       Expiring & {
         readonly store?: string
         readonly key?: Serde<Present<K>>
@@ -285,8 +288,10 @@ export class Stream<K, V> implements KStream<K, V> {
       isMaterialized: options.store !== undefined || expiry !== undefined,
       isVersioned: false,
     })
-    const source = tableSource(rows, plan.key, expiry) as Operator<K, V, Present<K>, never> // same key and value types
-    const time = options.ordered === false ? {} : { needsOrder: true, isOrderedAggregate: true }
+    const lifetimeMs = expiry?.ttlMs ?? Infinity
+    const sorting = checkedSorting({ store, key, value, inputs: [], lifetimeMs }, options)
+    const source = tableSource(rows, plan.key, expiry, sorting) as Operator<K, V, Present<K>, never> // same key and value types
+    const time = sorting && { needsOrder: true, isOrderedAggregate: true, history: sorting.history }
     const stores = (): StoreSpec[] =>
       [rows.store(), expiry?.index].filter((spec) => spec !== undefined)
     const node = graph.add(source, {

@@ -57,8 +57,8 @@ export interface TableOptions<K = unknown, V = unknown> extends Named, Expiring 
   /** Name of the state store in which to materialize the table. Required with `historyMs`. */
   readonly store?: string
   /**
-   * Makes the table versioned, with this history retention. A join then finds the row of a record's
-   * time also after a restart. Default: only the last 10,000 writes are remembered, in memory.
+   * Makes the table versioned, with this history retention. A join then finds the rows of that
+   * period. Default: it finds those that the last 10,000 writes have replaced.
    */
   readonly historyMs?: number
   /** Extracts the event time from a record. A tombstone keeps its record timestamp, except in a table with `() => 0`. */

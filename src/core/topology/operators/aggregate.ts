@@ -4,11 +4,17 @@
  */
 import { copyOf, copyWith } from '../../../base/deep-copy.ts'
 import { type Serde } from '../../../base/serde.ts'
-import { type Operator, type OperatorContext, type RecordHandler } from '../operator.ts'
+import {
+  type Operator,
+  type OperatorContext,
+  outOfOrderReason,
+  type RecordHandler,
+} from '../operator.ts'
 import { type Change, type Present, type StreamRecord } from '../record.ts'
 import { type StoreSpec } from '../stores/store.ts'
 import { type TableStore } from '../stores/table-store.ts'
 import { requireSync } from '../topology-error.ts'
+import { RecordSorter, sortedRow, type Sorting } from './record-sorter.ts'
 import { type Expiry, withExpiry } from './row-expiry.ts'
 import { changeOutput, type ChangeOutput, type MaterializationPlan } from './table.ts'
 
@@ -58,6 +64,8 @@ export interface AggregateConfig<K, V, A, S extends StoreSpec> {
   readonly aggregation: Aggregation<K, V, A>
   /** The index among the inputs of a cogroup, which share one store. Undefined outside a cogroup. */
   readonly input: number | undefined
+  /** Undefined if the order of the records does not matter. */
+  readonly sorting: Sorting<K, A> | undefined
 }
 
 /** Aggregates a stream by key. Records without a key or value are dropped. */
@@ -71,6 +79,7 @@ export function aggregate<K, V, A>(
     const store = context.open(config.store)
     const output = aggregateOutput(context, config, config.key)
     const { add } = config.aggregation
+    const sorter = RecordSorter.open(context, config)
     const write: RecordHandler<K | undefined, V> = ({ key, value, timestampMs, headers }) => {
       if (key === undefined || value === undefined) {
         context.drop(key === undefined ? 'they have no key' : 'they have no value')
@@ -78,8 +87,18 @@ export function aggregate<K, V, A>(
       }
       const row = store.get(key)
       const old = row?.value
-      const state = add(output.forUpdate(old), value, key)
-      const timeMs = row === undefined ? timestampMs : Math.max(row.timestampMs, timestampMs)
+      let timeMs = row === undefined ? timestampMs : Math.max(row.timestampMs, timestampMs)
+      let state = output.forUpdate(old)
+      if (sorter === undefined) state = add(state, value, key)
+      else {
+        const sorted = sortedRow(key, row)
+        if (!sorter.accepts(sorted, timestampMs)) {
+          context.drop(outOfOrderReason)
+          return
+        }
+        timeMs = Math.max(timeMs, sorter.newestMs(sorted))
+        state = sorter.add(sorted, state, value, timestampMs)
+      }
       store.put(key, state, timeMs, timestampMs)
       output.send({
         key,
@@ -87,6 +106,7 @@ export function aggregate<K, V, A>(
           value: output.forEmit(state),
           old: output.needsOld ? old : undefined,
           isLatest: true,
+          inputMs: timestampMs,
         },
         timestampMs: timeMs,
         headers,
@@ -96,6 +116,7 @@ export function aggregate<K, V, A>(
     const remove = (tombstone: StreamRecord<K, undefined>): void => {
       const old = output.needsOld ? store.get(tombstone.key)?.value : undefined
       store.put(tombstone.key, undefined, tombstone.timestampMs)
+      sorter?.markDeleted(tombstone.key, tombstone.timestampMs)
       output.send({ ...tombstone, value: { value: undefined, old, isLatest: true } })
     }
     return withExpiry(context, config.expiry, { store, write, remove })

@@ -94,7 +94,7 @@ export function withExpiry<K, V>(
   context: Pick<OperatorContext<never, never>, 'open' | 'watermark' | 'time'>,
   { ttlMs, index: spec }: Expiry<K>,
   table: {
-    readonly store: Pick<TableStore<K, unknown>, 'get'>
+    readonly store: Pick<TableStore<K, unknown>, 'get' | 'ttlMs'>
     readonly write: RecordHandler<K | undefined, V>
     readonly remove: (tombstone: StreamRecord<K, undefined>) => void
   },
@@ -102,6 +102,7 @@ export function withExpiry<K, V>(
   const { store, write } = table
   const { watermark } = context
   const index = context.open(spec)
+  store.ttlMs = ttlMs
   const expiresAtMs = (key: K): number => (store.get(key)?.timestampMs ?? Infinity) + ttlMs
   const remove = (key: K, timestampMs: number): void => {
     table.remove({ key, value: undefined, timestampMs, headers: noHeaders })

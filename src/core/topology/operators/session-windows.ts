@@ -5,12 +5,13 @@
  */
 import { copyOf, copyWith } from '../../../base/deep-copy.ts'
 import { type Serde, type Windowed } from '../../../base/serde.ts'
-import { type Operator } from '../operator.ts'
+import { type Operator, outOfOrderReason } from '../operator.ts'
 import { noHeaders, type Change, type RecordHeader } from '../record.ts'
 import { type StoreSpec } from '../stores/store.ts'
 import { type TimeEntry } from '../stores/time-rows.ts'
 import { type WindowStore } from '../stores/window-store.ts'
 import { aggregateOutput, type AggregateConfig } from './aggregate.ts'
+import { RecordSorter, type SortedRow } from './record-sorter.ts'
 import { windowTime } from './window-time.ts'
 
 export interface SessionConfig<K, V, A> extends AggregateConfig<
@@ -24,11 +25,13 @@ export interface SessionConfig<K, V, A> extends AggregateConfig<
   readonly windowed: Serde<Windowed<K>>
 }
 
+const tooOld = Symbol('too old')
+
 export function aggregateSessions<K, V, A>(
   config: SessionConfig<K, V, A>,
 ): Operator<K | undefined, V, Windowed<K>, Change<A>> {
   const { gapMs, graceMs } = config.window
-  const { isFinal, aggregation } = config
+  const { isFinal } = config
   return (context) => {
     const store = context.open(config.store)
     const output = aggregateOutput(context, config, isFinal ? undefined : config.windowed)
@@ -47,6 +50,7 @@ export function aggregateSessions<K, V, A>(
     }
     const closing = { afterMs: gapMs + graceMs + 1, sendFinal }
     const time = windowTime(context.watermark, store, config, closing)
+    const sorter = RecordSorter.open(context, config)
     return ({ key, value, timestampMs, headers }) => {
       if (key === undefined) {
         context.drop('they have no key')
@@ -58,14 +62,17 @@ export function aggregateSessions<K, V, A>(
       const merging = sessionsToMerge(store, key, { timestampMs, gapMs, closedMs })
       let startMs = timestampMs
       let endMs = timestampMs
-      let state: A | undefined
       for (const session of merging) {
         startMs = Math.min(startMs, session.secondaryMs)
         endMs = Math.max(endMs, session.timeMs)
-        state = aggregation.merge(state, copyWith(config.value, session.value), key)
       }
       if (endMs < closedMs) {
         context.drop('they arrived too late')
+        return
+      }
+      const result = mergedValue(config, sorter, { key, value, timestampMs, startMs }, merging)
+      if (result === tooOld) {
+        context.drop(outOfOrderReason)
         return
       }
       if (startMs !== endMs) {
@@ -75,12 +82,49 @@ export function aggregateSessions<K, V, A>(
           send(window, undefined, session.value)
         }
       }
-      const result = aggregation.add(state, value, key)
       store.put(key, endMs, result, startMs)
       if (isFinal) store.trackOpen(key, endMs, startMs)
       send({ key, startMs, endMs }, output.forEmit(result), undefined)
     }
   }
+}
+
+/** Returns the aggregate of the record and the sessions. With a sorter, the record precedes the sessions that start after it. */
+function mergedValue<K, V, A>(
+  { aggregation, value: serde }: SessionConfig<K, V, A>,
+  sorter: RecordSorter<K, A> | undefined,
+  record: {
+    readonly key: K
+    readonly value: V
+    readonly timestampMs: number
+    readonly startMs: number
+  },
+  sessions: readonly TimeEntry<A>[],
+): A | undefined | typeof tooOld {
+  const { key, value, timestampMs, startMs } = record
+  const merged = (state: A | undefined, session: TimeEntry<A>): A | undefined =>
+    aggregation.merge(state, copyWith(serde, session.value), key)
+  if (sorter === undefined) return aggregation.add(sessions.reduce(merged, undefined), value, key)
+  const earlier = sessions.filter(({ secondaryMs }) => secondaryMs <= timestampMs)
+  let row: SortedRow<K, A> = {
+    key,
+    windowMs: startMs,
+    value: earlier.reduce(merged, undefined),
+    timestampMs: earlier.at(-1)?.timeMs ?? -1,
+  }
+  if (!sorter.accepts(row, timestampMs)) return tooOld
+  const added = sorter.add(row, row.value, value, timestampMs)
+  row = { ...row, value: added, timestampMs: Math.max(row.timestampMs, timestampMs) }
+  for (const session of sessions.filter((each) => !earlier.includes(each))) {
+    const { secondaryMs: windowMs, timeMs: endMs } = session
+    const absorbed = sorter.absorb(row, { key, windowMs, value: session.value, timestampMs: endMs })
+    row = {
+      ...row,
+      value: absorbed ? absorbed.value : merged(row.value, session),
+      timestampMs: endMs,
+    }
+  }
+  return row.value
 }
 
 /**

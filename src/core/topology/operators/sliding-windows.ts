@@ -11,11 +11,12 @@
  * both, and `[21, 31]`, which contains only the second.
  */
 import { copyOf, copyWith } from '../../../base/deep-copy.ts'
-import { type Operator } from '../operator.ts'
+import { type Operator, type OperatorContext, outOfOrderReason } from '../operator.ts'
 import { type Change, type StreamRecord } from '../record.ts'
 import { type TimeEntry } from '../stores/time-rows.ts'
 import { type Windowed } from '../../../base/serde.ts'
 import { aggregateOutput } from './aggregate.ts'
+import { RecordSorter, sortedWindow } from './record-sorter.ts'
 import { windowTime } from './window-time.ts'
 import { finalResults, type WindowConfig } from './time-windows.ts'
 
@@ -41,45 +42,15 @@ export function aggregateSliding<K, V, A>(
   config: WindowConfig<K, V, A>,
 ): Operator<K | undefined, V, Windowed<K>, Change<A>> {
   const { sizeMs, graceMs } = config.window
-  const { isFinal, aggregation } = config
   return (context) => {
     const store = context.open(config.store)
-    const output = aggregateOutput(context, config, isFinal ? undefined : config.windowed)
     const sendFinal = finalResults(context, store, config)
     const closing = { afterMs: sizeMs + graceMs + 1, sendFinal }
     const time = windowTime(context.watermark, store, config, closing)
+    const sorter = RecordSorter.open(context, config)
     let closedMs = 0
 
-    const write = (record: RecordWithKey<K, V>, startMs: number, row: WindowWrite<A>): void => {
-      const { key, headers } = record
-      if (isFinal && row.isNew) store.trackOpen(key, startMs, 0)
-      store.put(key, startMs, row.value, row.timeMs)
-      if (isFinal) return
-      const change = { value: output.forEmit(row.value), old: row.old, isLatest: true }
-      const window = { key: copyOf(key), startMs, endMs: startMs + sizeMs }
-      output.send({ key: window, value: change, timestampMs: row.timeMs, headers })
-    }
-    const update: Update<K, V, A> = (record, startMs, from) => {
-      if (startMs + sizeMs < closedMs) {
-        context.drop('they arrived too late')
-        return
-      }
-      const isNew = from?.timeMs !== startMs
-      // A new window starts from a copy of the aggregate, because the other window keeps the original.
-      const state = isNew
-        ? from && copyWith(config.value, from.value)
-        : output.forUpdate(from.value)
-      const value = aggregation.add(state, copyOf(record.value), record.key)
-      const old = output.needsOld ? from?.value : undefined
-      const timeMs = Math.max(from?.secondaryMs ?? 0, record.timestampMs)
-      write(record, startMs, { value, old, timeMs, isNew })
-    }
-    const createRightWindow = (record: RecordWithKey<K, V>, from: TimeEntry<A>): void => {
-      const value = copyWith(config.value, from.value)
-      const row = { value, old: undefined, timeMs: from.secondaryMs, isNew: true }
-      write(record, record.timestampMs + 1, row)
-    }
-
+    const { update, rightWindowOf } = windowWrites(context, config, sorter, () => closedMs)
     return (record) => {
       const { key, value, timestampMs, headers } = record
       if (key === undefined || value === undefined) {
@@ -93,6 +64,11 @@ export function aggregateSliding<K, V, A>(
       }
       const present = { ...record, key }
       const nearby = store.range(key, Math.max(0, timestampMs - 2 * sizeMs), timestampMs + 1)
+      if (sorter !== undefined && !isSortable(sorter, present, nearby, closedMs - sizeMs)) {
+        context.drop(outOfOrderReason)
+        return
+      }
+      const createRightWindow = rightWindowOf(present, nearby)
       if (timestampMs < sizeMs) {
         addEarly(present, nearby, update, createRightWindow)
         return
@@ -103,16 +79,91 @@ export function aggregateSliding<K, V, A>(
   }
 }
 
+/** Returns the functions that write a record's windows. Those that end before `closedMs` accept no record. */
+function windowWrites<K, V, A>(
+  context: OperatorContext<Windowed<K>, Change<A>>,
+  config: WindowConfig<K, V, A>,
+  sorter: RecordSorter<K, A> | undefined,
+  closedMs: () => number,
+) {
+  const { sizeMs } = config.window
+  const { isFinal, aggregation } = config
+  const store = context.open(config.store)
+    const output = aggregateOutput(context, config, isFinal ? undefined : config.windowed)
+    const write = (record: RecordWithKey<K, V>, startMs: number, row: WindowWrite<A>): void => {
+      const { key, headers } = record
+      if (isFinal && row.isNew) store.trackOpen(key, startMs, 0)
+      store.put(key, startMs, row.value, row.timeMs)
+      if (isFinal) return
+      const change = { value: output.forEmit(row.value), old: row.old, isLatest: true }
+      const window = { key: copyOf(key), startMs, endMs: startMs + sizeMs }
+      output.send({ key: window, value: change, timestampMs: row.timeMs, headers })
+    }
+    const update: Update<K, V, A> = (record, startMs, from) => {
+      if (startMs + sizeMs < closedMs()) {
+        context.drop('they arrived too late')
+        return
+      }
+      const isNew = from?.timeMs !== startMs
+      // A new window starts from a copy of the aggregate, because the other window keeps the original.
+      const state = isNew
+        ? from && copyWith(config.value, from.value)
+        : output.forUpdate(from.value)
+      const { key, timestampMs } = record
+      if (isNew && from !== undefined) sorter?.copy(sortedWindow(key, from.timeMs, from), startMs)
+      const value =
+        sorter === undefined
+          ? aggregation.add(state, copyOf(record.value), key)
+          : sorter.add(sortedWindow(key, startMs, from), state, copyOf(record.value), timestampMs)
+      const old = output.needsOld ? from?.value : undefined
+      const timeMs = Math.max(from?.secondaryMs ?? 0, record.timestampMs)
+      write(record, startMs, { value, old, timeMs, isNew })
+    }
+    /** Returns the function that creates the record's right window, from the later records of the window before it. */
+    const rightWindowOf = (record: RecordWithKey<K, V>, nearby: readonly TimeEntry<A>[]) => {
+      const { key, timestampMs } = record
+      const from = nearby.at(-1)
+      if (from === undefined || from.timeMs > timestampMs || from.secondaryMs <= timestampMs)
+        return undefined
+      // It is copied before the record is added, which may modify it.
+      const value = copyWith(config.value, from.value)
+      sorter?.copy(sortedWindow(key, from.timeMs, from), timestampMs + 1)
+      return (): void => {
+        write(record, timestampMs + 1, {
+          value,
+          old: undefined,
+          timeMs: from.secondaryMs,
+          isNew: true,
+        })
+      }
+    }
+  return { update, rightWindowOf }
+}
+
+/** True if the record can take its place in each open window that contains it. These start at `openMs` or later. */
+function isSortable<K, A>(
+  sorter: RecordSorter<K, A>,
+  { key, timestampMs }: RecordWithKey<K, unknown>,
+  nearby: readonly TimeEntry<A>[],
+  openMs: number,
+): boolean {
+  return nearby.every(
+    (window) =>
+      window.timeMs > timestampMs ||
+      window.timeMs < openMs ||
+      sorter.accepts(sortedWindow(key, window.timeMs, window), timestampMs),
+  )
+}
+
 /** Adds the record to the existing windows that contain it, newest first, and then creates the new windows. */
 function addSliding<K, V, A>(
   record: RecordWithKey<K, V>,
   windows: { readonly nearby: readonly TimeEntry<A>[]; readonly sizeMs: number },
   update: Update<K, V, A>,
-  createRightWindow: (record: RecordWithKey<K, V>, from: TimeEntry<A>) => void,
+  createRightWindow: (() => void) | undefined,
 ): void {
   const { nearby, sizeMs } = windows
   const { timestampMs } = record
-  let after: TimeEntry<A> | undefined // the newest window that contains the record and may contain later ones
   let before: TimeEntry<A> | undefined // the newest window that ended before the record
   let hasLeftWindow = false
   let previousRecordMs: number | undefined
@@ -126,8 +177,7 @@ function addSliding<K, V, A>(
       break
     }
     update(record, window.timeMs, window)
-    if (endMs > timestampMs) after ??= window
-    else {
+    if (endMs === timestampMs) {
       hasLeftWindow = true
       if (window.secondaryMs >= timestampMs) return // a second record with this timestamp creates no window
       previousRecordMs = window.secondaryMs
@@ -144,9 +194,7 @@ function addSliding<K, V, A>(
     const isNear = previousRecordMs !== undefined && previousRecordMs >= leftStartMs
     update(record, leftStartMs, isNear ? before : undefined)
   }
-  if (after !== undefined && after.secondaryMs > timestampMs && !has(timestampMs + 1)) {
-    createRightWindow(record, after)
-  }
+  createRightWindow?.()
 }
 
 /** Like `addSliding`, for a record whose timestamp is below the time difference d. `[0, d]` is updated last. */
@@ -154,21 +202,16 @@ function addEarly<K, V, A>(
   record: RecordWithKey<K, V>,
   nearby: readonly TimeEntry<A>[],
   update: Update<K, V, A>,
-  createRightWindow: (record: RecordWithKey<K, V>, from: TimeEntry<A>) => void,
+  createRightWindow: (() => void) | undefined,
 ): void {
   const { timestampMs } = record
   const first = nearby[0]?.timeMs === 0 ? nearby[0] : undefined
-  let after: TimeEntry<A> | undefined
   for (const window of nearby) {
     if (window.timeMs === 0 || window.timeMs > timestampMs) continue
-    after = window
     update(record, window.timeMs, window)
   }
-  if (after === undefined && first !== undefined && first.secondaryMs > timestampMs) after = first
   const has = (startMs: number): boolean => nearby.some(({ timeMs }) => timeMs === startMs)
-  if (after !== undefined && after.secondaryMs > timestampMs && !has(timestampMs + 1)) {
-    createRightWindow(record, after)
-  }
+  createRightWindow?.()
   if (first !== undefined && first.secondaryMs < timestampMs && !has(first.secondaryMs + 1)) {
     update(record, first.secondaryMs + 1, undefined)
   }

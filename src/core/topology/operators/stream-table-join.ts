@@ -12,7 +12,8 @@ import { LookupLog } from '../stores/lookup-log.ts'
 import { OrderedRows } from '../stores/ordered-rows.ts'
 import { bytesOf } from '../stores/row-cache.ts'
 import { type StoreSpec } from '../stores/store.ts'
-import { RowHistory } from '../stores/row-history.ts'
+import { type History } from '../stores/history.ts'
+import { RowVersions } from '../stores/row-versions.ts'
 import { type Lookup, TableStore } from '../stores/table-store.ts'
 import { VersionedStore } from '../stores/versioned-store.ts'
 import { type StoreBacking } from '../stores/time-rows.ts'
@@ -50,7 +51,7 @@ export function joinStreamTable<K, V, KT, VT, V2>(
       onLookup(rowKey, timestampMs, row)
       if (row === undefined && !join.isLeft) {
         // Such as an import of old records. Whether the row applies to them is for the user to say.
-        const isAsOf = context.lookupDelayMs !== undefined && rowKey !== undefined
+        const isAsOf = context.looksUpByTime && rowKey !== undefined
         if (isAsOf && (get(rowKey)?.timestampMs ?? -1) > timestampMs)
           context.drop('their table has only a newer row', record)
         return
@@ -95,26 +96,29 @@ function lookupOf<K, V>(
   view: ValueGetterSupplier<K, V>,
   { get, getAsOf }: ValueGetter<K, V>,
 ): (key: K, timestampMs: number) => ValueAndTimestamp<V> | undefined | 'forgotten' {
-  const { open, lookupDelayMs } = context
+  const { open, isFuture } = context
   const rowOf = (key: K, timestampMs: number): ValueAndTimestamp<V> | undefined =>
     getAsOf ? getAsOf(key, timestampMs) : get(key)
-  if (lookupDelayMs === undefined) return rowOf
+  if (!context.looksUpByTime) return rowOf
   const stores = view
     .stores()
     .map((spec) => open(spec))
     .filter((store) => store instanceof TableStore || store instanceof VersionedStore)
-  for (const store of stores) if (store instanceof TableStore) store.history ??= new RowHistory()
-  const log =
-    context.misses &&
-    new LookupLog(context.tableDelayMs, (row) => {
-      context.drop(lateRowReason, row)
-    })
-  if (log !== undefined) for (const store of stores) store.lookupLogs.push(log)
+  for (const spec of view.stores()) {
+    const store = open(spec)
+    if (!(store instanceof TableStore)) continue
+    const writes = context.historyOf(spec.replacedRows as StoreSpec<History<unknown>>, 0) // `tableStore` sets it
+    store.history = writes && new RowVersions(writes, isFuture)
+  }
+  const log = new LookupLog(context.tableDelayMs, (row) => {
+    context.drop(lateRowReason, row)
+  })
+  for (const store of stores) store.lookupLogs.push(log)
   return (key, timestampMs) => {
     // A record from the future must not make the rows of the present late.
-    const recordMs = context.isFuture(timestampMs) ? context.time.nowMs : timestampMs
+    const recordMs = isFuture(timestampMs) ? context.time.nowMs : timestampMs
     const lookup: Lookup = {
-      timeMs: timestampMs + lookupDelayMs,
+      timeMs: timestampMs,
       log,
       recordMs,
       isForgotten: false,

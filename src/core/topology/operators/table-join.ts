@@ -70,7 +70,7 @@ export function joinTable<K, V1, V2, V>(
       const old = needsOld ? join(change.old, row?.value, key) : undefined
       context.forward({
         key,
-        value: { value, old, isLatest: change.isLatest },
+        value: { value, old, isLatest: change.isLatest, inputMs: change.inputMs ?? timestampMs },
         timestampMs: row === undefined ? timestampMs : Math.max(timestampMs, row.timestampMs),
         headers,
       })
@@ -92,12 +92,12 @@ export function joinedTable<K, V>(
         output.send(record)
         return
       }
-      const { value, isLatest } = record.value
+      const { value, isLatest, inputMs } = record.value
       // Take the old value from the store, which has the row last emitted. When one record changes both sides, the old
       // value that each side computes may never have been emitted.
       const old = output.needsOld ? store.read(record.key)?.value : undefined
-      store.put(record.key, value, record.timestampMs)
-      output.send({ ...record, value: { value: copyOf(value), old, isLatest } })
+      store.put(record.key, value, record.timestampMs, inputMs)
+      output.send({ ...record, value: { value: copyOf(value), old, isLatest, inputMs } })
     }
   }
 }

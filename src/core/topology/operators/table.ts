@@ -6,13 +6,19 @@
  */
 import { copyOf } from '../../../base/deep-copy.ts'
 import { type Serde } from '../../../base/serde.ts'
-import { type Operator, type OperatorContext, type RecordHandler } from '../operator.ts'
+import {
+  type Operator,
+  type OperatorContext,
+  outOfOrderReason,
+  type RecordHandler,
+} from '../operator.ts'
 import { type Change, type ValueAndTimestamp, type StreamRecord } from '../record.ts'
 import { identityOf } from '../stores/row-cache.ts'
 import { type StoreSpec } from '../stores/store.ts'
 import { type TableStore } from '../stores/table-store.ts'
 import { VersionedStore } from '../stores/versioned-store.ts'
 import { requireSync } from '../topology-error.ts'
+import { RecordSorter, sortedRow, type Sorting } from './record-sorter.ts'
 import { type Expiry, withExpiry } from './row-expiry.ts'
 
 /** Looks up a table's rows within a task, like `KTableValueGetter` in Kafka Streams. Each result is a copy. */
@@ -182,11 +188,12 @@ export function changeOutput<K, V>(
   return { send, needsOld: true }
 }
 
-/** Turns a stream of upserts and tombstones into a table. */
+/** Turns a stream of upserts and tombstones into a table. With `sorting`, each key keeps its newest record instead of its last. */
 export function tableSource<K, V>(
   plan: MaterializationPlan<K, V>,
   key: Serde<K> | undefined,
   expiry?: Expiry<K>,
+  sorting?: Sorting<K, V>,
 ): Operator<K | undefined, V | undefined, K, Change<V>> {
   return (context) => {
     const spec = plan.store()
@@ -215,8 +222,36 @@ export function tableSource<K, V>(
       const change = { value: sent, old, isLatest: outcome === 'latest' }
       output.send({ key: row, value: change, timestampMs, headers })
     }
-    if (expiry === undefined || store === undefined || isVersioned) return write
-    return withExpiry(context, expiry, { store, write, remove: write })
+    if (isVersioned) return write
+    const sorter = RecordSorter.open(context, { sorting, input: undefined })
+    const sorted = sorter === undefined ? write : keepingNewest(context, sorter, store, write)
+    if (expiry === undefined || store === undefined) return sorted
+    return withExpiry(context, expiry, { store, write: sorted, remove: write })
+  }
+}
+
+/** Skips a record that a newer one of its key has replaced. The history has only the times that no stored row shows. */
+function keepingNewest<K, V>(
+  { drop }: Pick<OperatorContext<never, never>, 'drop'>,
+  sorter: RecordSorter<K, V>,
+  store: TableStore<K, V> | undefined,
+  write: RecordHandler<K | undefined, V | undefined>,
+): RecordHandler<K | undefined, V | undefined> {
+  return (record) => {
+    const { key, value, timestampMs } = record
+    if (key !== undefined) {
+      const row = sortedRow(key, store?.get(key))
+      if (timestampMs < sorter.newestMs(row)) {
+        store?.putOlder(key, value, timestampMs)
+        return
+      }
+      if (!sorter.accepts(row, timestampMs)) {
+        drop(outOfOrderReason)
+        return
+      }
+      if (value === undefined || store === undefined) sorter.markDeleted(key, timestampMs)
+    }
+    write(record)
   }
 }
 
@@ -244,7 +279,7 @@ export function deriveTable<K, V, V2>(options: {
         old = store === undefined ? derived(change.old, key) : store.read(key)?.value
       }
       if (skipsAbsent && value === undefined && old === undefined) return
-      store?.put(key, value, timestampMs)
+      store?.put(key, value, timestampMs, change.inputMs)
       const sent = output.needsOld ? old : undefined
       output.send({
         key,
@@ -252,6 +287,7 @@ export function deriveTable<K, V, V2>(options: {
           value: store === undefined ? value : copyOf(value),
           old: sent,
           isLatest: change.isLatest,
+          inputMs: change.inputMs,
         },
         timestampMs,
         headers,

@@ -5,11 +5,12 @@
 import { copyOf, copyWith } from '../../../base/deep-copy.ts'
 import { type Serde, type Windowed } from '../../../base/serde.ts'
 import { type TimeWindow } from '../builder/windows.ts'
-import { type Operator, type OperatorContext } from '../operator.ts'
+import { type Operator, type OperatorContext, outOfOrderReason } from '../operator.ts'
 import { type Change, type RecordHeader } from '../record.ts'
 import { type StoreSpec } from '../stores/store.ts'
 import { type WindowStore } from '../stores/window-store.ts'
 import { aggregateOutput, type AggregateConfig } from './aggregate.ts'
+import { RecordSorter, sortedWindow } from './record-sorter.ts'
 import { windowTime } from './window-time.ts'
 
 export interface WindowConfig<K, V, A> extends AggregateConfig<
@@ -36,6 +37,7 @@ export function aggregateWindows<K, V, A>(
     const sendFinal = finalResults(context, store, config)
     const closing = { afterMs: sizeMs + graceMs, sendFinal }
     const time = windowTime(context.watermark, store, config, closing)
+    const sorter = RecordSorter.open(context, config)
     return ({ key, value, timestampMs, headers }) => {
       if (key === undefined) {
         context.drop('they have no key')
@@ -55,9 +57,17 @@ export function aggregateWindows<K, V, A>(
         }
         const row = store.get(key, startMs)
         const old = row?.value
-        const isLast = startMs + advanceMs > timestampMs
-        const state = aggregation.add(output.forUpdate(old), isLast ? value : copyOf(value), key)
-        const timeMs = row === undefined ? timestampMs : Math.max(row.secondaryMs, timestampMs)
+        const sorted = sortedWindow(key, startMs, row)
+        if (sorter?.accepts(sorted, timestampMs) === false) {
+          context.drop(outOfOrderReason)
+          continue
+        }
+        const timeMs = Math.max(sorter?.newestMs(sorted) ?? sorted.timestampMs, timestampMs)
+        const own = startMs + advanceMs > timestampMs ? value : copyOf(value)
+        const state =
+          sorter === undefined
+            ? aggregation.add(output.forUpdate(old), own, key)
+            : sorter.add(sorted, output.forUpdate(old), own, timestampMs)
         store.put(key, startMs, state, timeMs)
         if (isFinal) {
           if (row === undefined) store.trackOpen(key, startMs, 0)

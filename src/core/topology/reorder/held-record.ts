@@ -83,7 +83,8 @@ export class HeldRecordCodec {
   }
 }
 
-function fieldOf(value: unknown, serde: Serde<unknown> | undefined): unknown {
+/** Returns a copy of the value that JSON can hold. Throws if it has a class instance that the serde does not restore. */
+export function fieldOf(value: unknown, serde: Serde<unknown> | undefined): unknown {
   try {
     return tagged(value, 0)
   } catch (error) {
@@ -144,7 +145,8 @@ function taggedObject(value: object, tag: (item: unknown) => unknown): unknown {
   throw notPlain
 }
 
-function untagged(json: unknown, serde?: Serde<unknown>): unknown {
+/** The inverse of `fieldOf`. */
+export function untagged(json: unknown, serde?: Serde<unknown>): unknown {
   if (typeof json !== 'object' || json === null) return json
   if (!Array.isArray(json)) return mapFields(json, (field) => untagged(field, serde))
   const [tag = '', content = ''] = json as [string?, (string | unknown[])?]

@@ -61,6 +61,10 @@ export interface StoreSpec<S extends Store = Store> {
   readonly listsBuckets?: boolean
   /** True for the buffer of a `suppress` operator. */
   readonly isChangeBuffer?: boolean
+  /** True for a `History`, which is no part of the lineage. @internal */
+  readonly isHistory?: boolean
+  /** Holds the replaced rows of a table while a join looks it up by time. @internal */
+  readonly replacedRows?: StoreSpec
   /** The store's data format, from `storeFormat`. If absent, the format of existing data is not checked. */
   readonly holds?: string
   /** How long rows are retained after their timestamp. If undefined, they are retained until deleted. */

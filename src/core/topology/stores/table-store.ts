@@ -9,7 +9,8 @@ import { type ValueAndTimestamp } from '../record.ts'
 import { storeFormat } from './store-format.ts'
 import { bytesOf, identityOf, RowCache, type RowCodec } from './row-cache.ts'
 import { type LookupLog } from './lookup-log.ts'
-import { type RowHistory } from './row-history.ts'
+import { historyStore } from './history.ts'
+import { type RowVersions, type RowWrite } from './row-versions.ts'
 import { storeSerdes, type StoreRow, type StoreSpec } from './store.ts'
 import { storedKeySerde, type StoreBacking } from './time-rows.ts'
 import { type PastRows, UndoLog } from './undo-log.ts'
@@ -24,7 +25,7 @@ interface MemoryRow<V> {
 /** One record's lookup in all stores from which a table is computed. */
 export interface Lookup {
   readonly timeMs: number
-  readonly log: LookupLog | undefined
+  readonly log: LookupLog
   /** The time for `log`. */
   readonly recordMs: number
   /** Set by a store that no longer has the row of that time. */
@@ -34,7 +35,9 @@ export interface Lookup {
 export class TableStore<K, V> {
   readonly undoLog = new UndoLog()
   /** Present if a stream looks up the rows by time. */
-  history: RowHistory<V> | undefined
+  history: RowVersions<V> | undefined
+  /** A lookup finds no row that is this old, although the table's watermark may not have deleted it yet. */
+  ttlMs = Infinity
   /** One for each join that looks up the rows by time. */
   readonly lookupLogs: LookupLog[] = []
   /** While this is set, `read` returns the rows of its time. */
@@ -65,20 +68,21 @@ export class TableStore<K, V> {
     const undo = past?.find(this.#idOf(key))
     const row = undo === undefined ? this.#cache.get(key) : undo.row && this.#codec.read(undo.row)
     const { history, lookup } = this
-    lookup?.log?.add(identityOf(this.#key, key), lookup.recordMs)
-    if (!history || !lookup || (row !== undefined && row.timestampMs <= lookup.timeMs))
-      return this.#copied(row)
-    const earlier = history.rowAt(identityOf(this.#key, key), lookup.timeMs, row)
-    if (earlier !== 'forgotten') return this.#copied(earlier)
-    lookup.isForgotten = true
+    lookup?.log.add(identityOf(this.#key, key), lookup.recordMs)
+    if (!history || !lookup) return this.#copied(row)
+    const id = identityOf(this.#key, key)
+    const found = history.rowAt(id, lookup.timeMs, row, this.#cache.get(key)?.timestampMs ?? -1)
+    if (found === 'forgotten') lookup.isForgotten = true
+    else if ((found?.timestampMs ?? 0) + this.ttlMs > lookup.timeMs) return this.#copied(found)
     return undefined
   }
 
   /** Sets the row. `undefined` deletes it. An aggregate passes its input's time as `inputMs`, which may be earlier. */
   put(key: K, value: V | undefined, timestampMs: number, inputMs = timestampMs): void {
-    for (const log of this.lookupLogs) log.check(identityOf(this.#key, key), key, value, inputMs)
+    if (this.lookupLogs.length > 0 && !(value === undefined && this.#hasExpired(key, inputMs)))
+      for (const log of this.lookupLogs) log.check(identityOf(this.#key, key), key, value, inputMs)
     if (this.undoLog.isUsed) this.#logUndo(key)
-    if (this.history !== undefined) this.#remember(this.history, key, value, timestampMs)
+    if (this.history !== undefined) this.#remember(key, { value, timestampMs, inputMs })
     if (value === undefined) {
       this.#cache.put(key, undefined)
       return
@@ -88,6 +92,13 @@ export class TableStore<K, V> {
     row.value = value
     row.timestampMs = timestampMs
     this.#cache.put(key, row)
+  }
+
+  /** Lets lookups find a row that a newer one has already replaced. */
+  putOlder(key: K, value: V | undefined, timestampMs: number): void {
+    const id = identityOf(this.#key, key)
+    for (const log of this.lookupLogs) log.check(id, key, value, timestampMs)
+    this.history?.insert(id, value, timestampMs)
   }
 
   find(key: K): readonly StoreRow[] {
@@ -103,13 +114,15 @@ export class TableStore<K, V> {
     return [{ key: this.#key.deserialize(key), ...this.#codec.read(value) }]
   }
 
-  #remember(history: RowHistory<V>, key: K, value: V | undefined, timestampMs: number): void {
+  #hasExpired(key: K, timeMs: number): boolean {
+    return (this.#cache.peek(key)?.timestampMs ?? Infinity) + this.ttlMs <= timeMs
+  }
+
+  #remember(key: K, write: RowWrite<V>): void {
     const original = this.#original
     this.#original = undefined
-    if (timestampMs === 0) return // no record precedes it, and reference data has this time
     const row = original?.key === key ? original.row : this.#cache.get(key)
-    const replaced = row && { value: row.value, timestampMs: row.timestampMs }
-    history.add(identityOf(this.#key, key), timestampMs, value === undefined, replaced)
+    this.history?.add(identityOf(this.#key, key), write, row, this.ttlMs)
   }
 
   #logUndo(key: K): void {
@@ -137,7 +150,8 @@ export function tableStore<K, V>(
     new TableStore(rows, storedKeySerde(rows, key), value)
   const holds = storeFormat('rows', { key, value })
   const serdes = storeSerdes(key, value)
-  return { name, isOrdered: false, holds, retentionMs: undefined, open, serdes }
+  const replacedRows = historyStore(`${name}-replaced-rows`, value)
+  return { name, isOrdered: false, holds, retentionMs: undefined, open, serdes, replacedRows }
 }
 
 /** Encodes a row as an 8-byte timestamp followed by the value. */

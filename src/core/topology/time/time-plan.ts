@@ -3,6 +3,8 @@
  * each operator's watermark, and which inputs wait for each other. Topics have their names in the topology.
  */
 import { type GraphNode } from '../graph.ts'
+import { type StoreSpec } from '../stores/store.ts'
+import { type HistoryPlan, planHistories } from './history-plan.ts'
 import { type Subtopology, type Topology } from '../topology.ts'
 import { CommittedTimes, timeIdentity } from './committed-times.ts'
 import { type Gap, type TimeGap } from './time-gaps.ts'
@@ -24,6 +26,7 @@ export class TimePlan {
   /** True if there is no gap, and no window or join uses stream time because of `delayMsMax: Infinity`. */
   readonly isComplete: boolean
   readonly reorder: ReorderPlan
+  readonly histories: ReadonlyMap<StoreSpec, HistoryPlan>
   readonly #topology: Topology
   readonly #graph: TimeGraph
   readonly #ordered: ReadonlySet<GraphNode>
@@ -88,6 +91,7 @@ export class TimePlan {
       [...this.#graph.originsOf(timersOf(topology.nodes))].every(
         ({ time }) => time.delayMs !== Infinity,
       )
+    this.histories = planHistories(this.#graph, this)
     const timed = [...this.#timed]
     this.reorder = new ReorderPlan(this.#graph, {
       ordered: new Set(
@@ -222,12 +226,12 @@ export class TimePlan {
   }
 
   /**
-   * Returns how much newer than its record the row of a stream-table join may be: as much as operators may have held the
-   * record back. Undefined if the join reads the current row, because both sides stem from one topic, whose order decides.
+   * True for a stream-table join that finds the row of each record's time. It reads the current row if both sides stem from
+   * one topic, whose order then decides, and after a processor that has asked for stream time.
    */
-  lookupDelayMs(node: GraphNode): number | undefined {
+  looksUpByTime(node: GraphNode): boolean {
     const { table } = node.time
-    if (table === undefined) return undefined
+    if (table === undefined || this.delayMsBefore(node) === Infinity) return false
     const originsOf = (from: GraphNode): readonly string[] =>
       topicsOf(
         reachable([from], (each) =>
@@ -237,8 +241,7 @@ export class TimePlan {
         ),
       )
     const ofTable = originsOf(table)
-    if (originsOf(node).some((topic) => ofTable.includes(topic))) return undefined
-    return this.delayMsBefore(node)
+    return !originsOf(node).some((topic) => ofTable.includes(topic))
   }
 
   /** Returns the source topics whose watermarks an idle partition of this topic follows. */

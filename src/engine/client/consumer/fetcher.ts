@@ -56,6 +56,8 @@ interface LeaderRequest {
  * interval.
  */
 const suspectAfterMs = 1500
+/** A new reader counts as behind. If its partition is empty, its request must not keep other readers waiting for a long poll. */
+const hotWaitMsMax = 500
 /** A partition fails after this many consecutive corrupt responses. The first may have been corrupted in transit. */
 const corruptAttemptsMax = 3
 /** How long an unknown topic is retried, since it may have just been created. */
@@ -296,7 +298,8 @@ export class Fetcher {
       return [{ ...where, ...(isSuspect && { isSuspect }), ...(isLeaderOnly && { isLeaderOnly }) }]
     })
     if (partitions.length === 0) throw new TransportFault('cancelled', 'nothing left to fetch')
-    const request = { waitMsMax: fetchWaitMsMax, bytesMin: 1, bytesMax, isolation, partitions }
+    const waitMsMax = group.isHot ? Math.min(fetchWaitMsMax, hotWaitMsMax) : fetchWaitMsMax
+    const request = { waitMsMax, bytesMin: 1, bytesMax, isolation, partitions }
     const limits = { timeoutMs: fetchWaitMsMax + requestTimeoutMs, signal }
     const body = rack === '' ? request : { ...request, rack }
     return this.#cluster.request(group.broker, 'fetch', body, limits)

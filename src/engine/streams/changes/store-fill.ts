@@ -33,6 +33,7 @@ import { type TaskState } from '../state/task-state.ts'
 import { type FailedRecord } from '../streams-options.ts'
 import { bytesRecordOf } from '../tasks/partition-input.ts'
 import { createTaskContext, type TaskContext } from '../tasks/task-context.ts'
+import { TaskDiscards } from '../tasks/task-discards.ts'
 import { TaskSource } from '../tasks/task-inputs.ts'
 import { readRange } from './read-range.ts'
 
@@ -61,6 +62,7 @@ export class StoreFill {
   readonly #turns: TimeSlicer
   readonly #rows: ChangeLoggingRows[] = []
   #task: Task | undefined
+  #current: FailedRecord | undefined
   #uncommittedCount = 0
   /** The highest event time of the replayed records, by each time of the topic. */
   readonly #replayed: readonly { readonly time: TopicTime; ms: number }[]
@@ -114,7 +116,12 @@ export class StoreFill {
   /** Empties stores that an earlier version had under the same names. Returns true if they must be opened again. */
   async #deleteStaleRows({ nodes }: FillStep): Promise<boolean> {
     let hasDeleted = false
-    for (const store of new Set(nodes.flatMap((node) => node.stores()))) {
+    const { changelogs } = this.#deps.planned
+    const stores = nodes.flatMap(({ stores: own, time }) => [
+      ...own(),
+      ...(time.history ? [time.history] : []),
+    ])
+    for (const store of new Set(stores.filter((each) => changelogs.has(each)))) {
       const rows = this.#rowsOf(store)
       for (const { key } of await this.#scan(store)) {
         rows.put(key, undefined)
@@ -163,7 +170,8 @@ export class StoreFill {
   }
 
   #createTask(nodes: FillStep['nodes']): Task {
-    const { plan, collector, clock, rowsMax, continuesAfterError, globals } = this.#context
+    const { plan, collector, clock, rowsMax, continuesAfterError, globals, time } = this.#context
+    const discards = new TaskDiscards(this.#deps.planned, this.#context)
     return new Task(
       {
         subtopology: { nodes },
@@ -178,6 +186,10 @@ export class StoreFill {
         rowsMax,
         continuesAfterError,
         globals,
+        histories: time.plan?.histories,
+        onDropped: (operator, reason, dropped) => {
+          discards.dropped(operator, reason, dropped, this.#current)
+        },
         isCaching: false,
       },
       clock.wallMs(),
@@ -185,6 +197,7 @@ export class StoreFill {
   }
 
   #process(bytes: BytesRecord, record: FailedRecord | undefined): void {
+    this.#current = record
     try {
       this.#task?.process(this.#deps.topic.name, bytes, this.#context.wallMs())
     } catch (error) {

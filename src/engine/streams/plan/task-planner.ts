@@ -63,7 +63,7 @@ async function planTopics(topology: Topology, deps: PlanDeps): Promise<TopicPlan
       (name) => !internal.has(name),
     )
   const named = { topics: userTopics('sourceTopics'), sinks: userTopics('sinkTopics') }
-  const internalTopics = internalTopicsOf(topology, time, applicationId)
+  const internalTopics = internalTopicsOf(topology, time, deps)
   const transactionalIdPrefix = deps.isTransactional ? `${applicationId}-` : undefined
   const used = { group: applicationId, deadLetter: deps.deadLetter, transactionalIdPrefix }
   await requirePermissions(
@@ -89,8 +89,7 @@ async function planTopics(topology: Topology, deps: PlanDeps): Promise<TopicPlan
     const topics = topicsOf(subtopology)
     const taskCount = Math.max(...topics.map(({ partitionCount }) => partitionCount))
     const changelogs = new Map<StoreSpec, TaskTopic>()
-    const buffers = time.reorder.buffersAt(subtopology.nodes).map(({ store }) => store)
-    for (const store of [...subtopology.stores, ...buffers])
+    for (const store of storesOf(subtopology, time, deps))
       changelogs.set(store, await ensureChangelog(store, taskCount, check, deps))
     for (let partition = 0; partition < taskCount; partition++) {
       const own = topics.filter(({ partitionCount }) => partition < partitionCount)
@@ -127,16 +126,28 @@ async function limitsOf(written: readonly string[], deps: PlanDeps): Promise<Tas
   )
 }
 
+/** Stream time needs no histories, but must empty the reorder buffers. */
+function storesOf(
+  { stores, nodes }: Subtopology,
+  { reorder, histories }: TimePlan,
+  { acceptTimeGaps }: PlanDeps,
+): readonly StoreSpec[] {
+  const used = acceptTimeGaps === undefined ? [] : [...histories]
+  return [
+    ...stores,
+    ...reorder.buffersAt(nodes).map(({ store }) => store),
+    ...used.flatMap(([store, { node }]) => (nodes.includes(node) ? store : [])),
+  ]
+}
+
 /** Returns the full names of the repartition topics and changelogs. */
 function internalTopicsOf(
   { subtopologies, internalTopics }: Topology,
-  { reorder }: TimePlan,
-  applicationId: string,
+  time: TimePlan,
+  deps: PlanDeps,
 ): readonly string[] {
-  const stores = [
-    ...subtopologies.flatMap((part) => part.stores),
-    ...reorder.buffers.map(({ store }) => store),
-  ]
+  const { applicationId } = deps
+  const stores = subtopologies.flatMap((part) => storesOf(part, time, deps))
   return [
     ...internalTopics.map(({ name }) => applicationTopic(applicationId, name)),
     ...stores.map((store) => changelogTopic(applicationId, store)),

@@ -196,8 +196,8 @@ export async function offsetsLostError(
 ): Promise<TopologyError | undefined> {
   const { cluster, admin, applicationId, acceptChanges, signal } = deps
   const names: string[] = []
-  for (const [{ name }, { fullName: topic }] of changelogs) {
-    if (acceptChanges.includes(name)) continue
+  for (const [{ name, isHistory = false }, { fullName: topic }] of changelogs) {
+    if (isHistory || acceptChanges.includes(name)) continue
     const options = { partitions: [partition], signal }
     const [end] = await admin.listOffsets(topic, { type: 'latest' }, options)
     // The end offset also counts aborted records.

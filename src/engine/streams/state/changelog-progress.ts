@@ -61,12 +61,15 @@ export class ChangelogProgress {
     const progress = present(this.#stores.get(store), `the changelog of ${store.name}`)
     const topic = progress.topic.fullName
     const { part, changelogs } = this.#planned
+    const hasBuffers = [...changelogs.keys()].some(
+      (each) => each.isHistory !== true && !part.stores.includes(each),
+    )
     return {
       topic,
       partition: this.#planned.partition,
       recordBytesMax: this.#limits.get(topic)?.recordBytesMax,
       headers: changelogHeaders(store),
-      stage: changelogStages(part, changelogs.size > part.stores.length).get(store) ?? 0,
+      stage: changelogStages(part, hasBuffers).get(store) ?? 0,
       onRow: () => {
         progress.uncommittedRowCount += 1
       },

@@ -9,6 +9,7 @@ import {
   type DroppedRecord,
   type DropReason,
   lateRowReason,
+  outOfOrderReason,
 } from '../../../core/topology/operator.ts'
 import { type BytesRecord, type StreamRecord } from '../../../core/topology/record.ts'
 import { withoutProgress } from '../../../core/topology/time/progress-header.ts'
@@ -58,6 +59,7 @@ export function handleFailure(
 /** The header `dead-letter-reason` of a dropped record. A record without a value or a foreign key has nothing to contribute. */
 export const dropCodes: Readonly<Partial<Record<DropReason, string>>> = {
   'they arrived too late': 'late',
+  [outOfOrderReason]: 'out-of-order',
   'their table no longer has the row of their time': 'row-replaced',
   'their table has only a newer row': 'newer-row',
   [lateRowReason]: 'late-row',

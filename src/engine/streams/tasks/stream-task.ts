@@ -16,7 +16,6 @@ import { type OutputRecord } from '../../../core/topology/record.ts'
 import { RowSerializationError, RowTooLargeError } from '../../../core/topology/stores/rows.ts'
 import { type StoreSpec } from '../../../core/topology/stores/store.ts'
 import { encodeLookupLogs } from '../../../core/topology/stores/lookup-log.ts'
-import { encodeHistories } from '../../../core/topology/stores/row-history.ts'
 import { Task } from '../../../core/topology/task.ts'
 import { SluiceError } from '../../client/errors.ts'
 import { type GroupPartition } from '../../client/group/group-partition.ts'
@@ -132,6 +131,7 @@ export class StreamTask {
         globals,
         missesOf: (operator) => this.#discards.missesOf(operator),
         timePlan: time.plan,
+        histories: time.plan?.histories,
         clock: watermarks?.clock,
         drainingClock: this.#drainingClock,
         queues: this.calls?.queues,
@@ -225,8 +225,8 @@ export class StreamTask {
     for (const source of this.#sources)
       source.start(offsets.find(({ topicId }) => topicId === source.topic.id))
     this.#discards.start(this.#sources.map(({ metadata }) => metadata))
-    for (const history of [...this.task.histories(), ...this.task.lookupLogs()])
-      for (const { metadata } of this.#sources) history.resume(metadata)
+    for (const log of this.task.lookupLogs())
+      for (const { metadata } of this.#sources) log.resume(metadata)
     this.#inputs.start()
   }
 
@@ -423,7 +423,6 @@ export class StreamTask {
     this.#progress.commit()
     const shared = [
       ...encodeHoldingStores(this.task.buffers?.holdingStores() ?? []),
-      ...encodeHistories(this.task.histories()),
       ...encodeLookupLogs(this.task.lookupLogs()),
     ]
     const commits = this.#sources.flatMap((source) => {

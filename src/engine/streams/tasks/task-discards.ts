@@ -5,6 +5,7 @@ import {
   type DropReason,
   type JoinMisses,
   lateRowReason,
+  outOfOrderReason,
 } from '../../../core/topology/operator.ts'
 import { isTimeGap, refuseGaps } from '../../../core/topology/time/time-gaps.ts'
 import { type InputOffset } from '../../../core/topology/offset-metadata.ts'
@@ -122,6 +123,7 @@ function isLate(reason: DropReason): boolean {
   return (
     reason === 'they arrived too late' ||
     reason === lateRowReason ||
+    reason === outOfOrderReason ||
     reason === 'their table no longer has the row of their time'
   )
 }

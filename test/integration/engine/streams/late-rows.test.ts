@@ -77,3 +77,22 @@ test('neither reference data nor a record from the future makes a row late', asy
   await run.cluster.advance(3000)
   expect(await run.dropped()).toEqual([])
 })
+
+test('a late row of a materialized table join is kept, although the other side is newer', async () => {
+  await using run = await scenario({ in: 1, rows: 1, others: 1 })
+  await run.write('rows', 0, [5])
+  await run.write('others', 0, [6, 30])
+  await run.write('in', 0, [20])
+  run.start(({ stream, builder }) => {
+    const both = builder
+      .table(textTopic('rows'))
+      .join(builder.table(textTopic('others')), (one, other) => `${one}/${other}`, {
+        store: 'both',
+      })
+    return stream('in').join(both, rowOf)
+  }, defaults)
+  expect(await run.outputAfter(6000)).toEqual(['5/6'])
+  await run.write('rows', 0, [10])
+  await run.cluster.advance(5000)
+  expect(await run.dropped()).toMatchObject([{ value: '10', reason: 'late-row' }])
+})

@@ -1,5 +1,8 @@
 /** A stream-table join finds the row of the record's time. If the table no longer has it, the record is kept. */
 import { expect, test } from 'vitest'
+import { textOf } from '../../../../src/base/bytes.ts'
+import { topic } from '../../../../src/engine/client/topic-handle.ts'
+import { collect } from './instances.ts'
 import { serde } from '../../../../src/engine/client/serde.ts'
 import { textTopic } from '../../../property/streams/query-topology.ts'
 import { counted, type Definition, rekeyed, scenario, type Texts, times } from './scenario.ts'
@@ -50,7 +53,7 @@ test.each<[string, Definition, number[], string[]]>([
   ['an aggregate that is modified in place', listed, [30, 15], ['10,20', '10']],
   ['a table join', joined, [30, 15], ['20/20', '10/10']],
   ['an aggregate of the same records', ownCount, [30, 15], ['1', '2']],
-  ['a closed window', lookup(closed), [15, 150], ['20']],
+  ['a closed window', lookup(closed), [15, 150], ['10']],
 ])('a lookup finds the row of its time with %s', async (_, define, timesMs, expected) => {
   await using run = await scenario({ in: 1, rows: 1 })
   await run.write('rows', 0, [10, 20])
@@ -74,7 +77,7 @@ test.each([
   ['deleted', undefined, 'undefined'],
   ['filtered out', 'hidden', 'undefined'],
 ])(
-  'a row that was %s is found by an older record, which is kept instead after a restart',
+  'a row that was %s is found by an older record, also after a restart',
   async (_, value, newer) => {
     await using run = await scenario({ in: 1, rows: 1 })
     await run.write('rows', 0, [10])
@@ -89,8 +92,8 @@ test.each([
     await app.close()
     await run.write('in', 0, [16, 25])
     run.start(define)
-    expect(await run.outputAfter(5000)).toEqual([newer, '10', newer])
-    expect(await run.dropped()).toMatchObject([{ value: '16', reason: 'row-replaced' }])
+    expect(await run.outputAfter(5000)).toEqual([newer, '10', '10', newer])
+    expect(await run.dropped()).toEqual([])
   },
 )
 
@@ -99,10 +102,10 @@ test.each([
   ['historyMs', { historyMs: 1000 }],
 ])('a record that is older than %s is kept', async (_, options) => {
   await using run = await scenario({ in: 1, rows: 1 })
-  await run.write('rows', 0, times(10_100, 1))
-  await run.write('in', 0, [20_000, 10_050, 50])
+  await run.write('rows', 0, times(16_100, 1))
+  await run.write('in', 0, [20_000, 16_050, 50])
   run.start(lookup(same, options))
-  expect(await run.outputAfter(5000)).toEqual(['10100', '10050'])
+  expect(await run.outputAfter(5000)).toEqual(['16100', '16050'])
   expect(await run.dropped()).toMatchObject([{ value: '50', reason: 'row-replaced' }])
 })
 
@@ -137,4 +140,70 @@ test('an inner join keeps a record that is older than the first row of its key',
   await run.write('in', 0, [50, 150])
   expect(await run.outputAfter(5000)).toEqual(['100'])
   expect(await run.dropped()).toMatchObject([{ value: '50', reason: 'newer-row' }])
+})
+
+test.each<[string, Definition]>([
+  ['a table', lookup(same)],
+  ['toTable', ({ stream }) => stream('in').leftJoin(stream('rows').toTable(), rowOf)],
+])('a lookup in %s sorts rows that are out of order, also after a restart', async (_, define) => {
+  await using run = await scenario({ in: 1, rows: 1 })
+  await run.write('rows', 0, [10, 40, 20, 30, 5])
+  const { app } = run.start(define)
+  await run.cluster.advance(3000)
+  await run.write('in', 0, [45, 35, 25, 15, 7, 1])
+  const found = ['40', '30', '20', '10', '5', 'undefined']
+  expect(await run.outputAfter(3000)).toEqual(found)
+  await app.close()
+  await run.write('in', 0, [45, 35, 25, 15, 7, 1])
+  run.start(define)
+  expect(await run.outputAfter(5000)).toEqual([...found, ...found])
+  await run.write('rows', 0, [50])
+  await run.write('in', 0, [55, 45])
+  expect((await run.outputAfter(5000)).slice(-2)).toEqual(['50', '40'])
+  expect(await run.dropped()).toEqual([])
+})
+
+test('the result of a window finds its row after 16,000 newer writes and a restart', async () => {
+  await using run = await scenario({ in: 1, rows: 1 })
+  await run.write('rows', 0, [10, 20])
+  await run.write('in', 0, [15])
+  await run.producer.sendMany(
+    textTopic('rows'),
+    times(16_000).map((at) => ({ key: `${at}`, value: '', timestampMs: 30 })),
+  )
+  const { app } = run.start(lookup(closed))
+  expect(await run.outputAfter(5000)).toEqual([])
+  await app.close()
+  await run.write('in', 0, [150])
+  run.start(lookup(closed))
+  expect(await run.outputAfter(5000)).toEqual(['10'])
+})
+
+test('a lookup finds no expired row, and the expiry is not a late row', async () => {
+  await using run = await scenario({ in: 1, rows: 1 })
+  await run.write('rows', 0, [10])
+  await run.write('in', 0, [109, 200])
+  run.start(lookup(same, { ttlMs: 100 }))
+  expect(await run.outputAfter(6000)).toEqual(['10', 'undefined'])
+  await run.write('rows', 0, [300])
+  await run.cluster.advance(5000)
+  expect(await run.dropped()).toEqual([])
+})
+
+test('the past of a deleted row leaves the changelog after an hour', async () => {
+  await using run = await scenario({ in: 1, rows: 1 })
+  await run.write('rows', 0, [10], 'secret')
+  await run.producer.send('rows', { key: 'k', value: undefined, timestampMs: 20 })
+  run.start(lookup(same))
+  await run.cluster.advance(1000)
+  const changelog = collect(run.client, topic('app-rows-replaced-rows-changelog'))
+  const hasSecret = (): boolean =>
+    [...new Map(changelog.map(({ key, value }) => [String(key), value])).values()].some(
+      (value) => value !== undefined && textOf(value).includes('secret'),
+    )
+  await run.cluster.advance(5000)
+  expect(hasSecret()).toBe(true)
+  await run.cluster.advance(3_700_000)
+  await run.cluster.advance(5000)
+  expect(hasSecret()).toBe(false)
 })

@@ -142,3 +142,95 @@ test.each([2, 3, 6])(
     expect(await run.outputAfter(10_000)).toEqual(times(60).map(String))
   },
 )
+
+const digest = (all: string, value: string): string =>
+  `${(Number(all) * 31 + Number(value)) % 99_991}`
+const digestOf = (timesMs: readonly number[]): string =>
+  timesMs
+    .toSorted((one, other) => one - other)
+    .map(String)
+    .reduce(digest)
+
+test.each([
+  [{}, ['101']],
+  [{ graceMs: 40_000 }, []],
+])('a record is sorted in within the history, and late beyond it: %o', async (options, late) => {
+  await using run = await scenario({ in: 1 })
+  const evenMs = times(18_000).map((at) => 2 * at)
+  await run.write('in', 0, [...evenMs, 101, 16_101])
+  run.start(({ stream }) =>
+    stream('in')
+      .groupByKey()
+      .reduce(digest, { ...stored, ...options })
+      .toStream(),
+  )
+  const sorted = [...evenMs, 16_101, ...(late.length === 0 ? [101] : [])]
+  expect((await run.outputAfter(3000)).at(-1)).toBe(digestOf(sorted))
+  expect(await run.dropped()).toMatchObject(
+    late.map((value) => ({ value, reason: 'out-of-order' })),
+  )
+})
+
+test('a record from the future makes no later record of its key late', async () => {
+  await using run = await scenario({ in: 1 })
+  const futureMs = run.cluster.nowMs() + 1_800_000
+  await run.write('in', 0, [1, futureMs])
+  await run.producer.sendMany(
+    textTopic('in'),
+    times(16_000, 2).map((ms) => ({ key: `${ms % 7}`, value: '1', timestampMs: ms })),
+  )
+  await run.write('in', 0, [20_000])
+  run.start(({ stream }) =>
+    stream('in')
+      .groupByKey()
+      .reduce((all, value) => (value === '1' ? all : append(all, value)), stored)
+      .toStream()
+      .filter((_, key) => key === 'k'),
+  )
+  expect((await run.outputAfter(3000)).at(-1)).toBe(`1 20000 ${futureMs}`)
+})
+
+test('a history that lacks the records of an unordered run is not used', async () => {
+  await using run = await scenario({ in: 1 })
+  for (const [ordered, timesMs] of [
+    [true, [10, 30]],
+    [false, [20]],
+    [true, [25, 50, 40]],
+  ] as const) {
+    await run.write('in', 0, timesMs)
+    const { app } = run.start(({ stream }) =>
+      stream('in')
+        .groupByKey()
+        .reduce(append, { ...stored, ordered })
+        .toStream(),
+    )
+    await run.cluster.advance(2000)
+    await app.close()
+  }
+  expect(run.output.at(-1)?.value).toBe('10 30 20 40 50')
+  expect(await run.dropped()).toMatchObject([{ value: '25', reason: 'out-of-order' }])
+})
+
+test.each([{}, { store: 'all' }])(
+  'toTable keeps the newest record of a key, also after a tombstone and a restart: %o',
+  async (options) => {
+    await using run = await scenario({ in: 1 })
+    for (const timesMs of [
+      [20, 10, 40],
+      [30, 50, 45],
+    ]) {
+      await run.write('in', 0, timesMs)
+      const { app } = run.start(({ stream }) =>
+        stream('in')
+          .mapValues((value) => (value === '40' ? undefined : value))
+          .toTable(options)
+          .toStream()
+          .mapValues((value) => value ?? 'deleted'),
+      )
+      await run.cluster.advance(2000)
+      await app.close()
+    }
+    expect(await run.outputAfter(100)).toEqual(['20', 'deleted', '50'])
+    expect(await run.dropped()).toEqual([])
+  },
+)

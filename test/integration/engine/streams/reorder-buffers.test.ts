@@ -195,9 +195,11 @@ test('a table keeps the offset order of a key with one writer', async () => {
   await run.write('in', 0, [30])
   run.start(({ stream, builder }) => {
     stream('rows').to(textTopic('middle'))
-    return stream('in').join(builder.table(textTopic('middle')), (_, row) => row)
+    const table = builder.table(textTopic('middle'))
+    table.toStream().to(textTopic('out'))
+    return stream('in').join(table, (_, row) => `newest ${row}`)
   })
-  expect(await run.outputAfter(6000)).toEqual(['10'])
+  expect(await run.outputAfter(6000)).toEqual(['20', '10', 'newest 20'])
 })
 
 test('a record that is larger than a changelog record waits across a restart', async () => {

@@ -1,0 +1,269 @@
+/**
+ * Applies the records of an ordered aggregate in event-time order, without delaying any. A record that is older than its
+ * row rewinds the row to a copy in its `History`, and the newer records are applied again after it. Records with the same
+ * time keep the order of their arrival.
+ */
+import { compareBytes } from '../../../base/bytes.ts'
+import { copyOf, copyWith } from '../../../base/deep-copy.ts'
+import { type Serde } from '../../../base/serde.ts'
+import { present } from '../../../base/assert.ts'
+import { type OperatorContext } from '../operator.ts'
+import { type ValueAndTimestamp } from '../record.ts'
+import { fieldOf, untagged } from '../reorder/held-record.ts'
+import {
+  type History,
+  newSegment,
+  type PastChange,
+  rowIdOf,
+  type Segment,
+} from '../stores/history.ts'
+import { identityOf } from '../stores/row-cache.ts'
+import { type StoreSpec } from '../stores/store.ts'
+import { type TimeEntry } from '../stores/time-rows.ts'
+
+/** More records between two copies of a row make each rewind slower, and fewer make every record slower. */
+const segmentLengthMax = 64
+/** The input number of a change that holds the value itself, because it is a class instance without a serde. */
+const unstorable = -1
+
+/** Options of an ordered aggregation without windows. */
+export interface OutOfOrder {
+  /**
+   * How far a record may be out of order, in ms. Its task stores the records of that period, and at
+   * least the last 10,000, to apply them again after an older one. Default: 0.
+   */
+  readonly graceMs?: number
+}
+
+type Add<K, A> = (state: A | undefined, value: unknown, key: K) => A | undefined
+
+/** What the operators of one ordered aggregate share. */
+export interface Sorting<K, A> {
+  readonly history: StoreSpec<History<A>>
+  readonly key: Serde<K>
+  readonly value: Serde<A>
+  /** The inputs of a cogroup, or the only one. */
+  readonly inputs: readonly {
+    readonly add: Add<K, A>
+    readonly value: Serde<unknown> | undefined
+  }[]
+  readonly graceMs: number
+  /** How long a row exists after its last record. */
+  readonly lifetimeMs: number
+}
+
+/** A stored row. `timestampMs` is the time of its newest record, or -1 if there is no row. */
+export interface SortedRow<K, A> {
+  readonly key: K
+  /** The start of its window. */
+  readonly windowMs: number | undefined
+  readonly value: A | undefined
+  readonly timestampMs: number
+}
+
+export function sortedRow<K, A>(key: K, row: ValueAndTimestamp<A> | undefined): SortedRow<K, A> {
+  return { key, windowMs: undefined, value: row?.value, timestampMs: row?.timestampMs ?? -1 }
+}
+
+/** For a window that is stored by its start. */
+export function sortedWindow<K, A>(
+  key: K,
+  windowMs: number,
+  entry: TimeEntry<A> | undefined,
+): SortedRow<K, A> {
+  return { key, windowMs, value: entry?.value, timestampMs: entry?.secondaryMs ?? -1 }
+}
+
+type SorterContext = Pick<OperatorContext<never, never>, 'historyOf' | 'isFuture'>
+
+export class RecordSorter<K, A> {
+  readonly #sorting: Sorting<K, A>
+  readonly #history: History<A>
+  readonly #input: number
+  readonly #isFuture: SorterContext['isFuture']
+
+  private constructor(
+    sorting: Sorting<K, A>,
+    history: History<A>,
+    input: number,
+    { isFuture }: SorterContext,
+  ) {
+    this.#sorting = sorting
+    this.#history = history
+    this.#input = input
+    this.#isFuture = isFuture
+  }
+
+  /** Returns undefined if the operator applies its records as they arrive. */
+  static open<K, A>(
+    context: SorterContext,
+    config: { readonly sorting: Sorting<K, A> | undefined; readonly input: number | undefined },
+  ): RecordSorter<K, A> | undefined {
+    const { sorting, input = 0 } = config
+    const history = sorting && context.historyOf(sorting.history, sorting.graceMs)
+    if (sorting === undefined || history === undefined) return undefined
+    history.ageMsMax = sorting.lifetimeMs
+    return new RecordSorter(sorting, history, input, context)
+  }
+
+  /** The time of the row's newest record, also if that has deleted it. */
+  newestMs(row: SortedRow<K, A>): number {
+    if (row.value !== undefined) return row.timestampMs
+    const last = this.#history.segmentsOf(this.#idOf(row)).at(-1)
+    return last?.isDeleted === true ? last.afterMs : -1
+  }
+
+  /** False if the history lacks a record of the row that is newer than this time. */
+  accepts(row: SortedRow<K, A>, timeMs: number): boolean {
+    const newestMs = this.newestMs(row)
+    // A window's deletion is forgotten only after its grace period, and must not make the records of others late.
+    const deletedMs = row.windowMs === undefined ? this.#history.deletedMs : -1
+    if (timeMs >= newestMs) return newestMs >= 0 || timeMs >= deletedMs
+    const segments = this.#history.segmentsOf(this.#idOf(row))
+    let after: Pick<Segment<A>, 'before' | 'beforeMs'> = { before: row.value, beforeMs: newestMs }
+    for (let at = segments.length - 1; at >= 0; at--) {
+      const segment = present(segments[at], 'a segment')
+      if (segment.afterMs !== after.beforeMs || !this.#leadsTo(row.key, segment, after.before))
+        return false
+      // Otherwise the row would have expired between this record and the next one.
+      const survives = timeMs + this.#sorting.lifetimeMs > (segment.changes[0]?.[0] ?? -1)
+      if (segment.beforeMs <= timeMs)
+        return survives && (segment.beforeMs >= 0 || timeMs >= deletedMs)
+      after = segment
+    }
+    return false
+  }
+
+  /** Returns the row's new value. The sorter must accept the record. `own` is `row.value` or a copy, which it may modify. */
+  add(row: SortedRow<K, A>, own: A | undefined, value: unknown, timeMs: number): A | undefined {
+    const id = this.#idOf(row)
+    const history = this.#history
+    const segments = history.segmentsOf(id)
+    const newestMs = this.newestMs(row)
+    const change = this.#changeOf(value, timeMs)
+    let state: A | undefined
+    if (timeMs >= newestMs) {
+      const last = segments.at(-1)
+      const isCurrent = last?.afterMs === newestMs
+      const isOpen =
+        isCurrent && last.stored === undefined && last.changes.length < segmentLengthMax
+      const segment = isOpen ? last : newSegment(this.#copy(row.value), newestMs)
+      state = this.#addOf(this.#input)(own, value, row.key)
+      append(segment, change, state)
+      if (!isOpen) history.replace(id, isCurrent ? Infinity : 0, [segment])
+    } else {
+      const from = segments.findLastIndex(({ beforeMs }) => beforeMs <= timeMs)
+      const { before, beforeMs } = present(segments[from], 'the segment to rewind')
+      const changes = segments.slice(from).flatMap((segment) => segment.changes)
+      changes.splice(changes.findLastIndex(([ms]) => ms <= timeMs) + 1, 0, change)
+      state = this.#apply(
+        { ...row, value: this.#copy(before), timestampMs: beforeMs },
+        changes,
+        from,
+      )
+    }
+    history.count(id, this.#isFuture(timeMs) ? undefined : timeMs)
+    return state
+  }
+
+  /**
+   * Applies the records of a later session after those of `row`, and forgets that session. Without all of its records, it
+   * forgets both and returns undefined.
+   */
+  absorb(
+    row: SortedRow<K, A>,
+    later: SortedRow<K, A>,
+  ): { readonly value: A | undefined } | undefined {
+    const id = this.#idOf(later)
+    const changes = this.#history.segmentsOf(id).flatMap((segment) => segment.changes)
+    const isComplete = this.accepts(later, row.timestampMs)
+    const result = isComplete ? { value: this.#apply(row, changes, Infinity) } : undefined
+    this.#history.replace(id, 0, [])
+    if (!isComplete) this.#history.replace(this.#idOf(row), 0, [])
+    return result
+  }
+
+  /** Gives a new window the past of the window whose aggregate it starts from. */
+  copy(from: SortedRow<K, A>, windowMs: number): void {
+    const copies = this.#history
+      .segmentsOf(this.#idOf(from))
+      .map((segment) => ({ ...segment, changes: [...segment.changes], stored: undefined }))
+    this.#history.replace(this.#idOf({ ...from, windowMs }), 0, copies)
+  }
+
+  /** Notes that a key has no stored row as of this time, which older records must not change. */
+  markDeleted(key: K, timeMs: number): void {
+    const id = this.#idOf({ key, windowMs: undefined })
+    this.#history.markDeleted(id, timeMs)
+    this.#history.count(id, this.#isFuture(timeMs) ? undefined : timeMs)
+  }
+
+  /** Applies the changes to `row`, and makes them its history from the segment `from` on. */
+  #apply(row: SortedRow<K, A>, changes: readonly PastChange[], from: number): A | undefined {
+    const segments: Segment<A>[] = []
+    let state = row.value
+    for (const change of changes) {
+      let segment = segments.at(-1)
+      if (segment === undefined || segment.changes.length >= segmentLengthMax) {
+        segment = newSegment(this.#copy(state), segment?.afterMs ?? row.timestampMs)
+        segments.push(segment)
+      }
+      state = this.#next(state, change, row.key)
+      append(segment, change, state)
+    }
+    this.#history.replace(this.#idOf(row), from, segments)
+    return state
+  }
+
+  #next(state: A | undefined, [, input = 0, value]: PastChange, key: K): A | undefined {
+    if (input < 0) return this.#addOf(unstorable - input)(state, copyOf(value), key)
+    return this.#addOf(input)(state, untagged(value, this.#sorting.inputs[input]?.value), key)
+  }
+
+  #changeOf(value: unknown, timeMs: number): PastChange {
+    const input = this.#input
+    try {
+      return [timeMs, input, fieldOf(value, this.#sorting.inputs[input]?.value)]
+    } catch {
+      return [timeMs, unstorable - input, copyOf(value)]
+    }
+  }
+
+  /** True if the segment's records give this value. A function or serde may have changed since they were stored. */
+  #leadsTo(key: K, segment: Segment<A>, value: A | undefined): boolean {
+    if (segment.isTrusted) return true
+    const bytesOf = (state: A): Uint8Array =>
+      this.#sorting.value.serialize(state) ?? new Uint8Array(0)
+    try {
+      let state = this.#copy(segment.before)
+      for (const change of segment.changes) state = this.#next(state, change, key)
+      const expected = this.#copy(value)
+      if (state === undefined || expected === undefined) return state === expected
+      return compareBytes(bytesOf(state), bytesOf(expected)) === 0
+    } catch {
+      return false
+    }
+  }
+
+  #addOf(input: number): Add<K, A> {
+    return present(this.#sorting.inputs[input], 'an input of the aggregate').add
+  }
+
+  #copy(state: A | undefined): A | undefined {
+    return state === undefined ? undefined : copyWith(this.#sorting.value, state)
+  }
+
+  #idOf({ key, windowMs }: Pick<SortedRow<K, A>, 'key' | 'windowMs'>): string {
+    return rowIdOf(identityOf(this.#sorting.key, key), windowMs)
+  }
+}
+
+function append<A>(segment: Segment<A>, change: PastChange, state: A | undefined): void {
+  segment.changes.push(change)
+  segment.afterMs = change[0]
+  segment.isDeleted = state === undefined
+  if ((change[1] ?? 0) >= 0) return
+  // The aggregator may modify the instance.
+  segment.isTrusted = false
+  segment.isStorable = false
+}
