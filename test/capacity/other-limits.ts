@@ -69,6 +69,7 @@ export const otherLimits: Readonly<Record<string, readonly string[]>> = {
   ],
   // Work in progress of one client, connection or task. At the limit, only that one is slowed down.
   flowControl: [
+    'engine/streams/replay/task-replay.ts#readCountMax',
     'engine/streams/time/source-input.ts#readAheadCountMax',
     'core/topology/time/writer-merge.ts#tiedCountMax',
     'core/client/fetch-planner.ts#coldCountMax',

@@ -1,10 +1,13 @@
-/** A Streams application with worker threads, and the commands that describe and reset it. */
+/** A Streams application with worker threads, and the commands that describe it, reset it and replay its late records. */
 import { spawn } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { expect, test } from 'vitest'
+import { Client } from '../../src/app/sdk/index.ts'
+import { serde, StreamsApp, StreamsBuilder, topic, windows } from '../../src/app/streams/index.ts'
+import { waitForTopic } from '../processes/wait-for-metadata.ts'
 import { sluice } from '../processes/command.ts'
 import { startTemporaryCluster } from '../processes/temporary-cluster.ts'
 
@@ -72,4 +75,44 @@ test('two threads count words, and the application can be reset once it has stop
   const after = await command('streams', 'describe', 'words', '--json')
   expect(JSON.parse(after.stdout)).toMatchObject({ state: 'Empty', topics: [], members: [] })
   rmSync(directory, { recursive: true })
+})
+
+test('streams replay corrects a closed window, in which an out-of-order record has taken its place', async () => {
+  await using running = await startTemporaryCluster({ nodeCount: 3 })
+  const { bootstrap } = running
+  await using client = new Client({ bootstrap })
+  await client.admin.createTopic('clicks', { partitions: 3 })
+  await waitForTopic(client, 'clicks')
+  const clicks = topic('clicks', { key: serde.string, value: serde.string })
+  const builder = new StreamsBuilder()
+  const paths = builder
+    .stream(clicks)
+    .groupByKey()
+    .windowedBy(windows.tumbling({ sizeMs: 1000, graceMs: 0 }))
+    .reduce((all, page) => all + page, { store: 'paths' })
+  await using producer = client.producer()
+  for (const [value, timestampMs] of Object.entries({ d: 40, a: 10, c: 30, z: 5000, b: 20 }))
+    await producer.send(clicks, { key: 'ann', value, timestampMs })
+  await using app = new StreamsApp(client, builder.build(), { applicationId: 'paths' })
+  await app.start()
+  const isKept = async () =>
+    (await client.admin.listOffsets('paths-dropped-records', { type: 'latest' }))[0]?.offset
+  await expect.poll(isKept, { timeout: 30_000 }).toBeGreaterThan(1)
+  expect(await app.store(paths).get('ann', 0)).toBe('acd')
+  for (const replayedCount of [1, 0]) {
+    const { stdout, stderr } = await sluice([
+      'streams',
+      'replay',
+      'paths',
+      '--json',
+      '--bootstrap',
+      bootstrap,
+    ])
+    expect(JSON.parse(stdout), stderr).toEqual({
+      applicationId: 'paths',
+      replayedCount,
+      rejected: [],
+    })
+    expect(await app.store(paths).get('ann', 0)).toBe('abcd')
+  }
 })

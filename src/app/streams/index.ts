@@ -64,6 +64,7 @@ export { type KeyValueStore } from '../../core/topology/stores/key-value-store.t
 export {
   TopologyTestDriver,
   type DriverOptions,
+  type DriverDrop,
   type PipedRecord,
   type ReadRecord,
 } from '../../engine/streams/test-driver.ts'
@@ -74,6 +75,11 @@ export { type StandardSchema } from '../../engine/client/validated-json.ts'
 export { serde } from '../sdk/serde.ts'
 export { topic, type TopicHandle, type TopicSerdes } from '../../engine/client/topic-handle.ts'
 export { type ModuleUrl, StreamsApp } from '../../engine/streams/streams-app.ts'
+export {
+  type RejectedRecords,
+  replayDroppedRecords,
+  type ReplayResult,
+} from '../../engine/streams/replay/replay-dropped.ts'
 export { type StoreView } from '../../engine/streams/queries/store-view.ts'
 export { type StoreRow } from '../../core/topology/stores/store.ts'
 export { type TaskMetrics } from '../../engine/streams/tasks/task-context.ts'

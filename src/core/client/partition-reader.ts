@@ -11,6 +11,7 @@ import {
   baseOffset,
   compression,
   isControl,
+  maxTimestampMs,
   nextOffset,
   recordCount,
   completeBatchBytes,
@@ -215,6 +216,10 @@ export class PartitionReader {
     this.#fetchOffset = next
     return undefined
   }
+}
+
+export function newestTimestampMs({ bytes, at }: StoredBatch): number {
+  return maxTimestampMs(bytes, at)
 }
 
 function hasRecords({ bytes, at }: StoredBatch): boolean {

@@ -97,9 +97,17 @@ export interface OperatorContext<K, V> {
   readonly schedule: (punctuation: Punctuation, call: (nowMs: number) => void) => { cancel(): void }
   /**
    * Counts a dropped record and reports the reason. Omit the reason if the drop does not affect the result. Pass the
-   * record if it is not the one that the operator has just received.
+   * record if it is not the one that the operator has just received, and `missed` if the operator can replay it.
    */
-  readonly drop: (reason?: DropReason, record?: StreamRecord<unknown, unknown>) => void
+  readonly drop: (
+    reason?: DropReason,
+    record?: StreamRecord<unknown, unknown>,
+    missed?: Missed,
+  ) => void
+  /** Returns undefined unless the operator's current record is one that it had dropped. */
+  readonly replay: () => Replay | undefined
+  /** Returns the watermark that a record gets if this operator writes it to a repartition topic. */
+  readonly stampMs: () => number
   /** Undefined if the runtime does not report them. */
   readonly misses: JoinMisses | undefined
   /** The same for another node, such as the other side of a join. */
@@ -124,6 +132,8 @@ export type DropReason =
   | 'they have no foreign key'
   | 'they arrived too late'
   | typeof outOfOrderReason
+  | 'their window is no longer stored'
+  | 'they would change a final result that is in use'
   | 'their table no longer has the row of their time'
   | 'their table has only a newer row'
   | 'their timestamp is too far in the future'
@@ -136,11 +146,26 @@ export const outOfOrderReason =
 export const lateRowReason =
   'they are table rows that arrived after a newer record was joined, and apply only to later records'
 
+/** What an operator needs to replay a record, besides the record. It is stored as JSON. */
+export interface Missed {
+  /** The starts of the windows that lack the record. */
+  readonly windowsMs?: readonly number[]
+  /** The retention of the windows when they missed it. A longer one does not bring them back. */
+  readonly retentionMs?: number
+}
+
+export interface Replay extends Missed {
+  /** True if this operator or a later one emits only final results. */
+  readonly isFinal: boolean
+}
+
 /** A record as the operator that drops it has received it. */
 export interface DroppedRecord {
   readonly record: StreamRecord<unknown, unknown> | undefined
   /** False for the result of a timer, and for a record that has waited in a store. */
   readonly isFromInput: boolean
+  /** Undefined if the operator cannot replay the record. */
+  readonly missed?: Missed | undefined
 }
 
 export type Operator<K1, V1, K2, V2> = (context: OperatorContext<K2, V2>) => RecordHandler<K1, V1>

@@ -19,6 +19,7 @@ import {
   type OperatorContext,
   type RecordHandler,
   type Punctuation,
+  type Replay,
   type TaskTime,
 } from './operator.ts'
 import { type BytesRecord, type OutputRecord, type StreamRecord } from './record.ts'
@@ -56,6 +57,8 @@ export interface TaskOptions {
   readonly isCaching: boolean
   /** Called for each record that is dropped with a reason. */
   readonly onDropped?: (operator: string, reason: DropReason, dropped: DroppedRecord) => void
+  /** Returns a function that throws unless the operator gets all records with the key of the current input. */
+  readonly keyCheckOf?: (operator: string) => (() => void) | undefined
   readonly missesOf?: (operator: string) => JoinMisses
   /** The time to check future timestamps against, if `nowMs` may be far in the past, as in the test driver. */
   readonly presentMs?: number
@@ -102,6 +105,7 @@ export class Task {
   /** The stages after the first that have a processor, which may follow stream time. */
   readonly #processorStages = new Set<number>()
   #droppedCount = 0
+  #replayed: { readonly node: GraphNode; readonly replay: Replay } | undefined
 
   /** Opens the stores and initializes the processors. */
   constructor(options: TaskOptions, nowMs: number) {
@@ -179,6 +183,19 @@ export class Task {
     for (const source of sources) source(record)
     if (this.#schedules.length > 0) this.#punctuate('stream', this.#time.streamTimeMs, 0)
     if (this.#processorStages.size > 0) this.#deferPunctuations()
+  }
+
+  /** Passes a record to the operator that had dropped it, and emits the final results that it corrects. */
+  replay(node: GraphNode, record: StreamRecord<unknown, unknown>, replay: Replay): void {
+    const clock = this.#clockOf(node)
+    clock?.advance()
+    this.#replayed = { node, replay }
+    try {
+      this.#handlerOf(node)(record)
+    } finally {
+      this.#replayed = undefined
+    }
+    clock?.advance()
   }
 
   #deferPunctuations(): void {
@@ -261,17 +278,20 @@ export class Task {
       return this.#options.queues?.connect(node, child, handler) ?? handler
     })
     let received: StreamRecord<unknown, unknown> | undefined
-    const drop: OperatorContext<unknown, unknown>['drop'] = (reason, record = received) => {
+    const drop: OperatorContext<unknown, unknown>['drop'] = (reason, record = received, missed) => {
       this.#droppedCount++
       if (reason === undefined) return
       // A late row stems from the task's current input, although the join has not received it.
-      const isCurrent = record === received || reason === lateRowReason
+      const isCurrent =
+        record === received || reason === lateRowReason || node.role.type === 'source'
       const isFromInput = isCurrent && this.#clockOf(node)?.isFiring !== true
-      this.#options.onDropped?.(node.name, reason, { record, isFromInput })
+      this.#options.onDropped?.(node.name, reason, { record, isFromInput, missed })
     }
     const run = startOperator(node, { ...this.#contextOf(node, children), drop })
+    const checkKey = this.#options.keyCheckOf?.(node.name)
     const process: AnyHandler = (record) => {
       received = record
+      if (checkKey !== undefined && this.#clockOf(node)?.isFiring !== true) checkKey()
       try {
         run(record)
       } catch (error) {
@@ -322,6 +342,8 @@ export class Task {
         }
         child(record)
       },
+      replay: () => (this.#replayed?.node === node ? this.#replayed.replay : undefined),
+      stampMs: clock?.stampsOf(node) ?? (() => this.#time.streamTimeMs),
       emit: this.#options.emit,
       open: (spec) => this.#open(spec),
       historyOf: (spec, graceMs) => this.#historyOf(spec, graceMs),

@@ -14,6 +14,7 @@ import {
   type BytesRecord,
   type OutputRecord,
   type RecordHeader,
+  type StreamRecord,
 } from '../../core/topology/record.ts'
 import { MemoryRows } from '../../core/topology/stores/rows.ts'
 import { type StoreRow, type StoreSpec } from '../../core/topology/stores/store.ts'
@@ -23,6 +24,7 @@ import { TopologyError } from '../../core/topology/topology-error.ts'
 import { type Topology } from '../../core/topology/topology.ts'
 import { CallPool, checkRetryOptions } from './async/call-pool.ts'
 import { driverHost } from './async/driver-host.ts'
+import { dropCodes } from './tasks/error-handler.ts'
 import { TaskCalls } from './async/task-calls.ts'
 import { refuseGaps, type TimeGap } from '../../core/topology/time/time-gaps.ts'
 import { TimePlan } from '../../core/topology/time/time-plan.ts'
@@ -55,6 +57,14 @@ export interface ReadRecord<K = unknown, V = unknown> {
   readonly timestampMs: number
   /** The record headers. */
   readonly headers: readonly RecordHeader[]
+}
+
+/** A record that an application would write to its topic of dropped records, as its operator received it. */
+export interface DriverDrop extends StreamRecord<unknown, unknown> {
+  /** The operator that dropped it. */
+  readonly operator: string
+  /** The header `dead-letter-reason`, such as `late`. */
+  readonly reason: string
 }
 
 /** Options of a `TopologyTestDriver`. */
@@ -131,6 +141,8 @@ export class TopologyTestDriver {
   /** With `#isOrdered`, piped records wait here until they cannot overtake the previous one. */
   readonly #piped: { readonly topic: string; readonly record: BytesRecord }[] = []
   #unread: OutputRecord[] = []
+  /** By record, because one may miss several windows. */
+  readonly #dropped = new Map<object, DriverDrop>()
   /** The path of the record being processed. Undefined during a wall-clock punctuation. */
   #path: TopicPath | undefined
   #loopedCount = 0
@@ -149,6 +161,11 @@ export class TopologyTestDriver {
         this.#collectOutput(record)
       },
       rows: (store) => this.#rowsOf(store),
+      onDropped: (operator, cause, { record }) => {
+        const reason = dropCodes[cause]
+        if (record && reason !== undefined)
+          this.#dropped.set(record, { ...record, operator, reason })
+      },
       checksEachWrite: true,
       rowsMax: 0, // no caching: each row is deserialized again, as after a restart
       continuesAfterError: true,
@@ -269,6 +286,11 @@ export class TopologyTestDriver {
     const records = this.#unread
     this.#unread = []
     return records.map((record) => decoded(record, undefined))
+  }
+
+  /** Returns the late and other dropped records so far, in order. */
+  dropped(): readonly DriverDrop[] {
+    return [...this.#dropped.values()]
   }
 
   /** Returns a read-only view of a state store, identified by its name or its table. */

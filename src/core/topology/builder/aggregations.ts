@@ -132,14 +132,15 @@ export function aggregateInputs<K, A, O extends AggregateOptions<A>>(
 function partitionedInputs<K, A>(
   inputs: readonly AggregationInput<K, A>[],
   { name, store }: { readonly name: string; readonly store: string },
-  { kind }: AggregateOptions<A>,
+  { kind, window }: AggregateOptions<A>,
 ): readonly KStreamPlan<K, unknown>[] {
   return inputs.map(({ plan }, at) => {
     const topic = internalName(`${store}${inputs.length > 1 ? `-${at + 1}` : ''}`, 'repartition')
     // A count only needs to know whether a value is present.
     const repartitioned = kind === 'count' ? { ...plan, value: presenceSerde } : plan
+    const lateValue = kind === 'count' && window ? valueSerdeOf(plan.value) : undefined
     return plan.isRekeyed
-      ? addRepartition(repartitioned, { name: topic, operator: name, needsKey: true })
+      ? addRepartition(repartitioned, { name: topic, operator: name, needsKey: true, lateValue })
       : plan
   })
 }

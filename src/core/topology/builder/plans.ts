@@ -4,6 +4,7 @@
  */
 import { formatOf, innermostSerde, type Serde } from '../../../base/serde.ts'
 import { type Graph, type GraphNode } from '../graph.ts'
+import { type Operator } from '../operator.ts'
 import { type Present } from '../record.ts'
 import { type WindowSource } from '../operators/suppress.ts'
 import { type MaterializationPlan, type ValueGetterSupplier } from '../operators/table.ts'
@@ -153,6 +154,23 @@ export const presenceSerde: Serde<unknown> = markExact<unknown>({
   deserialize: () => true,
 })
 
+const lateValueBytesMax = 100_000
+
+/** Like `presenceSerde`, but writes the value if it can. */
+function lateValueSerde<V>(serde: Serde<V>): Pick<Serde<V>, 'serialize'> {
+  return {
+    serialize: (value) => {
+      try {
+        const bytes = serde.serialize(value)
+        if (bytes !== undefined && bytes.length <= lateValueBytesMax) return bytes
+      } catch {
+        // A count accepts any value.
+      }
+      return new Uint8Array(0)
+    },
+  }
+}
+
 /** Routes a stream through a new repartition topic, which partitions the records by key. */
 export function addRepartition<K, V>(
   plan: KStreamPlan<K, V>,
@@ -162,6 +180,8 @@ export function addRepartition<K, V>(
     readonly partitionCount?: number | undefined
     /** False if records without a key must be kept, as for a left join. */
     readonly needsKey: boolean
+    /** With `presenceSerde`, writes the values of the records that may be late, for the topic of dropped records. */
+    readonly lateValue?: Serde<V> | undefined
   },
 ): KStreamPlan<K, V> {
   const { graph } = plan
@@ -169,9 +189,21 @@ export function addRepartition<K, V>(
   const key = keySerdeOf(plan.key)
   const value = repartitionSerdeOf(plan.value)
   graph.addInternalTopic({ name, partitionCount: topic.partitionCount }, operator)
-  const sink = { name, key, value } as never // the sink and the source use the same serdes
+  const writerOf = (serde: Pick<Serde<V>, 'serialize'>): Operator<K, V, never, never> => {
+    const sink = { name, key, value: serde } as never // the sink and the source use the same serdes
+    return writeTopic(`${name}-sink`, () => sink, { needsKey: topic.needsKey })
+  }
+  const { lateValue } = topic
   graph.add<K, V, never, never>(
-    writeTopic(`${name}-sink`, () => sink, { needsKey: topic.needsKey }),
+    (context) => {
+      const write = writerOf(value)(context)
+      if (lateValue === undefined) return write
+      const writeLate = writerOf(lateValueSerde(lateValue))(context)
+      return (record) => {
+        if (record.timestampMs < context.stampMs()) writeLate(record)
+        else write(record)
+      }
+    },
     {
       name: `${name}-sink`,
       role: { type: 'sink', topic: name, serdes: { key, value } },

@@ -93,7 +93,7 @@ export function aggregate<K, V, A>(
       else {
         const sorted = sortedRow(key, row)
         if (!sorter.accepts(sorted, timestampMs)) {
-          context.drop(outOfOrderReason)
+          context.drop(outOfOrderReason, undefined, {})
           return
         }
         timeMs = Math.max(timeMs, sorter.newestMs(sorted))

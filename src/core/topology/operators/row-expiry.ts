@@ -94,7 +94,7 @@ export function withExpiry<K, V>(
   context: Pick<OperatorContext<never, never>, 'open' | 'watermark' | 'time'>,
   { ttlMs, index: spec }: Expiry<K>,
   table: {
-    readonly store: Pick<TableStore<K, unknown>, 'get' | 'ttlMs'>
+    readonly store: Pick<TableStore<K, unknown>, 'get'> & { ttlMs?: number }
     readonly write: RecordHandler<K | undefined, V>
     readonly remove: (tombstone: StreamRecord<K, undefined>) => void
   },

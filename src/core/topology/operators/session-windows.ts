@@ -5,7 +5,7 @@
  */
 import { copyOf, copyWith } from '../../../base/deep-copy.ts'
 import { type Serde, type Windowed } from '../../../base/serde.ts'
-import { type Operator, outOfOrderReason } from '../operator.ts'
+import { type Operator, type OperatorContext, outOfOrderReason } from '../operator.ts'
 import { noHeaders, type Change, type RecordHeader } from '../record.ts'
 import { type StoreSpec } from '../stores/store.ts'
 import { type TimeEntry } from '../stores/time-rows.ts'
@@ -41,13 +41,7 @@ export function aggregateSessions<K, V, A>(
       const change = { value, old: output.needsOld ? old : undefined, isLatest: true }
       output.send({ key: window, value: change, timestampMs: key.endMs, headers: noHeaders })
     }
-    const sendFinal = (toMs: number, headers: readonly RecordHeader[]): void => {
-      for (const { key, row } of store.takeClosed(toMs)) {
-        const { timeMs: endMs, secondaryMs: startMs } = row
-        const value = { value: copyWith(config.value, row.value), old: undefined, isLatest: true }
-        context.forward({ key: { key, startMs, endMs }, value, timestampMs: endMs, headers })
-      }
-    }
+    const sendFinal = finalSessions(context, store, config.value)
     const closing = { afterMs: gapMs + graceMs + 1, sendFinal }
     const time = windowTime(context.watermark, store, config, closing)
     const sorter = RecordSorter.open(context, config)
@@ -57,8 +51,24 @@ export function aggregateSessions<K, V, A>(
         return
       }
       const nowMs = time.advance(timestampMs)
-      const closedMs = nowMs - graceMs - gapMs
+      const replay = context.replay()
+      const closedMs = replay === undefined ? nowMs - graceMs - gapMs : -1
+      const missed = { retentionMs: store.retentionMsSince(replay?.retentionMs) }
       time.emitClosed(nowMs, headers)
+      if (
+        replay !== undefined &&
+        (replay.isFinal || !store.retains(timestampMs - gapMs, missed.retentionMs))
+      ) {
+        // A final result has no tombstone, which a session needs when its bounds change.
+        context.drop(
+          replay.isFinal
+            ? 'they would change a final result that is in use'
+            : 'their window is no longer stored',
+          undefined,
+          missed,
+        )
+        return
+      }
       const merging = sessionsToMerge(store, key, { timestampMs, gapMs, closedMs })
       let startMs = timestampMs
       let endMs = timestampMs
@@ -67,12 +77,12 @@ export function aggregateSessions<K, V, A>(
         endMs = Math.max(endMs, session.timeMs)
       }
       if (endMs < closedMs) {
-        context.drop('they arrived too late')
+        context.drop('they arrived too late', undefined, missed)
         return
       }
       const result = mergedValue(config, sorter, { key, value, timestampMs, startMs }, merging)
       if (result === tooOld) {
-        context.drop(outOfOrderReason)
+        context.drop(outOfOrderReason, undefined, missed)
         return
       }
       if (startMs !== endMs) {
@@ -85,6 +95,21 @@ export function aggregateSessions<K, V, A>(
       store.put(key, endMs, result, startMs)
       if (isFinal) store.trackOpen(key, endMs, startMs)
       send({ key, startMs, endMs }, output.forEmit(result), undefined)
+    }
+  }
+}
+
+/** Returns a function that emits the final results of the sessions that end at or before `toMs`. */
+function finalSessions<K, A>(
+  { forward }: OperatorContext<Windowed<K>, Change<A>>,
+  store: WindowStore<K, A>,
+  serde: Serde<A>,
+): (toMs: number, headers: readonly RecordHeader[]) => void {
+  return (toMs, headers) => {
+    for (const { key, row } of store.takeClosed(toMs)) {
+      const { timeMs: endMs, secondaryMs: startMs } = row
+      const value = { value: copyWith(serde, row.value), old: undefined, isLatest: true }
+      forward({ key: { key, startMs, endMs }, value, timestampMs: endMs, headers })
     }
   }
 }

@@ -89,54 +89,52 @@ function windowWrites<K, V, A>(
   const { sizeMs } = config.window
   const { isFinal, aggregation } = config
   const store = context.open(config.store)
-    const output = aggregateOutput(context, config, isFinal ? undefined : config.windowed)
-    const write = (record: RecordWithKey<K, V>, startMs: number, row: WindowWrite<A>): void => {
-      const { key, headers } = record
-      if (isFinal && row.isNew) store.trackOpen(key, startMs, 0)
-      store.put(key, startMs, row.value, row.timeMs)
-      if (isFinal) return
-      const change = { value: output.forEmit(row.value), old: row.old, isLatest: true }
-      const window = { key: copyOf(key), startMs, endMs: startMs + sizeMs }
-      output.send({ key: window, value: change, timestampMs: row.timeMs, headers })
+  const output = aggregateOutput(context, config, isFinal ? undefined : config.windowed)
+  const write = (record: RecordWithKey<K, V>, startMs: number, row: WindowWrite<A>): void => {
+    const { key, headers } = record
+    if (isFinal && row.isNew) store.trackOpen(key, startMs, 0)
+    store.put(key, startMs, row.value, row.timeMs)
+    if (isFinal) return
+    const change = { value: output.forEmit(row.value), old: row.old, isLatest: true }
+    const window = { key: copyOf(key), startMs, endMs: startMs + sizeMs }
+    output.send({ key: window, value: change, timestampMs: row.timeMs, headers })
+  }
+  const update: Update<K, V, A> = (record, startMs, from) => {
+    if (startMs + sizeMs < closedMs()) {
+      context.drop('they arrived too late')
+      return
     }
-    const update: Update<K, V, A> = (record, startMs, from) => {
-      if (startMs + sizeMs < closedMs()) {
-        context.drop('they arrived too late')
-        return
-      }
-      const isNew = from?.timeMs !== startMs
-      // A new window starts from a copy of the aggregate, because the other window keeps the original.
-      const state = isNew
-        ? from && copyWith(config.value, from.value)
-        : output.forUpdate(from.value)
-      const { key, timestampMs } = record
-      if (isNew && from !== undefined) sorter?.copy(sortedWindow(key, from.timeMs, from), startMs)
-      const value =
-        sorter === undefined
-          ? aggregation.add(state, copyOf(record.value), key)
-          : sorter.add(sortedWindow(key, startMs, from), state, copyOf(record.value), timestampMs)
-      const old = output.needsOld ? from?.value : undefined
-      const timeMs = Math.max(from?.secondaryMs ?? 0, record.timestampMs)
-      write(record, startMs, { value, old, timeMs, isNew })
+    const isNew = from?.timeMs !== startMs
+    // A new window starts from a copy of the aggregate, because the other window keeps the original.
+    const state = isNew ? from && copyWith(config.value, from.value) : output.forUpdate(from.value)
+    const { key, timestampMs } = record
+    if (isNew && from !== undefined) sorter?.copy(sortedWindow(key, from.timeMs, from), startMs)
+    const value =
+      sorter === undefined
+        ? aggregation.add(state, copyOf(record.value), key)
+        : sorter.add(sortedWindow(key, startMs, from), state, copyOf(record.value), timestampMs)
+    const old = output.needsOld ? from?.value : undefined
+    const timeMs = Math.max(from?.secondaryMs ?? 0, record.timestampMs)
+    write(record, startMs, { value, old, timeMs, isNew })
+  }
+  /** Returns the function that creates the record's right window, from the later records of the window before it. */
+  const rightWindowOf = (record: RecordWithKey<K, V>, nearby: readonly TimeEntry<A>[]) => {
+    const { key, timestampMs } = record
+    const from = nearby.at(-1)
+    if (from === undefined || from.timeMs > timestampMs || from.secondaryMs <= timestampMs)
+      return undefined
+    // It is copied before the record is added, which may modify it.
+    const value = copyWith(config.value, from.value)
+    sorter?.copy(sortedWindow(key, from.timeMs, from), timestampMs + 1)
+    return (): void => {
+      write(record, timestampMs + 1, {
+        value,
+        old: undefined,
+        timeMs: from.secondaryMs,
+        isNew: true,
+      })
     }
-    /** Returns the function that creates the record's right window, from the later records of the window before it. */
-    const rightWindowOf = (record: RecordWithKey<K, V>, nearby: readonly TimeEntry<A>[]) => {
-      const { key, timestampMs } = record
-      const from = nearby.at(-1)
-      if (from === undefined || from.timeMs > timestampMs || from.secondaryMs <= timestampMs)
-        return undefined
-      // It is copied before the record is added, which may modify it.
-      const value = copyWith(config.value, from.value)
-      sorter?.copy(sortedWindow(key, from.timeMs, from), timestampMs + 1)
-      return (): void => {
-        write(record, timestampMs + 1, {
-          value,
-          old: undefined,
-          timeMs: from.secondaryMs,
-          isNew: true,
-        })
-      }
-    }
+  }
   return { update, rightWindowOf }
 }
 

@@ -59,7 +59,7 @@ export function readTopic<K, V>(
         throw toOperatorError(name, 'read', error)
       }
       if (timestamp !== undefined && isTooFarAhead(record.timestampMs)) {
-        drop('their timestamp is too far in the future')
+        drop('their timestamp is too far in the future', record)
         return
       }
       advance(record.timestampMs, isTable || timestamp === undefined || record.value !== undefined)

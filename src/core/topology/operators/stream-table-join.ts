@@ -45,7 +45,7 @@ export function joinStreamTable<K, V, KT, VT, V2>(
       const rowKey = join.keyOf(value, key)
       const row = rowKey === undefined ? undefined : rowOf(rowKey, timestampMs)
       if (row === 'forgotten') {
-        context.drop('their table no longer has the row of their time', record)
+        context.drop('their table no longer has the row of their time', record, {})
         return
       }
       onLookup(rowKey, timestampMs, row)
@@ -53,7 +53,7 @@ export function joinStreamTable<K, V, KT, VT, V2>(
         // Such as an import of old records. Whether the row applies to them is for the user to say.
         const isAsOf = context.looksUpByTime && rowKey !== undefined
         if (isAsOf && (get(rowKey)?.timestampMs ?? -1) > timestampMs)
-          context.drop('their table has only a newer row', record)
+          context.drop('their table has only a newer row', record, {})
         return
       }
       forwardJoined(requireSync(join.joiner(value, row?.value, copyOf(key))))

@@ -5,8 +5,13 @@
 import { copyOf, copyWith } from '../../../base/deep-copy.ts'
 import { type Serde, type Windowed } from '../../../base/serde.ts'
 import { type TimeWindow } from '../builder/windows.ts'
-import { type Operator, type OperatorContext, outOfOrderReason } from '../operator.ts'
-import { type Change, type RecordHeader } from '../record.ts'
+import {
+  type DropReason,
+  type Operator,
+  type OperatorContext,
+  outOfOrderReason,
+} from '../operator.ts'
+import { type Change, type RecordHeader, type StreamRecord } from '../record.ts'
 import { type StoreSpec } from '../stores/store.ts'
 import { type WindowStore } from '../stores/window-store.ts'
 import { aggregateOutput, type AggregateConfig } from './aggregate.ts'
@@ -30,60 +35,84 @@ export function aggregateWindows<K, V, A>(
 ): Operator<K | undefined, V, Windowed<K>, Change<A>> {
   const { sizeMs, advanceMs, graceMs } = config.window
   const offsetMs = config.window.offsetMs % advanceMs
-  const { isFinal, aggregation } = config
   return (context) => {
     const store = context.open(config.store)
-    const output = aggregateOutput(context, config, isFinal ? undefined : config.windowed)
     const sendFinal = finalResults(context, store, config)
     const closing = { afterMs: sizeMs + graceMs, sendFinal }
     const time = windowTime(context.watermark, store, config, closing)
-    const sorter = RecordSorter.open(context, config)
-    return ({ key, value, timestampMs, headers }) => {
+    const add = windowAdder(context, config)
+    return (record) => {
+      const { key, value, timestampMs, headers } = record
       if (key === undefined) {
         context.drop('they have no key')
         return
       }
       const nowMs = time.advance(timestampMs)
-      const closedMs = nowMs - graceMs
       time.emitClosed(nowMs, headers)
+      const replay = context.replay()
+      const retentionMs = store.retentionMsSince(replay?.retentionMs)
+      let missed: Map<number, DropReason> | undefined
       let startMs = Math.max(0, timestampMs - offsetMs - sizeMs + advanceMs)
       startMs += offsetMs - (startMs % advanceMs)
       if (startMs > timestampMs) startMs = 0 // the record precedes the first complete window after the epoch
       for (; startMs <= timestampMs; startMs += advanceMs) {
-        const endMs = startMs + sizeMs
-        if (endMs <= closedMs) {
-          context.drop('they arrived too late')
-          continue
+        if (replay?.windowsMs?.includes(startMs) === false) continue
+        let reason: DropReason | undefined
+        if (replay === undefined && startMs + sizeMs + graceMs <= nowMs)
+          reason = 'they arrived too late'
+        else if (replay !== undefined && !store.retains(startMs, retentionMs))
+          reason = 'their window is no longer stored'
+        else {
+          const own = startMs + advanceMs > timestampMs && !missed ? value : copyOf(value)
+          // The key is present.
+          if (!add(record as StreamRecord<K, V>, own, startMs, replay !== undefined))
+            reason = outOfOrderReason
         }
-        const row = store.get(key, startMs)
-        const old = row?.value
-        const sorted = sortedWindow(key, startMs, row)
-        if (sorter?.accepts(sorted, timestampMs) === false) {
-          context.drop(outOfOrderReason)
-          continue
-        }
-        const timeMs = Math.max(sorter?.newestMs(sorted) ?? sorted.timestampMs, timestampMs)
-        const own = startMs + advanceMs > timestampMs ? value : copyOf(value)
-        const state =
-          sorter === undefined
-            ? aggregation.add(output.forUpdate(old), own, key)
-            : sorter.add(sorted, output.forUpdate(old), own, timestampMs)
-        store.put(key, startMs, state, timeMs)
-        if (isFinal) {
-          if (row === undefined) store.trackOpen(key, startMs, 0)
-          continue
-        }
-        const sent = output.forEmit(state)
-        const change = { value: sent, old: output.needsOld ? old : undefined, isLatest: true }
-        output.send({
-          key: { key: copyOf(key), startMs, endMs },
-          value: change,
-          timestampMs: timeMs,
-          headers,
-        })
+        if (reason !== undefined) (missed ??= new Map()).set(startMs, reason)
       }
+      if (replay !== undefined) time.emitClosed(nowMs, headers)
+      if (missed === undefined) return
+      const windowsMs = [...missed.keys()]
+      for (const reason of missed.values()) context.drop(reason, record, { windowsMs, retentionMs })
     }
   }
+}
+
+/** Returns the function that adds a record to one window, or returns false if it is too far out of order. It may modify `value`. */
+function windowAdder<K, V, A>(
+  context: OperatorContext<Windowed<K>, Change<A>>,
+  config: WindowConfig<K, V, A>,
+): (record: StreamRecord<K, V>, value: V, startMs: number, isReplay: boolean) => boolean {
+  const { sizeMs } = config.window
+  const { isFinal, aggregation } = config
+  const store = context.open(config.store)
+    const output = aggregateOutput(context, config, isFinal ? undefined : config.windowed)
+    const sorter = RecordSorter.open(context, config)
+  return (record, value, startMs, isReplay) => {
+      const { key, timestampMs, headers } = record
+      const row = store.get(key, startMs)
+      const old = row?.value
+      const sorted = sortedWindow(key, startMs, row)
+      if (sorter?.accepts(sorted, timestampMs) === false) return false
+      const timeMs = Math.max(sorter?.newestMs(sorted) ?? sorted.timestampMs, timestampMs)
+      const state =
+        sorter === undefined
+          ? aggregation.add(output.forUpdate(old), value, key)
+          : sorter.add(sorted, output.forUpdate(old), value, timestampMs)
+      store.put(key, startMs, state, timeMs)
+      if (isFinal) {
+        if (row === undefined || isReplay) store.trackOpen(key, startMs, 0)
+        return true
+      }
+      const sent = output.forEmit(state)
+      output.send({
+        key: { key: copyOf(key), startMs, endMs: startMs + sizeMs },
+        value: { value: sent, old: output.needsOld ? old : undefined, isLatest: true },
+        timestampMs: timeMs,
+        headers,
+      })
+      return true
+    }
 }
 
 /**

@@ -98,6 +98,16 @@ export class WindowStore<K, V> {
     return this.rows.advance(timestampMs, input)
   }
 
+  /** Returns the retention that has applied since a record was dropped with `earlierMs`. */
+  retentionMsSince(earlierMs = Infinity): number {
+    return Math.min(earlierMs, this.#config.retentionMs)
+  }
+
+  /** True if no window at or after this time has expired. After a restart, `get` cannot tell such a window from an empty one. */
+  retains(timeMs: number, retentionMs: number): boolean {
+    return timeMs > Math.max(this.#newestMs, this.rows.newestMs) - retentionMs
+  }
+
   get(key: K, timeMs: number, past?: PastRows): TimeEntry<V> | undefined {
     const undo = past?.find(this.#idOf(key, timeMs))
     if (undo !== undefined) {

@@ -5,7 +5,8 @@
  * therefore makes none of its records late.
  *
  * A time in the future raises no watermark until the clock reaches it, and never if the partition's next records show it
- * to be an outlier. A producer with a fast clock therefore makes no record late, and its own windows still close.
+ * to be an outlier. A producer with a fast clock therefore makes no record late, and its own windows still close. In a backlog,
+ * only the next records show that a time was once in the future (`isOutlier`).
  */
 
 /** What a source partition reports to the others. */
@@ -43,6 +44,9 @@ const confirmationAgeMsMax = 2000
 const sampleCountMax = 32
 /** The clocks of two hosts may differ by this much without one's records being in the other's future. */
 const skewMsMax = 1000
+
+/** This many of the next records must return to the earlier times. Fewer may be late. */
+const witnessCountMin = 3
 
 export class SourceWatermark implements SourceState {
   readMs: number
@@ -94,6 +98,17 @@ export class SourceWatermark implements SourceState {
   setWallClock(wallMs: number): void {
     const skewMs = Math.min(skewMsMax, Math.floor(this.#idleMs / 2))
     this.#presentMs = Math.max(this.#presentMs, Math.floor(wallMs) + skewMs)
+  }
+
+  /** True if a time is far enough ahead of the watermark to be worth `isOutlier`. */
+  isJump(timeMs: number): boolean {
+    return timeMs > this.readMs + skewMsMax
+  }
+
+  /** True if most of the next records continue from the watermark, well before this time. */
+  isOutlier(timeMs: number, nextTimesMs: readonly number[]): boolean {
+    const { length } = nextTimesMs.filter((ms) => ms >= this.readMs && ms < timeMs - skewMsMax)
+    return length >= witnessCountMin && 2 * length > nextTimesMs.length
   }
 
   /** Accounts for a record and returns its stamp. */

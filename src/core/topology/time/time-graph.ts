@@ -52,6 +52,24 @@ export class TimeGraph {
     )
   }
 
+  /**
+   * Says whether the node or a later one emits only final results, and whether these then reach an aggregate or a join,
+   * which would count a correction as a second result.
+   */
+  finalResultsOf(node: GraphNode): 'none' | 'emitted' | 'used' {
+    const nextOf = ({ role, children }: GraphNode): readonly GraphNode[] =>
+      role.type === 'sink'
+        ? this.nodes.filter((each) => each.role.type === 'source' && each.role.topic === role.topic)
+        : children
+    const finals = [...reachable([node], nextOf)].filter(
+      (each) => (each === node && (each.time.delayMs ?? 0) > 0) || each.kind === 'suppress',
+    )
+    const isUser = ({ time, kind }: GraphNode): boolean =>
+      kind === 'process' || (time.sides !== undefined && time.reads === undefined)
+    if (finals.length === 0) return 'none'
+    return [...reachable(finals.flatMap(nextOf), nextOf)].some(isUser) ? 'used' : 'emitted'
+  }
+
   /** True if the records that the topology writes to a topic depend on those that it reads from it. */
   isCyclic(topic: string): boolean {
     return topicsOf(this.originsOf(this.sinksOf(topic))).includes(topic)

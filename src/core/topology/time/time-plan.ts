@@ -203,6 +203,22 @@ export class TimePlan {
     )
   }
 
+  /** See `TimeGraph.finalResultsOf`. */
+  finalResultsOf(node: GraphNode): ReturnType<TimeGraph['finalResultsOf']> {
+    return this.#graph.finalResultsOf(node)
+  }
+
+  /**
+   * True if a record of this topic may be processed before the watermark has reached it. A lookup would then miss the rows
+   * up to its time.
+   */
+  toleratesOutliers(topic: string): boolean {
+    const lookups = this.#topology.nodes.filter(
+      ({ time }) => (time.table ?? time.reads) !== undefined,
+    )
+    return !this.isOwnOutput(topic) && !topicsOf(this.#graph.originsOf(lookups)).includes(topic)
+  }
+
   isOwnOutput(topic: string): boolean {
     return this.#graph.sinksOf(topic).length > 0
   }

@@ -2,6 +2,7 @@
  * Finds the records that a join would not match, because their producer chose another partition for the key than the
  * producer of the other side. It needs proof: the other side has the key elsewhere, or follows Kafka's default
  * partitioner and the record does not. Topics that all deviate from that partitioner in the same way are accepted.
+ * An aggregate without a repartition topic is checked likewise, against all of its input topics.
  */
 import { partitionOfKey } from '../../../core/client/murmur2.ts'
 import { missCauses } from '../../../core/topology/discards.ts'
@@ -13,21 +14,31 @@ const keyCountMax = 1000
 /** A topic uses the default partitioner if another one would match its keys with less than this probability. */
 const coincidenceMax = 0.001
 
+/** At least half of a topic's keys have the default partitioner, if that explains them this much better than chance. */
+const oddsMin = 1e9
+
 /** What the keys seen so far show of one topic. */
 export class TopicPartitioning {
   readonly name: string
-  readonly #partitionCount: number
+  readonly isInternal: boolean
+  /** True if a task has processed a key that deviates from the default partitioner, until the topics are sampled again. */
+  needsSample = false
+  readonly partitionCount: number
   readonly #partitions = new Map<string, Set<number>>()
   /** The probability that another partitioner would have matched the keys. Infinity once a key has deviated. */
   #coincidence: number
+  /** The likelihood ratio for `oddsMin`. */
+  #odds: number
   /** The topics that this one is joined with. */
   readonly #joins: { readonly operator: string; readonly other: TopicPartitioning }[] = []
 
   /** `isInternal` is true for a topic that the application writes itself. */
   constructor(name: string, partitionCount: number, isInternal: boolean) {
     this.name = name
-    this.#partitionCount = partitionCount
+    this.partitionCount = partitionCount
+    this.isInternal = isInternal
     this.#coincidence = isInternal ? 0 : 1
+    this.#odds = isInternal ? Infinity : 1
   }
 
   joinWith(other: TopicPartitioning, operator: string): void {
@@ -35,12 +46,47 @@ export class TopicPartitioning {
   }
 
   learn(key: Uint8Array, partition: number): void {
-    if (this.#coincidence < coincidenceMax || this.#partitions.size >= keyCountMax) return
+    if (this.#odds >= oddsMin || this.#partitions.size >= keyCountMax) return
     const text = textFromBytes(key)
     const known = this.#partitions.get(text)
+    if (known?.has(partition) === true) return
     this.#partitions.set(text, (known ?? new Set<number>()).add(partition))
-    if (partitionOfKey(key, this.#partitionCount) !== partition) this.#coincidence = Infinity
-    else if (known === undefined) this.#coincidence /= this.#partitionCount
+    const isDefault = partitionOfKey(key, this.partitionCount) === partition
+    this.#odds *= isDefault ? (this.partitionCount + 1) / 2 : 1 / 2
+    if (this.#coincidence >= coincidenceMax)
+      this.#coincidence = isDefault ? this.#coincidence / this.partitionCount : Infinity
+  }
+
+  /** Throws `OperatorError` if one of an aggregate's input `topics` has this key in another partition. */
+  checkGrouped(
+    { key, partition }: { readonly key: Uint8Array; readonly partition: number },
+    {
+      operator,
+      topics,
+    }: { readonly operator: string; readonly topics: readonly TopicPartitioning[] },
+  ): void {
+    const chosen = partitionOfKey(key, this.partitionCount)
+    if (chosen !== partition) this.needsSample = true
+    for (const other of topics) {
+      const elsewhere = other.#anyOtherPartitionOf(
+        key,
+        partition,
+        other === this ? chosen : undefined,
+      )
+      if (elsewhere === undefined) continue
+      const message = `${this.name} has its key in partition ${partition}, but ${other === this ? 'its other records belong' : `in ${other.name} it belongs`} in partition ${elsewhere}. The key would get two rows, because its records were written with different partitioners or partition counts. Send the stream through repartition({ name }) before ${operator}`
+      throw new OperatorError(operator, 'process', new Error(message))
+    }
+  }
+
+  #anyOtherPartitionOf(key: Uint8Array, partition: number, chosen?: number): number | undefined {
+    if (this.#odds >= oddsMin) {
+      const expected = chosen ?? partitionOfKey(key, this.partitionCount)
+      return expected === partition ? undefined : expected
+    }
+    for (const each of this.#partitions.get(textFromBytes(key)) ?? [])
+      if (each !== partition) return each
+    return undefined
   }
 
   /** Throws `OperatorError` if a joined topic has this key in another partition. */
@@ -55,8 +101,8 @@ export class TopicPartitioning {
   }
 
   #otherPartitionOf(key: Uint8Array, partition: number): number | undefined {
-    if (this.#coincidence < coincidenceMax) {
-      const chosen = partitionOfKey(key, this.#partitionCount)
+    if (this.#coincidence < coincidenceMax || this.#odds >= oddsMin) {
+      const chosen = partitionOfKey(key, this.partitionCount)
       return chosen === partition ? undefined : chosen
     }
     const known = this.#partitions.get(textFromBytes(key))

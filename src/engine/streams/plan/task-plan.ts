@@ -46,7 +46,9 @@ export interface TaskPlan {
   /** Undefined if dropped records are discarded, or no operator can drop one. */
   readonly droppedTopic: string | undefined
   readonly globalTopics: readonly TaskTopic[]
-  /** By their names in the topology. All tasks add what they learn. */
+  /** The input topics of each aggregate that reads a user's topic without a repartition, by operator. */
+  readonly groupedTopics: ReadonlyMap<string, readonly TopicPartitioning[]>
+  /** The joined and grouped topics, by their names in the topology. All tasks add what they learn. */
   readonly joinedTopics: ReadonlyMap<string, TopicPartitioning>
   /** The limits of the output and changelog topics, by full name. */
   readonly limits: ReadonlyMap<string, TopicLimits>

@@ -42,11 +42,11 @@ const concurrentDescribeMax = 8
 export async function planTasks(topology: Topology, deps: PlanDeps): Promise<TaskPlan> {
   const topicConfig = await keyOrderConfig(topology, deps)
   const plan = await planTopics(topology, { ...deps, topicConfig })
-  const joinedTopics = await sampleJoinedTopics(topology, plan.tasks, deps)
-  return { ...plan, joinedTopics, hasUnsortedKeys: hasUnsortedKeys(plan.tasks, deps) }
+  const checks = await sampleJoinedTopics(topology, plan, deps)
+  return { ...plan, ...checks, hasUnsortedKeys: hasUnsortedKeys(plan.tasks, deps) }
 }
 
-type TopicPlan = Omit<TaskPlan, 'hasUnsortedKeys' | 'joinedTopics'>
+type TopicPlan = Omit<TaskPlan, 'hasUnsortedKeys' | 'joinedTopics' | 'groupedTopics'>
 
 async function planTopics(topology: Topology, deps: PlanDeps): Promise<TopicPlan> {
   const { applicationId } = deps

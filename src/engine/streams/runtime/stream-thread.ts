@@ -40,6 +40,8 @@ import { TaskGroup, type TaskMove } from '../group/task-group.ts'
 import { clientTagsOf, topologySpec } from '../group/streams-protocol.ts'
 import { type TaskContext, createTaskContext, type TaskMetrics } from '../tasks/task-context.ts'
 import { QueryChannel } from '../queries/query-channel.ts'
+import { watchPartitioners } from '../plan/joined-topics.ts'
+import { decodeReplayRequest } from '../replay/task-replay.ts'
 import { type TaskPlan } from '../plan/task-plan.ts'
 import { ThreadTime } from '../time/thread-time.ts'
 import {
@@ -172,7 +174,7 @@ export class StreamThread {
       tasksTopic: plan.tasksTopic,
       producer: this.#queryProducer,
       reading: this.#queryReading,
-      answer: async (task, text) => serveQuery(this.#tasks.get(task), text),
+      answer: async (task, text) => this.#answer(task, text),
     })
   }
 
@@ -194,6 +196,14 @@ export class StreamThread {
   /** Queries the stores of a task, in whichever process it runs. */
   async query(task: number, query: string): Promise<string> {
     return this.#queries.ask(task, query)
+  }
+
+  async #answer(index: number, text: string): Promise<string | undefined> {
+    const [task, request] = [this.#tasks.get(index), decodeReplayRequest(text)]
+    if (request === undefined) return serveQuery(task, text)
+    const status = await task?.replay.serve(request, this.#cluster, this.#lifecycle.signal)
+    this.changed.notify()
+    return status && JSON.stringify(status)
   }
 
   /** Returns the metrics of the active, restoring and standby tasks. */
@@ -246,6 +256,9 @@ export class StreamThread {
       )
       this.#lifecycle.spawn('streams-partitions', async () =>
         this.#time.partitions.run(stopMember.signal),
+      )
+      this.#lifecycle.spawn('streams-partitioners', async () =>
+        watchPartitioners(this.#deps.plan, this.#deps.client, stopMember.signal),
       )
       await this.#runLoop(signal)
       await this.#commit({ withCheckpoint: true }).catch(async (cause: unknown) =>

@@ -63,6 +63,8 @@ export const dropCodes: Readonly<Partial<Record<DropReason, string>>> = {
   'their table no longer has the row of their time': 'row-replaced',
   'their table has only a newer row': 'newer-row',
   [lateRowReason]: 'late-row',
+  'their window is no longer stored': 'expired',
+  'they would change a final result that is in use': 'final-result',
   'their timestamp is too far in the future': 'future',
   'they have no key': 'no-key',
 }
@@ -75,10 +77,12 @@ export function keepDropped(
     readonly reason: DropReason
     readonly record: DroppedRecord['record']
     readonly input: FailedRecord | undefined
+    /** See `TaskReplay.headerOf`. */
+    readonly replay: string | undefined
   },
   context: DeadLetterContext & { readonly applicationId: string },
 ): void {
-  const { operator, reason, record, input } = drop
+  const { operator, reason, record, input, replay } = drop
   const code = dropCodes[reason]
   if (code === undefined) return
   const content =
@@ -87,7 +91,13 @@ export function keepDropped(
       : copyOf(bytesRecordOf(input, withoutProgress(input.headers)))
   if (content === undefined) return
   const time = record?.timestampMs ?? content.timestampMs
-  const origin = { error: code, operator, time, group: context.applicationId }
+  const origin = {
+    error: code,
+    operator,
+    time,
+    ...(replay !== undefined && { replay }),
+    group: context.applicationId,
+  }
   addDeadLetter(topic, { content, location: input ?? noLocation, origin }, context)
 }
 

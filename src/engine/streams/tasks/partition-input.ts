@@ -2,7 +2,7 @@
  * Iterates over one input partition, record by record. The reader's position advances only when a record is taken.
  */
 import { offset } from '../../../base/id.ts'
-import { type PartitionReader, type StoredBatch } from '../../../core/client/partition-reader.ts'
+import { newestTimestampMs, type PartitionReader, type StoredBatch } from '../../../core/client/partition-reader.ts'
 import { type BytesRecord } from '../../../core/topology/record.ts'
 import { BatchIterator, type ConsumedRecord } from '../../client/consumer/consumed-record.ts'
 import { type FetchCollector } from '../../client/consumer/fetch-collector.ts'
@@ -15,6 +15,8 @@ interface OpenBatch {
   readonly stored: StoredBatch
   readonly generation: number
   readonly records: BatchIterator<Uint8Array, Uint8Array | undefined>
+  /** The records after the next one that `nextTimestampsMs` has read. */
+  readonly ahead: ConsumedBytes[]
 }
 
 /** A partition reader with its current decoded batch. */
@@ -54,7 +56,7 @@ export class PartitionInput {
       this.#next = undefined
       return undefined
     }
-    this.#next ??= open.records.nextRecord()
+    this.#next ??= open.ahead.shift() ?? open.records.nextRecord()
     if (this.#next === undefined) {
       this.#open = undefined
       // `isAtEnd` may already have skipped a transaction marker after the batch.
@@ -62,6 +64,23 @@ export class PartitionInput {
       this.#reading.fetcher.replan()
     }
     return this.#next
+  }
+
+  /** Returns the timestamps of the fetched records after the one that `peek` returned. A later batch counts as its newest record. */
+  nextTimestampsMs(countMax: number): readonly number[] {
+    const open = this.#open
+    if (open === undefined) return []
+    while (open.ahead.length < countMax) {
+      const record = open.records.nextRecord()
+      if (record === undefined) break
+      open.ahead.push(record)
+    }
+    const timesMs = open.ahead.map(({ timestampMs }) => timestampMs)
+    // Each transaction marker takes an offset too.
+    const batches = timesMs.length < countMax ? this.reader.peekBatches(4 * countMax) : []
+    for (const batch of batches)
+      if (batch.baseOffset >= open.stored.nextOffset) timesMs.push(newestTimestampMs(batch))
+    return timesMs.slice(0, countMax)
   }
 
   /** Consumes the record that `peek` returned. */
@@ -83,7 +102,12 @@ export class PartitionInput {
     if (reader.generation !== generation) return
     const source = { topic: this.#topic, partition: reader.partition, group: this.#reading.group }
     const range = { from: position, to: stored.nextOffset }
-    this.#open = { stored, generation, records: new BatchIterator(source, [batch], range) }
+    this.#open = {
+      stored,
+      generation,
+      records: new BatchIterator(source, [batch], range),
+      ahead: [],
+    }
   }
 }
 

@@ -34,6 +34,8 @@ import { WatermarkInputs } from '../time/watermark-inputs.ts'
 import { changelogEnds, type ChangelogEnds, type StoreRestorer } from '../state/store-restorer.ts'
 import { type TaskContext, type TaskMetrics } from './task-context.ts'
 import { type FailedRecord } from '../streams-options.ts'
+import { keyCheckOf } from '../plan/joined-topics.ts'
+import { type TaskReplay } from '../replay/task-replay.ts'
 import { type PlannedTask } from '../plan/task-plan.ts'
 import { checkLimits, type TopicLimits } from '../plan/topic-limits.ts'
 import { type TaskState } from '../state/task-state.ts'
@@ -130,6 +132,7 @@ export class StreamTask {
         isCaching: false,
         globals,
         missesOf: (operator) => this.#discards.missesOf(operator),
+        keyCheckOf: (operator) => keyCheckOf(context.plan, operator, () => this.#input()),
         timePlan: time.plan,
         histories: time.plan?.histories,
         clock: watermarks?.clock,
@@ -160,7 +163,15 @@ export class StreamTask {
   }
 
   #reportDropped(operator: string, reason: DropReason, dropped: DroppedRecord): void {
-    this.#discards.dropped(operator, reason, dropped, this.#current ?? this.calls?.queues.origin)
+    this.#discards.dropped(operator, reason, dropped, this.#input())
+  }
+
+  #input(): FailedRecord | undefined {
+    return this.#current ?? this.calls?.queues.origin
+  }
+
+  get replay(): TaskReplay {
+    return this.#discards.replay
   }
 
   #reportLag(topic: string): void {
@@ -208,6 +219,7 @@ export class StreamTask {
     for (const rows of this.#expiring) rows.markCommitted()
     await this.state.save(ends)
     this.task.buffers?.purge()
+    this.replay.markCommitted()
   }
 
   /** Whether a completed commit covers every processed record. */
@@ -276,7 +288,7 @@ export class StreamTask {
   isReady(): boolean {
     if (this.calls?.queues.isReady === true) return true
     if (this.calls?.hasCapacity() === false) return false
-    if (this.#watermarks?.clock.hasDueEntries === true) return true
+    if (this.#watermarks?.clock.hasDueEntries === true || this.replay.isReady) return true
     return this.#inputs.hasNext() || this.#sources.some(({ input }) => input.needsRefill())
   }
 
@@ -305,6 +317,10 @@ export class StreamTask {
     }
     this.#current = undefined
     this.processResults(turns)
+    if (this.replay.isReady && this.calls?.hasCapacity() !== false && this.#canWrite())
+      this.replay.run(this.task, (error) => {
+        this.#handleFailure(error, undefined)
+      })
     const isBlocked = next === undefined && !this.isReady() && !this.#fetchesAhead()
     for (const source of this.#sources) source.setBlocked(isBlocked)
     this.punctuate()
@@ -424,6 +440,7 @@ export class StreamTask {
     const shared = [
       ...encodeHoldingStores(this.task.buffers?.holdingStores() ?? []),
       ...encodeLookupLogs(this.task.lookupLogs()),
+      ...this.replay.commit(),
     ]
     const commits = this.#sources.flatMap((source) => {
       const { offset, entries } = this.#inputs.positionOf(source)

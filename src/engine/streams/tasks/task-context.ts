@@ -28,6 +28,7 @@ export interface TaskContext {
     | 'fullNameOf'
     | 'hasUnsortedKeys'
     | 'joinedTopics'
+    | 'groupedTopics'
     | 'limits'
     | 'schemas'
     | 'tasks'

@@ -13,6 +13,7 @@ import { type TimePlan } from '../../../core/topology/time/time-plan.ts'
 import { OperatorError, TopologyError } from '../../../core/topology/topology-error.ts'
 import { type Telemetry } from '../../ports/telemetry.ts'
 import { type PlannedTask } from '../plan/task-plan.ts'
+import { TaskReplay } from '../replay/task-replay.ts'
 import { type FailedRecord } from '../streams-options.ts'
 import { DroppedRecordLog } from './dropped-record-log.ts'
 import { keepDropped } from './error-handler.ts'
@@ -20,6 +21,7 @@ import { type TaskContext } from './task-context.ts'
 
 export class TaskDiscards {
   readonly counts = new Discards()
+  readonly replay: TaskReplay
   readonly #log: DroppedRecordLog
   readonly #context: TaskContext
   /** The record that each operator has last dropped, so that one that misses several windows is kept once. */
@@ -28,11 +30,12 @@ export class TaskDiscards {
   readonly #time: TaskContext['time']
   readonly #nodes: PlannedTask['part']['nodes']
 
-  constructor({ part }: PlannedTask, context: TaskContext) {
+  constructor(planned: PlannedTask, context: TaskContext) {
     const { telemetry, clock, time } = context
     this.#context = context
     this.#time = time
-    this.#nodes = part.nodes
+    this.#nodes = planned.part.nodes
+    this.replay = new TaskReplay(planned, context)
     this.#telemetry = telemetry
     this.#log = new DroppedRecordLog(telemetry, clock, context.plan.droppedTopic)
   }
@@ -41,6 +44,7 @@ export class TaskDiscards {
   start(metadata: readonly string[]): void {
     const { plan } = this.#time
     for (const each of metadata) this.counts.addCommitted(each)
+    this.replay.resume(metadata)
     const names = new Set(this.#nodes.map(({ name }) => name))
     this.counts.setGaps(plan?.gaps.filter(({ operator }) => names.has(operator)) ?? [])
   }
@@ -49,19 +53,22 @@ export class TaskDiscards {
   dropped(
     operator: string,
     reason: DropReason,
-    { record, isFromInput }: DroppedRecord,
+    dropped: DroppedRecord,
     current: FailedRecord | undefined,
   ): void {
+    if (this.replay.rejects(operator, reason, dropped)) return
+    const { record, isFromInput } = dropped
     const input = isFromInput ? current : undefined
     this.counts.of(operator)[isLate(reason) ? 'lateCount' : 'droppedCount']++
     this.#log.dropped(operator, reason, input)
     const { plan, applicationId, collector: outputs, clock } = this.#context
-    if (plan.droppedTopic === undefined || this.#lastDropped.get(operator) === (input ?? record))
-      return
-    this.#lastDropped.set(operator, input ?? record)
+    // Each record that a flatMap has made of one input must be replayed.
+    const identity = dropped.missed === undefined ? (input ?? record) : record
+    if (plan.droppedTopic === undefined || this.#lastDropped.get(operator) === identity) return
+    this.#lastDropped.set(operator, identity)
     keepDropped(
       plan.droppedTopic,
-      { operator, reason, record, input },
+      { operator, reason, record, input, replay: this.replay.headerOf(operator, dropped) },
       { applicationId, outputs, clock },
     )
   }

@@ -11,6 +11,8 @@ import { type TaskSource } from '../tasks/task-inputs.ts'
 import { type IntermediateProgress } from './intermediate-progress.ts'
 import { type ProgressBoard } from './progress-board.ts'
 
+const lookAheadCount = 8
+
 interface SourcePartition {
   readonly source: TaskSource
   /** Only for an intermediate topic. */
@@ -26,6 +28,7 @@ export class SourceTime implements Progress {
   readonly #board: ProgressBoard
   readonly #watermark: SourceWatermark
   readonly #limit: WriterLimit | undefined
+  readonly #toleratesOutliers: boolean
 
   constructor(partition: SourcePartition, board: ProgressBoard, secondary?: TopicTime) {
     const { topic, metadata } = partition.source
@@ -33,6 +36,11 @@ export class SourceTime implements Progress {
     this.secondary = secondary
     this.#partition = partition
     this.#board = board
+    // The times in the data may be out of order by any amount, whatever the producers' clocks.
+    this.#toleratesOutliers =
+      secondary === undefined &&
+      board.plan.primaryTimeOf(topic.name)?.timeOf === undefined &&
+      board.plan.toleratesOutliers(topic.name)
     const { watermarkMs = -1, readMs = -1 } =
       board.topicOf(topic.name).committedTimes.decode(metadata, secondary?.number) ?? {}
     this.#limit = board.plan.newWriterLimit(topic.name, watermarkMs)
@@ -62,7 +70,12 @@ export class SourceTime implements Progress {
   /** Accounts for a record's event time, and returns its stamp. */
   stamp(timeMs: number): number {
     if (this.#watermark.mayBeFuture(timeMs)) this.#watermark.setWallClock(this.#board.wallMs())
-    this.#watermark.read(timeMs)
+    const { input } = this.#partition.source
+    const isOutlier =
+      this.#toleratesOutliers &&
+      this.#watermark.isJump(timeMs) &&
+      this.#watermark.isOutlier(timeMs, input.nextTimestampsMs(lookAheadCount))
+    this.#watermark.read(isOutlier ? -1 : timeMs)
     return this.watermarkMs
   }
 

@@ -204,6 +204,7 @@ test('the past of a deleted row leaves the changelog after an hour', async () =>
   await run.cluster.advance(5000)
   expect(hasSecret()).toBe(true)
   await run.cluster.advance(3_700_000)
+  await run.write('in', 0, [30]) // the testkit skips the commits of an idle application
   await run.cluster.advance(5000)
   expect(hasSecret()).toBe(false)
 })

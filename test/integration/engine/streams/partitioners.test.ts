@@ -1,7 +1,8 @@
-/** A join stops at a record whose producer has another partitioner than the other side, before it misses a match. */
+/** A join or an aggregate stops at a record whose key is also in another partition, before its result is wrong. */
 import { crc32 } from 'node:zlib'
 import { expect, test } from 'vitest'
 import { appFixture, type Define, numbers, type Pair, pairs } from './app-fixture.ts'
+import { type Definition, scenario } from './scenario.ts'
 
 type Partitioner = (key: string) => number
 const crc: Partitioner = (key) => crc32(key) % 3
@@ -72,4 +73,57 @@ test('one record of a new producer stops the join after a restart, when the tabl
   for (const partition of [0, 1]) await fixture.write('in', () => partition, [['k1', 0]])
   expect(await fixture.failureOf(joining())).toContain('different partitioners')
   expect((await fixture.read('out')).filter(([, row]) => row === -1)).toEqual([])
+})
+
+const counting =
+  (names: readonly string[], isRepartitioned = false): Define =>
+  (builder) => {
+    const stream = names
+      .map((name) => builder.stream(numbers(name)))
+      .reduce((all, other) => all.merge(other))
+    ;(isRepartitioned ? stream.repartition({ name: 'by-key' }) : stream)
+      .groupByKey()
+      .count({ store: 'counts' })
+      .toStream()
+      .to(numbers('out'))
+  }
+const manyKeys = pairs(0, 3000, 3000)
+
+test.each<[string, string, readonly Pair[]]>([
+  ['one topic has two partitioners', 'in', records],
+  ['merged topics have different partitioners', 'rows', records],
+  ['a topic with many keys gets a second partitioner', 'in', manyKeys],
+])('a count stops before a key gets two rows if %s', async (_, name, first) => {
+  await using fixture = await createFixture()
+  await fixture.write('in', undefined, first)
+  await fixture.write(name, crc, first.slice(-30))
+  const define = counting([...new Set(['in', name])])
+  expect(await fixture.failureOf(define)).toContain('repartition({ name }) before counts')
+  const rows = (await fixture.read('out')).filter(([, count]) => count === 1)
+  expect(new Set(rows.map(([key]) => key)).size).toBe(rows.length)
+})
+
+test.each<[string, Partitioner | undefined, boolean]>([
+  ['all records have CRC32', crc, false],
+  ['mixed records are repartitioned', undefined, true],
+])('a count is right if %s', async (_, ofFirst, isRepartitioned) => {
+  await using fixture = await createFixture()
+  await fixture.write('in', ofFirst)
+  await fixture.write('rows', crc)
+  expect(await fixture.failureOf(counting(['in', 'rows'], isRepartitioned))).toBe('')
+  expect(new Map(await fixture.read('out'))).toEqual(new Map(records.map(([key]) => [key, 2])))
+})
+
+test('an instance finds a key that only another instance reads in another partition', async () => {
+  await using run = await scenario({ in: 2 })
+  const define: Definition = ({ stream }) =>
+    stream('in').groupByKey().count({ store: 'counts' }).toStream().mapValues(String)
+  const instances = [run.start(define), run.start(define)]
+  await run.cluster.advance(8000)
+  expect(instances.map(({ tasks }) => tasks().length)).toEqual([1, 1])
+  for (const ms of [1, 2]) {
+    for (const partition of [0, 1]) await run.write('in', partition, [ms])
+    await run.cluster.advance(6000)
+  }
+  expect(() => instances.map(({ tasks }) => tasks())).toThrow('different partitioners')
 })

@@ -88,8 +88,10 @@ test.each(['watermarks', 'stream-time'] as const)(
   async (time) => {
     await using run = await scenario({ in: 3, other: 3 })
     for (const partition of [0, 1, 2]) {
-      await run.write('in', partition, times(8, 100), 'x'.repeat(100_000))
-      await run.write('other', partition, times(24), 'x'.repeat(100_000))
+      const record = { key: `${partition}`, value: 'x'.repeat(100_000), partition }
+      const recordAt = (timestampMs: number) => ({ ...record, timestampMs })
+      await run.producer.sendMany(textTopic('in'), times(8, 100).map(recordAt))
+      await run.producer.sendMany(textTopic('other'), times(24).map(recordAt))
     }
     run.start(({ stream }) => counted(stream('in').merge(stream('other'))), { time })
     expect(await run.outputAfter(5000)).toEqual(['0=24', '0=24', '0=24'])

@@ -1,5 +1,5 @@
 /**
- * `sluice streams …`: describes and resets Streams applications. An application is a group whose members are assigned
+ * `sluice streams …`: describes and resets Streams applications, and replays their late records. An application is a group whose members are assigned
  * tasks.
  */
 import { readdir, rm } from 'node:fs/promises'
@@ -10,6 +10,7 @@ import { SluiceError } from '../../../../engine/client/errors.ts'
 import { type GroupDetail, type GroupTask } from '../../../../engine/client/admin/group-admin.ts'
 import { fetchAppStatus } from '../../../../engine/streams/plan/app-status.ts'
 import { findAppTopics } from '../../../../engine/streams/plan/app-topics.ts'
+import { replayDroppedRecords } from '../../../../engine/streams/replay/replay-dropped.ts'
 import { type Client } from '../../../sdk/client.ts'
 import { withClientWarnIfStale } from '../../unavailable-nodes.ts'
 import { withClient } from '../../connect.ts'
@@ -26,6 +27,7 @@ import { describeDiscards, describeWatermark } from '../../../operations/streams
 const help = `
 Examples:
   sluice streams describe billing
+  sluice streams replay billing             # correct results with its late records
   sluice streams reset billing --dry-run    # show what would change
   sluice streams reset billing              # reprocess from the earliest offsets
   sluice streams reset billing --to 2026-11-23T08:00:00Z --state-dir ./state`
@@ -39,7 +41,7 @@ interface ResetOptions extends GuardOptions {
 export function addCommand(program: Command): void {
   const streams = program
     .command('streams')
-    .description('Describe or reset stream-processing applications.')
+    .description('Describe or reset stream-processing applications, or replay their late records.')
     .addHelpText('after', help)
   streams
     .command('describe <application-id>')
@@ -47,6 +49,10 @@ export function addCommand(program: Command): void {
       'Show the instances, tasks, lag, watermarks and discarded records of an application',
     )
     .action(describe)
+  streams
+    .command('replay <application-id>')
+    .description('Make a running application apply its late records, and correct its results')
+    .action(replay)
   streams
     .command('reset <application-id>')
     .description('Delete the internal topics of an application and reset its input offsets')
@@ -153,6 +159,26 @@ function activeTaskIdsOf({ members }: GroupDetail): readonly string[] {
     partition === otherPartition ? part - otherPart : partition - otherPartition,
   )
   return numbers.map((task) => task.join('_'))
+}
+
+async function replay(id: string, _: object, command: Command): Promise<void> {
+  const shell = Shell.of(command)
+  const { replayedCount, rejected } = await withClient(shell, async (client) => {
+    await find(client, id)
+    return replayDroppedRecords(client, id)
+  })
+  const rows = rejected.map(({ operator, reason, count, message }) => [
+    operator,
+    reason,
+    String(count),
+    message,
+  ])
+  await shell.printTable(
+    { applicationId: id, replayedCount, rejected },
+    { head: ['OPERATOR', 'REASON', 'REJECTED', 'EXPLANATION'], rows },
+  )
+  const rejectedCount = rejected.reduce((sum, { count }) => sum + count, 0)
+  if (!shell.options.json) shell.note(`Replayed: ${replayedCount}. Rejected: ${rejectedCount}.`)
 }
 
 async function reset(id: string, options: ResetOptions, command: Command): Promise<void> {
