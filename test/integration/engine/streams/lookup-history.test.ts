@@ -1,8 +1,7 @@
 /** A stream-table join finds the row of the record's time. If the table no longer has it, the record is kept. */
 import { expect, test } from 'vitest'
-import { textOf } from '../../../../src/base/bytes.ts'
-import { topic } from '../../../../src/engine/client/topic-handle.ts'
-import { collect } from './instances.ts'
+import { StreamsBuilder } from '../../../../src/core/topology/builder/streams-builder.ts'
+import { TopologyTestDriver } from '../../../../src/engine/streams/test-driver.ts'
 import { serde } from '../../../../src/engine/client/serde.ts'
 import { textTopic } from '../../../property/streams/query-topology.ts'
 import { counted, type Definition, rekeyed, scenario, type Texts, times } from './scenario.ts'
@@ -190,21 +189,16 @@ test('a lookup finds no expired row, and the expiry is not a late row', async ()
   expect(await run.dropped()).toEqual([])
 })
 
-test('the past of a deleted row leaves the changelog after an hour', async () => {
-  await using run = await scenario({ in: 1, rows: 1 })
-  await run.write('rows', 0, [10], 'secret')
-  await run.producer.send('rows', { key: 'k', value: undefined, timestampMs: 20 })
-  run.start(lookup(same))
-  await run.cluster.advance(1000)
-  const changelog = collect(run.client, topic('app-rows-replaced-rows-changelog'))
-  const hasSecret = (): boolean =>
-    [...new Map(changelog.map(({ key, value }) => [String(key), value])).values()].some(
-      (value) => value !== undefined && textOf(value).includes('secret'),
-    )
-  await run.cluster.advance(5000)
-  expect(hasSecret()).toBe(true)
-  await run.cluster.advance(3_700_000)
-  await run.write('in', 0, [30]) // the testkit skips the commits of an idle application
-  await run.cluster.advance(5000)
-  expect(hasSecret()).toBe(false)
+test('the past of a deleted row is erased after an hour', () => {
+  const builder = new StreamsBuilder()
+  lookup(same)({ builder, stream: (name) => builder.stream(textTopic(name)) }).to(textTopic('out'))
+  const driver = new TopologyTestDriver(builder.build(), { startMs: 100 })
+  driver.pipe(textTopic('rows'), { key: 'k', value: 'secret', timestampMs: 10 })
+  driver.pipe(textTopic('rows'), { key: 'k', timestampMs: 20 })
+  for (const ms of [3_599_000, 1000]) {
+    driver.advanceWallClock(ms)
+    driver.pipe(textTopic('in'), { key: 'k', value: `${ms}`, timestampMs: 15 })
+  }
+  expect(driver.read('out')).toMatchObject([{ value: 'secret' }])
+  expect(driver.dropped()).toMatchObject([{ value: '1000', reason: 'row-replaced' }])
 })

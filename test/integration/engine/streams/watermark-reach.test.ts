@@ -25,10 +25,12 @@ test.each(['at-least-once', 'exactly-once'] as const)(
 
 test('a backlog is not late in a task that reads its own intermediate topic', async () => {
   await using run = await scenario({ in: 3, middle: 3 })
-  for (const partition of [0, 1, 2]) await run.write('in', partition, [10, 110, 210])
+  for (const timestampMs of [10, 110, 210])
+    for (const partition of [0, 1, 2])
+      await run.producer.send(textTopic('in'), { value: '', partition, timestampMs })
   const { warnings } = run.start(({ stream }) => {
     const all = stream('in')
-    return counted(all.filter(() => false).merge(through(all, stream)))
+    return counted(all.filter(() => false).merge(through(rekeyed(all), stream)))
   })
   expect(await run.outputAfter(7000)).toEqual(['0=3', '100=3'])
   expect(warnings.join()).not.toContain('streams-')
