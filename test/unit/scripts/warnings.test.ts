@@ -17,8 +17,7 @@ test('each warning of the source and each caveat of the manual has a kind', () =
 test('the known faults only become fewer', () => {
   const faults = warnings.filter(({ kind }) => kind === 'known-fault')
   // Remove a line with its fix. Never add one: compute the right result, wait, or reject the call.
-  expect(faults.map(({ origin, meaning }) => (origin === 'manual' ? meaning : origin))).toEqual([
-  ])
+  expect(faults.map(({ origin, meaning }) => (origin === 'manual' ? meaning : origin))).toEqual([])
 })
 
 test.each([

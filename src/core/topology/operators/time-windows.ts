@@ -86,33 +86,33 @@ function windowAdder<K, V, A>(
   const { sizeMs } = config.window
   const { isFinal, aggregation } = config
   const store = context.open(config.store)
-    const output = aggregateOutput(context, config, isFinal ? undefined : config.windowed)
-    const sorter = RecordSorter.open(context, config)
+  const output = aggregateOutput(context, config, isFinal ? undefined : config.windowed)
+  const sorter = RecordSorter.open(context, config)
   return (record, value, startMs, isReplay) => {
-      const { key, timestampMs, headers } = record
-      const row = store.get(key, startMs)
-      const old = row?.value
-      const sorted = sortedWindow(key, startMs, row)
-      if (sorter?.accepts(sorted, timestampMs) === false) return false
-      const timeMs = Math.max(sorter?.newestMs(sorted) ?? sorted.timestampMs, timestampMs)
-      const state =
-        sorter === undefined
-          ? aggregation.add(output.forUpdate(old), value, key)
-          : sorter.add(sorted, output.forUpdate(old), value, timestampMs)
-      store.put(key, startMs, state, timeMs)
-      if (isFinal) {
-        if (row === undefined || isReplay) store.trackOpen(key, startMs, 0)
-        return true
-      }
-      const sent = output.forEmit(state)
-      output.send({
-        key: { key: copyOf(key), startMs, endMs: startMs + sizeMs },
-        value: { value: sent, old: output.needsOld ? old : undefined, isLatest: true },
-        timestampMs: timeMs,
-        headers,
-      })
+    const { key, timestampMs, headers } = record
+    const row = store.get(key, startMs)
+    const old = row?.value
+    const sorted = sortedWindow(key, startMs, row)
+    if (sorter?.accepts(sorted, timestampMs) === false) return false
+    const timeMs = Math.max(sorter?.newestMs(sorted) ?? sorted.timestampMs, timestampMs)
+    const state =
+      sorter === undefined
+        ? aggregation.add(output.forUpdate(old), value, key)
+        : sorter.add(sorted, output.forUpdate(old), value, timestampMs)
+    store.put(key, startMs, state, timeMs)
+    if (isFinal) {
+      if (row === undefined || isReplay) store.trackOpen(key, startMs, 0)
       return true
     }
+    const sent = output.forEmit(state)
+    output.send({
+      key: { key: copyOf(key), startMs, endMs: startMs + sizeMs },
+      value: { value: sent, old: output.needsOld ? old : undefined, isLatest: true },
+      timestampMs: timeMs,
+      headers,
+    })
+    return true
+  }
 }
 
 /**

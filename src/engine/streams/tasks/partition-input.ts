@@ -2,7 +2,11 @@
  * Iterates over one input partition, record by record. The reader's position advances only when a record is taken.
  */
 import { offset } from '../../../base/id.ts'
-import { newestTimestampMs, type PartitionReader, type StoredBatch } from '../../../core/client/partition-reader.ts'
+import {
+  newestTimestampMs,
+  type PartitionReader,
+  type StoredBatch,
+} from '../../../core/client/partition-reader.ts'
 import { type BytesRecord } from '../../../core/topology/record.ts'
 import { BatchIterator, type ConsumedRecord } from '../../client/consumer/consumed-record.ts'
 import { type FetchCollector } from '../../client/consumer/fetch-collector.ts'
