@@ -90,6 +90,15 @@ const checks = {
   'fresh-seeds': campaign('sim', '--fresh --minutes 30'),
   'fault-pairs': campaign('sim', '--fresh --scenario pairs --seeds 1000 --minutes 60'),
   'ordinary-year': campaign('sim', '--fresh --scenario ordinary-year --seeds 500 --minutes 120'),
+  'streams-lives': {
+    command: 'LIFE_SEEDS=fresh:500 ./scripts/test test/property/streams/life',
+    inputs: [
+      ...product,
+      ...withoutScenarios,
+      'test/property/streams/life',
+      'test/integration/engine',
+    ],
+  },
   ...Object.fromEntries(mutantChecks),
   ...Object.fromEntries(upgrades),
   // This runs the commands of a page, so it is repeated on every commit.

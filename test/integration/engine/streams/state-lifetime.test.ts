@@ -233,7 +233,7 @@ test.each(['table', 'count'])(
       }
       // With the default settings, a segment is compacted after a week, and a tombstone stays for a day.
       await cluster.advance(8 * dayMs)
-      const [{ logs = [] } = {}] = await client.admin.describeLogDirs(1)
+      const logs = (await client.admin.describeLogDirs(1)).flatMap((each) => each.logs)
       const changelogs = logs.filter(({ topic }) => topic.endsWith('-changelog'))
       sizes.push(changelogs.reduce((sum, { bytes }) => sum + bytes, 0))
     }
@@ -282,7 +282,7 @@ test.each([
       await app.close()
       return Object.keys(rows).sort().join('')
     }
-    for (const [at, key] of [...'abcd'].entries()) await sendAt(fixture, 'in', key, 1000 * (at + 1))
+    for (const [at, key] of ['a', 'b', 'c', 'd'].entries()) await sendAt(fixture, 'in', key, 1000 * (at + 1))
     await (await fixture.run(version({}))).close()
     await expect(fixture.run(version({ ttlMs: 10_000 }))).rejects.toThrow(
       /ttlMs was added to rows.*acceptChanges: \['rows-expiry', 'rows'\]/,
