@@ -1,5 +1,6 @@
 /** The input of the `streams` suite, and the comparison of an output topic with the results computed from that input. */
 import { Consumer, Producer, stringDeserializers, stringSerializers } from '@platformatic/kafka'
+import { Client, serde } from '../../../../src/app/sdk/index.ts'
 import { type KafkaServer } from '../../kafka/java.ts'
 import { createTopic } from '../../kafka/topics.ts'
 
@@ -55,7 +56,7 @@ export async function writeInput(
 
 /** Counts the aggregates whose last value is wrong or, for other topologies, the missing and surplus records. */
 export async function countWrongResults(
-  server: KafkaServer,
+  { server, side }: { readonly server: KafkaServer; readonly side: 'ours' | 'theirs' },
   topic: string,
   work: string,
   input: Input,
@@ -65,7 +66,7 @@ export async function countWrongResults(
   for (let index = 0; index < input.lineCount; index++)
     for (const result of resultsOf(work, index, input))
       expected.set(result, (expected.get(result) ?? 0) + 1)
-  await readAll(server, topic, (key, value) => {
+  await (side === 'ours' ? readCommitted : readAll)(server, topic, (key, value) => {
     if (isAggregate) actual.set(key, Number(value))
     else actual.set(`${key} ${value}`, (actual.get(`${key} ${value}`) ?? 0) + 1)
   })
@@ -105,6 +106,19 @@ async function recordCountOf(server: KafkaServer, topic: string): Promise<number
   } finally {
     await consumer.close(true)
   }
+}
+
+/** Sluice's output has transaction markers, so its offsets do not tell how many records to wait for. */
+async function readCommitted(
+  { bootstrap }: KafkaServer,
+  name: string,
+  onRecord: (key: string, value: string) => void,
+): Promise<void> {
+  await using client = new Client({ bootstrap })
+  await using consumer = client.consumer()
+  const output = client.topic(name, { key: serde.string, value: serde.string })
+  for await (const { key = '', value } of consumer.subscribe(output, { until: 'end' }))
+    onRecord(key, value)
 }
 
 async function readAll(

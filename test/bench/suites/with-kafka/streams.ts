@@ -1,6 +1,6 @@
 /**
  * Compares `sluice/streams` on Sluice with Kafka Streams on Kafka, using the same input and topologies and in-memory
- * stores.
+ * stores. Both have their default guarantee: exactly-once for Sluice, and at-least-once for Kafka Streams.
  */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -78,7 +78,7 @@ export async function streams(
     )
       .split(' ')
       .map(Number)
-    const wrongCount = await countWrongResults(server, id, work, input)
+    const wrongCount = await countWrongResults({ server, side }, id, work, input)
     for (const topic of outputs) await deleteTopic(server, topic)
     const figures = `${rate.toFixed(0)} records/s, ${cpuMicros.toFixed(1)} µs, ${peakMib.toFixed(0)} MiB`
     process.stderr.write(`  ${id}, ${side}: ${figures}, ${wrongCount} wrong\n`)
