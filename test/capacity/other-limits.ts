@@ -41,6 +41,7 @@ export const otherLimits: Readonly<Record<string, readonly string[]>> = {
     'core/topology/time/source-watermark.ts#sampleCountMax',
     'core/topology/operators/lookup-misses.ts#sampleCountMax',
     'core/topology/stores/lookup-log.ts#keyCountMax',
+    'core/topology/stores/lookup-log.ts#storedKeyCountMax',
     'engine/streams/plan/partitioner-check.ts#keyCountMax',
     'base/fair-share.ts#idleCountMax',
     'core/access/client-usage.ts#clientCountMax',

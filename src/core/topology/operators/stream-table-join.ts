@@ -115,12 +115,10 @@ function lookupOf<K, V>(
   })
   for (const store of stores) store.lookupLogs.push(log)
   return (key, timestampMs) => {
-    // A record from the future must not make the rows of the present late.
-    const recordMs = isFuture(timestampMs) ? context.time.nowMs : timestampMs
     const lookup: Lookup = {
       timeMs: timestampMs,
       log,
-      recordMs,
+      isFuture: isFuture(timestampMs),
       isForgotten: false,
     }
     for (const store of stores) store.lookup = lookup

@@ -26,8 +26,8 @@ interface MemoryRow<V> {
 export interface Lookup {
   readonly timeMs: number
   readonly log: LookupLog
-  /** The time for `log`. */
-  readonly recordMs: number
+  /** True if that time has not come. */
+  readonly isFuture: boolean
   /** Set by a store that no longer has the row of that time. */
   isForgotten: boolean
 }
@@ -68,7 +68,7 @@ export class TableStore<K, V> {
     const undo = past?.find(this.#idOf(key))
     const row = undo === undefined ? this.#cache.get(key) : undo.row && this.#codec.read(undo.row)
     const { history, lookup } = this
-    lookup?.log.add(identityOf(this.#key, key), lookup.recordMs)
+    lookup?.log.add(identityOf(this.#key, key), lookup)
     if (!history || !lookup) return this.#copied(row)
     const id = identityOf(this.#key, key)
     const found = history.rowAt(id, lookup.timeMs, row, this.#cache.get(key)?.timestampMs ?? -1)

@@ -64,7 +64,7 @@ export class VersionedStore<K, V> {
    * Returns a copy of the version that was valid at `timeMs`. Outside the history retention, only the latest is found.
    */
   readAsOf(key: K, timeMs: number, past?: PastRows): ValueAndTimestamp<V> | undefined {
-    this.lookup?.log.add(identityOf(this.#key, key), this.lookup.recordMs)
+    this.lookup?.log.add(identityOf(this.#key, key), this.lookup)
     return this.#copied(this.#getAsOf(key, timeMs, past))
   }
 

@@ -68,15 +68,24 @@ test('a late input of a joined aggregate is kept, although the row has a newer t
   expect(await run.dropped()).toMatchObject([{ value: '10', reason: 'late-row' }])
 })
 
-test('neither reference data nor a record from the future makes a row late', async () => {
-  await using run = await scenario({ in: 1, rows: 1 })
-  await run.write('in', 0, [run.cluster.nowMs() + 1_800_000])
-  run.start(plain, defaults)
-  expect(await run.outputAfter(5000)).toEqual(['undefined'])
-  await run.write('rows', 0, [0, run.cluster.nowMs()])
-  await run.cluster.advance(3000)
-  expect(await run.dropped()).toEqual([])
-})
+test.each([false, true])(
+  'a record from the future accounts for the rows that it has missed, and for no others (restart: %s)',
+  async (restarts) => {
+    await using run = await scenario({ in: 1, rows: 1 })
+    await run.write('in', 0, [run.cluster.nowMs() + 1_800_000])
+    const { app } = run.start(plain, defaults)
+    expect(await run.outputAfter(5000)).toEqual(['undefined'])
+    if (restarts) {
+      await app.close()
+      run.start(plain, defaults)
+    }
+    await run.producer.send('rows', { key: 'other', value: 'unused' })
+    await run.write('rows', 0, [0], 'reference')
+    await run.write('rows', 0, [run.cluster.nowMs()], 'missed')
+    await run.cluster.advance(5000)
+    expect(await run.dropped()).toMatchObject([{ key: 'k', value: 'missed', reason: 'late-row' }])
+  },
+)
 
 test('a late row of a materialized table join is kept, although the other side is newer', async () => {
   await using run = await scenario({ in: 1, rows: 1, others: 1 })
