@@ -71,7 +71,12 @@ export class TableStore<K, V> {
     lookup?.log.add(identityOf(this.#key, key), lookup)
     if (!history || !lookup) return this.#copied(row)
     const id = identityOf(this.#key, key)
-    const found = history.rowAt(id, lookup.timeMs, row, this.#cache.get(key)?.timestampMs ?? -1)
+    const stored = this.#cache.get(key)
+    const storedMs = stored?.timestampMs ?? -1
+    // A reorder buffer hides writes by their stamps, which for a record from the future are below its time.
+    let found = history.rowAt(id, lookup.timeMs, stored, storedMs)
+    if (found === 'forgotten' && undo !== undefined)
+      found = history.rowAt(id, lookup.timeMs, row, storedMs)
     if (found === 'forgotten') lookup.isForgotten = true
     else if ((found?.timestampMs ?? 0) + this.ttlMs > lookup.timeMs) return this.#copied(found)
     return undefined
