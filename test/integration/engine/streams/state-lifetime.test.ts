@@ -282,7 +282,8 @@ test.each([
       await app.close()
       return Object.keys(rows).sort().join('')
     }
-    for (const [at, key] of ['a', 'b', 'c', 'd'].entries()) await sendAt(fixture, 'in', key, 1000 * (at + 1))
+    for (const [at, key] of ['a', 'b', 'c', 'd'].entries())
+      await sendAt(fixture, 'in', key, 1000 * (at + 1))
     await (await fixture.run(version({}))).close()
     await expect(fixture.run(version({ ttlMs: 10_000 }))).rejects.toThrow(
       /ttlMs was added to rows.*acceptChanges: \['rows-expiry', 'rows'\]/,

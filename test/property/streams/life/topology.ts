@@ -18,7 +18,8 @@ type Events = KStream<string | undefined, Event>
 
 export const inputTopic = (name: string): TopicHandle<string, Event> =>
   topic(name, { key: serde.string, value: serde.json(event) })
-export const outputTopic = (name: string): TopicHandle<string, unknown> => topic(name, { key: serde.string, value: serde.json() })
+export const outputTopic = (name: string): TopicHandle<string, unknown> =>
+  topic(name, { key: serde.string, value: serde.json() })
 
 /** A record of this user only advances time. */
 export const nobody = 'nobody'
