@@ -26,7 +26,7 @@ afterAll(async () => {
 })
 
 test.runIf(hasDocker)(
-  'a container cluster loses no records under five kinds of faults',
+  'a container cluster loses no records under six kinds of faults',
   async () => {
     const lines: string[] = []
     const verdict = await chaosCampaign(
@@ -34,14 +34,14 @@ test.runIf(hasDocker)(
         ...(hasDocker && { docker }),
         runCount: 1,
         seconds: 20,
-        seed: 'gate-87', // This seed plans three nodes, and all five kinds in three steps.
-        kinds: ['kill', 'freeze', 'cut', 'restart', 'reset'],
+        seed: 'gate-5849', // This seed plans three nodes, and all six kinds in three steps.
+        kinds: ['kill', 'freeze', 'cut', 'restart', 'reset', 'corruption'],
         evidenceDirectory: join(tmpdir(), 'sluice-chaos-evidence'),
       },
       (line) => lines.push(line),
     )
     expect(verdict.failedSeeds, lines.join('\n')).toEqual([])
-    expect(verdict.faults.size).toBe(5)
+    expect(verdict.faults.size).toBe(6)
     expect(verdict.acknowledged).toBeGreaterThan(100)
   },
 )
