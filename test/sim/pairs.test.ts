@@ -15,10 +15,13 @@ test('replicas that are corrupt in different records repair each other', async (
   await expectSeeds(scenario, { firstSeed: 51, seedCount: 3 }, { 'flipped bits': 8 })
 })
 
-test.each(['demotion'] as const)('a hung disk fails over after the fault %s', async (first) => {
-  const scenario = pairsScenario({ first, second: 'hung-directory' })
-  await expectSeeds(scenario, { firstSeed: 1, seedCount: 3 }, { [outlasting]: 3 })
-})
+test.each(['demotion', 'demoted-and-off'] as const)(
+  'a hung disk fails over after the fault %s',
+  async (first) => {
+    const scenario = pairsScenario({ first, second: 'hung-directory' })
+    await expectSeeds(scenario, { firstSeed: 1, seedCount: 3 }, { [outlasting]: 3 })
+  },
+)
 
 test('offset commits resume in time, although the lookup of their coordinator picks a dead host', async () => {
   const scenario = pairsScenario({ first: 'corruption', second: 'dead-host' })
