@@ -70,8 +70,7 @@ test('two threads count words, and the application can be reset once it has stop
     dryRun: true,
     deletedTopics: ['words-tasks', 'words-words-changelog', 'words-words-repartition'],
   })
-  expect((await command('streams', 'reset', 'words')).status).toBe(2)
-  expect((await command('streams', 'reset', 'words', '--yes')).status).toBe(0)
+  expect((await command('streams', 'reset', 'words')).status).toBe(0)
   const after = await command('streams', 'describe', 'words', '--json')
   expect(JSON.parse(after.stdout)).toMatchObject({ state: 'Empty', topics: [], members: [] })
   rmSync(directory, { recursive: true })
@@ -100,7 +99,7 @@ test('streams replay corrects a closed window, in which an out-of-order record h
   await expect.poll(isKept, { timeout: 30_000 }).toBeGreaterThan(1)
   expect(await app.store(paths).get('ann', 0)).toBe('acd')
   for (const replayedCount of [1, 0]) {
-    const { stdout, stderr } = await sluice([
+    const { stdout, stderr, status } = await sluice([
       'streams',
       'replay',
       'paths',
@@ -108,7 +107,8 @@ test('streams replay corrects a closed window, in which an out-of-order record h
       '--bootstrap',
       bootstrap,
     ])
-    expect(JSON.parse(stdout), stderr).toEqual({
+    expect(status, stderr).toBe(0)
+    expect(JSON.parse(stdout)).toEqual({
       applicationId: 'paths',
       replayedCount,
       rejected: [],
