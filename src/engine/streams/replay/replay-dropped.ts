@@ -9,6 +9,7 @@ import { cancelled } from '../../client/cluster/deadline.ts'
 import { existingTopic } from '../../client/cluster/request-any-broker.ts'
 import { FetchCollector } from '../../client/consumer/fetch-collector.ts'
 import { SluiceError } from '../../client/errors.ts'
+import { keepAlive } from '../../runtime/background.ts'
 import { Lifecycle } from '../../runtime/lifecycle.ts'
 import { mapBounded } from '../../runtime/semaphore.ts'
 import { sleep } from '../../runtime/sleep.ts'
@@ -79,7 +80,20 @@ export async function replayDroppedRecords(
   applicationId: string,
   options: { readonly signal?: AbortSignal } = {},
 ): Promise<ReplayResult> {
-  const { signal = new AbortController().signal } = options
+  // Fetches run in the background, so a process with no other work would exit.
+  const keepAliveTimer = keepAlive(client.connection().ports.clock)
+  try {
+    return await replay(client, applicationId, options.signal ?? new AbortController().signal)
+  } finally {
+    keepAliveTimer?.cancel()
+  }
+}
+
+async function replay(
+  client: StreamsClient,
+  applicationId: string,
+  signal: AbortSignal,
+): Promise<ReplayResult> {
   const { members } = await client.admin.groups.describe(applicationId)
   const tasks = await findTopic(client, tasksTopic(applicationId), signal)
   if (members.length === 0 || tasks === undefined) {

@@ -41,7 +41,7 @@ interface ResetOptions extends GuardOptions {
 export function addCommand(program: Command): void {
   const streams = program
     .command('streams')
-    .description('Describe or reset stream-processing applications, or replay their late records.')
+    .description('Describe, reset or replay stream-processing applications.')
     .addHelpText('after', help)
   streams
     .command('describe <application-id>')
