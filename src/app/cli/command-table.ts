@@ -131,7 +131,7 @@ export const commands: Readonly<Record<string, CommandEntry>> = {
     load: async () => import('./commands/data/transaction.ts'),
   },
   streams: {
-    summary: 'Describe or reset stream-processing applications',
+    summary: 'Describe, reset or replay stream-processing applications',
     load: async () => import('./commands/data/streams.ts'),
   },
   elect: {
