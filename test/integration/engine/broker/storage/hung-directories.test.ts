@@ -235,8 +235,10 @@ test('new partitions avoid a directory that hangs', async () => {
     const [hung] = await createPair(on, 't')
     hangDirectory(on.cluster, on.node(1), '/data', 600_000)
     await produceFor(on, 8000, [hung])
-    for (const name of ['a', 'b', 'c'])
-      expect(await on.produce(1, await on.topic(name, [1]))).toMatchObject({ baseOffset: 0 })
+    for (const name of ['a', 'b', 'c']) {
+      await on.topic(name, [1])
+      expect(pathOf(on, name)).toBe('/more')
+    }
   })
 })
 
