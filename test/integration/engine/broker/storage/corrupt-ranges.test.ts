@@ -1,7 +1,12 @@
 /** Tests that replicas repair each other by range, and continue past a range that none of them has. */
 import { describe, expect, test } from 'vitest'
 import { present } from '../../../../../src/base/assert.ts'
-import { partitionIndex, type TopicId } from '../../../../../src/base/id.ts'
+import { utf8 } from '../../../../../src/base/bytes.ts'
+import { epoch, offset as toOffset, partitionIndex, type TopicId } from '../../../../../src/base/id.ts'
+import { stampBatch } from '../../../../../src/core/record/batch-header.ts'
+import { encodeBatch } from '../../../../../src/core/record/batch-writer.ts'
+import { parseBatches } from '../../../../../src/core/record/parsed-batches.ts'
+import { encodeMarker } from '../../../../../src/core/record/transaction-marker.ts'
 import { reject } from '../../../../../src/core/api/error-code.ts'
 import { type Transport } from '../../../../../src/engine/ports/transport.ts'
 import { type PortsHook } from '../../../../../src/sim/sim-cluster.ts'
@@ -267,6 +272,7 @@ describe('replicas that are compacted differently', () => {
   async function writeAndCompact(
     fixture: BrokerFixture,
     compacted: number,
+    beforeFirst?: () => Promise<void>,
   ): Promise<ReadonlyMap<string, string>> {
     const configs = {
       'cleanup.policy': 'compact',
@@ -288,6 +294,7 @@ describe('replicas that are compacted differently', () => {
       for (let n = 0; n < 16; n++) await put([`k${n % 5}`, 'x'.repeat(5000)])
       await fixture.sleep(1500)
     }
+    await beforeFirst?.()
     await put(['secret', 'old'], ['first', 'record-1-'.padEnd(200, 'y')])
     await more()
     await put(['secret', undefined], ['second', 'record-2-'.padEnd(200, 'y')])
@@ -298,6 +305,33 @@ describe('replicas that are compacted differently', () => {
     expect(await keys(3 - compacted)).toContain('secret')
     return expected
   }
+
+  test('bring back no record of an aborted transaction', async () => {
+    await withBrokers(
+      3,
+      async (fixture) => {
+        const expected = await writeAndCompact(fixture, 1, async () => {
+          const hosted = present(fixture.replica(1, 't'), 'a replica')
+          const producer = { id: 7, epoch: 0, baseSequence: 0 }
+          const records = [{ key: utf8('aborted'), value: utf8('x'), timestampMs: 1 }]
+          const place = { baseOffset: toOffset(0), leaderEpoch: epoch(0) }
+          const abort = { producerId: 7, producerEpoch: 0, isCommit: false, coordinatorEpoch: 0 }
+          for (const bytes of [encodeBatch({ ...place, records, producer, isTransactional: true }), encodeMarker(abort, 1)]) {
+            stampBatch(bytes, 0, { ...place, baseOffset: hosted.log.endOffset() })
+            await new Promise((resolve) => {
+              hosted.appendAsLeader(parseBatches(bytes), fixture.nowMs(), resolve)
+            })
+          }
+        })
+        // Without an intact header, the whole start of the extent is replaced.
+        corruptRecord(fixture, 1, 'record-1-', 'length')
+        await fixture.sleep(15_000)
+        const values = valuesByKey(await readableRecords(fixture, 1))
+        expect([values.get('first'), values.has('aborted')]).toEqual([expected.get('first'), false])
+      },
+      { ...scrubbing, 'log.cleaner.backoff.ms': '200' },
+    )
+  })
 
   test.each([
     { compacted: 1, corrupt: [[1, 1]] },
