@@ -1,52 +1,45 @@
-/** Tests that salvaging a corrupt run returns only original batches, and accounts for every offset. */
+/** Tests that a flipped bit in the batch headers of a run is corrected, and that another log's batches are rejected. */
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { concatBytes, equalBytes } from '../../src/base/bytes.ts'
-import { epoch, offset } from '../../src/base/id.ts'
-import { baseOffset, nextOffset } from '../../src/core/record/batch-header.ts'
-import { salvageEnds } from '../../src/core/replica/repair/range-parts.ts'
+import { concatBytes } from '../../src/base/bytes.ts'
+import { correctHeader } from '../../src/core/replica/repair/range-parts.ts'
+import { matchesRun, runOf, type RunSummary } from '../../src/engine/storage/log/run.ts'
+import { offset } from '../../src/base/id.ts'
 import { createBatch } from '../../src/sim/storage/storage-fixture.ts'
 
 const runs = fc.array(fc.record({ gap: fc.nat(2), count: fc.integer({ min: 1, max: 3 }) }), {
   minLength: 1,
   maxLength: 6,
 })
+const bits = fc.oneof(fc.nat(61 * 8 - 1), fc.integer({ min: 56, max: 63 }))
 
-test.each([false, true])(
-  'a flipped bit in any header changes no salvaged batch (compacted: %s)',
-  async (isCompacted) => {
-    await fc.assert(
-      fc.property(
-        runs,
-        fc.nat(),
-        fc.oneof(fc.nat(61 * 8 - 1), fc.integer({ min: 56, max: 63 })),
-        (specs, index, bit) => {
-          let next = 0
-          const batches = specs.map(({ gap, count }) => {
-            const base = next + (isCompacted ? gap : 0)
-            next = base + count
-            return createBatch({ base, count, tag: `${base}`, bytes: 10 })
-          })
-          const bytes = concatBytes(batches)
-          const at = concatBytes(batches.slice(0, index % batches.length)).length + (bit >> 3)
-          bytes[at] ^= 1 << (bit & 7)
-          const run = { first: offset(0), next: offset(next), epoch: epoch(1) }
-          const parts = salvageEnds(bytes, run, isCompacted)
-          expect([0, ...parts.map((part) => part.next)]).toEqual([
-            ...parts.map((part) => part.first),
-            next,
-          ])
-          for (const { first, next: end, batches: salvaged } of parts) {
-            const original = batches.filter(
-              (one) => nextOffset(one, 0) > first && baseOffset(one, 0) < end,
-            )
-            if (salvaged !== undefined)
-              expect(equalBytes(concatBytes(salvaged), concatBytes(original))).toBe(true)
-            else if (!isCompacted) expect(original).toHaveLength(1)
-          }
-        },
-      ),
-      { numRuns: 3000 },
-    )
-  },
-)
+function corrected(bytes: Uint8Array, run: RunSummary): Uint8Array | undefined {
+  const steps = correctHeader(bytes, run, (each) => matchesRun(each, run, false))
+  for (;;) {
+    const step = steps.next()
+    if (step.done === true) return step.value
+  }
+}
+
+test('a flipped bit in any header is corrected, also in a compacted log', async () => {
+  await fc.assert(
+    fc.property(runs, fc.nat(), bits, (specs, index, bit) => {
+      let next = 0
+      const batches = specs.map(({ gap, count }) => {
+        const base = next + gap
+        next = base + count
+        return createBatch({ base, count, tag: `${base}`, bytes: 10 })
+      })
+      const bytes = concatBytes(batches)
+      const at = concatBytes(batches.slice(0, index % batches.length)).length + (bit >> 3)
+      bytes[at] ^= 1 << (bit & 7)
+      expect(corrected(bytes, runOf(batches, offset(0)))).toEqual(concatBytes(batches))
+    }),
+    { numRuns: 1000 },
+  )
+})
+
+test('valid batches of another log at the same offsets are not salvaged', () => {
+  const [own, other] = ['own', 'other'].map((tag) => createBatch({ base: 0, tag }))
+  expect(corrected(other, runOf([own]))).toBeUndefined()
+})

@@ -7,13 +7,12 @@
 import { type Epoch, offset, type Offset } from '../../../base/id.ts'
 import {
   baseOffset,
-  batchBytes,
   batchHeaderBytes,
   forEachBatch,
-  leaderEpoch,
   nextOffset,
 } from '../../record/batch-header.ts'
-import { isStampedBatchAt, verifyBatch } from '../../record/verify-batch.ts'
+import { parseBatches } from '../../record/parsed-batches.ts'
+import { verifyBatch, verifyParsed } from '../../record/verify-batch.ts'
 
 export interface OffsetRange {
   readonly first: Offset
@@ -56,110 +55,51 @@ export function salvageBodies(bytes: Uint8Array, first: Offset): readonly RangeP
 }
 
 /**
- * Divides a run with a corrupt header. A batch's CRC does not cover its base offset, so a batch counts only if
- * consecutive offsets connect it to the start or the end of the run.
+ * Returns a copy of a run in which one flipped header bit is corrected, if that makes `isOriginal` hold. Nothing of a
+ * run is salvaged without that proof, because valid batches at the right offsets may still belong to another log.
  */
-export function salvageEnds(
+export function* correctHeader(
+  corrupt: Uint8Array,
+  run: EpochRange,
+  isOriginal: (bytes: Uint8Array) => boolean,
+): Generator<undefined, Uint8Array | undefined> {
+  const bytes = Uint8Array.from(corrupt)
+  for (const { at, length } of suspectHeaders(bytes, run).slice(0, suspectsMax))
+    for (let bit = 0; bit < 8 * length; bit++) {
+      const position = at + (bit >> 3)
+      const before = bytes[position] ?? 0
+      bytes[position] = before ^ (1 << (bit & 7))
+      if (isOriginal(bytes)) return bytes
+      bytes[position] = before
+      yield
+    }
+  return undefined
+}
+
+const suspectsMax = 32
+const baseOffsetBytes = 8
+
+/** The invalid headers, and then the base offsets beside a gap, which no batch CRC covers. */
+function suspectHeaders(
   bytes: Uint8Array,
   run: EpochRange,
-  mayHaveGaps: boolean,
-): readonly RangePart[] {
-  const front = validBatchesAt(bytes, 0, run.epoch)
-  const head = takeChain(
-    front.filter((one) => nextOffset(one, 0) > run.first),
-    {
-      from: run.first,
-      to: run.next,
-      ends: [baseOffset, nextOffset],
-      mayHaveGaps,
-      isCutShort: lengthOf(front) < bytes.length,
-    },
+): readonly { readonly at: number; readonly length: number }[] {
+  const { headers, end } = parseBatches(bytes)
+  const invalid = headers
+    .filter(
+      (header) => header.leaderEpoch !== run.epoch || verifyParsed(bytes, header) !== undefined,
+    )
+    .map(({ at }) => at)
+    .concat(end + batchHeaderBytes <= bytes.length ? [end] : [])
+  const besideGap = headers.filter(
+    (header, index) =>
+      header.baseOffset !== (headers[index - 1]?.nextOffset ?? run.first) ||
+      header.nextOffset !== (headers[index + 1]?.baseOffset ?? run.next),
   )
-  const lastOfHead = head.at(-1)
-  const first = lastOfHead === undefined ? run.first : nextOffset(lastOfHead, 0)
-  const at = lastOfHead === undefined ? 0 : positionOf(lastOfHead, bytes) + lastOfHead.length
-  const back = validSuffix(bytes, at, run.epoch)
-  const tail = takeChain(back.filter((one) => baseOffset(one, 0) < run.next).toReversed(), {
-    from: run.next,
-    to: first,
-    ends: [nextOffset, baseOffset],
-    mayHaveGaps,
-    isCutShort: lengthOf(back) < bytes.length - at,
-  }).toReversed()
-  const next = tail[0] === undefined ? run.next : baseOffset(tail[0], 0)
-  const length = (tail[0] === undefined ? bytes.length : positionOf(tail[0], bytes)) - at
-  const parts: readonly RangePart[] = [
-    { first: run.first, next: first, batches: head },
-    { first, next, ...(length > 0 && { stored: { at, length } }) },
-    { first: next, next: run.next, batches: tail },
+  return [
+    ...invalid.map((at) => ({ at, length: batchHeaderBytes })),
+    ...besideGap.map(({ at }) => ({ at, length: baseOffsetBytes })),
   ]
-  return joinIntact(parts.filter((part) => part.first < part.next))
-}
-
-/** A walk over batches from one offset towards another, in either direction. */
-interface Chain {
-  readonly from: Offset
-  readonly to: Offset
-  /** The ends of a batch, in the order in which the walk reaches them. */
-  readonly ends: readonly [typeof baseOffset, typeof baseOffset]
-  readonly mayHaveGaps: boolean
-  /** Invalid bytes follow the batches, which explains the corruption. */
-  readonly isCutShort: boolean
-}
-
-function takeChain(batches: readonly Uint8Array[], chain: Chain): readonly Uint8Array[] {
-  const {
-    from,
-    to,
-    ends: [near, far],
-    mayHaveGaps,
-    isCutShort,
-  } = chain
-  const [min, max] = [Math.min(from, to), Math.max(from, to)]
-  const linked: Uint8Array[] = []
-  let reached = from
-  for (const batch of batches) {
-    if (near(batch, 0) !== reached || far(batch, 0) < min || far(batch, 0) > max) break
-    linked.push(batch)
-    reached = far(batch, 0)
-  }
-  // In a compacted log, a corrupt base offset can close the gap on one side of a batch. That opens one on the other.
-  const isConfirmed = reached === to || (isCutShort && linked.length === batches.length)
-  return mayHaveGaps && !isConfirmed ? linked.slice(0, -1) : linked
-}
-
-function lengthOf(batches: readonly Uint8Array[]): number {
-  return batches.reduce((sum, { length }) => sum + length, 0)
-}
-
-function validBatchesAt(bytes: Uint8Array, from: number, epoch: Epoch): readonly Uint8Array[] {
-  const batches: Uint8Array[] = []
-  for (let at = from; isValidAt(bytes, at, epoch); at += batchBytes(bytes, at))
-    batches.push(bytes.subarray(at, at + batchBytes(bytes, at)))
-  return batches
-}
-
-/** Returns the valid batches that reach the last byte. Others may be the value of a record. */
-function validSuffix(bytes: Uint8Array, from: number, epoch: Epoch): readonly Uint8Array[] {
-  for (let at = from; at < bytes.length; at++) {
-    if (!isValidAt(bytes, at, epoch)) continue
-    const batches = validBatchesAt(bytes, at, epoch)
-    at += lengthOf(batches)
-    if (at === bytes.length) return batches
-  }
-  return []
-}
-
-const magicAt = 16
-
-function isValidAt(bytes: Uint8Array, at: number, epoch: Epoch): boolean {
-  if (bytes[at + magicAt] !== 2) return false
-  if (!isStampedBatchAt(bytes, at) || leaderEpoch(bytes, at) !== epoch) return false
-  return verifyBatch(bytes, at) === undefined
-}
-
-function positionOf(batch: Uint8Array, bytes: Uint8Array): number {
-  return batch.byteOffset - bytes.byteOffset
 }
 
 /**

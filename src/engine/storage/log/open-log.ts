@@ -319,7 +319,7 @@ export class OpenLog {
     const bytes = extent
       ? await reader.bytesOfExtent(state, extent, false).catch(unlessCorrupt)
       : entry?.bytes
-    // The batch boundaries of a corrupt extent are unknown. Its bytes stay, because a repair may salvage some.
+    // The batch boundaries of a corrupt extent are unknown. What remains of it needs a repair.
     if (extent !== undefined && bytes === undefined) {
       const rest = unreadableRun({ ...extent, next: offset }, extent.maxTimestampMs)
       return { boundary: offset, shortened: { ...rest, length: extent.length } }

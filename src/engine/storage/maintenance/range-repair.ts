@@ -11,14 +11,15 @@ import { offset, type Offset } from '../../../base/id.ts'
 import { nextOffset, stampBatch } from '../../../core/record/batch-header.ts'
 import { encodeGap } from '../../../core/record/producer-reset.ts'
 import {
+  correctHeader,
   type CorruptPart,
   type EpochRange,
   type IntactPart,
   joinIntact,
   type RangePart,
   salvageBodies,
-  salvageEnds,
 } from '../../../core/replica/repair/range-parts.ts'
+import { TimeSlicer } from '../../runtime/time-slicer.ts'
 import { isUnreadable } from '../log/log-reader.ts'
 import { type LogState } from '../log/log-state.ts'
 import { type OpenLogDeps } from '../log/open-log.ts'
@@ -61,7 +62,7 @@ export async function inspectRange(
 }
 
 async function partsOf(
-  { files }: OpenLogDeps,
+  { files, clock }: OpenLogDeps,
   log: LogState,
   { extent, first, next }: LocatedRange,
 ): Promise<readonly RangePart[]> {
@@ -71,8 +72,13 @@ async function partsOf(
   if (matchesRun(cached, extent, true)) return salvageBodies(cached, first)
   try {
     const bytes = await files.use(fileId, async (file) => file.read(position, length))
-    if (matchesRun(bytes, extent, false)) return salvageBodies(bytes, first)
-    if (bytes.length === length) return salvageEnds(bytes, extent, log.supersededBy() > first)
+    const isOriginal = (run: Uint8Array): boolean => matchesRun(run, extent, false)
+    if (isOriginal(bytes)) return salvageBodies(bytes, first)
+    const corrected =
+      extent.batchCount > 0 && bytes.length === length
+        ? await new TimeSlicer(clock).run(correctHeader(bytes, extent, isOriginal))
+        : undefined
+    if (corrected !== undefined) return salvageBodies(corrected, first)
   } catch (cause) {
     if (!isUnreadable(cause)) throw cause
   }

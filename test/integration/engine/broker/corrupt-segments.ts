@@ -10,7 +10,7 @@ import { verifyBatch } from '../../../../src/core/record/verify-batch.ts'
 
 export type CorruptedPart = 'header' | 'body' | 'last body'
 
-/** Flips one bit in every segment file: in the header or the body of its first batch, or in the body of its last. */
+/** Corrupts every segment file in the header or the body of its first batch, or in the body of its last. */
 export function corruptSegments(disk: SimDisk, where: CorruptedPart): void {
   for (const path of disk.filePaths()) {
     const entry = /\/data\/.*\.segment$/.test(path) ? disk.find(path) : undefined
@@ -20,15 +20,17 @@ export function corruptSegments(disk: SimDisk, where: CorruptedPart): void {
     const start = isPadded ? pageBytes : segmentHeaderBytes
     const end = bytes.findLastIndex((byte) => byte !== 0)
     disk.flipBit(path, { header: start + 20, body: start + 500, 'last body': end - 500 }[where])
+    // A single flipped header bit would be corrected.
+    if (where === 'header') disk.flipBit(path, start + 19)
   }
 }
 
-/** Corrupts the batch that contains a text, in each of a broker's segment files. A `sector` also ends the batch before it. */
+/** Corrupts the batch that contains a text, in each of a broker's segment files. A `header` gets many flipped bits. */
 export function corruptRecord(
   fixture: BrokerFixture,
   broker: number,
   text: string,
-  part: 'body' | 'length' | 'base offset' | 'sector' = 'body',
+  part: 'body' | 'length' | 'base offset' | 'header' = 'body',
 ): void {
   const { disk } = fixture.node(broker).machine
   let count = 0
@@ -39,12 +41,12 @@ export function corruptRecord(
     for (let at = -1; (at = bytes.indexOf(text, at + 1)) >= 0; count++) {
       let start = at
       while (start > 0 && verifyBatch(bytes, start) !== undefined) start -= 1
-      const sector = Array.from({ length: 200 }, (_, index) => start - 100 + index)
+      const header = Array.from({ length: 61 }, (_, index) => start + index)
       const positions = {
         body: [at + 50],
         length: [start + 10],
         'base offset': [start + 7],
-        sector,
+        header,
       }
       for (const position of positions[part]) disk.flipBit(path, position)
     }

@@ -2,7 +2,12 @@
 import { describe, expect, test } from 'vitest'
 import { present } from '../../../../../src/base/assert.ts'
 import { utf8 } from '../../../../../src/base/bytes.ts'
-import { epoch, offset as toOffset, partitionIndex, type TopicId } from '../../../../../src/base/id.ts'
+import {
+  epoch,
+  offset as toOffset,
+  partitionIndex,
+  type TopicId,
+} from '../../../../../src/base/id.ts'
 import { stampBatch } from '../../../../../src/core/record/batch-header.ts'
 import { encodeBatch } from '../../../../../src/core/record/batch-writer.ts'
 import { parseBatches } from '../../../../../src/core/record/parsed-batches.ts'
@@ -70,7 +75,7 @@ async function stopAndShrink(fixture: BrokerFixture, broker: number): Promise<vo
   while ((await fixture.describe('t')).isr.some((id) => id === broker)) await fixture.sleep(50)
 }
 
-describe.each(['body', 'length', 'base offset', 'sector'] as const)('a corrupt %s', (part) => {
+describe.each(['body', 'length', 'base offset'] as const)('a corrupt %s', (part) => {
   test.each([
     { places: [3, 14], policy: 'delete' },
     { places: [14, 12], policy: 'delete' },
@@ -104,22 +109,27 @@ describe.each(['body', 'length', 'base offset', 'sector'] as const)('a corrupt %
     },
   )
 
-  test('costs a single replica only its batch, also after a power loss', async () => {
+  test('costs a single replica at most its batch, also after a power loss', async () => {
     await withBrokers(
       1,
       async (fixture) => {
         const id = await fixture.topic('t', [1])
         await fill(fixture, id)
         corruptRecord(fixture, 1, 'record-14-', part)
-        const lost = part === 'sector' ? [13, 14] : [14]
+        const lost = part === 'body' ? [14] : []
         expect(await consume(fixture, id)).toEqual({ read: without(...lost), lost })
         fixture.cluster.stop(fixture.node(1), 'power-loss')
         fixture.cluster.start(fixture.node(1))
         await fixture.until(() => fixture.isRunning(fixture.node(1)))
         expect(await consume(fixture, id)).toEqual({ read: without(...lost), lost })
         expect(fixture.replica(1, 't')?.state.registration()?.uncleanElectionCount).toBe(0)
-        const detail = `offsets ${lost[0]} to 14 of t-0 on broker 1`
-        expect(await problemsOn(fixture, 1)).toEqual([{ condition: 'lost', topics: ['t'], detail }])
+        expect(await problemsOn(fixture, 1)).toEqual(
+          lost.map(() => ({
+            condition: 'lost',
+            topics: ['t'],
+            detail: 'offsets 14 to 14 of t-0 on broker 1',
+          })),
+        )
       },
       settings,
     )
@@ -251,6 +261,19 @@ test('a leader whose disk returns nothing that it writes hands over', async () =
   )
 })
 
+test('an extent whose headers cannot be corrected is replaced as a whole', async () => {
+  await withBrokers(
+    3,
+    async (fixture) => {
+      const id = await fixture.topic('t', [1, 2])
+      await fill(fixture, id)
+      corruptRecord(fixture, 1, 'record-14-', 'header')
+      expect(await consume(fixture, id)).toEqual({ read: allOffsets, lost: [] })
+    },
+    settings,
+  )
+})
+
 test('a leader repairs an uploaded range from tiered storage', async () => {
   await withBrokers(
     1,
@@ -316,7 +339,10 @@ describe('replicas that are compacted differently', () => {
           const records = [{ key: utf8('aborted'), value: utf8('x'), timestampMs: 1 }]
           const place = { baseOffset: toOffset(0), leaderEpoch: epoch(0) }
           const abort = { producerId: 7, producerEpoch: 0, isCommit: false, coordinatorEpoch: 0 }
-          for (const bytes of [encodeBatch({ ...place, records, producer, isTransactional: true }), encodeMarker(abort, 1)]) {
+          for (const bytes of [
+            encodeBatch({ ...place, records, producer, isTransactional: true }),
+            encodeMarker(abort, 1),
+          ]) {
             stampBatch(bytes, 0, { ...place, baseOffset: hosted.log.endOffset() })
             await new Promise((resolve) => {
               hosted.appendAsLeader(parseBatches(bytes), fixture.nowMs(), resolve)
@@ -324,7 +350,7 @@ describe('replicas that are compacted differently', () => {
           }
         })
         // Without an intact header, the whole start of the extent is replaced.
-        corruptRecord(fixture, 1, 'record-1-', 'length')
+        corruptRecord(fixture, 1, 'record-1-', 'header')
         await fixture.sleep(15_000)
         const values = valuesByKey(await readableRecords(fixture, 1))
         expect([values.get('first'), values.has('aborted')]).toEqual([expected.get('first'), false])
