@@ -273,7 +273,10 @@ export async function recordsIn(bytes: Uint8Array): Promise<readonly KeyedRecord
     while (cursor.next()) {
       const view = cursor.view()
       const key = textOf(view.key() ?? new Uint8Array())
-      const value = sentValueOf({ value: view.value(), headers: view.headers() })
+      // The value of a transaction marker is binary.
+      const value = isControl(bytes, at)
+        ? ''
+        : sentValueOf({ value: view.value(), headers: view.headers() })
       records.push({ offset: cursor.offset, key, value })
     }
   }

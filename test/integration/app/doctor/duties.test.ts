@@ -139,7 +139,10 @@ test('a cluster on which every duty works passes, and says what it has checked',
       'schedules',
     ])
     expect(view.findings.at(-4)?.message).toMatch(/is \d s old and has 1 of 2 topics/)
-    expect(overviewOf(view).map(({ kind }) => kind)).toEqual(['healthy'])
+    expect(overviewOf(view).map(({ kind }) => kind)).toEqual(['healthy', 'note'])
+    expect(view.findings.filter(({ isNote }) => isNote)).toMatchObject([
+      { check: 'replication-factor' },
+    ])
     await expectAlert(on, 'healthy')
   })
 })
