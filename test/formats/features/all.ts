@@ -8,11 +8,12 @@ import { featureLevel, mirror, protection, quotas, schemas, security, topics } f
 import { erasedRows, restorePoints, table, tiered } from './object-store.ts'
 import { jobStatuses, queue, queueLimits, runningJob } from './queues.ts'
 import { deduplication, receipts, scheduledRecords, schedules } from './scheduled.ts'
+import { streamsHistory } from './streams-history.ts'
 import { streams } from './streams.ts'
 
 const features = [
   [featureLevel, topics, security, quotas, schemas, mirror, protection, keyOrder],
-  [records, compaction, erasure, groups, transactions, streams],
+  [records, compaction, erasure, groups, transactions, streams, streamsHistory],
   [queue, queueLimits, jobStatuses, scheduledRecords, schedules, deduplication, receipts],
   [orderedJobs, followedJobs],
   [tiered, table, erasedRows, restorePoints],
