@@ -22,13 +22,17 @@ export function describeStandbys(ids: readonly number[]): string {
 }
 
 export function checkDemotions(brokers: readonly BrokerDescription[]): readonly Finding[] {
-  return brokers.flatMap(({ id, demotion }) => {
+  return brokers.flatMap(({ id, demotion, isDemotedByOperator }) => {
     if (demotion === undefined) return []
     const { cause, detail } = demotion
     const command = `sluice broker reinstate ${id}`
     if (cause === 'operator')
       return note('demotions', `Broker ${id} was demoted by an operator. To end that: ${command}`)
-    const next = `${advice[cause] ?? 'Check its host'}. It returns once it has stayed healthy, or with: ${command}`
+    const end =
+      isDemotedByOperator === true
+        ? 'An operator also demoted it, so it returns only with'
+        : 'It returns once it has stayed healthy, or with'
+    const next = `${advice[cause] ?? 'Check its host'}. ${end}: ${command}`
     return {
       ...bad('demotions', `Broker ${id} is demoted (${cause}): ${detail}. ${next}`),
       condition: cause,

@@ -43,6 +43,8 @@ export const brokerDescription = shape({
   isDraining: optional(trueOrAbsent),
   /** Present while the broker is demoted: it leads, and is in an ISR, only where a partition needs it. */
   demotion: optional(demotion),
+  /** The demotion lasts until an operator ends it, whatever its cause is now. */
+  isDemotedByOperator: optional(trueOrAbsent),
 })
 export type BrokerDescription = Value<typeof brokerDescription>
 

@@ -12,6 +12,7 @@ import {
   type TopicDescription,
 } from '../../../core/api/metadata.ts'
 import { isCordoned } from '../../../core/config/effective-config.ts'
+import { isOrdered } from '../../../core/controller/demotion/demote.ts'
 import { requireExtensions } from '../../../core/metadata/features.ts'
 import { type MetadataImage, type TopicImage } from '../../../core/metadata/image/image.ts'
 import { validateTopicName } from '../../../core/api/topic-name.ts'
@@ -114,6 +115,7 @@ function describe(
         .map((broker) => ({
           ...describeBroker(broker, listener),
           ...(isCordoned(image, broker.id) && { isDraining: true }),
+          ...(isOrdered(broker) && { isDemotedByOperator: true }),
         })),
       topics: topicsOf(image, request),
     },

@@ -1,10 +1,12 @@
 /** Tests that the readers of the ISR tell a demoted broker that is caught up from one that lags. */
 import { expect, test } from 'vitest'
+import { checkDemotions } from '../../../../src/app/doctor/check-demotions.ts'
 import { present } from '../../../../src/base/assert.ts'
 import { utf8 } from '../../../../src/base/bytes.ts'
 import { nodeId, type TopicId } from '../../../../src/base/id.ts'
 import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
 import { type BrokerFixture, withBrokers } from './broker-fixture.ts'
+import { hangDirectory } from './hang-directory.ts'
 
 const settings = { 'broker.session.timeout.ms': '60000', 'replica.lag.time.max.ms': '5000' }
 const compacted = { 'cleanup.policy': 'compact', 'delete.retention.ms': '1' }
@@ -140,3 +142,29 @@ test('a reassignment that keeps the demoted broker completes', async () => {
   }
   await withBrokers(4, work, settings)
 })
+
+test.each([
+  [true, 'An operator also demoted it, so it returns only with: sluice broker reinstate 3'],
+  [false, 'It returns once it has stayed healthy, or with: sluice broker reinstate 3'],
+])(
+  'doctor says how a broker with a hung disk returns (demoted by an operator: %s)',
+  async (isDemoted, advice) => {
+    const body = async (fixture: BrokerFixture): Promise<void> => {
+      const topicId = await fixture.topic('t', [1, 2, 3])
+      const findings = async () => {
+        const outcome = await fixture.request(1, 'metadata', { topics: [] })
+        return checkDemotions(present(outcome.ok ? outcome.value : undefined, 'metadata').brokers)
+      }
+      await fixture.request(1, 'demote-broker', { brokerId: nodeId(3), isDemoted })
+      hangDirectory(fixture.cluster, fixture.node(3), '/data', 15_000)
+      await put(fixture, topicId, 'key', 'value')
+      await fixture.sleep(6000)
+      expect(await findings()).toMatchObject([
+        { condition: 'hung-disk', message: expect.stringContaining(advice) as unknown },
+      ])
+      await fixture.sleep(30_000)
+      expect(await findings()).toHaveLength(isDemoted ? 1 : 0)
+    }
+    await withBrokers(3, body, { 'broker.demotion.enable': 'true' })
+  },
+)
