@@ -4,6 +4,16 @@ import { type AcceptedDifference } from './difference.ts'
 export const moreCapable: readonly AcceptedDifference[] = [
   {
     difference:
+      'A broker that is not the coordinator completes AddPartitionsToTxn, AddOffsetsToTxn, TxnOffsetCommit and EndTxn in versions 0 and 1 at the coordinator. A stopping broker stays open for them for up to 3 s. Kafka returns `NOT_COORDINATOR`.',
+    reason:
+      'KafkaJS uses these versions without retries, and a failed EndTxn ends its producer permanently.',
+    consequence: 'KafkaJS transactions survive a coordinator move and a rolling restart.',
+    signatures: [
+      /^(Add(Partitions|Offsets)ToTxn|TxnOffsetCommit|EndTxn) unretried-at-wrong-node \S*rrorCode: 16 -> \d+$/,
+    ],
+  },
+  {
+    difference:
       'A Produce response with `INVALID_TIMESTAMP` names the first such record in its message. Kafka lists all of them in `recordErrors`.',
     reason: 'Validation stops at the first invalid timestamp.',
     consequence: 'The Java producer reports the same error for every record of the batch.',

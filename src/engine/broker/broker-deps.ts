@@ -42,6 +42,7 @@ import { brokerHello, type BrokerIdentity } from './broker-identity.ts'
 import { currentSetting } from './current-setting.ts'
 import { type PurgatoryReserve } from './handlers/purgatory-reserve.ts'
 import { PendingDeletions } from './pending-deletions.ts'
+import { FollowedRequests } from './followed-requests.ts'
 import { NewLeaders } from './new-leaders.ts'
 import { ConfigFreshness } from './config-freshness.ts'
 import { type ForwardDeps } from './handlers/forward.ts'
@@ -105,6 +106,7 @@ export interface BrokerDeps extends BaseDeps, LeaderDeps, ReplicationDeps {
   readonly clients: ClientUsage
   readonly deletions: PendingDeletions
   readonly newLeaders: NewLeaders
+  readonly followedRequests: FollowedRequests
   readonly schemas: SchemaRegistry
   readonly timestampLookup: TimestampLookup
   readonly producerIds: ProducerIdManager
@@ -205,6 +207,7 @@ export function createBrokerDeps(
     clients: options.clients,
     deletions: new PendingDeletions(() => replicationDeps.replicas.appliedOffset()),
     newLeaders: new NewLeaders({ ...base, ...leaderDeps, ...replicationDeps }),
+    followedRequests: new FollowedRequests(base),
     timestampLookup: new TimestampLookup(ports),
     purgatoryReserve: {
       append: new FairShare(purgatoryCountMax),

@@ -314,7 +314,10 @@ export class Broker {
 
   /** Requests a controlled shutdown. Returns false if leadership was not moved within `timeoutMs`. */
   async shutdown(timeoutMs: number): Promise<boolean> {
-    return this.#lifecycle.shutdown(timeoutMs)
+    const deadlineAtMs = this.#deps.ports.clock.nowMs() + timeoutMs
+    const isMoved = await this.#lifecycle.shutdown(timeoutMs)
+    if (isMoved) await this.#deps.followedRequests.drain(deadlineAtMs)
+    return isMoved
   }
 
   /** Stops immediately: completes all delayed requests and ends background tasks. The log directories stay open. */

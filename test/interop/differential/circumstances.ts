@@ -38,6 +38,11 @@ const circumstances: readonly Circumstance[] = [
     holds: ({ api, version }) => version < (api === 'Produce' ? 11 : 4),
   },
   {
+    label: 'unretried-at-wrong-node',
+    difference: /^(Add\w+ToTxn|TxnOffsetCommit|EndTxn) \S*rrorCode: 16 /,
+    holds: ({ input, version }) => input === 'wrong-node' && version <= 1,
+  },
+  {
     label: 'nothing-to-abort',
     difference: /^EndTxn errorCode: 48 /,
     holds: ({ request }, _sluice, earlier) => {

@@ -205,7 +205,7 @@ function following<A extends FollowedApi>(api: A, handler: Handler<A>): Handler<
   return (deps, request, context) => {
     const local = handler(deps, request, context)
     return request.followsCoordinator === true
-      ? followCoordinator(deps, { api, request }, local, context)
+      ? deps.followedRequests.track(followCoordinator(deps, { api, request }, local, context))
       : local
   }
 }

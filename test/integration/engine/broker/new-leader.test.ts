@@ -5,7 +5,7 @@ import { offset, partitionIndex, type TopicId } from '../../../../src/base/id.ts
 import { type Outcome } from '../../../../src/core/api/error-code.ts'
 import { offsetsTopic } from '../../../../src/core/api/internal-topics.ts'
 import { type ProduceResponse } from '../../../../src/core/api/produce.ts'
-import { batchOf, withBrokers } from './broker-fixture.ts'
+import { batchOf, type BrokerFixture, withBrokers } from './broker-fixture.ts'
 
 const fetchOffsets = {
   groupId: 'billing',
@@ -104,38 +104,96 @@ test('a held request is rejected as soon as another broker turns out to be the c
 
 test('a transaction of a client that does not retry completes at any broker, also while its coordinators move', async () => {
   await withBrokers(3, async (fixture) => {
-    const topicId = await fixture.topic('t', [1, 2, 3])
-    await fixture.request(1, 'find-coordinator', { type: 'group', keys: ['g'] })
-    const lookup = { type: 'transaction', keys: ['tx'] } as const
-    const found = await fixture.request(1, 'find-coordinator', lookup)
-    await fixture.sleep(2000)
-    const nodeId = present(
-      found.ok ? found.value.coordinators[0].nodeId : undefined,
-      'a coordinator',
-    )
-    const init = await fixture.request(nodeId, 'init-producer-id', { transactionalId: 'tx' })
-    const { producerId, producerEpoch } = present(init.ok ? init.value : undefined, 'a producer')
-    const identity = { transactionalId: 'tx', producerId, producerEpoch }
-    const requests = {
-      'add-partitions-to-transaction': { ...identity, topics: [{ topic: 't', partitions: [0] }] },
-      'add-offsets-to-transaction': { ...identity, groupId: 'g' },
-      'commit-offsets': {
-        groupId: 'g',
-        transaction: { ...identity, addsGroup: true },
-        partitions: [{ topicId, partition: 0, offset: 0, metadata: '' }],
-      },
-      'end-transaction': { ...identity, isCommit: true, raisesEpoch: false },
-    }
+    const requests = await transactionRequests(fixture)
     for (const brokerId of [1, 2, 3]) {
       await fixture.request(1, 'demote-broker', { brokerId, isDemoted: true })
       for (const endAtMs = fixture.nowMs() + 2000; fixture.nowMs() < endAtMs;) {
-        for (const [api, request] of Object.entries(requests))
-          expect(
-            await fixture.request(brokerId, api, { ...request, followsCoordinator: true }),
-          ).toMatchObject({ ok: true })
+        for (const { api, request } of requests)
+          expect(await fixture.request(brokerId, api, request)).toMatchObject({ ok: true })
         await fixture.sleep(50)
       }
       await fixture.request(1, 'demote-broker', { brokerId, isDemoted: false })
     }
   })
 })
+
+test.each([2, 100])(
+  'a stopping coordinator completes the requests of a client that does not retry, %i ms after their lookup',
+  async (delayMs) => {
+    await withBrokers(3, async (fixture) => {
+      const requests = await transactionRequests(fixture)
+      for (const lookup of [transactionLookup, groupLookup]) {
+        const stopped = fixture.node(await coordinatorOf(fixture, 1, lookup))
+        const other = (stopped.planned.id % 3) + 1
+        const transact = async (): Promise<void> => {
+          for (const { api, request } of requests) {
+            const sought = api === 'commit-offsets' ? groupLookup : transactionLookup
+            const id = await coordinatorOf(fixture, other, sought)
+            await fixture.sleep(delayMs)
+            expect(await fixture.request(id, api, request)).toMatchObject({ ok: true })
+          }
+        }
+        await transact()
+        stopped.shouldRun = false
+        const startMs = fixture.nowMs()
+        let stoppedAfterMs: number | undefined
+        const stopping = fixture.sleep(lookup === groupLookup ? 2 * delayMs : 0).then(async () => {
+          await stopped.node?.shutdown()
+          stoppedAfterMs = fixture.nowMs() - startMs
+        })
+        while (fixture.nowMs() < startMs + 200 + 8 * delayMs) await transact()
+        await stopping
+        expect(stoppedAfterMs).toBeLessThan(2000)
+        fixture.cluster.stop(stopped, 'kill')
+        fixture.cluster.start(stopped)
+        await fixture.sleep(3000)
+      }
+    })
+  },
+)
+
+test('a client that does not retry delays a shutdown by at most 3 s', async () => {
+  await withBrokers(3, async (fixture) => {
+    const [{ api, request }] = await transactionRequests(fixture)
+    await fixture.request(3, api, request)
+    fixture.node(3).shouldRun = false
+    const stopping = fixture.node(3).node?.shutdown()
+    const startMs = fixture.nowMs()
+    while ((await fixture.request(3, api, request)).ok) await fixture.sleep(50)
+    await stopping
+    expect(fixture.nowMs() - startMs).toBeLessThan(4000)
+  })
+})
+
+const transactionLookup = { type: 'transaction', keys: ['tx'] } as const
+const groupLookup = { type: 'group', keys: ['g'] } as const
+
+async function coordinatorOf(
+  fixture: BrokerFixture,
+  via: number,
+  lookup: typeof transactionLookup | typeof groupLookup,
+): Promise<number> {
+  const found = await fixture.request(via, 'find-coordinator', lookup)
+  return present(found.ok ? found.value.coordinators[0].nodeId : undefined, 'a coordinator')
+}
+
+/** The requests of one transaction, as KafkaJS sends them. They can be repeated. */
+async function transactionRequests(fixture: BrokerFixture) {
+  const topicId = await fixture.topic('t', [1, 2, 3])
+  await coordinatorOf(fixture, 1, groupLookup)
+  const nodeId = await coordinatorOf(fixture, 1, transactionLookup)
+  await fixture.sleep(2000)
+  const init = await fixture.request(nodeId, 'init-producer-id', { transactionalId: 'tx' })
+  const { producerId, producerEpoch } = present(init.ok ? init.value : undefined, 'a producer')
+  const identity = { transactionalId: 'tx', producerId, producerEpoch }
+  return Object.entries({
+    'add-partitions-to-transaction': { ...identity, topics: [{ topic: 't', partitions: [0] }] },
+    'add-offsets-to-transaction': { ...identity, groupId: 'g' },
+    'commit-offsets': {
+      groupId: 'g',
+      transaction: { ...identity, addsGroup: true },
+      partitions: [{ topicId, partition: 0, offset: 0, metadata: '' }],
+    },
+    'end-transaction': { ...identity, isCommit: true, raisesEpoch: false },
+  }).map(([api, request]) => ({ api, request: { ...request, followsCoordinator: true } }))
+}
