@@ -70,7 +70,9 @@ export function explainGaps(settings: Settings, gaps: readonly SecurityGap[]): s
   const line = exceptionsLine(settings, gaps)
   const unchanged = exceptionsLine(settings, [...gaps, ...lockouts(settings)])
   const upgrade =
-    line === unchanged ? '' : ` To upgrade from 0.5.0 and lock no client out, set ${unchanged} instead.`
+    line === unchanged
+      ? ''
+      : ` To upgrade from 0.5.0 and lock no client out, set ${unchanged} instead.`
   return `${messagesOf(gaps)} To accept the risk instead, set ${line} on every node.${upgrade}`
 }
 
