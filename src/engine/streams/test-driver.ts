@@ -8,6 +8,7 @@ import { allowOffline, type Serde, type Windowed } from '../../base/serde.ts'
 import { textOf, utf8 } from '../../base/bytes.ts'
 import { withSortedFields } from '../../base/json-key.ts'
 import { type KTable } from '../../core/topology/builder/dsl.ts'
+import { checkNames } from '../../core/topology/builder/options.ts'
 import { type Topic } from '../../core/topology/operators/source-sink.ts'
 import {
   noHeaders,
@@ -150,6 +151,8 @@ export class TopologyTestDriver {
   #nowMs: number
 
   constructor(topology: Topology, options: DriverOptions = {}) {
+    const names = ['startMs', 'isCaching', 'loopedCountMax', 'time', 'whenIdle', 'acceptTimeGaps']
+    checkNames('TopologyTestDriver', options, names)
     this.#topology = topology
     this.#nowMs = options.startMs ?? 0
     this.#loopedCountMax = options.loopedCountMax ?? 10_000

@@ -78,6 +78,14 @@ test.each(Object.keys(callsOf({})))('%s rejects an unknown option', (name) => {
   expect(callsOf({ colour: 1 })[name]).toThrow('has no option colour')
 })
 
+test('the test driver rejects an unknown option', () => {
+  const builder = new StreamsBuilder()
+  builder.stream(numbers('in')).to(numbers('out'))
+  expect(() => new TopologyTestDriver(builder.build(), { startMS: 5 } as never)).toThrow(
+    'TopologyTestDriver has no option startMS (did you mean startMs?)',
+  )
+})
+
 test.each([
   ['stream', { timestampExtractor: one }, 'use timestamp'],
   ['tumbling', { retentionMs: 1 }, 'an option of windowed aggregations'],
