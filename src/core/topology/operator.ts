@@ -140,7 +140,7 @@ export type DropReason =
   | typeof lateRowReason
 
 export const outOfOrderReason =
-  'they are too far out of order for their aggregate. If the order cannot change its result, as in a sum, pass ordered: false. Otherwise raise graceMs'
+  'they are too far out of order for their aggregate. If the order cannot change its result, as in a sum without ttlMs, pass ordered: false. Otherwise raise graceMs'
 
 /** Such a row is reported like a dropped record, but its table applies it. */
 export const lateRowReason =

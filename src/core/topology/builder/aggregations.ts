@@ -86,14 +86,12 @@ export function aggregateInputs<K, A, O extends AggregateOptions<A>>(
       ? unwindowedAggregation(store, key, value, expiry)
       : windowedAggregation(name, { ...options, window, store }, key, value)
   const isOrdered = options.ordered ?? (kind !== 'count' || expiry !== undefined)
-  const adders = inputs.map(({ aggregation: { add } }, at) => ({ add, value: streams[at]?.value }))
+  const adders = inputs.map(({ aggregation: { add } }, at) => {
+    return { add, value: streams[at]?.value, ignoresValue: kind === 'count' }
+  })
   const sorting = checkedSorting(
-    { store, key, value, inputs: adders, lifetimeMs: spec.lifetimeMs },
-    {
-      ...options,
-      ordered: isOrdered && kind !== 'count',
-      graceMs: window?.graceMs ?? options.graceMs,
-    },
+    { store, key, value, inputs: adders, lifetimeMs: spec.lifetimeMs, ttlMs: expiry?.ttlMs },
+    { ordered: isOrdered, graceMs: window?.graceMs ?? options.graceMs },
   )
   const sides = streams.map((stream) => stream.node)
   const nodes = inputs.map(({ aggregation, functions }, at) =>
@@ -132,13 +130,14 @@ export function aggregateInputs<K, A, O extends AggregateOptions<A>>(
 function partitionedInputs<K, A>(
   inputs: readonly AggregationInput<K, A>[],
   { name, store }: { readonly name: string; readonly store: string },
-  { kind, window }: AggregateOptions<A>,
+  { kind, window, ttlMs }: AggregateOptions<A>,
 ): readonly KStreamPlan<K, unknown>[] {
   return inputs.map(({ plan }, at) => {
     const topic = internalName(`${store}${inputs.length > 1 ? `-${at + 1}` : ''}`, 'repartition')
     // A count only needs to know whether a value is present.
     const repartitioned = kind === 'count' ? { ...plan, value: presenceSerde } : plan
-    const lateValue = kind === 'count' && window ? valueSerdeOf(plan.value) : undefined
+    const mayDrop = window !== undefined || ttlMs !== undefined
+    const lateValue = kind === 'count' && mayDrop ? valueSerdeOf(plan.value) : undefined
     return plan.isRekeyed
       ? addRepartition(repartitioned, { name: topic, operator: name, needsKey: true, lateValue })
       : plan

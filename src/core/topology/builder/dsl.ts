@@ -310,8 +310,8 @@ export interface KTable<K, V> {
   /**
    * Suppresses intermediate updates. `until: 'window-closes'` emits only the final result of each
    * window. `untilMs` emits a row's latest update that long after its first buffered update, or
-   * earlier if more than `maxRecords` rows are buffered. Both use stream time, so nothing is
-   * emitted while the partition receives no records.
+   * earlier if more than `maxRecords` rows are buffered. Both follow the watermark, so nothing is
+   * emitted while all inputs are quiet, unless the application has `whenIdle: 'follow-clock'`.
    */
   suppress(
     options: Stored &
@@ -371,8 +371,8 @@ export interface WindowStored extends Stored {
 export interface Emit {
   /**
    * `on-update` (the default) emits every update. `on-window-close` emits one final result per
-   * window, when a record with any key advances the partition's stream time past the window end
-   * plus the grace period. Nothing is emitted until such a record arrives.
+   * window, when the watermark reaches the window end plus the grace period. That takes a later
+   * record with any key, unless the application has `whenIdle: 'follow-clock'`.
    */
   readonly emit?: 'on-update' | 'on-window-close'
 }
@@ -382,8 +382,8 @@ export interface KGroupedStream<K, V> {
   /** Used by the library to connect operators. Applications do not need it. */
   readonly plan: KStreamPlan<unknown, unknown>
 
-  /** Counts the records of each key. */
-  count(options: Stored & Expiring): KTable<K, number>
+  /** Counts the records of each key. With `ttlMs`, it applies them in event-time order, like `reduce`. */
+  count(options: Stored & Expiring & OutOfOrder): KTable<K, number>
   /** Combines the values of each key with `fn`. The first value is the initial result. */
   reduce(
     fn: (state: Present<V>, value: Present<V>, key: K) => V,

@@ -38,7 +38,7 @@ export class GroupedTable<K, V> implements KGroupedTable<K, V> {
   }
 
   count(options: Stored & Expiring): KTable<K, number> {
-    checkOptions('count', options, 'count')
+    checkOptions('count', options, 'tableCount')
     const aggregation = {
       add: (state = 0) => state + 1,
       subtract: (state: number) => state - 1,

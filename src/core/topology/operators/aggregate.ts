@@ -87,7 +87,8 @@ export function aggregate<K, V, A>(
       }
       const row = store.get(key)
       const old = row?.value
-      let timeMs = row === undefined ? timestampMs : Math.max(row.timestampMs, timestampMs)
+      let rowMs = row === undefined ? timestampMs : Math.max(row.timestampMs, timestampMs)
+      let updateMs = rowMs
       let state = output.forUpdate(old)
       if (sorter === undefined) state = add(state, value, key)
       else {
@@ -96,10 +97,11 @@ export function aggregate<K, V, A>(
           context.drop(outOfOrderReason, undefined, {})
           return
         }
-        timeMs = Math.max(timeMs, sorter.newestMs(sorted))
+        rowMs = Math.max(rowMs, sorter.recordMs(sorted))
+        updateMs = Math.max(rowMs, sorter.updatedMs(sorted))
         state = sorter.add(sorted, state, value, timestampMs)
       }
-      store.put(key, state, timeMs, timestampMs)
+      store.put(key, state, rowMs, timestampMs)
       output.send({
         key,
         value: {
@@ -108,15 +110,16 @@ export function aggregate<K, V, A>(
           isLatest: true,
           inputMs: timestampMs,
         },
-        timestampMs: timeMs,
+        timestampMs: updateMs,
         headers,
       })
     }
     if (config.expiry === undefined) return write
     const remove = (tombstone: StreamRecord<K, undefined>): void => {
-      const old = output.needsOld ? store.get(tombstone.key)?.value : undefined
+      const row = store.get(tombstone.key)
+      const old = output.needsOld ? row?.value : undefined
+      sorter?.expire(sortedRow(tombstone.key, row), tombstone.timestampMs)
       store.put(tombstone.key, undefined, tombstone.timestampMs)
-      sorter?.markDeleted(tombstone.key, tombstone.timestampMs)
       output.send({ ...tombstone, value: { value: undefined, old, isLatest: true } })
     }
     return withExpiry(context, config.expiry, { store, write, remove })

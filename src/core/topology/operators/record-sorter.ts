@@ -1,7 +1,7 @@
 /**
  * Applies the records of an ordered aggregate in event-time order, without delaying any. A record that is older than its
  * row rewinds the row to a copy in its `History`, and the newer records are applied again after it. Records with the same
- * time keep the order of their arrival.
+ * time keep the order of their arrival. An expired row keeps its history, so an older record can undo the expiry.
  */
 import { compareBytes } from '../../../base/bytes.ts'
 import { copyOf, copyWith } from '../../../base/deep-copy.ts'
@@ -46,10 +46,14 @@ export interface Sorting<K, A> {
   readonly inputs: readonly {
     readonly add: Add<K, A>
     readonly value: Serde<unknown> | undefined
+    /** True for a count, whose history needs only the times. */
+    readonly ignoresValue: boolean
   }[]
   readonly graceMs: number
   /** How long a row exists after its last record. */
   readonly lifetimeMs: number
+  /** A record that follows its predecessor by this much starts a new aggregate. */
+  readonly ttlMs?: number | undefined
 }
 
 /** A stored row. `timestampMs` is the time of its newest record, or -1 if there is no row. */
@@ -106,11 +110,26 @@ export class RecordSorter<K, A> {
     return new RecordSorter(sorting, history, input, context)
   }
 
-  /** The time of the row's newest record, also if that has deleted it. */
+  /** The time of the row's newest record, or that of its deletion. */
   newestMs(row: SortedRow<K, A>): number {
     if (row.value !== undefined) return row.timestampMs
     const last = this.#history.segmentsOf(this.#idOf(row)).at(-1)
     return last?.isDeleted === true ? last.afterMs : -1
+  }
+
+  /** The timestamp of the row's last update. An update that undoes an expiry is not older than the tombstone. */
+  updatedMs(row: SortedRow<K, A>): number {
+    const newestMs = this.newestMs(row)
+    if (this.#sorting.ttlMs === undefined) return newestMs
+    return Math.max(newestMs, this.#history.segmentsOf(this.#idOf(row)).at(-1)?.undoneMs ?? -1)
+  }
+
+  /** The time of the row's newest record, also if the row has expired since. */
+  recordMs(row: SortedRow<K, A>): number {
+    if (row.value !== undefined) return row.timestampMs
+    const last = this.#history.segmentsOf(this.#idOf(row)).at(-1)
+    if (last?.isDeleted !== true) return -1
+    return last.changes.length === 0 ? last.beforeMs : last.afterMs
   }
 
   /** False if the history lacks a record of the row that is newer than this time. */
@@ -125,10 +144,7 @@ export class RecordSorter<K, A> {
       const segment = present(segments[at], 'a segment')
       if (segment.afterMs !== after.beforeMs || !this.#leadsTo(row.key, segment, after.before))
         return false
-      // Otherwise the row would have expired between this record and the next one.
-      const survives = timeMs + this.#sorting.lifetimeMs > (segment.changes[0]?.[0] ?? -1)
-      if (segment.beforeMs <= timeMs)
-        return survives && (segment.beforeMs >= 0 || timeMs >= deletedMs)
+      if (segment.beforeMs <= timeMs) return segment.beforeMs >= 0 || timeMs >= deletedMs
       after = segment
     }
     return false
@@ -141,9 +157,10 @@ export class RecordSorter<K, A> {
     const segments = history.segmentsOf(id)
     const newestMs = this.newestMs(row)
     const change = this.#changeOf(value, timeMs)
+    const last = segments.at(-1)
+    const updatedMs = this.updatedMs(row)
     let state: A | undefined
     if (timeMs >= newestMs) {
-      const last = segments.at(-1)
       const isCurrent = last?.afterMs === newestMs
       const isOpen =
         isCurrent && last.stored === undefined && last.changes.length < segmentLengthMax
@@ -162,8 +179,20 @@ export class RecordSorter<K, A> {
         from,
       )
     }
+    const added = present(history.segmentsOf(id).at(-1), 'the last segment')
+    if (updatedMs > added.afterMs) added.undoneMs = updatedMs
     history.count(id, this.#isFuture(timeMs) ? undefined : timeMs)
     return state
+  }
+
+  /** Notes that the row expires at this time. */
+  expire(row: SortedRow<K, A>, timeMs: number): void {
+    const id = this.#idOf(row)
+    const isCurrent = this.#history.segmentsOf(id).at(-1)?.afterMs === row.timestampMs
+    const before = newSegment(this.#copy(row.value), row.timestampMs)
+    const expiry = { ...before, afterMs: timeMs, isDeleted: true }
+    this.#history.replace(id, isCurrent ? Infinity : 0, [expiry])
+    this.#history.count(id, this.#isFuture(timeMs) ? undefined : timeMs)
   }
 
   /**
@@ -208,20 +237,23 @@ export class RecordSorter<K, A> {
         segment = newSegment(this.#copy(state), segment?.afterMs ?? row.timestampMs)
         segments.push(segment)
       }
-      state = this.#next(state, change, row.key)
+      state = this.#next(state, segment.afterMs, change, row.key)
       append(segment, change, state)
     }
     this.#history.replace(this.#idOf(row), from, segments)
     return state
   }
 
-  #next(state: A | undefined, [, input = 0, value]: PastChange, key: K): A | undefined {
+  #next(before: A | undefined, beforeMs: number, change: PastChange, key: K): A | undefined {
+    const [timeMs, input = 0, value] = change
+    const state = timeMs - beforeMs < (this.#sorting.ttlMs ?? Infinity) ? before : undefined
     if (input < 0) return this.#addOf(unstorable - input)(state, copyOf(value), key)
     return this.#addOf(input)(state, untagged(value, this.#sorting.inputs[input]?.value), key)
   }
 
   #changeOf(value: unknown, timeMs: number): PastChange {
     const input = this.#input
+    if (this.#sorting.inputs[input]?.ignoresValue === true) return [timeMs, input, 0]
     try {
       return [timeMs, input, fieldOf(value, this.#sorting.inputs[input]?.value)]
     } catch {
@@ -232,11 +264,16 @@ export class RecordSorter<K, A> {
   /** True if the segment's records give this value. A function or serde may have changed since they were stored. */
   #leadsTo(key: K, segment: Segment<A>, value: A | undefined): boolean {
     if (segment.isTrusted) return true
+    if (segment.changes.length === 0) return value === undefined // an expiry or a deletion
     const bytesOf = (state: A): Uint8Array =>
       this.#sorting.value.serialize(state) ?? new Uint8Array(0)
     try {
       let state = this.#copy(segment.before)
-      for (const change of segment.changes) state = this.#next(state, change, key)
+      let { beforeMs } = segment
+      for (const change of segment.changes) {
+        state = this.#next(state, beforeMs, change, key)
+        beforeMs = change[0]
+      }
       const expected = this.#copy(value)
       if (state === undefined || expected === undefined) return state === expected
       return compareBytes(bytesOf(state), bytesOf(expected)) === 0

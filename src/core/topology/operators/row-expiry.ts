@@ -135,5 +135,8 @@ export function withExpiry<K, V>(
       const afterMs = expiresAtMs(key)
       if (afterMs < beforeMs) index.add(key, afterMs)
     }
+    // The row of an old record may be due already.
+    if (watermark !== undefined && beforeMs === Infinity)
+      expire(Math.min(expiresAtMs(key), watermark.nowMs()))
   }
 }

@@ -25,7 +25,7 @@ const deletedKey = new Uint8Array([2])
 /** A change's event time, the number of its cogroup input, and its value as JSON. */
 export type PastChange = readonly [timeMs: number, input?: number, value?: unknown]
 
-/** Consecutive changes of one row. */
+/** Consecutive changes of one row. An expiry has none. */
 export interface Segment<V> {
   /** The row before the first change, and its timestamp or -1. */
   readonly before: V | undefined
@@ -35,6 +35,8 @@ export interface Segment<V> {
   afterMs: number
   /** True if no stored row has that timestamp. */
   isDeleted: boolean
+  /** The time of an expiry that an older record has undone, if it is after `afterMs`. */
+  undoneMs: number | undefined
   /** False if the row may have changed in a way that the segment does not show, as in a run without a history. */
   isTrusted: boolean
   /** False if a change has a value that is no JSON. */
@@ -45,7 +47,15 @@ export interface Segment<V> {
   stored: { readonly number: number; readonly bytes: number } | undefined
 }
 
-type StoredSegment = readonly [string, string | null, number, PastChange[], number, boolean]
+type StoredSegment = readonly [
+  string,
+  string | null,
+  number,
+  PastChange[],
+  number,
+  boolean,
+  number?,
+]
 
 export function newSegment<V>(before: V | undefined, beforeMs: number): Segment<V> {
   return {
@@ -54,6 +64,7 @@ export function newSegment<V>(before: V | undefined, beforeMs: number): Segment<
     changes: [],
     afterMs: beforeMs,
     isDeleted: before === undefined,
+    undoneMs: undefined,
     isTrusted: true,
     isStorable: true,
     sequence: 0,
@@ -222,11 +233,12 @@ export class History<V> {
   }
 
   #encode(id: string, segment: Segment<V>): Uint8Array | undefined {
-    const { before, beforeMs, changes, afterMs, isDeleted, isStorable } = segment
+    const { before, beforeMs, changes, afterMs, isDeleted, undoneMs, isStorable } = segment
     try {
       const bytes = before === undefined ? undefined : this.#value.serialize(before)
       const text = bytes === undefined ? null : textFromBytes(bytes)
-      const stored: StoredSegment = [id, text, beforeMs, changes, afterMs, isDeleted]
+      const fields = [id, text, beforeMs, changes, afterMs, isDeleted] as const
+      const stored: StoredSegment = undoneMs === undefined ? fields : [...fields, undoneMs]
       return isStorable ? utf8(JSON.stringify(stored)) : undefined
     } catch {
       return undefined // only the row that a commit finds must be serializable
@@ -236,7 +248,7 @@ export class History<V> {
   #restore(number: number, keys: readonly Uint8Array[]): void {
     const bytes = concatBytes(keys.flatMap((key) => this.#rows.get(key) ?? []))
     try {
-      const [id, text, beforeMs, changes, afterMs, isDeleted] = JSON.parse(
+      const [id, text, beforeMs, changes, afterMs, isDeleted, undoneMs] = JSON.parse(
         textOf(bytes),
       ) as StoredSegment
       const before = text === null ? undefined : this.#value.deserialize(bytesFromText(text))
@@ -244,7 +256,15 @@ export class History<V> {
       this.#sequence += Math.max(1, changes.length)
       this.#bytes += bytes.length
       this.replace(id, Infinity, [
-        { ...newSegment(before, beforeMs), changes, afterMs, isDeleted, isTrusted: false, stored },
+        {
+          ...newSegment(before, beforeMs),
+          changes,
+          afterMs,
+          isDeleted,
+          undoneMs,
+          isTrusted: false,
+          stored,
+        },
       ])
     } catch {
       this.#obsoleteKeys.push(...keys) // a crash without a transaction has preserved only some of the parts

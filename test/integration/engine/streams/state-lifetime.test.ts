@@ -231,8 +231,9 @@ test.each(['table', 'count'])(
         await producer.flush()
         await (await fixture.run(living[kind] as Define)).close()
       }
-      // With the default settings, a segment is compacted after a week, and a tombstone stays for a day.
-      await cluster.advance(8 * dayMs)
+      // With the default settings, a segment is compacted after a week, and a tombstone stays for a day. After
+      // exactly eight days, the size would depend on the moment of the cleaner's pass.
+      await cluster.advance(9 * dayMs)
       const logs = (await client.admin.describeLogDirs(1)).flatMap((each) => each.logs)
       const changelogs = logs.filter(({ topic }) => topic.endsWith('-changelog'))
       sizes.push(changelogs.reduce((sum, { bytes }) => sum + bytes, 0))

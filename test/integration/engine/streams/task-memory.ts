@@ -6,6 +6,7 @@ import { utf8 } from '../../../../src/base/bytes.ts'
 import { StreamsBuilder } from '../../../../src/core/topology/builder/streams-builder.ts'
 import { MemoryRows } from '../../../../src/core/topology/stores/rows.ts'
 import { Task } from '../../../../src/core/topology/task.ts'
+import { TimePlan } from '../../../../src/core/topology/time/time-plan.ts'
 import { streamsDefaults } from '../../../../src/core/config/client-defaults.ts'
 import { serde } from '../../../../src/engine/client/serde.ts'
 import { topic } from '../../../../src/engine/client/topic-handle.ts'
@@ -16,9 +17,11 @@ const input = topic('in', { key: serde.string, value: serde.string })
 const builder = new StreamsBuilder()
 if (kind === 'table') builder.table(input, options)
 else builder.stream(input).groupByKey().count(options)
+const topology = builder.build()
 const task = new Task(
   {
-    subtopology: builder.build(),
+    subtopology: topology,
+    histories: new TimePlan(topology).histories,
     partition: 0,
     emit: () => undefined,
     rows: () => new MemoryRows(),
