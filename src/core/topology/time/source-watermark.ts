@@ -5,8 +5,8 @@
  * therefore makes none of its records late.
  *
  * A time in the future raises no watermark until the clock reaches it, and never if the partition's next records show it
- * to be an outlier. A producer with a fast clock therefore makes no record late, and its own windows still close. In a backlog,
- * only the next records show that a time was once in the future (`isOutlier`).
+ * to be an outlier. A producer with a fast clock therefore makes no record late while its times are still in the future,
+ * and its own windows still close. In a backlog, only an isolated time is recognized as once in the future (`isOutlier`).
  */
 
 /** What a source partition reports to the others. */

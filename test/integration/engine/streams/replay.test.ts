@@ -233,7 +233,7 @@ test.each([
   ['one batch', 60],
   ['a batch each', 1],
 ])(
-  'in a backlog, a time that was once in the future makes no record late: %s',
+  'in a backlog, an isolated time that was once in the future makes no record late: %s',
   async (_, length) => {
     await using run = await scenario({ in: 1 })
     const timesMs = times(60).map((at) => 50 * at + ([10, 30, 31].includes(at) ? 3_300_000 : 0))
@@ -242,5 +242,24 @@ test.each([
     await run.cluster.advance(6000)
     expect(await run.dropped()).toEqual([])
     expect(Object.values(lastResults(run)).reduce((sum, count) => sum + Number(count), 0)).toBe(60)
+  },
+)
+
+test.each([
+  ['a replay', 0],
+  ['a grace period above its error', 300_000],
+])(
+  'in a backlog with a producer whose clock is fast, %s gives the batch result',
+  async (_, graceMs) => {
+    await using run = await scenario({ in: 1 })
+    const timesMs = times(20).flatMap((at) => [100 * at, 100 * at + 300_000])
+    await run.write('in', 0, timesMs)
+    run.start(
+      ({ stream }) => counts(stream('in'), windows.tumbling({ sizeMs: 100, graceMs })),
+      defaults,
+    )
+    await run.cluster.advance(3000)
+    if (graceMs === 0) await replay(run)
+    expect(lastResults(run)).toEqual(Object.fromEntries(timesMs.map((ms) => [ms, '1'])))
   },
 )
