@@ -147,6 +147,11 @@ export const storageEvents: LogEvents = {
     'The compaction of a log failed.',
     'Read `cause`, and check the disk with `sluice logdirs list`.',
   ),
+  'compaction-held': warn(
+    'waits',
+    'A log grows, because its compaction has waited an hour for a Streams application. Logged every hour.',
+    'Run the application in `reason`, or delete its group. See [Stopped Streams applications](../operations/retention-compaction.md#stopped-streams-applications).',
+  ),
   'log-move-failed': warn(
     'stops',
     'A move between log directories failed.',

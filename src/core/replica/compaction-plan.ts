@@ -24,6 +24,8 @@ export interface CompactionRules {
   readonly cleanedTo: Offset
   /** Records at or above this offset are not compacted: they may be truncated or belong to an open transaction. */
   readonly highWatermark: Offset
+  /** Records at or above this offset are compacted only after `maxLagMs`, because an application has yet to read them. */
+  readonly heldFrom?: number | undefined
   /** Returns the age of a segment's first or newest record. */
   readonly ageOf: AgeOf
   readonly minLagMs: number
@@ -44,7 +46,7 @@ export function planCompaction(
   segments: readonly PlannedSegment[],
   rules: CompactionRules,
 ): CompactionPlan | undefined {
-  const { cleanedTo, ageOf, minLagMs, maxLagMs } = rules
+  const { cleanedTo, ageOf, minLagMs, maxLagMs, heldFrom = Infinity } = rules
   let cleanBytes = 0
   let dirtyBytes = 0
   let upTo = cleanedTo
@@ -57,10 +59,12 @@ export function planCompaction(
     }
     // Without a minimum lag, timestamps are ignored, because a producer's clock may be ahead.
     if (minLagMs > 0 && segmentAgeMs(segment, ageOf) < minLagMs) break
+    const isPastLag =
+      maxLagMs < Infinity && ageOf(`first/${segment.base}`, firstRecordMs(segment)) >= maxLagMs
+    if (segment.next > heldFrom && !isPastLag) break
     dirtyBytes += segment.bytes
     upTo = segment.next
-    const firstMs = firstRecordMs(segment)
-    if (maxLagMs < Infinity) isOverdue ||= ageOf(`first/${segment.base}`, firstMs) >= maxLagMs
+    isOverdue ||= isPastLag
   }
   if (upTo <= cleanedTo) return undefined
   const dirtyRatio = dirtyBytes / Math.max(1, cleanBytes + dirtyBytes)

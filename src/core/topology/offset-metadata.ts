@@ -23,6 +23,9 @@ const legacyMetadata = 'first 0'
  */
 export const eventTimeExpiryEntry = 'expiry:events'
 
+/** An entry of the offsets from which an application needs every record. Compaction does not pass them. */
+export const compactionHoldEntry = 'hold:compaction'
+
 /** The offsets of a changelog partition that a task's state depends on. `end` is a lower bound of the log end offset. */
 export interface ChangelogRange {
   readonly start: number
@@ -95,6 +98,10 @@ export function entryOf(metadata: string, prefix: string): string | undefined {
 
 export function expiresByEventTime(metadata: string): boolean {
   return entryOf(metadata, eventTimeExpiryEntry) !== undefined
+}
+
+export function holdsCompaction(metadata: string): boolean {
+  return entryOf(metadata, compactionHoldEntry) !== undefined
 }
 
 /** True if an older version committed progress on these offsets. Its commits do not identify their changelogs. */

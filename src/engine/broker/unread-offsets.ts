@@ -1,13 +1,17 @@
 /**
  * Finds the lowest offset of each partition that some group has yet to read, so that compaction keeps the tombstones
- * from there on. The cleaner asks only when a tombstone has expired. If any group may be missing from the result,
- * everything counts as unread.
+ * from there on, and the lowest one from which a Streams application needs every record. If any group may be missing
+ * from the result, everything counts as unread.
  */
 import { type NodeId, partitionKey } from '../../base/id.ts'
 import { offsetsTopic } from '../../core/api/internal-topics.ts'
 import { coordinatorPartition } from '../../core/coordinator/coordinator-partition.ts'
+import { tasksTopic } from '../../core/ownership/names.ts'
 import { type PartitionId } from '../../core/replica/fetch-session.ts'
+import { holdsCompaction } from '../../core/topology/offset-metadata.ts'
+import { type CompactionHold } from '../partitions/log-cleaner.ts'
 import { mapBounded } from '../runtime/semaphore.ts'
+import { longTermOf } from '../runtime/skipped-time.ts'
 import { type BrokerDeps } from './broker-deps.ts'
 
 type UnreadOffsetsDeps = Pick<
@@ -16,7 +20,10 @@ type UnreadOffsetsDeps = Pick<
 >
 
 /** The lowest committed offsets, by `partitionKey`. */
-type Lowest = Map<string, number>
+interface Lowest {
+  readonly offsets: Map<string, number>
+  readonly holds: Map<string, CompactionHold>
+}
 
 interface CoordinatedGroup {
   readonly groupId: string
@@ -27,7 +34,7 @@ const timeoutMs = 2000
 const concurrencyMax = 16
 /**
  * A lookup costs a request per group, so all partitions share it for this long. A group that it lacks is too new to have
- * read a value whose tombstone has expired.
+ * read a value whose tombstone has expired, and gets what it would have got if it had started that much later.
  */
 const reuseMs = 60_000
 
@@ -41,24 +48,39 @@ export class UnreadOffsets {
 
   /** Infinity if no group reads the partition, and 0 if a coordinator does not respond. */
   async startOf(id: PartitionId): Promise<number> {
-    const { ports, jobRetention } = this.#deps
-    if (this.#lookup === undefined || this.#lookup.expiresAtMs <= ports.clock.nowMs())
-      this.#lookup = { result: this.#lookUp(), expiresAtMs: Infinity }
-    const lookup = this.#lookup
-    const lowest = await lookup.result
-    lookup.expiresAtMs = Math.min(lookup.expiresAtMs, ports.clock.nowMs() + reuseMs)
+    const { jobRetention } = this.#deps
+    const lowest = await this.#lowest()
     if (lowest === undefined || !jobRetention.backlogs.isComplete) return 0
     return jobRetention.backlogs
       .of(id)
       .reduce(
         (least, { startOffset }) => Math.min(least, startOffset),
-        lowest.get(partitionKey(id)) ?? Infinity,
+        lowest.offsets.get(partitionKey(id)) ?? Infinity,
       )
   }
 
-  /** Makes the next `startOf` see the latest commits and group deletions. */
+  /** Every Streams application has a tasks topic. A cluster without one compacts regardless of its coordinators. */
+  async holdOf(id: PartitionId): Promise<CompactionHold | undefined> {
+    const { topicIds } = this.#deps.metadata.current()
+    const suffix = tasksTopic('')
+    if (![...topicIds.keys()].some((name) => name.endsWith(suffix))) return undefined
+    const lowest = await this.#lowest()
+    return lowest === undefined ? { from: 0 } : lowest.holds.get(partitionKey(id))
+  }
+
+  /** Makes the next call see the latest commits and group deletions. */
   invalidate(): void {
     this.#lookup = undefined
+  }
+
+  async #lowest(): Promise<Lowest | undefined> {
+    const clock = longTermOf(this.#deps.ports.clock)
+    if (this.#lookup === undefined || this.#lookup.expiresAtMs <= clock.nowMs())
+      this.#lookup = { result: this.#lookUp(), expiresAtMs: Infinity }
+    const lookup = this.#lookup
+    const lowest = await lookup.result
+    lookup.expiresAtMs = Math.min(lookup.expiresAtMs, clock.nowMs() + reuseMs)
+    return lowest
   }
 
   /** A broker lists the groups of whichever shards it has, so each leader must have had its shards throughout. */
@@ -95,7 +117,7 @@ export class UnreadOffsets {
   /** Undefined unless every request succeeds. */
   async #fetchLowest(groups: readonly CoordinatedGroup[]): Promise<Lowest | undefined> {
     const { peerConnections, background } = this.#deps
-    const lowest: Lowest = new Map()
+    const { offsets, holds }: Lowest = { offsets: new Map(), holds: new Map() }
     let fetchedCount = 0
     let hasFailed = false
     await mapBounded(concurrencyMax, groups, async ({ groupId, leader }) => {
@@ -110,10 +132,13 @@ export class UnreadOffsets {
       fetchedCount += 1
       for (const { committed, ...id } of fetched.value.partitions) {
         const key = partitionKey(id)
-        lowest.set(key, Math.min(lowest.get(key) ?? Infinity, committed?.offset ?? 0))
+        const from = committed?.offset ?? 0
+        offsets.set(key, Math.min(offsets.get(key) ?? Infinity, from))
+        if (holdsCompaction(committed?.metadata ?? '') && from < (holds.get(key)?.from ?? Infinity))
+          holds.set(key, { from, groupId })
       }
     })
-    return fetchedCount === groups.length ? lowest : undefined
+    return fetchedCount === groups.length ? { offsets, holds } : undefined
   }
 }
 

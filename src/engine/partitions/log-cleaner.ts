@@ -32,6 +32,12 @@ import { rollOldSegment } from './roll-old-segment.ts'
 import { type LimitRemoval } from './log-retention.ts'
 import { type ErasureProblem } from '../../core/health/erasure-health.ts'
 
+/** The offset from which a Streams application needs every record. Without a group, a coordinator did not respond. */
+export interface CompactionHold {
+  readonly from: number
+  readonly groupId?: string
+}
+
 export interface LogCleanerDeps {
   readonly ports: Pick<Ports, 'clock' | 'telemetry' | 'compressor' | 'entropy'>
   /** The clock that determines record ages. */
@@ -51,6 +57,7 @@ export interface LogCleanerDeps {
   /** The lowest offset of a partition that a group has yet to read. It may be outdated until `invalidate`. */
   readonly unread: {
     readonly startOf: (hosted: HostedPartition) => Promise<number>
+    readonly holdOf: (hosted: HostedPartition) => Promise<CompactionHold | undefined>
     readonly invalidate: () => void
   }
 }
@@ -63,6 +70,12 @@ export type CompactionScope = 'overdue' | 'dirty' | 'all'
 
 /** How long `compactNow` waits in total for logs that cannot be compacted yet. */
 const retries = { count: 100, pauseMs: 100 } as const
+
+/** Looking up the holds costs a request per group, so `compactNow` repeats that only after this many pauses. */
+const pausesPerLookup = 20
+
+/** A running application holds compaction back for a moment. A hold that has not moved for this long is logged, repeatedly. */
+const holdLogIntervalMs = 3_600_000
 
 interface DueCompaction {
   readonly hosted: HostedPartition
@@ -84,6 +97,10 @@ export class LogCleaner {
   readonly #throttle: Throttle
   /** The range end at which compaction failed for each corrupt log. It waits until that range grows or is repaired. */
   readonly #corrupt = new WeakMap<HostedPartition, number>()
+  readonly #held = new WeakMap<
+    HostedPartition,
+    { readonly from: number; readonly logAtMs: number }
+  >()
 
   constructor(deps: LogCleanerDeps) {
     this.#deps = deps
@@ -133,7 +150,8 @@ export class LogCleaner {
           ...problems,
           { message: 'compaction waits until the broker has the latest configs' },
         ]
-      const reason = await this.#compactToEnd(hosted, budget, signal).catch((cause: unknown) => {
+      const request = { scope: scopeOf(hosted), budget }
+      const reason = await this.#compactToEnd(hosted, request, signal).catch((cause: unknown) => {
         if (cause instanceof StorageFault) return cause.message
         throw cause
       })
@@ -160,22 +178,34 @@ export class LogCleaner {
     hosted: HostedPartition,
     segments: readonly PlannedSegment[],
     minDirtyRatio: number,
+    hold?: CompactionHold,
   ): CompactionPlan | undefined {
     return planCompaction(segments, {
       ...this.#rulesOf(hosted),
       highWatermark: hosted.log.endOffset(),
+      heldFrom: hold?.from,
       minDirtyRatio,
     })
   }
 
   async #compactToEnd(
     hosted: HostedPartition,
-    budget: { left: number },
+    { scope, budget }: { readonly scope: CompactionScope; readonly budget: { left: number } },
     signal: AbortSignal,
   ): Promise<string | undefined> {
     const { log } = hosted
     const sealed = hosted.appendTimes.dated(await log.roll())
-    const upTo = this.#planToEnd(hosted, sealed, 0)?.upTo ?? log.cleanedTo()
+    const endWith = (hold?: CompactionHold): Offset =>
+      this.#planToEnd(hosted, sealed, 0, hold)?.upTo ?? log.cleanedTo()
+    let hold = await this.#holdOf(hosted)
+    while (scope === 'all' && endWith(hold) < endWith() && budget.left > 0 && !signal.aborted) {
+      budget.left -= pausesPerLookup
+      await sleep(this.#deps.ports.clock, pausesPerLookup * retries.pauseMs, signal)
+      this.#deps.unread.invalidate()
+      hold = await this.#holdOf(hosted)
+    }
+    const upTo = endWith(hold)
+    const heldReason = scope === 'all' && upTo < endWith() ? reasonOf(hold) : undefined
     while (!signal.aborted && !hosted.isDropped() && isCompacted(hosted.config())) {
       while (hosted.compaction !== undefined) await hosted.compaction
       const isReady = this.#mayCompact(hosted) && this.#rulesOf(hosted).highWatermark >= upTo
@@ -193,7 +223,26 @@ export class LogCleaner {
           : 'it waits for replication, an open transaction, a restore point or its Iceberg table'
       await sleep(this.#deps.ports.clock, retries.pauseMs, signal)
     }
-    return undefined
+    return heldReason
+  }
+
+  async #holdOf(hosted: HostedPartition): Promise<CompactionHold | undefined> {
+    if (hasInternalPrefix(hosted.topicName)) return undefined
+    const hold = await this.#deps.unread.holdOf(hosted)
+    // The coordinators may be down for lack of the space that this compaction frees.
+    return hold?.groupId === undefined && !hosted.hasSpace() ? undefined : hold
+  }
+
+  #logHold(hosted: HostedPartition, hold: CompactionHold): void {
+    const { clock, telemetry } = this.#deps.ports
+    const nowMs = longTermOf(clock).nowMs()
+    const known = this.#held.get(hosted)
+    if (known?.from === hold.from) {
+      if (nowMs < known.logAtMs) return
+      const { topicName: topic, partition } = hosted
+      telemetry.log('warn', 'compaction-held', { topic, partition, reason: reasonOf(hold) })
+    }
+    this.#held.set(hosted, { from: hold.from, logAtMs: nowMs + holdLogIntervalMs })
   }
 
   async #compactAlone(
@@ -215,9 +264,14 @@ export class LogCleaner {
     for (let due; (due = this.#dirtiestFirst(directory, failed)).length > 0;)
       for (const { hosted } of due) {
         if (await this.#isPostponed(hosted)) return
+        const hold = await this.#holdOf(hosted)
         if (signal.aborted) return
         // Plan again, because the log may have changed while earlier ones were compacted.
-        const current = this.#dueOf(hosted, directory)
+        const current = this.#dueOf(hosted, directory, hold)
+        if (current === undefined && hold !== undefined) {
+          this.#logHold(hosted, hold)
+          failed.add(hosted)
+        }
         if (current === undefined) continue
         if (!(await this.#compactAlone(current, directory, signal))) failed.add(hosted)
       }
@@ -235,8 +289,12 @@ export class LogCleaner {
     return all.sort((left, right) => right.plan.dirtyRatio - left.plan.dirtyRatio)
   }
 
-  #dueOf(hosted: HostedPartition, directory: ParentDirectory): DueCompaction | undefined {
-    const plan = hosted.log.directory() === directory ? this.#planOf(hosted) : undefined
+  #dueOf(
+    hosted: HostedPartition,
+    directory: ParentDirectory,
+    hold?: CompactionHold,
+  ): DueCompaction | undefined {
+    const plan = hosted.log.directory() === directory ? this.#planOf(hosted, hold) : undefined
     if (plan === undefined) return undefined
     return this.#isBlocked(hosted, plan.upTo) ? undefined : { hosted, plan }
   }
@@ -245,9 +303,12 @@ export class LogCleaner {
     return this.#corrupt.get(hosted) === upTo && hosted.log.corruptFrom() !== undefined
   }
 
-  #planOf(hosted: HostedPartition): CompactionPlan | undefined {
+  #planOf(hosted: HostedPartition, hold: CompactionHold | undefined): CompactionPlan | undefined {
     return this.#mayCompact(hosted)
-      ? planCompaction(hosted.appendTimes.segments(), this.#rulesOf(hosted))
+      ? planCompaction(hosted.appendTimes.segments(), {
+          ...this.#rulesOf(hosted),
+          heldFrom: hold?.from,
+        })
       : undefined
   }
 
@@ -363,6 +424,12 @@ export class LogCleaner {
   ): number {
     return dynamicSetting(this.#deps.layers(), this.#deps.nodeConfig, key)
   }
+}
+
+function reasonOf(hold: CompactionHold | undefined): string {
+  return hold?.groupId === undefined
+    ? 'a group coordinator is unavailable, and a Streams application may have yet to read it'
+    : `the Streams application ${hold.groupId} has yet to read it from offset ${hold.from}. Run the application, or delete its group`
 }
 
 /** Whether the new segments fit on the disk beside the old ones. Recovery cannot run on a completely full disk. */

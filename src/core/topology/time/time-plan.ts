@@ -25,6 +25,8 @@ export class TimePlan {
   readonly gaps: readonly Gap[]
   /** True if there is no gap, and no window or join uses stream time because of `delayMsMax: Infinity`. */
   readonly isComplete: boolean
+  /** The user's topics whose compaction would change a result: a store takes them as a stream, or uses their times. */
+  readonly fullyReadTopics: ReadonlySet<string>
   readonly reorder: ReorderPlan
   readonly histories: ReadonlyMap<StoreSpec, HistoryPlan>
   readonly #topology: Topology
@@ -91,6 +93,12 @@ export class TimePlan {
       [...this.#graph.originsOf(timersOf(topology.nodes))].every(
         ({ time }) => time.delayMs !== Infinity,
       )
+    const stateful = topology.nodes.filter(({ stores }) => stores().length > 0)
+    const streams = [...this.#graph.originsOf(stateful)].filter(({ children }) =>
+      children.some(({ kind }) => kind !== 'table'),
+    )
+    const fullyRead = topicsOf(new Set([...streams, ...this.#beforeTimedOperators()]))
+    this.fullyReadTopics = new Set(fullyRead.filter((topic) => !internal.has(topic)))
     this.histories = planHistories(this.#graph, this)
     const timed = [...this.#timed]
     this.reorder = new ReorderPlan(this.#graph, {

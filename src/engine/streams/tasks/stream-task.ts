@@ -7,6 +7,7 @@ import { assert } from '../../../base/assert.ts'
 import { isError } from '../../../base/builtin-types.ts'
 import { consumerDefaults } from '../../../core/config/client-defaults.ts'
 import {
+  compactionHoldEntry,
   freeBytesAfter,
   type InputOffset,
   withEntries,
@@ -445,9 +446,11 @@ export class StreamTask {
     const commits = this.#sources.flatMap((source) => {
       const { offset, entries } = this.#inputs.positionOf(source)
       const stores = this.#progress.metadataFor(source.topic)
+      const isHeld = this.#context.plan.time.fullyReadTopics.has(source.topic.name)
+      const hold = isHeld ? [compactionHoldEntry] : []
       return offset === undefined
         ? []
-        : { source, offset, entries: [...new Set([...entries, ...shared])], stores }
+        : { source, offset, entries: [...new Set([...entries, ...shared, ...hold])], stores }
     })
     const counts = this.#discards.counts.entries(
       commits.map(({ stores, entries }) => freeBytesAfter(withEntries(stores, entries))),

@@ -44,6 +44,7 @@ export interface Plan {
   readonly crc32Inputs: readonly Input[]
   /** Otherwise, the inputs have the default retention of seven days. */
   readonly keepsInput: boolean
+  readonly hasCompactedPrices: boolean
 }
 
 /** A time in which some task may not have run: a stop, a kill or an exception. */

@@ -56,6 +56,7 @@ function drawPlan(random: Random): Plan {
     hasTimeInValue: random.chance(0.3),
     crc32Inputs: random.chance(0.2) ? inputs.filter(() => random.chance(0.6)) : [],
     keepsInput: random.chance(0.85),
+    hasCompactedPrices: random.chance(0.3),
   }
 }
 
@@ -240,6 +241,8 @@ async function liveDays(world: World): Promise<void> {
   let staggered: { readonly partition: number; readonly records: Unsent[] } | undefined
   let instanceCount = 1 + random.below(2)
   deployment.start(instanceCount)
+  // Compaction waits for an application from its first commit.
+  if (plan.hasCompactedPrices) await cluster.advance(5000)
   for (let step = 0; step < 70 && deployment.refusal === undefined; step++) {
     const draw = random.below(100)
     if (draw < 88) {
@@ -304,8 +307,13 @@ export async function live(seed: number): Promise<History> {
   const { admin } = client
   const forever = { 'retention.ms': '-1' }
   const config = plan.keepsInput ? forever : {}
-  for (const name of inputs)
-    await admin.createTopic(name, { partitions: plan.partitionCount, config })
+  for (const name of inputs) {
+    const isCompacted = name === 'prices' && plan.hasCompactedPrices
+    await admin.createTopic(name, {
+      partitions: plan.partitionCount,
+      config: isCompacted ? { 'cleanup.policy': 'compact' } : config,
+    })
+  }
   for (const { name } of plan.queries)
     await admin.createTopic(name, { partitions: 1, config: forever })
   const producers = new Producers(cluster, plan, random.fork('records'))
