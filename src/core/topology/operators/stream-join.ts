@@ -4,6 +4,7 @@
  *
  * Left and outer joins also emit unmatched records, once no match can arrive: when the stream time, which both sides
  * share, has passed the record's window plus the grace period. A record that arrives later than that is dropped.
+ * With watermarks, an unmatched result is final: a record that would have matched it is reported as late instead.
  */
 import { copyOf, defensiveSerde } from '../../../base/deep-copy.ts'
 import { type Serde } from '../../../base/serde.ts'
@@ -38,15 +39,17 @@ export interface JoinWindow {
 /** The records of one side that can still be matched, and an index of those that have no match yet. */
 export class JoinStore<K, V> {
   /**
-   * The records by timestamp. The stored stream time is that of both sides. A side that does not emit its unmatched records
-   * has no index of them: `secondaryMs` differs from `timeMs` while a record is counted as unmatched.
+   * The records by timestamp. The stored stream time is that of both sides. `secondaryMs` differs from `timeMs` while
+   * a record has no match. With stream time, a side that has the index does not mark its records.
    */
   readonly rows: TimeRows<K, V>
+  readonly keepsUnmatched: boolean
   readonly #key: Serde<K>
   readonly #unmatched: OrderedRows<V[]> | undefined
 
   constructor(open: StoreBacking, config: JoinStoreConfig<K, V>) {
     this.#key = config.key
+    this.keepsUnmatched = config.keepsUnmatched
     this.rows = new TimeRows(open, config)
     this.#unmatched = config.keepsUnmatched
       ? new OrderedRows(open, listSerde(defensiveSerde(config.value)))
@@ -170,12 +173,20 @@ export function joinStreams<K, V, VO, V2>(
         context.drop('they arrived too late')
         return
       }
-      const matches = other.rows.range(key, timestampMs - beforeMs, timestampMs + afterMs)
-      const isCounted = matches.length === 0 && !side.keepsUnmatched
-      if (isCounted) context.misses?.count()
+      let matches = other.rows.range(key, timestampMs - beforeMs, timestampMs + afterMs)
+      if (watermark !== undefined && other.keepsUnmatched && timestampMs + graceMs < streamTimeMs) {
+        const open = matches.filter(
+          ({ timeMs, secondaryMs }) =>
+            secondaryMs === timeMs || timeMs + beforeMs + graceMs >= streamTimeMs,
+        )
+        if (open.length < matches.length) context.drop('they arrived too late')
+        matches = open
+      }
+      const isMarked = matches.length === 0 && (!side.keepsUnmatched || watermark !== undefined)
+      if (matches.length === 0 && !side.keepsUnmatched) context.misses?.count()
       own.rows.add(key, {
         timeMs: timestampMs,
-        secondaryMs: timestampMs - Number(isCounted),
+        secondaryMs: timestampMs - Number(isMarked),
         value,
       })
       own.rows.dropBefore(streamTimeMs - beforeMs - afterMs - graceMs)
@@ -183,7 +194,7 @@ export function joinStreams<K, V, VO, V2>(
       for (const match of matches) {
         other.markMatched(key, match.timeMs)
         if (match.secondaryMs !== match.timeMs) {
-          otherMisses?.retract()
+          if (!other.keepsUnmatched) otherMisses?.retract()
           other.rows.setSecondary(key, match.timeMs, match.timeMs)
         }
         const joined = requireSync(side.joiner(copyOf(value), copyOf(match.value), copyOf(key)))

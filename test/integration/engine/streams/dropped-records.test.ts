@@ -147,3 +147,17 @@ test('without an ACL for the topic, only an application that discards starts', a
   const topics = await run.client.admin.listTopics()
   expect(topics.map(({ name }) => name)).not.toContain('app-dropped-records')
 })
+
+test('a record whose match was emitted as unmatched is late, and joins only its other matches', async () => {
+  await using run = await scenario({ left: 1, right: 1 })
+  await run.write('left', 0, [97, 100, 112, 125])
+  await run.write('right', 0, [88, 125])
+  const within = { store: 'pairs', withinMs: 10, graceMs: 10 }
+  run.start(({ stream }) =>
+    stream('left').leftJoin(stream('right'), (left, right) => `${left}/${right}`, within),
+  )
+  expect((await run.outputAfter(5000)).toSorted()).toEqual(['100/undefined', '125/125', '97/88'])
+  await run.write('right', 0, [106])
+  expect((await run.outputAfter(5000)).slice(3)).toEqual(['97/106', '112/106'])
+  expect(await run.dropped()).toMatchObject([{ topic: 'right', value: '106', reason: 'late' }])
+})
