@@ -92,13 +92,20 @@ function frontierMsOf({ sent, outages }: History, record: Sent): number {
 function mayDrop(history: History, query: Query, record: Sent, reason: string): boolean {
   const { timeMs } = record
   if (reason === 'future') return timeMs > record.sentMs + hourMs
+  // A row that the join has reported as late is judged by the next rule, and the record cannot have found it.
+  const isLateRow = (row: Sent): boolean =>
+    history.dropped.some(
+      (drop) =>
+        drop.operator === query.name && drop.reason === 'late-row' && drop.timeMs === row.timeMs,
+    )
   if (reason === 'newer-row')
     return !history.sent.some(
       (row) =>
         row.topic === 'prices' &&
         row.key === record[query.by] &&
         row.timeMs < timeMs &&
-        row.sentMs < record.sentMs,
+        row.sentMs < record.sentMs &&
+        !isLateRow(row),
     )
   // The row is applied, but a record from a fast clock has been joined without it.
   const isMissed = ({ topic, key, user, sentMs, timeMs: orderMs }: Sent): boolean =>
