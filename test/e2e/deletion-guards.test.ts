@@ -83,7 +83,7 @@ async function fill(name: string): Promise<string> {
   ] as const)
     await producer.send(name, {
       partition,
-      key: `${ageMs}`,
+      key: `${partition}-${ageMs}`,
       value: 'v',
       timestampMs: Date.now() - ageMs,
     })

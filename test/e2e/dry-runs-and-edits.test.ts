@@ -13,6 +13,7 @@ import { Client, serde, topic } from '../../src/app/sdk/index.ts'
 import { StreamsApp, StreamsBuilder } from '../../src/app/streams/index.ts'
 import { TestCluster } from '../../src/app/testkit/index.ts'
 import { apis } from '../../src/core/api/apis.ts'
+import { encodeRecord } from '../../src/core/metadata/record-codec.ts'
 import { endpoints, type ChangeName } from '../../src/core/web/endpoints.ts'
 import { hasBrowser, launchBrowser } from '../processes/browser.ts'
 import { sluice } from '../processes/command.ts'
@@ -27,6 +28,7 @@ import { bytes, definitions, headers } from './awkward-schedules.ts'
 let running: TemporaryCluster
 let client: Client
 let api: WebApi
+let clusterId: string
 let backup: { readonly url: string; readonly series: string }
 
 beforeAll(async () => {
@@ -41,6 +43,7 @@ beforeAll(async () => {
   running = await startTemporaryCluster({ nodeCount: 1, set })
   client = new Client({ bootstrap: running.bootstrap })
   api = new WebApi(running.status.nodes[0]?.http ?? '')
+  clusterId = (await client.admin.describeCluster()).clusterId
   backup = await backUpAnotherCluster()
   await client.admin.createTopic('jobs', { partitions: 1 })
   await client.admin.schemas.takeOver()
@@ -168,6 +171,13 @@ const requests: Readonly<Record<string, object>> = {
     ],
   },
   'update-features': { updates: [{ name: 'transaction.version', level: 1, mayLower: true }] },
+  'restore-metadata': {
+    get clusterId() {
+      return clusterId
+    },
+    common: [],
+    intact: [encodeRecord({ type: 'config', resource: 'group/lost', key: 'a', value: 'b' })],
+  },
   'change-schedule': {
     partition: 0,
     action: 'remove',

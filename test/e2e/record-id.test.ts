@@ -199,7 +199,8 @@ const steps = {
     const source = await journey.newCluster()
     const target = journey.cluster
     await journey.admin.mirrors.start({ from: source.bootstrap, topics: 'jobs.*', syncMs: 200 })
-    await journey.admin.mirrors.promote()
+    // The share groups of earlier steps do not continue on the mirror.
+    await journey.admin.mirrors.promote({ force: true })
     await journey.work(values)
     journey.cluster = source
     await journey.diverge(async () => {

@@ -128,7 +128,7 @@ const withoutRow = Object.values({
     ...['queue pause', 'queue resume', 'queue limits', 'job get', 'job list', 'job cancel'],
     ...['job counts', 'job retry', 'broker demote', 'broker reinstate'],
     ...['scheduled cancel', 'scheduled deliver', 'dlq retry', 'dlq delete', 'elect unclean'],
-    ...['apply', 'export'],
+    ...['apply', 'export', 'quorum restore-metadata', 'streams replay'],
     ...['schedule set', 'schedule pause', 'schedule resume', 'schedule remove'],
     ...['schedule edit', 'schedule describe', 'schedule run'],
     ...['schema add', 'schema delete', 'user remove', 'acl add', 'acl remove', 'quota unset'],
