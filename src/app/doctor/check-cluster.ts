@@ -58,7 +58,10 @@ export function checkCluster(info: ClusterInfo): readonly Finding[] {
     ...[disks, transactions],
   ]
     .map((check) => check(info))
-    .concat(noteSingleReplicas(info.metadata), checkDemotions(info.metadata.brokers))
+    .concat(
+      isQuorumLost(info) ? [] : noteSingleReplicas(info.metadata),
+      checkDemotions(info.metadata.brokers),
+    )
     .concat(checkDuties(info.health, info.directories), checkSuperUsers(info))
     .concat(checkExceptions(info), checkCertificates(info.health, info.healthOfFenced))
 }
