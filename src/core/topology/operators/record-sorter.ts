@@ -261,8 +261,11 @@ export class RecordSorter<K, A> {
     }
   }
 
-  /** True if the segment's records give this value. A function or serde may have changed since they were stored. */
-  #leadsTo(key: K, segment: Segment<A>, value: A | undefined): boolean {
+  /**
+   * True if the segment's records give this value. A function or serde may have changed since they were stored, and
+   * throw for them. An exception that does not recur shows no such change.
+   */
+  #leadsTo(key: K, segment: Segment<A>, value: A | undefined, isRetry = false): boolean {
     if (segment.isTrusted) return true
     if (segment.changes.length === 0) return value === undefined // an expiry or a deletion
     const bytesOf = (state: A): Uint8Array =>
@@ -278,7 +281,7 @@ export class RecordSorter<K, A> {
       if (state === undefined || expected === undefined) return state === expected
       return compareBytes(bytesOf(state), bytesOf(expected)) === 0
     } catch {
-      return false
+      return !isRetry && this.#leadsTo(key, segment, value, true)
     }
   }
 

@@ -161,3 +161,22 @@ test('a record whose match was emitted as unmatched is late, and joins only its 
   expect((await run.outputAfter(5000)).slice(3)).toEqual(['97/106', '112/106'])
   expect(await run.dropped()).toMatchObject([{ topic: 'right', value: '106', reason: 'late' }])
 })
+
+test('a transient exception of an aggregator makes no record late after a restart', async () => {
+  await using run = await scenario({ in: 1 })
+  let failureCount = 0
+  const append = (all: string, value: string): string => {
+    if (failureCount-- > 0) throw new Error('transient')
+    return `${all},${value}`
+  }
+  const define: Definition = ({ stream }) =>
+    stream('in').groupByKey().reduce(append, { store: 'lists' }).toStream().mapValues(String)
+  await run.write('in', 0, [10, 30])
+  const { app } = run.start(define)
+  await run.cluster.advance(3000)
+  await app.close()
+  failureCount = 1
+  await run.write('in', 0, [20])
+  run.start(define)
+  expect((await run.outputAfter(5000)).at(-1)).toBe('10,20,30')
+})
