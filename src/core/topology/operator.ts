@@ -122,6 +122,8 @@ export interface OperatorContext<K, V> {
   readonly isForgiving: boolean
   /** True if record caching is on: tables buffer their changes and emit the last one per key at the commit. */
   readonly isCaching: boolean
+  /** True if the operator may apply a record as late as the next commit, because only output depends on its rows. */
+  readonly mayDefer: boolean
   /** Registers a callback that runs on each commit, before the stores are flushed. Parents run before children. */
   readonly onCommit: (call: () => void) => void
 }

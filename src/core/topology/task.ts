@@ -367,6 +367,10 @@ export class Task {
         this.#options.continuesAfterError ||
         node.stores().some((spec) => this.buffers?.isDelayed(spec) === true),
       isCaching: this.#options.isCaching,
+      mayDefer:
+        this.#options.checksEachWrite !== true &&
+        node.time.history !== undefined &&
+        this.#options.timePlan?.leadsOnlyToOutput(node) === true,
       onCommit: (call) => {
         this.#commitCallbacks.push(call)
       },

@@ -80,7 +80,8 @@ export function aggregate<K, V, A>(
     const output = aggregateOutput(context, config, config.key)
     const { add } = config.aggregation
     const sorter = RecordSorter.open(context, config)
-    const write: RecordHandler<K | undefined, V> = ({ key, value, timestampMs, headers }) => {
+    const write: RecordHandler<K | undefined, V> = (record) => {
+      const { key, value, timestampMs, headers } = record
       if (key === undefined || value === undefined) {
         context.drop(key === undefined ? 'they have no key' : 'they have no value')
         return
@@ -97,6 +98,10 @@ export function aggregate<K, V, A>(
           context.drop(outOfOrderReason, undefined, {})
           return
         }
+        const retry = (): void => {
+          handler(record)
+        }
+        if (sorter.defer(sorted, value, timestampMs, retry)) return
         rowMs = Math.max(rowMs, sorter.recordMs(sorted))
         updateMs = Math.max(rowMs, sorter.updatedMs(sorted))
         state = sorter.add(sorted, state, value, timestampMs)
@@ -114,7 +119,6 @@ export function aggregate<K, V, A>(
         headers,
       })
     }
-    if (config.expiry === undefined) return write
     const remove = (tombstone: StreamRecord<K, undefined>): void => {
       const row = store.get(tombstone.key)
       const old = output.needsOld ? row?.value : undefined
@@ -122,7 +126,9 @@ export function aggregate<K, V, A>(
       store.put(tombstone.key, undefined, tombstone.timestampMs)
       output.send({ ...tombstone, value: { value: undefined, old, isLatest: true } })
     }
-    return withExpiry(context, config.expiry, { store, write, remove })
+    const { expiry } = config
+    const handler = expiry ? withExpiry(context, expiry, { store, write, remove }) : write
+    return handler
   }
 }
 

@@ -2,6 +2,9 @@
  * Applies the records of an ordered aggregate in event-time order, without delaying any. A record that is older than its
  * row rewinds the row to a copy in its `History`, and the newer records are applied again after it. Records with the same
  * time keep the order of their arrival. An expired row keeps its history, so an older record can undo the expiry.
+ *
+ * A rewind for each record of a second sorted run would take quadratic time. Where only output depends on the row, records
+ * that precede many others are therefore deferred, as if they arrived just before the commit, and share one rewind.
  */
 import { compareBytes } from '../../../base/bytes.ts'
 import { copyOf, copyWith } from '../../../base/deep-copy.ts'
@@ -78,24 +81,45 @@ export function sortedWindow<K, A>(
   return { key, windowMs, value: entry?.value, timestampMs: entry?.secondaryMs ?? -1 }
 }
 
-type SorterContext = Pick<OperatorContext<never, never>, 'historyOf' | 'isFuture'>
+/** The deferred records of one row. */
+interface Deferred {
+  /** In the order of their arrival. */
+  readonly changes: PastChange[]
+  oldestMs: number
+  /** Passes the last one to its operator again. */
+  retry: () => void
+}
+
+/** Any of several records may be the cause, so the runtime processes them again with `checksEachWrite`. */
+export class DeferredRecordsError extends Error {
+  override readonly name = 'DeferredRecordsError'
+}
+
+type SorterContext = Pick<
+  OperatorContext<never, never>,
+  'historyOf' | 'isFuture' | 'mayDefer' | 'onCommit' | 'replay'
+>
 
 export class RecordSorter<K, A> {
   readonly #sorting: Sorting<K, A>
   readonly #history: History<A>
   readonly #input: number
-  readonly #isFuture: SorterContext['isFuture']
+  readonly #context: SorterContext
+  readonly #deferred = new Map<string, Deferred>()
+  /** The start of the first window that has deferred records. */
+  #firstDeferredMs = Infinity
+  #isRetrying = false
 
   private constructor(
     sorting: Sorting<K, A>,
     history: History<A>,
     input: number,
-    { isFuture }: SorterContext,
+    context: SorterContext,
   ) {
     this.#sorting = sorting
     this.#history = history
     this.#input = input
-    this.#isFuture = isFuture
+    this.#context = context
   }
 
   /** Returns undefined if the operator applies its records as they arrive. */
@@ -107,7 +131,9 @@ export class RecordSorter<K, A> {
     const history = sorting && context.historyOf(sorting.history, sorting.graceMs)
     if (sorting === undefined || history === undefined) return undefined
     history.ageMsMax = sorting.lifetimeMs
-    return new RecordSorter(sorting, history, input, context)
+    const sorter = new RecordSorter(sorting, history, input, context)
+    if (context.mayDefer) context.onCommit(sorter.applyDeferred.bind(sorter))
+    return sorter
   }
 
   /** The time of the row's newest record, or that of its deletion. */
@@ -138,7 +164,9 @@ export class RecordSorter<K, A> {
     // A window's deletion is forgotten only after its grace period, and must not make the records of others late.
     const deletedMs = row.windowMs === undefined ? this.#history.deletedMs : -1
     if (timeMs >= newestMs) return newestMs >= 0 || timeMs >= deletedMs
-    const segments = this.#history.segmentsOf(this.#idOf(row))
+    const id = this.#idOf(row)
+    if (timeMs >= (this.#deferred.get(id)?.oldestMs ?? Infinity)) return true
+    const segments = this.#history.segmentsOf(id)
     let after: Pick<Segment<A>, 'before' | 'beforeMs'> = { before: row.value, beforeMs: newestMs }
     for (let at = segments.length - 1; at >= 0; at--) {
       const segment = present(segments[at], 'a segment')
@@ -148,6 +176,52 @@ export class RecordSorter<K, A> {
       after = segment
     }
     return false
+  }
+
+  /** Returns true if the accepted record is deferred. `retry` must then be able to apply it with `add`. */
+  defer(row: SortedRow<K, A>, value: unknown, timeMs: number, retry: () => void): boolean {
+    if (!this.#context.mayDefer || this.#isRetrying || timeMs >= row.timestampMs) return false
+    if (this.#context.replay() !== undefined) return false
+    const id = this.#idOf(row)
+    if (!this.#deferred.has(id) && !this.#precedesMany(id, timeMs)) return false
+    const deferred = this.#deferred.get(id) ?? { changes: [], oldestMs: timeMs, retry }
+    this.#deferred.set(id, deferred)
+    deferred.changes.push(this.#changeOf(value, timeMs))
+    deferred.oldestMs = Math.min(deferred.oldestMs, timeMs)
+    deferred.retry = retry
+    this.#firstDeferredMs = Math.min(this.#firstDeferredMs, row.windowMs ?? Infinity)
+    this.#history.pinnedIds.add(id)
+    this.#count(id, timeMs)
+    return true
+  }
+
+  /** Rewinds each row that has deferred records, which emits one update for them. With `toMs`, only if a window up to that start has any. */
+  applyDeferred(toMs = Infinity): void {
+    if (this.#deferred.size === 0 || toMs < this.#firstDeferredMs) return
+    this.#firstDeferredMs = Infinity
+    this.#isRetrying = true
+    try {
+      for (const [id, { retry }] of this.#deferred) {
+        retry()
+        this.#deferred.delete(id)
+        this.#history.pinnedIds.delete(id)
+      }
+    } catch (cause) {
+      throw new DeferredRecordsError('a record that was out of order has failed', { cause })
+    } finally {
+      this.#isRetrying = false
+    }
+  }
+
+  #precedesMany(id: string, timeMs: number): boolean {
+    const segments = this.#history.segmentsOf(id)
+    let count = 0
+    for (let at = segments.length - 1; count <= segmentLengthMax; at--) {
+      const segment = segments[at]
+      if (segment === undefined || segment.beforeMs <= timeMs) return false
+      count += segment.changes.length
+    }
+    return true
   }
 
   /** Returns the row's new value. The sorter must accept the record. `own` is `row.value` or a copy, which it may modify. */
@@ -169,10 +243,15 @@ export class RecordSorter<K, A> {
       append(segment, change, state)
       if (!isOpen) history.replace(id, isCurrent ? Infinity : 0, [segment])
     } else {
-      const from = segments.findLastIndex(({ beforeMs }) => beforeMs <= timeMs)
+      const deferred = this.#isRetrying ? this.#deferred.get(id) : undefined
+      const oldestMs = deferred?.oldestMs ?? timeMs
+      const from = segments.findLastIndex(({ beforeMs }) => beforeMs <= oldestMs)
       const { before, beforeMs } = present(segments[from], 'the segment to rewind')
-      const changes = segments.slice(from).flatMap((segment) => segment.changes)
-      changes.splice(changes.findLastIndex(([ms]) => ms <= timeMs) + 1, 0, change)
+      const changes = segments
+        .slice(from)
+        .flatMap((segment) => segment.changes)
+        .concat(deferred?.changes ?? [change])
+        .sort(([oneMs], [otherMs]) => oneMs - otherMs)
       state = this.#apply(
         { ...row, value: this.#copy(before), timestampMs: beforeMs },
         changes,
@@ -181,7 +260,7 @@ export class RecordSorter<K, A> {
     }
     const added = present(history.segmentsOf(id).at(-1), 'the last segment')
     if (updatedMs > added.afterMs) added.undoneMs = updatedMs
-    history.count(id, this.#isFuture(timeMs) ? undefined : timeMs)
+    this.#count(id, timeMs)
     return state
   }
 
@@ -192,7 +271,7 @@ export class RecordSorter<K, A> {
     const before = newSegment(this.#copy(row.value), row.timestampMs)
     const expiry = { ...before, afterMs: timeMs, isDeleted: true }
     this.#history.replace(id, isCurrent ? Infinity : 0, [expiry])
-    this.#history.count(id, this.#isFuture(timeMs) ? undefined : timeMs)
+    this.#count(id, timeMs)
   }
 
   /**
@@ -224,7 +303,11 @@ export class RecordSorter<K, A> {
   markDeleted(key: K, timeMs: number): void {
     const id = this.#idOf({ key, windowMs: undefined })
     this.#history.markDeleted(id, timeMs)
-    this.#history.count(id, this.#isFuture(timeMs) ? undefined : timeMs)
+    this.#count(id, timeMs)
+  }
+
+  #count(id: string, timeMs: number): void {
+    this.#history.count(id, this.#context.isFuture(timeMs) ? undefined : timeMs)
   }
 
   /** Applies the changes to `row`, and makes them its history from the segment `from` on. */

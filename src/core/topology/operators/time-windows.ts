@@ -37,16 +37,25 @@ export function aggregateWindows<K, V, A>(
   const offsetMs = config.window.offsetMs % advanceMs
   return (context) => {
     const store = context.open(config.store)
-    const sendFinal = finalResults(context, store, config)
+    const sorter = RecordSorter.open(context, config)
+    const sendClosed = finalResults(context, store, config)
+    const sendFinal: typeof sendClosed = (toMs, headers) => {
+      sorter?.applyDeferred(toMs)
+      sendClosed(toMs, headers)
+    }
     const closing = { afterMs: sizeMs + graceMs, sendFinal }
     const time = windowTime(context.watermark, store, config, closing)
-    const add = windowAdder(context, config)
+    const add = windowAdder(context, config, sorter)
     return (record) => {
       const { key, value, timestampMs, headers } = record
       if (key === undefined) {
         context.drop('they have no key')
         return
       }
+      // This record may make older windows expire.
+      sorter?.applyDeferred(
+        Math.max(timestampMs, context.watermark?.nowMs() ?? -1) - store.retentionMsSince(),
+      )
       const nowMs = time.advance(timestampMs)
       time.emitClosed(nowMs, headers)
       const replay = context.replay()
@@ -82,18 +91,22 @@ export function aggregateWindows<K, V, A>(
 function windowAdder<K, V, A>(
   context: OperatorContext<Windowed<K>, Change<A>>,
   config: WindowConfig<K, V, A>,
+  sorter: RecordSorter<K, A> | undefined,
 ): (record: StreamRecord<K, V>, value: V, startMs: number, isReplay: boolean) => boolean {
   const { sizeMs } = config.window
   const { isFinal, aggregation } = config
   const store = context.open(config.store)
   const output = aggregateOutput(context, config, isFinal ? undefined : config.windowed)
-  const sorter = RecordSorter.open(context, config)
-  return (record, value, startMs, isReplay) => {
+  const add: ReturnType<typeof windowAdder<K, V, A>> = (record, value, startMs, isReplay) => {
     const { key, timestampMs, headers } = record
     const row = store.get(key, startMs)
     const old = row?.value
     const sorted = sortedWindow(key, startMs, row)
     if (sorter?.accepts(sorted, timestampMs) === false) return false
+    if (
+      sorter?.defer(sorted, value, timestampMs, () => add(record, value, startMs, false)) === true
+    )
+      return true
     const timeMs = Math.max(sorter?.newestMs(sorted) ?? sorted.timestampMs, timestampMs)
     const state =
       sorter === undefined
@@ -113,6 +126,7 @@ function windowAdder<K, V, A>(
     })
     return true
   }
+  return add
 }
 
 /**

@@ -82,6 +82,8 @@ export class History<V> {
   /** Older changes are never kept. */
   ageMsMax = Infinity
   wallMs: () => number = () => 0
+  /** The rows whose past must stay, because records wait to be sorted into it. */
+  readonly pinnedIds = new Set<string>()
   readonly #rows: Rows
   /** The rows whose last change is a deletion, in the order of the wall-clock times at which a flush found them. */
   readonly #deletedAtMs = new Map<string, number>()
@@ -201,7 +203,7 @@ export class History<V> {
       afterMs > nowMs - this.keepsMs || (sequence > fromSequence && afterMs > nowMs - this.ageMsMax)
     let keptCount = 0
     for (const [id, segments] of this.#segments) {
-      const at = segments.findIndex(isKept)
+      const at = this.pinnedIds.has(id) ? 0 : segments.findIndex(isKept)
       for (const segment of segments.splice(0, at === -1 ? Infinity : at)) {
         if (segment.isDeleted) this.deletedMs = Math.max(this.deletedMs, segment.afterMs)
         this.#discard(segment)

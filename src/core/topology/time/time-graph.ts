@@ -70,6 +70,20 @@ export class TimeGraph {
     return [...reachable(finals.flatMap(nextOf), nextOf)].some(isUser) ? 'used' : 'emitted'
   }
 
+  /** True if no other node opens this one's stores, and its updates reach no state and no topic that the topology reads. */
+  leadsOnlyToOutput(node: GraphNode): boolean {
+    const stores = node.stores()
+    const isShared = this.nodes.some(
+      (other) => other !== node && other.stores().some((store) => stores.includes(store)),
+    )
+    const sources = topicsOf(new Set(this.nodes))
+    const isPlain = ({ role, kind, call, stores: own }: GraphNode): boolean =>
+      role.type === 'sink'
+        ? role.topic !== undefined && !sources.includes(role.topic)
+        : kind !== 'process' && call === undefined && own().length === 0
+    return !isShared && [...reachable(node.children, ({ children }) => children)].every(isPlain)
+  }
+
   /** True if the records that the topology writes to a topic depend on those that it reads from it. */
   isCyclic(topic: string): boolean {
     return topicsOf(this.originsOf(this.sinksOf(topic))).includes(topic)

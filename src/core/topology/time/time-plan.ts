@@ -216,6 +216,11 @@ export class TimePlan {
     return this.#graph.finalResultsOf(node)
   }
 
+  /** See `TimeGraph.leadsOnlyToOutput`. */
+  leadsOnlyToOutput(node: GraphNode): boolean {
+    return this.#graph.leadsOnlyToOutput(node)
+  }
+
   /**
    * True if a record of this topic may be processed before the watermark has reached it. A lookup would then miss the rows
    * up to its time.

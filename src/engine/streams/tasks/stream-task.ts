@@ -13,6 +13,7 @@ import {
   withEntries,
 } from '../../../core/topology/offset-metadata.ts'
 import { type DroppedRecord, type DropReason } from '../../../core/topology/operator.ts'
+import { DeferredRecordsError } from '../../../core/topology/operators/record-sorter.ts'
 import { type OutputRecord } from '../../../core/topology/record.ts'
 import { RowSerializationError, RowTooLargeError } from '../../../core/topology/stores/rows.ts'
 import { type StoreSpec } from '../../../core/topology/stores/store.ts'
@@ -501,11 +502,10 @@ export class StreamTask {
   }
 }
 
-/** True if the error was caused by a store row that could not be written. */
+/** True if the error was caused by a store row that could not be written, or not be rewound. */
 function isRowError(error: unknown): boolean {
-  return causesOf(error).some(
-    (cause) => cause instanceof RowTooLargeError || cause instanceof RowSerializationError,
-  )
+  const types = [RowTooLargeError, RowSerializationError, DeferredRecordsError]
+  return causesOf(error).some((cause) => types.some((type) => cause instanceof type))
 }
 
 /** Returns an error and its chain of causes, since it may have been wrapped on its way through the operators. */
