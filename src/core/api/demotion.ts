@@ -7,6 +7,7 @@ import {
   brokerEpoch,
   bytes,
   count,
+  directoryId,
   epoch,
   flag,
   list,
@@ -39,6 +40,19 @@ const severities = new Map<string, number>(
 /** Each partition prefers the replicas with the lowest severity. It is 0 without a demotion. An unknown cause counts as slow. */
 export function severityOf(cause: string | undefined): number {
   return cause === undefined ? 0 : (severities.get(cause) ?? severityOf('slow-disk'))
+}
+
+/** The severity of a replica whose broker is demoted for a full or hung disk, but whose own log directory works. */
+export const intactSeverity = severityOf('full-disk') - 0.5
+
+/** The severity of one replica of a broker. A full or hung disk affects only the replicas that are stored on it. */
+export function replicaSeverity(brokerSeverity: number, isDirectoryIntact: boolean): number {
+  return isDirectoryIntact ? Math.min(brokerSeverity, intactSeverity) : brokerSeverity
+}
+
+/** How a leader ranks a follower. Only the controller knows which of the follower's directories has the fault. */
+export function followerSeverity(brokerSeverity: number, directoryCount: number): number {
+  return replicaSeverity(brokerSeverity, directoryCount > 1)
 }
 
 /** Whether a broker of this severity was measured to be slow or stuck, and is not merely demoted as a precaution. */
@@ -149,6 +163,8 @@ export const reportHealth = {
     /** Absent if the disks were idle. */
     disk: optional(diskSample),
     fullDirectory: optional(shape({ directory: text, freeBytes: count })),
+    /** The log directories that work while another one is full or hangs. None does without the metadata directory. */
+    intactDirectoryIds: nonEmptyList(directoryId),
     /** The longest delay of a timer. */
     delayMs: count,
     /** The longest delay of a timer that the process's own work does not explain. */

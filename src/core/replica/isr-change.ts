@@ -3,7 +3,7 @@
  * `leader.ts` tracks.
  */
 import { type BrokerEpoch, type DirectoryId, type NodeId, type Offset } from '../../base/id.ts'
-import { membersToReplace } from '../api/demotion.ts'
+import { canCommit, membersToReplace } from '../api/demotion.ts'
 import { type ReplicaPosition } from '../api/replica-fetch.ts'
 
 /** The leader's view of one follower in the current leader epoch. */
@@ -61,17 +61,37 @@ export interface IsrContext {
   readonly lagMsMax: number
 }
 
+/** The lag after which a follower counts as stuck, if its broker is demoted for a fault that can stop it. */
+export const stuckMs = 2000
+
 /** Returns the ISR to propose, or undefined if the current one should stay. */
 export function planIsr(context: IsrContext): readonly NodeId[] | undefined {
-  const kept = context.isr.filter(
+  const inSync = context.isr.filter(
     (id) => id === context.localId || !mustLeave(context.followers.get(id), context),
   )
   const caughtUp = context.replicas.filter(
     (id) => !context.isr.includes(id) && id !== context.localId && mayJoin(id, context),
   )
-  const joining = withoutSpareDemoted(caughtUp, kept, context)
-  if (kept.length === context.isr.length && joining.length === 0) return undefined
-  return [...kept, ...joining]
+  const completed = (kept: readonly NodeId[]): readonly NodeId[] => [
+    ...kept,
+    ...withoutSpareDemoted(caughtUp, kept, context),
+  ]
+  const moving = completed(inSync.filter((id) => !isStuck(id, context)))
+  const isr = moving.length >= Math.max(2, context.minIsrCount) ? moving : completed(inSync)
+  const isSame = isr.length === context.isr.length && isr.every((id) => context.isr.includes(id))
+  return isSame ? undefined : isr
+}
+
+/**
+ * Of two demoted followers with the same rank, only one may have its fault in this partition's directory, or be unable to
+ * write at all. The leader sees which, and replaces it without waiting for the whole lag time.
+ */
+function isStuck(id: NodeId, context: IsrContext): boolean {
+  return (
+    id !== context.localId &&
+    !canCommit(context.severityOf(id)) &&
+    mustLeave(context.followers.get(id), { ...context, lagMsMax: stuckMs })
+  )
 }
 
 /**

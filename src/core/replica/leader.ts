@@ -20,6 +20,7 @@ import {
   type PartitionEpoch,
 } from '../../base/id.ts'
 import { type Writable } from '../../base/writable.ts'
+import { followerSeverity, intactSeverity } from '../api/demotion.ts'
 import { type ReplicaPosition } from '../api/replica-fetch.ts'
 import { type PartitionRegistration } from '../metadata/image/image.ts'
 import { Confirmations } from './confirmations.ts'
@@ -27,6 +28,7 @@ import {
   isReplicaOnline,
   mustLeave,
   planIsr,
+  stuckMs,
   type BrokerInfo,
   type FollowerProgress,
 } from './isr-change.ts'
@@ -91,7 +93,7 @@ export class Leader {
   /** The end of the last records that were produced with `acks` 0 or 1. */
   #unreplicatedAckOffset: Offset
   #isTransferring = false
-  /** This broker's own severity, which its image may not show yet. */
+  /** This replica's own severity, which the image may not show yet. */
   #severity = 0
 
   constructor(start: LeaderOptions) {
@@ -340,7 +342,7 @@ export class Leader {
       highWatermark: this.#highWatermark,
       endOffset: this.#log.endOffset(),
       nowMs,
-      lagMsMax,
+      lagMsMax: Math.min(lagMsMax, stuckMs),
     }
     for (const id of replicas)
       if (id !== this.#localId && mustLeave(this.#followers.get(id), context)) return false
@@ -370,7 +372,9 @@ export class Leader {
   }
 
   #severityOf(id: NodeId, brokers: IsrInputs['brokers']): number {
-    return Math.max(brokers(id)?.severity ?? 0, id === this.#localId ? this.#severity : 0)
+    const { severity = 0, directoryIds = [] } = brokers(id) ?? {}
+    if (id !== this.#localId) return followerSeverity(severity, directoryIds.length)
+    return this.#severity === intactSeverity ? intactSeverity : Math.max(severity, this.#severity)
   }
 
   #electableReplicas(): readonly NodeId[] {

@@ -10,8 +10,10 @@ import {
   type DemoteBrokerRequest,
   type DemoteBrokerResponse,
   type Demotion,
+  followerSeverity,
   type HealthReport,
   membersToReplace,
+  replicaSeverity,
 } from '../../api/demotion.ts'
 import { reject } from '../../api/error-code.ts'
 import { minInsyncReplicas } from '../../config/effective-config.ts'
@@ -120,7 +122,7 @@ export function decideDemotions(
       report?.unreplicated && new Set(report.unreplicated.partitions.map(partitionKey))
     for (const target of partitionsWhere(current.image, ({ isr }) => isr.includes(broker.id))) {
       const { leader, isr } = registrationAt(target)
-      const change = planRelease(current, target, broker.id)
+      const change = planRelease(current, target, broker.id, reportOf)
       // Followers in the ISR confirm a coordinator's reads. Without any, it must first stop serving them itself.
       const isReady =
         change !== undefined &&
@@ -139,6 +141,7 @@ function planRelease(
   view: ClusterView,
   target: ImagePartition,
   id: NodeId,
+  reportOf: (broker: BrokerRegistration) => HealthReport | undefined,
 ): PartitionChangeRecord | undefined {
   const { image } = view
   const partition = registrationAt(target)
@@ -147,18 +150,35 @@ function planRelease(
     name: target.topic.name,
     replicaCount: originalReplicas(partition).length,
   })
-  const severity = brokerSeverity(image, id)
+  const actual = (replica: NodeId): number => {
+    const broker = image.brokers.get(replica)
+    const intactIds = (broker?.demotion && reportOf(broker)?.intactDirectoryIds) ?? []
+    const directoryId = partition.directories[replicas.indexOf(replica)]
+    const isIntact = intactIds.some((each) => each === directoryId)
+    return replicaSeverity(brokerSeverity(image, replica), isIntact)
+  }
+  const seenByLeader = (replica: NodeId): number => {
+    const directoryCount = image.brokers.get(replica)?.directoryIds.length ?? 0
+    return replica === leader
+      ? actual(replica)
+      : followerSeverity(brokerSeverity(image, replica), directoryCount)
+  }
+  const severity = actual(id)
+  // The leader would add a follower again that it does not also see as worse.
   const healthier = replicas.filter(
-    (each) => brokerSeverity(image, each) < severity && isEligible(image, partition, each),
+    (each) =>
+      actual(each) < severity &&
+      seenByLeader(each) < seenByLeader(id) &&
+      isEligible(image, partition, each),
   )
   const memberCount = isr.filter((each) => healthier.includes(each)).length
   if (memberCount >= membersToReplace(severity, minIsr))
-    return planChange(view, target, { leaving: id })
+    return planChange(view, target, { leaving: id, severityOf: actual })
   if (leader !== id) return undefined
-  if (memberCount > 0) return planChange(view, target, { replacesLeader: true })
+  if (memberCount > 0) return planChange(view, target, { replacesLeader: true, severityOf: actual })
   // A leader behind a slow link may have removed all of its followers, which are then in the ELR.
   if (isr.length >= minIsr || healthier.length < minIsr) return undefined
-  const change = planChange(view, target, { leaving: id })
+  const change = planChange(view, target, { leaving: id, severityOf: actual })
   return change?.isUnclean !== true && healthier.some((each) => each === change?.leader)
     ? change
     : undefined

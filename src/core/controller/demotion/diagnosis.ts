@@ -85,6 +85,8 @@ export function isRecovering(
 ): boolean {
   const latest = history.at(-1)
   if (latest === undefined || latest.report.fullDirectory !== undefined) return false
+  // A disk that hangs has not recovered, even if that of a peer hangs too.
+  if ((latest.disk?.ownMs ?? 0) >= hungMsMin) return false
   // With half the margins of a demotion, a broker near the limit does not go back and forth.
   const isSlow = (reading: Reading | undefined, thresholdMs: number): boolean =>
     reading !== undefined &&

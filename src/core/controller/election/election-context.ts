@@ -73,6 +73,7 @@ export function electionContextOf(
   intent: {
     readonly leaving?: NodeId
     readonly replacesLeader?: boolean
+    readonly severityOf?: (id: NodeId) => number
     readonly wantsPreferred?: boolean
     readonly mayBeUnclean?: boolean
     readonly isForced?: boolean
@@ -109,7 +110,7 @@ export function electionContextOf(
     isForced: intent.isForced === true,
     isRecovering: isRecovering(partition),
     isEligible: isLive,
-    severityOf: (id) => brokerSeverity(image, id),
+    severityOf: intent.severityOf ?? ((id) => brokerSeverity(image, id)),
     uncleanLogOf: (id) => uncleanLogOf(view, target, id),
     reportOf: (id) => reportOf(view, target, id),
     isVerified: (id) => {

@@ -39,6 +39,8 @@ export interface ChangeIntent {
   readonly leaving?: NodeId
   /** The leader has no precedence over the other ISR members. */
   readonly replacesLeader?: boolean
+  /** Ranks the replicas for an election. Default: the severity of their brokers. */
+  readonly severityOf?: (id: NodeId) => number
   readonly wantsPreferred?: boolean
   /** An administrator requests the best live replica as leader, even if committed records may be lost. */
   readonly mayBeUnclean?: boolean

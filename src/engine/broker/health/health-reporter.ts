@@ -2,11 +2,12 @@
  * Reports this broker's measurements to the controller, and prepares its partitions for a leader change once it is
  * demoted. Nothing here waits for a disk or a response, because either may be what has failed.
  */
-import { type BrokerEpoch } from '../../../base/id.ts'
+import { type BrokerEpoch, type DirectoryId } from '../../../base/id.ts'
 import {
   type ControllerTime,
   healthIntervalMs,
   type HealthReport,
+  replicaSeverity,
   type ReportHealthResponse,
   severityOf,
 } from '../../../core/api/demotion.ts'
@@ -17,7 +18,7 @@ import { TransportFault } from '../../ports/fault.ts'
 import { type Channel } from '../../ports/transport.ts'
 import { type BrokerDeps, type BrokerOptions, currentHello } from '../broker-deps.ts'
 import { NodeConnection } from '../node-connection.ts'
-import { DiskProber } from './disk-prober.ts'
+import { DiskProber, type ProbedDirectory } from './disk-prober.ts'
 import { LinkProber } from './link-prober.ts'
 import { type PeerMetadata } from './peer-metadata.ts'
 import { StallMeter } from './stall-meter.ts'
@@ -33,6 +34,7 @@ const calm: ReportHealthResponse = { isDemoted: false, isComparing: false, wants
 export class HealthReporter {
   readonly #deps: BrokerDeps
   readonly #io: BrokerOptions['io']
+  readonly #metadataDirectory: BrokerOptions['metadataDirectory']
   readonly #peerMetadata: PeerMetadata
   /** For long reports, and for a controller that this broker knows only from its peers. */
   readonly #connection: NodeConnection
@@ -57,6 +59,7 @@ export class HealthReporter {
     const { ports, directories } = deps
     this.#deps = deps
     this.#io = io
+    this.#metadataDirectory = metadataDirectory
     this.#peerMetadata = peerMetadata
     this.#connection = new NodeConnection({
       transport: ports.transport,
@@ -140,21 +143,45 @@ export class HealthReporter {
     }
   }
 
-  #prepareLeaders(severity: number): Pick<HealthReport, 'unreplicated' | 'isTransferring'> {
+  /** Empty unless the fault is known to be confined to other log directories. */
+  #intactDirectoryIds(): readonly DirectoryId[] {
+    const hungPaths = this.#io.hungOperations().map(({ directory }) => directory)
+    const works = (directory: ProbedDirectory): boolean =>
+      directory.state() === 'online' && !hungPaths.includes(directory.path)
+    const all = this.#deps.directories.all()
+    if (all.every(works) || !works(this.#metadataDirectory)) return []
+    return all.filter(works).map(({ directoryId }) => directoryId)
+  }
+
+  #prepareLeaders(
+    severity: number,
+  ): Pick<HealthReport, 'unreplicated' | 'isTransferring' | 'intactDirectoryIds'> {
+    const intactDirectoryIds = this.#intactDirectoryIds()
     const { peers, ports } = this.#deps
     const brokers = peers.info.bind(peers)
     const isTransferring = severity > 0
     this.#isTransferring = isTransferring
     const partitions = []
-    for (const { state, topicId, topicName: topic, partition } of this.#deps.partitions.all()) {
+    for (const {
+      state,
+      log,
+      topicId,
+      topicName: topic,
+      partition,
+    } of this.#deps.partitions.all()) {
       const leader = state.leader()
       if (leader === undefined) continue
-      if (leader.prepareTransfer(severity, brokers) && !leader.hasEnoughInSync())
+      const own = replicaSeverity(
+        severity,
+        intactDirectoryIds.includes(log.directory().directoryId),
+      )
+      if (leader.prepareTransfer(own, brokers) && !leader.hasEnoughInSync())
         ports.telemetry.log('warn', 'leader-hands-over', { topic, partition })
       if (leader.mayLoseRecordsInTransfer(brokers)) partitions.push({ topicId, partition })
     }
     return {
       isTransferring,
+      ...(intactDirectoryIds.length > 0 && { intactDirectoryIds }),
       ...(partitions.length <= unreplicatedLengthMax && { unreplicated: { partitions } }),
     }
   }

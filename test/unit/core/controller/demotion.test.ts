@@ -2,6 +2,7 @@
 import { expect, test } from 'vitest'
 import { failureDomainsOf } from '../../../../src/core/metadata/hosts.ts'
 import { DegradationDetector } from '../../../../src/core/controller/demotion/degradation-detector.ts'
+import { isRecovering } from '../../../../src/core/controller/demotion/diagnosis.ts'
 
 test.each([
   { racks: [], shared: [1, 1001] },
@@ -140,4 +141,14 @@ test('a report that was overtaken does not replace the newer one', () => {
   const overtaken = { ...report, fullDirectory, sentAt: { epoch: 1, ms: 400 } }
   detector.report(image, overtaken, thresholds, 1100)
   expect(detector.reportOf(broker, 1100)).not.toHaveProperty('fullDirectory')
+})
+
+test.each([
+  [5, true],
+  [9000, false],
+])('beside a peer whose disk hangs, a disk that takes %i ms is recovering: %s', (ownMs, is) => {
+  const process = { ownMs: 0, peersMs: 0, noiseMs: 0 }
+  const interval = { report: calmReport, process, disk: { ownMs, peersMs: 14_000, noiseMs: 0 } }
+  const history = Array.from({ length: 10 }, () => interval)
+  expect(isRecovering(history, { cause: 'hung-disk', detail: '' }, thresholds)).toBe(is)
 })
