@@ -92,7 +92,7 @@ test('truncated or swapped records are reported as corrupt, and never served for
   expect((await cli(['consume', 'cut', '--from', '400'])).stdout).toBe('after\n')
 })
 
-test('a corrupt journal leaves a single-replica partition leaderless, and the CLI shows how to recover', async () => {
+test('a corrupt journal header leaves a single-replica partition leaderless, and the CLI shows how to recover', async () => {
   await cli(['topic', 'create', 'held', '--partitions', '1'])
   for (const line of ['first', 'second', 'third', 'fourth'])
     await cli(['produce', 'held'], `${line}\n`)
@@ -102,7 +102,7 @@ test('a corrupt journal leaves a single-replica partition leaderless, and the CL
     const bytes = readFileSync(join(journals, name))
     const at = bytes.indexOf('third')
     if (at < 0) return false
-    bytes.write('T', at)
+    bytes.write('lost', at - (at % 4096))
     writeFileSync(join(journals, name), bytes)
     return true
   })

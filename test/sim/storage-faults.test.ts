@@ -179,8 +179,18 @@ test('a flipped bit in the journal below the commit mark is reported as corrupti
         const position = 4096 * (1 + (at % 6)) + ((at * 53) % 1000)
         world.machine.disk.flipBit(`${world.path}/journal/ack-000001.journal`, position, at % 8)
         const again = await world.open()
-        const count = await expectPrefix(await createLog(again, 0), writer.batches)
-        if (count < 20) expect(again.report.uncleanLogs).toMatchObject([{ reason: 'corrupt' }])
+        const log = await createLog(again, 0)
+        if (log.corruptFrom() === undefined) {
+          const count = await expectPrefix(log, writer.batches)
+          if (count < 20) expect(again.report.uncleanLogs).toMatchObject([{ reason: 'corrupt' }])
+          return
+        }
+        expect(log.corruptRanges()).toEqual([{ first: at % 6, next: (at % 6) + 1 }])
+        for (const [from, batch] of writer.batches.entries()) {
+          const read = async (): Promise<LogRead> => log.read({ from: offset(from), bytesMax: 1 })
+          if (from === at % 6) await expect(read()).rejects.toMatchObject({ code: 'corrupt' })
+          else expect(Buffer.concat((await read()).slices).equals(batch)).toBe(true)
+        }
       },
       { settings: noCheckpoint },
     )

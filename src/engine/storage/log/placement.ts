@@ -1,6 +1,6 @@
 /**
  * Groups the appends that are written to a segment file into extents. An extent combines consecutive appends of one
- * leader epoch, up to 1 MiB.
+ * leader epoch, up to 1 MiB. A corrupt append gets a separate extent, so that its neighbours stay readable.
  */
 import { type Writable } from '../../../base/writable.ts'
 import { type Extent } from '../table/extent.ts'
@@ -17,8 +17,10 @@ export function extentsOf(
 ): readonly Extent[] {
   const extents: Writable<Extent>[] = []
   let nextPosition = position
-  for (const { run, bytes } of entries) {
-    const last = extents.at(-1)
+  let followsCorrupt = false
+  for (const { run, bytes, isCorrupt } of entries) {
+    const last = isCorrupt || followsCorrupt ? undefined : extents.at(-1)
+    followsCorrupt = isCorrupt
     if (last?.epoch !== run.epoch || last.length + run.length > extentBytesMax)
       extents.push({ ...run, segmentId, fileId, position: nextPosition })
     else extendRun(last, run, bytes)

@@ -69,6 +69,8 @@ export interface TailEntry {
   gatheredCount: number
   /** True once the entry is truncated or evicted. */
   isGone: boolean
+  /** True if the bytes fail verification. Such an entry exists only while recovery replays the journal. */
+  isCorrupt: boolean
   /** The buffer that the cache accounts for this entry. Neighbouring entries may share it. */
   cached: CachedBuffer | undefined
   cachedAtMs: number
@@ -145,6 +147,7 @@ export class LogTail {
       chunk: undefined,
       gatheredCount: 0,
       isGone: false,
+      isCorrupt: false,
       cached: undefined,
       cachedAtMs: 0,
     }
@@ -340,10 +343,11 @@ export class TailCache {
 
   /**
    * Makes a written entry eligible for eviction. An `uncached` one is evicted now, with the older entries of its log,
-   * because a tail has no gaps. Its buffer then dies young, instead of waiting for a full garbage collection.
+   * because a tail has no gaps. Its buffer then dies young, instead of waiting for a full garbage collection. So is a
+   * corrupt one, because reads from memory are not verified.
    */
   add(entry: TailEntry, cacheMode: CacheMode, nowMs: number): void {
-    if (cacheMode === 'uncached') {
+    if (cacheMode === 'uncached' || entry.isCorrupt) {
       entry.tail.dropBefore(entry.run.first)
       entry.tail.dropFront(entry)
     }

@@ -17,6 +17,7 @@ import { type Extent } from '../table/extent.ts'
 import { type TableDeps } from '../table/segment-table.ts'
 import { longTermOf } from '../../runtime/skipped-time.ts'
 import { type StorageSettings } from '../storage-settings.ts'
+import { quarantinePlaced } from './quarantine.ts'
 
 /**
  * The size limit of a round. Larger rounds cost less CPU time per byte, but the journal's next write waits behind the
@@ -270,6 +271,7 @@ export class Checkpointer {
     cacheMode: CacheMode,
   ): PlacedExtents {
     log.place(extents)
+    if (log.phase === 'replaying') quarantinePlaced(this.#deps, log, extents)
     const nowMs = longTermOf(this.#deps.clock).nowMs()
     for (const entry of entries) this.#deps.cache.add(entry, cacheMode, nowMs)
     const group = present(held.at(-1), 'what was settled').group

@@ -4,10 +4,27 @@
  * the log. After a restart the range is served only if it verifies (`recovery/lift-quarantine.ts`).
  */
 import { type CorruptRange, type LogState, logName } from '../log/log-state.ts'
-import { extentRow, type Extent } from '../table/extent.ts'
+import { extentRow, type Extent, quarantineRow } from '../table/extent.ts'
 import { extentKey } from '../table/keys.ts'
 import { put } from '../table/log-table.ts'
 import { type TableDeps } from '../table/segment-table.ts'
+
+/**
+ * Queues the quarantine rows for the corrupt journal entries that a checkpoint has placed. Call it before their extent
+ * rows are queued, so that no crash leaves them in service.
+ */
+export function quarantinePlaced(
+  { table, telemetry }: TableDeps,
+  log: LogState,
+  extents: readonly Extent[],
+): void {
+  for (const extent of extents) {
+    const { first, next } = extent
+    if (!log.isCorruptAt(first)) continue
+    telemetry.log('error', 'extent-damaged', { log: logName(log), first, next })
+    table.enqueue({ rows: [put(quarantineRow(log.logId, extent))] })
+  }
+}
 
 /**
  * Quarantines a range. Omit `extent` if the range's extent row is missing, in which case the quarantine row is empty.

@@ -152,7 +152,7 @@ async function selectGroups(
     if (isMissing && context.mayHaveHoles && expected > acknowledged)
       return { groups: kept, hasGap }
     hasGap ||= isMissing
-    // Replay verifies the bodies of acknowledged groups, and truncates a log where they are corrupt.
+    // Replay verifies the bodies of acknowledged groups, and quarantines those that are corrupt.
     const isKnownComplete = isProven(groups, group, context)
     if (!isKnownComplete && !(await isComplete(group, context))) return { groups: kept, hasGap }
     kept.push(group)

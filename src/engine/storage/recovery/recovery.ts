@@ -325,7 +325,7 @@ async function restoreLogs(
   const byId = new Map(logs.map((log) => [log.row.logId, incarnation.addLog(log)]))
   for (const each of opened) {
     const replaying = { logs: byId, table, checkpointer, shared, telemetry, losses }
-    await replay(each.image, each.ring, replaying)
+    await replay(each.image, each.ring, { ...replaying, isMetadata: deps.markEachGroup })
   }
   // Report a gap only once: after a checkpoint nothing is held, so the journal files that contain the gap retire.
   const holding = incarnation.all().flatMap(({ state }) => (state.held.length > 0 ? [state] : []))

@@ -1,7 +1,11 @@
 /**
  * Replays the journal groups that recovery kept, in group order. Their entries are restored to memory and queued for
  * the table as if they had just been committed.
+ *
+ * Every such group is durable, so an entry with corrupt bytes is no torn write. The group's CRC vouches for its offsets,
+ * leader epoch and header CRC. It stays in the log as a quarantined extent, which range repair replaces.
  */
+import { type Offset } from '../../../base/id.ts'
 import { type Telemetry } from '../../ports/telemetry.ts'
 import { type HeldEntry } from '../log/held-entries.ts'
 import { type Extent, isShared } from '../table/extent.ts'
@@ -9,7 +13,8 @@ import { type JournalEntry } from '../journal/journal-group.ts'
 import { type JournalGeneration, type JournalRing } from '../journal/journal-ring.ts'
 import { type LogState, logName } from '../log/log-state.ts'
 import { type OpenLog } from '../log/open-log.ts'
-import { heldRun, type RingImage } from './read-journal.ts'
+import { matchesRun } from '../log/run.ts'
+import { type RingImage } from './read-journal.ts'
 import { BodyReader, type ScannedGroup } from './scan-journal.ts'
 import { type SegmentTable } from '../table/segment-table.ts'
 import { type Checkpointer } from '../maintenance/checkpointer.ts'
@@ -33,6 +38,7 @@ export interface ReplayDeps {
   readonly checkpointer: Checkpointer
   readonly shared: SharedSpace
   readonly telemetry: Telemetry
+  readonly isMetadata: boolean
 }
 
 /** Replays one ring. A log whose entries cannot be applied ends at that point and is marked unclean. */
@@ -72,6 +78,12 @@ export async function replay(image: RingImage, ring: JournalRing, deps: ReplayDe
   if (broken.size > 0) await deps.table.updateLogRows([...broken], { unclean: 'corrupt' })
   for (const state of broken) await truncateBrokenLog(state, image, deps)
   for (const log of deps.logs.values()) restartIfBehindStart(log, image)
+  const states = [...deps.logs.values()].map(({ state }) => state)
+  await deps.checkpointer.checkpoint(states.filter(holdsCorruptEntry))
+}
+
+function holdsCorruptEntry({ held }: LogState): boolean {
+  return held.some(({ entry }) => entry?.isCorrupt === true)
 }
 
 /**
@@ -148,7 +160,7 @@ function byLog(
   return entriesByLog
 }
 
-/** Returns false if an entry does not continue at the log's end, truncates beyond the end, or has corrupt bytes. */
+/** Returns false if an entry does not continue at the log's end, truncates beyond the end, or is corrupt beyond repair. */
 async function replayEntries(
   entries: readonly JournalEntry[],
   log: OpenLog,
@@ -167,6 +179,9 @@ async function replayEntries(
       log.replayStart(entry.offset, source.generation)
     } else if (state.phase !== 'dropped') {
       if (entry.kind === 'truncate' && entry.offset > state.end) return false
+      // The table can truncate an extent without knowing its batch boundaries, but the tail cannot.
+      if (entry.kind === 'truncate' && hasCorruptHeadersAt(state, entry.offset))
+        await deps.checkpointer.checkpoint([state])
       source.generation.ring.hold(source.generation)
       state.hold({ generation: source.generation, group: source.group, entry: undefined, bytes: 0 })
       await log.replay(entry, source.group)
@@ -175,16 +190,29 @@ async function replayEntries(
   return extents.length === 0 || (await replayExtents(extents, state, source, deps))
 }
 
+function hasCorruptHeadersAt({ tail }: LogState, offset: Offset): boolean {
+  const entry = tail.find(offset)
+  return entry?.isCorrupt === true && !matchesRun(entry.bytes, entry.run, false)
+}
+
+/** Nothing repairs a range of the metadata log, or of the copy that a log directory move is making. */
+function isRepairable({ row }: LogState, { isMetadata }: ReplayDeps): boolean {
+  return !isMetadata && row.role !== 'future'
+}
+
 function replayHeld(
-  held: Extract<JournalEntry, { kind: 'held' }>,
+  { run, position }: Extract<JournalEntry, { kind: 'held' }>,
   state: LogState,
   { generation, group, bodies, mayKeepViews }: ReplayPosition,
   deps: ReplayDeps,
 ): boolean {
-  if (held.run.first !== state.end) return false
-  const bytes = heldRun(held, bodies)
-  if (bytes === undefined) return false
-  const entry = state.appendRun(held.run, bytes)
+  const bytes = bodies.subarray(position, position + run.length)
+  if (run.first !== state.end || bytes.length < run.length) return false
+  const isIntact = matchesRun(bytes, run, true)
+  if (!isIntact && !isRepairable(state, deps)) return false
+  const entry = state.appendRun(run, bytes)
+  entry.isCorrupt = !isIntact
+  if (!isIntact) state.addCorruptRange(run)
   if (!mayKeepViews) state.tail.detach(entry)
   state.setDurable(state.end)
   generation.ring.hold(generation)

@@ -54,6 +54,20 @@ export function corruptRecord(
   if (count === 0) throw new Error(`No segment file of broker ${broker} has ${text}`)
 }
 
+/** Flips a bit of the record that contains a text, in a stopped broker's journal. */
+export function corruptJournal(fixture: BrokerFixture, broker: number, text: string): void {
+  const { disk } = fixture.node(broker).machine
+  for (const path of disk.filePaths()) {
+    const entry = /\/data\/.*\.journal$/.test(path) ? disk.find(path) : undefined
+    if (entry?.type !== 'file') continue
+    const at = Buffer.from(entry.inode.read(0, entry.inode.size)).indexOf(text)
+    if (at < 0) continue
+    disk.flipBit(path, at)
+    return
+  }
+  throw new Error(`No journal file of broker ${broker} has ${text}`)
+}
+
 /** The records of a broker's replica of the topic `t`, without the offsets that it cannot read. */
 export async function readableRecords(
   fixture: BrokerFixture,

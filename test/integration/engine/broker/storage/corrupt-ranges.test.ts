@@ -22,7 +22,7 @@ import {
 } from '../../../../../src/sim/storage/keyed-log.ts'
 import { storeSettings } from '../../tiered/tiered-fixture.ts'
 import { alter, withBrokers, type BrokerFixture } from '../broker-fixture.ts'
-import { corruptRecord, readableRecords } from '../corrupt-segments.ts'
+import { corruptJournal, corruptRecord, readableRecords } from '../corrupt-segments.ts'
 
 const settings = { 'log.tail.cache.bytes': '0' }
 const scrubbing = { ...settings, 'log.scrub.interval.ms': '3000' }
@@ -74,6 +74,25 @@ async function stopAndShrink(fixture: BrokerFixture, broker: number): Promise<vo
   fixture.cluster.stop(fixture.node(broker), 'kill')
   while ((await fixture.describe('t')).isr.some((id) => id === broker)) await fixture.sleep(50)
 }
+
+test.each([{ places: [3, 14] }, { places: [3, 14, 20] }])(
+  'corrupt records $places in the journals of the replicas lose none after a power loss',
+  async ({ places }) => {
+    await withBrokers(3, async (fixture) => {
+      const brokers = places.map((_, at) => at + 1)
+      const id = await fixture.topic('t', brokers)
+      for (const n of allOffsets)
+        await fixture.produce(1, id, { bytes: keyedBatch(0, [[`k${n}`, valueOf(n)]]) })
+      for (const broker of brokers) fixture.cluster.stop(fixture.node(broker), 'power-loss')
+      for (const [at, n] of places.entries()) corruptJournal(fixture, at + 1, `record-${n}-`)
+      for (const broker of brokers) fixture.cluster.start(fixture.node(broker))
+      await fixture.sleep(20_000)
+      for (const broker of brokers) expect(await offsetsOn(fixture, broker)).toEqual(allOffsets)
+      expect(await consume(fixture, id)).toEqual({ read: allOffsets, lost: [] })
+      expect((await fixture.describe('t')).isr).toHaveLength(brokers.length)
+    })
+  },
+)
 
 describe.each(['body', 'length', 'base offset'] as const)('a corrupt %s', (part) => {
   test.each([

@@ -201,7 +201,8 @@ test('a directory that lost acknowledged records does not come back online after
     const { disk } = world.machine
     const path = `${world.path}/journal/ack-000001.journal`
     const journal = present(world.rawContents().journals.get('ack-000001.journal'), 'the journal')
-    disk.flipBit(path, Buffer.from(journal).indexOf('precious'))
+    const at = Buffer.from(journal).indexOf('precious')
+    for (const inHeader of [20, 21]) disk.flipBit(path, at - (at % 4096) + inHeader)
     disk.faults.inject({ on: 'write', code: 'no-space', afterCount: 0 })
     await expect(appendTo(log, 'lost')).rejects.toMatchObject({ code: 'no-space' })
     await world.sleep(5000)

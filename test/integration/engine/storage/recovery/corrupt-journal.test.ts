@@ -50,13 +50,19 @@ function corrupt(machine: SimMachine, text: string): void {
   }
 }
 
-test('records appended after a corrupt journal was truncated survive the next open', async () => {
+test('records appended after a corrupt metadata journal was truncated survive the next open', async () => {
   const sim = new SimScheduler({ seed: 1, host: openSimHost() })
   const machine = new SimMachine(sim, 'one')
   const open = async (): Promise<LogDirectory> => {
     machine.kill()
     const { ports } = machine.start()
-    return LogDirectory.open({ ports, path: '/d', ...identity, settings: smallStorage })
+    return LogDirectory.open({
+      ports,
+      path: '/d',
+      ...identity,
+      settings: smallStorage,
+      markEachGroup: true,
+    })
   }
   await sim.run(async () => {
     await LogDirectory.format({ ...machine.start().ports, path: '/d', ...identity })

@@ -18,6 +18,8 @@ import { withFixture } from '../../../../sim/crash-matrix.ts'
 
 const mib = 1024 * 1024
 const inJournal = { settings: { checkpointBytes: mib, uncheckpointedBytesMax: mib } }
+/** Only a metadata directory truncates a log at a corrupt record, because nothing repairs its ranges. */
+const inMetadataJournal = { ...inJournal, markEachGroup: true }
 
 /** Flips a bit in the journal record that contains this text, or in the header of its group. */
 function flipInJournal(world: StorageFixture, text: string, where = 'record'): void {
@@ -68,7 +70,7 @@ test.each([0, 1, 2, 3, 4, 5])(
       const { uncleanLogs } = (await world.open()).report
       expect(uncleanLogs).toMatchObject([{ endOffset: 1 }, { endOffset: 1 }])
     }
-    await withFixture('broken', work, inJournal)
+    await withFixture('broken', work, inMetadataJournal)
   },
 )
 
@@ -91,7 +93,7 @@ test.each(['ack', 'interval'] as const)(
       world.kill()
       expect((await world.open()).report.uncleanLogs).toHaveLength(1)
     }
-    await withFixture('lost in place', work, inJournal)
+    await withFixture('lost in place', work, inMetadataJournal)
   },
 )
 
