@@ -285,7 +285,8 @@ test('discarded records stay discarded, even if the following close is interrupt
       await writer.append(6, 300)
       world.kill()
       // The first unsynced group is unreadable, so all six are discarded.
-      world.machine.disk.flipBit(`${world.path}/journal/interval-000001.journal`, 4096 + 5)
+      for (const at of [5, 6])
+        world.machine.disk.flipBit(`${world.path}/journal/interval-000001.journal`, 4096 + at)
 
       const second = await world.open()
       await second.acknowledgeReport()

@@ -165,7 +165,7 @@ test('a table batch that LevelDB lost makes every log of the directory unclean',
   })
 })
 
-test('a flipped bit in the journal below the commit mark is reported as corruption, never served', async () => {
+test('a flipped bit in the journal below the commit mark is corrected or quarantined, never served', async () => {
   for (let at = 0; at < 40; at++) {
     await withFixture(
       `journal ${at}`,
@@ -180,9 +180,10 @@ test('a flipped bit in the journal below the commit mark is reported as corrupti
         world.machine.disk.flipBit(`${world.path}/journal/ack-000001.journal`, position, at % 8)
         const again = await world.open()
         const log = await createLog(again, 0)
+        expect(again.report.uncleanLogs).toEqual([])
+        expect(log.endOffset()).toBe(20)
         if (log.corruptFrom() === undefined) {
-          const count = await expectPrefix(log, writer.batches)
-          if (count < 20) expect(again.report.uncleanLogs).toMatchObject([{ reason: 'corrupt' }])
+          await expectPrefix(log, writer.batches)
           return
         }
         expect(log.corruptRanges()).toEqual([{ first: at % 6, next: (at % 6) + 1 }])
@@ -330,7 +331,8 @@ test('a metadata log that lost acknowledged groups stays behind its commit mark 
       world.kill()
       // Corrupts the last two groups.
       for (const group of [8, 7])
-        world.machine.disk.flipBit(`${world.path}/journal/ack-000001.journal`, group * 4096 + 5)
+        for (const at of [5, 6])
+          world.machine.disk.flipBit(`${world.path}/journal/ack-000001.journal`, group * 4096 + at)
       const again = await world.open()
       const log = await createLog(again, 0)
       expect(log.endOffset()).toBe(6)

@@ -80,6 +80,11 @@ export const storageEvents: LogEvents = {
     "At startup, a log's latest records could not be recovered from the journal. The log ends before them until it has caught up.",
     'Keep the other replicas running until `sluice doctor` reports no problem. Check the disk, and that it honors fsync.',
   ),
+  'journal-header-corrected': warn(
+    'hardware',
+    'At startup, a header in the journal had a flipped bit. It was corrected, and no record was lost.',
+    'Check the disk, and [replace it](../operations/replace-failed-disk.md) if that happens again.',
+  ),
   'extent-damaged': error(
     'hardware',
     'A range of a log is corrupt, or cannot be read because of `cause`. The broker repairs it from another replica.',

@@ -78,9 +78,11 @@ async function verifyRing(
   )
   const broken: Finding[] = []
   for (const group of groups) {
-    if (await groupBodiesAreValid(group)) continue
     const name = `${group.file.path} group ${group.number}`
-    broken.push({ what: 'journal', name, problem: 'the CRC of a batch is wrong' })
+    if (group.isCorrected)
+      broken.push({ what: 'journal', name, problem: 'its header has a flipped bit' })
+    if (!(await groupBodiesAreValid(group)))
+      broken.push({ what: 'journal', name, problem: 'the CRC of a batch is wrong' })
   }
   for (const { file } of [...ring.generations, ...ring.freeFiles.map((file) => ({ file }))])
     await file.file.close()

@@ -35,6 +35,7 @@ const headerBytes = 64
 const entryBytes = 64
 /** Up to this size, a native CRC call costs more than it saves. */
 const portableHeadBytesMax = groupHeadBytes(4)
+const crc32cPolynomial = 0x82f63b78
 const heads = new Slab()
 const kinds = ['held', 'extent', 'truncate', 'restart', 'drop', 'start'] as const
 
@@ -169,6 +170,46 @@ export function decodeGroup(bytes: Uint8Array, at: number, seed: number): Decode
     bodiesBytes,
     endAt: aligned(bodiesAt + bodiesBytes),
   }
+}
+
+/** True if the magic number and the format version at `at` differ from a group's in at most one bit. */
+export function resemblesGroup(bytes: Uint8Array, at: number): boolean {
+  if (at + headerBytes > bytes.length) return false
+  const inMagic = uint32At(bytes, at) ^ magic
+  const inFormat = uint32At(bytes, at + 4) ^ formatNumber
+  const differing = inMagic | inFormat
+  return (inMagic === 0 || inFormat === 0) && (differing & (differing - 1)) === 0
+}
+
+/**
+ * Decodes the group at the start of `bytes` after correcting one flipped bit of its header or entries, in place. CRC32C
+ * has a Hamming distance of at least 4 at these sizes, so two flipped bits are never mistaken for one.
+ */
+export function decodeCorrected(bytes: Uint8Array, seed: number): DecodedGroup | undefined {
+  const flip = (bit: number): void => {
+    bytes[bit >> 3] = (bytes[bit >> 3] ?? 0) ^ (1 << (bit & 7))
+  }
+  // The header determines what the CRC covers, so each of its bits is tried.
+  const inHeader = Array.from({ length: 8 * headerBytes }, (_, bit) => bit)
+  for (const bit of [...flippedEntryBits(bytes, seed), ...inHeader]) {
+    flip(bit)
+    const group = decodeGroup(bytes, 0, seed)
+    if (group !== undefined) return group
+    flip(bit)
+  }
+  return undefined
+}
+
+/** Finds the bit of the entries that explains the wrong CRC. A CRC is linear, so its error depends only on the position. */
+function flippedEntryBits(bytes: Uint8Array, seed: number): readonly number[] {
+  const headBytes = groupHeadBytesAt(bytes, 0) ?? Infinity
+  if (headBytes > bytes.length) return []
+  const syndrome = groupCrc(bytes.subarray(0, headBytes), seed) ^ uint32At(bytes, 60)
+  for (let bit = 8 * headBytes - 1, error = 1; bit >= 8 * headerBytes; bit--) {
+    error = (error >>> 1) ^ ((error & 1) === 1 ? crc32cPolynomial : 0)
+    if (error === syndrome) return [bit]
+  }
+  return []
 }
 
 /** Computes the CRC of the header and entries, excluding the CRC field. */

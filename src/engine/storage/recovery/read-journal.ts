@@ -161,8 +161,9 @@ async function selectGroups(
   return { groups: kept, hasGap: hasGap || expected <= acknowledged }
 }
 
-/** Verifies all parts of a group: its bodies in the journal, and the segment file ranges that it references. */
+/** Verifies all parts of a group as they are stored: its header, its bodies in the journal, and the segment file ranges that it references. */
 async function isComplete(group: ScannedGroup, context: RingContext): Promise<boolean> {
+  if (group.isCorrected) return false
   return (await groupBodiesAreValid(group)) && (await context.rangesAreValid(group))
 }
 

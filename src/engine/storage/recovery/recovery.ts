@@ -347,6 +347,9 @@ async function restoreLogs(
 /** Logs why logs are unclean. An unclean replica cannot become leader until it has caught up from an intact one. */
 function logCorruption(context: RecoveryContext, logCount: number): void {
   const { deps, image, rings, isOtherBoot } = context
+  for (const { isCorrected, file, number } of rings.flatMap(({ groups }) => groups))
+    if (isCorrected)
+      deps.telemetry.log('warn', 'journal-header-corrected', { path: file.path, group: number })
   const corrupt = rings.filter(({ hasGap }) => hasGap).map(({ mode }) => mode)
   const why = image.hasGap
     ? 'rows of the segment table are missing'

@@ -4,22 +4,42 @@
  */
 import { Defect } from '../../../base/assert.ts'
 import { pageBytes } from '../../ports/file-store.ts'
-import { decodeGroup, groupHeadBytesAt, type DecodedGroup } from '../journal/journal-group.ts'
+import {
+  decodeCorrected,
+  decodeGroup,
+  groupHeadBytesAt,
+  type DecodedGroup,
+  resemblesGroup,
+} from '../journal/journal-group.ts'
 import { type RingFile } from '../journal/journal-ring.ts'
 
 /** A decoded group and its location in a journal file. */
 export interface ScannedGroup extends Omit<DecodedGroup, 'bodiesAt' | 'endAt'> {
   readonly file: RingFile
   readonly bodiesPosition: number
+  /** True if the file has a flipped bit in the group's header or entries. */
+  readonly isCorrected: boolean
+}
+
+/** A boundary at which a group seems to start, but fails its CRC check. */
+interface Suspect {
+  readonly at: number
+  /** The start of the next valid group, or the end of the file. */
+  end: number
 }
 
 const windowBytesMin = 64 * 1024
 const windowBytesMax = 1024 * 1024
 const spanBytesMax = 256 * 1024
 const spansAhead = 4
+/** Limits the work for a file with many torn or corrupt groups. */
+const correction = { suspectsMax: 16, headBytesMax: 2 * 1024 * 1024 } as const
 const emptyBytes = new Uint8Array(0)
 
-/** Checks every boundary before `end`, and returns the groups that have a valid CRC and are not below the floor. */
+/**
+ * Checks every boundary before `end`, and returns the groups that are not below the floor and have a valid CRC, if
+ * necessary after the correction of one bit.
+ */
 export async function scanGroups(
   file: RingFile,
   floor: number,
@@ -28,6 +48,8 @@ export async function scanGroups(
 ): Promise<readonly ScannedGroup[]> {
   const groups: ScannedGroup[] = []
   const window = new ReadWindow(file)
+  const suspects: Suspect[] = []
+  let hasValidGroup = false
   let at = 0
   while (at < Math.min(end, file.capacity)) {
     if (!window.has(at, pageBytes)) await window.moveTo(at)
@@ -35,15 +57,39 @@ export async function scanGroups(
     if (!window.has(at, headBytes) && at + headBytes <= file.capacity)
       await window.moveTo(at, headBytes)
     const group = decodeGroup(window.bytes, at - window.from, seed)
+    const isSuspect = group === undefined && resemblesGroup(window.bytes, at - window.from)
+    if (isSuspect && suspects.length < correction.suspectsMax)
+      suspects.push({ at, end: file.capacity })
+    if (group !== undefined) for (const suspect of suspects) suspect.end = Math.min(suspect.end, at)
     at += pageBytes
     if (group === undefined) continue
+    hasValidGroup = true
     const { bodiesAt, endAt, ...rest } = group
     const bodiesPosition = window.from + bodiesAt
     if (bodiesPosition + group.bodiesBytes > file.capacity) continue
     at = window.from + endAt
-    if (group.number >= floor) groups.push({ ...rest, file, bodiesPosition })
+    if (group.number >= floor) groups.push({ ...rest, file, bodiesPosition, isCorrected: false })
+  }
+  // Every group of another directory's file fails the check, and a correction could make one pass by chance.
+  if (!hasValidGroup) return groups
+  for (const suspect of suspects) {
+    const group = await correctedGroup(file, suspect, seed)
+    if (group !== undefined && group.number >= floor) groups.push(group)
   }
   return groups
+}
+
+async function correctedGroup(
+  file: RingFile,
+  { at, end }: Suspect,
+  seed: number,
+): Promise<ScannedGroup | undefined> {
+  const bytes = await file.file.read(at, Math.min(end - at, correction.headBytesMax))
+  const group = decodeCorrected(new Uint8Array(bytes), seed)
+  if (group === undefined) return undefined
+  const { bodiesAt, endAt: _endAt, ...rest } = group
+  if (at + bodiesAt + group.bodiesBytes > end) return undefined
+  return { ...rest, file, bodiesPosition: at + bodiesAt, isCorrected: true }
 }
 
 /** A buffered part of a file. It is small after a seek, and doubles while the reads are sequential. */

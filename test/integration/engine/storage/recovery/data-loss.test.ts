@@ -21,13 +21,14 @@ const inJournal = { settings: { checkpointBytes: mib, uncheckpointedBytesMax: mi
 /** Only a metadata directory truncates a log at a corrupt record, because nothing repairs its ranges. */
 const inMetadataJournal = { ...inJournal, markEachGroup: true }
 
-/** Flips a bit in the journal record that contains this text, or in the header of its group. */
+/** Flips a bit in the journal record that contains this text, or two bits in the header of its group. */
 function flipInJournal(world: StorageFixture, text: string, where = 'record'): void {
   for (const [name, bytes] of world.rawContents().journals) {
     const at = Buffer.from(bytes).indexOf(text)
     if (at < 0) continue
-    const position = where === 'record' ? at : at - (at % 4096) + 20
-    world.machine.disk.flipBit(`${world.path}/journal/${name}`, position)
+    const header = at - (at % 4096)
+    for (const position of where === 'record' ? [at] : [header + 20, header + 21])
+      world.machine.disk.flipBit(`${world.path}/journal/${name}`, position)
     return
   }
   throw new Error(`no journal has ${text}`)

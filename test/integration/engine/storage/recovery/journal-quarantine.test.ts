@@ -160,6 +160,21 @@ test.each([0, 1, 2, 3])(
   },
 )
 
+test('a flipped bit in the header of a durable group costs nothing, but the last group may be torn', async () => {
+  const work = async (world: StorageFixture): Promise<void> => {
+    await appendUpTo(await createLog(await world.open(), 0), 5)
+    world.kill()
+    for (const [at, shift] of [
+      [1, -100],
+      [2, -170],
+      [4, -100],
+    ] as const)
+      flip(world, `<${at}>`, shift)
+    await expectRecovered(world, '0 1 2 3')
+  }
+  await withFixture('header', work, inJournal)
+})
+
 test('a corrupt last group that nothing proves durable is discarded as a torn write', async () => {
   const work = async (world: StorageFixture): Promise<void> => {
     await appendUpTo(await createLog(await world.open(), 0), 4)

@@ -84,11 +84,34 @@ test('groups are found after corruption, after empty space, and with tables of a
     { at: 7 * mib, number: 6, ...small },
     { at: 8 * mib - 4096, number: 7, ...small },
   ])
-  bytes[2 * mib + 20] = 1
+  bytes[2 * mib + 20] = 3
   const groups = await scanGroups(fileOf(bytes), 2, seed)
   expect(groups.map(({ number }) => number)).toEqual([2, 4, 5, 6, 7])
   expect(groups[0]?.entries).toHaveLength(20_000)
   expect(groups[2]?.bodiesPosition).toBe(2 * mib + 8192 + groupHeadBytes(3))
+})
+
+test('any one flipped bit of a header or its entries is corrected, and two are not', async () => {
+  const bytes = journal(12_288, [
+    { at: 0, number: 1, entryCount: 5, bodiesBytes: 100 },
+    { at: 8192, number: 2, ...small },
+  ])
+  const flip = (bit: number): void => {
+    bytes[bit >> 3] = (bytes[bit >> 3] ?? 0) ^ (1 << (bit & 7))
+  }
+  const file = fileOf(bytes)
+  const [first, second] = await scanGroups(file, 0, seed)
+  const bitCount = 8 * groupHeadBytes(5)
+  for (let bit = 0; bit < bitCount; bit += bit < 8 * groupHeadBytes(0) ? 1 : 7) {
+    flip(bit)
+    expect(await scanGroups(file, 0, seed)).toEqual([second, { ...first, isCorrected: true }])
+    if (bit % 16 === 0) {
+      flip((bit + 333) % bitCount)
+      expect(await scanGroups(file, 0, seed)).toEqual([second])
+      flip((bit + 333) % bitCount)
+    }
+    flip(bit)
+  }
 })
 
 test('a group whose table or bodies extend past the end of the file is ignored', async () => {
