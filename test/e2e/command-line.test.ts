@@ -147,6 +147,9 @@ test('delete-records advances the log start offset, and the remaining records ca
   await cli('topic', 'create', 'keyed', '--config', 'cleanup.policy=compact')
   const rejected = await cli('topic', 'delete-records', 'keyed', '--before', 'end')
   expect(rejected.stderr).toMatch(/cleanup.policy is compact/)
+  expect(await json('topic', 'delete-records', 'keyed', '--lost')).toMatchObject({ name: 'keyed' })
+  expect((await deleteRecords('--lost')).stderr).toMatch(/the topic is not compacted/)
+  expect(await deleteRecords('--lost', '--before', '1')).toMatchObject({ status: 2 })
 })
 
 test('produced records are consumed with their keys and headers, and match --acked-log', async () => {

@@ -132,6 +132,8 @@ test.runIf(canFaultDisks())(
     })
     expect((await run('broker', 'list')).stdout).toMatch(/3 +demoted/)
     await expect.poll(partition, polling).toMatchObject({ isr: [1, 2] })
+    const listed = await run('topic', 'describe', 't', '--under-replicated', '--json')
+    expect(JSON.parse(listed.stdout)).toMatchObject({ partitions: [] })
     for (const words of [['broker', 'safe-to-stop', '1'], ['logdirs', 'erase'], ['doctor']])
       expect(await run(...words)).toMatchObject({ status: 0 })
     expect(await run('broker', 'reinstate', '3')).toMatchObject({ status: 0 })

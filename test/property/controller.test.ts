@@ -41,7 +41,9 @@ function checkPartition(
   const target = targetReplicas(partition)
   expect(target, 'a reassignment has target replicas').not.toEqual([])
   const isComplete = target.every((id) => isr.includes(id))
-  if (isReassigning(partition))
+  const deletesReplica = originalReplicas(partition).some((id) => !target.includes(id))
+  // One that deletes a replica also waits for the leader's verification.
+  if (isReassigning(partition) && !deletesReplica)
     expect(isComplete, 'a reassignment completes when all target replicas are in sync').toBe(false)
 }
 

@@ -151,7 +151,7 @@ const wordings: { readonly [D in Duty]: Readonly<Record<DutyCondition<D>, Wordin
       ],
       lost: ({ topics }) => [
         `Records of ${topics} are corrupt on disk, and no replica has an intact copy`,
-        'Consumers stop at them. All other records are readable, and writes continue. Check the disks. To move a group past them: sluice group reset-offsets --help',
+        'Consumers stop at them, and a coordinator cannot load a partition of an internal topic that has them. Check the disks. To delete only them from a compacted or internal topic: sluice topic delete-records TOPIC --lost. To move a group past them: sluice group reset-offsets --help',
       ],
     },
     clocks: {

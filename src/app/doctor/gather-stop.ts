@@ -49,7 +49,7 @@ export async function gatherStop(
 }
 
 /** Finds the standbys whose logs reach, within the timeout, the ends that the leaders' logs have now. */
-async function awaitStandbys(
+export async function awaitStandbys(
   client: Client,
   { brokers, topics }: MetadataResponse,
   timeoutMs: number,

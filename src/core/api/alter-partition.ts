@@ -40,6 +40,8 @@ export const partitionAlteration = shape({
   hasAll: optional(trueOrAbsent),
   /** An ISR or ELR member that has lost committed records to corruption. It is no longer eligible to lead. */
   lacking: optional(nodeId),
+  /** The target replicas of the reassignment have an intact copy of every record that a removed replica may have. */
+  isVerified: optional(trueOrAbsent),
 })
 export type PartitionAlteration = Value<typeof partitionAlteration>
 

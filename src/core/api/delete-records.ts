@@ -10,6 +10,7 @@ import {
   partition,
   shape,
   topicId,
+  trueOrAbsent,
   type Value,
 } from './shape.ts'
 
@@ -33,7 +34,18 @@ export type DeletedRecords = Value<typeof deletedRecords>
 
 export const deleteRecords = {
   request: shape({
-    partitions: list(shape({ topicId, partition, before: deletionBound })),
+    partitions: list(
+      shape({
+        topicId,
+        partition,
+        before: deletionBound,
+        /**
+         * Deletes only the corrupt ranges of a compacted log that no replica can supply. `before` must be 0, so that
+         * an older broker deletes nothing.
+         */
+        onlyLost: optional(trueOrAbsent),
+      }),
+    ),
     /** Maximum time to wait for the replicas that are eligible to lead. */
     waitMsMax: count,
   }),

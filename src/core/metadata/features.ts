@@ -169,6 +169,11 @@ export function servesFollowerReads(broker: BrokerRegistration): boolean {
   return levelsOfBroker(broker, metadataVersionFeature).max >= followerReadsLevel
 }
 
+/** Whether this broker, as a leader, verifies the replicas that a reassignment keeps. Older builds never report that. */
+export function verifiesRemovals(broker: BrokerRegistration): boolean {
+  return levelsOfBroker(broker, metadataVersionFeature).max >= safeDefaultsLevel
+}
+
 /** Returns each feature's finalized level, and the range that all brokers support. */
 export function describeFeatures(image: MetadataImage): readonly FeatureDescription[] {
   const brokers = [...image.brokers.values()]

@@ -33,7 +33,11 @@ import {
   type FollowerProgress,
 } from './isr-change.ts'
 import { type LogView } from './log-view.ts'
-import { isReassigning, targetReplicas } from '../metadata/image/reassignment.ts'
+import {
+  awaitsVerification,
+  isReassigning,
+  targetReplicas,
+} from '../metadata/image/reassignment.ts'
 
 export interface LeaderOptions {
   readonly localId: NodeId
@@ -66,6 +70,8 @@ export interface IsrProposal {
   readonly newIsr: readonly { readonly brokerId: NodeId; readonly brokerEpoch: BrokerEpoch }[]
   /** An ISR or ELR member that must lose its eligibility, because its log lacks committed records. */
   readonly lacking?: NodeId
+  /** The reassignment may delete the replicas that it removes. */
+  readonly isVerified?: true
 }
 
 /** The metadata, time and settings that ISR decisions depend on. */
@@ -93,6 +99,7 @@ export class Leader {
   /** The end of the last records that were produced with `acks` 0 or 1. */
   #unreplicatedAckOffset: Offset
   #isTransferring = false
+  #isTargetVerified = false
   /** This replica's own severity, which the image may not show yet. */
   #severity = 0
 
@@ -168,6 +175,8 @@ export class Leader {
       'the registration belongs to a different leader epoch',
     )
     if (registration.partitionEpoch > this.#registration.partitionEpoch) this.#proposal = undefined
+    this.#isTargetVerified &&=
+      targetReplicas(registration).join() === targetReplicas(this.#registration).join()
     this.#registration = registration
     this.#minIsrCount = minIsrCount
     for (const id of registration.replicas) this.#addFollower(id, nowMs)
@@ -255,7 +264,9 @@ export class Leader {
     // A fully caught-up follower never counts as lagging, but it blocks reads if it stops confirming them.
     const overdue = this.confirmations.overdueSince(inputs.nowMs - inputs.lagMsMax)
     for (const id of overdue) this.suspect(id)
-    if (this.#proposal !== undefined || this.#isFullyInSync(inputs)) return undefined
+    if (this.#proposal !== undefined) return undefined
+    const mayRemove = this.#mayRemoveReplicas(this.#registration.isr)
+    if (!mayRemove && this.#isFullyInSync(inputs)) return undefined
     const lacking = this.#findIncompleteReplica()
     const planned = planIsr({
       localId: this.#localId,
@@ -274,7 +285,8 @@ export class Leader {
       endOffset: this.#log.endOffset(),
       ...inputs,
     })
-    const isr = planned ?? (lacking === undefined ? undefined : this.#registration.isr)
+    const isr =
+      planned ?? (lacking === undefined && !mayRemove ? undefined : this.#registration.isr)
     if (isr === undefined) return undefined
     const newIsr = []
     for (const brokerId of isr) {
@@ -284,8 +296,14 @@ export class Leader {
     }
     const { leaderEpoch, partitionEpoch } = this.#registration
     const lost = lacking !== undefined && !isr.includes(lacking) ? { lacking } : {}
-    this.#proposal = { leaderEpoch, partitionEpoch, newIsr, ...lost }
+    const verified = this.#mayRemoveReplicas(isr) ? { isVerified: true as const } : {}
+    this.#proposal = { leaderEpoch, partitionEpoch, newIsr, ...lost, ...verified }
     return this.#proposal
+  }
+
+  /** Notes that the target replicas of the reassignment can read every record that a removed replica may have. */
+  targetVerified(): void {
+    this.#isTargetVerified = true
   }
 
   /** A demoted leader transfers its leadership if a healthier replica can take over. Returns true if that begins now. */
@@ -324,6 +342,18 @@ export class Leader {
     if (this.#proposal !== proposal) return false
     this.#proposal = undefined
     return this.advanceHighWatermark()
+  }
+
+  /** A new replica without a corrupt range needs no verification, because each batch that it copied was verified. */
+  #mayRemoveReplicas(isr: readonly NodeId[]): boolean {
+    const { addingReplicas, removingReplicas } = this.#registration
+    if (removingReplicas.length === 0 || !awaitsVerification({ ...this.#registration, isr }))
+      return false
+    const isIntactCopy = (id: NodeId): boolean => {
+      const follower = removingReplicas.includes(id) ? undefined : this.#followers.get(id)
+      return follower?.durableOffset !== undefined && !follower.isCorrupt
+    }
+    return this.#isTargetVerified || addingReplicas.some(isIntactCopy)
   }
 
   /** Finds an ISR or ELR member whose log ends below the high watermark, and so has lost records. */

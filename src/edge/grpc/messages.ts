@@ -253,6 +253,7 @@ export interface PartitionDeletion {
   readonly topicId: string
   readonly partition: number
   readonly beforeOffset: number
+  readonly onlyLost: boolean
 }
 
 /** One partition. */

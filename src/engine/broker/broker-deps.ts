@@ -64,6 +64,7 @@ import { alterCluster, createSchedules, createSchemaRegistry, createTiers } from
 import { featureWritePolicies } from './write-policy-wiring.ts'
 import { type ReplicaCheckpoints } from './replica-checkpoints.ts'
 import { LogRepairer, type LogRepairerDeps } from './repair/log-repairer.ts'
+import { RemovalVerifier } from './repair/removal-verifier.ts'
 import { DivergedReplicas } from './replication/diverged-replicas.ts'
 import { type DiskSample } from '../../core/api/demotion.ts'
 import { type ProbedDirectory } from './health/disk-prober.ts'
@@ -406,16 +407,8 @@ function createReplicationDeps(
   base: BaseDeps,
   { isr, storage, repairer, producerMaintenance, sessions, freshness, jobRetention }: LeaderDeps,
 ): ReplicationDeps {
-  const {
-    ports,
-    identity,
-    partitions,
-    peers,
-    announcer,
-    registrationState,
-    directories,
-    nodeConfig,
-  } = base
+  const { ports, identity, partitions, peers, announcer, registrationState } = base
+  const { directories, nodeConfig } = base
   const diverged = new DivergedReplicas(ports.telemetry)
   const fetchers = new ReplicaFetcherManager({
     diverged,
@@ -439,6 +432,7 @@ function createReplicationDeps(
   const tiers = storeCheck && createTiers({ ...base, storage, freshness, jobRetention }, storeCheck)
   const remote = tiers ?? new MissingStore(() => base.metadata.current(), nodeConfig)
   const replicas = new ReplicaManager({
+    removals: new RemovalVerifier({ ...base, localId: identity.nodeId, storage, isr }),
     ...base,
     checkpoints,
     isr,

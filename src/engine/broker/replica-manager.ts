@@ -60,6 +60,7 @@ import { LeaderlessLogs } from './leaderless-logs.ts'
 import { LogCreator, type LogPlan } from './log-creator.ts'
 import { type ProducerMaintenance } from '../partitions/producer-maintenance.ts'
 import { type ReplicaFetcherManager } from './replication/replica-fetcher-manager.ts'
+import { type RemovalVerifier } from './repair/removal-verifier.ts'
 import { type ReplicaCheckpoints } from './replica-checkpoints.ts'
 import { configuredTopics, TopicConfigs } from './topic-configs.ts'
 
@@ -74,6 +75,7 @@ export interface ReplicaManagerDeps {
   readonly partitions: Partitions
   readonly announcer: Announcer
   readonly isr: AlterPartitionManager
+  readonly removals: RemovalVerifier
   readonly fetchers: ReplicaFetcherManager
   readonly producerMaintenance: ProducerMaintenance
   readonly tiers: HostedPartitionOptions['tiers']
@@ -304,7 +306,7 @@ export class ReplicaManager {
   #replayPartition(image: MetadataImage, topic: TopicImage, hosted: HostedPartition): void {
     const registration = topic.partitions[hosted.partition]
     if (registration === undefined) return
-    const { ports, announcer, fetchers, background } = this.#deps
+    const { ports, announcer, fetchers, removals, background } = this.#deps
     const { config, isRestoring } = this.#configs.of(image, topic.name)
     // Compaction may have been enabled after the replica was reassigned away.
     const mayBeCompacted = isCompacted(hosted.config()) || isCompacted(config)
@@ -320,13 +322,11 @@ export class ReplicaManager {
     if (hosted.configure(config))
       background.spawn('configure-log', async () => hosted.applyPolicy())
     const replicaCount = originalReplicas(registration).length
-    const changed = hosted.replay({
-      registration,
-      minIsrCount: minInsyncReplicas(image, { name: topic.name, replicaCount }),
-      isUpToDate: hosted.hasUpToDateImage,
-      nowMs: ports.clock.nowMs(),
-    })
+    const minIsrCount = minInsyncReplicas(image, { name: topic.name, replicaCount })
+    const [isUpToDate, nowMs] = [hosted.hasUpToDateImage, ports.clock.nowMs()]
+    const changed = hosted.replay({ registration, minIsrCount, isUpToDate, nowMs })
     fetchers.assign(hosted)
+    removals.start(hosted)
     announcer.partitionChanged(hosted)
     if (changed) this.#logRole(hosted)
   }

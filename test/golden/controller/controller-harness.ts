@@ -217,6 +217,8 @@ export class ControllerHarness {
       readonly isr?: readonly number[]
       readonly resigns?: boolean
       readonly hasAll?: true
+      /** Whether the leader has verified the target replicas of a reassignment. Defaults to true. */
+      readonly isVerified?: boolean
     },
   ): Outcome<Apis['alter-partition']['response']> {
     const current = this.partition(topic, partition)
@@ -237,6 +239,7 @@ export class ControllerHarness {
           })),
           resigns: intent.resigns === true,
           ...(intent.hasAll && { hasAll: true }),
+          ...(intent.isVerified !== false && { isVerified: true }),
         },
       ],
     })

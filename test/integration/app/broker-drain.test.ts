@@ -1,6 +1,7 @@
 /** Tests the loop of `sluice broker drain` against a cluster that changes while it runs. */
 import { expect, test } from 'vitest'
 import { drainBroker } from '../../../src/app/cli/commands/cluster/broker-drain.ts'
+import { changeReplicationFactor } from '../../../src/app/cli/commands/data/topic-replicas.ts'
 import { type Shell } from '../../../src/app/cli/shell.ts'
 import { type Client } from '../../../src/app/sdk/index.ts'
 import { TestCluster } from '../../../src/app/testkit/index.ts'
@@ -33,4 +34,18 @@ test('a drain succeeds although a topic is deleted between its plan and its reas
     },
   } as unknown as Client
   expect(await drainBroker(quietShell, racing, { broker: 2, wait: true, rate: undefined })).toBe(0)
+})
+
+test('a lower replication factor, and a drain to fewer replicas, complete after their verification', async () => {
+  await using cluster = await TestCluster.start({ brokers: 3 })
+  await using client = cluster.client()
+  await client.admin.createTopic('t', { partitions: 3, replicationFactor: 3 })
+  await using producer = client.producer()
+  for (const partition of [0, 1, 2]) await producer.send('t', { value: 'kept', partition })
+  await changeReplicationFactor(quietShell, client, { topic: 't', factor: 2 })
+  const options = { wait: true, fewerReplicas: true, rate: undefined }
+  for (const broker of [3, 2])
+    expect(await drainBroker(quietShell, client, { ...options, broker })).toBe(0)
+  const { partitions } = await client.admin.describeTopic('t')
+  expect(partitions).toMatchObject([0, 1, 2].map(() => ({ replicas: [1], highWatermark: 1 })))
 })

@@ -64,8 +64,8 @@ export const controllerMutants: readonly Mutant[] = [
   {
     name: 'a reassignment completes as soon as the first new replica is in sync',
     file: 'src/core/controller/reassignment/completion.ts',
-    find: 'const isFullyInSync = missing.length === 0',
-    replacement: 'const isFullyInSync = missing.length < target.length',
+    find: 'const isReady = missing.length === 0 && (keepsAll || isVerified)',
+    replacement: 'const isReady = missing.length < target.length',
     scenario: 'cluster',
     firstSeed: 20,
     seedCountMax: 10,

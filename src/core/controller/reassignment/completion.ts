@@ -1,11 +1,7 @@
-/** Completes a partition reassignment as soon as the new replicas are in sync. */
+/** Completes a partition reassignment as soon as the target replicas are in sync and verified. */
 import { type NodeId } from '../../../base/id.ts'
 import { type PartitionRegistration } from '../../metadata/image/image.ts'
-import {
-  isReassigning,
-  originalReplicas,
-  targetReplicas,
-} from '../../metadata/image/reassignment.ts'
+import { removesOriginal, targetReplicas } from '../../metadata/image/reassignment.ts'
 
 /** The fields of a partition that describe its replica assignment. */
 export type Assignment = Pick<
@@ -15,23 +11,22 @@ export type Assignment = Pick<
 
 /**
  * Returns the final assignment, or undefined while the reassignment must continue. It completes when every target
- * replica is in sync. If none of the original replicas is being removed, it waits only for the new replicas and for min
- * ISR, so that a cancellation completes even if an original replica is down.
+ * replica is in sync, and the leader has verified them. If none of the original replicas is being removed, it waits only
+ * for the new replicas and for min ISR, so that a cancellation completes even if an original replica is down.
  */
 export function completeReassignment(
   partition: Assignment,
-  isr: readonly NodeId[],
+  { isr, isVerified }: { readonly isr: readonly NodeId[]; readonly isVerified: boolean },
   minIsrOf: (replicaCount: number) => number,
 ): Assignment | undefined {
-  if (!isReassigning(partition)) return undefined
   const { replicas, directories, addingReplicas, removingReplicas } = partition
   const target = targetReplicas(partition)
   const missing = target.filter((id) => !isr.includes(id))
-  const isFullyInSync = missing.length === 0
-  const keepsAll = originalReplicas(partition).every((id) => target.includes(id))
+  const keepsAll = !removesOriginal(partition)
+  const isReady = missing.length === 0 && (keepsAll || isVerified)
   const hasNew = !missing.some((id) => addingReplicas.includes(id))
   const hasEnough = target.length - missing.length >= minIsrOf(target.length)
-  if (!isFullyInSync && !(keepsAll && hasNew && hasEnough)) return undefined
+  if (!isReady && !(keepsAll && hasNew && hasEnough)) return undefined
   return {
     replicas: target,
     directories: directories.filter((_, at) => !removingReplicas.some((id) => id === replicas[at])),

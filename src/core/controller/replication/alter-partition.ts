@@ -71,6 +71,7 @@ function alter(
       ? { leaderResigns: alteration.hasAll === true ? 'whole' : 'unclean' }
       : {
           newIsr: alteration.newIsr.map(({ brokerId }) => brokerId),
+          isVerified: alteration.isVerified === true,
           ...(alteration.lacking !== undefined && { unclean: alteration.lacking }),
         },
   )

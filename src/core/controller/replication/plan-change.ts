@@ -9,13 +9,14 @@
  * - When a leader epoch must end, a new one begins, with the same leader if necessary.
  * - The leader epoch ends when a replica is removed. What that replica acknowledged must not count for the empty log
  *   that it may return with.
- * - A reassignment completes in the same record that adds its last new replica to the ISR.
+ * - A reassignment deletes an original replica only if the leader reports that the target replicas are verified.
  */
 import { assert } from '../../../base/assert.ts'
 import { type NodeId } from '../../../base/id.ts'
 import { minInsyncReplicas } from '../../config/effective-config.ts'
+import { verifiesRemovals } from '../../metadata/features.ts'
 import { type PartitionRegistration } from '../../metadata/image/image.ts'
-import { originalReplicas } from '../../metadata/image/reassignment.ts'
+import { isReassigning, originalReplicas } from '../../metadata/image/reassignment.ts'
 import { type PartitionChangeRecord } from '../../metadata/records/partition.ts'
 import { type ClusterView } from '../decision.ts'
 import { electionContextOf } from '../election/election-context.ts'
@@ -28,6 +29,8 @@ import { isEligible, registrationAt, type ImagePartition } from './eligibility.t
 export interface ChangeIntent {
   /** The ISR that the leader proposes. */
   readonly newIsr?: readonly NodeId[]
+  /** The leader reports that the target replicas of the reassignment can read what the removed ones may have. */
+  readonly isVerified?: boolean
   /** A replica whose log is unclean. It leaves the ISR and the ELR. */
   readonly unclean?: NodeId
   /**
@@ -95,8 +98,15 @@ interface ChangeOutcome extends PlannedMembers {
 function outcomeOf(view: ClusterView, target: ChangeTarget, intent: ChangeIntent): ChangeOutcome {
   const outcome = membersOf(view, target, intent)
   const { target: imagePartition, partition } = target
-  const completed = completeReassignment(partition, outcome.isr, (replicaCount) =>
-    minInsyncReplicas(view.image, { name: imagePartition.topic.name, replicaCount }),
+  if (!isReassigning(partition)) return outcome
+  const leader = outcome.elected && view.image.brokers.get(outcome.elected.leader)
+  const isVerified =
+    intent.isVerified === true || (leader !== undefined && !verifiesRemovals(leader))
+  const completed = completeReassignment(
+    partition,
+    { isr: outcome.isr, isVerified },
+    (replicaCount) =>
+      minInsyncReplicas(view.image, { name: imagePartition.topic.name, replicaCount }),
   )
   if (completed === undefined) return outcome
   return membersOf(

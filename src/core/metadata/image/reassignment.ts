@@ -26,6 +26,21 @@ export function targetReplicas({ replicas, removingReplicas }: ReplicaLists): re
   return without(replicas, removingReplicas)
 }
 
+/** Whether the reassignment deletes a replica from before it. A cancellation does not. */
+export function removesOriginal({ addingReplicas, removingReplicas }: ReplicaLists): boolean {
+  return removingReplicas.some((id) => !addingReplicas.includes(id))
+}
+
+/** Whether the reassignment deletes a replica as soon as the leader has verified the target replicas. */
+export function awaitsVerification(
+  partition: ReplicaLists & Pick<PartitionRegistration, 'isr'>,
+): boolean {
+  return (
+    removesOriginal(partition) &&
+    targetReplicas(partition).every((id) => partition.isr.includes(id))
+  )
+}
+
 /**
  * Whether a replica that saw `before` and now sees `now` may have been removed and added again in between. In that
  * time, compaction on the other replicas could have dropped tombstones that its log lacks, which would resurrect

@@ -20,7 +20,13 @@ import { type ParentDirectory } from '../../storage/partition-log.ts'
 import { type PeerConnections } from '../peer-connections.ts'
 import { type Peers } from '../peers.ts'
 import { readTimeoutMs, type SendRead, sendToStore, SourceUnavailable } from './range-source.ts'
-import { type AttemptDeps, leaderHasEveryRecord, RepairAttempt, salvage } from './repair-attempt.ts'
+import {
+  type AttemptDeps,
+  discard,
+  leaderHasEveryRecord,
+  RepairAttempt,
+  salvage,
+} from './repair-attempt.ts'
 
 export interface LogRepairerDeps {
   readonly ports: Pick<Ports, 'clock' | 'compressor' | 'entropy' | 'telemetry'>
@@ -149,6 +155,38 @@ export class LogRepairer implements Repairs {
       if (!signal.aborted) announcer.refresh(hosted)
     })
     return false
+  }
+
+  /**
+   * Deletes the corrupt ranges of a leader's compacted log at an operator's request, unless a replica may still supply
+   * them. A replica that is down does not count once a reassignment removes it. Followers copy the gap as a repair.
+   */
+  async deleteLost(hosted: HostedPartition): Promise<'deleted' | 'awaited' | 'marker' | 'failed'> {
+    const { ports, peers, announcer, loadProducers } = this.#deps
+    const { log, topicName: topic, partition } = hosted
+    if (log.corruptFrom() === undefined) return 'deleted'
+    this.start(hosted)
+    const round = this.#currentRound(hosted)
+    const removing = hosted.state.registration()?.removingReplicas ?? []
+    const isAbandoned = (source: Source): boolean =>
+      removing.some((id) => id === source && peers.info(id)?.isActive !== true)
+    if (round === undefined || ![...round.pending.keys()].every(isAbandoned)) return 'awaited'
+    const onRepaired = ({ first: from, next: to }: OffsetRange): void => {
+      ports.telemetry.log('info', 'records-deleted', { topic, partition, from, to })
+    }
+    const deps = { clock: ports.clock, compressor: ports.compressor, hosted, onRepaired }
+    try {
+      return (await discard(deps, round.ranges)) ? 'deleted' : 'marker'
+    } catch (cause) {
+      if (cause instanceof SourceUnavailable || cause instanceof SemaphoreFullError) return 'failed'
+      if (cause instanceof StorageFault) return 'failed'
+      throw cause
+    } finally {
+      this.#repairs.get(hosted)?.wake.notify()
+      loadProducers(hosted)
+      announcer.partitionChanged(hosted)
+      announcer.flush()
+    }
   }
 
   /** The replicas with corrupt ranges, for the health report. */

@@ -88,6 +88,14 @@ export class RangeSource {
   }
 }
 
+/** Divides a log by leader epoch. */
+export function epochRanges(log: HostedPartition['log']): readonly EpochRange[] {
+  const entries = [...log.epochs().entries()]
+  return entries.map(({ epoch, startOffset: first }, index) => {
+    return { first, next: entries[index + 1]?.startOffset ?? log.endOffset(), epoch }
+  })
+}
+
 /** Lets tiered storage respond like a replica. */
 export function sendToStore(remote: RemoteRecords, clock: Clock, signal: AbortSignal): SendRead {
   return async ({ offset: from, epoch }) => {

@@ -7,12 +7,14 @@ import { offset, type Offset } from '../../../base/id.ts'
 import {
   batchHeaderBytes,
   compression,
+  isControl,
   nextOffset,
   recordCount,
 } from '../../../core/record/batch-header.ts'
 import { type InflatedBatch } from '../../../core/replica/compaction.ts'
 import {
   clipPart,
+  type CorruptPart,
   type EpochRange,
   fillPart,
   type IntactPart,
@@ -29,7 +31,13 @@ import { type Ports } from '../../ports/ports.ts'
 import { TimeSlicer } from '../../runtime/time-slicer.ts'
 import { matchesRun, maxOffset, minOffset } from '../../storage/log/run.ts'
 import { type StoredRange } from '../../storage/maintenance/range-repair.ts'
-import { RangeSource, type SendRead, type SourceRange, SourceUnavailable } from './range-source.ts'
+import {
+  epochRanges,
+  RangeSource,
+  type SendRead,
+  type SourceRange,
+  SourceUnavailable,
+} from './range-source.ts'
 import { compactedTo, readContents } from './serve-range.ts'
 
 export interface AttemptDeps extends Pick<Ports, 'clock' | 'compressor'> {
@@ -62,21 +70,33 @@ export async function salvage(deps: AttemptDeps): Promise<void> {
   }
 }
 
+/**
+ * Replaces the corrupt batches within `ranges` with a gap, like compaction. It stops at a transaction marker and returns
+ * false, because the producer's next marker would decide that transaction too.
+ */
+export async function discard(deps: AttemptDeps, ranges: readonly OffsetRange[]): Promise<boolean> {
+  const isLost = (part: RangePart): part is CorruptPart =>
+    !isIntact(part) && ranges.some(({ first, next }) => first < part.next && part.first < next)
+  for (let at = offset(0), stored; (stored = await nextCorrupt(deps, at)); at = stored.next) {
+    const lost = stored.parts.filter(isLost)
+    if (lost.some(({ header }) => header !== undefined && isControl(header, 0))) return false
+    const parts = stored.parts.map((part) =>
+      isLost(part) ? { first: part.first, next: part.next, batches: [] } : part,
+    )
+    await store(deps, stored, parts)
+  }
+  return true
+}
+
 /** Whether the leader has an intact copy of every intact record of the local log that is part of its history. */
 export async function leaderHasEveryRecord(
   hosted: HostedPartition,
   send: SendRead,
 ): Promise<boolean> {
-  const { log } = hosted
   const source = new RangeSource(hosted, send, { omitsRecords: true })
-  const entries = [...log.epochs().entries()]
-  for (const [index, { epoch, startOffset }] of entries.entries()) {
-    const end = entries[index + 1]?.startOffset ?? log.endOffset()
-    for await (const { state, first, next } of source.read({
-      first: startOffset,
-      next: end,
-      epoch,
-    }))
+  for (const range of epochRanges(hosted.log)) {
+    const { next: end, epoch } = range
+    for await (const { state, first, next } of source.read(range))
       if (
         state === 'corrupt' &&
         (await hasRecords(hosted, { first, next: minOffset(next, end), epoch }))

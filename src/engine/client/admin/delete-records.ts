@@ -5,6 +5,7 @@ import { type DeletedRecords } from '../../../core/api/delete-records.ts'
 import { type DeletedPartition, type PartitionOffset, type RecordDeletion } from './admin-types.ts'
 import { requestLeaders, type PartitionQuery, retryUntilDone } from '../cluster/request-leaders.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
+import { awaitTopic } from '../cluster/topic-lookup.ts'
 import { SluiceError } from '../errors.ts'
 import { checkSelector } from '../option-checks.ts'
 import { type Deadline, remainingMs } from '../cluster/deadline.ts'
@@ -15,6 +16,7 @@ const replicaWaitShare = 0.8
 /** The records to delete from one partition: those below an offset, or all that are currently visible to consumers. */
 interface Deletion extends PartitionQuery {
   readonly before: number | 'end'
+  readonly onlyLost?: true
 }
 
 /** Throws `INVALID_ARGUMENT` unless the arguments of `deleteRecords` name offsets in `topic` and nothing else. */
@@ -42,7 +44,33 @@ export async function deleteRecords(
   deletions: readonly RecordDeletion[],
   deadline: Deadline,
 ): Promise<readonly DeletedPartition[]> {
-  const queries = deletions.map((deletion) => ({ topic, ...deletion }))
+  const queries = deletions.map(({ partition, before }) => ({ topic, partition, before }))
+  return deleteAll(cluster, queries, deadline)
+}
+
+/** Deletes the corrupt ranges that no replica can supply, and nothing else, from partitions of a compacted topic. */
+export async function deleteLostRecords(
+  cluster: ClusterView,
+  topic: string,
+  partitions: readonly number[],
+  deadline: Deadline,
+): Promise<readonly DeletedPartition[]> {
+  const deletion = { topic, before: 0, onlyLost: true } as const
+  const queries = partitions.map((partition) => ({ ...deletion, partition }))
+  cluster.use(topic, 'inspect')
+  try {
+    await awaitTopic(cluster, topic, deadline)
+    return await deleteAll(cluster, queries, deadline)
+  } finally {
+    cluster.release(topic, 'inspect')
+  }
+}
+
+async function deleteAll(
+  cluster: ClusterView,
+  queries: readonly Deletion[],
+  deadline: Deadline,
+): Promise<readonly DeletedPartition[]> {
   const lowWatermarks = await retryUntilDone(cluster, queries, deadline, async (pending) =>
     requestDeletions(cluster, pending, deadline),
   )
@@ -65,8 +93,9 @@ async function requestDeletions(
     // The leader may or may not have applied the deletion.
     onFault: 'UNKNOWN_OUTCOME',
     send: async (leader, leaderQueries) => {
-      const partitions = leaderQueries.map(({ topicIdPartition, before }) => ({
+      const partitions = leaderQueries.map(({ topicIdPartition, before, onlyLost }) => ({
         ...topicIdPartition,
+        ...(onlyLost && { onlyLost }),
         before: before === 'end' ? ('high-watermark' as const) : offset(before),
       }))
       const request = { partitions, waitMsMax }

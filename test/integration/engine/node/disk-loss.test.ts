@@ -183,6 +183,7 @@ test('a forced election completes a reassignment away from a broker that is gone
     await outage.reassignWhileDown()
     await outage.client.admin.electLeaders(undefined, { unclean: true, force: true })
     expect(await outage.leader()).toBe(1)
+    await outage.fixture.until(() => outage.partition()?.replicas.length === 1)
     expect(outage.partition()?.replicas).toEqual([1])
   })
 })

@@ -87,9 +87,12 @@ test('a leader that was replaced without its knowledge serves no read, even with
   await onCounter(
     async ({ fixture, ids: [old, next, third], controller, request, cut: setLinks }) => {
       setLinks(old, [controller])
-      const replicas = [next, third].map((id) => fixture.node(id).planned.id) as never
+      const replicas = [next, third, old].map((id) => fixture.node(id).planned.id) as never
       await fixture.request(controller, 'alter-reassignments', {
         partitions: [{ topic: 'counters', partition, replicas }],
+      })
+      await fixture.request(controller, 'elect-leaders', {
+        partitions: [{ topic: 'counters', partition }],
       })
       expect(await request(next, 'add')).toBe(2)
       expect(await request(old, 'read')).toMatch(/COORDINATOR/)

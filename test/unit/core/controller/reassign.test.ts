@@ -46,6 +46,32 @@ test('removing a replica starts a new leader epoch even if the leader stays', ()
   expect(harness.partition('t', 0)).toMatchObject({ replicas: [1, 3], leader: 1, leaderEpoch: 1 })
 })
 
+test('a replica is deleted only when the leader reports that the remaining ones are verified', () => {
+  const harness = withTopic([1, 2, 3], 1, 2, 3)
+  harness.reassign('t', 0, [2])
+  harness.alterIsr('t', 0, { isr: [1, 2], isVerified: false })
+  harness.fence(1)
+  expect(harness.partition('t', 0)).toMatchObject({ replicas: [1, 2, 3], isr: [2], leader: 2 })
+  harness.alterIsr('t', 0, { isr: [2] })
+  expect(harness.partition('t', 0)).toMatchObject({ replicas: [2], removingReplicas: [] })
+})
+
+test('a reassignment does not wait for the verification of a leader that runs 0.5.0', () => {
+  const harness = new ControllerHarness()
+  const updates = [{ name: 'metadata.version', level: 9, mayLower: true }]
+  harness.request('update-features', { updates, validateOnly: false })
+  const features = [
+    { name: 'metadata.version', min: 1, max: 9 },
+    { name: 'transaction.version', min: 1, max: 2 },
+  ]
+  harness.register(1, { features })
+  harness.heartbeat(1)
+  harness.startBrokers(2)
+  harness.create('t', { assignments: [[1, 2]] })
+  harness.reassign('t', 0, [2])
+  expect(harness.partition('t', 0)).toMatchObject({ replicas: [2], leader: 2 })
+})
+
 test('adding replicas do not raise min ISR, so they never block writes', () => {
   const harness = withTopic([1, 2], 1, 2, 3, 4)
   const minIsr = (): number => {

@@ -274,7 +274,9 @@ async function status(_: object, command: Command): Promise<void> {
       head: ['PARTITION', 'FROM', 'TO', 'COPIED'],
       rows: moves.map((one) => [
         ...[`${one.topic}-${one.partition}`, one.from.join(','), one.to.join(',')],
-        one.awaitedReplicas.map(replicaText).join(', '),
+        one.awaitedReplicas.length === 0
+          ? 'verifying'
+          : one.awaitedReplicas.map(replicaText).join(', '),
       ]),
     })
 }

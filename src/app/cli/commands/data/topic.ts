@@ -4,8 +4,11 @@ import {
   type PartitionDetail,
   type TopicDetail,
 } from '../../../../engine/client/admin/admin-types.ts'
+import { deleteLostRecords } from '../../../../engine/client/admin/delete-records.ts'
+import { deadlineOf } from '../../../../engine/client/cluster/deadline.ts'
 import { mapBounded } from '../../../../engine/runtime/semaphore.ts'
 import { parseKeyValue } from '../../../config/read-config.ts'
+import { awaitStandbys } from '../../../doctor/gather-stop.ts'
 import { adviseLeaderless } from '../../../doctor/leaderless-advice.ts'
 import { explainTopicDeletion, requireUnprotected } from '../../../operations/deletion.ts'
 import {
@@ -31,6 +34,11 @@ const concurrencyMax = 16
 
 /** A deletion does not wait longer for the number of its records. */
 const countingMsMax = 3000
+
+/** A demoted replica is in sync if it reaches its leader's end offset within this time. */
+const standbyMsMax = 2000
+
+const lostDeletionTimeoutMs = 30_000
 
 interface CreateOptions {
   readonly partitions?: string
@@ -104,6 +112,7 @@ export function addCommand(program: Command): void {
       '--before <OFFSET|end|-N|TIME>',
       'delete the records before an offset, the end, the last N of each partition, or a time (default: UTC)',
     )
+    .option('--lost', 'on a compacted topic, delete only the corrupt records that no replica has')
     .option(...yesOption)
     .action(removeRecords)
 }
@@ -173,10 +182,14 @@ async function describe(
     const { internal = false } = options
     const names =
       name === undefined ? (await admin.listTopics({ internal })).map((one) => one.name) : [name]
+    const standbys =
+      options.underReplicated === true
+        ? await awaitStandbys(client, await admin.describeCluster({ topics: 'all' }), standbyMsMax)
+        : undefined
     // Each description requests the metadata of all topics that are being described concurrently. Without a limit, the
     // cost would be quadratic in the number of topics.
     const topics = await mapBounded(concurrencyMax, names, async (one) =>
-      topicJson(await admin.describeTopic(one), options),
+      topicJson(await admin.describeTopic(one), options, standbys),
     )
     const allHaveLeaders = topics.every(({ partitions }) =>
       partitions.every(({ leader }) => leader !== null),
@@ -229,11 +242,20 @@ interface PrintedTopic extends Omit<TopicDetail, 'partitions'> {
   })[]
 }
 
-function topicJson(topic: TopicDetail, options: DescribeOptions): PrintedTopic {
+/** `standbys` has the demoted replicas that are in sync outside the ISR, by the name of the partition. */
+function topicJson(
+  topic: TopicDetail,
+  options: DescribeOptions,
+  standbys?: ReadonlyMap<string, readonly number[]>,
+): PrintedTopic {
+  const isInSync = ({ partition, replicas, isr }: PartitionDetail): boolean => {
+    const caughtUp = standbys?.get(`${topic.name}-${partition}`) ?? []
+    return replicas.every((id) => isr.includes(id) || caughtUp.includes(id))
+  }
   const kept = topic.partitions.filter(
     (one) =>
       (options.unavailable !== true || one.leader === undefined) &&
-      (options.underReplicated !== true || one.isr.length < one.replicas.length),
+      (options.underReplicated !== true || !isInSync(one)),
   )
   const partitions = kept.map((one) => ({
     ...one,
@@ -302,10 +324,15 @@ async function remove(name: string, options: GuardOptions, command: Command): Pr
 
 async function removeRecords(
   name: string,
-  options: GuardOptions & { partition?: string; before?: string },
+  options: GuardOptions & { partition?: string; before?: string; lost?: boolean },
   command: Command,
 ): Promise<void> {
   const shell = Shell.of(command)
+  if (options.lost === true) {
+    if (options.before !== undefined)
+      throw new CommandError('USAGE', 'Specify either --before or --lost.')
+    return removeLostRecords(shell, name, options)
+  }
   if (options.before === undefined)
     throw new CommandError('USAGE', 'Specify what to delete: --before OFFSET, end or a time.')
   const position = parsePosition(options.before, '--before')
@@ -347,4 +374,26 @@ async function removeRecords(
       rows: deleted.map((one) => [name, String(one.partition), String(one.lowWatermark)]),
     },
   )
+}
+
+async function removeLostRecords(
+  shell: Shell,
+  name: string,
+  options: GuardOptions & { partition?: string },
+): Promise<void> {
+  const deleted = await withClient(shell, async (client) => {
+    const { length } = (await client.admin.describeTopic(name)).partitions
+    const partitions = partitionsOf(options.partition, { topic: name, count: length })
+    const cluster = client.connection()
+    const loss = `This deletes the corrupt records of topic ${name}. Their keys may return to older values.`
+    return new DeletionGuard(shell, options).run(
+      () => [loss],
+      async () => {
+        const deadline = deadlineOf(cluster.ports.clock, {}, lostDeletionTimeoutMs)
+        return deleteLostRecords(cluster, name, partitions, deadline)
+      },
+    )
+  })
+  const names = options.partition === undefined ? name : `${name}-${options.partition}`
+  shell.printResult({ name, partitions: deleted }, `${names} has no known lost records left.`)
 }

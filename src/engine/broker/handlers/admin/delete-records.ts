@@ -2,6 +2,7 @@
  * Handles DeleteRecords (KIP-107) by advancing the log start offset, at most to the high watermark. The response is
  * delayed, up to the request's deadline, until every replica that can become leader has advanced its start offset too.
  */
+import { unreachable } from '../../../../base/assert.ts'
 import { offset, type Offset } from '../../../../base/id.ts'
 import {
   type DeletedRecords,
@@ -17,6 +18,7 @@ import { type HostedPartition } from '../../../partitions/hosted-partition.ts'
 import { isHighWatermarkCurrent, checkLeadership } from '../leader-checks.ts'
 import { notHosted } from '../not-hosted.ts'
 import { rejectIfProtected } from '../../../../core/config/deletion-protection.ts'
+import { isCompacted } from '../../../../core/config/settings/topic-settings.ts'
 import { topicResource } from '../../../../core/config/effective-config.ts'
 
 type DeletionEntry = DeleteRecordsRequest['partitions'][number]
@@ -56,9 +58,41 @@ async function deleteFrom(
 ): Promise<DeletionError | undefined> {
   const rejected = validate(deps, hosted, call.requested)
   if (rejected !== undefined) return rejected
-  const { before } = call.requested
+  const { before, onlyLost } = call.requested
+  if (onlyLost === true) return deleteLost(deps, hosted)
   const start = before === 'high-watermark' ? hosted.state.highWatermark() : before
   return advanceLogStart(deps, hosted, { start, until: call.until })
+}
+
+async function deleteLost(
+  { repairer }: BrokerDeps,
+  hosted: HostedPartition,
+): Promise<DeletionError | undefined> {
+  const subject = `cannot delete the corrupt records of ${nameOf(hosted)}`
+  if (!isCompacted(hosted.config()))
+    return failure(
+      'POLICY_VIOLATION',
+      `${subject} alone, because the topic is not compacted. Delete the records up to the end of the range instead.`,
+    )
+  const result = await repairer.deleteLost(hosted)
+  switch (result) {
+    case 'deleted':
+      return undefined
+    case 'awaited':
+      return failure(
+        'POLICY_VIOLATION',
+        `${subject}: a replica may still have them. Start its broker. If it is permanently lost, drain it with --no-wait first.`,
+      )
+    case 'marker':
+      return failure(
+        'POLICY_VIOLATION',
+        `${subject}: they include the outcome of a transaction. Restore the topic from a backup.`,
+      )
+    case 'failed':
+      return failure('KAFKA_STORAGE_ERROR', `${subject}: its log is busy or cannot be written`)
+    default:
+      return unreachable(result)
+  }
 }
 
 /** Advances the first offset of a locally led partition to `start`, which must be committed. */
@@ -100,7 +134,7 @@ export async function advanceLogStart(
 function validate(
   deps: BrokerDeps,
   hosted: HostedPartition,
-  { before }: DeletionEntry,
+  { before, onlyLost }: DeletionEntry,
 ): DeletionError | undefined {
   const name = nameOf(hosted)
   const code = checkLeadership(deps, hosted)
@@ -110,6 +144,10 @@ function validate(
     deps.appender.readOnly(hosted) ??
     rejectIfProtected(hosted.topicName, overrides, 'its records cannot be deleted')
   if (rejection !== undefined) return failure(rejection.code, rejection.message)
+  if (onlyLost === true)
+    return before === 0
+      ? undefined
+      : failure('INVALID_REQUEST', `a deletion of the lost records of ${name} takes no offset`)
   if (hosted.config()['cleanup.policy'] === 'compact')
     return failure(
       'POLICY_VIOLATION',

@@ -2,12 +2,7 @@
 import { describe, expect, test } from 'vitest'
 import { present } from '../../../../../src/base/assert.ts'
 import { utf8 } from '../../../../../src/base/bytes.ts'
-import {
-  epoch,
-  offset as toOffset,
-  partitionIndex,
-  type TopicId,
-} from '../../../../../src/base/id.ts'
+import { epoch, offset as toOffset, partitionIndex } from '../../../../../src/base/id.ts'
 import { stampBatch } from '../../../../../src/core/record/batch-header.ts'
 import { encodeBatch } from '../../../../../src/core/record/batch-writer.ts'
 import { parseBatches } from '../../../../../src/core/record/parsed-batches.ts'
@@ -15,65 +10,24 @@ import { encodeMarker } from '../../../../../src/core/record/transaction-marker.
 import { reject } from '../../../../../src/core/api/error-code.ts'
 import { type Transport } from '../../../../../src/engine/ports/transport.ts'
 import { type PortsHook } from '../../../../../src/sim/sim-cluster.ts'
-import {
-  keyedBatch,
-  keyedRecordsOf,
-  valuesByKey,
-} from '../../../../../src/sim/storage/keyed-log.ts'
+import { keyedBatch, valuesByKey } from '../../../../../src/sim/storage/keyed-log.ts'
 import { storeSettings } from '../../tiered/tiered-fixture.ts'
 import { alter, withBrokers, type BrokerFixture } from '../broker-fixture.ts'
 import { corruptJournal, corruptRecord, readableRecords } from '../corrupt-segments.ts'
+import {
+  allOffsets,
+  consume,
+  fill,
+  offsetsOn,
+  problemsOn,
+  recordCount,
+  settings,
+  stopAndShrink,
+  valueOf,
+  without,
+} from './corrupt-ranges-fixture.ts'
 
-const settings = { 'log.tail.cache.bytes': '0' }
 const scrubbing = { ...settings, 'log.scrub.interval.ms': '3000' }
-const recordCount = 30
-const allOffsets = Array.from({ length: recordCount }, (_, at) => at)
-
-function valueOf(n: number): string {
-  return `record-${n}-`.padEnd(20_000, 'x')
-}
-
-/** The records reach the segment files together, so that an extent has many batches. */
-async function fill(fixture: BrokerFixture, id: TopicId): Promise<void> {
-  for (const n of allOffsets)
-    await fixture.produce(1, id, { bytes: keyedBatch(0, [[`k${n}`, valueOf(n)]]) })
-  await fixture.sleep(2500)
-}
-
-/** Reads like a consumer that checks CRCs. Returns the offsets with the right values, and those that fail permanently. */
-async function consume(fixture: BrokerFixture, id: TopicId, end = recordCount) {
-  const read: number[] = []
-  const lost: number[] = []
-  for (let from = 0, left = 400; from < end && left > 0; left--) {
-    const { leader } = await fixture.describe('t')
-    const fetched = await fixture.fetch(leader ?? 1, id, { from, isSuspect: true })
-    const records = keyedRecordsOf(fetched?.records ?? []).filter((one) => one.offset >= from)
-    for (const { offset, value } of records) if (value === valueOf(offset)) read.push(offset)
-    if (fetched?.error?.code === 'CORRUPT_MESSAGE') lost.push(from++)
-    else if (records.length > 0) from = present(records.at(-1), 'a record').offset + 1
-    else await fixture.sleep(50)
-  }
-  return { read, lost }
-}
-
-async function offsetsOn(fixture: BrokerFixture, broker: number): Promise<readonly number[]> {
-  return (await readableRecords(fixture, broker)).map(({ offset }) => offset)
-}
-
-function without(...lost: number[]): number[] {
-  return allOffsets.filter((at) => !lost.includes(at))
-}
-
-async function problemsOn(fixture: BrokerFixture, broker: number) {
-  const outcome = await fixture.request(broker, 'describe-health', {})
-  const duties = outcome.ok ? outcome.value.duties : []
-  return duties.find(({ duty }) => duty === 'replication')?.problems ?? []
-}
-
-async function stopAndShrink(fixture: BrokerFixture, broker: number): Promise<void> {
-  fixture.cluster.stop(fixture.node(broker), 'kill')
-  while ((await fixture.describe('t')).isr.some((id) => id === broker)) await fixture.sleep(50)
-}
 
 test.each([{ places: [3, 14] }, { places: [3, 14, 20] }])(
   'corrupt records $places in the journals of the replicas lose none after a power loss',

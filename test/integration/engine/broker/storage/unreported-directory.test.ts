@@ -86,6 +86,7 @@ test('a replica that returns to a broker does not use its old log in another dir
     await fixture.request(1, 'delete-topics', { names: ['deleted'] })
     fixture.cluster.stop(fixture.node(3), 'kill')
     await reassign([2])
+    await fixture.until(() => fixture.replica(2, 't')?.state.registration()?.replicas.length === 1)
     await reassign([2, 3])
     fixture.cluster.start(fixture.node(3))
     await fixture.until(
