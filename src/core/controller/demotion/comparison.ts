@@ -52,23 +52,39 @@ export function isSuspicious(report: HealthReport, thresholds: DemotionThreshold
   )
 }
 
+/** The partitions of the compared broker. */
+interface Placement {
+  /** The replicas of each. Computed only if they can matter. */
+  readonly replicaSets: () => readonly (readonly NodeId[])[]
+  /** Its links are idle then, so only transfers show that some are still narrow. */
+  readonly isLinkDemoted: boolean
+}
+
 export function compare(
   report: HealthReport,
   peers: PeerReports,
   thresholds: DemotionThresholds,
+  { replicaSets, isLinkDemoted }: Placement,
 ): Comparison {
   const ofPeers = (read: (peer: HealthReport) => number | undefined): number =>
     upperMedian(Array.from(peers.values(), (peer) => (peer && read(peer)) ?? Infinity))
-  const between = [...peers.values()].flatMap(
-    (peer) => peer?.links.filter(({ brokerId }) => peers.has(brokerId)) ?? [],
-  )
-  // The peers' links may be just as slow, but idle.
-  const linksMs = upperMedian(
-    between.map(({ roundTripMs, transferMs = Infinity }) => Math.max(roundTripMs, transferMs / 2)),
-  )
   const noiseMs = report.delayMs
   const reading = (ownMs: number | undefined, peersMs: number): Reading | undefined =>
     ownMs === undefined ? undefined : { ownMs, peersMs, noiseMs }
+  const slowMs = (link: LinkSample): number => (isSlowLink(link, thresholds) ? link.roundTripMs : 0)
+  const linkAmong = (group: PeerReports): Reading | undefined =>
+    reading(ofMostLinks(ownLinks(report, group, slowMs)), linksMsBetween(group))
+  const transferAmong = (group: PeerReports): Reading | undefined =>
+    reading(
+      ofMostLinks(ownLinks(report, group, ({ transferMs }) => transferMs)),
+      2 * linksMsBetween(group),
+    )
+  // A partition needs only the links between its own replicas, so good links to other brokers do not help it.
+  const mayDiffer =
+    isLinkDemoted || ownLinks(report, peers, slowMs).filter((ms) => ms > 0).length > 1
+  const groups = (mayDiffer ? replicaSets() : []).map(
+    (replicas) => new Map(replicas.filter((id) => peers.has(id)).map((id) => [id, peers.get(id)])),
+  )
   return {
     report,
     disk: reading(
@@ -76,37 +92,54 @@ export function compare(
       ofPeers(({ disk }) => disk?.latencyMs),
     ),
     process: { ownMs: report.stallMs, peersMs: ofPeers(({ delayMs }) => delayMs), noiseMs: 0 },
-    link: reading(
-      ofOwnLinks(report, peers, (link) => (isSlowLink(link, thresholds) ? link.roundTripMs : 0)),
-      linksMs,
-    ),
-    transfer: reading(
-      ofOwnLinks(report, peers, ({ transferMs }) => transferMs),
-      2 * linksMs,
-    ),
+    link: worstOf(linkAmong(peers), groups.map(linkAmong)),
+    transfer: worstOf(transferAmong(peers), groups.map(transferAmong)),
     hasPeerWithSpace: [...peers.values()].some(
       (peer) => peer !== undefined && peer.fullDirectory === undefined,
     ),
   }
 }
 
-/**
- * The value that most of a broker's links reach, in their slower direction. A single link does not show which of its
- * ends is at fault.
- */
-function ofOwnLinks(
+/** Prefers the reading of a partition if the broker stands out more in it, by at least the factor that delays a return. */
+function worstOf(
+  overall: Reading | undefined,
+  ofPartitions: readonly (Reading | undefined)[],
+): Reading | undefined {
+  const factorOf = (reading: Reading | undefined): number =>
+    reading === undefined ? 0 : reading.ownMs / Math.max(1, reading.peersMs)
+  return ofPartitions
+    .filter((each) => factorOf(each) >= 2)
+    .reduce((worst, each) => (factorOf(each) > factorOf(worst) ? each : worst), overall)
+}
+
+function linksMsBetween(peers: PeerReports): number {
+  const between = [...peers.values()].flatMap(
+    (peer) => peer?.links.filter(({ brokerId }) => peers.has(brokerId)) ?? [],
+  )
+  // The peers' links may be just as slow, but idle.
+  return upperMedian(
+    between.map(({ roundTripMs, transferMs = Infinity }) => Math.max(roundTripMs, transferMs / 2)),
+  )
+}
+
+/** The value that most links reach. A single link does not show which of its ends is at fault. */
+function ofMostLinks(values: readonly number[]): number | undefined {
+  return values.toSorted((left, right) => right - left)[Math.max(1, values.length >> 1)]
+}
+
+/** The value of each measured link between a broker and its peers, in its slower direction. */
+function ownLinks(
   report: HealthReport,
   peers: PeerReports,
   read: (link: LinkSample) => number | undefined,
-): number | undefined {
-  const values = [...peers].flatMap(([id, peer]) => {
+): readonly number[] {
+  return [...peers].flatMap(([id, peer]) => {
     const directions = [
       report.links.find(({ brokerId }) => brokerId === id),
       peer?.links.find(({ brokerId }) => brokerId === report.brokerId),
     ].flatMap((link) => (link && read(link)) ?? [])
     return directions.length === 0 ? [] : [Math.max(...directions)]
   })
-  return values.toSorted((left, right) => right - left)[Math.max(1, values.length >> 1)]
 }
 
 /** Infinity for an empty list. */

@@ -176,7 +176,7 @@ export class DegradationDetector {
     )
     const peersOf = (broker: BrokerRegistration): readonly BrokerRegistration[] =>
       witnesses.filter(({ id }) => domains.get(id) !== domains.get(broker.id))
-    for (const broker of brokers) this.#observe(broker, peersOf(broker), policy, nowMs)
+    for (const broker of brokers) this.#observe(broker, peersOf(broker), { image, policy, nowMs })
     return brokers.flatMap((broker) => {
       const { recoveringSinceMs = Infinity } = this.#observationOf(broker.id)
       if (isMeasured(broker) && nowMs - recoveringSinceMs >= returnDelayMs(broker, policy))
@@ -198,8 +198,7 @@ export class DegradationDetector {
   #observe(
     broker: BrokerRegistration,
     peers: readonly BrokerRegistration[],
-    policy: DemotionPolicy,
-    nowMs: number,
+    { image, policy, nowMs }: { image: MetadataImage; policy: DemotionPolicy; nowMs: number },
   ): void {
     const { id, demotion } = broker
     const observation = this.#observationOf(id)
@@ -212,6 +211,10 @@ export class DegradationDetector {
           report,
           new Map(active.map((peer) => [peer.id, this.reportOf(peer, nowMs)])),
           policy,
+          {
+            isLinkDemoted: demotion?.cause === 'slow-link',
+            replicaSets: () => replicaSetsOf(image, id),
+          },
         ),
     )
     bridgeCongestion(history, policy)
@@ -305,6 +308,23 @@ export class DegradationDetector {
     this.#observations.set(id, observation)
     return observation
   }
+}
+
+/** Each set is listed once, however many partitions have it. */
+const replicaSets = new WeakMap<MetadataImage['topics'], readonly (readonly NodeId[])[]>()
+
+/** The replicas of each partition that the broker has a replica of. */
+function replicaSetsOf({ topics }: MetadataImage, id: NodeId): readonly (readonly NodeId[])[] {
+  let sets = replicaSets.get(topics)
+  if (sets === undefined) {
+    const byKey = new Map<string, readonly NodeId[]>()
+    for (const { partitions } of topics.values())
+      for (const { replicas } of partitions)
+        byKey.set(replicas.toSorted((left, right) => left - right).join(), replicas)
+    sets = [...byKey.values()]
+    replicaSets.set(topics, sets)
+  }
+  return sets.filter((replicas) => replicas.includes(id))
 }
 
 /** Whether the broker is demoted for a measurement, and must be measured to return. */

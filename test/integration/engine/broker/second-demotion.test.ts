@@ -229,3 +229,27 @@ test('an isolated leader hands over although one of its followers is demoted', a
   }
   await withBrokers(4, work, settings)
 })
+
+test.each([
+  ['no other is demoted', false],
+  ['one of them is demoted', true],
+])(
+  'a leader that is cut off only from its followers hands over for as long as that lasts, if %s',
+  async (_, isFollowerDemoted) => {
+    const work = async (fixture: BrokerFixture): Promise<void> => {
+      const [, , isolated, first, second] = idsOf(fixture)
+      const topics = await createTopics(fixture, [[isolated, first, second]])
+      const [name] = topics.keys()
+      if (isFollowerDemoted) await order(fixture, second)
+      await fixture.sleep(5000)
+      for (const id of [first, second])
+        fixture.cluster.network.links.cut(fixture.node(isolated).host, fixture.node(id).host)
+      await expectCommits(fixture, topics)
+      const before = await fixture.describe(name)
+      await fixture.sleep(15_000)
+      expect(await fixture.describe(name)).toEqual(before)
+      expect([isolated, first].map((id) => causeOf(fixture, id))).toEqual(['slow-link', undefined])
+    }
+    await withBrokers(5, work, { ...settings, 'broker.demotion.recovery.ms': '5000' })
+  },
+)

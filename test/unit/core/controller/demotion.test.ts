@@ -2,7 +2,6 @@
 import { expect, test } from 'vitest'
 import { failureDomainsOf } from '../../../../src/core/metadata/hosts.ts'
 import { DegradationDetector } from '../../../../src/core/controller/demotion/degradation-detector.ts'
-import { isRecovering } from '../../../../src/core/controller/demotion/diagnosis.ts'
 
 test.each([
   { racks: [], shared: [1, 1001] },
@@ -43,7 +42,10 @@ test.each([
   (_, roundTrips: Record<number, number>, cause, pauseMs = 0) => {
     const policy = { isEnabled: true, latencyMs: 50, roundTripMs: 180, recoveryMs: 10_000 }
     const ids = [1, 2, 3]
-    const image = { brokers: new Map(ids.map((id) => [id, { id, epoch: 1, isFenced: false }])) }
+    const image = {
+      brokers: new Map(ids.map((id) => [id, { id, epoch: 1, isFenced: false }])),
+      topics: new Map(),
+    }
     const detector = new DegradationDetector(1)
     const records = []
     for (let nowMs = 0; nowMs < 9000; nowMs += 500) {
@@ -102,7 +104,10 @@ test.each([
 ])('reports of a slow disk that arrive %s', (_, lateMs, cause) => {
   const policy = { ...thresholds, isEnabled: true, recoveryMs: 10_000 }
   const ids = [1, 2, 3]
-  const image = { brokers: new Map(ids.map((id) => [id, { id, epoch: 1, isFenced: false }])) }
+  const image = {
+    brokers: new Map(ids.map((id) => [id, { id, epoch: 1, isFenced: false }])),
+    topics: new Map(),
+  }
   const detector = new DegradationDetector(1)
   const records = []
   for (let nowMs = 10_000; nowMs < 15_000; nowMs += 500) {
@@ -144,11 +149,30 @@ test('a report that was overtaken does not replace the newer one', () => {
 })
 
 test.each([
-  [5, true],
-  [9000, false],
-])('beside a peer whose disk hangs, a disk that takes %i ms is recovering: %s', (ownMs, is) => {
-  const process = { ownMs: 0, peersMs: 0, noiseMs: 0 }
-  const interval = { report: calmReport, process, disk: { ownMs, peersMs: 14_000, noiseMs: 0 } }
-  const history = Array.from({ length: 10 }, () => interval)
-  expect(isRecovering(history, { cause: 'hung-disk', detail: '' }, thresholds)).toBe(is)
+  ['both other replicas of a partition', ['1-2', '1-3'], [1]],
+  ['one other replica', ['1-2'], []],
+  ['two brokers that share no partition with it', ['1-2', '1-4'], []],
+  ['replicas that are cut off from each other too', ['1-2', '1-3', '2-3'], []],
+])('of five brokers, one is cut off from %s', (_, cuts, demoted) => {
+  const policy = { ...thresholds, isEnabled: true, recoveryMs: 10_000 }
+  const ids = [1, 2, 3, 4, 5]
+  const image = {
+    brokers: new Map(ids.map((id) => [id, { id, epoch: 1, isFenced: false }])),
+    topics: new Map([['t', { partitions: [{ replicas: [1, 2, 3] }, { replicas: [1, 4, 5] }] }]]),
+  }
+  const detector = new DegradationDetector(1)
+  const records = []
+  for (let nowMs = 0; nowMs < 5000; nowMs += 500) {
+    for (const brokerId of ids) {
+      const links = ids
+        .filter((id) => id !== brokerId)
+        .map((id) => {
+          const isCut = cuts.includes(`${Math.min(id, brokerId)}-${Math.max(id, brokerId)}`)
+          return { brokerId: id, roundTripMs: isCut ? 1600 : 1, usualMs: 1, transferMs: 10 }
+        })
+      detector.report(image, { ...calmReport, brokerId, links }, policy, nowMs)
+    }
+    records.push(...detector.tick(image, policy, { nowMs, wallMs: nowMs }))
+  }
+  expect([...new Set(records.map(({ brokerId }) => brokerId))]).toEqual(demoted)
 })
