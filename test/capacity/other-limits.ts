@@ -28,6 +28,8 @@ export const otherLimits: Readonly<Record<string, readonly string[]>> = {
   delays: ['core/replica/share/share-partition.ts#unlockedRangeCountMax'],
   // The work of one call, whose result says that it is approximate.
   counts: ['engine/client/queue/admin/job-lister.ts#quickDeadCountMax'],
+  // The work of one attempt to correct a corrupt extent. Other replicas supply what it does not find.
+  repairs: ['core/replica/repair/range-parts.ts#suspectsMax'],
   // Caches, free lists and histories. A full one drops entries, and rejects nothing.
   caches: [
     'core/coordinator/share/purged-ranges.ts#rangesMax',

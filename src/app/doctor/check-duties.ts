@@ -151,7 +151,7 @@ const wordings: { readonly [D in Duty]: Readonly<Record<DutyCondition<D>, Wordin
       ],
       lost: ({ topics }) => [
         `Records of ${topics} are corrupt on disk, and no replica has an intact copy`,
-        'Consumers stop at them, and a coordinator cannot load a partition of an internal topic that has them. Check the disks. To delete only them from a compacted or internal topic: sluice topic delete-records TOPIC --lost. To move a group past them: sluice group reset-offsets --help',
+        'Consumers stop at them, and a coordinator cannot load a partition of an internal topic that has them. Check the disks. Move each group past them with group reset-offsets, or delete only them from a compacted or internal topic: sluice topic delete-records TOPIC --lost',
       ],
     },
     clocks: {

@@ -69,7 +69,9 @@ export function checkRestorePoint(
   const unaudited = consumed('audit', 'credits').filter((id) => !noted.has(`audited ${id}`))
   const { missing } = progress
   const has = (...names: readonly string[]): boolean => names.every((name) => !missing.has(name))
-  const isInternal = (name: string): boolean => name.startsWith('totals-')
+  // The topic of dropped records is no part of the application's state.
+  const isInternal = (name: string): boolean =>
+    name.startsWith('totals-') && name !== 'totals-dropped-records'
   const lostState = [...missing].filter((name) => isInternal(name))
   const lostJobs = consumed('work', 'jobs').filter((job) => !isContinued(job))
   return [

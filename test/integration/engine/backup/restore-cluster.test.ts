@@ -30,6 +30,7 @@ async function work(
   fixture: TieredFixture,
   handle: (value: string) => Promise<void> | void,
   isDone: (seen: readonly string[]) => boolean,
+  attempts = 3,
 ): Promise<readonly string[]> {
   const [seen, stop] = [[] as string[], new AbortController()]
   const running = fixture.client.queue(jobs, { group: 'work' }).run(
@@ -37,7 +38,7 @@ async function work(
       seen.push(`${value}/${attempt}`)
       await handle(value)
     },
-    { signal: stop.signal, concurrency: 8, retry: { attempts: 1 }, deadLetter: 'jobs.dead' },
+    { signal: stop.signal, concurrency: 8, retry: { attempts }, deadLetter: 'jobs.dead' },
   )
   await fixture.on.until(() => isDone(seen))
   stop.abort()
@@ -109,7 +110,7 @@ beforeAll(async () => {
     const failBad = (value: string): void => {
       if (value === 'bad') throw new Error('bad job')
     }
-    await work(fixture, failBad, (seen) => seen.length === 2)
+    await work(fixture, failBad, (seen) => seen.length === 2, 1)
     const [first] = (await admin.deadLetters.list('jobs.dead')).records
     await admin.deadLetters.delete('jobs.dead', { ids: [first?.id ?? ''] })
     for (const value of ['done', 'slow', 'done']) await producer.send(jobs, { value })

@@ -31,6 +31,7 @@ test('on an idle cluster, records arrive in due order, each within 100 ms of its
     expect(values()).toEqual(['now', 'first', 'second', 'third'])
     for (const [index, value] of values().entries())
       expectOnTime(fixture, value, startMs + index * 1000)
+    await fixture.sleep(100) // a delivery is recorded after the target has the record
     const counts = await client.admin.scheduled.counts()
     expect(counts).toEqual([{ topic: 'jobs', waitingCount: 1, deadCount: 0 }])
   })

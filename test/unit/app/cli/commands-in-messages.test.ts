@@ -110,6 +110,7 @@ test('every command in a shell block of the docs is valid', () => {
         const plain = line.replaceAll(/'[^']*'|"[^"]*"/g, 'text').replace(/(^|\s)#.*/, '')
         const found = plain
           .replaceAll(globalOptions, '')
+          .replace('docker exec sluice ', '') // the name of a container
           .matchAll(/(?:^|[\s/(])sluice +([a-z][^|&;<>)]*)/g)
         return [...found].map(([, words = '']) => ({ page, words: words.trim().split(/ +/) }))
       })

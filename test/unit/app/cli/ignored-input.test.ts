@@ -44,7 +44,7 @@ function wordsOf(command: Command, except?: Option): readonly string[] {
 
 /** Files that hold one credential, or are written or inspected, so that a second one cannot be merged with the first. */
 const singleFiles =
-  /^(tls-(ca|cert|key)|(new-|database-)?password-file|token-file|key-file|acked-log|kafka-segment)$/
+  /^(tls-(ca|cert|key)|(new-|database-|admin-)?password-file|token-file|key-file|acked-log|kafka-segment)$/
 
 test('an option that is given twice accumulates, or takes its last value with a warning that shows no value', async () => {
   const rows = runnable.flatMap((command) =>

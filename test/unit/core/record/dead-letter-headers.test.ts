@@ -19,7 +19,13 @@ test('the last set of dead-letter headers applies, in either format, and earlier
     for (const earlier of [[], ...writers.map((write) => write('first'))]) {
       const headers = [own, ...earlier]
       const record = { key: undefined, value: undefined, headers: [...headers, ...last('jobs')] }
-      expect(readDeadLetter(record)).toEqual({ ...info, offset: 7, hasContent: true, headers })
+      expect(readDeadLetter(record)).toEqual({
+        ...info,
+        offset: 7,
+        ...(last === writers[0] && { attempts: 3 }),
+        hasContent: true,
+        headers,
+      })
     }
   }
 })

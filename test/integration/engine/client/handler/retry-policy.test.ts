@@ -39,13 +39,13 @@ test('a queue uses the default backoff after a transient error, and a consumer i
   expect(nextStep(failure, queuePolicy(options))).toMatchObject({ backoff: defaultBackoff })
 })
 
-test('by default, only an error that is specific to the record dead-letters or skips it', () => {
+test('by default, only an error that is specific to the record dead-letters it', () => {
   const policies = [{}, { deadLetter: 'dead' }].flatMap((options) => [
     consumerPolicy(options),
     queuePolicy(options),
   ])
   const actions = (errorClass: 'record' | 'transient' | 'fatal') =>
     policies.map((policy) => defaultAction({ error, errorClass, attemptCount: 1 }, policy))
-  expect(actions('record')).toEqual(['stop', 'skip', 'dead-letter', 'dead-letter'])
+  expect(actions('record')).toEqual(['stop', 'dead-letter', 'dead-letter', 'dead-letter'])
   expect(new Set([...actions('transient'), ...actions('fatal')])).toEqual(new Set(['stop']))
 })
