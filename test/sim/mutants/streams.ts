@@ -8,8 +8,6 @@ const defaults = { scenario: 'streams', seedCountMax: 20 } as const
 export const streamsMutants: readonly Mutant[] = [
   {
     ...defaults,
-    firstSeed: 6,
-    seedCountMax: 2,
     name: 'stores are restored with the writes of aborted transactions',
     inGate: true,
     file: worker,
