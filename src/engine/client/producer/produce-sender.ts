@@ -394,11 +394,13 @@ export class ProduceSender {
     if (lostCount === 0) return
     this.#unawaitedFailureCount += lostCount
     this.#firstUnawaitedFailure ??= error
-    // The transaction rejects with the cause, and none of its records takes effect.
-    if (this.#transaction !== undefined) return
-    const { topic, partition } = queue
-    const fields = { topic, partition, count: lostCount, code: error.code, reason: error.message }
-    this.#cluster.ports.telemetry.log('warn', 'records-not-acknowledged', fields)
+    this.#cluster.ports.telemetry.log('warn', 'records-not-acknowledged', {
+      topic: queue.topic,
+      partition: queue.partition,
+      count: lostCount,
+      code: error.code,
+      reason: error.message,
+    })
   }
 
   #failMissing(name: string, why: { readonly code: ErrorCode; readonly message: string }): void {

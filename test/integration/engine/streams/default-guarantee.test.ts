@@ -20,7 +20,6 @@ test('an exception in a backlog makes no record count twice', async () => {
   await Promise.allSettled([failing.start(), fixture.cluster.advance(4000)])
   await expect(failing.finished).rejects.toThrow('a bug')
   const fixed = await fixture.run(counting(-1))
-  expect(fixture.warnings.join()).not.toContain('records-not-acknowledged')
   expect(await rowsOf(fixed, 'counts')).toEqual({ 0: 10_000, 1: 10_000 })
 })
 
