@@ -44,6 +44,7 @@ test('planChange accepts any partition, any brokers and any intent', async () =>
     isFenced: rarely,
     inControlledShutdown: rarely,
     directoryIds: fc.constantFrom(['d'], ['d'], ['d'], []),
+    features: fc.constant([]),
     uncleanLogs: fc.array(uncleanLog, { maxLength: 1 }),
   })
   const intents = fc.record({
