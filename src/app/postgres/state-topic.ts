@@ -8,26 +8,33 @@ import { type TopicReader } from './topic-reader.ts'
 
 /** In partition order. */
 export const stateEntries = { sink: ['status'], source: ['status', 'position', 'capture'] } as const
-type Entry = (typeof stateEntries.source)[number]
+const partitions = { status: 0, position: 1, point: 1, capture: 2, layouts: 2 }
+type Entry = keyof typeof partitions
+
+export function partitionOfEntry(key: Entry): number {
+  return partitions[key]
+}
 
 const version = 1
 
 export function entryRecord(key: Entry, value: object | null): ProducerRecord<string, string> {
   return {
     key,
-    partition: stateEntries.source.indexOf(key),
+    partition: partitions[key],
     value: JSON.stringify({ version, value }),
   }
 }
 
-/** Returns undefined if the entry is missing or null. */
+/** Returns undefined if the entry is null, or has no record from the offset `start` on. */
 export async function readEntry(
   reader: TopicReader,
   key: Entry,
   ends: readonly number[],
+  start = 0,
 ): Promise<unknown> {
-  const partition = stateEntries.source.indexOf(key)
-  const text = (await reader.latestValues(partition, ends[partition] ?? 0, new Set([key]))).get(key)
+  const partition = partitions[key]
+  const end = ends[partition] ?? 0
+  const text = (await reader.latestValues(partition, end, new Set([key]), start)).get(key)
   if (text === undefined) return undefined
   if (!text.startsWith(`{"version":${version},`))
     throw connectorError(

@@ -82,14 +82,15 @@ export class TopicReader {
     partition: number,
     end: number,
     keys: ReadonlySet<string>,
+    start = 0,
   ): Promise<ReadonlyMap<string, string | undefined>> {
     const values = new Map<string, string | undefined>()
     const visit = (record: RawRecord): void => {
       const key = stringOf(record.key) ?? ''
       if (keys.has(key)) values.set(key, stringOf(record.value))
     }
-    for (let length = 16, from = end; from > 0 && values.size < keys.size; length *= 16) {
-      from = end - length
+    for (let length = 16, from = end; from > start && values.size < keys.size; length *= 16) {
+      from = Math.max(start, end - length)
       for await (const batch of this.batches(partition, from))
         for (const record of batch) visit(record)
     }

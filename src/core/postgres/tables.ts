@@ -16,6 +16,10 @@ export interface Column {
   readonly version: string
   /** Each enum value and each composite type's attributes, at any depth of its type. They determine a value's text. */
   readonly labels?: readonly string[]
+  /** The names that it has in older records of a source's topic. */
+  readonly formerNames?: readonly string[]
+  /** Its value in the records that a source wrote before it was added. Default: null. */
+  readonly missingJson?: string
 }
 
 export interface Table {
@@ -42,6 +46,8 @@ export interface Table {
 export interface CapturedTable extends Table {
   readonly topic: string
   readonly topicId: string
+  /** The name that each column of `key` has in record keys. Default: its own. */
+  readonly keyFields?: readonly string[]
   /** As of the first snapshot. Later partitions stay empty, because moving a key would reorder its changes. */
   readonly partitionCount: number
   /** Identifies the table's entry in the publication, and changes if the table was ever removed from it. */
