@@ -8,8 +8,9 @@ type History = Pick<Column, 'name' | 'formerNames' | 'missingJson'>
 
 /** The name that the column of a field has now. Undefined if it was dropped. */
 export function currentName(columns: readonly History[], field: string): string | undefined {
-  return columns.find(({ name, formerNames }) => name === field || formerNames?.includes(field))
-    ?.name
+  return columns.find(
+    ({ name, formerNames }) => name === field || formerNames?.includes(field) === true,
+  )?.name
 }
 
 /** The JSON text of each column, given that of each field of a record. */
