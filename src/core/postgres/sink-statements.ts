@@ -8,6 +8,8 @@ import { type Column, type Table } from './tables.ts'
 export interface Statement {
   readonly text: string
   readonly values: readonly (string | null)[]
+  /** Set for a query that returns this many rows unless an identity column has kept an old value. */
+  readonly rowCount?: number
 }
 
 export interface RowWrite {
@@ -34,19 +36,6 @@ export function columnDefinition(name: string, type: string): string {
 export function portableType(type: string): string {
   const fallback = type.endsWith('[]') ? 'text[]' : 'text'
   return builtInType.test(type) ? type : fallback
-}
-
-/** Whether a row may have more digits than the column keeps, which PostgreSQL drops without an error. */
-export function mayRound({ name, type }: Column, rows: readonly RowWrite[]): boolean {
-  const excess = excessDigitsOf(type.replace('[]', ''))
-  return excess !== undefined && rows.some(({ cells }) => excess.test(cells.get(name) ?? ''))
-}
-
-function excessDigitsOf(type: string): RegExp | undefined {
-  if (type === 'date') return /T\d/
-  if (type === 'real') return /[1-9](\.?\d){9}/
-  const scale = /^(?:numeric\(\d+,|(?:time|timestamp|interval)\()(\d+)\)/.exec(type)?.[1]
-  return scale === undefined ? undefined : new RegExp(`\\.\\d{${scale}}0*[1-9]`)
 }
 
 /** The column type for a JSON value without a schema. Undefined for null. */
@@ -134,8 +123,6 @@ function planRounds(
     counts.set(id, round + 1)
     return round
   })
-  // The rows of a table that inherits from this one are not the sink's.
-  const relation = table.leafIds.includes(table.id) ? `ONLY ${table.sqlName}` : table.sqlName
   const keyList = key.map(quoteName).join()
   const updatable = table.columns.filter(
     ({ name, isAlwaysIdentity }) => !key.includes(name) && !isAlwaysIdentity,
@@ -145,7 +132,7 @@ function planRounds(
     const deletes = statementsOf(
       round.filter(({ isDelete }) => isDelete),
       key,
-      (tuples) => `DELETE FROM ${relation} WHERE (${keyList}) IN (${tuples})`,
+      (tuples) => `DELETE FROM ${relationOf(table)} WHERE (${keyList}) IN (${tuples})`,
     )
     const shapes = groupBy(
       round.filter(({ isDelete }) => !isDelete),
@@ -155,10 +142,36 @@ function planRounds(
       const updated = updatable.filter(
         ({ name, hasDefault }) => !hasDefault || same[0]?.cells.has(name) === true,
       )
-      return planInserts(table, same, ` ON CONFLICT (${keyList}) DO ${updateOf(updated)}`)
+      return [
+        ...planInserts(table, same, ` ON CONFLICT (${keyList}) DO ${updateOf(updated)}`),
+        ...planIdentityChecks(table, key, same),
+      ]
     })
     return [...deletes, ...upserts]
   })
+}
+
+/** No update can set a column that is `GENERATED ALWAYS AS IDENTITY`. The rows all have the same such columns. */
+function planIdentityChecks(
+  table: Table,
+  key: readonly string[],
+  rows: readonly RowWrite[],
+): readonly Statement[] {
+  const identities = table.columns
+    .filter(({ name, isAlwaysIdentity }) => isAlwaysIdentity && rows[0]?.cells.has(name) === true)
+    .map(({ name }) => name)
+  const names = [...new Set([...key, ...identities])]
+  if (names.length === key.length) return []
+  const start = `SELECT FROM ${relationOf(table)} WHERE (${names.map(quoteName).join()}) IN`
+  return statementsOf(rows, names, (tuples) => `${start} (${tuples})`).map((statement) => ({
+    ...statement,
+    rowCount: statement.values.length / names.length,
+  }))
+}
+
+/** The rows of a table that inherits from this one are not the sink's. */
+export function relationOf({ id, leafIds, sqlName }: Table): string {
+  return leafIds.includes(id) ? `ONLY ${sqlName}` : sqlName
 }
 
 function updateOf(columns: readonly Column[]): string {

@@ -237,7 +237,8 @@ describe.runIf(isInterop)('the PostgreSQL sink', () => {
     })
     await db.source().reach('running')
     for (const older of [
-      'ALTER TABLE sluice_offsets DROP complete_at_ms, DROP delete_retention_ms',
+      'ALTER TABLE sluice_offsets DROP complete_at_ms, DROP delete_retention_ms, DROP target_id, DROP definition',
+      'ALTER TABLE sluice_offsets DROP target_id, DROP definition',
       '',
     ]) {
       await db.sql('UPDATE t SET n = n + 1')

@@ -1,116 +1,263 @@
-/** The table `sluice_offsets`, in the schema of a sink's table. Its rows change in the same transaction as that table's. */
+/**
+ * The table `sluice_offsets`, and the transactions of a sink. Each one changes rows and their offsets together, and
+ * commits only if the offsets and the tables are still those of the previous commit.
+ */
+import { present } from '../../../base/assert.ts'
 import { commandLine } from '../../../base/command-line.ts'
+import { groupBy } from '../../../base/group-by.ts'
 import { type Completeness } from '../../../core/postgres/tombstone-guard.ts'
+import { SluiceError } from '../../sdk/index.ts'
+import { isTransient, lockKeySql } from '../connector.ts'
 import { type Database } from '../database.ts'
-import { connectorError, insufficientPrivilege, withRemedy } from '../errors.ts'
+import { connectorError, insufficientPrivilege, sqlStateOf, withRemedy } from '../errors.ts'
 
-interface Owner {
-  /** A valid connector name, which needs no escaping in a message's SQL. */
-  readonly name: string
-  readonly schema: string
+/** A topic, and the table that it fills. */
+export interface Feed {
+  /** The sink's name, or `NAME/TOPIC` if it copies a whole source. It needs no escaping in a message's SQL. */
+  readonly connector: string
   readonly target: string
   readonly topic: string
   readonly topicId: string
 }
 
+export interface OffsetRow extends Completeness {
+  readonly nextOffset: number
+  /** JSON: the source's definition of the table, which the target has at this offset. */
+  readonly definition?: string | null
+}
+
+export interface OffsetUpdate extends OffsetRow {
+  readonly feed: Feed
+  readonly partition: number
+}
+
+interface StoredRow extends Feed, OffsetRow {
+  readonly partition: number
+  /** `renamed`: another table has taken the name. `dropped` includes a table that was created again. */
+  readonly fate: 'same' | 'unknown' | 'renamed' | 'dropped'
+}
+
 const columns =
   'connector text, partition integer, next_offset bigint NOT NULL, topic text NOT NULL, topic_id text NOT NULL, target text NOT NULL, PRIMARY KEY (connector, partition)'
 
-/** The first version of the table lacks these. */
-const addedColumns =
-  "ADD IF NOT EXISTS complete_at_ms bigint NOT NULL DEFAULT 0, ADD IF NOT EXISTS delete_retention_ms float8 NOT NULL DEFAULT 'Infinity'"
+/** Earlier versions of the table lack these. Unlike an OID, a `regclass` follows its table through a dump and a restore. */
+const addedColumns = [
+  'complete_at_ms bigint NOT NULL DEFAULT 0',
+  "delete_retention_ms float8 NOT NULL DEFAULT 'Infinity'",
+  'target_id regclass',
+  'definition text',
+].map((column) => `ADD IF NOT EXISTS ${column}`)
 
-interface OffsetRow extends Completeness {
-  readonly nextOffset: number
-}
+const ownRows = "split_part(connector, '/', 1) = $1"
 
 export class OffsetTable {
-  /** The SQL that makes the sink read its topic from the beginning. */
-  readonly resetSql: string
   readonly #database: Database
-  readonly #owner: Owner
+  readonly #name: string
   readonly #table: string
+  /** The `connector` of each feed that this session writes. */
+  readonly #claimed = new Set<string>()
+  #loaded = new Map<string, StoredRow[]>()
+  #digest: string | null = null
+  #backendId = 0
 
-  constructor(database: Database, owner: Owner) {
-    this.#database = database
-    this.#owner = owner
-    this.#table = `${owner.schema}.sluice_offsets`
-    this.resetSql = `DELETE FROM ${this.#table} WHERE connector = '${owner.name}';`
+  static async open(database: Database, name: string, schema: string): Promise<OffsetTable> {
+    const table = new OffsetTable(database, name, schema)
+    await table.#create()
+    await table.#load()
+    return table
   }
 
-  /** Returns the row of each partition. Offsets do not outlive the rows that they stand for. */
-  async load(hasTarget: boolean): Promise<ReadonlyMap<number, OffsetRow>> {
-    const { name, topic, topicId, target } = this.#owner
-    await this.#create()
-    if (!hasTarget)
-      await this.#query(`DELETE FROM ${this.#table} WHERE connector = $1 AND target = $2`, [
-        name,
-        target,
-      ])
-    const rows = await this.#query<
-      Record<'next_offset' | 'complete_at_ms' | 'topic' | 'topic_id' | 'target', string> & {
-        readonly partition: number
-        readonly delete_retention_ms: number
-      }
-    >(`SELECT * FROM ${this.#table} WHERE connector = $1`, [name])
+  private constructor(database: Database, name: string, schema: string) {
+    this.#database = database
+    this.#name = name
+    this.#table = `${schema}.sluice_offsets`
+  }
+
+  /** Returns the row of each partition, as of `open`. Offsets do not outlive the rows that they stand for. */
+  async claim(feed: Feed): Promise<ReadonlyMap<number, OffsetRow>> {
+    const { connector, topic, topicId, target } = feed
+    let rows = this.#loaded.get(connector) ?? []
+    this.#loaded.delete(connector)
+    const [first] = rows
+    if (first?.target === target && (await this.#hasLostRows(first))) {
+      await this.transact(async () => this.reset(feed).then(() => []))
+      rows = []
+    }
     for (const row of rows) {
       if (row.topic !== topic || row.target !== target)
         throw connectorError(
-          `the sink ${name} writes ${row.topic} to ${row.target}. Choose another name or, to start over, run: ${this.resetSql}`,
+          `the sink ${this.#name} writes ${row.topic} to ${row.target}. Choose another name or, to start over, run: ${this.resetSql(feed)}`,
         )
-      if (row.topic_id !== topicId) throw this.recreatedError()
+      if (row.topicId !== topicId) throw this.recreatedError(feed)
     }
-    return new Map(
-      rows.map((row) => [
-        row.partition,
-        {
-          nextOffset: Number(row.next_offset),
-          atMs: Number(row.complete_at_ms),
-          retentionMs: row.delete_retention_ms,
-        },
-      ]),
-    )
+    if (rows.some(({ fate }) => fate === 'unknown'))
+      await this.#query(this.#adoptSql('$1'), [connector])
+    this.#claimed.add(connector)
+    return new Map(rows.map((row) => [row.partition, row]))
   }
 
-  recreatedError(): Error {
-    const { topic, target } = this.#owner
+  /** Commits what `work` writes, with the offsets that it returns. */
+  async transact(work: () => Promise<readonly OffsetUpdate[]>): Promise<void> {
+    const database = this.#database
+    try {
+      await database.query('BEGIN ISOLATION LEVEL READ COMMITTED')
+      await this.#checkConnection()
+      await this.verify()
+      const updates = await work()
+      await this.#store(updates)
+      // The writes have locked their tables, so none of those can be replaced after this check.
+      const digest = await this.#inspect()
+      await database.query('COMMIT')
+      this.#digest = digest
+    } catch (error) {
+      if (!isTransient(error)) await database.query('ROLLBACK')
+      throw error
+    }
+  }
+
+  /** Ends the session if another writer or a restore has changed the offsets. Do not call it during `transact`. */
+  async verify(): Promise<void> {
+    if ((await this.#inspect()) !== this.#digest)
+      throw new SluiceError(
+        'DATABASE_UNAVAILABLE',
+        `a restore or another writer has changed the offsets in ${this.#table}. The sink continues from those`,
+      )
+  }
+
+  /** Deletes the offsets of a feed. Call it within `transact`. */
+  async reset({ connector }: Feed): Promise<void> {
+    await this.#query(`DELETE FROM ${this.#table} WHERE connector = $1`, [connector])
+  }
+
+  /** The SQL that makes the sink read a topic, or some of its partitions, from the beginning. */
+  resetSql({ connector }: Feed, partitions?: readonly number[]): string {
+    const only = partitions === undefined ? '' : ` AND partition IN (${partitions.join(', ')})`
+    return `DELETE FROM ${this.#table} WHERE connector = '${connector}'${only};`
+  }
+
+  recreatedError(feed: Feed): Error {
     return connectorError(
-      `the topic ${topic} was recreated, so the stored offsets do not apply. Empty ${target} if the new topic replaces its rows. To read it from the beginning, run: ${this.resetSql}`,
+      `the topic ${feed.topic} was recreated, so the stored offsets do not apply. Empty ${feed.target} if the new topic replaces its rows. To read it from the beginning, run: ${this.resetSql(feed)}`,
     )
   }
 
-  missedDeletesError(partition: number, { atMs, retentionMs }: Completeness): Error {
-    const { topic, target } = this.#owner
+  missedDeletesError(feed: Feed, partition: number, { atMs, retentionMs }: Completeness): Error {
+    const { topic, target } = feed
     const raise = commandLine('config set topic', [topic, 'delete.retention.ms=MS'])
     return connectorError(
-      `${target} may keep deleted rows: the sink last caught up with ${topic}-${partition} at ${new Date(atMs).toISOString()}, and unread records are gone, which can include tombstones after ${retentionMs} ms. Keep them for longer than the sink is stopped or behind (${raise}). To fill the table again from the topic, run: TRUNCATE ${target}; ${this.resetSql}`,
+      `${target} may keep deleted rows: the sink last caught up with ${topic}-${partition} at ${new Date(atMs).toISOString()}, and unread records are gone, which can include tombstones after ${retentionMs} ms. Keep them for longer than the sink is stopped or behind (${raise}). To fill the table again from the topic, run: TRUNCATE ${target}; ${this.resetSql(feed)}`,
     )
   }
 
-  async store(partition: number, { nextOffset, atMs, retentionMs }: OffsetRow): Promise<void> {
-    const { name, topic, topicId, target } = this.#owner
+  /** Whether the table is gone, or is a new and empty one. The rows of any other new table are of unknown origin. */
+  async #hasLostRows(row: StoredRow): Promise<boolean> {
+    const { target, fate, connector } = row
+    const database = this.#database
+    if ((await database.query('SELECT WHERE to_regclass($1) IS NULL', [target])).length > 0)
+      return true
+    if (fate === 'same' || fate === 'unknown') return false
+    if (fate === 'dropped' && (await database.query(`SELECT FROM ${target} LIMIT 1`)).length === 0)
+      return true
+    throw connectorError(
+      `${target} is not the table that the sink has written, because it was recreated, replaced or restored without ${this.#table}. If it has all that the sink wrote, keep the offsets with: ${this.#adoptSql(`'${connector}'`)} To fill it again from the topic, run: TRUNCATE ${target}; ${this.resetSql(row)}`,
+    )
+  }
+
+  #adoptSql(connector: string): string {
+    return `UPDATE ${this.#table} SET target_id = to_regclass(target) WHERE connector = ${connector};`
+  }
+
+  async #load(): Promise<void> {
+    const [backend] = await this.#database.query<{ readonly id: number }>(
+      'SELECT pg_backend_pid() AS id',
+    )
+    this.#backendId = present(backend, 'the backend').id
+    // The digest comes first, so that a change between the two statements fails the first commit.
+    this.#digest = await this.#inspect()
+    const rows = await this.#query<StoredRow>(
+      `SELECT connector, partition, topic, topic_id AS "topicId", target, next_offset::float8 AS "nextOffset",
+        complete_at_ms::float8 AS "atMs", delete_retention_ms AS "retentionMs", definition,
+        CASE WHEN target_id IS NULL THEN 'unknown' WHEN target_id = to_regclass(target) THEN 'same'
+          WHEN EXISTS (SELECT FROM pg_class WHERE oid = target_id) THEN 'renamed' ELSE 'dropped' END AS fate
+      FROM ${this.#table} WHERE ${ownRows} ORDER BY target_id`,
+      [this.#name],
+    )
+    this.#loaded = groupBy(rows, ({ connector }) => connector)
+  }
+
+  /** Returns a digest of the sink's offsets. Ends the session if a table is not the one that they belong to. */
+  async #inspect(): Promise<string | null> {
+    const [found] = await this.#query<Record<'digest' | 'replaced', string | null>>(
+      `SELECT encode(sha256(convert_to(string_agg(concat_ws(' ', connector, partition, topic_id, next_offset), ' '
+          ORDER BY connector, partition), 'UTF8')), 'hex') AS digest,
+        min(target) FILTER (WHERE connector = ANY($2) AND target_id <> coalesce(to_regclass(target), 0)) AS replaced
+      FROM ${this.#table} WHERE ${ownRows}`,
+      [this.#name, [...this.#claimed]],
+    ).catch((error: unknown) => {
+      if (sqlStateOf(error) !== '42P01') throw error // undefined_table
+      throw connectorError(
+        `${this.#table} was dropped. If the database is being restored, start the sink again when that is complete`,
+      )
+    })
+    const { digest, replaced } = present(found, 'an aggregate')
+    if (replaced !== null)
+      throw new SluiceError('DATABASE_UNAVAILABLE', `the table ${replaced} was dropped or replaced`)
+    return digest
+  }
+
+  /** The lock and the settings belong to one backend, but a pooler can give each transaction to another. */
+  async #checkConnection(): Promise<void> {
+    const sql = `SELECT WHERE pg_backend_pid() = $3 AND pg_try_advisory_xact_lock(${lockKeySql})`
+    if ((await this.#database.query(sql, ['sink', this.#name, this.#backendId])).length === 0)
+      throw connectorError(
+        'the connection has lost its PostgreSQL session, as it does behind a pooler in transaction mode. Connect the sink directly to the server',
+      )
+  }
+
+  async #store(updates: readonly OffsetUpdate[]): Promise<void> {
+    if (updates.length === 0) return
+    const rows = updates.map(({ feed, retentionMs, ...row }) => ({
+      ...feed,
+      ...row,
+      retentionMs: String(retentionMs),
+    }))
     await this.#query(
-      `INSERT INTO ${this.#table} VALUES ($1, $2, $3, $4, $5, $6, $7, $8)
-      ON CONFLICT (connector, partition) DO UPDATE SET next_offset = $3, complete_at_ms = $7, delete_retention_ms = $8`,
-      [name, partition, nextOffset, topic, topicId, target, atMs, retentionMs],
+      `INSERT INTO ${this.#table} AS stored SELECT connector, partition, "nextOffset", topic, "topicId", target, "atMs", "retentionMs", to_regclass(target), definition
+      FROM json_to_recordset($1) AS given (connector text, partition int, "nextOffset" bigint, topic text, "topicId" text, target text, "atMs" bigint, "retentionMs" float8, definition text)
+      ON CONFLICT (connector, partition) DO UPDATE SET next_offset = EXCLUDED.next_offset, complete_at_ms = EXCLUDED.complete_at_ms,
+        delete_retention_ms = EXCLUDED.delete_retention_ms, definition = EXCLUDED.definition, target_id = coalesce(stored.target_id, EXCLUDED.target_id)`,
+      [JSON.stringify(rows)],
     )
-  }
-
-  /** The SQL that makes the sink read one partition from its beginning. */
-  partitionResetSql(partitions: readonly number[]): string {
-    return `${this.resetSql.slice(0, -1)} AND partition IN (${partitions.join(', ')});`
   }
 
   async #create(): Promise<void> {
-    const sql =
-      "SELECT FROM pg_attribute WHERE attrelid = to_regclass($1) AND attname = 'complete_at_ms'"
-    if ((await this.#database.query(sql, [this.#table])).length > 0) return
-    const create = `CREATE TABLE IF NOT EXISTS ${this.#table} (${columns}); ALTER TABLE ${this.#table} ${addedColumns};`
+    const table = this.#table
+    const [found] = await this.#database.query<
+      Record<'isCurrent' | 'hasKey' | 'isLogged', boolean>
+    >(
+      `SELECT EXISTS (SELECT FROM pg_attribute WHERE attrelid = c.oid AND attname = 'definition') AS "isCurrent",
+        EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND indisprimary) AS "hasKey", relpersistence = 'p' AS "isLogged"
+      FROM pg_class c WHERE oid = to_regclass($1)`,
+      [table],
+    )
+    // `pg_restore` adds the key after the rows.
+    if (found?.hasKey === false)
+      throw new SluiceError(
+        'DATABASE_UNAVAILABLE',
+        `${table} has no primary key. Unless it is being restored, run: ALTER TABLE ${table} ADD PRIMARY KEY (connector, partition);`,
+      )
+    if (found?.isLogged === false)
+      throw connectorError(
+        `${table} is unlogged, so a crash would erase the offsets. As its owner, run: ALTER TABLE ${table} SET LOGGED;`,
+      )
+    if (found?.isCurrent === true) return
+    const create = `CREATE TABLE IF NOT EXISTS ${table} (${columns}); `
+    const sql = `${found === undefined ? create : ''}ALTER TABLE ${table} ${addedColumns.join(', ')};`
     // `IF NOT EXISTS` alone fails when two sinks start at once.
     const created = this.#database.query(
-      `SELECT pg_advisory_xact_lock(hashtextextended('sluice_offsets', 0)); ${create}`,
+      `SELECT pg_advisory_xact_lock(hashtextextended('sluice_offsets', 0)); ${sql}`,
     )
-    await withRemedy(insufficientPrivilege, `${create} ${this.#grantSql()}`, created)
+    await withRemedy(insufficientPrivilege, `${sql} ${this.#grantSql()}`, created)
   }
 
   async #query<Row>(text: string, values: readonly unknown[]): Promise<readonly Row[]> {
@@ -134,7 +281,7 @@ export async function deleteOffsets(database: Database, name: string): Promise<b
   )
   let count = 0
   for (const { table } of tables)
-    count += (await database.query(`DELETE FROM ${table} WHERE connector = $1 RETURNING 1`, [name]))
+    count += (await database.query(`DELETE FROM ${table} WHERE ${ownRows} RETURNING 1`, [name]))
       .length
   return count > 0
 }

@@ -52,7 +52,7 @@ export class RecordDecoder {
 
   /** The record key is decoded only if the value lacks a column of `key`, so it may otherwise have any format. */
   async rowOf(record: SinkRecord, key: readonly string[]): Promise<DecodedRow> {
-    const value = await this.#valueOf(record)
+    const value = await this.#valueOf(record, key.length === 0)
     const fields = value?.fields ?? new Map<string, string>()
     let types = value?.types ?? noTypes
     const missing = key.filter((name) => !fields.has(name))
@@ -95,7 +95,7 @@ export class RecordDecoder {
   }
 
   /** Undefined for a delete. */
-  async #valueOf({ value }: SinkRecord): Promise<Decoded | undefined> {
+  async #valueOf({ key, value }: SinkRecord, isInsert: boolean): Promise<Decoded | undefined> {
     if (value === undefined) return undefined
     // The schema of an envelope would be needed to interpret the bytes in its row.
     if (this.#format === 'debezium' && schemaIdAt(value) !== undefined)
@@ -105,6 +105,10 @@ export class RecordDecoder {
       throw misfit('the value is not an object, so it has no fields for the columns')
     if (this.#format === 'row') return decoded
     if (decoded.fields.get('op') === '"d"') return undefined
+    if (decoded.fields.get('op') === '"u"' && key === undefined && isInsert)
+      throw misfit(
+        'an update without a key cannot be applied in the mode insert. To copy such a table from a source, use --source',
+      )
     const after = decodedOf(decoded.fields.get('after') ?? 'null', noTypes)
     if (after.isObject) return after
     throw misfit("the value is not Debezium's envelope of an insert, an update or a delete")

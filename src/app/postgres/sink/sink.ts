@@ -9,7 +9,7 @@ import { isTransient, type Session } from '../connector.ts'
 import { connectorError, sqlStateOf } from '../errors.ts'
 import { failureOptionsOf, nameOf, type PostgresSinkOptions } from '../options.ts'
 import { type RawRecord, TopicReader } from '../topic-reader.ts'
-import { OffsetTable } from './offset-table.ts'
+import { type Feed, OffsetTable } from './offset-table.ts'
 import { misfit, type SinkRecord } from './record-decoder.ts'
 import { TargetTable } from './target-table.ts'
 
@@ -25,14 +25,9 @@ export async function runSink(session: Session<PostgresSinkOptions>): Promise<vo
   const { id: topicId } = await client.admin.describeTopic(topic, { signal })
   if (options.deadLetter !== undefined)
     await client.admin.describeTopic(options.deadLetter, { signal })
-  const offsets = new OffsetTable(database, {
-    name: options.name,
-    schema: target.schema,
-    target: target.sqlName,
-    topic,
-    topicId,
-  })
-  const rows = await offsets.load(target.exists)
+  const feed = { connector: options.name, target: target.sqlName, topic, topicId }
+  const offsets = await OffsetTable.open(database, options.name, target.schema)
+  const rows = await offsets.claim(feed)
   const stored = new Map([...rows].map(([partition, { nextOffset }]) => [partition, nextOffset]))
   const guard = new TombstoneGuard(await observeRetention(session), rows)
   await status.register()
@@ -41,8 +36,7 @@ export async function runSink(session: Session<PostgresSinkOptions>): Promise<vo
   const producer = client.producer()
   try {
     await new Sink(session, {
-      topic,
-      topicId,
+      feed,
       target,
       offsets,
       stored,
@@ -80,8 +74,7 @@ async function observeRetention({
 }
 
 interface SinkParts {
-  readonly topic: string
-  readonly topicId: string
+  readonly feed: Feed
   readonly target: TargetTable
   readonly offsets: OffsetTable
   /** The committed rows of `offsets`. */
@@ -105,13 +98,13 @@ class Sink {
     const { client, options, signal } = session
     this.#session = session
     this.#parts = parts
-    this.#reader = new TopicReader(client, parts.topic, signal)
+    this.#reader = new TopicReader(client, parts.feed.topic, signal)
     this.#policy = client.failurePolicy({ ...failureOptionsOf(options), signal })
   }
 
   async run(): Promise<void> {
-    const { topic, consumer, stored, offsets } = this.#parts
-    const batches = consumer.batches(topic, {
+    const { feed, consumer, stored, offsets } = this.#parts
+    const batches = consumer.batches(feed.topic, {
       from: ({ partition }) => stored.get(partition) ?? 'earliest',
       recordCountMax: recordsPerBatch,
       signal: this.#session.signal,
@@ -122,7 +115,7 @@ class Sink {
         this.#writingPartition = batch.partition
         const records = [...batch]
         if ((records[0]?.offset ?? Infinity) < (stored.get(batch.partition) ?? 0))
-          throw offsets.recreatedError()
+          throw offsets.recreatedError(feed)
         this.#checkTombstones(batch.partition)
         await this.#advancing
         await this.#write(records)
@@ -134,9 +127,10 @@ class Sink {
   }
 
   #checkTombstones(partition: number): void {
-    const { topic, consumer, guard, offsets } = this.#parts
+    const { feed, consumer, guard, offsets } = this.#parts
+    const { topic } = feed
     if (!guard.accept(partition, consumer.removedCount({ topic, partition }), Date.now()))
-      throw offsets.missedDeletesError(partition, guard.completenessOf(partition))
+      throw offsets.missedDeletesError(feed, partition, guard.completenessOf(partition))
   }
 
   async #write(records: readonly RawRecord[]): Promise<void> {
@@ -194,22 +188,18 @@ class Sink {
     partition: number,
     nextOffset: number,
   ): Promise<void> {
-    const { database, status } = this.#session
-    const { target, offsets, stored, guard } = this.#parts
+    const { status } = this.#session
+    const { feed, target, offsets, stored, guard } = this.#parts
     const completeness = guard.completenessOf(partition)
-    const { definition } = target
     try {
-      await database.query('BEGIN')
-      await target.write(records)
-      await offsets.store(partition, { ...completeness, nextOffset })
-      await database.query('COMMIT')
+      await offsets.transact(async () => {
+        await target.write(records)
+        return [{ ...completeness, feed, partition, nextOffset }]
+      })
     } catch (error) {
       if (isTransient(error)) throw error
-      await database.query('ROLLBACK')
+      await offsets.verify()
       await target.reload()
-      // The next session fills a new table from the beginning of the topic.
-      if (!target.exists && target.definition !== definition)
-        throw new SluiceError('DATABASE_UNAVAILABLE', `the table ${target.sqlName} was dropped`)
       throw error
     }
     stored.set(partition, nextOffset)
@@ -220,9 +210,9 @@ class Sink {
   /** The consumer's position also passes transaction markers and aborted records. */
   async #measure(): Promise<void> {
     const { client, signal, status } = this.#session
-    const { topic, topicId, consumer, stored, offsets, guard } = this.#parts
-    if ((await client.admin.describeTopic(topic, { signal })).id !== topicId)
-      throw offsets.recreatedError()
+    const { feed, consumer, stored, offsets, guard } = this.#parts
+    if ((await client.admin.describeTopic(feed.topic, { signal })).id !== feed.topicId)
+      throw offsets.recreatedError(feed)
     const now = await observeRetention(this.#session)
     const [starts, ends] = await Promise.all([
       this.#reader.offsets('earliest'),
@@ -247,7 +237,8 @@ class Sink {
 
   /** Otherwise, retention that deletes a trailing marker would look like the loss of a record. */
   async #advance(read: ReadonlyMap<number, number | undefined>): Promise<void> {
-    const { stored, guard } = this.#parts
+    const { stored, guard, offsets } = this.#parts
+    await offsets.verify()
     for (const [partition, position = 0] of read) {
       const offset = stored.get(partition) ?? Infinity
       if (position > offset || (position === offset && guard.needsStoring(partition)))
@@ -256,7 +247,7 @@ class Sink {
   }
 
   async #withAdvice(error: SluiceError): Promise<SluiceError> {
-    const { stored, offsets } = this.#parts
+    const { feed, stored, offsets } = this.#parts
     const problem = error.message.replace(/\.$/, '')
     if (error.code === 'HANDLER_FAILED')
       return new SluiceError(
@@ -274,7 +265,7 @@ class Sink {
     )
     if (lost.length === 0) return error
     return connectorError(
-      `${problem}. The table may lack the writes and deletes that the topic no longer has. To continue with the oldest that remain, run: ${offsets.partitionResetSql(lost)}`,
+      `${problem}. The table may lack the writes and deletes that the topic no longer has. To continue with the oldest that remain, run: ${offsets.resetSql(feed, lost)}`,
       error,
     )
   }

@@ -1,10 +1,10 @@
 /** The table of a sink: checks it, creates and extends it, and writes records to it within the caller's transaction. */
 import { present } from '../../../base/assert.ts'
 import { connectorTopic } from '../../../core/ownership/names.ts'
+import { isLossySql, suspectTestOf } from '../../../core/postgres/lossy-values.ts'
 import {
   columnDefinition,
   inferredTypeOf,
-  mayRound,
   planInserts,
   planOrderedUpserts,
   planUpserts,
@@ -22,6 +22,7 @@ import { nameOf, type PostgresSinkOptions } from '../options.ts'
 import { readCapture } from '../source/source-log.ts'
 import { TopicReader } from '../topic-reader.ts'
 import { type DecodedRow, misfit, RecordDecoder, type SinkRecord } from './record-decoder.ts'
+import { checkedTraitsOf, type TableTraits } from './table-traits.ts'
 
 /** PostgreSQL silently truncates a longer name. */
 const nameBytesMax = 63
@@ -38,6 +39,8 @@ export class TargetTable {
   readonly #decoder: RecordDecoder
   #described: DescribedTable | undefined
   #columns: ReadonlyMap<string, Column> = new Map()
+  #source: string | undefined
+  #hasRecords = false
 
   static async open(session: Session<PostgresSinkOptions>): Promise<TargetTable> {
     const { database, options } = session
@@ -51,6 +54,8 @@ export class TargetTable {
     )
     const target = new TargetTable(session, catalog, present(found, 'a parsed name'))
     await target.reload()
+    target.#source = await sourceOf(session)
+    await target.#checkedTraits()
     return target
   }
 
@@ -108,6 +113,9 @@ export class TargetTable {
     const { database, options } = this.#session
     const [first] = records
     if (first === undefined) return
+    // The sink may have started before the source.
+    if (!this.#hasRecords) this.#source ??= await sourceOf(this.#session)
+    this.#hasRecords = true
     const isInsert = options.mode === 'insert'
     const key = this.#key ?? (await this.#decoder.keyNamesOf(first))
     if (!isInsert && key.length === 0)
@@ -132,24 +140,34 @@ export class TargetTable {
     const grant = `GRANT ${isInsert ? 'INSERT' : 'SELECT, INSERT, UPDATE, DELETE'} ON ${this.sqlName} TO ${database.role};`
     const index = `CREATE UNIQUE INDEX ON ${this.sqlName} (${key.map(quoteName).join(', ')});`
     const run = async (): Promise<void> => {
-      for (const { text, values } of await this.#plan(table, key, writes))
-        await database.query(text, values)
+      for (const { text, values, rowCount } of await this.#plan(table, key, writes)) {
+        const { length } = await database.query(text, values)
+        if (length !== (rowCount ?? length)) throw identityError(table)
+      }
     }
     await withRemedy(insufficientPrivilege, grant, withRemedy('42P10', index, run())) // no index for ON CONFLICT
   }
 
-  /** A trigger, which a foreign key also is, can be added at any time without causing a `reload`. */
+  /** A trigger has already run for the rows of a source, so it would change them or repeat its effect. */
+  async #checkedTraits(): Promise<TableTraits | undefined> {
+    const { database, options } = this.#session
+    const [traits] = await checkedTraitsOf(database, [this.sqlName], options.mode)
+    if (this.#source === undefined || options.mode === 'insert') return traits
+    if (traits !== undefined && traits.disablingSql.length > 0)
+      throw connectorError(
+        `${this.sqlName} has a trigger or a rule, which could make it differ from its source. Copy the whole source with --source ${this.#source}, which suppresses them. For one that must run for copied rows, use ENABLE ALWAYS in place of DISABLE. Otherwise, as the table's owner, run: ${traits.disablingSql.join(' ')}`,
+      )
+    return traits
+  }
+
   async #plan(
     table: Table,
     key: readonly string[],
     writes: readonly RowWrite[],
   ): Promise<readonly Statement[]> {
-    const { database, options } = this.#session
-    if (options.mode === 'insert') return planInserts(table, writes)
-    const sql = 'SELECT FROM pg_trigger WHERE tgrelid = ANY($1) LIMIT 1'
-    const isOrdered =
-      writes.length > 1 && (await database.query(sql, [[table.id, ...table.leafIds]])).length > 0
-    return (isOrdered ? planOrderedUpserts : planUpserts)(table, key, writes)
+    const traits = await this.#checkedTraits()
+    if (this.#session.options.mode === 'insert') return planInserts(table, writes)
+    return (traits?.hasTriggers === true ? planOrderedUpserts : planUpserts)(table, key, writes)
   }
 
   #writeOf({ isDelete, fields, jsonNulls }: DecodedRow): RowWrite {
@@ -175,16 +193,23 @@ export class TargetTable {
     return { isDelete, cells }
   }
 
-  /** A column that was created with the source's type must not round values after the source has widened it. */
+  /** A value that the source's current type would change too is an old one, which a later record replaces. */
   async #checkPrecision(writes: readonly RowWrite[]): Promise<void> {
-    if (this.#session.options.createTable !== true) return
-    const narrow = [...this.#columns.values()].filter((column) => mayRound(column, writes))
-    if (narrow.length === 0) return
-    for (const { name, type } of await this.#sourceColumns())
-      if (narrow.some((column) => column.name === name && column.type !== type))
-        throw connectorError(
-          `the column ${shown(name)} of ${this.sqlName} would round values, because its source has the type ${type}. As the table's owner, run: ALTER TABLE ${this.sqlName} ALTER ${quoteName(name)} TYPE ${portableType(type)};`,
-        )
+    if (this.#source === undefined) return
+    for (const { name, type } of this.#columns.values()) {
+      const isSuspect = suspectTestOf(type)
+      if (isSuspect === undefined) continue
+      const suspects = writes.flatMap(({ cells }) => cells.get(name) ?? []).filter(isSuspect)
+      if (suspects.length === 0) continue
+      const [lossy] = await this.#session.database.query<{ readonly value: string }>(
+        `SELECT value FROM unnest($1::text[]) value WHERE ${isLossySql(type, 'value')} LIMIT 1`,
+        [suspects],
+      )
+      if (lossy === undefined) continue
+      const source = (await this.#sourceColumns()).find((column) => column.name === name)
+      if (source !== undefined && source.type !== type)
+        throw lossyError(this.sqlName, source, lossy.value)
+    }
   }
 
   #has(name: string): boolean {
@@ -223,11 +248,43 @@ export class TargetTable {
   async #sourceColumns(): Promise<readonly Column[]> {
     const { client, options, signal } = this.#session
     const topic = nameOf(options.topic)
-    const state = connectorTopic(topic.split('.')[0] ?? '', 'source')
-    if ((await client.admin.listTopics({ signal })).every(({ name }) => name !== state)) return []
+    if (this.#source === undefined) return []
+    const state = connectorTopic(this.#source, 'source')
     const capture = await readCapture(new TopicReader(client, state, signal))
     return capture?.tables.find((table) => table.topic === topic)?.columns ?? []
   }
+}
+
+/** The name of the source that writes the sink's topic. */
+async function sourceOf({
+  client,
+  options,
+  signal,
+}: Session<PostgresSinkOptions>): Promise<string | undefined> {
+  const [source = '', ...rest] = nameOf(options.topic).split('.')
+  if (rest.length !== 2) return undefined
+  const state = connectorTopic(source, 'source')
+  const topics = await client.admin.listTopics({ signal })
+  return topics.some(({ name }) => name === state) ? source : undefined
+}
+
+function identityError({ sqlName, columns }: Table): Error {
+  const changes = columns
+    .filter(({ isAlwaysIdentity }) => isAlwaysIdentity)
+    .map(({ name }) => `ALTER ${quoteName(name)} SET GENERATED BY DEFAULT`)
+  return misfit(
+    `the record changes a column that is GENERATED ALWAYS AS IDENTITY, which needs ALTER TABLE ${sqlName} ${changes.join(', ')}`,
+  )
+}
+
+export function lossyError(
+  sqlName: string,
+  { name, type }: Pick<Column, 'name' | 'type'>,
+  value: string,
+): Error {
+  return connectorError(
+    `the column ${shown(name)} of ${sqlName} would change the value ${shown(value)}, because its source has the type ${type}. As the table's owner, run: ALTER TABLE ${sqlName} ALTER ${quoteName(name)} TYPE ${portableType(type)};`,
+  )
 }
 
 function checkedName(name: string): string {
