@@ -176,8 +176,11 @@ export class DeliveryChecker {
   duplicate(id: string): void {
     this.absent(id)
     const write = this.#write(id)
+    // A job runs until the cluster stores its completion, which a stop of the cluster postpones until the restart.
+    const hasJustRestarted = write.sentAtMs < this.#clusterSinceMs + lateMs
+    const sinceMs = Math.min(write.sentAtMs, hasJustRestarted ? this.#clusterStoppedAtMs : Infinity)
     const isTaken = (other: Delivery): boolean =>
-      this.#pending.has(other) || other.startedAtMs > write.sentAtMs - lateMs
+      this.#pending.has(other) || other.startedAtMs > sinceMs - lateMs
     if (!this.#holdersOf(write).some(isTaken))
       this.#violate('unique', `${id} was discarded, although no unfinished job had its uniqueId`)
   }

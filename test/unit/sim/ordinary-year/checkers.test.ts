@@ -265,6 +265,18 @@ test('a unique ID is taken exactly while its job is unfinished', () => {
   expect(unfinished().write('b', unique).rules).toEqual(['unique'])
   expect(finished().write('b', unique).rules).toEqual([])
   expect(finished().send('b', unique).do(discard).rules).toEqual(['unique'])
+  const restarted = (): History =>
+    unfinished()
+      .run('a')
+      .do((checker) => {
+        checker.setClusterRunning(false)
+      })
+      .wait(retentionMs)
+      .do((checker) => {
+        checker.setClusterRunning(true)
+      })
+  expect(restarted().send('b', unique).do(discard).rules).toEqual([])
+  expect(restarted().wait(lateMs).send('b', unique).do(discard).rules).toEqual(['unique'])
 })
 
 test.each([
