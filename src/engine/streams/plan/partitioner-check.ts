@@ -4,7 +4,7 @@
  * partitioner and the record does not. Topics that all deviate from that partitioner in the same way are accepted.
  * An aggregate without a repartition topic is checked likewise, against all of its input topics.
  */
-import { partitionOfKey } from '../../../core/client/murmur2.ts'
+import { murmur2, partitionOfKey } from '../../../core/client/murmur2.ts'
 import { missCauses } from '../../../core/topology/discards.ts'
 import { textFromBytes } from '../../../core/topology/stores/sort-key.ts'
 import { OperatorError } from '../../../core/topology/topology-error.ts'
@@ -29,6 +29,11 @@ export class TopicPartitioning {
   #coincidence: number
   /** The likelihood ratio for `oddsMin`. */
   #odds: number
+  /**
+   * `@platformatic/kafka` keeps the sign bit of the hash by default, so its topics agree with the default partitioner
+   * on half of their keys. Those keys prove nothing about the others until one key has ruled that partitioner out.
+   */
+  #signBit: 'possible' | 'kept' | 'dropped'
   /** The topics that this one is joined with. */
   readonly #joins: { readonly operator: string; readonly other: TopicPartitioning }[] = []
 
@@ -39,6 +44,8 @@ export class TopicPartitioning {
     this.isInternal = isInternal
     this.#coincidence = isInternal ? 0 : 1
     this.#odds = isInternal ? Infinity : 1
+    // With a power of two, the sign bit makes no difference.
+    this.#signBit = isInternal || 2 ** 31 % partitionCount === 0 ? 'dropped' : 'possible'
   }
 
   joinWith(other: TopicPartitioning, operator: string): void {
@@ -46,6 +53,10 @@ export class TopicPartitioning {
   }
 
   learn(key: Uint8Array, partition: number): void {
+    if (this.#signBit !== 'dropped') {
+      if (partitionWithSignBit(key, this.partitionCount) !== partition) this.#signBit = 'dropped'
+      else if (partitionOfKey(key, this.partitionCount) !== partition) this.#signBit = 'kept'
+    }
     if (this.#odds >= oddsMin || this.#partitions.size >= keyCountMax) return
     const text = textFromBytes(key)
     const known = this.#partitions.get(text)
@@ -81,7 +92,7 @@ export class TopicPartitioning {
 
   #anyOtherPartitionOf(key: Uint8Array, partition: number, chosen?: number): number | undefined {
     if (this.#odds >= oddsMin) {
-      const expected = chosen ?? partitionOfKey(key, this.partitionCount)
+      const expected = this.#inferredPartitionOf(key, partition, chosen)
       return expected === partition ? undefined : expected
     }
     for (const each of this.#partitions.get(textFromBytes(key)) ?? [])
@@ -102,10 +113,23 @@ export class TopicPartitioning {
 
   #otherPartitionOf(key: Uint8Array, partition: number): number | undefined {
     if (this.#coincidence < coincidenceMax || this.#odds >= oddsMin) {
-      const chosen = partitionOfKey(key, this.partitionCount)
+      const chosen = this.#inferredPartitionOf(key, partition)
       return chosen === partition ? undefined : chosen
     }
     const known = this.#partitions.get(textFromBytes(key))
     return known === undefined || known.has(partition) ? undefined : [...known][0]
   }
+
+  /** Where a topic that uses murmur2 has the key. It prefers `partition` while both variants are possible. */
+  #inferredPartitionOf(key: Uint8Array, partition: number, chosen?: number): number {
+    if (this.#signBit !== 'dropped') {
+      const withSignBit = partitionWithSignBit(key, this.partitionCount)
+      if (this.#signBit === 'kept' || withSignBit === partition) return withSignBit
+    }
+    return chosen ?? partitionOfKey(key, this.partitionCount)
+  }
+}
+
+function partitionWithSignBit(key: Uint8Array, partitionCount: number): number {
+  return (murmur2(key) >>> 0) % partitionCount
 }

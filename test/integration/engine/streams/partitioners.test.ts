@@ -1,5 +1,6 @@
 /** A join or an aggregate stops at a record whose key is also in another partition, before its result is wrong. */
 import { crc32 } from 'node:zlib'
+import { defaultPartitioner } from '@platformatic/kafka'
 import { expect, test } from 'vitest'
 import { appFixture, type Define, numbers, type Pair, pairs } from './app-fixture.ts'
 import { type Definition, scenario } from './scenario.ts'
@@ -7,6 +8,8 @@ import { type Definition, scenario } from './scenario.ts'
 type Partitioner = (key: string) => number
 const crc: Partitioner = (key) => crc32(key) % 3
 const shifted: Partitioner = (key) => (crc32(key) + 1) % 3
+/** It agrees with Kafka's default on half of the keys. */
+const platformatic: Partitioner = (key) => defaultPartitioner({ topic: '' }, Buffer.from(key)) % 3
 const records = pairs(0, 60, 60)
 
 async function createFixture() {
@@ -45,6 +48,8 @@ test.each<[string, Partitioner | undefined, Partitioner | undefined, boolean]>([
   ['the table has CRC32', crc, undefined, false],
   ['the stream has CRC32', undefined, crc, false],
   ['neither side has the default', crc, shifted, false],
+  ['the table is from @platformatic/kafka', platformatic, undefined, false],
+  ['the stream is from @platformatic/kafka', undefined, platformatic, false],
   ['the stream is repartitioned, and the table has CRC32', crc, undefined, true],
 ])('a join stops without a wrong result if %s', async (_, ofRows, ofStream, isRepartitioned) => {
   await using fixture = await createFixture()
@@ -113,6 +118,18 @@ test.each<[string, Partitioner | undefined, boolean]>([
   expect(await fixture.failureOf(counting(['in', 'rows'], isRepartitioned))).toBe('')
   expect(new Map(await fixture.read('out'))).toEqual(new Map(records.map(([key]) => [key, 2])))
 })
+
+test.each([joining(), counting(['in', 'rows'])])(
+  'topics that @platformatic/kafka has written are accepted (%#)',
+  async (define) => {
+    await using fixture = await createFixture()
+    for (const name of ['rows', 'in']) await fixture.write(name, platformatic, manyKeys)
+    expect(await fixture.failureOf(define)).toBe('')
+    const results = new Map(await fixture.read('out'))
+    expect(results.size).toBe(manyKeys.length)
+    expect([...results.values()]).not.toContain(-1)
+  },
+)
 
 test('an instance finds a key that only another instance reads in another partition', async () => {
   await using run = await scenario({ in: 2 })
