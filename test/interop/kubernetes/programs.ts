@@ -35,14 +35,14 @@ export function areAvailable(...names: readonly Program[]): boolean {
 export async function programPath(name: Program): Promise<string> {
   const found = findInPath(name)
   if (found !== undefined) return found
-  const dir = await cachedDownload(packages[name], async (into) =>
-    outputOf(
-      'micromamba',
-      ['create', '-y', '-p', join(into, 'env'), '-c', 'conda-forge', packages[name]],
-      {
-        limitMs: 400_000,
-      },
-    ),
-  )
-  return join(dir, 'env', 'bin', name)
+  return join(await condaBin(packages[name]), name)
+}
+
+/** Installs a package such as `etcd` or `postgresql=18` on first use, and returns the directory of its programs. */
+export async function condaBin(spec: string, cache?: string): Promise<string> {
+  const install = async (into: string): Promise<string> =>
+    outputOf('micromamba', ['create', '-y', '-p', join(into, 'env'), '-c', 'conda-forge', spec], {
+      limitMs: 400_000,
+    })
+  return join(await cachedDownload(spec.replace('=', '-'), install, cache), 'env', 'bin')
 }

@@ -18,7 +18,7 @@ import {
   startTemporaryCluster,
   type TemporaryCluster,
 } from '../../processes/temporary-cluster.ts'
-import { postgresBin, startTemporaryPostgres } from '../apps/postgres.ts'
+import { postgresBin, type PostgresOptions, startTemporaryPostgres } from '../apps/postgres.ts'
 
 export const hasPostgres = postgresBin() !== undefined
 export const isInterop = process.env['INTEROP'] === 'all' && hasPostgres
@@ -32,12 +32,13 @@ interface Servers {
 /** Returns the function that creates a test's database from SQL. */
 export function usePipelines(
   nodeCount = 1,
+  postgresOptions: PostgresOptions = {},
 ): (sql: string, databaseOptions?: string) => Promise<Pipeline> {
   let servers: Servers
   let count = 0
   beforeAll(async () => {
     const [postgres, running] = await Promise.all([
-      startTemporaryPostgres(),
+      startTemporaryPostgres(postgresOptions),
       startTemporaryCluster({ nodeCount, set: [longFetchTimeout, 'log.cleaner.backoff.ms=500'] }),
     ])
     servers = { postgres, running }
