@@ -1,4 +1,5 @@
 /** Reads the definitions of tables and types from PostgreSQL's catalog. Names reach it only as parameters. */
+import { type TypeName } from '../../core/postgres/pgoutput.ts'
 import { type Column, type Table } from '../../core/postgres/tables.ts'
 import { scalarFormOf, type ValueForm } from '../../core/postgres/values.ts'
 import { type Database } from './database.ts'
@@ -98,6 +99,18 @@ export class Catalog {
 
   async formOf(typeId: number): Promise<ValueForm> {
     return (await this.#typeOf(typeId)).form
+  }
+
+  /** A domain may be dropped before its values are read from the WAL. They keep the form of its base type. */
+  async defineType({ typeId, schema, name }: TypeName): Promise<void> {
+    if (schema !== '' || this.#types.has(typeId)) return
+    const [base] = await this.#database.query<{ readonly id: number }>(
+      `SELECT oid AS id FROM pg_type WHERE typname = $1 AND typnamespace = 'pg_catalog'::regnamespace`,
+      [name],
+    )
+    const type = await this.#typeOf(typeId)
+    if (base !== undefined && type.baseType === undefined)
+      this.#types.set(typeId, await this.#typeOf(base.id))
   }
 
   async #describedOf({

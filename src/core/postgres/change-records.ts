@@ -18,6 +18,8 @@ export interface ChangeRecord {
   readonly timestampMs: number
   /** The value of `jsonNullsHeader`. */
   readonly jsonNulls: string | undefined
+  /** Debezium's header that links the delete and the insert of a changed key. */
+  readonly keyHeader?: Readonly<Record<string, string | undefined>>
   /** Set while `value` lacks unchanged TOAST values. They are in the previous value of `key`. */
   readonly incomplete?: {
     readonly key: string
@@ -29,6 +31,7 @@ export interface ChangeRecord {
 export interface Origin {
   readonly commitLsn: Lsn
   readonly timestampMs: number
+  readonly timestampUs?: number
   readonly transactionId: number | null
 }
 
@@ -121,9 +124,12 @@ export class ChangeEncoder {
     const key = this.#keyOf(row)
     const oldKey = before === undefined ? key : this.#keyOf(before)
     if (key === oldKey) return [this.#rowRecord(key, row, event)]
+    const deletion = this.#deletion(oldKey, event)
+    const insertion = this.#rowRecord(key, row, { ...event, op: 'c', before: 'null' }, oldKey)
+    if (this.#context.format === 'row') return [...deletion, insertion]
     return [
-      ...this.#deletion(oldKey, event),
-      this.#rowRecord(key, row, { ...event, op: 'c', before: 'null' }, oldKey),
+      ...deletion.map((record) => ({ ...record, keyHeader: { '__debezium.newkey': key } })),
+      { ...insertion, keyHeader: { '__debezium.oldkey': oldKey } },
     ]
   }
 
@@ -198,9 +204,13 @@ export class ChangeEncoder {
 
   #valueOf(after: string, { op, origin, lsn, before }: Event): string {
     if (this.#context.format === 'row') return after
-    const source = `{${this.#source},"ts_ms":${origin.timestampMs},"snapshot":"${String(op === 'r')}","txId":${String(origin.transactionId)},"lsn":${lsn}}`
-    return `{"before":${before},"after":${after},"source":${source},"transaction":null,"op":"${op}","ts_ms":${Math.floor(this.#context.wallMs())}}`
+    const source = `{${this.#source},${timesOf(origin.timestampMs, origin.timestampUs)},"snapshot":"${String(op === 'r')}","sequence":"[\\"${origin.commitLsn}\\",\\"${lsn}\\"]","txId":${String(origin.transactionId)},"lsn":${lsn},"xmin":null}`
+    return `{"before":${before},"after":${after},"source":${source},"transaction":null,"op":"${op}",${timesOf(Math.floor(this.#context.wallMs()))}}`
   }
+}
+
+function timesOf(ms: number, us = ms * 1000): string {
+  return `"ts_ms":${ms},"ts_us":${us},"ts_ns":${us}000`
 }
 
 function objectOf(

@@ -21,10 +21,20 @@ export interface Relation {
   }[]
 }
 
+/** Precedes a relation that has a column of a type that is not built in. For a domain it names the base type. */
+export interface TypeName {
+  readonly type: 'type'
+  readonly typeId: number
+  /** Empty for `pg_catalog`. */
+  readonly schema: string
+  readonly name: string
+}
+
 export interface Begin {
   readonly type: 'begin'
   readonly commitLsn: Lsn
   readonly timestampMs: number
+  readonly timestampUs?: number
   readonly transactionId: number
 }
 
@@ -39,6 +49,7 @@ export interface RowChange {
 
 export type ReplicationMessage =
   | Relation
+  | TypeName
   | Begin
   | RowChange
   | { readonly type: 'truncate'; readonly relationIds: readonly number[] }
@@ -119,14 +130,17 @@ export class CopyDataReader {
     switch (tag) {
       case 'B': {
         const commitLsn = this.#uint64()
-        const timestampMs = Number(this.#uint64() / 1000n) + epochMs
-        return { type: 'begin', commitLsn, timestampMs, transactionId: this.#uint32() }
+        const timestampUs = Number(this.#uint64()) + epochMs * 1000
+        const timestampMs = Math.floor(timestampUs / 1000)
+        return { type: 'begin', commitLsn, timestampMs, timestampUs, transactionId: this.#uint32() }
       }
       case 'C':
         this.#skip(9) // flags, and the commit LSN
         return { type: 'commit', endLsn: this.#uint64() }
       case 'R':
         return this.#relation()
+      case 'Y':
+        return { type: 'type', typeId: this.#uint32(), schema: this.#name(), name: this.#name() }
       case 'I':
         return this.#change('insert', lsn)
       case 'U':
@@ -139,7 +153,7 @@ export class CopyDataReader {
         return { type: 'truncate', relationIds: Array.from({ length }, () => this.#uint32()) }
       }
       default:
-        assert(tag === 'O' || tag === 'Y', `pgoutput message ${tag} names an origin or a type`)
+        assert(tag === 'O', `pgoutput message ${tag} names an origin`)
         return { type: 'ignored' }
     }
   }

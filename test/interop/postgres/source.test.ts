@@ -59,6 +59,19 @@ describe.runIf(isInterop)('the PostgreSQL source', () => {
       })
   })
 
+  test('keeps the form of a domain that is dropped before its values are read', async () => {
+    const db = await create(
+      'CREATE DOMAIN doc AS jsonb; CREATE TABLE t (id int PRIMARY KEY, d doc)',
+    )
+    await (await db.source().reach('running')).stop()
+    await db.sql(`INSERT INTO t VALUES (1, '{"a": 1}')`)
+    await db.sql('ALTER TABLE t ALTER d TYPE jsonb; DROP DOMAIN doc')
+    db.source()
+    await expect
+      .poll(async () => (await db.history())['{"id":1}']?.[0], polling)
+      .toEqual({ id: 1, d: { a: 1 } })
+  })
+
   test('follows DDL that changes rows without replicating them', async () => {
     const db = await create(`CREATE TABLE t (id int PRIMARY KEY, n numeric) PARTITION BY RANGE (id);
       CREATE TABLE low PARTITION OF t FOR VALUES FROM (0) TO (5); INSERT INTO t SELECT generate_series(1, 4), 0.5;

@@ -129,6 +129,9 @@ export class Follower {
         case 'relation':
           await this.#define(message)
           break
+        case 'type':
+          await this.#session.catalog.defineType(message)
+          break
         case 'truncate':
           if (!batcher.skipIfWritten()) batcher.add(await this.#truncate(message.relationIds))
           break

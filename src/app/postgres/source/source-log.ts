@@ -119,7 +119,7 @@ export async function readCapture(reader: TopicReader): Promise<Capture | undefi
 }
 
 function producerRecordOf(record: ChangeRecord): ProducerRecord<Uint8Array, string | undefined> {
-  const { table, value, timestampMs, jsonNulls } = record
+  const { table, value, timestampMs, jsonNulls, keyHeader } = record
   assert(record.incomplete === undefined, 'a written row has all its values')
   const key = record.key === undefined ? undefined : Buffer.from(record.key)
   // Without a key, only a single partition keeps the changes in order.
@@ -129,5 +129,7 @@ function producerRecordOf(record: ChangeRecord): ProducerRecord<Uint8Array, stri
     timestampMs,
     partition: key === undefined ? 0 : partitionOfKey(key, table.partitionCount),
   }
-  return jsonNulls === undefined ? plain : { ...plain, headers: { [jsonNullsHeader]: jsonNulls } }
+  if (jsonNulls === undefined && keyHeader === undefined) return plain
+  const nulls = jsonNulls === undefined ? {} : { [jsonNullsHeader]: jsonNulls }
+  return { ...plain, headers: { ...keyHeader, ...nulls } }
 }
