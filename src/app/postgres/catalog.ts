@@ -32,6 +32,19 @@ const labelsSql = `
     UNION ALL SELECT id || ' ' || ARRAY(SELECT f.attnum FROM pg_attribute f WHERE f.attrelid = u.typrelid AND NOT f.attisdropped ORDER BY 1)::text
       FROM used JOIN pg_type u ON u.oid = id AND u.typtype = 'c' ORDER BY 1) END`
 
+/** The `partitions` of the table `c`. `pg_get_partkeydef` would take a lock. */
+const partitionsSql = `
+  ARRAY(WITH RECURSIVE tree (id, parent_id, level) AS (SELECT c.oid, 0::oid, 0 WHERE relkind = 'p'
+      UNION ALL SELECT inhrelid, inhparent, level + 1 FROM tree JOIN pg_inherits ON inhparent = id)
+    SELECT json_build_object('schema', childspace.nspname, 'name', child.relname, 'bound', pg_get_expr(child.relpartbound, 0),
+      'parent', json_build_object('schema', parentspace.nspname, 'name', parent.relname),
+      'key', (SELECT format('%s (%s)', CASE partstrat WHEN 'r' THEN 'RANGE' WHEN 'l' THEN 'LIST' ELSE 'HASH' END,
+          (SELECT string_agg(coalesce(quote_ident(attname), '?'), ', ' ORDER BY rank) FROM unnest(partattrs) WITH ORDINALITY k (number, rank)
+            LEFT JOIN pg_attribute ON attrelid = partrelid AND attnum = number)) FROM pg_partitioned_table WHERE partrelid = id))
+    FROM tree JOIN pg_class child ON child.oid = id JOIN pg_namespace childspace ON childspace.oid = child.relnamespace
+      JOIN pg_class parent ON parent.oid = parent_id JOIN pg_namespace parentspace ON parentspace.oid = parent.relnamespace
+    ORDER BY level, id)`
+
 /** It takes no lock on the table, so it never waits for DDL. */
 const tableSql = `
   SELECT c.oid AS id, nspname AS schema, relname AS name, quote_ident(nspname) || '.' || quote_ident(relname) AS "sqlName",
@@ -49,7 +62,7 @@ const tableSql = `
       FROM (SELECT * FROM pg_index WHERE indrelid = c.oid AND (indisprimary OR indisreplident)
         ORDER BY indisprimary DESC LIMIT 1) i, unnest(indkey) WITH ORDINALITY k (number, position), pg_attribute
       WHERE attrelid = c.oid AND attnum = number AND position <= indnkeyatts ORDER BY position) AS key,
-    leaves.*
+    ${partitionsSql} AS partitions, leaves.*
   FROM unnest($1::text[]) WITH ORDINALITY given (name, position)
     LEFT JOIN pg_class c ON c.oid = to_regclass(given.name) LEFT JOIN pg_namespace n ON n.oid = relnamespace,
     LATERAL (WITH RECURSIVE tree AS (SELECT c.oid, c.relkind, c.relfilenode, c.relpersistence, '' AS path

@@ -5,7 +5,7 @@ import { type Table } from './tables.ts'
 /** How to read the topic of a table. It changes only with DDL and snapshots. */
 export interface TableLayout extends Pick<
   Table,
-  'id' | 'schema' | 'name' | 'sqlName' | 'columns' | 'key'
+  'id' | 'schema' | 'name' | 'sqlName' | 'columns' | 'key' | 'partitions'
 > {
   readonly topic: string
   readonly topicId: string

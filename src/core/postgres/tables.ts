@@ -22,6 +22,15 @@ export interface Column {
   readonly missingJson?: string
 }
 
+/** A partition at any level of a table. */
+export interface Partition extends Pick<Table, 'schema' | 'name'> {
+  readonly parent: Pick<Table, 'schema' | 'name'>
+  /** In SQL, such as `FOR VALUES IN (1)`. */
+  readonly bound: string
+  /** In SQL, such as `LIST (region)`, if it is partitioned itself. An expression appears as `?`. */
+  readonly key: string | null
+}
+
 export interface Table {
   readonly id: number
   readonly schema: string
@@ -40,6 +49,8 @@ export interface Table {
   readonly fileIds: readonly number[]
   /** Each of `leafIds` with the transactions that attached it, and `unlogged` if it is. Changes of a detached or unlogged partition are not published. */
   readonly attachments?: readonly string[]
+  /** Each follows its parent. */
+  readonly partitions?: readonly Partition[]
 }
 
 /** A table whose snapshot is in its topic. */
