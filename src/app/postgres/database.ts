@@ -1,8 +1,10 @@
-/** One connection to PostgreSQL, and the only module that loads the driver. Its errors never contain the URL. */
+/** One connection to PostgreSQL, with settings that make its results independent of the server's defaults. Its errors never contain the URL. */
 /* eslint-disable no-restricted-properties -- this `connection` is the driver's, not the SDK's */
-import { Client, type ClientConfig } from 'pg'
+import { type ConnectionSettings } from '../../core/postgres/connection-settings.ts'
 import { quoteName } from '../../core/postgres/sink-statements.ts'
 import { SluiceError } from '../sdk/index.ts'
+import { connect, type Connection, type ConnectionRequest, connectTo } from './connect.ts'
+import { readSettings } from './connection-files.ts'
 import { databaseError } from './errors.ts'
 import { type DatabaseOptions } from './options.ts'
 
@@ -13,6 +15,18 @@ const commonSettings = {
   IntervalStyle: 'iso_8601',
   extra_float_digits: '3',
   bytea_output: 'hex',
+  lc_monetary: 'C',
+  timezone_abbreviations: 'Default',
+  array_nulls: 'on',
+  xmloption: 'content',
+  standard_conforming_strings: 'on',
+  quote_all_identifiers: 'off',
+  transform_null_equals: 'off',
+  gin_fuzzy_search_limit: '0',
+  default_transaction_isolation: 'read committed',
+  exit_on_error: 'off',
+  // A policy is then an error, instead of silently hiding rows.
+  row_security: 'off',
   statement_timeout: '0',
   // Compiling a catalog query takes far longer than running it.
   jit: 'off',
@@ -25,56 +39,80 @@ const settings = {
     idle_in_transaction_session_timeout: '30s',
     lock_timeout: '20s',
   },
-  // Without `row_security`, a policy is an error instead of a silently incomplete snapshot.
   replication: {
     idle_session_timeout: '0',
     idle_in_transaction_session_timeout: '0',
     lock_timeout: '0',
     wal_sender_timeout: '60s',
-    row_security: 'off',
   },
 }
 
-const connectTimeoutMs = 15_000
+type Use = keyof typeof settings
+
 const queryTimeoutMs = 300_000
 
 export class Database {
   /** The user, quoted for SQL. */
   readonly role: string
   readonly name: string
-  readonly #client: Client
+  readonly majorVersion: number
+  readonly #client: Connection['client']
   readonly #address: string
   readonly #signal: AbortSignal
+  readonly #request: ConnectionRequest
+  readonly #server: Pick<Connection, 'endpoint' | 'startedAt'>
   #last: Promise<unknown> = Promise.resolve()
   #failure: unknown
 
-  /** The connection closes when `signal` aborts, which fails its running statement. */
-  static async open(
-    options: DatabaseOptions,
-    use: keyof typeof settings,
-    signal: AbortSignal,
-  ): Promise<Database> {
+  /** Connects to the primary among the URL's hosts. The connection closes when `signal` aborts, which fails its running statement. */
+  static async open(options: DatabaseOptions, use: Use, signal: AbortSignal): Promise<Database> {
     signal.throwIfAborted()
-    const database = new Database(clientOf(options, use), signal)
-    try {
-      await database.#client.connect()
-      const all = Object.entries({ ...commonSettings, ...settings[use] })
-      await database.query(all.map(([name, value]) => `SET ${name} = '${value}'`).join(';'))
-      return database
-    } catch (cause) {
-      database.#destroy()
-      throw databaseError(cause, database.#address)
+    const request = {
+      settings: await readSettings(options).catch(rejectSettings),
+      applicationName: `sluice ${options.name}`,
+      driverOptions: driverOptionsOf(use),
+      signal,
     }
+    return new Database(await connect(request), request).#configure(use)
   }
 
-  private constructor(client: Client, signal: AbortSignal) {
-    this.#client = client
-    this.#signal = signal
-    this.role = quoteName(client.user ?? '')
-    this.name = client.database ?? ''
-    this.#address = `${client.host}:${client.port}/${this.name}`
-    client.on('error', (error) => (this.#failure ??= error))
-    signal.addEventListener('abort', this.#destroy)
+  private constructor(connection: Connection, request: ConnectionRequest) {
+    this.#client = connection.client
+    this.#address = connection.label
+    this.#server = connection
+    this.#request = request
+    this.#signal = request.signal
+    this.role = quoteName(request.settings.user)
+    this.name = request.settings.database
+    this.majorVersion = connection.majorVersion
+    this.#client.on('error', (error) => (this.#failure ??= error))
+    this.#signal.addEventListener('abort', this.#destroy)
+  }
+
+  /** Opens another connection to the same server. It fails if the address now leads to another one. */
+  async openSibling(use: Use): Promise<Database> {
+    const request = { ...this.#request, driverOptions: driverOptionsOf(use) }
+    const connection = await connectTo(request, this.#server.endpoint)
+    const sibling = new Database(connection, request)
+    if (connection.startedAt === this.#server.startedAt) return sibling.#configure(use)
+    sibling.#destroy()
+    throw databaseError(new Error('the server was restarted or replaced'), this.#address)
+  }
+
+  async #configure(use: Use): Promise<this> {
+    const all = Object.entries({
+      ...commonSettings,
+      ...settings[use],
+      ...(this.majorVersion >= 17 && { transaction_timeout: '0' }),
+    })
+    try {
+      this.#signal.throwIfAborted()
+      await this.query(all.map(([name, value]) => `SET ${name} = '${value}'`).join(';'))
+      return this
+    } catch (cause) {
+      this.#destroy()
+      throw databaseError(cause, this.#address)
+    }
   }
 
   /** Statements run in call order. A replication connection takes no `values`. */
@@ -126,27 +164,10 @@ export class Database {
   }
 }
 
-function clientOf(
-  { name, database, password }: DatabaseOptions,
-  use: keyof typeof settings,
-): Client {
-  const url = new URL(database)
-  // The driver lets a URL override every other option, even with an empty password.
-  if (password !== undefined) url.searchParams.set('password', password)
-  const config: ClientConfig = {
-    connectionString: url.href,
-    fallback_application_name: `sluice ${name}`,
-    connectionTimeoutMillis: connectTimeoutMs,
-    keepAlive: true,
-    keepAliveInitialDelayMillis: 10_000,
-    ...(use === 'control' ? { query_timeout: queryTimeoutMs } : { replication: 'database' }),
-  }
-  try {
-    return new Client(config)
-  } catch (cause) {
-    throw new SluiceError(
-      'INVALID_ARGUMENT',
-      `the database URL cannot be used: ${cause instanceof Error ? cause.message : ''}`,
-    )
-  }
+function driverOptionsOf(use: Use): object {
+  return use === 'replication' ? { replication: 'database' } : { query_timeout: queryTimeoutMs }
+}
+
+function rejectSettings(cause: unknown): ConnectionSettings {
+  throw new SluiceError('INVALID_ARGUMENT', cause instanceof Error ? cause.message : '')
 }

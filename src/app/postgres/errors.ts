@@ -1,5 +1,6 @@
 /** The errors of the connectors. `DATABASE_UNAVAILABLE` is retried, and `CONNECTOR_FAILED` needs an operator. */
 import { commandLine } from '../../base/command-line.ts'
+import { ConnectionSettingsError } from '../../core/postgres/connection-settings.ts'
 import { SluiceError } from '../sdk/index.ts'
 
 export function connectorError(message: string, cause?: unknown): SluiceError {
@@ -28,8 +29,9 @@ export function sqlStateOf(error: unknown): string {
 /** Connection loss, deadlock, lack of resources, shutdown, a lock timeout, a busy slot, or a primary that was demoted. */
 const transientStates = /^(08(?!P01)|40|53[0-3]|57(?!P04)|55P03|55006|25006|25P03)/
 
-/** The driver reports a missing password or a rejected certificate without a SQLSTATE. */
-const setupProblems = /SASL|password|certificate|support SSL/i
+/** The driver reports failed SCRAM and TLS handshakes without a SQLSTATE. */
+const setupProblems =
+  /SASL|certificate|CRL|support SSL|SSL routines.*(alert|version|protocol)|authenticationOk message/i
 
 export function databaseError(cause: unknown, address: string): SluiceError {
   if (cause instanceof SluiceError) return cause
@@ -42,13 +44,29 @@ export function databaseError(cause: unknown, address: string): SluiceError {
     .flatMap((part) => (typeof part === 'string' ? part.slice(0, 500).replace(/\.$/, '') : []))
     .join('. ')
   const message = `PostgreSQL at ${address}: ${text}`
+  if (cause instanceof ConnectionSettingsError) return connectorError(message)
   if (state === '' ? !setupProblems.test(text) : transientStates.test(state))
     return new SluiceError('DATABASE_UNAVAILABLE', message, { cause })
-  const isPassword = state === '28P01' || (state === '' && text.includes('password'))
+  if (state === '28P01')
+    return connectorError(`${message}. Set PGPASSWORD, or use --database-password-file`, cause)
   return connectorError(
-    isPassword ? `${message}. Set PGPASSWORD, or use --database-password-file` : message,
+    state === '' && !text.includes('SASL')
+      ? `${message}. Check sslmode and sslrootcert in the URL`
+      : message,
     cause,
   )
+}
+
+/** How to change settings that need a restart. Managed services do not allow `ALTER SYSTEM`. */
+export function settingRemedy(settings: Readonly<Record<string, string | number>>): string {
+  const entries = Object.entries(settings)
+  const parameters = entries.map(([name, value]) =>
+    name === 'wal_level'
+      ? 'wal_level=logical (Amazon RDS and Aurora: rds.logical_replication=1; Cloud SQL: cloudsql.logical_decoding=on)'
+      : `${name}=${value}`,
+  )
+  const sql = entries.map(([name, value]) => `ALTER SYSTEM SET ${name} = ${value};`)
+  return `On a managed service, set ${parameters.join(' and ')} in its parameters, and restart it. Otherwise restart PostgreSQL after you run: ${sql.join(' ')}`
 }
 
 /** Adds the SQL that fixes a statement's error, if it has this SQLSTATE. */

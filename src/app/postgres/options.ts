@@ -1,6 +1,7 @@
 /** The public options of the connectors, and their validation. */
 import { isConnectorName } from '../../core/ownership/names.ts'
 import { type ChangeFormat } from '../../core/postgres/change-records.ts'
+import { ConnectionSettingsError, parseUrl } from '../../core/postgres/connection-settings.ts'
 import {
   type FailurePolicyOptions,
   type NamedTopic,
@@ -13,9 +14,9 @@ import { type ConnectorStatus } from './status.ts'
 export interface DatabaseOptions {
   /** Unique in the cluster: up to 48 lowercase letters, digits, `-` and `_`, starting with a letter. */
   readonly name: string
-  /** A URL such as `postgres://app@db.example.com/shop?sslmode=verify-full`. `PGHOST`, `PGUSER` and so on supply omitted parts. */
+  /** A URL such as `postgres://app@db.example.com/shop?sslmode=verify-full`. It means what it means to `psql`, and `PGHOST`, `PGUSER` and so on supply omitted parts. */
   readonly database: string
-  /** Default: `PGPASSWORD`. */
+  /** Default: `PGPASSWORD`, or else the entry in `~/.pgpass`. */
   readonly password?: string | undefined
 }
 
@@ -33,6 +34,12 @@ export interface ConnectorOptions extends DatabaseOptions {
 export interface PostgresSourceOptions extends ConnectorOptions {
   /** Up to 1,000 tables, named as in SQL: `orders`, `sales.orders` or `"Orders"`. Each goes to the topic `NAME.SCHEMA.TABLE`. */
   readonly tables: readonly string[]
+  /** Up to 1,000 columns, as `TABLE.COLUMN`. A table that is named here has only these columns, which must include its key. */
+  readonly includeColumns?: readonly string[] | undefined
+  /** Up to 1,000 columns to leave out, as `TABLE.COLUMN`. A column stays out if it is renamed. */
+  readonly excludeColumns?: readonly string[] | undefined
+  /** An SQL condition for each table of which only some rows are captured, such as `{ orders: "region = 'eu'" }`. */
+  readonly where?: Readonly<Record<string, string>> | undefined
   /** Partitions of each topic that the source creates. Default: the cluster's `num.partitions`. */
   readonly partitions?: number | undefined
   /** Time limit of a snapshot, in ms, up to the brokers' `transaction.max.timeout.ms`. Default 900 000. */
@@ -84,24 +91,34 @@ export function checkDatabaseOptions(
     if (value !== undefined && !known.includes(name))
       rejectOption(`${owner} has no option ${name}, valid options: ${known.join(', ')}`)
   checkName(options.name)
-  if (
-    !/^postgres(ql)?:\/\/[^/]*(\/[^@?]*)?(\?.*)?$/.test(options.database) ||
-    !URL.canParse(options.database)
-  )
-    rejectOption(
-      'the database must be a URL such as postgres://app@db.example.com:5432/shop, with special characters percent-encoded',
-    )
+  try {
+    parseUrl(options.database)
+  } catch (error) {
+    if (error instanceof ConnectionSettingsError) rejectOption(error.message)
+    throw error
+  }
 }
 
 export function checkSourceOptions(options: PostgresSourceOptions): void {
   checkDatabaseOptions('runPostgresSource', options, [
     ...connectorNames,
     'tables',
+    'includeColumns',
+    'excludeColumns',
+    'where',
     'partitions',
     'snapshotTimeoutMs',
   ])
   checkChoice('format', options.format, ['row', 'debezium'])
   checkList('tables', options.tables)
+  for (const name of ['includeColumns', 'excludeColumns'] as const)
+    if (options[name] !== undefined) checkList(name, options[name])
+  const { where = {} } = options
+  if (
+    Object.prototype.toString.call(where) !== '[object Object]' ||
+    !Object.values(where).every(isName)
+  )
+    rejectOption('where must be an object with an SQL condition for each table name')
   checkCount('partitions', options.partitions)
   checkCount('snapshotTimeoutMs', options.snapshotTimeoutMs)
 }

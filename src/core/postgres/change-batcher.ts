@@ -5,6 +5,7 @@
  */
 import { assert, present } from '../../base/assert.ts'
 import { type ChangeRecord } from './change-records.ts'
+import { type Proof, proofOf } from './history.ts'
 import { type Begin, type Lsn } from './pgoutput.ts'
 
 export interface Position {
@@ -12,6 +13,8 @@ export interface Position {
   readonly lsn: Lsn
   /** The number of written changes of the transaction that commits exactly at `lsn`. */
   readonly changeCount: number
+  /** Missing in a position of Sluice 0.5.0. */
+  readonly proof?: Proof
 }
 
 export interface ChangeBatch {
@@ -55,7 +58,7 @@ export class ChangeBatcher {
     const { lsn, changeCount } = this.#position
     assert(begin.commitLsn >= lsn, 'transactions arrive in commit order')
     assert(changeCount === 0 || begin.commitLsn === lsn, 'a split transaction is resent first')
-    this.#position = { lsn: begin.commitLsn, changeCount }
+    this.#position = { lsn: begin.commitLsn, changeCount, proof: proofOf(begin) }
     this.#open = { begin, skipCount: changeCount, changeCount: 0, length: 0 }
   }
 
@@ -87,21 +90,21 @@ export class ChangeBatcher {
   split(): void {
     const { begin, changeCount, skipCount } = present(this.#open, 'an open transaction')
     assert(changeCount >= skipCount, 'the position never moves back')
-    this.#position = { lsn: begin.commitLsn, changeCount }
+    this.#position = { ...this.#position, lsn: begin.commitLsn, changeCount }
     this.#readyCount = this.#records.length
   }
 
   commit(endLsn: Lsn): void {
     assert(endLsn > this.transaction.commitLsn, 'a commit record ends after its start')
     this.#open = undefined
-    this.#position = { lsn: endLsn, changeCount: 0 }
+    this.#position = { ...this.#position, lsn: endLsn, changeCount: 0 }
     this.#readyCount = this.#records.length
   }
 
   /** Advances over WAL without captured changes, so that a quiet table does not retain it. */
   keepalive(endLsn: Lsn): void {
     if (this.#open === undefined && this.#position.changeCount === 0 && endLsn > this.#position.lsn)
-      this.#position = { lsn: endLsn, changeCount: 0 }
+      this.#position = { ...this.#position, lsn: endLsn }
   }
 
   get isFull(): boolean {

@@ -114,6 +114,15 @@ export class CopyDataReader {
     return true
   }
 
+  /** Whether a later payload is a relation message. */
+  hasRelation(): boolean {
+    const view = this.#view
+    // The length, and the header of `XLogData`, precede a message. A keepalive is shorter than that header.
+    for (let at = this.#end; at < view.byteLength; at += 4 + view.getUint32(at))
+      if (view.getUint32(at) > 25 && view.getUint8(at + 29) === 'R'.charCodeAt(0)) return true
+    return false
+  }
+
   /** The payload as a row of `COPY … TO STDOUT`. */
   row(): Tuple {
     const line = this.#textAt(this.#at, this.#end - 1)
@@ -152,6 +161,8 @@ export class CopyDataReader {
         this.#skip(1) // options
         return { type: 'truncate', relationIds: Array.from({ length }, () => this.#uint32()) }
       }
+      case 'M': // a logical message, such as a heartbeat
+        return { type: 'ignored' }
       default:
         assert(tag === 'O', `pgoutput message ${tag} names an origin`)
         return { type: 'ignored' }

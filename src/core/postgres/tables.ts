@@ -31,6 +31,22 @@ export interface Partition extends Pick<Table, 'schema' | 'name'> {
   readonly key: string | null
 }
 
+export interface NumberedColumn {
+  readonly name: string
+  readonly number: number
+}
+
+export interface Selection {
+  /** The columns that the options or the publication leave out. */
+  readonly omitted: readonly NumberedColumn[]
+  /** Each name in the options with every column that has had it, so that an option follows a renamed column. */
+  readonly named: readonly NumberedColumn[]
+  /** The option `where`. */
+  readonly condition?: string
+  /** Whether an administrator has given the table a column list or a row filter in the publication. */
+  readonly isRestricted: boolean
+}
+
 export interface Table {
   readonly id: number
   readonly schema: string
@@ -49,6 +65,12 @@ export interface Table {
   readonly fileIds: readonly number[]
   /** Each of `leafIds` with the transactions that attached it, and `unlogged` if it is. Changes of a detached or unlogged partition are not published. */
   readonly attachments?: readonly string[]
+  /** Set if a source leaves out columns or rows. `columns` then has only the captured ones. */
+  readonly selection?: Selection | undefined
+  /** The SQL condition of the captured rows, from the options and the publication. */
+  readonly rowFilter?: string | undefined
+  /** The transaction that last altered the publication's name, owner or options. Changes may be missing around it. */
+  readonly publicationVersion?: string
   /** Each follows its parent. */
   readonly partitions?: readonly Partition[]
 }

@@ -9,12 +9,14 @@ import {
   hasRewrittenRows,
   type Table,
 } from '../../../core/postgres/tables.ts'
+import { hasOtherSelection } from '../../../core/postgres/selection.ts'
 import { SluiceError } from '../../sdk/index.ts'
 import { connectorError, deleteTopicStep, resnapshotError } from '../errors.ts'
 import { TopicReader } from '../topic-reader.ts'
-import { checkTables, describeTables, membershipsOf } from './publication.ts'
+import { describeTables, membershipsOf } from './publication.ts'
 import { type SourceLog } from './source-log.ts'
 import { type SourceSession } from './source-session.ts'
+import { checkTables, protectTables } from './table-checks.ts'
 
 /** Stores the current definitions of the captured tables, and marks those that need a snapshot. Throws if changes were missed. */
 export async function refreshTables(session: SourceSession, log: SourceLog): Promise<void> {
@@ -24,6 +26,7 @@ export async function refreshTables(session: SourceSession, log: SourceLog): Pro
   const memberships = await membershipsOf(session)
   const tables: CapturedTable[] = []
   const described = await describeTables(session)
+  await protectTables(session, described)
   for (const { table } of described) {
     const { sqlName } = table
     const old = capture.tables.find((one) => one.sqlName === sqlName)
@@ -40,7 +43,9 @@ export async function refreshTables(session: SourceSession, log: SourceLog): Pro
         name,
         `the publication ${session.slot} was changed or dropped, so changes of ${sqlName} may be missing`,
       )
-    const isRewritten = hasRewrittenRows(old, table, await filledNewLeaves(session, old, table))
+    const isRewritten =
+      hasOtherSelection(old, table) ||
+      hasRewrittenRows(old, table, await filledNewLeaves(session, old, table))
     const isStale = old.isStale || (isRewritten && table.key.length > 0)
     if (isRewritten && !isStale)
       throw resnapshotError(

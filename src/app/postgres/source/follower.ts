@@ -3,33 +3,27 @@
  * is ahead of the position proves that changes are missing.
  */
 import { present, unreachable } from '../../../base/assert.ts'
-import { ChangeBatcher } from '../../../core/postgres/change-batcher.ts'
+import { ChangeBatcher, type Position } from '../../../core/postgres/change-batcher.ts'
 import {
   ChangeEncoder,
   type ChangeRecord,
   type EncodedColumn,
 } from '../../../core/postgres/change-records.ts'
-import {
-  type CopyDataReader,
-  formatLsn,
-  type Lsn,
-  type Relation,
-  type RowChange,
-  standbyStatus,
-} from '../../../core/postgres/pgoutput.ts'
+import { type Lsn, type Relation, type RowChange } from '../../../core/postgres/pgoutput.ts'
 import { type CapturedTable, fieldNamesOf, keySignatureOf } from '../../../core/postgres/tables.ts'
 import { SluiceError } from '../../sdk/index.ts'
 import { clock, pollIntervalMs } from '../connector.ts'
 import { deleteTopicStep, resnapshotError, sqlStateOf } from '../errors.ts'
 import { TopicReader } from '../topic-reader.ts'
 import { checkTopics, refreshTables } from './captured-tables.ts'
-import { CopyStream } from './copy-stream.ts'
-import { checkSlot, openReplication, releaseSlot } from './slot.ts'
+import { type MessageReader } from './change-selector.ts'
+import { ChangeStream } from './change-stream.ts'
+import { checkSlot } from './slot.ts'
 import { type SourceLog } from './source-log.ts'
 import { type SourceSession } from './source-session.ts'
 import { completeRows, deleteRows } from './topic-rows.ts'
 
-/** How often the position is confirmed, and how often it is stored while there are no records. */
+/** How often the position is stored while there are no records. */
 const confirmIntervalMs = 1000
 /** Each confirmation requests a keepalive, so a longer silence means that the connection is dead. */
 const silenceMsMax = 120_000
@@ -55,35 +49,27 @@ export class Follower {
     return this.#log.capture?.tables ?? []
   }
 
-  get #storedLsn(): Lsn {
-    return present(this.#log.position, 'the position').lsn
+  get #stored(): Position {
+    return present(this.#log.position, 'the position')
   }
 
   async run(): Promise<void> {
-    const { database, slot } = this.#session
-    await releaseSlot(database, slot)
-    await checkSlot(this.#session, this.#storedLsn)
-    const replication = await openReplication(this.#session)
-    const start = `START_REPLICATION SLOT ${slot} LOGICAL ${formatLsn(this.#storedLsn)} (proto_version '1', publication_names '${slot}')`
-    const timer = setInterval(() => {
-      replication.sendCopyData(standbyStatus(this.#storedLsn, Date.now()))
-    }, confirmIntervalMs)
+    const stream = await ChangeStream.open(this.#session, () => this.#stored)
     try {
-      await this.#follow(CopyStream.open(replication, start))
+      await this.#follow(stream)
     } catch (error) {
       // These name the remedy, which PostgreSQL's own errors for a lost slot or publication do not.
       if (sqlStateOf(error) !== '')
-        await checkSlot(this.#session, this.#storedLsn).then(async () =>
+        await checkSlot(this.#session, this.#stored).then(async () =>
           refreshTables(this.#session, this.#log),
         )
       throw error
     } finally {
-      clearInterval(timer)
-      await replication.close()
+      await stream.close()
     }
   }
 
-  async #follow(stream: CopyStream): Promise<void> {
+  async #follow(stream: ChangeStream): Promise<void> {
     let checkedAtMs = clock.nowMs()
     while (
       this.#untilLsn === undefined ? !this.#tables.some(({ isStale }) => isStale) : !this.#isAtEnd()
@@ -106,7 +92,7 @@ export class Follower {
     return this.#untilLsn !== undefined && this.#batcher.hasReached(this.#untilLsn)
   }
 
-  async #read(reader: CopyDataReader): Promise<void> {
+  async #read(reader: MessageReader): Promise<void> {
     const batcher = this.#batcher
     while (!this.#isAtEnd() && reader.next()) {
       const message = reader.message()
@@ -146,7 +132,7 @@ export class Follower {
   async #flush(isForced = this.#isAtEnd()): Promise<void> {
     const { records, position } = this.#batcher.take()
     const isDue =
-      position.lsn > this.#storedLsn && performance.now() - this.#storedAtMs >= confirmIntervalMs
+      position.lsn > this.#stored.lsn && performance.now() - this.#storedAtMs >= confirmIntervalMs
     if (records.length === 0 && !isDue && !isForced) return
     await this.#log.commit({ position }, await completeRows(this.#session, records))
     this.#storedAtMs = performance.now()

@@ -1,18 +1,21 @@
-/** Checks that a source's tables can be replicated, and keeps its publication equal to them. */
-import { quoteName } from '../../../core/postgres/sink-statements.ts'
+/**
+ * Keeps a source's publication equal to its tables. It never replaces or removes an entry that has a column list or a
+ * row filter, and never publishes more operations, so it cannot widen what an administrator has restricted.
+ */
 import { type Table } from '../../../core/postgres/tables.ts'
 import { type DescribedTable } from '../catalog.ts'
 import { connectorError, insufficientPrivilege, withRemedy } from '../errors.ts'
+import { isRestricted, type Publication, readPublication } from './publication-catalog.ts'
 import { type SourceSession } from './source-session.ts'
 
-/** The tables of the options, as they are now. */
+/** The tables of the options, as they are captured now. */
 export async function describeTables({
-  catalog,
+  selection,
   options,
   database,
 }: SourceSession): Promise<readonly DescribedTable[]> {
   const tables = new Map<number, DescribedTable>()
-  for (const [at, described] of (await catalog.describe(options.tables)).entries()) {
+  for (const [at, described] of (await selection.describe()).entries()) {
     if (described === undefined)
       throw connectorError(
         `the database ${database.name} has no table ${options.tables[at] ?? ''}. Name it as in SQL, such as sales.orders or "Orders"`,
@@ -22,114 +25,118 @@ export async function describeTables({
   return [...tables.values()]
 }
 
-interface RelationFacts {
-  readonly name: string
-  readonly isReadable: boolean
-  readonly hasPolicies: boolean
-  readonly isLogged: boolean
-  readonly hasIdentity: boolean
-  readonly deferrableKey: string | null
-}
-
-const factsSql = `
-  SELECT c.oid::regclass::text AS name, has_table_privilege($1::oid, 'SELECT') AS "isReadable",
-    row_security_active($1::oid) AS "hasPolicies", relpersistence = 'p' AS "isLogged",
-    relreplident = 'f' OR coalesce((SELECT relreplident = 'd' OR indisreplident FROM pg_index
-      WHERE indrelid = c.oid AND (indisprimary OR indisreplident) ORDER BY indisprimary DESC LIMIT 1), false) AS "hasIdentity",
-    (SELECT quote_ident(conname) FROM pg_constraint WHERE conrelid = $1::oid AND contype = 'p' AND condeferrable) AS "deferrableKey"
-  FROM pg_class c WHERE c.oid = ANY($2)`
-
-/** Runs before a table is published, because PostgreSQL rejects updates of a published table without a replica identity. */
-export async function checkTables(
-  { database }: SourceSession,
-  tables: readonly DescribedTable[],
-): Promise<void> {
-  const owners = new Map<number, string>()
-  for (const { table, generatedColumns } of tables) {
-    const generated = table.key.find((name) => generatedColumns.includes(name))
-    if (generated !== undefined)
-      throw connectorError(
-        `the key of ${table.sqlName} has the generated column ${generated}, which PostgreSQL does not replicate. Give it another primary key`,
-      )
-    for (const id of table.leafIds) {
-      const owner = owners.get(id)
-      if (owner !== undefined)
-        throw connectorError(
-          `${owner} and ${table.sqlName} share a partition. Capture only one of them`,
-        )
-      owners.set(id, table.sqlName)
-    }
-    for (const facts of await database.query<RelationFacts>(factsSql, [table.id, table.leafIds])) {
-      const [problem, sql] = problemOf(table, facts, database.role) ?? []
-      if (problem !== undefined)
-        throw connectorError(`${problem}. As an administrator, run: ${sql ?? ''};`)
-    }
-  }
-}
-
-function problemOf(
-  { sqlName, key }: Table,
-  facts: RelationFacts,
-  role: string,
-): readonly [string, string] | undefined {
-  const { name, deferrableKey } = facts
-  if (!facts.isReadable)
-    return [`the user ${role} may not read ${sqlName}`, `GRANT SELECT ON ${sqlName} TO ${role}`]
-  if (facts.hasPolicies)
-    return [
-      `row-level security would hide rows of ${sqlName} from the snapshot`,
-      `ALTER ROLE ${role} BYPASSRLS`,
-    ]
-  if (!facts.isLogged)
-    return [
-      `the table ${name} is unlogged, so its changes are not in the WAL. If it became so while this source was stopped, the source also needs a resnapshot`,
-      `ALTER TABLE ${name} SET LOGGED`,
-    ]
-  if (deferrableKey !== null)
-    return [
-      `the primary key of ${sqlName} is deferrable, so two rows can briefly have one key`,
-      `ALTER TABLE ${sqlName} DROP CONSTRAINT ${deferrableKey}, ADD PRIMARY KEY (${key.map(quoteName).join(', ')})`,
-    ]
-  if (facts.hasIdentity) return undefined
-  const problem =
-    key.length === 0
-      ? `the table ${name} has no primary key. Add one, or capture it without record keys`
-      : `the replica identity of ${name} is not its primary key`
-  return [problem, `ALTER TABLE ${name} REPLICA IDENTITY FULL`]
-}
-
-const publicationOptions =
-  "publish = 'insert, update, delete, truncate', publish_via_partition_root = false"
-
-/** The `membershipId` of each table whose changes are all published, by table ID. */
+/** The `membershipId` of each table whose changes are published, by table ID. */
 export async function membershipsOf({
   database,
   slot,
 }: SourceSession): Promise<ReadonlyMap<number, number>> {
-  // Row filters and column lists are read through JSON, because PostgreSQL 14 lacks those columns.
-  const rows = await database.query<{ readonly prrelid: number; readonly oid: number }>(
-    `SELECT prrelid, r.oid FROM pg_publication p JOIN pg_publication_rel r ON prpubid = p.oid
-    WHERE pubname = $1 AND pubinsert AND pubupdate AND pubdelete AND pubtruncate AND NOT pubviaroot
-      AND to_jsonb(r) ->> 'prqual' IS NULL AND to_jsonb(r) ->> 'prattrs' IS NULL`,
-    [slot],
-  )
-  return new Map(rows.map(({ prrelid, oid }) => [prrelid, oid]))
+  const publication = await readPublication(database, slot)
+  if (publication?.hasAllOperations !== true || hidesPartitions(publication, [])) return new Map()
+  return new Map([...publication.entries.values()].map((one) => [one.tableId, one.membershipId]))
 }
 
-/** Changes nothing if an administrator has already published exactly these tables. */
+/** The source needs each change under the ID of its partition, and the truncation of a partition. */
+function hidesPartitions(
+  { isViaRoot, entries }: Publication,
+  tables: readonly DescribedTable[],
+): boolean {
+  return isViaRoot && [...entries.values(), ...tables].some(({ isPartitioned }) => isPartitioned)
+}
+
+/** Changes nothing if an administrator has already published these tables. */
 export async function publish(
   session: SourceSession,
   tables: readonly DescribedTable[],
 ): Promise<void> {
   const { database, slot } = session
-  const memberships = await membershipsOf(session)
-  if (memberships.size === tables.length && tables.every(({ table }) => memberships.has(table.id)))
-    return
-  const list = tables.map(({ table }) => `ONLY ${table.sqlName}`).join(', ')
-  const isNew =
-    (await database.query('SELECT FROM pg_publication WHERE pubname = $1', [slot])).length === 0
-  const sql = isNew
-    ? `CREATE PUBLICATION ${slot} FOR TABLE ${list};`
-    : `ALTER PUBLICATION ${slot} SET TABLE ${list}; ALTER PUBLICATION ${slot} SET (${publicationOptions});`
-  await withRemedy(insufficientPrivilege, sql, database.query(sql))
+  const publication = await readPublication(database, slot)
+  const missing = tables
+    .map(({ table }) => table)
+    .filter(({ id }) => publication?.entries.has(id) !== true)
+  for (const table of missing) checkUnrestricted(slot, table)
+  const statements =
+    publication === undefined
+      ? [creationOf(session, missing)]
+      : alterationsOf(slot, publication, tables)
+  const sql = statements.join(' ')
+  if (sql !== '') await withRemedy(insufficientPrivilege, sql, database.query(sql))
+}
+
+/**
+ * Without this option, PostgreSQL 18 rejects the updates of a table with the replica identity FULL as soon as it has a
+ * generated column. The source discards those values. It runs before the tables are described, because it changes the
+ * publication's version.
+ */
+export async function publishGeneratedColumns({ database, slot }: SourceSession): Promise<void> {
+  const publication = await readPublication(database, slot)
+  if (publication?.omitsGenerated !== true || !publication.isOwned) return
+  // A publication with restrictions is an administrator's.
+  if (publication.hasAllOperations && ![...publication.entries.values()].some(isRestricted))
+    await database.query(`ALTER PUBLICATION ${slot} SET (${generatedOption})`)
+}
+
+export const generatedOption = 'publish_generated_columns = stored'
+
+function listOf(tables: readonly Pick<Table, 'sqlName'>[]): string {
+  return tables.map(({ sqlName }) => `ONLY ${sqlName}`).join(', ')
+}
+
+function creationOf({ database, slot }: SourceSession, tables: readonly Table[]): string {
+  const list = tables.length === 0 ? '' : ` FOR TABLE ${listOf(tables)}`
+  const options = database.majorVersion >= 18 ? ` WITH (${generatedOption})` : ''
+  return `CREATE PUBLICATION ${slot}${list}${options};`
+}
+
+function alterationsOf(
+  slot: string,
+  publication: Publication,
+  tables: readonly DescribedTable[],
+): readonly string[] {
+  checkUsable(slot, publication, tables)
+  const ids = new Set(tables.map(({ table }) => table.id))
+  const added = tables.map(({ table }) => table).filter(({ id }) => !publication.entries.has(id))
+  const removed = [...publication.entries.values()].filter(
+    (entry) => publication.isOwned && !ids.has(entry.tableId) && !isRestricted(entry),
+  )
+  return [
+    ...(removed.length === 0 ? [] : [`ALTER PUBLICATION ${slot} DROP TABLE ${listOf(removed)};`]),
+    ...(added.length === 0 ? [] : [`ALTER PUBLICATION ${slot} ADD TABLE ${listOf(added)};`]),
+  ]
+}
+
+function checkUnrestricted(slot: string, { sqlName, selection }: Table): void {
+  if (selection?.isRestricted === true)
+    throw connectorError(
+      `${sqlName} had a column list or row filter in the publication ${slot}, and is no longer in it. An administrator must publish it again, with the restrictions that still apply`,
+    )
+}
+
+function checkUsable(
+  slot: string,
+  publication: Publication,
+  tables: readonly DescribedTable[],
+): void {
+  const problem = (text: string): Error => connectorError(`the publication ${slot} ${text}`)
+  const restricted = [...publication.entries.values()].filter(isRestricted)
+  if (!publication.hasAllOperations)
+    throw problem(
+      `omits some operations, so the topics would differ from their tables. If that is not intended, run as an administrator: ALTER PUBLICATION ${slot} SET (publish = 'insert, update, delete, truncate');`,
+    )
+  if (publication.hasAllTables || (publication.hasSchemas && restricted.length > 0))
+    throw problem(
+      'covers whole schemas. An administrator must recreate it with a list of tables (FOR TABLE)',
+    )
+  if (hidesPartitions(publication, tables))
+    throw problem(
+      `hides the partitions of its tables. Use the source's options to leave out columns and rows of a partitioned table, and run as an administrator: ALTER PUBLICATION ${slot} SET (publish_via_partition_root = false);`,
+    )
+  for (const { tableId, sqlName, ancestorIds } of restricted) {
+    const parent = tables.find(
+      ({ table }) => table.id !== tableId && ancestorIds.includes(table.id),
+    )
+    if (parent !== undefined)
+      throw problem(
+        `restricts ${sqlName}, which capturing ${parent.table.sqlName} would bypass. Capture the partitions instead`,
+      )
+  }
 }

@@ -11,7 +11,9 @@ import {
   type ChangeRecord,
   type Origin,
 } from '../../../core/postgres/change-records.ts'
+import { positionOfNewSlot } from '../../../core/postgres/history.ts'
 import { type Lsn, parseLsn } from '../../../core/postgres/pgoutput.ts'
+import { rowFilterOf } from '../../../core/postgres/selection.ts'
 import { quoteName } from '../../../core/postgres/sink-statements.ts'
 import { SluiceError } from '../../sdk/index.ts'
 import { type DescribedTable } from '../catalog.ts'
@@ -20,6 +22,7 @@ import { connectorError, withRemedy } from '../errors.ts'
 import { prepareTopics } from './captured-tables.ts'
 import { CopyStream } from './copy-stream.ts'
 import { Follower } from './follower.ts'
+import { describeTables } from './publication.ts'
 import { dropSlot, openReplication } from './slot.ts'
 import { type SourceLog } from './source-log.ts'
 import { type SourceSession } from './source-session.ts'
@@ -70,7 +73,7 @@ export async function takeSnapshot(
           }
         }
         return {
-          position: log.position ?? { lsn, changeCount: 0 },
+          position: log.position ?? positionOfNewSlot(lsn),
           capture: { ...capture, tables: [...kept, ...tables] },
         }
       }),
@@ -113,11 +116,14 @@ async function beginSnapshot(
 
 /** A table that is rewritten after the snapshot began would look empty in it. */
 async function lockTables(
-  { catalog }: SourceSession,
+  session: SourceSession,
   replication: Database,
   described: readonly DescribedTable[],
 ): Promise<void> {
-  await replication.query(`LOCK ${described.map(relationOf).join()} IN ACCESS SHARE MODE`)
+  // Unlike LOCK, a query needs only the privilege for some column.
+  await replication.query(
+    described.map((one) => `SELECT FROM ${relationOf(one)} LIMIT 0`).join(';'),
+  )
   const ids = described.flatMap(({ table }) => table.leafIds).join()
   const rewritten = await replication.query(
     `SELECT FROM pg_class WHERE oid = ANY('{${ids}}') AND relfilenode <> pg_relation_filenode(oid)`,
@@ -126,7 +132,9 @@ async function lockTables(
     rewritten.length > 0 ||
     !isDeepStrictEqual(
       described,
-      await catalog.describe(described.map(({ table }) => table.sqlName)),
+      (await describeTables(session)).filter(({ table }) =>
+        described.some((one) => one.table.id === table.id),
+      ),
     )
   )
     throw new SluiceError('DATABASE_UNAVAILABLE', 'a table was altered while its snapshot began')
@@ -139,7 +147,7 @@ function relationOf({ table, isPartitioned }: DescribedTable): string {
 
 function copyStatementOf(described: DescribedTable): string {
   const names = described.table.columns.map(({ name }) => quoteName(name))
-  return `COPY (SELECT ${names.join()} FROM ${relationOf(described)}) TO STDOUT`
+  return `COPY (SELECT ${names.join()} FROM ${relationOf(described)} WHERE ${rowFilterOf(described.table)}) TO STDOUT`
 }
 
 async function* rowsOf(

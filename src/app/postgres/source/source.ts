@@ -1,6 +1,6 @@
 /** One session of a source: checks the database against the stored state, takes the snapshots that are due, and follows the slot. */
 import { present } from '../../../base/assert.ts'
-import { changeTopic } from '../../../core/ownership/names.ts'
+import { changeTopic, connectorTopic } from '../../../core/ownership/names.ts'
 import { SluiceError } from '../../sdk/index.ts'
 import { Catalog, type DescribedTable } from '../catalog.ts'
 import { type Session } from '../connector.ts'
@@ -8,10 +8,10 @@ import { connectorError, resnapshotError } from '../errors.ts'
 import { type PostgresSourceOptions } from '../options.ts'
 import { checkTopics, refreshTables } from './captured-tables.ts'
 import { Follower } from './follower.ts'
-import { checkTables, describeTables, publish } from './publication.ts'
+import { proveHistory } from './history.ts'
+import { describeTables, publish, publishGeneratedColumns } from './publication.ts'
 import {
   checkServer,
-  checkSlot,
   databaseIdOf,
   findSlot,
   isSnapshotRequested,
@@ -21,6 +21,8 @@ import {
 import { snapshotTimeoutMsOf, takeSnapshot } from './snapshot.ts'
 import { SourceLog } from './source-log.ts'
 import { type SourceSession } from './source-session.ts'
+import { checkTables } from './table-checks.ts'
+import { TableSelection } from './table-selection.ts'
 import { deleteRows } from './topic-rows.ts'
 
 export async function runSource(base: Session<PostgresSourceOptions>): Promise<void> {
@@ -29,6 +31,13 @@ export async function runSource(base: Session<PostgresSourceOptions>): Promise<v
   const { name } = options
   await checkServer(session)
   await session.catalog.checkNames(options.tables)
+  await publishGeneratedColumns(session)
+  const stateTopic = connectorTopic(name, 'source')
+  if ((await client.admin.listTopics({ signal })).some((topic) => topic.name === stateTopic))
+    await SourceLog.use(client, { name, signal }, async (log) => {
+      session.selection.remember(log.capture?.tables)
+      return Promise.resolve()
+    })
   const tables = await describeTables(session)
   await checkTables(session, tables)
   checkTopicNames(name, tables)
@@ -67,9 +76,11 @@ export async function runSource(base: Session<PostgresSourceOptions>): Promise<v
 function sourceSessionOf(session: Session<PostgresSourceOptions>): SourceSession {
   const { name, format = 'row' } = session.options
   const logged = new Set<string>()
+  const catalog = new Catalog(session.database)
   return {
     ...session,
-    catalog: new Catalog(session.database),
+    catalog,
+    selection: new TableSelection(session.database, catalog, session.options),
     context: { format, connector: name, database: session.database.name, wallMs: Date.now },
     slot: slotNameOf(name),
     advise: (reason) => {
@@ -97,11 +108,11 @@ async function prepare(session: SourceSession, log: SourceLog): Promise<readonly
   await claimDatabase(session, log)
   if (log.position !== undefined && (await isSnapshotRequested(session, log.position.lsn)))
     await log.commit({ position: null })
+  await proveHistory(session, log)
   const { position } = log
-  if (position !== undefined) await checkSlot(session, position.lsn)
   await refreshTables(session, log)
+  await publish(session, await describeTables(session))
   const tables = await describeTables(session)
-  await publish(session, tables)
   if (position === undefined) return tables
   const captured = present(log.capture, 'the captured tables').tables
   await checkTopics(session, captured)

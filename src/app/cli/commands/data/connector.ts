@@ -20,6 +20,9 @@ interface DatabaseFlags {
 
 interface SourceFlags extends DatabaseFlags {
   readonly table: readonly string[]
+  readonly includeColumn?: readonly string[]
+  readonly excludeColumn?: readonly string[]
+  readonly where?: readonly string[]
   readonly format: ChangeFormat
   readonly partitions?: string
   readonly snapshotTimeout?: string
@@ -48,6 +51,7 @@ The database password comes from PGPASSWORD or --database-password-file.
 
 Examples:
   sluice connector source shop --database postgres://app@db/shop --table orders --table customers
+  sluice connector source eu --database postgres://app@db/shop --table users --exclude-column users.password_hash --where "users:region = 'eu'"
   sluice connector sink copy --database postgres://app@db/reports --topic shop.public.orders --table orders --create-table
   sluice connector list
   sluice connector resnapshot shop --yes
@@ -72,6 +76,17 @@ export function addCommand(program: Command): void {
       'Write a snapshot of tables, and then each change, to the topics NAME.SCHEMA.TABLE',
     )
     .requiredOption('--table <table>', 'a table to capture (repeatable)', collect)
+    .option(
+      '--include-column <table.column>',
+      'capture only such columns of the table (repeatable)',
+      collect,
+    )
+    .option('--exclude-column <table.column>', 'a column to leave out (repeatable)', collect)
+    .option(
+      '--where <table:condition>',
+      'capture only the rows that match SQL (repeatable)',
+      collect,
+    )
     .addOption(format())
     .option('--partitions <count>', 'partitions of each new topic')
     .option('--snapshot-timeout <duration>', 'time limit of a snapshot (default: 15m)')
@@ -146,12 +161,31 @@ function runOptions(shell: Shell): Pick<ConnectorOptions, 'signal' | 'onStatus'>
   }
 }
 
+/** Several conditions for one table all apply. */
+function conditionsOf(flags: readonly string[] = []): Record<string, string> {
+  const conditions = new Map<string, string>()
+  for (const flag of flags) {
+    const [, table, condition] = /^((?:"[^"]*"|[^":])+):(?!:)\s*(\S.*)$/s.exec(flag) ?? []
+    if (table === undefined || condition === undefined)
+      throw new CommandError(
+        'USAGE',
+        `--where is ${flag}, it must be TABLE:CONDITION, such as "orders:total > 0".`,
+      )
+    const earlier = conditions.get(table)
+    conditions.set(table, earlier === undefined ? condition : `(${earlier}\n) AND (${condition}\n)`)
+  }
+  return Object.fromEntries(conditions)
+}
+
 async function source(name: string, flags: SourceFlags, command: Command): Promise<void> {
   const shell = Shell.of(command)
   const { table: tables, format, partitions, snapshotTimeout } = flags
   const options = {
     ...databaseOptions(shell, name, flags),
     tables,
+    includeColumns: flags.includeColumn,
+    excludeColumns: flags.excludeColumn,
+    where: conditionsOf(flags.where),
     format,
     partitions:
       partitions === undefined
