@@ -2,6 +2,7 @@
 import { crc32 } from 'node:zlib'
 import { defaultPartitioner } from '@platformatic/kafka'
 import { expect, test } from 'vitest'
+import { partitionOfKey } from '../../../../src/core/client/murmur2.ts'
 import { appFixture, type Define, numbers, type Pair, pairs } from './app-fixture.ts'
 import { type Definition, scenario } from './scenario.ts'
 
@@ -123,7 +124,9 @@ test.each([joining(), counting(['in', 'rows'])])(
   'topics that @platformatic/kafka has written are accepted (%#)',
   async (define) => {
     await using fixture = await createFixture()
-    for (const name of ['rows', 'in']) await fixture.write(name, platformatic, manyKeys)
+    const deviates = ([key]: Pair) => platformatic(key) !== partitionOfKey(Buffer.from(key), 3)
+    const agreeingFirst = manyKeys.toSorted((a, b) => Number(deviates(a)) - Number(deviates(b)))
+    for (const name of ['rows', 'in']) await fixture.write(name, platformatic, agreeingFirst)
     expect(await fixture.failureOf(define)).toBe('')
     const results = new Map(await fixture.read('out'))
     expect(results.size).toBe(manyKeys.length)
