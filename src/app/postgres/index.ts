@@ -4,13 +4,17 @@ import type { Client } from '../sdk/index.ts'
 import { isTransient, runConnector } from './connector.ts'
 import { connectorError } from './errors.ts'
 import {
+  checkCopyOptions,
   checkName,
   checkSinkOptions,
   checkSourceOptions,
   failureOptionsOf,
+  isCopy,
+  type PostgresCopyOptions,
   type PostgresSinkOptions,
   type PostgresSourceOptions,
 } from './options.ts'
+import { runSourceCopy } from './sink/copy-sink.ts'
 import { runSink } from './sink/sink.ts'
 import { SourceLog } from './source/source-log.ts'
 import { runSource } from './source/source.ts'
@@ -20,6 +24,7 @@ export { type ChangeFormat } from '../../core/postgres/change-records.ts'
 export {
   type ConnectorOptions,
   type DatabaseOptions,
+  type PostgresCopyOptions,
   type PostgresSinkOptions,
   type PostgresSourceOptions,
 } from './options.ts'
@@ -43,13 +48,22 @@ export async function runPostgresSource(
 }
 
 /**
- * Writes each record of a topic to a table, exactly once. It runs and ends like `runPostgresSource`. It also rejects
- * with `HANDLER_FAILED` if a record does not fit the table and no failure policy applies.
+ * Writes each record of a topic to a table, exactly once. With `source`, it copies all tables of a source by
+ * transaction. It runs and ends like `runPostgresSource`. For a topic, it also rejects with
+ * `HANDLER_FAILED` if a record does not fit the table and no failure policy applies.
  *
  * @example
  * await runPostgresSink(client, { name: 'totals', database: 'postgres://app@db/reports', topic: 'totals', table: 'totals', signal })
+ * await runPostgresSink(client, { name: 'copy', database: 'postgres://app@db/reports', source: 'shop', signal })
  */
-export async function runPostgresSink(client: Client, options: PostgresSinkOptions): Promise<void> {
+export async function runPostgresSink(
+  client: Client,
+  options: PostgresSinkOptions | PostgresCopyOptions,
+): Promise<void> {
+  if (isCopy(options)) {
+    checkCopyOptions(options)
+    return runConnector(client, { kind: 'sink', options, run: runSourceCopy })
+  }
   checkSinkOptions(options)
   client.failurePolicy(failureOptionsOf(options)) // rejects invalid options before the first connection
   await runConnector(client, { kind: 'sink', options, run: runSink })

@@ -46,7 +46,15 @@ export interface PostgresSourceOptions extends ConnectorOptions {
   readonly snapshotTimeoutMs?: number | undefined
 }
 
-/** Options of `runPostgresSink`. The failure options are those of `consumer.run`, and receive keys and values as bytes. */
+/** Options of `runPostgresSink` for a copy of all tables of a source. */
+export interface PostgresCopyOptions extends Omit<ConnectorOptions, 'format'> {
+  /** The name of the source. Each of its tables goes to the table with the same schema and name. */
+  readonly source: string
+  /** Creates each missing table, with its columns and its key. Default false. */
+  readonly createTable?: boolean | undefined
+}
+
+/** Options of `runPostgresSink` for one topic. The failure options are those of `consumer.run`, and receive keys and values as bytes. */
 export interface PostgresSinkOptions
   extends
     ConnectorOptions,
@@ -62,7 +70,7 @@ export interface PostgresSinkOptions
   readonly mode?: 'upsert' | 'insert' | undefined
   /** The key columns for `upsert`. Default: the table's primary key or, for a new table, the fields of the record key. */
   readonly key?: readonly string[] | undefined
-  /** Creates the table if it is missing, and adds a column for each new field. Default false. */
+  /** Creates the table if it is missing, adds a column for each new field, and renames columns as a source does. Default false. */
   readonly createTable?: boolean | undefined
   /** Omits fields that have no column. Default false: such a record fails. */
   readonly ignoreUnknownFields?: boolean | undefined
@@ -123,8 +131,21 @@ export function checkSourceOptions(options: PostgresSourceOptions): void {
   checkCount('snapshotTimeoutMs', options.snapshotTimeoutMs)
 }
 
+export function isCopy(
+  options: PostgresSinkOptions | PostgresCopyOptions,
+): options is PostgresCopyOptions {
+  return Reflect.get(Object(options), 'source') !== undefined
+}
+
+export function checkCopyOptions(options: PostgresCopyOptions): void {
+  const names = ['signal', 'onStatus', 'source', 'createTable']
+  checkDatabaseOptions('runPostgresSink with source', options, names)
+  checkName(options.source)
+  checkChoice('createTable', options.createTable, [true, false])
+}
+
 export function checkSinkOptions(options: PostgresSinkOptions): void {
-  const ownNames = ['topic', 'table', 'mode', 'key', 'createTable', 'ignoreUnknownFields']
+  const ownNames = ['source', 'topic', 'table', 'mode', 'key', 'createTable', 'ignoreUnknownFields']
   checkDatabaseOptions('runPostgresSink', options, [
     ...connectorNames,
     ...failureNames,

@@ -3,7 +3,7 @@ import { commandLine } from '../../base/command-line.ts'
 import { connectorTopic, connectorTopicConfigs } from '../../core/ownership/names.ts'
 import { type Client, type Producer } from '../sdk/index.ts'
 import { connectorError } from './errors.ts'
-import { type ConnectorOptions, nameOf, type PostgresSinkOptions } from './options.ts'
+import { type ConnectorOptions, isCopy, nameOf, type PostgresSinkOptions } from './options.ts'
 import { entryRecord, stateEntries } from './state-topic.ts'
 import { type ConnectorStatus, unknownStatus } from './status.ts'
 
@@ -90,7 +90,8 @@ export class StatusReporter {
     if (!this.#hasTopic) return
     // A dead-letter retry must know which topic a sink reads.
     const options = this.#options
-    const entry = { ...('topic' in options && { topic: nameOf(options.topic) }), ...status }
+    const input = 'topic' in options && !isCopy(options) && { topic: nameOf(options.topic) }
+    const entry = { ...input, ...('source' in options && { source: options.source }), ...status }
     await this.#producer.send(this.#topic, entryRecord('status', entry), { timeoutMs })
   }
 

@@ -8,7 +8,7 @@ import { type Column, type Table } from './tables.ts'
 export interface Statement {
   readonly text: string
   readonly values: readonly (string | null)[]
-  /** Set for a query that returns this many rows unless an identity column has kept an old value. */
+  /** The number of rows that it returns if the table is as expected. */
   readonly rowCount?: number
 }
 
@@ -54,6 +54,38 @@ export function planInserts(
   const names = table.columns.map(({ name }) => name)
   const start = `INSERT INTO ${table.sqlName} (${names.map(quoteName).join()}) OVERRIDING SYSTEM VALUE VALUES`
   return statementsOf(rows, names, (tuples) => `${start} ${tuples}${suffix}`)
+}
+
+export function planDeletes(
+  table: Table,
+  key: readonly string[],
+  rows: readonly RowWrite[],
+): readonly Statement[] {
+  const start = `DELETE FROM ${relationOf(table)} WHERE (${key.map(quoteName).join()}) IN`
+  return statementsOf(rows, key, (tuples) => `${start} (${tuples})`)
+}
+
+/** Deletes one equal row for each of `rows`, in one scan. Rows are compared as text, because some types have no `=`. */
+export function planKeylessDeletes(table: Table, rows: readonly RowWrite[]): readonly Statement[] {
+  if (rows.length === 0) return []
+  const textOf = (valueOf: (column: Column, at: number) => string): string => {
+    // The old row of a change does not distinguish JSON's null from SQL's.
+    const texts = table.columns.map((column, at) =>
+      column.form.scalar === 'json'
+        ? `coalesce(${valueOf(column, at)}::text, 'null')`
+        : `${valueOf(column, at)}::text`,
+    )
+    return `ARRAY[${texts.join()}]::text[]`
+  }
+  const relation = relationOf(table)
+  const text = `
+    WITH given AS (SELECT ${textOf(({ type }, at) => `(cells ->> ${at})::${type}`)} AS id, count(*) FROM json_array_elements($1) cells GROUP BY 1),
+      stored AS (SELECT tableoid, ctid, ${textOf(({ name }) => quoteName(name))} AS id FROM ${relation}),
+      equal AS (SELECT tableoid, ctid, count, row_number() OVER (PARTITION BY id) FROM stored JOIN given USING (id))
+    DELETE FROM ${relation} target USING equal
+    WHERE target.ctid = equal.ctid AND target.tableoid = equal.tableoid AND equal.row_number <= equal.count RETURNING 1`
+  const cells = rows.map((row) => table.columns.map(({ name }) => row.cells.get(name) ?? null))
+  return [{ text, values: [JSON.stringify(cells)], rowCount: rows.length }]
 }
 
 /** The texts that equal no other such text of their type. In contrast, `07` equals `7`, and `1.0` equals `1`. */
@@ -129,10 +161,10 @@ function planRounds(
   )
   const defaulted = updatable.filter(({ hasDefault }) => hasDefault)
   return [...rounds.values()].flatMap((round) => {
-    const deletes = statementsOf(
-      round.filter(({ isDelete }) => isDelete),
+    const deletes = planDeletes(
+      table,
       key,
-      (tuples) => `DELETE FROM ${relationOf(table)} WHERE (${keyList}) IN (${tuples})`,
+      round.filter(({ isDelete }) => isDelete),
     )
     const shapes = groupBy(
       round.filter(({ isDelete }) => !isDelete),

@@ -23,6 +23,19 @@ const firstBatchMs = 10_000
 /** An idle sink stores its completeness after this fraction of the retention. */
 const refreshFraction = 0.1
 
+/** Whether a record that was found missing at `wallMs` may be a tombstone. A new sink has no rows yet. */
+export function mayMissTombstone(
+  { atMs, retentionMs }: Completeness,
+  wallMs: number,
+  isNew: boolean,
+): boolean {
+  return Math.abs(wallMs - atMs) >= (isNew ? Math.max(retentionMs, firstBatchMs) : retentionMs)
+}
+
+export function isDueForRefresh({ atMs, retentionMs }: Completeness, wallMs: number): boolean {
+  return Math.abs(wallMs - atMs) > refreshFraction * retentionMs
+}
+
 export class TombstoneGuard {
   readonly #partitions = new Map<number, PartitionState>()
   /** For a partition that is first seen after this observation. */
@@ -51,9 +64,9 @@ export class TombstoneGuard {
   /** Call it before an offset is stored, with the consumer's `removedCount`. False if a tombstone may be among those. */
   accept(partition: number, removedCount: number, wallMs: number): boolean {
     const state = this.#stateOf(partition)
-    const { atMs, retentionMs } = state.complete
-    const limitMs = state.stored === undefined ? Math.max(retentionMs, firstBatchMs) : retentionMs
-    if (removedCount > state.removedCount && Math.abs(wallMs - atMs) >= limitMs) return false
+    const isNew = state.stored === undefined
+    if (removedCount > state.removedCount && mayMissTombstone(state.complete, wallMs, isNew))
+      return false
     state.removedCount = removedCount
     return true
   }
@@ -69,10 +82,7 @@ export class TombstoneGuard {
   needsStoring(partition: number): boolean {
     const { stored, complete } = this.#stateOf(partition)
     if (stored === undefined) return false
-    return (
-      stored.retentionMs !== complete.retentionMs ||
-      Math.abs(complete.atMs - stored.atMs) > refreshFraction * complete.retentionMs
-    )
+    return stored.retentionMs !== complete.retentionMs || isDueForRefresh(stored, complete.atMs)
   }
 
   #stateOf(partition: number): PartitionState {

@@ -6,6 +6,7 @@ import { afterAll, beforeAll, expect, onTestFinished } from 'vitest'
 import {
   type ConnectorOptions,
   type ConnectorStatus,
+  type PostgresCopyOptions,
   type PostgresSinkOptions,
   type PostgresSourceOptions,
   runPostgresSink,
@@ -110,6 +111,13 @@ export class Pipeline {
     }
     return this.#start(async (common) =>
       runPostgresSink(this.client, { ...common, ...defaults, ...options }),
+    )
+  }
+
+  /** Copies a whole source to this database. */
+  copy(options: Partial<PostgresCopyOptions> & { readonly source: string }): Instance {
+    return this.#start(async (common) =>
+      runPostgresSink(this.client, { ...common, name: `${this.name}-copy`, ...options }),
     )
   }
 

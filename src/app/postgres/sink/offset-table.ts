@@ -4,7 +4,6 @@
  */
 import { present } from '../../../base/assert.ts'
 import { commandLine } from '../../../base/command-line.ts'
-import { groupBy } from '../../../base/group-by.ts'
 import { type Completeness } from '../../../core/postgres/tombstone-guard.ts'
 import { SluiceError } from '../../sdk/index.ts'
 import { isTransient, lockKeySql } from '../connector.ts'
@@ -50,13 +49,20 @@ const addedColumns = [
 
 const ownRows = "split_part(connector, '/', 1) = $1"
 
+function rowsSqlOf(table: string): string {
+  return `SELECT connector, partition, topic, topic_id AS "topicId", target, next_offset::float8 AS "nextOffset",
+      complete_at_ms::float8 AS "atMs", delete_retention_ms AS "retentionMs", definition,
+      CASE WHEN target_id IS NULL THEN 'unknown' WHEN target_id = to_regclass(target) THEN 'same'
+        WHEN EXISTS (SELECT FROM pg_class WHERE oid = target_id) THEN 'renamed' ELSE 'dropped' END AS fate
+    FROM ${table} WHERE connector = $1 ORDER BY target_id`
+}
+
 export class OffsetTable {
   readonly #database: Database
   readonly #name: string
   readonly #table: string
   /** The `connector` of each feed that this session writes. */
   readonly #claimed = new Set<string>()
-  #loaded = new Map<string, StoredRow[]>()
   #digest: string | null = null
   #backendId = 0
 
@@ -73,11 +79,13 @@ export class OffsetTable {
     this.#table = `${schema}.sluice_offsets`
   }
 
-  /** Returns the row of each partition, as of `open`. Offsets do not outlive the rows that they stand for. */
-  async claim(feed: Feed): Promise<ReadonlyMap<number, OffsetRow>> {
+  /** Returns the row of each partition. Offsets do not outlive the rows that they stand for. */
+  async claim(
+    feed: Feed,
+    topicIds: 'same' | 'any' = 'same',
+  ): Promise<ReadonlyMap<number, OffsetRow>> {
     const { connector, topic, topicId, target } = feed
-    let rows = this.#loaded.get(connector) ?? []
-    this.#loaded.delete(connector)
+    let rows = await this.#query<StoredRow>(rowsSqlOf(this.#table), [connector])
     const [first] = rows
     if (first?.target === target && (await this.#hasLostRows(first))) {
       await this.transact(async () => this.reset(feed).then(() => []))
@@ -88,12 +96,23 @@ export class OffsetTable {
         throw connectorError(
           `the sink ${this.#name} writes ${row.topic} to ${row.target}. Choose another name or, to start over, run: ${this.resetSql(feed)}`,
         )
-      if (row.topicId !== topicId) throw this.recreatedError(feed)
+      if (row.topicId !== topicId && topicIds === 'same') throw this.recreatedError(feed)
     }
     if (rows.some(({ fate }) => fate === 'unknown'))
       await this.#query(this.#adoptSql('$1'), [connector])
     this.#claimed.add(connector)
     return new Map(rows.map((row) => [row.partition, row]))
+  }
+
+  /** The sink no longer writes this table. Its offsets stay. */
+  release({ connector }: Feed): void {
+    this.#claimed.delete(connector)
+  }
+
+  /** Whether another sink has written the same table. */
+  async isShared({ connector, target }: Feed): Promise<boolean> {
+    const sql = `SELECT FROM ${this.#table} WHERE target = $1 AND connector <> $2 LIMIT 1`
+    return (await this.#query(sql, [target, connector])).length > 0
   }
 
   /** Commits what `work` writes, with the offsets that it returns. */
@@ -172,17 +191,7 @@ export class OffsetTable {
       'SELECT pg_backend_pid() AS id',
     )
     this.#backendId = present(backend, 'the backend').id
-    // The digest comes first, so that a change between the two statements fails the first commit.
     this.#digest = await this.#inspect()
-    const rows = await this.#query<StoredRow>(
-      `SELECT connector, partition, topic, topic_id AS "topicId", target, next_offset::float8 AS "nextOffset",
-        complete_at_ms::float8 AS "atMs", delete_retention_ms AS "retentionMs", definition,
-        CASE WHEN target_id IS NULL THEN 'unknown' WHEN target_id = to_regclass(target) THEN 'same'
-          WHEN EXISTS (SELECT FROM pg_class WHERE oid = target_id) THEN 'renamed' ELSE 'dropped' END AS fate
-      FROM ${this.#table} WHERE ${ownRows} ORDER BY target_id`,
-      [this.#name],
-    )
-    this.#loaded = groupBy(rows, ({ connector }) => connector)
   }
 
   /** Returns a digest of the sink's offsets. Ends the session if a table is not the one that they belong to. */

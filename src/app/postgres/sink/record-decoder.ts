@@ -2,7 +2,9 @@
 import { textOf } from '../../../base/bytes.ts'
 import { RecentMap } from '../../../base/recent-map.ts'
 import { type ChangeFormat } from '../../../core/postgres/change-records.ts'
+import { currentName } from '../../../core/postgres/column-history.ts'
 import { jsonFields, jsonItems, jsonString } from '../../../core/postgres/json-parts.ts'
+import { currentKeyFields, type SourceTable } from '../../../core/postgres/source-rows.ts'
 import { jsonNullsHeader } from '../../../core/postgres/values.ts'
 import { schemaIdAt } from '../../../core/schema/wire-format.ts'
 import { recordJson, type RecordJson } from '../../../edge/schema/record-json.ts'
@@ -51,13 +53,27 @@ export class RecordDecoder {
   }
 
   /** The record key is decoded only if the value lacks a column of `key`, so it may otherwise have any format. */
-  async rowOf(record: SinkRecord, key: readonly string[]): Promise<DecodedRow> {
+  async rowOf(
+    record: SinkRecord,
+    key: readonly string[],
+    source?: SourceTable,
+  ): Promise<DecodedRow> {
     const value = await this.#valueOf(record, key.length === 0)
-    const fields = value?.fields ?? new Map<string, string>()
+    // The mode `insert` also keeps the fields of columns that the source has dropped since.
+    const nameOf = (field: string): string | undefined =>
+      source === undefined
+        ? field
+        : (currentName(source.columns, field) ?? (key.length === 0 ? field : undefined))
+    const fields =
+      source === undefined && value !== undefined ? value.fields : new Map<string, string>()
+    for (const [field, json] of source === undefined ? [] : (value?.fields ?? [])) {
+      const name = nameOf(field)
+      if (name !== undefined) fields.set(name, json)
+    }
     let types = value?.types ?? noTypes
     const missing = key.filter((name) => !fields.has(name))
     if (missing.length > 0) {
-      const decoded = await this.#keyOf(record)
+      const decoded = await this.#keyOf(record, source)
       // A tombstone for another key could delete a row that it does not stand for.
       const isMatch =
         decoded?.fields.size === key.length &&
@@ -80,18 +96,24 @@ export class RecordDecoder {
       isDelete: value === undefined,
       fields,
       types,
-      jsonNulls: nulls !== undefined && isJson(nulls) ? jsonItems(nulls).map(jsonString) : [],
+      jsonNulls:
+        nulls !== undefined && isJson(nulls)
+          ? jsonItems(nulls).flatMap((item) => nameOf(jsonString(item)) ?? [])
+          : [],
     }
   }
 
   /** Empty unless the record key is an object. */
-  async keyNamesOf(record: SinkRecord): Promise<readonly string[]> {
-    const decoded = await this.#keyOf(record)
+  async keyNamesOf(record: SinkRecord, source?: SourceTable): Promise<readonly string[]> {
+    const decoded = await this.#keyOf(record, source)
     return decoded?.isObject === true ? [...decoded.fields.keys()] : []
   }
 
-  async #keyOf({ key }: SinkRecord): Promise<Decoded | undefined> {
-    return key && this.#decode(key, 'key')
+  async #keyOf({ key }: SinkRecord, source?: SourceTable): Promise<Decoded | undefined> {
+    const decoded = key && (await this.#decode(key, 'key'))
+    return decoded && source
+      ? { ...decoded, fields: currentKeyFields(source, decoded.fields) }
+      : decoded
   }
 
   /** Undefined for a delete. */

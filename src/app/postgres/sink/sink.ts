@@ -1,17 +1,21 @@
 /**
- * One session of a sink. Each batch and its offset commit in one transaction, on the connection that holds the lock. A
+ * One session of a sink of one topic. Each batch and its offset commit in one transaction, on the connection that holds the lock. A
  * batch that fails is halved until one record remains, which then follows the failure policy of `consumer.run`.
  */
 import { setImmediate } from 'node:timers/promises'
+import { definitionOf } from '../../../core/postgres/target-ddl.ts'
 import { type Completeness, TombstoneGuard } from '../../../core/postgres/tombstone-guard.ts'
 import { type Consumer, type FailurePolicy, type Producer, SluiceError } from '../../sdk/index.ts'
 import { isTransient, type Session } from '../connector.ts'
 import { connectorError, sqlStateOf } from '../errors.ts'
 import { failureOptionsOf, nameOf, type PostgresSinkOptions } from '../options.ts'
 import { type RawRecord, TopicReader } from '../topic-reader.ts'
+import { type CopyScope, runCopy } from './copy-sink.ts'
 import { type Feed, OffsetTable } from './offset-table.ts'
 import { misfit, type SinkRecord } from './record-decoder.ts'
+import { parseDefinition } from './target-columns.ts'
 import { TargetTable } from './target-table.ts'
+import { observeRetention, withLostRecordsAdvice } from './topic-ranges.ts'
 
 const recordsPerBatch = 2000
 
@@ -26,10 +30,12 @@ export async function runSink(session: Session<PostgresSinkOptions>): Promise<vo
   if (options.deadLetter !== undefined)
     await client.admin.describeTopic(options.deadLetter, { signal })
   const feed = { connector: options.name, target: target.sqlName, topic, topicId }
+  const scope = await copyScopeOf(session, target, feed)
+  if (scope !== undefined) return runCopy(session, scope)
   const offsets = await OffsetTable.open(database, options.name, target.schema)
   const rows = await offsets.claim(feed)
   const stored = new Map([...rows].map(([partition, { nextOffset }]) => [partition, nextOffset]))
-  const guard = new TombstoneGuard(await observeRetention(session), rows)
+  const guard = new TombstoneGuard(await completenessNow(session), rows)
   await status.register()
   await status.enter('running')
   const consumer = client.consumer({ bufferBytesMax: 8_388_608 })
@@ -40,6 +46,7 @@ export async function runSink(session: Session<PostgresSinkOptions>): Promise<vo
       target,
       offsets,
       stored,
+      definition: [...rows.values()][0]?.definition ?? null,
       guard,
       consumer,
       producer,
@@ -51,26 +58,28 @@ export async function runSink(session: Session<PostgresSinkOptions>): Promise<vo
 }
 
 /** The mode `insert` applies no deletes, so it cannot miss one. */
-async function observeRetention({
-  client,
-  options,
-  signal,
-}: Session<PostgresSinkOptions>): Promise<Completeness> {
-  const atMs = Date.now()
-  if (options.mode === 'insert') return { atMs, retentionMs: Infinity }
-  const entries = await client.admin
-    .describeConfig({ type: 'topic', name: nameOf(options.topic) }, { signal })
-    .catch((cause: unknown) => {
-      // One broker may lag behind the creation of the topic. The next session finds out whether it was deleted.
-      const isUnknown = cause instanceof SluiceError && cause.code === 'UNKNOWN_TOPIC_OR_PARTITION'
-      throw isUnknown ? new SluiceError('NOT_READY', cause.message, { isRetriable: true }) : cause
-    })
-  const config = new Map(entries.map(({ key, value }) => [key, value]))
-  const isCompacted = config.get('cleanup.policy')?.includes('compact') === true
-  return {
-    atMs,
-    retentionMs: isCompacted ? Number(config.get('delete.retention.ms') ?? 0) : Infinity,
-  }
+async function completenessNow(session: Session<PostgresSinkOptions>): Promise<Completeness> {
+  const { mode, topic } = session.options
+  if (mode === 'insert') return { atMs: Date.now(), retentionMs: Infinity }
+  return observeRetention(session, nameOf(topic))
+}
+
+/** A topic keeps only the order of each key, so some tables stay equal to their source only by whole transactions. */
+async function copyScopeOf(
+  { options }: Session<PostgresSinkOptions>,
+  target: TargetTable,
+  feed: Feed,
+): Promise<CopyScope | undefined> {
+  const { traits, dependency } = await target.inspect()
+  const { source, schema, rules, key = [] } = target
+  if (traits === undefined || dependency === undefined || source.name === undefined)
+    return undefined
+  if (options.deadLetter !== undefined || options.onFailure !== undefined)
+    throw connectorError(
+      `${feed.target} has ${dependency}, so the sink must apply whole transactions of source ${source.name}, and cannot set a record aside. Remove --dead-letter (deadLetter) and --skip-failed (onFailure)`,
+    )
+  const only = { feed, schema, key, hasForeignKeys: traits.hasForeignKeys }
+  return { source: source.name, createsTables: false, rules, only }
 }
 
 interface SinkParts {
@@ -79,6 +88,8 @@ interface SinkParts {
   readonly offsets: OffsetTable
   /** The committed rows of `offsets`. */
   readonly stored: Map<number, number>
+  /** As of the start. */
+  readonly definition: string | null
   readonly guard: TombstoneGuard
   readonly consumer: Consumer
   /** Writes dead-letter records. */
@@ -93,11 +104,14 @@ class Sink {
   /** The partition whose consumer position is ahead of the table. */
   #writingPartition: number | undefined
   #advancing: Promise<void> | undefined
+  /** The source's definition that the table has followed. */
+  #definition: string | null
 
   constructor(session: Session<PostgresSinkOptions>, parts: SinkParts) {
     const { client, options, signal } = session
     this.#session = session
     this.#parts = parts
+    this.#definition = parts.definition
     this.#reader = new TopicReader(client, parts.feed.topic, signal)
     this.#policy = client.failurePolicy({ ...failureOptionsOf(options), signal })
   }
@@ -118,11 +132,24 @@ class Sink {
           throw offsets.recreatedError(feed)
         this.#checkTombstones(batch.partition)
         await this.#advancing
+        await this.#followSource(true)
         await this.#write(records)
         this.#writingPartition = undefined
       }
     } catch (error) {
-      throw error instanceof SluiceError ? await this.#withAdvice(error) : error
+      if (error instanceof SluiceError && error.code === 'HANDLER_FAILED')
+        throw new SluiceError(
+          error.code,
+          `${error.message.replace(/\.$/, '')}. Change the table, or set such records aside with --dead-letter (deadLetter)`,
+          { cause: error.cause },
+        )
+      throw await withLostRecordsAdvice(
+        this.#session,
+        error,
+        [{ feed, positions: stored }],
+        (_, lost) =>
+          `To continue with the oldest that remain, run: ${offsets.resetSql(feed, lost)}`,
+      )
     }
   }
 
@@ -194,7 +221,7 @@ class Sink {
     try {
       await offsets.transact(async () => {
         await target.write(records)
-        return [{ ...completeness, feed, partition, nextOffset }]
+        return [{ ...completeness, feed, partition, nextOffset, definition: this.#definition }]
       })
     } catch (error) {
       if (isTransient(error)) throw error
@@ -213,7 +240,7 @@ class Sink {
     const { feed, consumer, stored, offsets, guard } = this.#parts
     if ((await client.admin.describeTopic(feed.topic, { signal })).id !== feed.topicId)
       throw offsets.recreatedError(feed)
-    const now = await observeRetention(this.#session)
+    const now = await completenessNow(this.#session)
     const [starts, ends] = await Promise.all([
       this.#reader.offsets('earliest'),
       this.#reader.offsets('latest'),
@@ -239,6 +266,7 @@ class Sink {
   async #advance(read: ReadonlyMap<number, number | undefined>): Promise<void> {
     const { stored, guard, offsets } = this.#parts
     await offsets.verify()
+    await this.#followSource(false)
     for (const [partition, position = 0] of read) {
       const offset = stored.get(partition) ?? Infinity
       if (position > offset || (position === offset && guard.needsStoring(partition)))
@@ -246,27 +274,22 @@ class Sink {
     }
   }
 
-  async #withAdvice(error: SluiceError): Promise<SluiceError> {
-    const { feed, stored, offsets } = this.#parts
-    const problem = error.message.replace(/\.$/, '')
-    if (error.code === 'HANDLER_FAILED')
-      return new SluiceError(
-        error.code,
-        `${problem}. Change the table, or set such records aside with --dead-letter (deadLetter)`,
-        { cause: error.cause },
-      )
-    if (error.code !== 'OFFSET_OUT_OF_RANGE') return error
-    const [starts, ends] = await Promise.all([
-      this.#reader.offsets('earliest'),
-      this.#reader.offsets('latest'),
-    ])
-    const lost = [...stored].flatMap(([at, offset]) =>
-      offset < (starts[at] ?? 0) || offset > (ends[at] ?? 0) ? at : [],
-    )
-    if (lost.length === 0) return error
-    return connectorError(
-      `${problem}. The table may lack the writes and deletes that the topic no longer has. To continue with the oldest that remain, run: ${offsets.resetSql(feed, lost)}`,
-      error,
-    )
+  /** Commits the DDL that the source's definition of the table calls for. */
+  async #followSource(hasRecords: boolean): Promise<void> {
+    const { feed, target, offsets, stored, guard } = this.#parts
+    await target.source.refresh(hasRecords)
+    const definition = target.source.table && definitionOf(target.source.table)
+    if (definition === undefined || definition === this.#definition) return
+    await offsets.transact(async () => {
+      await target.follow(parseDefinition(this.#definition), await offsets.isShared(feed))
+      return Array.from(stored, ([partition, nextOffset]) => ({
+        ...guard.completenessOf(partition),
+        feed,
+        partition,
+        nextOffset,
+        definition,
+      }))
+    })
+    this.#definition = definition
   }
 }

@@ -1,28 +1,31 @@
 /** The table of a sink: checks it, creates and extends it, and writes records to it within the caller's transaction. */
 import { present } from '../../../base/assert.ts'
-import { connectorTopic } from '../../../core/ownership/names.ts'
-import { isLossySql, suspectTestOf } from '../../../core/postgres/lossy-values.ts'
+import { currentName } from '../../../core/postgres/column-history.ts'
 import {
   columnDefinition,
   inferredTypeOf,
   planInserts,
   planOrderedUpserts,
   planUpserts,
-  portableType,
   quoteName,
   type RowWrite,
-  type Statement,
 } from '../../../core/postgres/sink-statements.ts'
+import { cellOf } from '../../../core/postgres/source-rows.ts'
 import { type Column, type Table } from '../../../core/postgres/tables.ts'
-import { postgresTextOf } from '../../../core/postgres/values.ts'
+import { type Definition } from '../../../core/postgres/target-ddl.ts'
+import { SluiceError } from '../../sdk/index.ts'
 import { Catalog, type DescribedTable } from '../catalog.ts'
 import { type Session } from '../connector.ts'
 import { connectorError, insufficientPrivilege, withRemedy } from '../errors.ts'
 import { nameOf, type PostgresSinkOptions } from '../options.ts'
-import { readCapture } from '../source/source-log.ts'
-import { TopicReader } from '../topic-reader.ts'
 import { type DecodedRow, misfit, RecordDecoder, type SinkRecord } from './record-decoder.ts'
-import { checkedTraitsOf, type TableTraits } from './table-traits.ts'
+import {
+  checkedTraitsOf,
+  rejectTriggers,
+  type TableTraits,
+} from './table-traits.ts'
+import { checkPrecision, type ColumnRules, followColumns, shown } from './target-columns.ts'
+import { TopicSource } from './topic-source.ts'
 
 /** PostgreSQL silently truncates a longer name. */
 const nameBytesMax = 63
@@ -34,13 +37,12 @@ export class TargetTable {
   /** Quoted for SQL, as is `sqlName`. */
   readonly schema: string
   readonly sqlName: string
+  readonly source: TopicSource
   readonly #session: Session<PostgresSinkOptions>
   readonly #catalog: Catalog
   readonly #decoder: RecordDecoder
   #described: DescribedTable | undefined
   #columns: ReadonlyMap<string, Column> = new Map()
-  #source: string | undefined
-  #hasRecords = false
 
   static async open(session: Session<PostgresSinkOptions>): Promise<TargetTable> {
     const { database, options } = session
@@ -53,9 +55,8 @@ export class TargetTable {
       [options.table],
     )
     const target = new TargetTable(session, catalog, present(found, 'a parsed name'))
+    await target.source.refresh(false)
     await target.reload()
-    target.#source = await sourceOf(session)
-    await target.#checkedTraits()
     return target
   }
 
@@ -66,6 +67,7 @@ export class TargetTable {
   ) {
     this.schema = schema
     this.sqlName = `${schema}.${name}`
+    this.source = new TopicSource(session, nameOf(session.options.topic))
     this.#session = session
     this.#catalog = catalog
     this.#decoder = new RecordDecoder(session.client, session.options.format ?? 'row')
@@ -81,9 +83,46 @@ export class TargetTable {
   }
 
   /** Empty in the mode `insert`. Undefined if only a record can say it. */
-  get #key(): readonly string[] | undefined {
+  get key(): readonly string[] | undefined {
     const { mode, key } = this.#session.options
-    return mode === 'insert' ? [] : (key ?? this.#described?.table.key)
+    if (mode === 'insert') return []
+    const renamed = (name: string): string =>
+      this.#columns.has(name) ? name : (currentName(this.source.table?.columns ?? [], name) ?? name)
+    return key?.map(renamed) ?? this.#described?.table.key
+  }
+
+  get rules(): Omit<ColumnRules, 'isShared'> {
+    const { createTable, ignoreUnknownFields = false } = this.#session.options
+    return { ddl: createTable === true ? 'add' : 'none', ignoresUnknownFields: ignoreUnknownFields }
+  }
+
+  /** Rejects a table that the sink cannot keep exact. With `dependency`, only whole transactions of the source can. */
+  async inspect(): Promise<{
+    readonly traits?: TableTraits
+    readonly dependency?: string | undefined
+  }> {
+    const { database, options } = this.#session
+    const [traits] = await checkedTraitsOf(database, [this.sqlName], options.mode)
+    if (traits === undefined || this.#described === undefined) return {}
+    if (this.source.name === undefined || options.mode === 'insert') return { traits }
+    rejectTriggers(traits, this.source.name)
+    return { traits }
+  }
+
+  /** Creates the table, or adds and renames columns, as the source has, because it does not write its rows again for that. */
+  async follow(before: Definition | undefined, isShared: boolean): Promise<void> {
+    const now = this.source.table
+    await this.reload()
+    if (now === undefined) return
+    if (this.#described === undefined) {
+      const key = this.key ?? now.key
+      const isComplete = key.every((name) => now.columns.some((column) => column.name === name))
+      if (isComplete && (key.length > 0 || this.key !== undefined)) await this.#addColumns([], key)
+      return
+    }
+    const rules = { ...this.rules, isShared }
+    await followColumns(this.#session.database, this.#described, { before, now }, rules)
+    await this.reload()
   }
 
   /** Call it after a rollback, which may have undone DDL. */
@@ -98,11 +137,11 @@ export class TargetTable {
         `the table ${this.sqlName} does not exist. Create it, or add --create-table (createTable)`,
       )
     }
-    if (mode !== 'insert' && this.#key?.length === 0)
+    if (mode !== 'insert' && this.key?.length === 0)
       throw connectorError(
         `the table ${this.sqlName} has no primary key. Add one, name unique columns with --key, or use --mode insert`,
       )
-    const unknown = this.#key?.find((name) => !this.#columns.has(name))
+    const unknown = this.key?.find((name) => !this.#columns.has(name))
     if (unknown !== undefined)
       throw connectorError(
         `the table ${this.sqlName} has no writable column ${unknown} for the key. Correct --key`,
@@ -113,17 +152,15 @@ export class TargetTable {
     const { database, options } = this.#session
     const [first] = records
     if (first === undefined) return
-    // The sink may have started before the source.
-    if (!this.#hasRecords) this.#source ??= await sourceOf(this.#session)
-    this.#hasRecords = true
+    const source = this.source.table
     const isInsert = options.mode === 'insert'
-    const key = this.#key ?? (await this.#decoder.keyNamesOf(first))
+    const key = this.key ?? (await this.#decoder.keyNamesOf(first, source))
     if (!isInsert && key.length === 0)
       throw connectorError(
         `the record key has no field names for the primary key of ${this.sqlName}. Name the key columns with --key, or use --mode insert`,
       )
     const rows: DecodedRow[] = []
-    for (const record of records) rows.push(await this.#decoder.rowOf(record, key))
+    for (const record of records) rows.push(await this.#decoder.rowOf(record, key, source))
     if (isInsert && rows.some(({ isDelete }) => isDelete))
       throw misfit('a delete needs the mode upsert')
     if (!this.exists && rows.every(({ isDelete }) => isDelete)) return
@@ -135,12 +172,18 @@ export class TargetTable {
     if (this.#described === undefined)
       throw misfit('the value has no field from which to create the table')
     const { table } = this.#described
-    const writes = rows.map((row) => this.#writeOf(row))
-    await this.#checkPrecision(writes)
+    const { traits, dependency } = await this.inspect()
+    // The next session applies whole transactions.
+    if (dependency !== undefined)
+      throw new SluiceError('DATABASE_UNAVAILABLE', `${this.sqlName} now has ${dependency}`)
+    const writes = rows.map((row) => this.#writeOf(row, traits))
+    await checkPrecision(database, table, source?.columns ?? [], writes)
+    const plan = traits?.hasTriggers === true ? planOrderedUpserts : planUpserts
+    const statements = isInsert ? planInserts(table, writes) : plan(table, key, writes)
     const grant = `GRANT ${isInsert ? 'INSERT' : 'SELECT, INSERT, UPDATE, DELETE'} ON ${this.sqlName} TO ${database.role};`
     const index = `CREATE UNIQUE INDEX ON ${this.sqlName} (${key.map(quoteName).join(', ')});`
     const run = async (): Promise<void> => {
-      for (const { text, values, rowCount } of await this.#plan(table, key, writes)) {
+      for (const { text, values, rowCount } of statements) {
         const { length } = await database.query(text, values)
         if (length !== (rowCount ?? length)) throw identityError(table)
       }
@@ -148,29 +191,7 @@ export class TargetTable {
     await withRemedy(insufficientPrivilege, grant, withRemedy('42P10', index, run())) // no index for ON CONFLICT
   }
 
-  /** A trigger has already run for the rows of a source, so it would change them or repeat its effect. */
-  async #checkedTraits(): Promise<TableTraits | undefined> {
-    const { database, options } = this.#session
-    const [traits] = await checkedTraitsOf(database, [this.sqlName], options.mode)
-    if (this.#source === undefined || options.mode === 'insert') return traits
-    if (traits !== undefined && traits.disablingSql.length > 0)
-      throw connectorError(
-        `${this.sqlName} has a trigger or a rule, which could make it differ from its source. Copy the whole source with --source ${this.#source}, which suppresses them. For one that must run for copied rows, use ENABLE ALWAYS in place of DISABLE. Otherwise, as the table's owner, run: ${traits.disablingSql.join(' ')}`,
-      )
-    return traits
-  }
-
-  async #plan(
-    table: Table,
-    key: readonly string[],
-    writes: readonly RowWrite[],
-  ): Promise<readonly Statement[]> {
-    const traits = await this.#checkedTraits()
-    if (this.#session.options.mode === 'insert') return planInserts(table, writes)
-    return (traits?.hasTriggers === true ? planOrderedUpserts : planUpserts)(table, key, writes)
-  }
-
-  #writeOf({ isDelete, fields, jsonNulls }: DecodedRow): RowWrite {
+  #writeOf({ isDelete, fields, jsonNulls }: DecodedRow, traits: TableTraits | undefined): RowWrite {
     const { createTable = false, ignoreUnknownFields = false } = this.#session.options
     const cells = new Map<string, string | null>()
     for (const [name, json] of fields) {
@@ -182,34 +203,21 @@ export class TargetTable {
           `the table ${this.sqlName} has no column ${shown(name)}. Add it, or use --create-table or --ignore-unknown-fields`,
         )
       }
-      const text =
-        json === 'null' && jsonNulls.includes(name) ? json : postgresTextOf(json, column.form)
+      const text = cellOf(json, column.form, jsonNulls.includes(name))
       if (text !== null && nulOrLoneSurrogate.test(text))
         throw misfit(
           `the field ${shown(name)} has a NUL character or a lone surrogate, which PostgreSQL cannot store`,
         )
       cells.set(name, text)
     }
-    return { isDelete, cells }
-  }
-
-  /** A value that the source's current type would change too is an old one, which a later record replaces. */
-  async #checkPrecision(writes: readonly RowWrite[]): Promise<void> {
-    if (this.#source === undefined) return
-    for (const { name, type } of this.#columns.values()) {
-      const isSuspect = suspectTestOf(type)
-      if (isSuspect === undefined) continue
-      const suspects = writes.flatMap(({ cells }) => cells.get(name) ?? []).filter(isSuspect)
-      if (suspects.length === 0) continue
-      const [lossy] = await this.#session.database.query<{ readonly value: string }>(
-        `SELECT value FROM unnest($1::text[]) value WHERE ${isLossySql(type, 'value')} LIMIT 1`,
-        [suspects],
+    // The record is older than these columns. If one is required, a later snapshot has its value.
+    for (const { name, form, missingJson } of isDelete ? [] : (this.source.table?.columns ?? []))
+      if (
+        !cells.has(name) &&
+        (missingJson !== undefined || traits?.requiredColumns.includes(name) !== true)
       )
-      if (lossy === undefined) continue
-      const source = (await this.#sourceColumns()).find((column) => column.name === name)
-      if (source !== undefined && source.type !== type)
-        throw lossyError(this.sqlName, source, lossy.value)
-    }
+        cells.set(name, cellOf(missingJson ?? 'null', form, false))
+    return { isDelete, cells }
   }
 
   #has(name: string): boolean {
@@ -219,6 +227,8 @@ export class TargetTable {
   async #addColumns(rows: readonly DecodedRow[], key: readonly string[]): Promise<void> {
     const { database } = this.#session
     const added = new Map<string, string | undefined>()
+    for (const { name, type } of this.exists ? [] : (this.source.table?.columns ?? []))
+      added.set(name, type)
     for (const { fields, types } of rows) {
       for (const [name, type] of types)
         if (!this.#has(name)) added.set(name, added.get(name) ?? type)
@@ -226,7 +236,8 @@ export class TargetTable {
         if (!this.#has(name)) added.set(name, added.get(name) ?? inferredTypeOf(json))
     }
     if (added.size === 0) return
-    const sourceColumns = await this.#sourceColumns()
+    // JSON alone would make a `bigint` or a date text.
+    const sourceColumns = this.source.table?.columns ?? []
     const definitions = [...added].flatMap(([name, inferred]) => {
       const type = sourceColumns.find((column) => column.name === name)?.type ?? inferred
       return type === undefined ? [] : columnDefinition(checkedName(name), type)
@@ -243,29 +254,6 @@ export class TargetTable {
     )
     await this.reload()
   }
-
-  /** The columns of the table behind the topic, if a source writes it. JSON alone would make a `bigint` or a date text. */
-  async #sourceColumns(): Promise<readonly Column[]> {
-    const { client, options, signal } = this.#session
-    const topic = nameOf(options.topic)
-    if (this.#source === undefined) return []
-    const state = connectorTopic(this.#source, 'source')
-    const capture = await readCapture(new TopicReader(client, state, signal))
-    return capture?.tables.find((table) => table.topic === topic)?.columns ?? []
-  }
-}
-
-/** The name of the source that writes the sink's topic. */
-async function sourceOf({
-  client,
-  options,
-  signal,
-}: Session<PostgresSinkOptions>): Promise<string | undefined> {
-  const [source = '', ...rest] = nameOf(options.topic).split('.')
-  if (rest.length !== 2) return undefined
-  const state = connectorTopic(source, 'source')
-  const topics = await client.admin.listTopics({ signal })
-  return topics.some(({ name }) => name === state) ? source : undefined
 }
 
 function identityError({ sqlName, columns }: Table): Error {
@@ -274,16 +262,6 @@ function identityError({ sqlName, columns }: Table): Error {
     .map(({ name }) => `ALTER ${quoteName(name)} SET GENERATED BY DEFAULT`)
   return misfit(
     `the record changes a column that is GENERATED ALWAYS AS IDENTITY, which needs ALTER TABLE ${sqlName} ${changes.join(', ')}`,
-  )
-}
-
-export function lossyError(
-  sqlName: string,
-  { name, type }: Pick<Column, 'name' | 'type'>,
-  value: string,
-): Error {
-  return connectorError(
-    `the column ${shown(name)} of ${sqlName} would change the value ${shown(value)}, because its source has the type ${type}. As the table's owner, run: ALTER TABLE ${sqlName} ALTER ${quoteName(name)} TYPE ${portableType(type)};`,
   )
 }
 
@@ -298,8 +276,4 @@ function checkedName(name: string): string {
   throw misfit(
     `the field ${shown(name)} cannot be a column: a name has 1 to ${nameBytesMax} bytes of text, and is not that of a system column`,
   )
-}
-
-function shown(name: string): string {
-  return JSON.stringify(name.slice(0, 100))
 }

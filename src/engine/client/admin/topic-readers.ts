@@ -111,10 +111,11 @@ async function hasTable({ cluster, deadline }: TopicReadDeps, name: string): Pro
   return (configs[tableModeKey] ?? 'disabled') !== 'disabled'
 }
 
-/** A sink keeps its offsets in its database, and names its topic in its status. One that names none may read any. */
+/** A sink keeps its offsets in its database, and names its topic or source in its status. One that names none may read any. */
 async function sinkReads(deps: TopicReadDeps, stateTopic: string, topic: string): Promise<boolean> {
   let status: Uint8Array | undefined
   for await (const { value } of readTopic(deps, stateTopic)) status = value
-  const [, named = topic] = /"topic":"([\w.-]+)"/.exec(status ? lenientTextOf(status) : '') ?? []
-  return named === topic
+  const text = status ? lenientTextOf(status) : ''
+  const [, field, named = topic] = /"(topic|source)":"([\w.-]+)"/.exec(text) ?? []
+  return field === 'source' ? topic.startsWith(`${named}.`) : named === topic
 }

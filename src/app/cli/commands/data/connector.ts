@@ -5,7 +5,12 @@ import { connectorFinding, formatLag } from '../../../doctor/check-connectors.ts
 import { formatDuration } from '../../../doctor/format-units.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import { parseInteger } from '../../../operations/integers.ts'
-import { type ConnectorOptions, type DatabaseOptions } from '../../../postgres/options.ts'
+import {
+  type ConnectorOptions,
+  type DatabaseOptions,
+  type PostgresCopyOptions,
+  type PostgresSinkOptions,
+} from '../../../postgres/options.ts'
 import { readConnectors } from '../../../postgres/status.ts'
 import { confirm } from '../../confirm.ts'
 import { withClient } from '../../connect.ts'
@@ -29,8 +34,9 @@ interface SourceFlags extends DatabaseFlags {
 }
 
 interface SinkFlags extends DatabaseFlags {
-  readonly topic: string
-  readonly table: string
+  readonly source?: string
+  readonly topic?: string
+  readonly table?: string
   readonly format: ChangeFormat
   readonly mode: 'upsert' | 'insert'
   readonly key?: readonly string[]
@@ -45,6 +51,18 @@ interface ConfirmFlags {
   readonly yes?: boolean
 }
 
+const topicSinkFlags = [
+  'topic',
+  'table',
+  'mode',
+  'key',
+  'format',
+  'ignoreUnknownFields',
+  'attempts',
+  'deadLetter',
+  'skipFailed',
+]
+
 const help = `
 A source or sink runs until it is interrupted. A second instance with the same name is a standby.
 The database password comes from PGPASSWORD or --database-password-file.
@@ -52,7 +70,8 @@ The database password comes from PGPASSWORD or --database-password-file.
 Examples:
   sluice connector source shop --database postgres://app@db/shop --table orders --table customers
   sluice connector source eu --database postgres://app@db/shop --table users --exclude-column users.password_hash --where "users:region = 'eu'"
-  sluice connector sink copy --database postgres://app@db/reports --topic shop.public.orders --table orders --create-table
+  sluice connector sink copy --database postgres://app@db/reports --source shop
+  sluice connector sink orders --database postgres://app@db/reports --topic shop.public.orders --table orders --create-table
   sluice connector list
   sluice connector resnapshot shop --yes
   sluice connector remove shop --database postgres://app@db/shop --yes`
@@ -92,9 +111,10 @@ export function addCommand(program: Command): void {
     .option('--snapshot-timeout <duration>', 'time limit of a snapshot (default: 15m)')
     .action(source)
   withDatabase('sink <name>')
-    .description('Write the records of a topic to a table')
-    .requiredOption('--topic <topic>', 'the topic to read')
-    .requiredOption('--table <table>', 'the table to write')
+    .description('Copy all tables of a source by transaction, or write one topic to a table')
+    .addOption(new Option('--source <name>', 'the source to copy').conflicts(topicSinkFlags))
+    .option('--topic <topic>', 'the topic to read')
+    .option('--table <table>', 'the table to write')
     .addOption(
       new Option('--mode <mode>', 'one row per key, or one per record')
         .choices(['upsert', 'insert'])
@@ -102,7 +122,7 @@ export function addCommand(program: Command): void {
     )
     .option('--key <column>', 'a key column (repeatable; default: the primary key)', collect)
     .addOption(format())
-    .option('--create-table', 'create the table, and add a column for each new field')
+    .option('--create-table', 'create missing tables, and add a column for each new field')
     .option('--ignore-unknown-fields', 'omit fields that have no column')
     .option('--attempts <count>', 'attempts for a record that does not fit', '1')
     .option('--dead-letter <topic>', 'write such a record to this topic instead of stopping')
@@ -202,11 +222,16 @@ async function source(name: string, flags: SourceFlags, command: Command): Promi
   )
 }
 
-async function sink(name: string, flags: SinkFlags, command: Command): Promise<void> {
-  const shell = Shell.of(command)
+function sinkOptions(
+  common: DatabaseOptions,
+  flags: SinkFlags,
+): PostgresSinkOptions | PostgresCopyOptions {
   const { topic, table, format, mode, key, createTable, ignoreUnknownFields, deadLetter } = flags
-  const options = {
-    ...databaseOptions(shell, name, flags),
+  if (flags.source !== undefined) return { ...common, source: flags.source, createTable }
+  if (topic === undefined || table === undefined)
+    throw new CommandError('USAGE', 'A sink needs --source, or both --topic and --table.')
+  return {
+    ...common,
     topic,
     table,
     format,
@@ -218,6 +243,11 @@ async function sink(name: string, flags: SinkFlags, command: Command): Promise<v
     ...(deadLetter !== undefined && { deadLetter }),
     ...(flags.skipFailed === true && { onFailure: () => 'skip' as const }),
   }
+}
+
+async function sink(name: string, flags: SinkFlags, command: Command): Promise<void> {
+  const shell = Shell.of(command)
+  const options = sinkOptions(databaseOptions(shell, name, flags), flags)
   const { runPostgresSink } = await import('../../../postgres/index.ts')
   await withClient(shell, async (client) =>
     runPostgresSink(client, { ...options, ...runOptions(shell) }),

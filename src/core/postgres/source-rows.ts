@@ -1,0 +1,99 @@
+/** Reads the records of a source's topic as writes to the columns that its table has now. */
+import { currentFields, currentName } from './column-history.ts'
+import { type ChangeFormat } from './change-records.ts'
+import { jsonFields, jsonItems, jsonString } from './json-parts.ts'
+import { type RowWrite } from './sink-statements.ts'
+import { type CapturedTable, type Column } from './tables.ts'
+import { postgresTextOf, type ValueForm } from './values.ts'
+
+export type SourceTable = Pick<CapturedTable, 'columns' | 'key' | 'keyFields'>
+
+export interface SourceRecord {
+  readonly key: string
+  /** Null for a tombstone. */
+  readonly value: string | null
+  /** The header `jsonNullsHeader`. */
+  readonly jsonNulls: string | null
+}
+
+/** PostgreSQL's text for the JSON text of a field. */
+export function cellOf(json: string, form: ValueForm, isJsonNull: boolean): string | null {
+  return json === 'null' && isJsonNull ? json : postgresTextOf(json, form)
+}
+
+/** The fields of a record key, by the names that their columns have now. */
+export function currentKeyFields(
+  { key, keyFields = key }: SourceTable,
+  fields: ReadonlyMap<string, string>,
+): Map<string, string> {
+  return new Map(Array.from(fields, ([name, json]) => [key[keyFields.indexOf(name)] ?? name, json]))
+}
+
+export class SourceRows {
+  readonly #table: SourceTable
+  readonly #format: ChangeFormat
+  readonly #keyColumns: readonly Column[]
+
+  constructor(table: SourceTable, format: ChangeFormat) {
+    this.#table = table
+    this.#format = format
+    this.#keyColumns = table.columns.filter(({ name }) => table.key.includes(name))
+  }
+
+  deleteOf({ key }: SourceRecord): RowWrite {
+    const fields = currentKeyFields(this.#table, jsonFields(key))
+    const cells = this.#keyColumns.map(
+      ({ name, form }) =>
+        [name, cellOf(fields.get(name) ?? 'null', form, form.scalar === 'json')] as const,
+    )
+    return { isDelete: true, cells: new Map(cells) }
+  }
+
+  /** The row that a record writes, if any. */
+  rowOf({ value, jsonNulls }: SourceRecord): RowWrite | undefined {
+    const row =
+      value !== null && this.#format === 'debezium' ? jsonFields(value).get('after') : value
+    return this.#writeOf(row ?? 'null', jsonNulls)
+  }
+
+  /**
+   * What consecutive records do to a table without a key: whether it is truncated, and then how often each row is added.
+   * A negative count removes rows.
+   */
+  netChangeOf(records: readonly SourceRecord[]): {
+    readonly isTruncated: boolean
+    readonly rows: readonly { readonly row: RowWrite; readonly count: number }[]
+  } {
+    const rows = new Map<string, { readonly row: RowWrite; count: number }>()
+    const add = (row: RowWrite | undefined, count: number): void => {
+      if (row === undefined) return
+      const id = JSON.stringify([...row.cells.values()])
+      rows.set(id, { row, count: count + (rows.get(id)?.count ?? 0) })
+    }
+    let isTruncated = false
+    for (const record of records) {
+      const envelope = this.#format === 'debezium' ? jsonFields(record.value ?? '{}') : undefined
+      if (envelope?.get('op') === '"t"') {
+        isTruncated = true
+        rows.clear()
+      }
+      add(this.#writeOf(envelope?.get('before') ?? 'null', null), -1)
+      add(this.rowOf(record), 1)
+    }
+    return { isTruncated, rows: [...rows.values()] }
+  }
+
+  #writeOf(row: string, jsonNulls: string | null): RowWrite | undefined {
+    if (row === 'null') return undefined
+    const { columns } = this.#table
+    const fields = currentFields(columns, jsonFields(row))
+    const nulls =
+      jsonNulls === null
+        ? []
+        : jsonItems(jsonNulls).map((name) => currentName(columns, jsonString(name)))
+    const cells = new Map<string, string | null>()
+    for (const { name, form } of columns)
+      cells.set(name, cellOf(fields.get(name) ?? 'null', form, nulls.includes(name)))
+    return { isDelete: false, cells }
+  }
+}

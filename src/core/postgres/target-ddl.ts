@@ -1,0 +1,151 @@
+/**
+ * Plans the DDL that gives a target the columns and partitions that its source has now. A change that an operator has
+ * already made to the target is skipped.
+ */
+import { quoteName, relationOf } from './sink-statements.ts'
+import { type Column, type Partition, type Table } from './tables.ts'
+import { postgresTextOf } from './values.ts'
+
+export type SourceDefinition = Pick<Table, 'id' | 'columns' | 'partitions'>
+
+/** What a sink stores with its offsets: the source's table as the target has followed it. */
+export interface Definition {
+  readonly id: number
+  readonly columns: readonly Pick<Column, 'name' | 'number' | 'type'>[]
+  /** The SQL name and the bound of each partition. */
+  readonly partitions: readonly (readonly [string, string])[]
+  /** Identifies the snapshot that the rows of a whole-source sink stem from. */
+  readonly generation?: string | undefined
+}
+
+export type ColumnChange =
+  | { readonly type: 'drop'; readonly name: string }
+  | { readonly type: 'rename'; readonly from: string; readonly to: string }
+  /** The target has a column of the new name too, which needs the values. */
+  | { readonly type: 'merge'; readonly from: string; readonly to: string }
+  /** `fill`: the target has the new column, but its rows may lack the value that the source gave them. */
+  | { readonly type: 'add' | 'fill' | 'retype'; readonly column: Column }
+
+/** `all` follows every change. `add` never drops a column or changes its type. `none` is for a role that runs no DDL. */
+export type DdlPolicy = 'all' | 'add' | 'none'
+
+export function definitionOf(
+  { id, columns, partitions = [] }: SourceDefinition,
+  generation?: string,
+): string {
+  const definition: Definition = {
+    id,
+    columns: columns.map(({ name, number, type }) => ({ name, number, type })),
+    partitions: partitions.map((one) => [sqlNameOf(one), one.bound]),
+    generation,
+  }
+  return JSON.stringify(definition)
+}
+
+export function sqlNameOf({ schema, name }: Pick<Table, 'schema' | 'name'>): string {
+  return `${quoteName(schema)}.${quoteName(name)}`
+}
+
+/** `target` has the type of each column of the target by its name, and undefined for a generated one. */
+export function planColumnChanges(
+  before: Definition | undefined,
+  now: SourceDefinition,
+  target: ReadonlyMap<string, string | undefined>,
+  policy: DdlPolicy,
+): readonly ColumnChange[] {
+  const identity = before?.id === now.id ? 'number' : 'name'
+  const pairs = now.columns.map((column) => {
+    const old = before?.columns.find((one) => one[identity] === column[identity])
+    const from = old?.name ?? column.formerNames?.find((name) => target.has(name)) ?? column.name
+    return { column, old, from: target.has(from) ? from : column.name }
+  })
+  const dropped = (policy === 'all' ? (before?.columns ?? []) : [])
+    .filter((one) => target.has(one.name) && pairs.every(({ old }) => old !== one))
+    .map(({ name }) => name)
+  const renamed = pairs.filter(({ column, from }) => from !== column.name)
+  const isFree = (name: string): boolean =>
+    !target.has(name) ||
+    dropped.includes(name) ||
+    (policy === 'all' && renamed.some(({ from }) => from === name))
+  const changes: ColumnChange[] = dropped.map((name) => ({ type: 'drop', name }))
+  const types = new Map([...target].filter(([name]) => !dropped.includes(name)))
+  const moves = renamed.filter(({ column }) => isFree(column.name))
+  // Names can be swapped, so such a column passes through a temporary name.
+  const viaOf = ({ column, from }: (typeof pairs)[number]): string =>
+    moves.some((other) => other.column.name === from) ? `sluice_renamed_${column.number}` : from
+  for (const move of moves) {
+    if (viaOf(move) !== move.from)
+      changes.push({ type: 'rename', from: move.from, to: viaOf(move) })
+    types.delete(move.from)
+  }
+  for (const move of moves) {
+    changes.push({ type: 'rename', from: viaOf(move), to: move.column.name })
+    types.set(move.column.name, target.get(move.from))
+  }
+  for (const pair of pairs) {
+    const { column, old, from } = pair
+    const type = types.get(column.name)
+    if (renamed.includes(pair) && !moves.includes(pair) && old !== undefined) {
+      // Without the former name, the source has written every row again.
+      if (column.formerNames?.includes(from) === true)
+        changes.push({ type: 'merge', from, to: column.name })
+      if (policy === 'all') changes.push({ type: 'drop', name: from })
+    }
+    if (!types.has(column.name)) changes.push({ type: 'add', column })
+    else if (type === undefined || before === undefined) continue
+    else if (old === undefined && column.missingJson !== undefined)
+      changes.push({ type: 'fill', column })
+    else if (policy === 'all' && old?.type === type && type !== column.type)
+      changes.push({ type: 'retype', column })
+  }
+  return changes
+}
+
+function quoteLiteral(text: string | null): string {
+  return text === null ? 'NULL' : `E'${text.replaceAll(/['\\]/g, '$&$&')}'`
+}
+
+/** `typeOf` returns the type of a source's column in the target's database. */
+export function columnChangeSql(
+  table: Table,
+  change: ColumnChange,
+  typeOf: (column: Column) => string,
+): string {
+  const alter = `ALTER TABLE ${table.sqlName}`
+  if (change.type === 'drop') return `${alter} DROP ${quoteName(change.name)};`
+  if ('from' in change) {
+    const [from, to] = [quoteName(change.from), quoteName(change.to)]
+    return change.type === 'rename'
+      ? `${alter} RENAME ${from} TO ${to};`
+      : `UPDATE ${relationOf(table)} SET ${to} = ${from};`
+  }
+  const { missingJson, form } = change.column
+  const name = quoteName(change.column.name)
+  const type = typeOf(change.column)
+  const value = quoteLiteral(postgresTextOf(missingJson ?? 'null', form))
+  if (change.type === 'retype') return `${alter} ALTER ${name} TYPE ${type};`
+  if (change.type === 'fill')
+    return `UPDATE ${relationOf(table)} SET ${name} = ${value} WHERE ${name}::text IS DISTINCT FROM ${value}::${type}::text;`
+  return missingJson === undefined
+    ? `${alter} ADD ${name} ${type};`
+    : `${alter} ADD ${name} ${type} DEFAULT ${value}; ${alter} ALTER ${name} DROP DEFAULT;`
+}
+
+const literal = String.raw`(('[^'\\]*')+|-?[\d.]+|[A-Za-z]+|(modulus|remainder) \d+)`
+const list = String.raw`\(${literal}(, ${literal})*\)`
+const plainBound = new RegExp(
+  `^(DEFAULT|FOR VALUES (IN ${list}|WITH ${list}|FROM ${list} TO ${list}))$`,
+)
+const plainKey = /^(RANGE|LIST|HASH) \(("[^"]*"|[\w, ])+\)$/
+
+/** The text comes from a topic. PostgreSQL must also accept it as the name of a type before it is used. */
+export function isPlainType(type: string): boolean {
+  return /^("[^"]*"|[\w ,.()[\]]|-\d)+$/.test(type)
+}
+
+/** Undefined if its bound or key is an expression, which a sink does not run because it comes from a topic. */
+export function createPartitionSql(partition: Partition): string | undefined {
+  const { parent, bound, key } = partition
+  if (!plainBound.test(bound) || (key !== null && !plainKey.test(key))) return undefined
+  return `CREATE TABLE ${sqlNameOf(partition)} PARTITION OF ${sqlNameOf(parent)} ${bound}${key === null ? '' : ` PARTITION BY ${key}`};`
+}
