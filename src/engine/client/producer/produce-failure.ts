@@ -95,6 +95,25 @@ export function errorOf(
   return new SluiceError(failure.code, `sending to ${why}`, { outcome })
 }
 
+/** The error for an expired delivery timeout. `last` is the latest known reason for the delay. */
+export function timeoutErrorOf(
+  queue: PartitionQueue<Delivery>,
+  batch: PendingBatch<Delivery>,
+  delivery: {
+    readonly last: SluiceError | undefined
+    readonly lastOutcome: SendFailure['outcome']
+    readonly limitMs: number
+  },
+): SluiceError {
+  const { last, lastOutcome, limitMs } = delivery
+  const hint = `its partition has no leader: sluice topic describe ${queue.topic}`
+  return new SluiceError(
+    'TIMED_OUT',
+    `a record for ${nameOf(queue)} was not acknowledged within ${limitMs} ms: ${last?.message ?? hint}`,
+    { outcome: batch.mayHaveHappened ? 'unknown' : lastOutcome, cause: last },
+  )
+}
+
 /** On the testkit's virtual clock, a time from `Date.now()` is a common reason for a rejected timestamp or due time. */
 export function withDateAdvice(
   failure: SendFailure,

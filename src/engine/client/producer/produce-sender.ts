@@ -41,6 +41,7 @@ import {
   mayBeRecordError,
   nameOf,
   sequenceCodes,
+  timeoutErrorOf,
 } from './produce-failure.ts'
 import { type FullProducerOptions } from '../records.ts'
 import { type TransactionIdentity } from './transaction-identity.ts'
@@ -97,6 +98,8 @@ export class ProduceSender {
   /** Since when each topic has had records for a leaderless partition. */
   #leaderlessSinceMs = new Map<string, number>()
   #isStopped = false
+  /** The queues that were not failing when their transaction was aborted. Their records are discarded on purpose. */
+  #abortedQueues: ReadonlySet<PartitionQueue<Delivery>> | undefined
   #flushCount = 0
   #isPumpDue = false
   #isRequestingId = false
@@ -215,6 +218,11 @@ export class ProduceSender {
   stop(): void {
     this.#isStopped = true
     this.#timer?.timer.cancel()
+    if (this.#transaction !== undefined) {
+      const topics = Array.from(this.#topicNames, (name) => this.accumulator.topic(name))
+      const queues = topics.flatMap((topic) => topic?.queues ?? [])
+      this.#abortedQueues = new Set(queues.filter(({ failureCount }) => failureCount === 0))
+    }
     for (const { queue, batch } of this.accumulator.removeOlder(Infinity)) {
       this.#fail(queue, batch, errorOf(queue, batch, closedFailure))
     }
@@ -394,13 +402,10 @@ export class ProduceSender {
     if (lostCount === 0) return
     this.#unawaitedFailureCount += lostCount
     this.#firstUnawaitedFailure ??= error
-    this.#cluster.ports.telemetry.log('warn', 'records-not-acknowledged', {
-      topic: queue.topic,
-      partition: queue.partition,
-      count: lostCount,
-      code: error.code,
-      reason: error.message,
-    })
+    if (this.#abortedQueues?.has(queue) === true) return
+    const { topic, partition } = queue
+    const fields = { topic, partition, count: lostCount, code: error.code, reason: error.message }
+    this.#cluster.ports.telemetry.log('warn', 'records-not-acknowledged', fields)
   }
 
   #failMissing(name: string, why: { readonly code: ErrorCode; readonly message: string }): void {
@@ -488,13 +493,7 @@ export class ProduceSender {
     lastOutcome: SendFailure['outcome'] = 'refused',
   ): SluiceError {
     const last = this.#lastFailure.get(queue) ?? this.#cluster.waits.reason()
-    const hint = `its partition has no leader: sluice topic describe ${queue.topic}`
-    const because = last === undefined ? hint : last.message
     const limitMs = this.#options.deliveryTimeoutMs
-    return new SluiceError(
-      'TIMED_OUT',
-      `a record for ${nameOf(queue)} was not acknowledged within ${limitMs} ms: ${because}`,
-      { outcome: batch.mayHaveHappened ? 'unknown' : lastOutcome, cause: last },
-    )
+    return timeoutErrorOf(queue, batch, { last, lastOutcome, limitMs })
   }
 }
