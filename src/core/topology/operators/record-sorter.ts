@@ -81,15 +81,6 @@ export function sortedWindow<K, A>(
   return { key, windowMs, value: entry?.value, timestampMs: entry?.secondaryMs ?? -1 }
 }
 
-/** The deferred records of one row. */
-interface Deferred {
-  /** In the order of their arrival. */
-  readonly changes: PastChange[]
-  oldestMs: number
-  /** Passes the last one to its operator again. */
-  retry: () => void
-}
-
 /** Any of several records may be the cause, so the runtime processes them again with `checksEachWrite`. */
 export class DeferredRecordsError extends Error {
   override readonly name = 'DeferredRecordsError'
@@ -105,10 +96,6 @@ export class RecordSorter<K, A> {
   readonly #history: History<A>
   readonly #input: number
   readonly #context: SorterContext
-  readonly #deferred = new Map<string, Deferred>()
-  /** The start of the first window that has deferred records. */
-  #firstDeferredMs = Infinity
-  #isRetrying = false
 
   private constructor(
     sorting: Sorting<K, A>,
@@ -165,7 +152,7 @@ export class RecordSorter<K, A> {
     const deletedMs = row.windowMs === undefined ? this.#history.deletedMs : -1
     if (timeMs >= newestMs) return newestMs >= 0 || timeMs >= deletedMs
     const id = this.#idOf(row)
-    if (timeMs >= (this.#deferred.get(id)?.oldestMs ?? Infinity)) return true
+    if (timeMs >= (this.#history.deferred.get(id)?.oldestMs ?? Infinity)) return true
     const segments = this.#history.segmentsOf(id)
     let after: Pick<Segment<A>, 'before' | 'beforeMs'> = { before: row.value, beforeMs: newestMs }
     for (let at = segments.length - 1; at >= 0; at--) {
@@ -180,36 +167,38 @@ export class RecordSorter<K, A> {
 
   /** Returns true if the accepted record is deferred. `retry` must then be able to apply it with `add`. */
   defer(row: SortedRow<K, A>, value: unknown, timeMs: number, retry: () => void): boolean {
-    if (!this.#context.mayDefer || this.#isRetrying || timeMs >= row.timestampMs) return false
+    if (!this.#context.mayDefer || this.#history.isRetrying || timeMs >= row.timestampMs)
+      return false
     if (this.#context.replay() !== undefined) return false
     const id = this.#idOf(row)
-    if (!this.#deferred.has(id) && !this.#precedesMany(id, timeMs)) return false
-    const deferred = this.#deferred.get(id) ?? { changes: [], oldestMs: timeMs, retry }
-    this.#deferred.set(id, deferred)
+    if (!this.#history.deferred.has(id) && !this.#precedesMany(id, timeMs)) return false
+    const deferred = this.#history.deferred.get(id) ?? { changes: [], oldestMs: timeMs, retry }
+    this.#history.deferred.set(id, deferred)
     deferred.changes.push(this.#changeOf(value, timeMs))
     deferred.oldestMs = Math.min(deferred.oldestMs, timeMs)
     deferred.retry = retry
-    this.#firstDeferredMs = Math.min(this.#firstDeferredMs, row.windowMs ?? Infinity)
-    this.#history.pinnedIds.add(id)
+    this.#history.firstDeferredMs = Math.min(
+      this.#history.firstDeferredMs,
+      row.windowMs ?? Infinity,
+    )
     this.#count(id, timeMs)
     return true
   }
 
   /** Rewinds each row that has deferred records, which emits one update for them. With `toMs`, only if a window up to that start has any. */
   applyDeferred(toMs = Infinity): void {
-    if (this.#deferred.size === 0 || toMs < this.#firstDeferredMs) return
-    this.#firstDeferredMs = Infinity
-    this.#isRetrying = true
+    if (this.#history.deferred.size === 0 || toMs < this.#history.firstDeferredMs) return
+    this.#history.firstDeferredMs = Infinity
+    this.#history.isRetrying = true
     try {
-      for (const [id, { retry }] of this.#deferred) {
+      for (const [id, { retry }] of this.#history.deferred) {
         retry()
-        this.#deferred.delete(id)
-        this.#history.pinnedIds.delete(id)
+        this.#history.deferred.delete(id)
       }
     } catch (cause) {
       throw new DeferredRecordsError('a record that was out of order has failed', { cause })
     } finally {
-      this.#isRetrying = false
+      this.#history.isRetrying = false
     }
   }
 
@@ -243,7 +232,7 @@ export class RecordSorter<K, A> {
       append(segment, change, state)
       if (!isOpen) history.replace(id, isCurrent ? Infinity : 0, [segment])
     } else {
-      const deferred = this.#isRetrying ? this.#deferred.get(id) : undefined
+      const deferred = this.#history.isRetrying ? this.#history.deferred.get(id) : undefined
       const oldestMs = deferred?.oldestMs ?? timeMs
       const from = segments.findLastIndex(({ beforeMs }) => beforeMs <= oldestMs)
       const { before, beforeMs } = present(segments[from], 'the segment to rewind')

@@ -47,6 +47,15 @@ export interface Segment<V> {
   stored: { readonly number: number; readonly bytes: number } | undefined
 }
 
+/** The deferred records of one row. */
+interface Deferred {
+  /** In the order of their arrival. */
+  readonly changes: PastChange[]
+  oldestMs: number
+  /** Passes the last one to its operator again. */
+  retry: () => void
+}
+
 type StoredSegment = readonly [
   string,
   string | null,
@@ -82,8 +91,12 @@ export class History<V> {
   /** Older changes are never kept. */
   ageMsMax = Infinity
   wallMs: () => number = () => 0
-  /** The rows whose past must stay, because records wait to be sorted into it. */
-  readonly pinnedIds = new Set<string>()
+  /** The records that wait to be sorted into the past of a row, which must then stay. The inputs of a cogroup share them. */
+  readonly deferred = new Map<string, Deferred>()
+  /** The start of the first window that has deferred records. */
+  firstDeferredMs = Infinity
+  /** True while the deferred records are applied. */
+  isRetrying = false
   readonly #rows: Rows
   /** The rows whose last change is a deletion, in the order of the wall-clock times at which a flush found them. */
   readonly #deletedAtMs = new Map<string, number>()
@@ -203,7 +216,7 @@ export class History<V> {
       afterMs > nowMs - this.keepsMs || (sequence > fromSequence && afterMs > nowMs - this.ageMsMax)
     let keptCount = 0
     for (const [id, segments] of this.#segments) {
-      const at = this.pinnedIds.has(id) ? 0 : segments.findIndex(isKept)
+      const at = this.deferred.has(id) ? 0 : segments.findIndex(isKept)
       for (const segment of segments.splice(0, at === -1 ? Infinity : at)) {
         if (segment.isDeleted) this.deletedMs = Math.max(this.deletedMs, segment.afterMs)
         this.#discard(segment)

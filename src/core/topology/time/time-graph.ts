@@ -70,11 +70,13 @@ export class TimeGraph {
     return [...reachable(finals.flatMap(nextOf), nextOf)].some(isUser) ? 'used' : 'emitted'
   }
 
-  /** True if no other node opens this one's stores, and its updates reach no state and no topic that the topology reads. */
+  /** True if only the node and its siblings open its stores, and its updates reach no state and no topic that the topology reads. */
   leadsOnlyToOutput(node: GraphNode): boolean {
     const stores = node.stores()
+    const siblings = this.siblingsOf(node)
     const isShared = this.nodes.some(
-      (other) => other !== node && other.stores().some((store) => stores.includes(store)),
+      (other) =>
+        !siblings.includes(other) && other.stores().some((store) => stores.includes(store)),
     )
     const sources = topicsOf(new Set(this.nodes))
     const isPlain = ({ role, kind, call, stores: own }: GraphNode): boolean =>

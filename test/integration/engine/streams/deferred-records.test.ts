@@ -38,12 +38,25 @@ const plain =
       .toStream()
       .filter((value) => value !== undefined)
 
+function cogrouped(from: Texts, reducer: Reducer): Texts {
+  const partOf = (rest: number) =>
+    from
+      .filter((value) => value !== '50000' && Number(Number(value) % 3 === 0) === rest)
+      .groupByKey()
+  return partOf(0)
+    .cogroup(reducer)
+    .cogroup(partOf(1), reducer)
+    .aggregate(() => '0', { store: 'all' })
+    .toStream()
+}
+
 test.each(
   Object.entries({
     'a reduce': plain({}),
     'a reduce whose row expires': plain({ ttlMs: 10_000 }),
     'a window that expires': windowed('on-update'),
     'a final window': windowed('on-window-close'),
+    'a cogroup': cogrouped,
   }),
 )('%s takes a few calls per record for two sorted runs of one key', async (_, define) => {
   await using run = await scenario({ in: 1 })
@@ -83,7 +96,7 @@ test.each([1, 2, 3])(
   },
 )
 
-test.each([plain({}), windowed('on-window-close')])(
+test.each([plain({}), windowed('on-window-close'), cogrouped])(
   'onError gets the deferred record that fails, and the others are applied: %#',
   async (define) => {
     await using run = await scenario({ in: 1 })
