@@ -45,6 +45,8 @@ export interface Plan {
   /** Otherwise, the inputs have the default retention of seven days. */
   readonly keepsInput: boolean
   readonly hasCompactedPrices: boolean
+  /** The error of a clock that is always fast, or 0. Its producer writes half of partition 0, also during stops. */
+  readonly fastProducerMs: number
 }
 
 /** A time in which some task may not have run: a stop, a kill or an exception. */

@@ -57,6 +57,7 @@ function drawPlan(random: Random): Plan {
     crc32Inputs: random.chance(0.2) ? inputs.filter(() => random.chance(0.6)) : [],
     keepsInput: random.chance(0.85),
     hasCompactedPrices: random.chance(0.3),
+    fastProducerMs: random.chance(0.2) ? pick(random, [3000, 20_000, 55 * minuteMs]) : 0,
   }
 }
 
@@ -80,15 +81,17 @@ class Producers {
 
   /** Draws a record whose producer's clock is off by `offsetMs`. A price has a user's name or another key. */
   draw(offsetMs: number, topic: Input = pick(this.#random, inputs), user?: string): Unsent {
-    const { keyCount, partitionCount, crc32Inputs } = this.#plan
+    const { keyCount, partitionCount, crc32Inputs, fastProducerMs } = this.#plan
     const drawKey = (): string => `k${this.#random.below(keyCount)}`
     const key = drawKey()
-    let timeMs = Math.floor(this.#cluster.nowMs()) + offsetMs
-    while (this.#timesMs.has(timeMs)) timeMs++
-    this.#timesMs.add(timeMs)
     const partition = crc32Inputs.includes(topic)
       ? crc32(key) % partitionCount
       : partitionOfKey(utf8(key), partitionCount)
+    const mayBeFast = fastProducerMs > 0 && partition === 0 && offsetMs === 0 && user !== nobody
+    const errorMs = mayBeFast && this.#random.chance(0.5) ? fastProducerMs : offsetMs
+    let timeMs = Math.floor(this.#cluster.nowMs()) + errorMs
+    while (this.#timesMs.has(timeMs)) timeMs++
+    this.#timesMs.add(timeMs)
     return { id: this.#timesMs.size, topic, partition, key, user: user ?? drawKey(), timeMs }
   }
 

@@ -92,8 +92,9 @@ function frontierMsOf({ sent, outages }: History, record: Sent): number {
 function mayDrop(history: History, query: Query, record: Sent, reason: string): boolean {
   const { timeMs } = record
   if (reason === 'future') return timeMs > record.sentMs + hourMs
-  // A row that the join has reported as late is judged by the next rule, and the record cannot have found it.
+  // A record from a fast clock may be joined before a row that was written earlier. The join must then report both.
   const isLateRow = (row: Sent): boolean =>
+    timeMs > record.sentMs + skewMs &&
     history.dropped.some(
       (drop) =>
         drop.operator === query.name && drop.reason === 'late-row' && drop.timeMs === row.timeMs,
@@ -213,7 +214,9 @@ function checkLookups(trial: Trial<'lookup'>): void {
       ({ topic, key, timeMs }) =>
         topic === 'prices' && key === order[query.by] && timeMs < order.timeMs,
     )
-    const settled = rows.findLastIndex((row) => !isExcused(trial, row))
+    // An application that refused may have yet to report the rows that a record from a fast clock has missed.
+    const mayPrecedeRows = !trial.isComplete && order.timeMs > order.sentMs + skewMs
+    const settled = mayPrecedeRows ? -1 : rows.findLastIndex((row) => !isExcused(trial, row))
     const valid = [
       ...(settled < 0 ? [null] : []),
       ...rows.slice(Math.max(0, settled)).map(({ id }) => id),
