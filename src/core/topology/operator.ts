@@ -92,6 +92,8 @@ export interface OperatorContext<K, V> {
   readonly isTooFarAhead: (timestampMs: number) => boolean
   /** True if the timestamp is ahead of the wall clock. Always false with stream time, which any record advances. */
   readonly isFuture: (timestampMs: number) => boolean
+  /** True if the timestamp is ahead of the current record's stamp, as when it was in the future at its source. */
+  readonly isAheadOfStamp: (timestampMs: number) => boolean
   /** Advances the task's stream time. Only source nodes call this. See `Task.eventTimeOf` for `isEventTime`. */
   readonly advance: (timestampMs: number, isEventTime: boolean) => void
   readonly schedule: (punctuation: Punctuation, call: (nowMs: number) => void) => { cancel(): void }

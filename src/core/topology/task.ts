@@ -361,6 +361,8 @@ export class Task {
       isTooFarAhead: (timestampMs) => this.#isTooFarAhead(timestampMs),
       isFuture: (timestampMs) =>
         this.#options.timePlan !== undefined && timestampMs > this.#presentMs,
+      isAheadOfStamp: (timestampMs) =>
+        clock !== undefined && clock.stampMs >= 0 && timestampMs > clock.stampMs,
       partition: this.#options.partition,
       hasChildren: children.length > 0,
       isForgiving:

@@ -118,7 +118,7 @@ function lookupOf<K, V>(
     const lookup: Lookup = {
       timeMs: timestampMs,
       log,
-      isFuture: isFuture(timestampMs),
+      isFuture: isFuture(timestampMs) || context.isAheadOfStamp(timestampMs),
       isForgotten: false,
     }
     for (const store of stores) store.lookup = lookup

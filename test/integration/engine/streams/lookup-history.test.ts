@@ -202,3 +202,19 @@ test('the past of a deleted row is erased after an hour', () => {
   expect(driver.read('out')).toMatchObject([{ value: 'secret' }])
   expect(driver.dropped()).toMatchObject([{ value: '1000', reason: 'row-replaced' }])
 })
+
+test('a record whose time comes while it is repartitioned makes no row of another key late after a restart', async () => {
+  await using run = await scenario({ in: 2, rows: 2 })
+  const define: Definition = ({ stream, builder }) =>
+    rekeyed(stream('in')).leftJoin(builder.table(textTopic('rows')), rowOf, { name: 'j' })
+  const nowMs = Math.floor(run.cluster.nowMs())
+  await run.write('in', 0, [nowMs, nowMs + 1900])
+  const { app } = run.start(define)
+  expect(await run.outputAfter(8000)).toHaveLength(2)
+  await app.close()
+  const rows = ['a', 'b', 'c', 'd'].map((key) => ({ key, value: '1', timestampMs: nowMs + 500 }))
+  await run.producer.sendMany(textTopic('rows'), rows)
+  run.start(define)
+  await run.cluster.advance(8000)
+  expect(await run.dropped()).toEqual([])
+})
