@@ -154,6 +154,8 @@ export const lateRowReason =
 export interface Missed {
   /** The starts of the windows that lack the record. */
   readonly windowsMs?: readonly number[]
+  /** The sliding windows that start before this time lack the record, including those that are created later. */
+  readonly beforeMs?: number
   /** The retention of the windows when they missed it. A longer one does not bring them back. */
   readonly retentionMs?: number
 }

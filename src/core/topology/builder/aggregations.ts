@@ -187,12 +187,14 @@ function windowedAggregation<K, A>(
   const isSession = window.type === 'session'
   const spanMs = isSession ? window.gapMs : window.sizeMs
   const retentionMsMin = spanMs + window.graceMs
-  const retentionMs = options.retentionMs ?? retentionMsMin + dayMs
-  if (!(retentionMs >= retentionMsMin)) {
+  const givenMs = options.retentionMs ?? retentionMsMin + dayMs
+  if (!(givenMs >= retentionMsMin)) {
     throw new TopologyError(
-      `${name} has retentionMs ${retentionMs}, which is less than the window size plus the grace period: set retentionMs to at least ${retentionMsMin}`,
+      `${name} has retentionMs ${givenMs}, which is less than the window size plus the grace period: set retentionMs to at least ${retentionMsMin}`,
     )
   }
+  // A new sliding window starts from one that may be older by its length.
+  const retentionMs = givenMs + (window.type === 'sliding' ? spanMs : 0)
   const sizeMs = isSession ? undefined : window.sizeMs
   const bucketMs = bucketMsOf(window)
   const config = { name: options.store, key, value, sizeMs, retentionMs, bucketMs, isFinal }

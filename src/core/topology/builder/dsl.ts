@@ -362,7 +362,8 @@ export interface Expiring {
 export interface WindowStored extends Stored {
   /**
    * How long a window remains queryable, measured against the newest window. Default: the window
-   * size (or session gap) plus the grace period plus one day.
+   * size (or session gap) plus the grace period plus one day. Sliding windows remain for another
+   * `differenceMs`.
    */
   readonly retentionMs?: number
 }

@@ -9,9 +9,17 @@
  *
  * For example, with d = 10, a record at 20 creates `[10, 20]`. A second record at 25 creates `[15, 25]`, which contains
  * both, and `[21, 31]`, which contains only the second.
+ *
+ * A new window starts from the one before it. A late record is therefore in exactly the windows from the first one that
+ * accepted it, and a replay adds it to those before.
  */
 import { copyOf, copyWith } from '../../../base/deep-copy.ts'
-import { type Operator, type OperatorContext, outOfOrderReason } from '../operator.ts'
+import {
+  type DropReason,
+  type Operator,
+  type OperatorContext,
+  outOfOrderReason,
+} from '../operator.ts'
 import { type Change, type StreamRecord } from '../record.ts'
 import { type TimeEntry } from '../stores/time-rows.ts'
 import { type Windowed } from '../../../base/serde.ts'
@@ -48,43 +56,85 @@ export function aggregateSliding<K, V, A>(
     const closing = { afterMs: sizeMs + graceMs + 1, sendFinal }
     const time = windowTime(context.watermark, store, config, closing)
     const sorter = RecordSorter.open(context, config)
-    let closedMs = 0
-
-    const { update, rightWindowOf } = windowWrites(context, config, sorter, () => closedMs)
+    const { update, rightWindowOf } = windowWrites(context, config, sorter)
+    // With stream time, the windows around a late record are those of Kafka Streams, which a replay cannot correct.
+    const isExact = context.watermark !== undefined
     return (record) => {
       const { key, value, timestampMs, headers } = record
       if (key === undefined || value === undefined) {
         context.drop(key === undefined ? 'they have no key' : 'they have no value')
         return
       }
-      closedMs = time.advance(timestampMs) - graceMs
-      if (timestampMs + sizeMs < closedMs) {
-        context.drop('they arrived too late')
+      const nowMs = time.advance(timestampMs)
+      const replay = context.replay()
+      const retentionMs = store.retentionMsSince(replay?.retentionMs)
+      const openMs = replay === undefined ? nowMs - graceMs - sizeMs : 0
+      const lacksBeforeMs = replay?.beforeMs ?? timestampMs + 1
+      const accepts = (startMs: number): boolean => startMs >= openMs && startMs < lacksBeforeMs
+      const drop = (reason: DropReason, beforeMs = lacksBeforeMs): void => {
+        context.drop(reason, record, isExact || replay ? { beforeMs, retentionMs } : undefined)
+      }
+      if (timestampMs < openMs) {
+        drop('they arrived too late')
+        return
+      }
+      const nearbyMs = Math.max(0, timestampMs - 2 * sizeMs)
+      if (replay !== undefined && !store.retains(nearbyMs, retentionMs)) {
+        drop('their window is no longer stored')
         return
       }
       const present = { ...record, key }
-      const nearby = store.range(key, Math.max(0, timestampMs - 2 * sizeMs), timestampMs + 1)
-      if (sorter !== undefined && !isSortable(sorter, present, nearby, closedMs - sizeMs)) {
-        context.drop(outOfOrderReason)
+      const nearby = store.range(key, nearbyMs, timestampMs + 1)
+      if (sorter !== undefined && !isSortable(sorter, present, nearby, accepts)) {
+        drop(outOfOrderReason)
         return
+      }
+      let firstMs = lacksBeforeMs
+      let closedCount = 0
+      const add: Update<K, V, A> = (own, startMs, from) => {
+        if (startMs < openMs) closedCount++
+        if (!accepts(startMs)) return
+        firstMs = Math.min(firstMs, startMs)
+        update(own, startMs, from)
       }
       const createRightWindow = rightWindowOf(present, nearby)
-      if (timestampMs < sizeMs) {
-        addEarly(present, nearby, update, createRightWindow)
-        return
+      if (timestampMs < sizeMs) addEarly(present, nearby, add, createRightWindow)
+      else {
+        time.emitClosed(nowMs, headers)
+        addSliding(present, { nearby, sizeMs }, add, createRightWindow)
       }
-      time.emitClosed(closedMs + graceMs, headers)
-      addSliding(present, { nearby, sizeMs }, update, createRightWindow)
+      for (const startMs of isExact ? emptyStartsOf(nearby, timestampMs, sizeMs) : [])
+        if (accepts(startMs) && store.get(key, startMs) === undefined)
+          add(present, startMs, undefined)
+      if (replay !== undefined) time.emitClosed(nowMs, headers)
+      for (; closedCount > 0; closedCount--) drop('they arrived too late', firstMs)
     }
   }
 }
 
-/** Returns the functions that write a record's windows. Those that end before `closedMs` accept no record. */
+/**
+ * Returns the starts of the right windows that were empty, and that contain a record of this time. `addSliding` finds only
+ * that of the previous record, and misses one whose record was too late for the windows before.
+ */
+function emptyStartsOf(
+  nearby: readonly TimeEntry<unknown>[],
+  timestampMs: number,
+  sizeMs: number,
+): readonly number[] {
+  const startsMs: number[] = []
+  for (const [at, { secondaryMs }] of nearby.entries()) {
+    const startMs = secondaryMs + 1
+    const nextMs = Math.min(nearby[at + 1]?.timeMs ?? Infinity, timestampMs + 1)
+    if (startMs > timestampMs - sizeMs && startMs < nextMs) startsMs.push(startMs)
+  }
+  return startsMs
+}
+
+/** Returns the functions that write a record's windows. */
 function windowWrites<K, V, A>(
   context: OperatorContext<Windowed<K>, Change<A>>,
   config: WindowConfig<K, V, A>,
   sorter: RecordSorter<K, A> | undefined,
-  closedMs: () => number,
 ) {
   const { sizeMs } = config.window
   const { isFinal, aggregation } = config
@@ -92,7 +142,7 @@ function windowWrites<K, V, A>(
   const output = aggregateOutput(context, config, isFinal ? undefined : config.windowed)
   const write = (record: RecordWithKey<K, V>, startMs: number, row: WindowWrite<A>): void => {
     const { key, headers } = record
-    if (isFinal && row.isNew) store.trackOpen(key, startMs, 0)
+    if (isFinal && (row.isNew || context.replay() !== undefined)) store.trackOpen(key, startMs, 0)
     store.put(key, startMs, row.value, row.timeMs)
     if (isFinal) return
     const change = { value: output.forEmit(row.value), old: row.old, isLatest: true }
@@ -100,10 +150,6 @@ function windowWrites<K, V, A>(
     output.send({ key: window, value: change, timestampMs: row.timeMs, headers })
   }
   const update: Update<K, V, A> = (record, startMs, from) => {
-    if (startMs + sizeMs < closedMs()) {
-      context.drop('they arrived too late')
-      return
-    }
     const isNew = from?.timeMs !== startMs
     // A new window starts from a copy of the aggregate, because the other window keeps the original.
     const state = isNew ? from && copyWith(config.value, from.value) : output.forUpdate(from.value)
@@ -113,7 +159,9 @@ function windowWrites<K, V, A>(
       sorter === undefined
         ? aggregation.add(state, copyOf(record.value), key)
         : sorter.add(sortedWindow(key, startMs, from), state, copyOf(record.value), timestampMs)
-    const old = output.needsOld ? from?.value : undefined
+    // Kafka Streams gives a new window the old value of the one that it starts from, which a later aggregate then subtracts.
+    const hasOld = output.needsOld && (!isNew || context.watermark === undefined)
+    const old = hasOld ? from?.value : undefined
     const timeMs = Math.max(from?.secondaryMs ?? 0, record.timestampMs)
     write(record, startMs, { value, old, timeMs, isNew })
   }
@@ -138,17 +186,16 @@ function windowWrites<K, V, A>(
   return { update, rightWindowOf }
 }
 
-/** True if the record can take its place in each open window that contains it. These start at `openMs` or later. */
+/** True if the record can take its place in each window that accepts it. */
 function isSortable<K, A>(
   sorter: RecordSorter<K, A>,
   { key, timestampMs }: RecordWithKey<K, unknown>,
   nearby: readonly TimeEntry<A>[],
-  openMs: number,
+  accepts: (startMs: number) => boolean,
 ): boolean {
   return nearby.every(
     (window) =>
-      window.timeMs > timestampMs ||
-      window.timeMs < openMs ||
+      !accepts(window.timeMs) ||
       sorter.accepts(sortedWindow(key, window.timeMs, window), timestampMs),
   )
 }

@@ -224,29 +224,32 @@ export function tableSource<K, V>(
     }
     if (isVersioned) return write
     const sorter = RecordSorter.open(context, { sorting, input: undefined })
-    const sorted = sorter === undefined ? write : keepingNewest(context, sorter, store, write)
+    const sorted = keepingNewest(context, sorter, store, write)
     if (expiry === undefined || store === undefined) return sorted
     return withExpiry(context, expiry, { store, write: sorted, remove: write })
   }
 }
 
-/** Skips a record that a newer one of its key has replaced. The history has only the times that no stored row shows. */
+/**
+ * With a sorter, skips a record that a newer one of its key has replaced. The history has only the times that no stored row
+ * shows. A record is dropped if a forgotten deletion may have replaced it, so only a newer row can settle its replay.
+ */
 function keepingNewest<K, V>(
-  { drop }: Pick<OperatorContext<never, never>, 'drop'>,
-  sorter: RecordSorter<K, V>,
+  { drop, replay }: Pick<OperatorContext<never, never>, 'drop' | 'replay'>,
+  sorter: RecordSorter<K, V> | undefined,
   store: TableStore<K, V> | undefined,
   write: RecordHandler<K | undefined, V | undefined>,
 ): RecordHandler<K | undefined, V | undefined> {
   return (record) => {
     const { key, value, timestampMs } = record
-    if (key !== undefined) {
+    if (key !== undefined && (sorter !== undefined || replay() !== undefined)) {
       const row = sortedRow(key, store?.get(key))
-      if (timestampMs < sorter.newestMs(row)) {
+      if (timestampMs < (sorter?.newestMs(row) ?? row.timestampMs)) {
         store?.putOlder(key, value, timestampMs)
         return
       }
-      if (!sorter.accepts(row, timestampMs)) {
-        drop(outOfOrderReason)
+      if (sorter?.accepts(row, timestampMs) !== true) {
+        drop(outOfOrderReason, undefined, {})
         return
       }
       if (value === undefined || store === undefined) sorter.markDeleted(key, timestampMs)

@@ -33,10 +33,10 @@ const lookupTimeoutMs = 30_000
 
 const rebuild = 'To include them, reset the application, which reprocesses its input'
 const explanations: Readonly<Record<string, string>> = {
-  late: `This operator cannot correct its results, or the records hold class instances without a serde. ${rebuild}`,
-  expired: `Their window is older than its retentionMs. ${rebuild}`,
+  late: `A stream-stream join or a versioned table no longer has the state of their time, or they hold class instances without a serde. For later records, raise graceMs or historyMs, or pass a serde. ${rebuild}`,
+  expired: `Their window is older than its retentionMs. Raising that helps only later records. ${rebuild}`,
   'final-result': `They would change a final result that another operator has used, or the bounds of a final session. ${rebuild}`,
-  'out-of-order': `The newer records of their key are no longer stored. If the order cannot change the result, as in a sum without ttlMs, pass ordered: false and replay again. Otherwise raise graceMs, which helps only later records. ${rebuild}`,
+  'out-of-order': `The newer records of their key are no longer stored. If the order cannot change the result, as in a sum without ttlMs, pass ordered: false and replay again. In toTable, a deletion may have replaced them: write the row again with a current time if it is valid. Raising graceMs helps only later records. ${rebuild}`,
   'row-replaced': `The table no longer has the row of their time. Give it historyMs. ${rebuild}`,
   'newer-row': 'The table has no row of their time. Write such a row, and replay again',
   'late-row': `The table has applied these rows, but a join cannot take back its earlier results. ${rebuild}`,

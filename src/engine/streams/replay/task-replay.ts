@@ -104,7 +104,7 @@ export class TaskReplay {
     this.#context = context
     const inputIds = topics.map(({ id }) => id).sort()
     this.#owners = part.nodes.flatMap((node) => {
-      const [store] = node.stores()
+      const [store = node.time.history] = node.stores()
       const changelog = store && changelogs.get(store)
       const parent = part.nodes.find(({ children }) => children.includes(node))
       if (changelog === undefined || parent === undefined) return []

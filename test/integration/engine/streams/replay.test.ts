@@ -1,5 +1,6 @@
 /** A replay applies each dropped record once where its result can still be corrected, and names the reason otherwise. */
 import { expect, test } from 'vitest'
+import { seededRandom } from '../../../../src/base/random.ts'
 import { StreamsBuilder } from '../../../../src/core/topology/builder/streams-builder.ts'
 import { windows } from '../../../../src/core/topology/builder/windows.ts'
 import { replayDroppedRecords } from '../../../../src/engine/streams/replay/replay-dropped.ts'
@@ -120,6 +121,67 @@ test('a kill during a replay neither loses nor repeats a record', async () => {
   expect(lastResults(run)).toEqual({ 0: '12000', 200: '1' })
 })
 
+const differenceMs = 20
+const sliding = windows.sliding({ differenceMs, graceMs: 5 })
+
+/** Returns the times in each sliding window that has any, by its start. */
+function slidingWindowsOf(timesMs: readonly number[]): Record<string, string> {
+  const sorted = timesMs.toSorted((one, other) => one - other)
+  const rows = sorted
+    .flatMap((ms) => [Math.max(0, ms - differenceMs), ms + 1])
+    .map((ms) => [ms, sorted.filter((each) => each >= ms && each <= ms + differenceMs).join(' ')])
+  return Object.fromEntries(rows.filter(([, all]) => all !== '')) as Record<string, string>
+}
+
+test.each([{}, final])('a replay gives sliding windows the batch result: %o', async (emit) => {
+  await using run = await scenario({ in: 1 })
+  const random = seededRandom(1)
+  const timesMs = times(1500).map((at) => Math.max(0, 7 * at - random.below(50)))
+  const define: Definition = ({ stream }) =>
+    stream('in')
+      .groupByKey()
+      .windowedBy(sliding, emit)
+      .reduce((all, value) => `${all} ${value}`, { store: 'all' })
+      .toStream()
+      .map((all, { key, startMs }) => [key, `${startMs}=${all}`])
+  run.start(define, defaults)
+  // The first replay finds windows that are still open.
+  for (const part of [timesMs.slice(0, 700), [...timesMs.slice(700), 20_000]]) {
+    await run.write('in', 0, part)
+    await run.cluster.advance(3000)
+    const [replayedCount, ...rejected] = await replay(run)
+    expect(replayedCount).toBeGreaterThan(100)
+    expect(rejected).toEqual([])
+  }
+  const { [20_000 - differenceMs]: _, ...closed } = lastResults(run)
+  expect(closed).toEqual(slidingWindowsOf(timesMs))
+})
+
+test.each([{}, { store: 'all' }])(
+  'toTable rejects a record that a forgotten tombstone may follow, until its key has a newer row: %o',
+  async (options) => {
+    await using run = await scenario({ in: 1 })
+    const records = times(16_000, 100).map((ms) => ({ key: `${ms}`, value: '-', timestampMs: ms }))
+    await run.producer.sendMany(textTopic('in'), records)
+    await run.write('in', 0, [50])
+    run.start(
+      ({ stream }) =>
+        stream('in')
+          .mapValues((value) => (value === '-' ? undefined : value))
+          .toTable(options)
+          .toStream()
+          .filter((_, key) => key === 'k'),
+      defaults,
+    )
+    await run.cluster.advance(3000)
+    expect(await replay(run)).toEqual([0, 'out-of-order=1'])
+    await run.write('in', 0, [20_000])
+    await run.cluster.advance(3000)
+    expect(await replay(run)).toEqual([1])
+    expect(await run.outputAfter(0)).toEqual(['20000'])
+  },
+)
+
 const summed: Definition = ({ stream }) =>
   counts(stream('in'), tumbling, final)
     .groupByKey()
@@ -131,6 +193,7 @@ const joined: Definition = ({ stream }) =>
 
 test.each<[string, Definition]>([
   ['expired', ({ stream }) => counts(stream('in'), tumbling, {}, { retentionMs: 100 })],
+  ['expired', ({ stream }) => counts(stream('in'), sliding, {}, { retentionMs: 100 })],
   ['final-result', summed],
   ['late', joined],
 ])(
@@ -263,3 +326,22 @@ test.each([
     expect(lastResults(run)).toEqual(Object.fromEntries(timesMs.map((ms) => [ms, '1'])))
   },
 )
+
+test('in a backlog, a producer whose clock is fast makes records late only in its own partition', async () => {
+  await using run = await scenario({ in: 2 })
+  const punctualMs = times(20).map((at) => 100 * at)
+  const mixedMs = punctualMs.flatMap((ms) => [ms + 300_000, ms + 1])
+  await run.write('in', 0, mixedMs)
+  await run.write('in', 1, punctualMs)
+  run.start(({ stream }) => counts(rekeyed(stream('in'))), defaults)
+  await run.cluster.advance(6000)
+  expect((await run.dropped()).map(({ value }) => Number(value))).toEqual(
+    punctualMs.map((ms) => ms + 1),
+  )
+  expect(await replay(run)).toEqual([20])
+  const rows = punctualMs.flatMap((ms) => [
+    [ms, '2'],
+    [ms + 300_000, '1'],
+  ])
+  expect(lastResults(run)).toEqual(Object.fromEntries(rows))
+})
