@@ -135,7 +135,7 @@ async function attempt(
     client = driver.client
     signal.throwIfAborted()
     await client.connect()
-    driver.checkAuthentication()
+    driver.checkCompletion()
     const state = present(
       (await client.query<ServerState>(stateSql)).rows[0],
       'the state of the server',
@@ -159,7 +159,7 @@ async function createDriver(
   { settings, applicationName, driverOptions }: ConnectionRequest,
   { host, address }: Endpoint,
   hasTls: boolean,
-): Promise<{ readonly client: Client; readonly checkAuthentication: () => void }> {
+): Promise<{ readonly client: Client; readonly checkCompletion: () => void }> {
   const { parameters, keepAliveMs } = settings
   const isPrivate = hasTls || /^(\/|(::ffff:)?127\.|::1$)/.test(address)
   const canBind = hasTls && settings.channelBinding !== 'disable'
@@ -204,5 +204,14 @@ async function createDriver(
         authentication = { method, hasChannelBinding, isPrivate }
       },
     )
-  return { client, checkAuthentication }
+  let isServerVerified = false
+  client.connection.on('authenticationSASLFinal', () => (isServerVerified = true))
+  const checkCompletion = (): void => {
+    checkAuthentication()
+    if (authentication.method === 'scram-sha-256' && !isServerVerified)
+      throw new ConnectionSettingsError(
+        'the server has not proven that it knows the password. Check the host in the URL',
+      )
+  }
+  return { client, checkCompletion }
 }

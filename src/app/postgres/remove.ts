@@ -1,12 +1,13 @@
 /** Removes a connector. The state topic goes last, so `doctor` reports a source for as long as its slot exists. */
 import { commandLine } from '../../base/command-line.ts'
 import { connectorKinds, connectorOfTopic, connectorTopic } from '../../core/ownership/names.ts'
-import { type Client, SluiceError } from '../sdk/index.ts'
+import { type Client } from '../sdk/index.ts'
 import { lockKeySql } from './connector.ts'
 import { Database } from './database.ts'
-import { connectorError, insufficientPrivilege, sqlStateOf } from './errors.ts'
+import { connectorError, sqlStateOf } from './errors.ts'
 import { checkDatabaseOptions, type DatabaseOptions } from './options.ts'
 import { deleteOffsets } from './sink/offset-table.ts'
+import { hasRestrictions, readPublication } from './source/publication-catalog.ts'
 import { databaseIdOf, dropSlot, slotNameOf } from './source/slot.ts'
 import { SourceLog } from './source/source-log.ts'
 
@@ -68,14 +69,15 @@ async function lockStopped(database: Database, name: string): Promise<void> {
   }
 }
 
-/** A publication that an administrator owns stays. It retains no WAL. */
+/** A publication that an administrator owns or has restricted stays, and applies to the next source of that name. It retains no WAL. */
 async function dropPublication(client: Client, database: Database, name: string): Promise<void> {
+  const publication = await readPublication(database, slotNameOf(name))
+  if (publication === undefined) return
   const sql = `DROP PUBLICATION IF EXISTS ${slotNameOf(name)};`
-  try {
+  if (publication.isOwned && !hasRestrictions(publication)) {
     await database.query(sql)
-  } catch (error) {
-    if (!(error instanceof SluiceError) || sqlStateOf(error) !== insufficientPrivilege) throw error
-    const reason = `The publication of source ${name} belongs to another user. As an administrator, run: ${sql}`
-    client.log('warn', 'connector-advice', { name, reason })
+    return
   }
+  const reason = `The publication of source ${name} remains, because an administrator owns it or has restricted it. To remove it, run as an administrator: ${sql}`
+  client.log('warn', 'connector-advice', { name, reason })
 }

@@ -128,7 +128,12 @@ export function parseUrl(url: string): Parameters {
     const parsed =
       /^([^=]*)=([^=]*)$/.exec(pair === 'ssl=true' ? 'sslmode=require' : pair) ?? reject(malformed)
     const name = decode(parsed[1] ?? '')
-    if (!isName(name)) reject(`the database URL has the unknown parameter ${name}. Remove it`)
+    if (!isName(name))
+      reject(
+        query.includes('@')
+          ? malformed
+          : `the database URL has the unknown parameter ${name}. Remove it`,
+      )
     parameters[name] = decode(parsed[2] ?? '')
   }
   return parameters

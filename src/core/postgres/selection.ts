@@ -34,6 +34,13 @@ export function selectFrom(table: Table, rules: SelectionRules, before?: Selecti
     !isIn(excluded, number) &&
     publishedNumbers?.includes(number) !== false
   const omitted = all.filter((column) => !isCaptured(column))
+  const conditionVersion = table.columns
+    .filter(
+      (one) =>
+        !isCaptured(one) && condition?.toLowerCase().includes(one.name.toLowerCase()) === true,
+    )
+    .map(({ number, version }) => `${number}@${version}`)
+    .join()
   // A condition may end with a comment.
   const filters = [publishedFilter, condition].flatMap((one) =>
     one === undefined ? [] : `(${one}\n)`,
@@ -41,7 +48,12 @@ export function selectFrom(table: Table, rules: SelectionRules, before?: Selecti
   return {
     ...table,
     columns: table.columns.filter(isCaptured),
-    selection: { omitted, named, isRestricted, ...(condition !== undefined && { condition }) },
+    selection: {
+      omitted,
+      named,
+      isRestricted,
+      ...(condition !== undefined && { condition, conditionVersion }),
+    },
     rowFilter: filters.length === 0 ? undefined : filters.join(' AND '),
   }
 }
@@ -60,6 +72,7 @@ export function hasOtherSelection(before: Table, now: Table): boolean {
   const versions = [before.publicationVersion, now.publicationVersion]
   return (
     before.selection?.condition !== now.selection?.condition ||
+    before.selection?.conditionVersion !== now.selection?.conditionVersion ||
     omitsColumnOf(now, before) ||
     omitsColumnOf(before, now) ||
     (!versions.includes(undefined) && versions[0] !== versions[1])

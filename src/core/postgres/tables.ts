@@ -43,6 +43,8 @@ export interface Selection {
   readonly named: readonly NumberedColumn[]
   /** The option `where`. */
   readonly condition?: string
+  /** Changes if DDL alters an omitted column that the condition may use, which can move rows across it. */
+  readonly conditionVersion?: string
   /** Whether an administrator has given the table a column list or a row filter in the publication. */
   readonly isRestricted: boolean
 }

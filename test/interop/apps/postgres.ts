@@ -262,7 +262,11 @@ async function runAsOwner(
   program: string,
   args: readonly string[],
 ): Promise<void> {
-  await promisify(execFile)(program, args, { cwd: dir, ...owner.user })
+  await promisify(execFile)(program, args, {
+    cwd: dir,
+    env: { ...process.env, HOME: dir },
+    ...owner.user,
+  })
 }
 
 async function createDirectory({ dir, owner }: Installation, name: string): Promise<string> {

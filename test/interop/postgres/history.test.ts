@@ -41,7 +41,7 @@ describe.runIf(isInterop)('a PostgreSQL source after a disk restore', () => {
     const { postgres } = db.servers
     await (await db.source().reach('running')).stop()
     const restore = await postgres.saveDisk()
-    await postgres.execute(`${insert(2, 5000)}`, db.name)
+    await postgres.execute(insert(2, 5000), db.name)
     await resnapshotSource(db.client, db.name)
     await (await db.source().reach('running')).stop()
     await restore()

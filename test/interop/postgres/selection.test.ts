@@ -1,6 +1,6 @@
 /** A source leaves out what its options or an administrator name, and never makes a statement of the application fail. */
 import { describe, expect, test } from 'vitest'
-import { resnapshotSource } from '../../../src/app/postgres/index.ts'
+import { removeConnector, resnapshotSource } from '../../../src/app/postgres/index.ts'
 import { hasNewestPostgres } from '../apps/postgres.ts'
 import { isInterop, type Pipeline, polling, usePipelines } from './pipeline.ts'
 import { expectTopic, problemOf } from './topic-table.ts'
@@ -43,6 +43,20 @@ describe.each(['system', 'newest'] as const)('a source on the %s PostgreSQL', (v
         }
         await expectNoSecret(db)
         expect(Object.keys(await db.history()).join()).not.toMatch(/:(4|5|7|8|9|20)}/)
+      })
+
+      test('filters by an omitted column, also when DDL changes its values', async () => {
+        const db = await create(users + full)
+        await db
+          .source({ excludeColumns: ['t.region'], where: { t: "region = 'eu'" } })
+          .reach('running')
+        for (const sql of [
+          "UPDATE t SET region = 'eu' WHERE id = 3",
+          "ALTER TABLE t ALTER region TYPE text USING CASE id WHEN 2 THEN 'eu' END",
+        ]) {
+          await db.sql(sql)
+          await expectTopic(db, "SELECT id, hash FROM t WHERE region = 'eu'")
+        }
       })
 
       test("keeps a column out of Debezium's envelope when it is renamed or dropped", async () => {
@@ -127,6 +141,7 @@ describe.each(['system', 'newest'] as const)('a source on the %s PostgreSQL', (v
         )
         await db.sql(`ALTER ${publication} ADD TABLE t (id) WHERE (id > 0)`)
         await (await db.source({ tables: ['u'] }).reach('running')).stop()
+        await removeConnector(db.client, { name: db.name, database: db.url })
         expect(
           await db.sql(
             "SELECT attnames::text, rowfilter FROM pg_publication_tables WHERE tablename = 't'",

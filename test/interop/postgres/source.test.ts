@@ -301,8 +301,8 @@ describe.runIf(isInterop)('the PostgreSQL source', () => {
       'USAGE',
       'SELECT',
       'BYPASSRLS',
-      'LOGGED',
       'PRIMARY KEY',
+      'LOGGED',
       'IDENTITY',
       'PUBLICATION',
     ]) {

@@ -31,6 +31,10 @@ export function isRestricted({ columnNumbers, rowFilter }: PublicationEntry): bo
   return columnNumbers !== null || rowFilter !== null
 }
 
+export function hasRestrictions({ hasAllOperations, entries }: Publication): boolean {
+  return !hasAllOperations || [...entries.values()].some(isRestricted)
+}
+
 export async function readPublication(
   database: Database,
   name: string,

@@ -5,7 +5,12 @@
 import { type Table } from '../../../core/postgres/tables.ts'
 import { type DescribedTable } from '../catalog.ts'
 import { connectorError, insufficientPrivilege, withRemedy } from '../errors.ts'
-import { isRestricted, type Publication, readPublication } from './publication-catalog.ts'
+import {
+  hasRestrictions,
+  isRestricted,
+  type Publication,
+  readPublication,
+} from './publication-catalog.ts'
 import { type SourceSession } from './source-session.ts'
 
 /** The tables of the options, as they are captured now. */
@@ -71,7 +76,7 @@ export async function publishGeneratedColumns({ database, slot }: SourceSession)
   const publication = await readPublication(database, slot)
   if (publication?.omitsGenerated !== true || !publication.isOwned) return
   // A publication with restrictions is an administrator's.
-  if (publication.hasAllOperations && ![...publication.entries.values()].some(isRestricted))
+  if (!hasRestrictions(publication))
     await database.query(`ALTER PUBLICATION ${slot} SET (${generatedOption})`)
 }
 

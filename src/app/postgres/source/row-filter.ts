@@ -8,31 +8,38 @@ import { type Database } from '../database.ts'
 import { connectorError, insufficientPrivilege, resnapshotError, withRemedy } from '../errors.ts'
 import { type SourceSession } from './source-session.ts'
 
-interface FilterColumn {
+export interface FilterColumn {
   readonly name: string
-  /** With its collation. */
+  /** With its collation, and without a length limit. */
   readonly type: string
 }
 
 const columnsSql = `
   SELECT attname AS name,
-    format_type(atttypid, atttypmod) || CASE attcollation WHEN 0 THEN '' ELSE ' COLLATE ' || attcollation::regcollation END AS type
+    format_type(atttypid, -1) || CASE attcollation WHEN 0 THEN '' ELSE ' COLLATE ' || attcollation::regcollation END AS type
   FROM pg_attribute WHERE attrelid = $1 AND attnum > 0 AND NOT attisdropped AND attgenerated = '' ORDER BY attnum`
 
 const usedSql = `
   SELECT attname AS name FROM pg_depend JOIN pg_attribute ON attrelid = refobjid AND attnum = refobjsubid
   WHERE classid = 'pg_class'::regclass AND objid = 'pg_temp.sluice_filter'::regclass AND attrelid = 'pg_temp.sluice_row'::regclass`
 
+/** The columns that a condition may use. */
+export async function filterCandidatesOf(
+  database: Database,
+  { id }: Table,
+): Promise<readonly FilterColumn[]> {
+  return database.query<FilterColumn>(columnsSql, [id])
+}
+
 /**
  * Returns the columns that a condition uses. A condition must depend only on the row, or a row could enter it without a
  * change. PostgreSQL checks exactly that for the predicate of an index, here in a transaction that never commits.
  */
-export async function filterColumnsOf(
+export async function usedColumnsOf(
   control: Database,
   table: Table,
-  condition: string,
+  { condition, columns }: { readonly condition: string; readonly columns: readonly FilterColumn[] },
 ): Promise<readonly FilterColumn[]> {
-  const columns = await control.query<FilterColumn>(columnsSql, [table.id])
   const database = await control.openSibling('control')
   try {
     const definitions = columns.map(({ name, type }) => `${quoteName(name)} ${type}`)

@@ -52,6 +52,31 @@ export async function checkServer(session: SourceSession): Promise<void> {
     )
   await checkNotSynchronous(session.database)
   await (await openReplication(session)).close()
+  if (session.database.majorVersion >= 17) await adviseOnStandbys(session)
+}
+
+const standbysSql = `
+  SELECT names = '' AND EXISTS (SELECT FROM pg_replication_slots WHERE slot_type = 'physical' AND NOT temporary) AS "canOvertake",
+    (SELECT string_agg(name, ', ') FROM regexp_split_to_table(lower(names), '[\\s,"]+') name
+      WHERE name <> '' AND NOT EXISTS (SELECT FROM pg_replication_slots WHERE slot_name = name AND active)) AS absent
+  FROM current_setting('synchronized_standby_slots') names`
+
+async function adviseOnStandbys({ database, options, advise }: SourceSession): Promise<void> {
+  const [row] = await database.query<{
+    readonly canOvertake: boolean
+    readonly absent: string | null
+  }>(standbysSql)
+  const { canOvertake, absent } = present(row, 'the standbys')
+  // @warning advice: A PostgreSQL source can be ahead of the standby, so a failover may need a snapshot.
+  if (canOvertake)
+    advise(
+      `Source ${options.name} can read changes before a standby has them, so a failover may need a new snapshot. To avoid that, name the standby's slot in synchronized_standby_slots.`,
+    )
+  // @warning waits: PostgreSQL withholds changes from a source until a standby has them.
+  if (absent !== null)
+    advise(
+      `PostgreSQL withholds changes from source ${options.name} until a standby connects to the slot ${absent}. Start that standby, or remove its slot from synchronized_standby_slots.`,
+    )
 }
 
 /** Commits would wait for the source, and count as replicated without a standby. Some failover managers set `*` only briefly. */
@@ -96,17 +121,8 @@ export async function createSlot(session: SourceSession): Promise<Position> {
 
 /** From PostgreSQL 17 on, standbys can keep a copy of the slot. The slot must not be in use. */
 export async function enableFailover(session: SourceSession): Promise<void> {
-  const { database, slot, options } = session
+  const { database, slot } = session
   if (database.majorVersion < 17) return
-  const unawaited = await database.query(
-    `SELECT FROM pg_replication_slots WHERE slot_type = 'physical' AND NOT temporary
-      AND current_setting('synchronized_standby_slots') = ''`,
-  )
-  // @warning advice: A PostgreSQL source can be ahead of the standby, so a failover may need a snapshot.
-  if (unawaited.length > 0)
-    session.advise(
-      `Source ${options.name} can read changes before a standby has them, so a failover may need a new snapshot. To avoid that, name the standby's slot in synchronized_standby_slots.`,
-    )
   if ((await findSlot(database, slot))?.hasFailover !== false) return
   const replication = await openReplication(session)
   await replication

@@ -13,7 +13,7 @@ import { type Database } from '../database.ts'
 import { connectorError } from '../errors.ts'
 import { type PostgresSourceOptions } from '../options.ts'
 import { isRestricted, type Publication, readPublication } from './publication-catalog.ts'
-import { filterColumnsOf } from './row-filter.ts'
+import { filterCandidatesOf, type FilterColumn, usedColumnsOf } from './row-filter.ts'
 import { slotNameOf } from './slot.ts'
 
 /** One entry of `includeColumns`, `excludeColumns` or `where`. */
@@ -47,7 +47,11 @@ export class TableSelection {
   readonly #known = new Map<string, KnownTable>()
   /** The `sqlName` of the table of each relation. A partition stays, because the stream may still have its changes. */
   readonly #owners = new Map<number, string>()
-  readonly #filterColumns = new Map<string, ReturnType<typeof filterColumnsOf>>()
+  /** By `sqlName`, with the candidates from which they were found. */
+  readonly #filterColumns = new Map<
+    string,
+    { readonly key: string; readonly used: readonly FilterColumn[] }
+  >()
 
   constructor(database: Database, catalog: Catalog, options: PostgresSourceOptions) {
     const { includeColumns = [], excludeColumns = [], where = {} } = options
@@ -85,18 +89,18 @@ export class TableSelection {
   /** Whether `find` needs the current catalog. Where columns are left out, even a known name may now be another column's. */
   needsRefresh(relationId: number, names: readonly string[]): boolean {
     const known = this.#known.get(this.#owners.get(relationId) ?? '')
-    if (known?.table.selection !== undefined) return true
+    if (this.hasOptions || known?.table.selection !== undefined) return true
     // From PostgreSQL 18 on, the stream has generated columns.
-    const mayOmit = this.hasOptions || this.#database.majorVersion >= 18
-    return mayOmit && (known === undefined || names.some((name) => !known.names.has(name)))
+    return (
+      this.#database.majorVersion >= 18 && names.some((name) => known?.names.has(name) !== true)
+    )
   }
 
   async refresh(relationId: number): Promise<void> {
-    const owner = this.#owners.get(relationId)
-    const { tables } = this.#options
     const matching = await this.#database.query<{ readonly name: string }>(
-      'SELECT name FROM unnest($1::text[]) name WHERE $2::text IS NULL OR to_regclass(name) = to_regclass($2)',
-      [tables, owner],
+      `SELECT name FROM unnest($1::text[]) name, to_regclass(name) id
+      WHERE id = $2::oid OR id IN (SELECT pg_partition_ancestors($2::oid))`,
+      [this.#options.tables, relationId],
     )
     await this.describe(matching.map(({ name }) => name))
   }
@@ -118,14 +122,14 @@ export class TableSelection {
   }
 
   /** Throws if the condition is not valid for the table. */
-  async filterColumnsOf(table: Table, condition: string): ReturnType<typeof filterColumnsOf> {
-    const key = JSON.stringify([table.id, condition, table.fileIds, table.columns, table.selection])
-    // Only one definition of each table is current.
-    if (this.#filterColumns.size > 2 * this.#options.tables.length) this.#filterColumns.clear()
-    const columns =
-      this.#filterColumns.get(key) ?? filterColumnsOf(this.#database, table, condition)
-    this.#filterColumns.set(key, columns)
-    return columns
+  async filterColumnsOf(table: Table, condition: string): Promise<readonly FilterColumn[]> {
+    const columns = await filterCandidatesOf(this.#database, table)
+    const key = JSON.stringify(columns)
+    const last = this.#filterColumns.get(table.sqlName)
+    if (last?.key === key) return last.used
+    const used = await usedColumnsOf(this.#database, table, { condition, columns })
+    this.#filterColumns.set(table.sqlName, { key, used })
+    return used
   }
 
   async #rules(): Promise<readonly Rule[]> {
@@ -173,19 +177,18 @@ export class TableSelection {
     this.#learn(
       table,
       table.columns.map(({ name }) => name),
-      described.generatedColumns,
+      [...described.generatedColumns, ...selection.excluded],
     )
     return { ...described, table }
   }
 
-  #learn(table: Table, captured: readonly string[], generated: readonly string[]): void {
+  #learn(table: Table, captured: readonly string[], hidden: readonly string[]): void {
     const names = new Map(this.#known.get(table.sqlName)?.names)
     const { omitted = [], named = [] } = table.selection ?? {}
     // A name of the options that no captured column has is that of a column that was left out, or is gone.
     for (const { name } of named) if (!names.has(name)) names.set(name, false)
     for (const name of captured) names.set(name, true)
-    for (const name of [...omitted.map((column) => column.name), ...generated])
-      names.set(name, false)
+    for (const name of [...omitted.map((column) => column.name), ...hidden]) names.set(name, false)
     this.#known.set(table.sqlName, { table, names })
     for (const id of table.leafIds) this.#owners.set(id, table.sqlName)
   }
