@@ -45,12 +45,15 @@ export function parseJson(text: string, budget?: StepBudget): Json {
 
 /** Prints JSON without whitespace. With `isSorted`, the keys of each object are sorted. */
 export function printJson(json: Json, isSorted = false): string {
+  if (typeof json === 'string') return needsEscape.test(json) ? JSON.stringify(json) : `"${json}"`
   if (json instanceof JsonNumber) return json.text
   if (isList(json)) return `[${json.map((item) => printJson(item, isSorted)).join(',')}]`
   if (!isObject(json)) return JSON.stringify(json)
-  const entries = isSorted ? [...json].sort(([one], [other]) => (one < other ? -1 : 1)) : [...json]
-  const parts = entries.map(([key, item]) => `${JSON.stringify(key)}:${printJson(item, isSorted)}`)
-  return `{${parts.join(',')}}`
+  const entries = isSorted ? [...json].sort(([one], [other]) => (one < other ? -1 : 1)) : json
+  let text = ''
+  for (const [key, item] of entries)
+    text += `${text === '' ? '' : ','}${printJson(key)}:${printJson(item, isSorted)}`
+  return `{${text}}`
 }
 
 /** Formats a value for an error message, and truncates it if it is long. */
@@ -59,6 +62,9 @@ export function formatJson(json: Json | undefined): string {
   return text.length > 60 ? `${text.slice(0, 60)}…` : text
 }
 
+/** Most strings have no quote, backslash, control character or surrogate, and a call of `JSON` costs more than this test. */
+const needsEscape = /[^ !#-[\]-\uD7FF\uE000-\uFFFF]/
+const [quote, backslash, blank, byteOrderMark] = [0x22, 0x5c, 0x20, 0xfeff]
 const space = /[ \t\r\n\uFEFF]*/y
 const literal = /true|false|null|-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/y
 const keywords = new Map([
@@ -89,8 +95,8 @@ class JsonParser {
     this.#budget?.spend()
     const first = this.#peek()
     if (first === '"') return this.#string()
-    if (first === '[') return this.#items(']', () => this.#value(depth + 1))
-    if (first === '{') return new Map(this.#items('}', () => this.#entry(depth + 1)))
+    if (first === '[') return this.#list(depth + 1)
+    if (first === '{') return this.#object(depth + 1)
     literal.lastIndex = this.#at
     const word = literal.exec(this.#text)?.[0]
     if (word === undefined) throw this.#expected('a value')
@@ -99,26 +105,40 @@ class JsonParser {
     return known === undefined ? new JsonNumber(word) : known
   }
 
-  #entry(depth: number): readonly [string, Json] {
-    if (this.#peek() !== '"') throw this.#expected('a key in double quotes')
-    const key = this.#string()
-    if (!this.#accept(':')) throw this.#expected('a colon')
-    return [key, this.#value(depth)]
+  #object(depth: number): JsonObject {
+    const object = new Map<string, Json>()
+    this.#at += 1
+    if (this.#accept('}')) return object
+    do {
+      if (this.#peek() !== '"') throw this.#expected('a key in double quotes')
+      const key = this.#string()
+      if (!this.#accept(':')) throw this.#expected('a colon')
+      object.set(key, this.#value(depth))
+    } while (this.#accept(','))
+    if (!this.#accept('}')) throw this.#expected('a comma or }')
+    return object
   }
 
-  #items<T>(end: string, item: () => T): T[] {
-    const items: T[] = []
+  #list(depth: number): Json[] {
+    const items: Json[] = []
     this.#at += 1
-    if (this.#accept(end)) return items
-    do items.push(item())
+    if (this.#accept(']')) return items
+    do items.push(this.#value(depth))
     while (this.#accept(','))
-    if (!this.#accept(end)) throw this.#expected(`a comma or ${end}`)
+    if (!this.#accept(']')) throw this.#expected('a comma or ]')
     return items
   }
 
   #string(): string {
     const text = this.#text
-    let end = this.#at + 1
+    const start = this.#at + 1
+    let end = start
+    let code = text.charCodeAt(end)
+    while (code >= blank && code !== quote && code !== backslash) code = text.charCodeAt(++end)
+    if (code === quote) {
+      this.#at = end + 1
+      return text.slice(start, end)
+    }
     while (end < text.length && text[end] !== '"') end += text[end] === '\\' ? 2 : 1
     try {
       const value = String(JSON.parse(text.slice(this.#at, end + 1)))
@@ -136,6 +156,8 @@ class JsonParser {
   }
 
   #peek(): string | undefined {
+    const code = this.#text.charCodeAt(this.#at)
+    if (code > blank && code !== byteOrderMark) return this.#text[this.#at]
     space.lastIndex = this.#at
     space.test(this.#text)
     this.#at = space.lastIndex
