@@ -273,6 +273,7 @@ const denials: readonly (readonly [string | ((client: Client) => Promise<unknown
   ['produce closed',                       'write --topic closed'],
   ['produce closed --delay 1h',            'write --topic closed'],
   ['produce closed --transactional-id t',  'write --topic closed', 'write --transactional-id t'],
+  ['produce closed --atomic',              'write --topic closed', 'write --transactional-id sluice-import-closed- --prefixed'],
   ['queue list closed',                    'read --topic closed'],
   ['queue retry closed --all',             'read --topic closed'],
   ['queue delete closed --all --yes',      'read --topic closed'],

@@ -45,6 +45,11 @@ export const caveats: readonly Caveat[] = [
   ),
   caveat(
     'requested',
+    /such rows are skipped and counted/,
+    'An import with a key or timestamp field skips CSV rows that have no values.',
+  ),
+  caveat(
+    'requested',
     /acks 0 or 1|leader fails before it is replicated|retry can duplicate it/,
     'With `acks` 0 or 1, a failover can lose or repeat records.',
   ),

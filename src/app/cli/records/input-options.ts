@@ -1,13 +1,18 @@
 /** The options of `sluice produce` that say how its input becomes records. */
 import { type Command, Option } from 'commander'
 import { collect } from '../shell.ts'
+import { formulaModes } from './rows/row-options.ts'
 
 export function withInputOptions(command: Command): Command {
-  return command
+  command
     .option(
       '--format <lines|csv|jsonl|json|file>',
       'input format: one value per line, CSV with a header, one JSON object per line, the JSON that consume prints, or one record per file',
       'lines',
+    )
+    .option(
+      '--encoding <name>',
+      'encoding of input without a byte-order mark, such as windows-1252 (default: utf-8)',
     )
     .option(
       '--logical-types',
@@ -37,6 +42,15 @@ export function withInputOptions(command: Command): Command {
       ]),
     )
     .option(
+      '--no-schemas',
+      'write CSV or JSON Lines as plain JSON, although the topic has a registered schema',
+    )
+  return withCsvOptions(command)
+}
+
+function withCsvOptions(command: Command): Command {
+  return command
+    .option(
       '--type <name=type>',
       'make a CSV column an integer, number, boolean or json instead of a string (repeatable)',
       collect,
@@ -56,8 +70,22 @@ export function withInputOptions(command: Command): Command {
       '--skip-lines <n>',
       'skip this many lines at the start of each CSV file, such as a title',
     )
+    .addOption(
+      new Option('--empty-rows <action>', 'what to do with CSV rows of empty cells').choices([
+        'keep',
+        'skip',
+      ]),
+    )
+    .addOption(
+      new Option(
+        '--formulas <mode>',
+        "remove the leading ' of a CSV cell such as '=1 (escaped), or keep it (exact)",
+      ).choices(formulaModes),
+    )
+    .option('--trim', 'remove the white space around CSV cells')
+    .option('--no-trim', 'keep it, although the header has spaces after its delimiters')
     .option(
-      '--no-schemas',
-      'write CSV or JSON Lines as plain JSON, although the topic has a registered schema',
+      '--relax-quotes',
+      'read a quote that does not enclose a CSV cell as text, as in 5" disk',
     )
 }

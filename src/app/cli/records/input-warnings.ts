@@ -48,7 +48,7 @@ export class LineInspector {
     const warnings: string[] = []
     if (this.#notUtf8.count > 0)
       warnings.push(
-        `Not UTF-8, and stored byte for byte: ${lines(this.#notUtf8)}. If this is text, save the file as UTF-8.`,
+        `Not UTF-8, and stored byte for byte: ${lines(this.#notUtf8)}. If this is text, name its --encoding.`,
       )
     if (this.#partialJson.count > 0)
       warnings.push(

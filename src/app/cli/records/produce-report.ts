@@ -83,10 +83,12 @@ export class ProduceReport {
   acknowledged(latencyMs: number, isDuplicate?: boolean): void {
     if (isDuplicate !== undefined)
       this.#duplicateCount = (this.#duplicateCount ?? 0) + Number(isDuplicate)
-    this.#acknowledgedCount += 1
-    const bucket = Math.round(Math.log2(Math.max(latencyMs, 0.01)) * bucketsPerDoubling)
-    this.#latencies.set(bucket, (this.#latencies.get(bucket) ?? 0) + 1)
-    this.#wake()
+    this.#acknowledge(1, latencyMs)
+  }
+
+  sentAndAcknowledged(count: number, latencyMs: number): void {
+    this.#sentCount += count
+    this.#acknowledge(count, latencyMs)
   }
 
   failed(cause: unknown, at: { readonly line: number; readonly latencyMs: number }): void {
@@ -168,6 +170,13 @@ export class ProduceReport {
       recordsPerSecond: Math.round(this.#acknowledgedCount / seconds),
       latencyMs: { p50: this.#percentile(0.5), p99: this.#percentile(0.99) },
     }
+  }
+
+  #acknowledge(count: number, latencyMs: number): void {
+    this.#acknowledgedCount += count
+    const bucket = Math.round(Math.log2(Math.max(latencyMs, 0.01)) * bucketsPerDoubling)
+    this.#latencies.set(bucket, (this.#latencies.get(bucket) ?? 0) + count)
+    this.#wake()
   }
 
   #percentile(quantile: number): number {

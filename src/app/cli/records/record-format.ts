@@ -23,6 +23,7 @@ export function outputPrinter(format: string, options: CsvOptions): OutputPrinte
   checkFormatOptions(format, [
     ['--columns', options.columns, ['csv']],
     ['--delimiter', options.delimiter, ['csv']],
+    ['--formulas', options.formulas, ['csv']],
   ])
   if (format === 'jsonl') return printJsonLine
   if (format === 'csv') return csvPrinter(options)

@@ -14,7 +14,7 @@ import {
   recordOfJson,
 } from '../../operations/json-record.ts'
 import { LineInspector } from './input-warnings.ts'
-import { toUtf8, readInputs, splitLines } from './record-lines.ts'
+import { checkEncoding, lineBatches, readInputs, toUtf8 } from './record-lines.ts'
 import { unescaped } from '../shell.ts'
 import { parseInteger } from '../../operations/integers.ts'
 import { checkFormatOptions, rowFormats, type RowInputOptions } from './rows/row-options.ts'
@@ -23,12 +23,13 @@ import { type SchemaLines } from './schema-lines.ts'
 
 /** The options that control how input is converted into records. */
 export interface RecordOptions extends RowInputOptions {
+  readonly encoding?: string
   readonly keySeparator?: string
   readonly header?: readonly string[]
   readonly partition?: string
 }
 
-/** An input record, or the error that makes it invalid. An invalid record does not stop the others. */
+/** An input record, or the error that makes it invalid. */
 export interface InputRecord {
   /** The line number, counted from 1 across all files. With `--format file`, the file number. */
   readonly number: number
@@ -41,6 +42,7 @@ const jsonBytesMax = 2 * recordBytesMax
 
 export class RecordInput {
   readonly #format: string
+  readonly #encoding: string | undefined
   readonly #keySeparator: Uint8Array | undefined
   readonly #nullMarker: Uint8Array | undefined
   readonly #keepCr: boolean
@@ -58,6 +60,7 @@ export class RecordInput {
         `--format takes lines, csv, jsonl, json or file, not '${format}'.`,
       )
     checkFormatOptions(format, [
+      ['--encoding', options.encoding, ['lines', 'json', ...rowFormats]],
       ['--key-separator', keySeparator, ['lines']],
       ['--null-marker', nullMarker, ['lines', 'csv']],
       ['--keep-cr', keepCr, ['lines', 'csv']],
@@ -70,10 +73,15 @@ export class RecordInput {
       ['--delimiter', options.delimiter, ['csv']],
       ['--columns', options.columns, ['csv']],
       ['--skip-lines', options.skipLines, ['csv']],
+      ['--empty-rows', options.emptyRows, ['csv']],
+      ['--formulas', options.formulas, ['csv']],
+      ['--trim', options.trim, ['csv']],
+      ['--relax-quotes', options.relaxQuotes, ['csv']],
     ])
     if (keySeparator === '')
       throw new CommandError('USAGE', '--key-separator takes at least one character.')
     this.#format = format
+    this.#encoding = options.encoding === undefined ? undefined : checkEncoding(options.encoding)
     this.#keySeparator = keySeparator === undefined ? undefined : utf8(unescaped(keySeparator))
     this.#nullMarker = nullMarker === undefined ? undefined : utf8(unescaped(nullMarker))
     this.#keepCr = keepCr === true
@@ -92,18 +100,21 @@ export class RecordInput {
     schemas?: SchemaLines,
   ): AsyncGenerator<InputRecord> {
     let number = 0
-    const pieces = readInputs(files, signal, (chunks, name) =>
+    const batches = readInputs(files, signal, (chunks, name) =>
       this.#format === 'file'
         ? wholeFile(this.#counted(chunks))
         : this.#linesOf(this.#counted(chunks), name),
     )
-    for await (const piece of pieces) {
-      number += 1
-      const encoded =
-        piece !== undefined && schemas?.mayEncode(piece) === true ? await schemas.encode(piece) : {}
-      const record = encoded instanceof SluiceError ? encoded : this.#recordOf(piece, encoded)
-      if (record !== undefined) yield { number, record }
-    }
+    for await (const pieces of batches)
+      for (const piece of pieces) {
+        number += 1
+        const encoded =
+          piece !== undefined && schemas?.mayEncode(piece) === true
+            ? await schemas.encode(piece)
+            : {}
+        const record = encoded instanceof SluiceError ? encoded : this.#recordOf(piece, encoded)
+        if (record !== undefined) yield { number, record }
+      }
   }
 
   /** Like `read`, for the formats of `RowInput`. */
@@ -113,20 +124,21 @@ export class RecordInput {
     rows: RowInput,
   ): AsyncGenerator<InputRecord> {
     let [number, firstNumber, file] = [0, 0, '']
-    const lines = readInputs(files, signal, (chunks, name) => {
+    const batches = readInputs(files, signal, (chunks, name) => {
       ;[firstNumber, file] = [number, name]
-      return rows.read(toUtf8(this.#counted(chunks), name), name)
+      return rows.read(toUtf8(this.#counted(chunks), name, this.#encoding), name)
     })
-    for await (const { line, record } of lines) {
-      number = firstNumber + line
-      if (!(record instanceof SluiceError)) yield { number, record: this.#completed(record) }
-      else if (files.length <= 1) yield { number, record }
-      else
-        yield {
-          number,
-          record: new SluiceError(record.code, `${record.message} (line ${line} of ${file})`),
-        }
-    }
+    for await (const lines of batches)
+      for (const { line, record } of lines) {
+        number = firstNumber + line
+        if (!(record instanceof SluiceError)) yield { number, record: this.#completed(record) }
+        else if (files.length <= 1) yield { number, record }
+        else
+          yield {
+            number,
+            record: new SluiceError(record.code, `${record.message} (line ${line} of ${file})`),
+          }
+      }
   }
 
   get readBytes(): number {
@@ -138,10 +150,13 @@ export class RecordInput {
     return this.#inspector.warnings()
   }
 
-  #linesOf(chunks: AsyncIterable<Uint8Array>, name: string): AsyncIterable<Uint8Array | undefined> {
+  #linesOf(
+    chunks: AsyncIterable<Uint8Array>,
+    name: string,
+  ): AsyncIterable<readonly (Uint8Array | undefined)[]> {
     const isJson = this.#format === 'json'
     const bytesMax = isJson ? jsonBytesMax : recordBytesMax
-    return splitLines(toUtf8(chunks, name), { keepCr: this.#keepCr, bytesMax })
+    return lineBatches(toUtf8(chunks, name, this.#encoding), { keepCr: this.#keepCr, bytesMax })
   }
 
   /** Returns undefined for a blank line in JSON input. */
@@ -165,6 +180,7 @@ export class RecordInput {
   }
 
   #completed(record: RecordToSend): RecordToSend {
+    if (this.#headers === undefined && this.#partition === undefined) return record
     const headers = [record.headers ?? [], this.#headers ?? []].flat() as readonly RecordHeader[]
     return {
       ...record,
@@ -208,18 +224,18 @@ export function splitLine(
 /** Yields the whole file as one buffer, or undefined if it exceeds the maximum record size. */
 async function* wholeFile(
   chunks: AsyncIterable<Uint8Array>,
-): AsyncGenerator<Uint8Array | undefined> {
+): AsyncGenerator<readonly [Uint8Array | undefined]> {
   const pieces: Uint8Array[] = []
   let length = 0
   for await (const chunk of chunks) {
     length += chunk.length
     if (length > recordBytesMax) {
-      yield undefined
+      yield [undefined]
       return
     }
     pieces.push(chunk)
   }
-  yield Buffer.concat(pieces)
+  yield [Buffer.concat(pieces)]
 }
 
 function isBlank(bytes: Uint8Array): boolean {

@@ -1,6 +1,6 @@
 /**
  * Reads the input of `sluice produce` from files or stdin and splits it into lines. Bytes are transcoded only if a
- * byte-order mark identifies them as UTF-16. Lines end with LF or CRLF.
+ * byte-order mark or `--encoding` names their encoding. Lines end with LF or CRLF.
  */
 import { createReadStream, fstatSync } from 'node:fs'
 import { access, constants, stat } from 'node:fs/promises'
@@ -69,35 +69,61 @@ export async function* readInputs<T>(
   }
 }
 
-/** Transcodes input that has a byte-order mark to UTF-8, and strips the mark. Other input passes through unchanged. */
+/** Throws unless `TextDecoder` knows the encoding. */
+export function checkEncoding(label: string): string {
+  try {
+    return new TextDecoder(label).encoding
+  } catch {
+    throw new CommandError(
+      'USAGE',
+      `--encoding takes a name such as utf-8, utf-16le, windows-1252 or shift_jis, not '${label}'.`,
+    )
+  }
+}
+
+/**
+ * Transcodes the input to UTF-8. A byte-order mark is stripped, and overrides `encoding` as in the WHATWG Encoding
+ * Standard. UTF-8 passes through unchanged, and the caller validates it line by line.
+ */
 export async function* toUtf8(
   chunks: AsyncIterable<Uint8Array>,
   name: string,
+  encoding?: string,
 ): AsyncGenerator<Uint8Array> {
   let start: Uint8Array | undefined = empty
   let decoder: Decoder | undefined
+  const transcoded = (bytes: Uint8Array, stream: boolean): Uint8Array => {
+    if (decoder === undefined) return bytes
+    try {
+      return utf8(decoder.decode(bytes, { stream }))
+    } catch {
+      const message = `The input ${name} is not valid ${decoder.encoding}: check its encoding.`
+      throw new CommandError('FAILED', message)
+    }
+  }
   for await (const chunk of chunks) {
     let bytes = chunk
     if (start !== undefined) {
       start = start.length === 0 ? chunk : concatBytes([start, chunk])
       if (isBomPrefix(start)) continue
-      ;({ bytes, decoder } = stripByteOrderMark(start, name))
+      ;({ bytes, decoder } = stripByteOrderMark(start, name, encoding))
       start = undefined
     }
-    yield decoder === undefined ? bytes : utf8(decoder.decode(bytes, { stream: true }))
+    yield transcoded(bytes, true)
   }
-  if (start !== undefined && start.length > 0) yield stripByteOrderMark(start, name).bytes
-  if (decoder !== undefined) yield utf8(decoder.decode())
+  let last: Uint8Array = empty
+  if (start !== undefined) ({ bytes: last, decoder } = stripByteOrderMark(start, name, encoding))
+  yield transcoded(last, false)
 }
 
 /**
  * Splits the input at line feeds. Trailing bytes without a line feed form a last line. Yields undefined for a line that
- * is too long.
+ * is too long. Each batch has the lines that one chunk completes.
  */
-export async function* splitLines(
+export async function* lineBatches(
   chunks: AsyncIterable<Uint8Array>,
   { keepCr, bytesMax }: SplitOptions,
-): AsyncGenerator<Uint8Array | undefined> {
+): AsyncGenerator<readonly (Uint8Array | undefined)[]> {
   let pieces: Uint8Array[] = []
   let lineBytes = 0
   const append = (piece: Uint8Array): void => {
@@ -114,32 +140,46 @@ export async function* splitLines(
     return isTooLong ? undefined : line
   }
   for await (const bytes of chunks) {
+    const lines: (Uint8Array | undefined)[] = []
     let start = 0
     for (let at = bytes.indexOf(lineFeed); at >= 0; at = bytes.indexOf(lineFeed, start)) {
       append(bytes.subarray(start, at))
       const line = take()
-      yield keepCr || line?.at(-1) !== carriageReturn ? line : line.subarray(0, -1)
+      lines.push(keepCr || line?.at(-1) !== carriageReturn ? line : line.subarray(0, -1))
       start = at + 1
     }
     append(bytes.subarray(start))
+    yield lines
   }
-  if (lineBytes > 0) yield take()
+  if (lineBytes > 0) yield [take()]
 }
 
 /** Returns the bytes after the byte-order mark, and their decoder unless they are UTF-8. */
 function stripByteOrderMark(
   start: Uint8Array,
   name: string,
+  given: string | undefined,
 ): { readonly bytes: Uint8Array; readonly decoder: Decoder | undefined } {
-  const encoding = encodingOf(start)
-  if ('rejected' in encoding)
+  const found = encodingOf(start)
+  if ('rejected' in found && (given === undefined || found.rejected === 'UTF-32'))
     throw new CommandError(
       'USAGE',
-      `The input ${name} is ${encoding.rejected}: convert it to UTF-8, or send its raw bytes with --format file.`,
+      `The input ${name} is ${found.rejected}: convert it to UTF-8, name its --encoding, or send its raw bytes with --format file.`,
     )
-  const bytes = start.subarray(encoding.bomBytes)
-  if (encoding.name === 'utf-8') return { bytes, decoder: undefined }
-  return { bytes, decoder: new TextDecoder(encoding.name, { fatal: true, ignoreBOM: true }) }
+  const mark = 'rejected' in found || found.bomBytes === 0 ? undefined : found
+  const encoding = mark?.name ?? given ?? 'utf-8'
+  return {
+    bytes: start.subarray(mark?.bomBytes),
+    decoder:
+      encoding === 'utf-8'
+        ? undefined
+        : new TextDecoder(encoding, { fatal: true, ignoreBOM: true }),
+  }
+}
+
+/** Whether any input is stdin. */
+export function readsStdin(files: readonly string[]): boolean {
+  return inputsOf(files).includes(stdin)
 }
 
 function inputsOf(files: readonly string[]): readonly string[] {
@@ -164,7 +204,5 @@ function reasonOf(cause: unknown): string {
   if (!(cause instanceof Error)) return String(cause)
   const code = 'code' in cause ? cause.code : undefined
   if (code === 'ENOENT') return 'it does not exist'
-  if (code === 'ERR_ENCODING_INVALID_ENCODED_DATA')
-    return 'it has a UTF-16 byte-order mark but is not valid UTF-16'
   return code === 'EACCES' ? 'permission denied' : cause.message
 }

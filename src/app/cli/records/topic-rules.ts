@@ -8,6 +8,8 @@ import { type TopicPurpose } from '../../../core/client/topic-uses.ts'
 export interface TopicRules {
   /** If true, every record needs a key. */
   readonly isCompacted: boolean
+  /** `max.message.bytes`, or infinity if it is unknown. */
+  readonly batchBytesMax: number
 }
 
 /** After this timeout the command continues anyway, and its next request reports the problem. */
@@ -50,5 +52,6 @@ export async function rulesOf({ admin }: Client, name: string): Promise<TopicRul
     .describeConfig({ type: 'topic', name }, { timeoutMs: requestTimeoutMs })
     .catch(() => [])
   const policy = entries.find(({ key }) => key === 'cleanup.policy')?.value ?? ''
-  return { isCompacted: policy.includes('compact') }
+  const limit = entries.find(({ key }) => key === 'max.message.bytes')?.value
+  return { isCompacted: policy.includes('compact'), batchBytesMax: Number(limit ?? Infinity) }
 }

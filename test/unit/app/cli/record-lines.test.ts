@@ -11,7 +11,7 @@ import {
   RecordInput,
   splitLine,
 } from '../../../../src/app/cli/records/record-input.ts'
-import { checkInputs, toUtf8, splitLines } from '../../../../src/app/cli/records/record-lines.ts'
+import { checkInputs, lineBatches, toUtf8 } from '../../../../src/app/cli/records/record-lines.ts'
 
 const scratch = mkdtempSync(join(tmpdir(), 'sluice-lines-'))
 
@@ -27,14 +27,15 @@ async function linesOf(...chunks: Chunks): Promise<readonly string[]> {
 
 async function split(
   chunks: Chunks,
-  options: Parameters<typeof splitLines>[1],
+  options: Parameters<typeof lineBatches>[1],
 ): Promise<readonly string[]> {
   async function* input(): AsyncGenerator<Uint8Array> {
     for (const chunk of chunks) yield await Promise.resolve(Buffer.from(chunk))
   }
   const lines: string[] = []
-  for await (const line of splitLines(toUtf8(input(), 'the test'), options))
-    lines.push(line === undefined ? 'too long' : Buffer.from(line).toString('latin1'))
+  for await (const batch of lineBatches(toUtf8(input(), 'the test'), options))
+    for (const line of batch)
+      lines.push(line === undefined ? 'too long' : Buffer.from(line).toString('latin1'))
   return lines
 }
 

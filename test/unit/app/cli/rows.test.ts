@@ -11,28 +11,27 @@ import {
 } from '../../../../src/app/cli/records/rows/row-options.ts'
 import { csvPrinter } from '../../../../src/app/cli/records/rows/row-output.ts'
 
-type Options = Partial<RowInputOptions>
+type Options = Partial<RowInputOptions> & { readonly encoding?: string }
 
 /** Returns `KEY TIMESTAMP VALUE` or the error of each line. The chunks split every line ending and character. */
 async function read(file: string | Buffer, options: Options = {}): Promise<string[]> {
   const chunks = Readable.from(Array.from(Buffer.from(file), (byte) => Buffer.of(byte)))
   const seen: string[] = []
   try {
-    for await (const { line, record } of new RowInput({ format: 'csv', ...options }).read(
-      toUtf8(chunks, 'f'),
-      'f',
-    ))
-      seen.push(
-        record instanceof Error
-          ? `line ${line}: ${record.message}`
-          : [
-              record.key && Buffer.from(record.key),
-              record.timestampMs,
-              Buffer.from(record.value ?? []),
-            ]
-              .filter((one) => one !== undefined)
-              .join(' '),
-      )
+    const input = new RowInput({ format: 'csv', ...options })
+    for await (const batch of input.read(toUtf8(chunks, 'f', options.encoding), 'f'))
+      for (const { line, record } of batch)
+        seen.push(
+          record instanceof Error
+            ? `line ${line}: ${record.message}`
+            : [
+                record.key && Buffer.from(record.key),
+                record.timestampMs,
+                Buffer.from(record.value ?? []),
+              ]
+                .filter((one) => one !== undefined)
+                .join(' '),
+        )
   } catch (cause) {
     seen.push((cause as Error).message)
   }
@@ -47,7 +46,11 @@ test.each<[string, string | Buffer, Options?]>([
   ['UTF-16 and tabs', Buffer.from(`\uFEFF${clean.replaceAll(',', '\t')}`, 'utf16le')],
   ['CRLF', clean.replaceAll('\n', '\r\n')],
   ['CR', clean.replaceAll('\n', '\r')],
-  ['empty rows', `${',\n'.repeat(30)}${clean.replaceAll('8,', '\n,\n8,')} \n`],
+  ['blank lines', `${',\n'.repeat(30)}${clean.replaceAll('8,', '\n8,')} \n`],
+  ['skipped empty rows', clean.replaceAll('8,', '\n,\n8,'), { emptyRows: 'skip' }],
+  ['a legacy encoding', Buffer.from(clean, 'latin1'), { encoding: 'windows-1252' }],
+  ['UTF-16 without a byte-order mark', Buffer.from(clean, 'utf16le'), { encoding: 'utf-16le' }],
+  ['a byte-order mark and another --encoding', `\uFEFF${clean}`, { encoding: 'windows-1252' }],
   ['an empty column', clean.replaceAll(/^(id|007|8)/gm, ',$1')],
   ['no last line break', clean.trimEnd()],
   ['a sep= line', `sep=|\r\n${clean.replaceAll(',', '|')}`],
@@ -69,7 +72,7 @@ test.each<[string, RegExp, Options?]>([
   ['sales,may\nid,item\n1,tea', /^Line 1 .*--skip-lines 1/],
   ['Shop:,Acme\nName,City\nAnn,Oslo', /^Line 1 .*--skip-lines 1/],
   ['a,a\n1,2', /^Line 1 .*two columns/],
-  [',a\n0,2', /^Line 1 .*column 1 has a value/],
+  ['a,,b\n0,1,2', /^Line 1 .*column 2 has a value/],
   ['a,b;c\n1,2;3', /^Line 1 .*--delimiter/],
   ['a,b\n1,2', /^Line 1 .*no column "id"/, { keyField: ['id'] }],
 ])('%j is rejected before its first record', async (file, message, options) => {
@@ -101,6 +104,8 @@ test.each(['Sales report,2026-06-01', 'Acme,North', 'Shop:,Acme\nPrinted:,today\
 test.each<[string, Options?]>([
   ['who,score\nAnn,n/a\nBo,3'],
   ['Region,2025,2026\nNorth,1,2\nSouth,3,4', { skipLines: '0' }],
+  ['wer,punkte\nAnn,k.A.\nBo,3'],
+  ['Field,Meaning\nOrder date,Due date\nQty,How many'],
   ['Who,Says\nAnn,yes\nBo,no'],
   ['city,zip\nLondon,SW1A\nOslo,0150', { skipLines: '0' }],
   ['user,channel\nann,email\nbo,web'],
@@ -109,6 +114,43 @@ test.each<[string, Options?]>([
   ['Who,Score\nAnn,absent\nBo,3', { keyField: ['Who'] }],
 ])('the first line of %j with %j is the header', async (file, options) => {
   expect(await read(file, options)).toHaveLength(2)
+})
+
+test.each(['unknown', 'unbekannt', '不明'])(
+  'the word %s for a missing value hides no title',
+  async (word) => {
+    expect(await read(`Acme,North\nWho,Score\nAnn,${word}\nBo,3`)).toEqual([
+      expect.stringContaining('add --skip-lines 1'),
+    ])
+  },
+)
+
+test.each<[string | Buffer, Options, (string | RegExp)[]]>([
+  ['a, b\nx, y', {}, [/^Line 1 .*--trim/]],
+  ['a, b\nx, y', { trim: false }, ['{"a":"x","b":" y"}']],
+  ['a, b, c\nx , " y,", ""', { trim: true, nullMarker: '' }, ['{"a":"x","b":" y,","c":""}']],
+  ['ID\n1', { keyField: ['id'] }, [/case-sensitive: use "ID"/]],
+  [',a\n0,x', {}, ['{"":"0","a":"x"}']],
+  ['a,b\n,\n1,2', {}, [/^line 2: .*--empty-rows/, '{"a":"1","b":"2"}']],
+  ['"a","b"\n"",""', {}, [/^line 2: .*--empty-rows/]],
+  ['a,b\n,\n\n', { emptyRows: 'keep' }, ['{"a":"","b":""}']],
+  ['a,b\n,\n1,2', { keyField: ['a'] }, ['1 {"a":"1","b":"2"}']],
+  ['a\n""\nx\n\n', {}, ['{"a":""}', '{"a":"x"}']],
+  ['a\n\nx', {}, [/^line 2: .*--empty-rows/, '{"a":"x"}']],
+  ['a,b,c\n"",,x', { nullMarker: '' }, ['{"a":"","b":null,"c":"x"}']],
+  ["a\n'+47", {}, [/^line 2: .*--formulas escaped/]],
+  ["'=a\nx", {}, [/^Line 1 .*--formulas escaped/]],
+  ["a\n'+47\n'x", { formulas: 'escaped' }, ['{"a":"+47"}', `{"a":"'x"}`]],
+  ["a\n'+47", { formulas: 'exact' }, [`{"a":"'+47"}`]],
+  ['a,b\n1,5" disk', { relaxQuotes: true }, [String.raw`{"a":"1","b":"5\" disk"}`]],
+  ['a,b\n1,"x\n2,"y"', { relaxQuotes: true }, [/^Line 2 .*never closed/]],
+  ['a\tb\n1\t1.250', { type: ['b=number'] }, [/^line 2: .*--decimal-separator/]],
+  [Buffer.from('a\n\x80', 'latin1'), { encoding: 'windows-1252' }, ['{"a":"€"}']],
+  [Buffer.from('a\n\x82', 'latin1'), { encoding: 'shift_jis' }, [/not valid shift_jis/]],
+])('%j with %j gives %j', async (file, options, results) => {
+  expect(await read(file, options)).toEqual(
+    results.map((one): unknown => (one instanceof RegExp ? expect.stringMatching(one) : one)),
+  )
 })
 
 test.each([
@@ -146,20 +188,15 @@ test.each<[string, Options, string]>([
 })
 
 test('a first line with a number is the header only if that is confirmed', async () => {
-  const read = async (skipLines?: string): Promise<unknown[]> => {
-    const input = new RowInput({ format: 'csv', ...(skipLines !== undefined && { skipLines }) })
-    return Readable.from(input.read(Readable.from([Buffer.from('1,tea\n2,cake')]), 'f')).toArray()
-  }
-  await expect(read()).rejects.toThrow('the header has a number or date')
-  expect(await read('0')).toHaveLength(1)
+  expect(await read('1,tea\n2,cake')).toEqual([expect.stringContaining('a number or date')])
+  expect(await read('1,tea\n2,cake', { skipLines: '0' })).toEqual(['{"1":"2","tea":"cake"}'])
 })
 
-test('spaces after the delimiters of every line are kept, with a warning', async () => {
-  const file = 'who, what\nann, tea'
-  expect(await read(file)).toEqual(['{"who":"ann","what":" tea"}'])
-  const input = new RowInput({ format: 'csv' })
-  await Readable.from(input.read(Readable.from([Buffer.from(file)]), 'f')).toArray()
-  expect(input.warnings).toEqual([expect.stringContaining('Cells keep such spaces')])
+test('skipped empty rows are counted', async () => {
+  const input = new RowInput({ format: 'csv', emptyRows: 'skip' })
+  for await (const batch of input.read(Readable.from([Buffer.from('a,b\n,\n\n,')]), 'f'))
+    expect([...batch]).toEqual([])
+  expect(input.warnings).toEqual(['Skipped 2 empty rows of f.'])
 })
 
 test('a JSON line is the value unchanged, and its key keeps every digit', async () => {
@@ -196,7 +233,9 @@ test('no name or cell becomes a formula, and nothing else is changed', async () 
   await fc.assert(
     fc.property(text, fc.constantFrom(',', ';', '\t'), (cell, delimiter) => {
       const safe = /^[\t\r\n]/.test(cell) || /^[=+@-]/.test(cell.trim()) ? `'${cell}` : cell
-      expect(printed([JSON.stringify({ n: -1.5, [cell]: cell })], { delimiter })).toEqual([
+      const values = [JSON.stringify({ n: -1.5, [cell]: cell })]
+      expect(printed(values, { delimiter, formulas: 'exact' })[1]).toEqual(['-1.5', cell])
+      expect(printed(values, { delimiter })).toEqual([
         ['n', safe],
         ['-1.5', safe],
       ])

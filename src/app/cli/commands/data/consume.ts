@@ -1,7 +1,7 @@
 /** `sluice consume`: prints the records of a topic on stdout, one per line. */
 import { once } from 'node:events'
 import { setImmediate as nextTurn, setTimeout as pause } from 'node:timers/promises'
-import { type Command } from 'commander'
+import { type Command, Option } from 'commander'
 import { type Client } from '../../../sdk/client.ts'
 import { type RecordBatch } from '../../../../engine/client/consumer/consumed-record.ts'
 import { withMissingAcls, withClientInRack } from '../../connect.ts'
@@ -17,7 +17,7 @@ import { consumeAsShareMember } from '../../records/consume-share.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import { checkLogicalTypes, outputPrinter, schemaLines } from '../../records/record-format.ts'
 import { leaderlessError, watchLeaders } from '../../records/leaderless-partitions.ts'
-import { type CsvOptions } from '../../records/rows/row-options.ts'
+import { type CsvOptions, formulaModes } from '../../records/rows/row-options.ts'
 import { type OutputPrinter } from '../../records/rows/row-output.ts'
 import { Shell } from '../../shell.ts'
 import { requireTopic } from '../../records/topic-rules.ts'
@@ -95,6 +95,12 @@ export function addCommand(program: Command): void {
       'CSV columns, such as _kafka_key,item (default: the fields of the first value)',
     )
     .option('--delimiter <character>', 'CSV delimiter (default: a comma)')
+    .addOption(
+      new Option(
+        '--formulas <mode>',
+        "CSV cells that a spreadsheet would evaluate get a leading ' (escaped, the default), or not",
+      ).choices(formulaModes),
+    )
     .option(
       '--no-schemas',
       'with --format json, jsonl or csv, do not decode records with their schemas',

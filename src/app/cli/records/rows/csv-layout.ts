@@ -2,14 +2,17 @@
  * Finds the delimiter and the column names of a CSV file from its first lines, before any record is sent. A file that
  * can be read in two ways is rejected with the option that decides.
  */
+import { isUtf8 } from 'node:buffer'
 import { counted } from '../../../../base/counted.ts'
 import { repeated } from '../../../../base/repeated.ts'
 import { quoted } from '../../../../core/schema/limits.ts'
 import { CommandError } from '../../../operations/failure.ts'
-import { CsvParser, type CsvRow } from './csv-parser.ts'
+import { type CsvDialect, CsvParser, type CsvRow, isBlank, quotedCells } from './csv-parser.ts'
+import { isEscapedFormula } from './csv-formulas.ts'
 import { hasSpaceAfterDelimiter, headerBelowTitle } from './csv-title.ts'
+import { type FormulaMode } from './row-options.ts'
 
-export interface CsvSettings {
+export interface CsvSettings extends Omit<CsvDialect, 'delimiter'> {
   readonly delimiter: string | undefined
   /** Set if the file has no header. */
   readonly columns: readonly string[] | undefined
@@ -17,17 +20,16 @@ export interface CsvSettings {
   readonly skippedLineCount: number | undefined
   /** The columns that options refer to. A line that has them all is the header. */
   readonly usedNames: readonly string[]
-  readonly keepCr: boolean
+  /** If either of these is not set, a file for which it matters is rejected. */
+  readonly emptyRows: 'keep' | 'skip' | undefined
+  readonly formulas: FormulaMode | undefined
 }
 
 export interface CsvLayout {
   readonly delimiter: string
-  /** The empty string stands for a column without a name, which must be empty. */
+  /** The empty string stands for a column without a name. Only the first column may then have values. */
   readonly names: readonly string[]
-  /** 0 without a header. */
-  readonly headerLine: number
-  /** A sign that the cells are not as intended. */
-  readonly warning?: string | undefined
+  readonly header: CsvRow | undefined
 }
 
 /** The start of a file, after the skipped lines. */
@@ -47,20 +49,24 @@ interface Reading {
   readonly fitCount: number
 }
 
-export const notUtf8 = 'the line is not UTF-8: save the file as CSV UTF-8'
+export const notUtf8 =
+  'the line is not UTF-8: name the encoding of the file, such as --encoding windows-1252'
 const delimiters = [',', ';', '\t', '|']
 
 export function csvError(file: string, line: number, problem: string): CommandError {
   return new CommandError('FAILED', `Line ${line} of ${file}: ${problem}.`)
 }
 
-export async function layoutOf(
-  sample: CsvSample,
-  { delimiter, columns, skippedLineCount, usedNames }: CsvSettings,
-): Promise<CsvLayout> {
+/** Why a cell is rejected unless `--formulas` is given. */
+export function formulaProblem(cell: string): string {
+  return `the leading ' of ${quoted(cell)} may be an escape for spreadsheets: add --formulas escaped to remove it, as for an exported topic, or --formulas exact to keep it`
+}
+
+export async function layoutOf(sample: CsvSample, settings: CsvSettings): Promise<CsvLayout> {
+  const { delimiter, columns, skippedLineCount, usedNames, formulas } = settings
   const readings = await Promise.all(
     (delimiter === undefined ? delimiters : [delimiter]).map(async (one) =>
-      readingOf(sample, one, columns),
+      readingOf(sample, { ...settings, delimiter: one }, columns),
     ),
   )
   const [best, second] = readings
@@ -70,15 +76,16 @@ export async function layoutOf(
   const [header] = rows
   const fail = (problem: string): CommandError =>
     csvError(sample.file, header?.line ?? sample.line, problem)
-  if (sample.bytes.includes(0)) throw fail('this is not text in UTF-8: save the file as CSV UTF-8')
+  if ((header ?? sample).bytes.includes(0))
+    throw fail('this is not text in UTF-8: save the file as CSV, or name its --encoding')
   if (best !== undefined && best.fitCount === second?.fitCount)
     throw fail(
       `both ${JSON.stringify(best.delimiter)} and ${JSON.stringify(second.delimiter)} can be the delimiter: name it with --delimiter`,
     )
   if (columns !== undefined || header === undefined)
-    return { delimiter: chosen, names: columns ?? [], headerLine: 0 }
-  if (!header.isUtf8) throw fail(notUtf8)
-  const names = header.cells.map((name) => name.trim())
+    return { delimiter: chosen, names: columns ?? [], header: undefined }
+  if (!isUtf8(header.bytes)) throw fail(notUtf8)
+  const names = namesOf(header, chosen, formulas)
   const isConfirmed =
     skippedLineCount !== undefined ||
     (usedNames.length > 0 && usedNames.every((name) => names.includes(name)))
@@ -86,14 +93,24 @@ export async function layoutOf(
     titleProblem(names, best, readings) ??
     (isConfirmed ? undefined : fullTitleProblem(header, rows)) ??
     nameProblem(names, rows) ??
-    (isConfirmed ? undefined : valueProblem(names))
+    (isConfirmed ? undefined : valueProblem(names)) ??
+    (settings.trim === undefined ? spaceProblem(header, chosen) : undefined)
   if (problem !== undefined) throw fail(problem)
-  return {
-    delimiter: chosen,
-    names,
-    headerLine: header.line,
-    warning: warningOf(header, sample.file),
-  }
+  const escaped = formulas === undefined ? names.find(isEscapedFormula) : undefined
+  if (escaped !== undefined) throw fail(formulaProblem(escaped))
+  return { delimiter: chosen, names, header }
+}
+
+/** White space around a name counts only inside quotes. */
+function namesOf(
+  row: CsvRow,
+  delimiter: string,
+  formulas: FormulaMode | undefined,
+): readonly string[] {
+  const isQuoted = quotedCells(row, delimiter)
+  return row.cells
+    .map((name, at) => (isQuoted[at] === true ? name : name.trim()))
+    .map((name) => (formulas === 'escaped' && isEscapedFormula(name) ? name.slice(1) : name))
 }
 
 /** The first row of a file without a header would be lost. */
@@ -103,22 +120,24 @@ function valueProblem(names: readonly string[]): string | undefined {
     : undefined
 }
 
-function warningOf({ line, cells }: CsvRow, file: string): string | undefined {
-  return hasSpaceAfterDelimiter(cells)
-    ? `Line ${line} of ${file} has a space after a delimiter. Cells keep such spaces.`
+function spaceProblem(header: CsvRow, delimiter: string): string | undefined {
+  const isQuoted = quotedCells(header, delimiter)
+  return hasSpaceAfterDelimiter(header.cells.map((cell, at) => (isQuoted[at] === true ? '' : cell)))
+    ? 'a delimiter has a space after it: add --trim to remove the spaces around cells, or --no-trim to keep them'
     : undefined
 }
 
 async function readingOf(
   { bytes, line, isWhole }: CsvSample,
-  delimiter: string,
+  dialect: CsvDialect,
   columns: readonly string[] | undefined,
 ): Promise<Reading> {
-  const parser = new CsvParser(delimiter, line)
-  const rows = [...(await parser.parse(bytes)), ...(isWhole ? await parser.parse(undefined) : [])]
+  const parser = new CsvParser(dialect, line)
+  const all = [...(await parser.parse(bytes)), ...(isWhole ? await parser.parse(undefined) : [])]
+  const rows = all.filter((row) => !isBlank(row))
   const width = (columns ?? rows[0]?.cells ?? []).length
   return {
-    delimiter,
+    delimiter: dialect.delimiter,
     rows,
     width,
     fitCount: rows.filter(({ cells }) => cells.length === width).length,
@@ -172,10 +191,13 @@ function nameProblem(names: readonly string[], rows: readonly CsvRow[]): string 
   return unnamed === undefined ? undefined : `${unnamed}. ${advice}`
 }
 
+/** The first column needs no name, because pandas and R write their index there. */
 export function unnamedColumnOf(
   names: readonly string[],
   cells: readonly string[],
 ): string | undefined {
-  const at = names.findIndex((name, index) => name === '' && (cells[index] ?? '').trim() !== '')
+  const at = names.findIndex(
+    (name, index) => name === '' && index > 0 && (cells[index] ?? '').trim() !== '',
+  )
   return at < 0 ? undefined : `column ${at + 1} has a value, but no name`
 }

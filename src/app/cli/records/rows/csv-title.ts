@@ -6,11 +6,12 @@ import { type CsvRow } from './csv-parser.ts'
 
 const titleLinesMax = 5
 
-const missingValue = /^(|n\/?a|nan|null|nil|none|unknown|tbd|[-?]+)$/i
 const name = /^[\p{L}_#][^@:\n]*$/u
+/** Two single letters, such as `n/a` or `k.A.`, stand for a missing value. */
+const abbreviation = /^\p{L}[/.]\p{L}\.?$/u
 const identifier = /^\p{Ll}[\p{L}\d_.]*$/u
-/** A number, an amount, a date or a time; a code; a boolean; an email address or a URL. */
-const typedValue = /^[-+(.\p{Sc} ]*\d|\d{3}|-\d|^(true|false|yes|no)$|\S@\S|:\/\//iu
+/** A number, an amount, a date or a time; a code; an email address or a URL. */
+const typedValue = /^[-+(.\p{Sc} ]*\d|\d{3}|-\d|\S@\S|:\/\//u
 /** A label or a year. */
 const titleText = /:( |$)|\b(19|20)\d\d\b/
 
@@ -47,13 +48,17 @@ function isHeader(
   below: readonly (readonly string[])[],
 ): boolean {
   const names = cells.filter((_, at) => first[at] !== '')
-  const isName = (cell: string): boolean => name.test(cell) && !missingValue.test(cell)
+  const isName = (cell: string): boolean => name.test(cell) && !abbreviation.test(cell)
   if (!names.every(isName) || new Set(names).size < names.length || cells.join() === first.join())
     return false
   const differsFromColumn = (isValue: (cell: string) => boolean): boolean =>
     cells.some((cell, at) => {
-      const values = below.map((row) => row[at] ?? '').filter((one) => !missingValue.test(one))
-      return !isValue(cell) && values.length > 0 && values.every(isValue)
+      const values = below
+        .map((row) => row[at] ?? '')
+        .filter((one) => /[\p{L}\d]/u.test(one) && !abbreviation.test(one))
+      // The other cells may be a word for a missing value. Such a word can recur, which a name does not.
+      const isTyped = values.length > 0 && 2 * values.filter(isValue).length >= values.length
+      return isTyped && !isValue(cell) && !values.includes(cell)
     })
   if (differsFromColumn((cell) => typedValue.test(cell))) return true
   if (areIdentifiers(first) || names.some((cell) => typedValue.test(cell))) return false

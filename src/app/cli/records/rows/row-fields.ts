@@ -62,9 +62,9 @@ export function typedCell(
   const isInteger = json instanceof JsonNumber && /^-?\d+$/.test(json.text)
   if (json !== undefined && type !== 'boolean' && (type !== 'integer' || isInteger)) return json
   const hint =
-    type === 'number' && /[.,]/.test(text)
+    type === 'number' && /^[+-]?\d*(?:[.,'\s]\d+)+$/.test(text)
       ? ': remove thousands separators, and name the other with --decimal-separator'
-      : ''
+      : ': correct it, or name it with --null-marker if it stands for a missing value'
   throw invalidRow(
     `the column ${name} is ${formatJson(cell)}, which does not have the type ${type}${hint}`,
   )

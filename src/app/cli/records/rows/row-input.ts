@@ -1,5 +1,6 @@
 /** Converts CSV and JSON Lines into records. A row becomes the value, and its fields can give the key and the timestamp. */
 import { isUtf8 } from 'node:buffer'
+import { counted } from '../../../../base/counted.ts'
 import { textOf, utf8 } from '../../../../base/bytes.ts'
 import { withSortedFields } from '../../../../base/json-key.ts'
 import { isWellFormed, loneSurrogateMessage } from '../../../../base/well-formed.ts'
@@ -17,10 +18,10 @@ import { CommandError } from '../../../operations/failure.ts'
 import { parseInteger } from '../../../operations/integers.ts'
 import { type RecordToSend, whyNotJson } from '../../../operations/json-record.ts'
 import { unescaped } from '../../shell.ts'
-import { splitLines } from '../record-lines.ts'
+import { lineBatches } from '../record-lines.ts'
 import { type SchemaLinesDeps } from '../schema-lines.ts'
-import { csvError, type CsvSettings } from './csv-layout.ts'
-import { openCsv } from './csv-reader.ts'
+import { csvError, type CsvSettings, notUtf8 } from './csv-layout.ts'
+import { type Cells, type NamedRow, openCsv } from './csv-reader.ts'
 import {
   type CellType,
   cellTypes,
@@ -70,6 +71,12 @@ export class RowInput {
       skippedLineCount,
       usedNames: [keyField, timestampField, ...this.#types.keys()].flat(),
       keepCr,
+      relaxQuotes: options.relaxQuotes === true,
+      // A row without its key or timestamp cannot be a record.
+      emptyRows:
+        options.emptyRows ?? ([keyField, timestampField].flat().length > 0 ? 'skip' : undefined),
+      trim: options.trim,
+      formulas: options.formulas,
     }
   }
 
@@ -87,84 +94,85 @@ export class RowInput {
       this.#keySchema = await rowSchemaOf({ ...deps, logicalTypes }, 'key')
   }
 
-  /** Takes one file in UTF-8. */
-  read(chunks: AsyncIterable<Uint8Array>, file: string): AsyncIterable<LineRecord> {
+  /** Takes one file in UTF-8, and yields the records of each chunk. Read them before the next chunk. */
+  read(chunks: AsyncIterable<Uint8Array>, file: string): AsyncIterable<Iterable<LineRecord>> {
     return this.#options.format === 'csv'
       ? this.#readCsv(chunks, file)
       : this.#readJsonLines(chunks)
   }
 
-  async *#readCsv(chunks: AsyncIterable<Uint8Array>, file: string): AsyncGenerator<LineRecord> {
+  async *#readCsv(
+    chunks: AsyncIterable<Uint8Array>,
+    file: string,
+  ): AsyncGenerator<Iterable<LineRecord>> {
     const { decimalSeparator, nullMarker } = this.#options
-    const { names, headerLine, delimiter, warning, rows } = await openCsv(chunks, file, this.#csv)
+    const { names, header, delimiter, rows, emptyRowCount } = await openCsv(chunks, file, this.#csv)
     const missing = this.#csv.usedNames.find((name) => !names.includes(name))
     if (missing !== undefined && names.length > 0)
-      throw csvError(
-        file,
-        Math.max(1, headerLine),
-        `there is no column ${quoted(missing)}, only ${names
-          .slice(0, 50)
-          .map((name) => quoted(name))
-          .join(', ')}`,
-      )
-    if (warning !== undefined) this.warnings.push(warning)
-    const point = decimalSeparator ?? (delimiter === ';' ? undefined : '.')
+      throw csvError(file, header?.line ?? 1, missingColumnProblem(missing, names))
+    // Only a comma as the delimiter rules out a decimal comma.
+    const point = decimalSeparator ?? (delimiter === ',' ? '.' : undefined)
     const marker = nullMarker === undefined ? undefined : unescaped(nullMarker)
     const typed: Typing = (name, cell, type = 'string') =>
-      cell === marker
+      (cell === null ? marker === '' : cell === marker && cell !== '')
         ? null
-        : typedCell(name, plainTextOf(cell), this.#types.get(name) ?? type, point)
-    for await (const { line, cells } of rows)
+        : typedCell(name, plainTextOf(cell ?? ''), this.#types.get(name) ?? type, point)
+    for await (const batch of rows) yield this.#recordsOfRows(batch, typed)
+    if (emptyRowCount() > 0)
+      this.warnings.push(`Skipped ${counted(emptyRowCount(), 'empty row')} of ${file}.`)
+  }
+
+  *#recordsOfRows(rows: Iterable<NamedRow>, typed: Typing): Generator<LineRecord> {
+    for (const { line, cells } of rows)
       yield {
         line,
         record:
           cells instanceof SluiceError
             ? cells
-            : await this.#recordOfCells(cells, typed).catch(errorOfLine),
+            : recordOrError(() => this.#recordOfCells(cells, typed)),
       }
   }
 
-  async *#readJsonLines(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<LineRecord> {
+  async *#readJsonLines(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<readonly LineRecord[]> {
     let line = 0
-    for await (const bytes of splitLines(chunks, { keepCr: false, bytesMax: lineBytesMax })) {
-      line += 1
-      const record = await this.#recordOfLine(bytes).catch(errorOfLine)
-      if (record !== undefined) yield { line, record }
+    for await (const batch of lineBatches(chunks, { keepCr: false, bytesMax: lineBytesMax })) {
+      const records: LineRecord[] = []
+      for (const bytes of batch) {
+        line += 1
+        const record = recordOrError(() => this.#recordOfLine(bytes))
+        if (record !== undefined) records.push({ line, record })
+      }
+      yield records
     }
   }
 
-  async #recordOfCells(cells: JsonObject, typed: Typing): Promise<RecordToSend> {
+  #recordOfCells(cells: Cells, typed: Typing): RecordToSend {
     const schema = this.#valueSchema
     const row = new Map<string, Json>()
     for (const [name, cell] of cells) {
-      const field = typed(name, cell, schema?.types.get(name))
+      const isNull = cell === null && schema?.nullable.has(name) === true
+      const field = isNull ? null : typed(name, cell, schema?.types.get(name))
       if (field !== null || schema?.omitsNulls !== true) row.set(name, field)
     }
-    return this.#recordOf(
-      cells,
-      typed,
-      schema === undefined ? utf8(printJson(row)) : await schema.encode(row),
-    )
+    return this.#recordOf(cells, typed, schema?.encode(row) ?? Buffer.from(printJson(row)))
   }
 
   /** Returns undefined for a blank line. */
-  async #recordOfLine(bytes: Uint8Array | undefined): Promise<RecordToSend | undefined> {
+  #recordOfLine(bytes: Uint8Array | undefined): RecordToSend | undefined {
     if (bytes === undefined) throw invalidRow(`the line has more than ${lineBytesMax} bytes`)
-    if (!isUtf8(bytes)) throw invalidRow('the line is not UTF-8: save the file as UTF-8')
-    const text = textOf(bytes).trim()
+    if (!isUtf8(bytes)) throw invalidRow(notUtf8)
+    const line = textOf(bytes)
+    const text = line.trim()
     if (text === '') return undefined
     const row = objectOf(text)
-    return this.#recordOf(
-      row,
-      (_, field) => field,
-      (await this.#valueSchema?.encode(row)) ?? utf8(text),
-    )
+    const value = this.#valueSchema?.encode(row) ?? (text === line ? bytes : utf8(text))
+    return this.#recordOf(row, (_, field) => field, value)
   }
 
-  async #recordOf(row: JsonObject, typed: Typing, value: Uint8Array): Promise<RecordToSend> {
+  #recordOf(row: JsonObject, typed: Typing, value: Uint8Array): RecordToSend {
     const { keyField, timestampField: time, timestampUnit } = this.#options
     return {
-      key: keyField && (await this.#keyOf(keyField, row, typed)),
+      key: keyField && this.#keyOf(keyField, row, typed),
       value,
       ...(time !== undefined && {
         timestampMs: timestampOf(
@@ -177,7 +185,7 @@ export class RowInput {
   }
 
   /** One field is the key itself, unless the key's schema has a field of that name. Several are an object. */
-  async #keyOf(names: readonly string[], row: JsonObject, typed: Typing): Promise<Uint8Array> {
+  #keyOf(names: readonly string[], row: JsonObject, typed: Typing): Uint8Array {
     const schema = this.#keySchema
     const partOf = (name: string, declaredAs = name): Json => {
       const type =
@@ -196,6 +204,14 @@ export class RowInput {
       throw invalidRow(`the key field ${first} ${loneSurrogateMessage}`)
     return utf8(plainTextOf(key))
   }
+}
+
+function missingColumnProblem(missing: string, names: readonly string[]): string {
+  const near = names.find((name) => name.toLowerCase() === missing.toLowerCase())
+  const listed = names.slice(0, 50).map((name) => quoted(name))
+  return near === undefined
+    ? `there is no column ${quoted(missing)}, only ${listed.join(', ')}`
+    : `there is no column ${quoted(missing)}, because names are case-sensitive: use ${quoted(near)} in the option`
 }
 
 function parseType(text: string): readonly [string, CellType] {
@@ -224,7 +240,11 @@ function required(role: string, name: string, field: Json | undefined): Json {
   throw invalidRow(`the ${role} field ${name} is ${field === undefined ? 'missing' : 'empty'}`)
 }
 
-function errorOfLine(cause: unknown): SluiceError {
-  if (cause instanceof SluiceError && cause.code === 'INVALID_RECORD') return cause
-  throw cause
+function recordOrError<T>(convert: () => T): T | SluiceError {
+  try {
+    return convert()
+  } catch (cause) {
+    if (cause instanceof SluiceError && cause.code === 'INVALID_RECORD') return cause
+    throw cause
+  }
 }

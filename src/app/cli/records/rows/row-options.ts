@@ -3,7 +3,11 @@ import { repeated } from '../../../../base/repeated.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import { unescaped } from '../../shell.ts'
 
+export const formulaModes = ['escaped', 'exact'] as const
+export type FormulaMode = (typeof formulaModes)[number]
+
 export interface CsvOptions {
+  readonly formulas?: FormulaMode
   readonly delimiter?: string
   readonly columns?: string
 }
@@ -18,6 +22,9 @@ export interface RowInputOptions extends CsvOptions {
   readonly skipLines?: string
   readonly nullMarker?: string
   readonly keepCr?: boolean
+  readonly relaxQuotes?: boolean
+  readonly trim?: boolean
+  readonly emptyRows?: 'keep' | 'skip'
   readonly schemas?: boolean
   readonly logicalTypes?: boolean
 }

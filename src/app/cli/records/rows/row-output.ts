@@ -1,10 +1,16 @@
-/** Prints records as CSV or JSON Lines. A spreadsheet evaluates no cell of the CSV, and no field is left out silently. */
-import { utf8 } from '../../../../base/bytes.ts'
-import { isObject, type Json, printJson } from '../../../../core/schema/json-value.ts'
+/** Prints records as CSV or JSON Lines. No field is left out silently, and by default a spreadsheet evaluates no cell. */
+import { isWellFormed } from '../../../../base/well-formed.ts'
+import {
+  isObject,
+  type Json,
+  type JsonObject,
+  printJson,
+} from '../../../../core/schema/json-value.ts'
 import { quoted } from '../../../../core/schema/limits.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import { jsonBytes, jsonHeaders, type PrintableRecord } from '../../../operations/json-record.ts'
 import { type SchemaLines } from '../schema-lines.ts'
+import { escapeFormula } from './csv-formulas.ts'
 import { fieldOf, jsonOrUndefined, plainTextOf } from './row-fields.ts'
 import { columnsOf, type CsvOptions, delimiterOf } from './row-options.ts'
 
@@ -28,57 +34,73 @@ const recordColumns = new Map<string, (record: PrintableRecord, schemas?: Schema
   ['_kafka_tombstone', ({ value }) => value === undefined],
 ])
 
-/** Spreadsheets skip leading white space, and East Asian ones also take the full-width signs. */
-const formulaStart = /^(?:[\s\p{Cc}]*[=+\-@＝＋－＠]|[\t\r\n])/u
-const negativeNumber = /^-\d+(?:[.,]\d+)?(?:e[+-]?\d+)?$/i
-
 export const printJsonLine: OutputPrinter = ({ value }, schemas) =>
-  utf8(printJson(valueOf(value, schemas)))
+  Buffer.from(printJson(valueOf(value, schemas)))
 
 /** Without `columns`, the fields of the first value are the columns. */
 export function csvPrinter(options: CsvOptions): OutputPrinter {
   const [delimiter = ',', chosen] = [delimiterOf(options), columnsOf(options)]
-  const lineOf = (cells: readonly Json[]): string =>
-    cells.map((cell) => cellOf(cell, delimiter)).join(delimiter)
-  let columns: ReadonlySet<string> | undefined
+  // The other delimiters could be detected instead. An empty cell without quotes is null, and a name loses its spaces.
+  const needsQuotes = new RegExp(String.raw`["\r\n\t,;|${delimiter}]|^\s|\s$|^$`)
+  const cellOf = (json: Json, isQuoted = false): string => {
+    if (json === null) return ''
+    const text = options.formulas === 'exact' ? plainTextOf(json) : escapeFormula(plainTextOf(json))
+    return isQuoted || needsQuotes.test(text) ? `"${text.replaceAll('"', '""')}"` : text
+  }
+  const lineOf = (cells: readonly Json[], isQuoted = false): string =>
+    cells.map((cell) => cellOf(cell, isQuoted)).join(delimiter)
+  let columns: { names: readonly string[]; known: ReadonlySet<string>; line: string } | undefined
   return (record, schemas) => {
     if (record.value === undefined && chosen === undefined)
-      throw new CommandError(
-        'FAILED',
-        `Offset ${record.offset} of ${record.topic}-${record.partition} is a tombstone, which has no row, so the output is incomplete. List the fields with --columns, and include _kafka_key and _kafka_tombstone.`,
+      throw incompleteError(
+        record,
+        'is a tombstone, which has no row',
+        'List the fields with --columns, and include _kafka_key and _kafka_tombstone',
       )
     const value = valueOf(record.value, schemas)
     const row = isObject(value)
       ? value
       : new Map([['value', decoded(record.value, schemas) ?? rawOf(record.value)]])
-    const names = [...(columns ?? chosen ?? row.keys())]
-    const header = columns === undefined ? `${lineOf(names)}\n` : ''
-    const known = (columns ??= new Set(names))
-    const added =
-      chosen === undefined ? [...row.keys()].find((name) => !known.has(name)) : undefined
-    if (added !== undefined)
-      throw new CommandError(
-        'FAILED',
-        `Offset ${record.offset} of ${record.topic}-${record.partition} has the field ${quoted(added)}, which the first record lacks, so the output is incomplete. List the fields with --columns.`,
-      )
+    const isFirst = columns === undefined
+    const names = columns?.names ?? chosen ?? [...row.keys()]
+    if (isFirst && names.join('').trim() === '')
+      throw incompleteError(record, 'has no field with a name', 'List the fields with --columns')
+    columns ??= { names, known: new Set(names), line: lineOf(names) }
+    if (chosen === undefined) checkFields(record, row, columns.known)
     const cells = names.map(
       (name) =>
         (chosen && recordColumns.get(name)?.(record, schemas)) ?? fieldOf(row, name) ?? null,
     )
-    const line = lineOf(cells)
-    // Readers skip an empty line.
-    return utf8(header + (line === '' ? '""' : line))
+    let line = lineOf(cells)
+    // Readers skip a blank line, and an import rejects a repeated header.
+    if (line === '') line = '""'
+    else if (line === columns.line) line = lineOf(cells, true)
+    const text = isFirst ? `${columns.line}\n${line}` : line
+    if (!isWellFormed(text))
+      throw incompleteError(
+        record,
+        'has a lone surrogate, which UTF-8 cannot encode',
+        'Use --format jsonl',
+      )
+    return Buffer.from(text)
   }
 }
 
-function cellOf(json: Json, delimiter: string): string {
-  if (json === null) return ''
-  const text = plainTextOf(json)
-  const isFormula = formulaStart.test(text) && !negativeNumber.test(text)
-  const safe = isFormula ? `'${text}` : text
-  return /["\r\n\t,;|]/.test(safe) || safe.includes(delimiter)
-    ? `"${safe.replaceAll('"', '""')}"`
-    : safe
+function checkFields(record: PrintableRecord, row: JsonObject, known: ReadonlySet<string>): void {
+  for (const name of row.keys())
+    if (!known.has(name))
+      throw incompleteError(
+        record,
+        `has the field ${quoted(name)}, which the first record lacks`,
+        'List the fields with --columns',
+      )
+}
+
+function incompleteError(record: PrintableRecord, problem: string, advice: string): CommandError {
+  return new CommandError(
+    'FAILED',
+    `Offset ${record.offset} of ${record.topic}-${record.partition} ${problem}, so the output is incomplete. ${advice}.`,
+  )
 }
 
 function valueOf(bytes: Uint8Array | undefined, schemas: SchemaLines | undefined): Json {

@@ -2,23 +2,31 @@
 import { avroRows } from '../../../../core/iceberg/rows/avro-rows.ts'
 import { jsonRows } from '../../../../core/iceberg/rows/json-rows.ts'
 import { jsonText, type SourceType } from '../../../../core/iceberg/rows/record-reader.ts'
-import { type Json, printJson } from '../../../../core/schema/json-value.ts'
+import {
+  isObject,
+  itemsOf,
+  type Json,
+  parseJson,
+  printJson,
+} from '../../../../core/schema/json-value.ts'
 import { schemaHeaderBytes } from '../../../../core/schema/wire-format.ts'
 import { protobufRows } from '../../../../edge/schema/protobuf-rows.ts'
+import { recordJson } from '../../../../edge/schema/record-json.ts'
 import { schemaCacheOf } from '../../../../engine/client/schemas/schema-cache.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import { latestSchemaId } from '../../../operations/latest-schema.ts'
-import { ReadableRecords } from '../../../sdk/readable-records.ts'
 import { type SchemaLinesDeps } from '../schema-lines.ts'
-import { type CellType } from './row-fields.ts'
+import { type CellType, fieldOf, invalidRow } from './row-fields.ts'
 
 export interface RowSchema {
   /** By top-level field. A schema without fields has the one entry `value`. */
   readonly types: ReadonlyMap<string, CellType>
   /** JSON Schema's optional properties are absent rather than null. */
   readonly omitsNulls: boolean
-  /** Rejects with `INVALID_RECORD`. */
-  readonly encode: (json: Json) => Promise<Uint8Array>
+  /** The top-level fields that can be null or absent. */
+  readonly nullable: ReadonlySet<string>
+  /** Throws `INVALID_RECORD`. */
+  readonly encode: (json: Json) => Uint8Array
 }
 
 const formats = { AVRO: avroRows, JSON: jsonRows, PROTOBUF: protobufRows }
@@ -43,12 +51,33 @@ export async function rowSchemaOf(
     imports,
   } = writer
   const { fields } = formats[type]({ text, imports })(firstMessage)
-  const records = new ReadableRecords(client, { logicalTypes })
+  const converter = recordJson(schemaId, writer, { logicalTypes })
   return {
     types: new Map(fields.map((field) => [field.name, cellTypeOf(field.type)])),
     omitsNulls: type === 'JSON',
-    encode: async (json) => records.write({ schemaId, json: printJson(json) }, side),
+    nullable: new Set(
+      type === 'PROTOBUF' ? fields.map(({ name }) => name) : nullableFieldsOf(parseJson(text)),
+    ),
+    encode: (json) => {
+      try {
+        return converter.write(printJson(json), undefined, false, side === 'key')
+      } catch (cause) {
+        const why = cause instanceof Error ? cause.message : String(cause)
+        throw invalidRow(`it does not match the schema ${schemaId}: ${why}`)
+      }
+    },
   }
+}
+
+/** Avro's unions with null, and JSON Schema's optional properties. */
+function nullableFieldsOf(schema: Json): readonly string[] {
+  const properties = fieldOf(schema, 'properties')
+  const required = itemsOf(fieldOf(schema, 'required'))
+  if (isObject(properties)) return [...properties.keys()].filter((name) => !required.includes(name))
+  return itemsOf(fieldOf(schema, 'fields'))
+    .filter((field) => itemsOf(fieldOf(field, 'type')).includes('null'))
+    .map((field) => fieldOf(field, 'name'))
+    .filter((name) => typeof name === 'string')
 }
 
 function cellTypeOf(type: SourceType): CellType {
