@@ -168,7 +168,6 @@ async function createDriver(
     const problem = authenticationProblemOf(settings, authentication)
     if (problem !== undefined) throw new ConnectionSettingsError(problem)
   }
-  // The driver reads a variable for each option that is empty, so none is.
   const config = {
     host: address,
     port: host.port,
@@ -178,7 +177,8 @@ async function createDriver(
       checkAuthentication()
       return readPassword(settings, host)
     },
-    options: parameters.options ?? ' ',
+    // A blank keeps the driver from reading a variable that the URL has overridden. Poolers reject any options.
+    options: parameters.options ?? ((process.env['PGOPTIONS'] ?? '') === '' ? '' : ' '),
     application_name:
       parameters.application_name ?? parameters.fallback_application_name ?? applicationName,
     ssl: hasTls && (await readTlsOptions(settings, host)),
