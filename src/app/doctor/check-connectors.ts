@@ -27,6 +27,11 @@ export function connectorFinding(status: ConnectorStatus): Finding {
   const subject = `${kind === 'source' ? 'Source' : 'Sink'} ${name}`
   const wal = kind === 'source' ? ', and its slot retains WAL' : ''
   const restart = `Start it, or run: ${commandLine('connector remove', [name])} --database URL`
+  const [first, ...others] = status.failedTables
+  if (first !== undefined && (state === 'running' || state === 'snapshot')) {
+    const more = others.length === 0 ? '' : ` and ${counted(others.length, 'other table')}`
+    return bad(check, `${subject} is not capturing ${first.table}${more}: ${first.error}`)
+  }
   switch (state) {
     case 'failed':
       return bad(check, `${subject} has failed: ${error ?? ''}`)

@@ -51,8 +51,8 @@ const tableSql = `
     relkind IN ('r', 'p') AS "isTable", relkind = 'p' AS "isPartitioned", relnatts AS "columnNumberMax",
     ARRAY(SELECT json_build_object('name', attname, 'number', attnum, 'typeId', atttypid::int8,
         'type', format_type(atttypid, atttypmod), 'hasDefault', atthasdef OR attidentity <> '' OR typdefault IS NOT NULL,
-        'hasMissingValue', EXISTS (SELECT FROM pg_attribute leaf
-          WHERE leaf.attrelid = ANY("leafIds") AND leaf.attname = a.attname AND leaf.atthasmissing),
+        'missingValues', ARRAY(SELECT DISTINCT leaf.attmissingval::text FROM pg_attribute leaf
+          WHERE leaf.attrelid = ANY("leafIds") AND leaf.attname = a.attname AND leaf.atthasmissing ORDER BY 1),
         'isAlwaysIdentity', attidentity = 'a', 'version', a.xmin,
         'labels', ${labelsSql})
       FROM pg_attribute a JOIN pg_type t ON t.oid = atttypid
@@ -69,7 +69,9 @@ const tableSql = `
         UNION ALL SELECT child.oid, child.relkind, child.relfilenode, child.relpersistence, path || ' ' || pg_inherits.xmin
         FROM tree JOIN pg_inherits ON inhparent = tree.oid AND tree.relkind = 'p' JOIN pg_class child ON child.oid = inhrelid)
       SELECT coalesce(array_agg(oid ORDER BY oid), '{}') AS "leafIds", coalesce(array_agg(relfilenode ORDER BY oid), '{}') AS "fileIds",
-        coalesce(array_agg(oid || path || CASE relpersistence WHEN 'p' THEN '' ELSE ' unlogged' END ORDER BY oid), '{}') AS attachments
+        coalesce(array_agg(oid || path || CASE relpersistence WHEN 'p' THEN '' ELSE ' unlogged' END ORDER BY oid), '{}') AS attachments,
+        coalesce(array_agg(oid ORDER BY oid) FILTER (WHERE relfilenode = oid
+          AND path = ' ' || (SELECT xmin FROM pg_attribute WHERE attrelid = tree.oid AND attnum = -1)), '{}') AS "createdInPlaceIds"
       FROM tree WHERE relkind <> 'p') leaves
   ORDER BY given.position`
 
@@ -77,6 +79,13 @@ const typeSql = `
   SELECT typbasetype AS "baseId", format_type(typbasetype, typtypmod) AS "baseType",
     CASE WHEN typinput = 'array_in'::regproc AND typdelim = ',' THEN typelem END AS "itemId"
   FROM pg_type WHERE oid = $1`
+
+/** Takes the text of an array with one item. */
+function onlyItemOf(array: string): string {
+  return array.startsWith('{"')
+    ? array.slice(2, -2).replaceAll(/\\(.)/gs, '$1')
+    : array.slice(1, -1)
+}
 
 export class Catalog {
   readonly #database: Database
@@ -139,7 +148,8 @@ export class Catalog {
     const columns: Column[] = []
     for (const { typeId, ...column } of table.columns) {
       const { form, baseType = column.type } = await this.#typeOf(typeId)
-      columns.push({ ...column, type: baseType, form })
+      const missingValues = column.missingValues?.map(onlyItemOf) ?? []
+      columns.push({ ...column, type: baseType, form, missingValues })
     }
     return { table: { ...table, columns }, isPartitioned, generatedColumns }
   }

@@ -42,7 +42,7 @@ export interface PostgresSourceOptions extends ConnectorOptions {
   readonly where?: Readonly<Record<string, string>> | undefined
   /** Partitions of each topic that the source creates. Default: the cluster's `num.partitions`. */
   readonly partitions?: number | undefined
-  /** Time limit of a snapshot, in ms, up to the brokers' `transaction.max.timeout.ms`. Default 900 000. */
+  /** How long a snapshot may wait for a lock or an open transaction before its table is reported as failed, in ms. It keeps waiting. Default 60 000. */
   readonly snapshotTimeoutMs?: number | undefined
 }
 

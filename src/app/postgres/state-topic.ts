@@ -1,6 +1,6 @@
 /**
- * The layout of a connector's state topic. Each entry is one JSON value in a dedicated partition, so that it is found at
- * the partition's end, and so that an open transaction does not hide the status.
+ * The layout of a connector's state topic. Each entry is a JSON value. Those that change often have their own partitions,
+ * so that they are found at the end, and so that an open transaction does not hide the status.
  */
 import { type ProducerRecord } from '../sdk/index.ts'
 import { connectorError } from './errors.ts'
@@ -15,13 +15,14 @@ export function partitionOfEntry(key: Entry): number {
   return partitions[key]
 }
 
-const version = 1
+/** Sluice 0.5.0 would take a table in a snapshot for complete, so it must reject `capture`. */
+const versions = { status: 1, position: 1, point: 1, capture: 2, layouts: 1 }
 
 export function entryRecord(key: Entry, value: object | null): ProducerRecord<string, string> {
   return {
     key,
     partition: partitions[key],
-    value: JSON.stringify({ version, value }),
+    value: JSON.stringify({ version: versions[key], value }),
   }
 }
 
@@ -35,8 +36,11 @@ export async function readEntry(
   const partition = partitions[key]
   const end = ends[partition] ?? 0
   const text = (await reader.latestValues(partition, end, new Set([key]), start)).get(key)
-  if (text === undefined) return undefined
-  if (!text.startsWith(`{"version":${version},`))
+  return text === undefined ? undefined : parseEntry(key, text)
+}
+
+export function parseEntry(key: Entry, text: string): unknown {
+  if (![1, versions[key]].some((version) => text.startsWith(`{"version":${version},`)))
     throw connectorError(
       `the connector's ${key} has an unknown format. Use the version of Sluice that wrote it`,
     )

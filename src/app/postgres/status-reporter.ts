@@ -1,11 +1,12 @@
 /** Tracks the status of one instance, and publishes it. A failed report never stops the connector. */
+import { isDeepStrictEqual } from 'node:util'
 import { commandLine } from '../../base/command-line.ts'
 import { connectorTopic, connectorTopicConfigs } from '../../core/ownership/names.ts'
 import { type Client, type Producer } from '../sdk/index.ts'
 import { connectorError } from './errors.ts'
 import { type ConnectorOptions, isCopy, nameOf, type PostgresSinkOptions } from './options.ts'
 import { entryRecord, stateEntries } from './state-topic.ts'
-import { type ConnectorStatus, unknownStatus } from './status.ts'
+import { type ConnectorStatus, failedTablesMax, unknownStatus } from './status.ts'
 
 const timeoutMs = 3000
 const samplesMax = 10_000
@@ -58,6 +59,23 @@ export class StatusReporter {
   rejected(error: string): void {
     this.#lastRejection = error
     this.#status = { ...this.#status, error, rejectedCount: this.#status.rejectedCount + 1 }
+  }
+
+  /** Takes all tables that a source is not capturing now. */
+  async tablesFailed(all: ConnectorStatus['failedTables']): Promise<void> {
+    const failedTables = all.slice(0, failedTablesMax)
+    const { name, failedTables: before } = this.#status
+    if (isDeepStrictEqual(failedTables, before)) return
+    for (const { table, error } of failedTables)
+      // @warning stops: A PostgreSQL source has stopped capturing one table, and repairs its topic with a snapshot later.
+      if (before.every((one) => one.error !== error))
+        this.#client.log('warn', 'connector-advice', {
+          name,
+          reason: `Source ${name} is not capturing ${table}: ${error}`,
+        })
+    this.#lastRejection = failedTables[0]?.error ?? null
+    this.#status = { ...this.#status, failedTables, error: this.#lastRejection }
+    await this.report()
   }
 
   measured(position: number, end: number): void {

@@ -28,12 +28,15 @@ export interface ConnectorStatus {
   readonly recordCount: number
   /** Records that the sink instance has dead-lettered or skipped. */
   readonly rejectedCount: number
-  /** Why the connector is retrying or has failed, or else why it last rejected a record. */
+  /** Why the connector is retrying or has failed, or else the error of its first failed table or last rejected record. */
   readonly error: string | null
+  /** The tables that a source is not capturing, while its others flow. Up to 100. */
+  readonly failedTables: readonly { readonly table: string; readonly error: string }[]
   /** Time of the report, in ms since the Unix epoch. */
   readonly reportedAtMs: number | null
 }
 
+export const failedTablesMax = 100
 const offlineAfterMs = 30_000
 const concurrencyMax = 8
 const reportedStates = ['snapshot', 'running', 'retrying', 'failed', 'stopped'] as const
@@ -51,6 +54,7 @@ export function unknownStatus({
     recordCount: 0,
     rejectedCount: 0,
     error: null,
+    failedTables: [],
     reportedAtMs: null,
   }
 }
@@ -98,6 +102,16 @@ function statusOf(unknown: ConnectorStatus, stored: unknown): ConnectorStatus {
     recordCount: integer('recordCount') ?? 0,
     rejectedCount: integer('rejectedCount') ?? 0,
     error: typeof error === 'string' ? error.slice(0, 2000) : null,
+    failedTables: failedTablesOf(field('failedTables')),
     reportedAtMs,
   }
+}
+
+function failedTablesOf(stored: unknown): ConnectorStatus['failedTables'] {
+  return (Array.isArray(stored) ? stored : []).slice(0, failedTablesMax).flatMap((one: unknown) => {
+    const [table, error] = ['table', 'error'].map((name): unknown => Reflect.get(Object(one), name))
+    return typeof table === 'string' && typeof error === 'string'
+      ? { table: table.slice(0, 300), error: error.slice(0, 2000) }
+      : []
+  })
 }

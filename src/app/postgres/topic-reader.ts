@@ -52,8 +52,9 @@ export class TopicReader {
   async *batches(
     partition: number,
     from = 0,
+    bufferBytesMax = 4_194_304,
   ): AsyncGenerator<RecordBatch<Uint8Array, Uint8Array | undefined>> {
-    const limits = { bufferBytesMax: 4_194_304, fetchWaitMsMax: 10 }
+    const limits = { bufferBytesMax, fetchBytesMax: bufferBytesMax / 4, fetchWaitMsMax: 10 }
     const consumer = this.#client.consumer({ ...limits, outOfRange: 'earliest' })
     try {
       yield* consumer.batches(this.#topic, {
@@ -67,6 +68,20 @@ export class TopicReader {
     } finally {
       await consumer.close()
     }
+  }
+
+  /** Passes the records of a range of offsets. It reads little beyond a short range. */
+  async visit(
+    partition: number,
+    { from, to }: { readonly from: number; readonly to: number },
+    visitor: (record: RawRecord) => void,
+  ): Promise<void> {
+    if (from >= to) return
+    for await (const batch of this.batches(partition, from, to - from < 64 ? 262_144 : undefined))
+      for (const record of batch) {
+        if (record.offset < to) visitor(record)
+        if (record.offset + 1 >= to) return
+      }
   }
 
   async hasRecords(): Promise<boolean> {

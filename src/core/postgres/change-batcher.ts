@@ -48,9 +48,18 @@ export class ChangeBatcher {
     return present(this.#open, 'an open transaction').begin
   }
 
-  /** Whether every transaction that committed before `lsn` was read. */
-  hasReached(lsn: Lsn): boolean {
-    return this.#position.lsn >= lsn
+  get openTransactionId(): number | undefined {
+    return this.#open?.begin.transactionId
+  }
+
+  /** The position that follows the next batch. */
+  get position(): Position {
+    return this.#position
+  }
+
+  /** Whether the position is between two transactions, and no later change has been read. */
+  get isIdle(): boolean {
+    return this.#open === undefined && this.#position.changeCount === 0
   }
 
   begin(begin: Begin): void {

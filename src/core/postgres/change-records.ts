@@ -1,15 +1,20 @@
 /** Turns the rows and changes of one relation into records: the row as JSON, or Debezium's envelope. */
 import { present } from '../../base/assert.ts'
-import { jsonFields } from './json-parts.ts'
+import { currentName } from './column-history.ts'
 import { type Lsn, type RowChange, type Tuple } from './pgoutput.ts'
-import { type CapturedTable } from './tables.ts'
+import { type CapturedTable, keyFieldsOf, keyFormsOf } from './tables.ts'
 import { jsonEncoderOf, type ValueForm } from './values.ts'
 
 /** `row`: the value is the row. `debezium`: the value is Debezium's envelope, with `before`, `after` and `op`. */
 export type ChangeFormat = 'row' | 'debezium'
 
+/** The header with the OID of the partition that a row of a partitioned table is in. */
+export const leafHeader = 'sluice-partition'
+
 export interface ChangeRecord {
   readonly table: CapturedTable
+  /** The table, or the partition that has the row. */
+  readonly leafId: number
   readonly key: string | undefined
   /** Undefined for a tombstone. */
   readonly value: string | undefined
@@ -20,11 +25,21 @@ export interface ChangeRecord {
   readonly jsonNulls: string | undefined
   /** Debezium's header that links the delete and the insert of a changed key. */
   readonly keyHeader?: Readonly<Record<string, string | undefined>>
-  /** Set while `value` lacks unchanged TOAST values. They are in the previous value of `key`. */
-  readonly incomplete?: {
-    readonly key: string
-    readonly complete: (previous: string) => string | undefined
-  }
+  /** Set while `value` lacks unchanged TOAST values. */
+  readonly incomplete?: Incomplete
+}
+
+export interface Incomplete {
+  /** The record key before the update. */
+  readonly key: string
+  /** The text of each key column after the update. */
+  readonly keyCells: readonly string[]
+  readonly transactionId: number | null
+  readonly omittedNames: readonly string[]
+  /** The row without the omitted fields. */
+  readonly sentRow: () => string
+  /** Takes the JSON of each omitted field, and returns the value of the record. */
+  readonly complete: (fieldOf: (name: string) => string | undefined) => string
 }
 
 /** The transaction or snapshot that a record belongs to. */
@@ -64,6 +79,7 @@ interface Event {
 export class ChangeEncoder {
   readonly table: CapturedTable
   readonly #context: RecordContext
+  readonly #leafId: number
   readonly #fields: readonly Field[]
   readonly #keyFields: readonly Field[]
   readonly #identityFields: readonly Field[]
@@ -71,8 +87,14 @@ export class ChangeEncoder {
   readonly #source: string
 
   /** `columns` are in the order of the tuples. */
-  constructor(table: CapturedTable, columns: readonly EncodedColumn[], context: RecordContext) {
+  constructor(
+    table: CapturedTable,
+    columns: readonly EncodedColumn[],
+    context: RecordContext,
+    leafId = table.id,
+  ) {
     this.table = table
+    this.#leafId = leafId
     this.#context = context
     this.#fields = columns.map((column, index) => ({
       ...column,
@@ -80,12 +102,15 @@ export class ChangeEncoder {
       label: `${JSON.stringify(column.name)}:`,
       encode: jsonEncoderOf(column.form),
     }))
-    this.#keyFields = table.key.map((name) =>
-      present(
-        this.#fields.find((field) => field.name === name),
+    const [keyNames, keyForms] = [keyFieldsOf(table), keyFormsOf(table)]
+    this.#keyFields = table.key.map((name, at) => {
+      const field = present(
+        this.#fields.find((one) => currentName(table.columns, one.name) === name),
         'a key column',
-      ),
-    )
+      )
+      const label = `${JSON.stringify(keyNames[at])}:`
+      return { ...field, label, encode: keyEncoderOf(keyForms[at] ?? field.form, field.form) }
+    })
     this.#identityFields = this.#fields.filter(({ isIdentity }) => isIdentity === true)
     this.#jsonFields = this.#fields.filter(({ form }) => form.scalar === 'json')
     const source = {
@@ -138,7 +163,18 @@ export class ChangeEncoder {
     return this.#deletion(key, { op: 'd', origin, lsn: origin.commitLsn, before: key })
   }
 
-  /** Only for a table without a key, in Debezium's envelope. */
+  /** Only for a table without a key, in Debezium's envelope, as are the next two. It takes the JSON of the row. */
+  deleteRow(row: string, origin: Origin): ChangeRecord {
+    const event = { op: 'd', origin, lsn: origin.commitLsn, before: row } as const
+    return this.#record(undefined, this.#valueOf('null', event), origin)
+  }
+
+  /** The snapshot's record of a row, from its JSON. */
+  readRow(row: string, origin: Origin): ChangeRecord {
+    const event = { op: 'r', origin, lsn: origin.commitLsn, before: 'null' } as const
+    return { ...this.#record(undefined, this.#valueOf(row, event), origin), isRow: true }
+  }
+
   truncation(origin: Origin): ChangeRecord {
     return this.#record(
       undefined,
@@ -164,16 +200,17 @@ export class ChangeEncoder {
       row,
     )
     if (!row.includes(undefined)) return record
-    const complete = (previous: string): string | undefined => {
-      const kept = jsonFields(
-        this.#context.format === 'row' ? previous : (jsonFields(previous).get('after') ?? '{}'),
-      )
-      const isKnown = this.#fields.every(
-        ({ index, name }) => row[index] !== undefined || (kept.get(name) ?? 'null') !== 'null',
-      )
-      return isKnown ? this.#valueOf(objectOf(this.#fields, row, kept), event) : undefined
+    const incomplete: Incomplete = {
+      key: oldKey ?? '',
+      keyCells: this.#keyFields.map(({ index }) => row[index] ?? ''),
+      transactionId: event.origin.transactionId,
+      omittedNames: this.#fields
+        .filter(({ index }) => row[index] === undefined)
+        .map(({ name }) => name),
+      sentRow: () => objectOf(this.#fields, row, () => undefined),
+      complete: (fieldOf) => this.#valueOf(objectOf(this.#fields, row, fieldOf), event),
     }
-    return { ...record, incomplete: { key: oldKey ?? '', complete } }
+    return { ...record, incomplete }
   }
 
   #record(
@@ -184,6 +221,7 @@ export class ChangeEncoder {
   ): ChangeRecord {
     return {
       table: this.table,
+      leafId: this.#leafId,
       key,
       value,
       isRow: row !== undefined,
@@ -209,21 +247,30 @@ export class ChangeEncoder {
   }
 }
 
+const asNull = (): string => 'null'
+
 function timesOf(ms: number, us = ms * 1000): string {
   return `"ts_ms":${ms},"ts_us":${us},"ts_ns":${us}000`
 }
 
+/** A key keeps its JSON when its integer column changes size. Only a number that a parser would round becomes a string. */
+function keyEncoderOf(keyForm: ValueForm, form: ValueForm): (text: string) => string {
+  if (keyForm.scalar === 'number' && form.scalar === 'string')
+    return (text) => (Number.isSafeInteger(Number(text)) ? text : JSON.stringify(text))
+  return jsonEncoderOf(keyForm.scalar === 'string' && form.scalar === 'number' ? keyForm : form)
+}
+
+/** `fieldOf` supplies the values that `row` lacks. A field for which it has none is omitted. */
 function objectOf(
   fields: readonly Field[],
   row: Tuple,
-  kept?: ReadonlyMap<string, string>,
+  fieldOf: (name: string) => string | undefined = asNull,
 ): string {
   let json = '{'
   for (const { index, name, label, encode } of fields) {
     const cell = row[index]
-    const value =
-      cell === null ? 'null' : cell === undefined ? (kept?.get(name) ?? 'null') : encode(cell)
-    json += json.length === 1 ? label + value : `,${label}${value}`
+    const value = cell === null ? 'null' : cell === undefined ? fieldOf(name) : encode(cell)
+    if (value !== undefined) json += json.length === 1 ? label + value : `,${label}${value}`
   }
   return `${json}}`
 }

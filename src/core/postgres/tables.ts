@@ -1,4 +1,4 @@
-/** The definition of a PostgreSQL table, and what a source must do when it changes. */
+/** The definition of a PostgreSQL table, and what a source stores about it. */
 import { type ValueForm } from './values.ts'
 
 export interface Column {
@@ -9,8 +9,8 @@ export interface Column {
   readonly type: string
   readonly form: ValueForm
   readonly hasDefault: boolean
-  /** Whether it was added with a constant default. Any other default rewrites the table. */
-  readonly hasMissingValue: boolean
+  /** The text of the constant default with which it was added, for each partition that differs. A rewrite erases it. */
+  readonly missingValues?: readonly string[]
   readonly isAlwaysIdentity: boolean
   /** The ID of the transaction that last altered it. */
   readonly version: string
@@ -67,6 +67,8 @@ export interface Table {
   readonly fileIds: readonly number[]
   /** Each of `leafIds` with the transactions that attached it, and `unlogged` if it is. Changes of a detached or unlogged partition are not published. */
   readonly attachments?: readonly string[]
+  /** Those of `leafIds` that have been attached and logged ever since they were created. */
+  readonly createdInPlaceIds?: readonly number[]
   /** Set if a source leaves out columns or rows. `columns` then has only the captured ones. */
   readonly selection?: Selection | undefined
   /** The SQL condition of the captured rows, from the options and the publication. */
@@ -77,89 +79,82 @@ export interface Table {
   readonly partitions?: readonly Partition[]
 }
 
-/** A table whose snapshot is in its topic. */
+/** A snapshot of a table, or of some of its partitions. All offsets are by partition of the topic. */
+export interface SnapshotTask {
+  /** The relations whose rows it replaces. Null stands for the whole table. */
+  readonly scope: readonly number[] | null
+  /** The relations that it has yet to read. */
+  readonly leafIds: readonly number[]
+  /** Whether the topic may have rows of `scope` that are gone, and need their tombstones. */
+  readonly sweeps: boolean
+  /** Set when it starts. The records of `scope` before these may be outdated. */
+  readonly startOffsets?: readonly number[]
+  /** Before these, no key of `scope` has moved to another relation. */
+  readonly movedFrom?: readonly number[]
+  readonly cursor?: {
+    /** The next page of the first of `leafIds`. */
+    readonly page: number
+    /** Of its records, which tells them from changes. */
+    readonly timestampMs: number
+    /** Between `startOffsets` and these, there is no change. */
+    readonly changesFrom: readonly number[]
+    /** Its records before these are those of earlier pages. */
+    readonly rowsFrom: readonly number[]
+  }
+}
+
+/** The offsets between which all records of one relation lie, by partition of the topic. */
+export interface LeafSpan {
+  readonly from: readonly number[]
+  /** Missing while the relation is being written. */
+  readonly to?: readonly number[]
+}
+
+/** Why a source does not capture a table. */
+export interface TableProblem {
+  readonly message: string
+  /** It lasts until the table passes its checks, its topic is deleted, the source restarts, or its options list it again. */
+  readonly until: 'checks' | 'new-topic' | 'restart' | 'listed'
+}
+
+/** A table that has a topic. */
 export interface CapturedTable extends Table {
   readonly topic: string
   readonly topicId: string
   /** The name that each column of `key` has in record keys. Default: its own. */
   readonly keyFields?: readonly string[]
+  /** The form that each column of `key` has in record keys. Default: its own. */
+  readonly keyForms?: readonly ValueForm[]
   /** As of the first snapshot. Later partitions stay empty, because moving a key would reorder its changes. */
   readonly partitionCount: number
   /** Identifies the table's entry in the publication, and changes if the table was ever removed from it. */
   readonly membershipId: number
-  /** The columns that were dropped since the snapshot. Records in the topic still have them. */
+  /** The fields that records in the topic may have, and that belong to no column. */
   readonly droppedNames?: readonly string[]
-  /** Rows have changed without a replicated change, so the table needs another snapshot. */
-  readonly isStale: boolean
-  /** For each partition, where a repeated snapshot starts. Keys without a later record still need their tombstones. */
-  readonly sweepBefore: readonly number[] | null
+  /** See `TableLayout`, also for the next. */
+  readonly generation: number
+  readonly startOffsets: readonly number[]
+  /** By relation ID, for each that may have rows in the topic. Missing if Sluice 0.5.0 took the last snapshot. */
+  readonly leafSpans?: Readonly<Record<number, LeafSpan>>
+  /** The partitions that are gone, but may still have changes in the stream or rows in the topic. */
+  readonly retiredLeafIds: readonly number[]
+  /** They run in this order. Without any, the topic is the table as of the position. */
+  readonly tasks: readonly SnapshotTask[]
+  readonly problem?: TableProblem
 }
 
-/** Equal for two tables exactly if they give a row the same record key. */
-export function keySignatureOf(
-  key: readonly string[],
-  columns: readonly Pick<Column, 'name' | 'form'>[],
-): string {
-  return JSON.stringify(key.map((name) => [name, columns.find((one) => one.name === name)?.form]))
+export function keyFieldsOf({ keyFields, key }: CapturedTable): readonly string[] {
+  return keyFields ?? key
 }
 
-/** The type without a length limit, which cannot change a value. */
-function unlimited(type: string): string {
-  return type.replace(/^character varying(\(\d+\))?/, 'text')
-}
-
-/** Whether the key's values may have other record keys now. */
-export function hasOtherKey(before: Table, now: Table): boolean {
-  const typesOf = ({ key, columns }: Table): string =>
-    key.map((name) => unlimited(columns.find((one) => one.name === name)?.type ?? '')).join()
-  return (
-    typesOf(before) !== typesOf(now) ||
-    keySignatureOf(before.key, before.columns) !== keySignatureOf(now.key, now.columns)
-  )
+export function keyFormsOf({ keyForms, key, columns }: CapturedTable): readonly ValueForm[] {
+  return keyForms ?? key.flatMap((name) => columns.find((one) => one.name === name)?.form ?? [])
 }
 
 /** The fields that the records of a table may have. */
 export function fieldNamesOf({ columns, droppedNames = [] }: CapturedTable): readonly string[] {
-  return [...droppedNames, ...columns.map(({ name }) => name)]
-}
-
-function isAnyGone(before: readonly string[] = [], now: readonly string[] = []): boolean {
-  const kept = new Set(now)
-  return before.some((one) => !kept.has(one))
-}
-
-/** Whether DDL has changed existing rows, for which PostgreSQL replicates nothing. */
-export function hasRewrittenRows(
-  before: CapturedTable,
-  now: Table,
-  filledLeafIds: readonly number[],
-): boolean {
-  const hasNewFiles = before.fileIds.every((id) => !now.fileIds.includes(id))
-  const numberMax = before.columnNumberMax ?? before.columns.at(-1)?.number ?? 0
-  const added = now.columns.filter(({ number }) => number > numberMax)
-  // An earlier number was that of a generated column, which keeps its values after `DROP EXPRESSION`. A skipped
-  // number was that of a column that came and went, and may have left values in the topic under the same name.
-  const isUnused = (column: Column): boolean =>
-    added[column.number - numberMax - 1] === column &&
-    before.droppedNames?.includes(column.name) !== true
-  const isRewritten = (column: Column): boolean => {
-    const old = before.columns.find(
-      ({ number, name }) => number === column.number || name === column.name,
-    )
-    if (old === undefined) return column.hasMissingValue || hasNewFiles || !isUnused(column)
-    // `ALTER … TYPE … USING` can change the values and keep the type. `VACUUM FULL` alters no column.
-    if (hasNewFiles && old.version !== column.version) return true
-    return (
-      old.number !== column.number ||
-      old.name !== column.name ||
-      isAnyGone(old.labels, column.labels) ||
-      unlimited(old.type) !== unlimited(column.type)
-    )
-  }
-  return (
-    now.columns.some(isRewritten) ||
-    isAnyGone(before.attachments, now.attachments) ||
-    before.leafIds.some((id) => !now.leafIds.includes(id)) ||
-    filledLeafIds.some((id) => !before.leafIds.includes(id))
-  )
+  return [
+    ...droppedNames,
+    ...columns.flatMap(({ name, formerNames = [] }) => [...formerNames, name]),
+  ]
 }

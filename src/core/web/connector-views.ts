@@ -1,5 +1,5 @@
 /** The response schema of the endpoint for PostgreSQL connectors. Null means unknown, as in `views.ts`. */
-import { described, flag, integer, type Json, nullable, object, text } from './json-schema.ts'
+import { described, flag, integer, type Json, list, nullable, object, text } from './json-schema.ts'
 
 export const connectorRow = object({
   name: text,
@@ -10,6 +10,10 @@ export const connectorRow = object({
   recordCount: described('Records written since the instance started.', integer),
   rejectedCount: described('Records dead-lettered or skipped since the instance started.', integer),
   error: nullable(text),
+  failedTables: described(
+    'The tables that a source is not capturing.',
+    list(object({ table: text, error: text })),
+  ),
   reportedAtMs: nullable(integer),
   ok: described('Whether the connector passes its health check.', flag),
   note: described('A condition that needs attention.', nullable(text)),

@@ -198,11 +198,6 @@ describe.runIf(isInterop)('the PostgreSQL source', () => {
         'SELECT pg_reload_conf()',
       ],
     ],
-    [
-      'changed or dropped',
-      ['ALTER PUBLICATION SLOT DROP TABLE t', 'ALTER PUBLICATION SLOT ADD TABLE t'],
-    ],
-    ['was recreated', [`DROP TABLE t; ${table}`]],
   ])(
     'stops with "%s" instead of missing changes, and a new snapshot repairs the target',
     async (message, statements) => {
@@ -215,8 +210,8 @@ describe.runIf(isInterop)('the PostgreSQL source', () => {
       const running = setTimeout(polling.timeout, 'the source is still running', { ref: false })
       const error = await Promise.race([db.source().ended, running])
       expect(error).toMatch(new RegExp(`${message}.*sluice connector resnapshot ${db.name}$`))
-      if (error.includes('replication slot')) await db.sql(/this SQL: (.*;)/.exec(error)?.[1] ?? '')
-      else await resnapshotSource(db.client, db.name)
+      if (message === 'is ahead') await resnapshotSource(db.client, db.name)
+      else await db.sql(/this SQL: (.*;)/.exec(error)?.[1] ?? '')
       const source = db.source()
       await db.expectEqual()
       await source.stop()
@@ -228,11 +223,25 @@ describe.runIf(isInterop)('the PostgreSQL source', () => {
   )
 
   test.each([
+    'ALTER PUBLICATION SLOT DROP TABLE t; DELETE FROM t WHERE id = 9; ALTER PUBLICATION SLOT ADD TABLE t',
+    `DROP TABLE t; ${table}`,
+  ])('repairs the target with a snapshot after %s', async (sql) => {
+    const db = await create(table)
+    await (await db.source().reach('running')).stop()
+    db.sink()
+    await db.expectEqual()
+    await db.sql(sql.replaceAll('SLOT', `sluice_${db.name}`))
+    await db.sql('DELETE FROM t WHERE id < 5; UPDATE t SET n = 1')
+    db.source()
+    await db.expectEqual()
+  })
+
+  test.each([
     ['ALTER TABLE t DROP CONSTRAINT t_pkey, ADD PRIMARY KEY (id, n); UPDATE t SET n = 1', ''],
-    ['ALTER TABLE t ALTER id TYPE bigint', ''],
+    ['ALTER TABLE t ALTER id TYPE text', ''],
     ['UPDATE t SET n = 1', 'ALTER TABLE t DROP CONSTRAINT t_pkey, REPLICA IDENTITY FULL'],
     [
-      'ALTER TABLE t ADD version int DEFAULT 1',
+      'ALTER TABLE t ADD version serial',
       'ALTER TABLE t DROP CONSTRAINT t_pkey, REPLICA IDENTITY FULL',
     ],
   ])('needs a new topic after %s %s', async (change, setup) => {
@@ -240,6 +249,7 @@ describe.runIf(isInterop)('the PostgreSQL source', () => {
     const source = await db.source().reach('running')
     await db.sql(change)
     expect(await source.ended).toMatch(/primary key.*sluice topic delete/)
+    expect(await db.source().ended).toContain('sluice topic delete')
     await resnapshotSource(db.client, db.name)
     expect(await db.source().ended).toContain('sluice topic delete')
     await db.client.admin.deleteTopic(db.topicOf('t'))
@@ -266,7 +276,8 @@ describe.runIf(isInterop)('the PostgreSQL source', () => {
     await resnapshotSource(db.client, db.name)
     await expect.poll(async () => (await db.history())['{"id":1}'], polling).toHaveLength(2)
     await db.client.admin.deleteTopic(db.topicOf('t'))
-    expect(await source.ended).toContain('sluice connector resnapshot')
+    await expect.poll(async () => (await db.history())['{"id":1}'], polling).toHaveLength(1)
+    expect(await source.stop()).toBe('')
   })
 
   test('keeps each key in its partition when the topic grows, and ends when its client closes', async () => {

@@ -1,8 +1,8 @@
 /** The source that writes the topic of a sink, if there is one, and its current definition of the table. */
 import { connectorTopic } from '../../../core/ownership/names.ts'
 import { type CapturedTable } from '../../../core/postgres/tables.ts'
+import { CaptureReader } from '../capture-reader.ts'
 import { type Session } from '../connector.ts'
-import { readCapture } from '../source/source-log.ts'
 import { partitionOfEntry } from '../state-topic.ts'
 import { TopicReader } from '../topic-reader.ts'
 
@@ -11,6 +11,7 @@ export class TopicSource {
   readonly #topic: string
   #name: string | undefined
   #table: CapturedTable | undefined
+  #captures: CaptureReader | undefined
   #end: number | undefined
   #hasRecords = false
 
@@ -39,7 +40,7 @@ export class TopicSource {
     const reader = new TopicReader(client, connectorTopic(this.#name, 'source'), signal)
     const end = (await reader.offsets('latest', 'uncommitted'))[partitionOfEntry('capture')]
     if (end === this.#end) return
-    const capture = await readCapture(reader)
+    const capture = await (this.#captures ??= new CaptureReader(reader)).read()
     this.#table = capture?.tables.find(({ topic }) => topic === this.#topic) ?? this.#table
     this.#end = end
   }

@@ -1,171 +1,297 @@
-/** Compares the tables that a source has captured with the database and the topics as they are now. */
-import { jsonKeyOrderKey } from '../../../base/json-key.ts'
+/**
+ * Compares the tables that a source has stored with its options, the database and the topics as they are now. A table
+ * that cannot be captured gets a problem, and a snapshot once that is gone. Only a table that is new to the source fails
+ * its start.
+ */
 import { isDeepStrictEqual } from 'node:util'
+import { jsonKeyOrderKey } from '../../../base/json-key.ts'
 import { changeTopic, changeTopicConfigs } from '../../../core/ownership/names.ts'
-import {
-  type CapturedTable,
-  fieldNamesOf,
-  hasOtherKey,
-  hasRewrittenRows,
-  type Table,
-} from '../../../core/postgres/tables.ts'
-import { hasOtherSelection } from '../../../core/postgres/selection.ts'
+import { withSnapshot } from '../../../core/postgres/snapshot-tasks.ts'
+import { evolve, hasOtherKey } from '../../../core/postgres/table-evolution.ts'
+import { type CapturedTable, type Table, type TableProblem } from '../../../core/postgres/tables.ts'
 import { SluiceError } from '../../sdk/index.ts'
-import { connectorError, deleteTopicStep, resnapshotError } from '../errors.ts'
+import { type DescribedTable } from '../catalog.ts'
+import { connectorError } from '../errors.ts'
 import { TopicReader } from '../topic-reader.ts'
-import { describeTables, membershipsOf } from './publication.ts'
+import { membershipsOf, publish } from './publication.ts'
 import { type SourceLog } from './source-log.ts'
 import { type SourceSession } from './source-session.ts'
 import { checkTables, protectTables } from './table-checks.ts'
+import { needsNewTopic, problemOf, tableError } from './table-problems.ts'
 
-/** Stores the current definitions of the captured tables, and marks those that need a snapshot. Throws if changes were missed. */
-export async function refreshTables(session: SourceSession, log: SourceLog): Promise<void> {
-  const { capture } = log
-  if (capture === undefined || log.position === undefined) return
-  const { name } = session.options
-  const memberships = await membershipsOf(session)
-  const tables: CapturedTable[] = []
-  const described = await describeTables(session)
-  await protectTables(session, described)
-  for (const { table } of described) {
-    const { sqlName } = table
-    const old = capture.tables.find((one) => one.sqlName === sqlName)
-    if (old === undefined) continue
-    if (hasOtherKey(old, table))
-      throw resnapshotError(
-        name,
-        `the primary key of ${sqlName} has changed`,
-        deleteTopicStep(old.topic),
-      )
-    if (old.id !== table.id) throw resnapshotError(name, `the table ${sqlName} was recreated`)
-    if (old.membershipId !== memberships.get(table.id))
-      throw resnapshotError(
-        name,
-        `the publication ${session.slot} was changed or dropped, so changes of ${sqlName} may be missing`,
-      )
-    const isRewritten =
-      hasOtherSelection(old, table) ||
-      hasRewrittenRows(old, table, await filledNewLeaves(session, old, table))
-    const isStale = old.isStale || (isRewritten && table.key.length > 0)
-    if (isRewritten && !isStale)
-      throw resnapshotError(
-        name,
-        `DDL has changed rows of ${sqlName}, which has no primary key, so those in ${old.topic} cannot be replaced`,
-        deleteTopicStep(old.topic),
-      )
-    // The stream may still have changes of a partition that is gone.
-    const leafIds = [...new Set([...old.leafIds, ...table.leafIds])]
-    const names = new Set(table.columns.map((column) => column.name))
-    const droppedNames = fieldNamesOf(old).filter((one) => !names.has(one))
-    tables.push({ ...old, ...table, leafIds, droppedNames, isStale })
-  }
-  for (const { id, sqlName, topic } of capture.tables)
-    // @warning requested: A PostgreSQL source no longer captures a table that was removed from its options.
-    if (tables.every((table) => table.id !== id))
-      session.advise(`Source ${name} no longer captures ${sqlName}. Its topic ${topic} remains.`)
-  if (!isDeepStrictEqual(tables, capture.tables))
-    await log.commit({ capture: { ...capture, tables } })
-  // PostgreSQL keeps a published table logged, but not its partitions. The stored state causes a snapshot after the fix.
-  await checkTables(
-    session,
-    described.filter(
-      ({ table }) => table.attachments?.some((one) => one.endsWith('unlogged')) === true,
-    ),
-  )
-}
+/** `definitions` compares only those. `all` also checks the topics and retries problems. `start` checks every table. */
+export type Depth = 'definitions' | 'all' | 'start'
 
-async function filledNewLeaves(
-  { database }: SourceSession,
-  old: Table,
-  now: Table,
-): Promise<readonly number[]> {
-  const added = now.leafIds.filter((id) => !old.leafIds.includes(id))
-  if (added.length === 0) return []
-  const rows = await database.query<{ readonly id: number }>(
-    'SELECT id FROM unnest($1::oid[]) id WHERE pg_relation_size(id) > 0',
-    [added],
-  )
-  return rows.map(({ id }) => id)
-}
+type ListedTopics = ReadonlyMap<
+  string,
+  { readonly id: string | undefined; readonly partitionCount: number }
+>
 
-/** Throws if a topic no longer has the records that the position stands for. */
-export async function checkTopics(
+/** Returns the stored tables that must change. It creates their topics, and publishes them. */
+export async function compareTables(
   session: SourceSession,
-  tables: readonly CapturedTable[],
-): Promise<void> {
+  log: SourceLog,
+  depth: Depth,
+): Promise<readonly CapturedTable[]> {
   const { client, options, signal } = session
-  const listed = new Map(
-    (await client.admin.listTopics({ signal })).map((topic) => [topic.name, topic]),
-  )
-  for (const { topic, topicId, partitionCount } of tables) {
-    // One broker's list may lag behind the creation of a topic.
-    if (listed.get(topic)?.id !== topicId && (await topicIdOf(session, topic)) !== topicId)
-      throw resnapshotError(options.name, `the topic ${topic} was deleted or recreated`)
-    // @warning advice: A PostgreSQL source does not use added partitions, so that each key stays in order.
-    if ((listed.get(topic)?.partitionCount ?? 0) > partitionCount)
-      session.advise(
-        `Source ${options.name} writes only to the first ${partitionCount} partitions of ${topic}, to keep each key in order. To use all, recreate the topic and take a new snapshot.`,
-      )
+  const { found, absent } = await describeListed(session, log.tables, depth)
+  const oldOf = ({ table }: DescribedTable): CapturedTable | undefined =>
+    log.tables.get(changeTopic(options.name, table))
+  const due = found.filter((one) => isRetried(oldOf(one)?.problem, depth))
+  const errors = await checkAndPublish(session, { due, found, oldOf }, depth)
+  const memberships = await membershipsOf(session)
+  const listed = depth === 'definitions' ? undefined : await client.admin.listTopics({ signal })
+  const topics = listed && new Map(listed.map((topic) => [topic.name, topic]))
+  const tables = [...absent]
+  for (const described of due) {
+    const old = oldOf(described)
+    const membershipId = memberships.get(described.table.id)
+    try {
+      if (errors.has(described)) throw errors.get(described)
+      if (membershipId === undefined) throw unpublishedError(session, described.table)
+      tables.push(await updated(session, log, { old, now: described.table, membershipId, topics }))
+    } catch (error) {
+      if (old === undefined) throw error
+      tables.push({ ...old, problem: problemOf(error, 'checks') })
+    }
   }
+  return tables.filter((table) => !isDeepStrictEqual(table, log.tables.get(table.topic)))
 }
 
-async function topicIdOf(
-  { client, signal }: SourceSession,
-  topic: string,
-): Promise<string | undefined> {
+function isRetried(problem: TableProblem | undefined, depth: Depth): boolean {
+  return (
+    problem === undefined || depth === 'start' || (depth === 'all' && problem.until !== 'restart')
+  )
+}
+
+/** Returns the tables of the options, and the stored ones that are not among them. */
+export async function describeListed(
+  session: SourceSession,
+  stored: ReadonlyMap<string, CapturedTable>,
+  depth: Depth,
+): Promise<{
+  readonly found: readonly DescribedTable[]
+  readonly absent: readonly CapturedTable[]
+}> {
+  const { options, database } = session
+  const found = new Map<string, DescribedTable>()
+  const problems = new Map<string, TableProblem>()
+  for (const [name, described] of await describeEach(session)) {
+    if (described instanceof Error) {
+      const [{ parts } = { parts: [] }] = await database.query<{
+        readonly parts: readonly string[]
+      }>('SELECT parse_ident($1) AS parts', [name])
+      const own = [...stored.values()].filter(
+        (table) => table.name === parts.at(-1) && table.schema === (parts.at(-2) ?? table.schema),
+      )
+      if (own.length === 0) throw described
+      for (const { topic } of own) problems.set(topic, problemOf(described, 'checks'))
+      continue
+    }
+    const topic = changeTopic(options.name, described.table)
+    const other = found.get(topic)?.table ?? described.table
+    if (other.id !== described.table.id)
+      throw connectorError(
+        `${other.sqlName} and ${described.table.sqlName} would share the topic ${topic}. Capture them with separate sources`,
+      )
+    // A name can come to mean a table in another schema, which only a start adopts.
+    if (depth === 'start' || stored.has(topic)) found.set(topic, described)
+  }
+  const absent = [...stored.values()]
+    .filter(({ topic }) => !found.has(topic))
+    .map((table) => ({ ...table, problem: problems.get(table.topic) ?? unlisted(session, table) }))
+  return { found: [...found.values()], absent }
+}
+
+function unlisted({ options, advise }: SourceSession, table: CapturedTable): TableProblem {
+  const message = `Source ${options.name} no longer captures ${table.sqlName}. Its topic ${table.topic} remains.`
+  // @warning requested: A PostgreSQL source no longer captures a table that was removed from its options.
+  if (table.problem?.until !== 'listed') advise(message)
+  return { message, until: 'listed' }
+}
+
+async function describeEach({
+  selection,
+  options: { tables: names },
+  database,
+}: SourceSession): Promise<readonly (readonly [string, DescribedTable | Error])[]> {
+  const errorOf = (error: unknown): Error => tableError(problemOf(error, 'checks'))
+  const all = await selection.describe().catch(errorOf)
+  const each: (readonly [string, DescribedTable | Error])[] = []
+  for (const [at, name] of names.entries()) {
+    const own = all instanceof Error ? await selection.describe([name]).catch(errorOf) : [all[at]]
+    const missing = `the database ${database.name} has no table ${name}. Name it as in SQL, such as sales.orders or "Orders"`
+    each.push([name, own instanceof Error ? own : (own[0] ?? connectorError(missing))])
+  }
+  return each
+}
+
+/** Returns the error of each table that cannot be published. */
+async function checkAndPublish(
+  session: SourceSession,
+  {
+    due,
+    found,
+    oldOf,
+  }: {
+    readonly due: readonly DescribedTable[]
+    readonly found: readonly DescribedTable[]
+    readonly oldOf: (described: DescribedTable) => CapturedTable | undefined
+  },
+  depth: Depth,
+): Promise<ReadonlyMap<DescribedTable, unknown>> {
+  const isEntering = (one: DescribedTable): boolean =>
+    depth === 'start' || oldOf(one)?.problem !== undefined || oldOf(one)?.id !== one.table.id
+  const suspects = due.filter(
+    (one) => isEntering(one) || !isDeepStrictEqual(oldOf(one)?.attachments, one.table.attachments),
+  )
+  const errors = await errorsOf(session, suspects, checkTables)
+  const others = found.filter((one) => !suspects.includes(one))
+  if (depth !== 'definitions')
+    for (const [one, error] of await errorsOf(session, others, protectTables))
+      errors.set(one, error)
+  for (const [one, error] of errors) if (oldOf(one) === undefined) throw error
+  const valid = due.filter((one) => !errors.has(one))
+  if (depth !== 'start' && !valid.some(isEntering)) return errors
   try {
-    return (await client.admin.describeTopic(topic, { signal })).id
+    await publish(session, valid)
   } catch (error) {
-    if (error instanceof SluiceError && error.code === 'UNKNOWN_TOPIC_OR_PARTITION')
-      return undefined
+    const memberships = await membershipsOf(session)
+    const missing = valid.filter(({ table }) => !memberships.has(table.id))
+    if (missing.length === 0) throw error
+    for (const one of missing) errors.set(one, error)
+  }
+  return errors
+}
+
+/** Checks all tables at once, and one by one only to find those that fail. */
+export async function errorsOf(
+  session: SourceSession,
+  tables: readonly DescribedTable[],
+  check: typeof checkTables,
+): Promise<Map<DescribedTable, unknown>> {
+  const errors = new Map<DescribedTable, unknown>()
+  try {
+    await check(session, tables)
+  } catch (first) {
+    problemOf(first, 'checks')
+    for (const one of tables)
+      await checkTables(session, [one]).catch((error: unknown) => {
+        errors.set(one, errors.size === 0 ? first : error)
+      })
+    if (errors.size === 0) throw first
+  }
+  return errors
+}
+
+function unpublishedError({ slot }: SourceSession, { sqlName }: Table): Error {
+  const message = `the publication ${slot} was changed or dropped, so changes of ${sqlName} are missing. To publish it again and take a snapshot of it, restart the source`
+  return tableError({ message, until: 'restart' })
+}
+
+interface Comparison {
+  readonly old: CapturedTable | undefined
+  readonly now: Table
+  /** Identifies the table's entry in the publication. */
+  readonly membershipId: number
+  readonly topics: ListedTopics | undefined
+}
+
+async function updated(
+  session: SourceSession,
+  log: SourceLog,
+  comparison: Comparison,
+): Promise<CapturedTable> {
+  const { old, now, membershipId, topics } = comparison
+  if (old === undefined || !(await hasSameTopic(session, old, topics)))
+    return withNewTopic(session, comparison)
+  const offsets = { ends: await log.endsOf(old), verified: log.verifiedEndsOf(old) }
+  const evolution = hasOtherKey(old, now) ? undefined : evolve(old, now, offsets)
+  const isKeyless = now.key.length === 0
+  if (
+    evolution === undefined ||
+    old.problem?.until === 'new-topic' ||
+    (isKeyless && evolution.isRewritten)
+  )
+    return withNewTopic(session, comparison)
+  const hasGap =
+    old.problem !== undefined || old.membershipId !== membershipId || log.position === undefined
+  return hasGap ? withSnapshot({ ...evolution.table, membershipId }) : evolution.table
+}
+
+async function hasSameTopic(
+  session: SourceSession,
+  { topic, topicId, partitionCount }: CapturedTable,
+  topics: ListedTopics | undefined,
+): Promise<boolean> {
+  const { client, options, signal } = session
+  const listed = topics?.get(topic)
+  // @warning advice: A PostgreSQL source does not use added partitions, so that each key stays in order.
+  if (listed?.id === topicId && listed.partitionCount > partitionCount)
+    session.advise(
+      `Source ${options.name} writes only to the first ${partitionCount} partitions of ${topic}, to keep each key in order. To use all, recreate the topic while the source is stopped.`,
+    )
+  if (topics === undefined || listed?.id === topicId) return true
+  try {
+    // One broker's list may lag behind the creation of a topic.
+    return (await client.admin.describeTopic(topic, { signal })).id === topicId
+  } catch (error) {
+    if (error instanceof SluiceError && error.code === 'UNKNOWN_TOPIC_OR_PARTITION') return false
     throw error
   }
 }
 
-/** Creates the topics for a snapshot. Returns the tables as they will be stored with it. */
-export async function prepareTopics(
-  session: SourceSession,
-  log: SourceLog,
-  tables: readonly Table[],
-): Promise<readonly CapturedTable[]> {
-  const { client, options, signal } = session
+/** For a table that needs a topic without records, or has lost its topic. */
+async function withNewTopic(
+  { client, options, signal }: SourceSession,
+  { old, now, membershipId, topics }: Comparison,
+): Promise<CapturedTable> {
   const { partitions } = options
-  const memberships = await membershipsOf(session)
-  const existing = new Set((await client.admin.listTopics({ signal })).map(({ name }) => name))
-  const prepared: CapturedTable[] = []
-  for (const table of tables) {
-    const topic = changeTopic(options.name, table)
-    const config = changeTopicConfigs(table.key.length > 0)
-    if (!existing.has(topic))
-      await client.admin.createTopic(topic, {
-        // The fields of a key have the order of the table's key, as in Debezium.
-        config: { ...config, [jsonKeyOrderKey]: 'unsorted' },
-        ifNotExists: true,
-        ...(partitions !== undefined && { partitions }),
-      })
-    const { id: topicId, partitions: all } = await client.admin.describeTopic(topic, { signal })
-    const reader = new TopicReader(client, topic, signal)
-    const fresh = {
-      ...table,
-      topic,
-      topicId,
-      membershipId: memberships.get(table.id) ?? 0,
-      droppedNames: [],
-      isStale: false,
-    }
-    const old = log.capture?.tables.find((one) => one.topic === topic)
-    if (!(await reader.hasRecords()))
-      prepared.push({ ...fresh, partitionCount: all.length, sweepBefore: null })
-    else if (old !== undefined && table.key.length > 0 && !hasOtherKey(old, table))
-      prepared.push({
-        ...fresh,
-        partitionCount: old.partitionCount,
-        sweepBefore: await reader.stableEnds(),
-      })
-    else
-      throw connectorError(
-        `the topic ${topic} has records that a snapshot of ${table.sqlName} cannot replace, because they have no key, another key or another writer. ${deleteTopicStep(topic)}`,
-      )
+  const topic = changeTopic(options.name, now)
+  if (topics?.has(topic) === false)
+    await client.admin.createTopic(topic, {
+      // The fields of a key have the order of the table's key, as in Debezium.
+      config: { ...changeTopicConfigs(now.key.length > 0), [jsonKeyOrderKey]: 'unsorted' },
+      ifNotExists: true,
+      ...(partitions !== undefined && { partitions }),
+    })
+  const {
+    id: topicId,
+    partitions: all,
+    config,
+  } = await client.admin.describeTopic(topic, { signal })
+  const reader = new TopicReader(client, topic, signal)
+  const isSameTopic = old?.topicId === topicId
+  const hasExpired = isSameTopic && (await reader.offsets('earliest')).some((offset) => offset > 0)
+  const isUnsuitable =
+    now.key.length === 0 && config['cleanup.policy']?.includes('compact') === true
+  const base = { topic, topicId, membershipId, generation: old?.generation ?? 0, startOffsets: [] }
+  if (!hasExpired && !isUnsuitable && !(await reader.hasRecords())) {
+    const tasks = [{ scope: null, leafIds: now.leafIds, sweeps: false }]
+    const fresh = { ...now, ...base, partitionCount: all.length, retiredLeafIds: [], tasks }
+    return evolveFresh(fresh, now)
   }
-  return prepared
+  const hasSameKey = old !== undefined && !hasOtherKey(old, now)
+  // The source may have written to a recreated topic before it noticed.
+  if (hasSameKey && !isSameTopic && now.key.length > 0 && old.partitionCount <= all.length)
+    return withSnapshot({
+      ...evolve(old, now, { ends: [], verified: [] }).table,
+      ...base,
+      tasks: [],
+    })
+  if (isSameTopic && old.problem?.until === 'new-topic') throw tableError(old.problem)
+  throw needsNewTopic({ topic }, reasonOf(now, topic, isSameTopic ? hasSameKey : undefined))
+}
+
+/** Gives a new table the form that a later comparison returns for it. */
+function evolveFresh(table: CapturedTable, now: Table): CapturedTable {
+  return evolve(table, now, { ends: [], verified: [] }).table
+}
+
+function reasonOf({ sqlName }: Table, topic: string, hasSameKey: boolean | undefined): string {
+  if (hasSameKey === undefined)
+    return `the topic ${topic} has records that a snapshot of ${sqlName} cannot replace, because they have no key, another key or another writer, or it is compacted and the table has no key`
+  return hasSameKey
+    ? `DDL has changed rows of ${sqlName}, which has no primary key, so those in ${topic} cannot be replaced`
+    : `the primary key of ${sqlName} has changed`
 }

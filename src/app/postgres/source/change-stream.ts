@@ -64,6 +64,10 @@ export class ChangeStream {
     }
   }
 
+  get hasEnded(): boolean {
+    return this.#stream.hasEnded
+  }
+
   async close(): Promise<void> {
     clearInterval(this.#timer)
     await this.#replication.close()
@@ -71,7 +75,7 @@ export class ChangeStream {
 }
 
 /** It does not wait for a synchronous standby. */
-async function writeHeartbeat(database: Database): Promise<void> {
+export async function writeHeartbeat(database: Database): Promise<void> {
   const flush = database.majorVersion >= 17 ? ', boolean' : ''
   await withRemedy(
     insufficientPrivilege,

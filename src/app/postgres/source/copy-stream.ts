@@ -33,6 +33,10 @@ export class CopyStream {
     this.#database = database
   }
 
+  get hasEnded(): boolean {
+    return this.#end !== undefined
+  }
+
   /** Returns what has arrived, which is valid until the next call. Returns undefined at the end, or after the timeout. */
   async take(wait: WaitOptions = {}): Promise<CopyDataReader | undefined> {
     if (this.#length === 0 && this.#end === undefined) await this.#changed.wait(wait)

@@ -1,113 +1,119 @@
 /**
- * Follows the replication slot from the stored position. It confirms only stored positions to PostgreSQL, so a slot that
- * is ahead of the position proves that changes are missing.
+ * Follows the replication slot from the stored position. It is the only writer of a session: between batches of changes
+ * it also compares the catalog, commits the steps of snapshots, and writes consistent points.
  */
+import { isDeepStrictEqual } from 'node:util'
 import { present, unreachable } from '../../../base/assert.ts'
+import { groupBy } from '../../../base/group-by.ts'
 import { ChangeBatcher, type Position } from '../../../core/postgres/change-batcher.ts'
+import { ChangeEncoder, type ChangeRecord } from '../../../core/postgres/change-records.ts'
+import { type Relation, type RowChange } from '../../../core/postgres/pgoutput.ts'
 import {
-  ChangeEncoder,
-  type ChangeRecord,
-  type EncodedColumn,
-} from '../../../core/postgres/change-records.ts'
-import { type Lsn, type Relation, type RowChange } from '../../../core/postgres/pgoutput.ts'
-import { type CapturedTable, fieldNamesOf, keySignatureOf } from '../../../core/postgres/tables.ts'
+  isAwaitingSnapshot,
+  withoutSpans,
+  withPartitionSnapshot,
+  withSnapshot,
+} from '../../../core/postgres/snapshot-tasks.ts'
+import { type CapturedTable } from '../../../core/postgres/tables.ts'
+import { type Visibility } from '../../../core/postgres/visibility.ts'
 import { SluiceError } from '../../sdk/index.ts'
 import { clock, pollIntervalMs } from '../connector.ts'
-import { deleteTopicStep, resnapshotError, sqlStateOf } from '../errors.ts'
+import { connectorError } from '../errors.ts'
 import { TopicReader } from '../topic-reader.ts'
-import { checkTopics, refreshTables } from './captured-tables.ts'
+import { compareTables, type Depth } from './captured-tables.ts'
 import { type MessageReader } from './change-selector.ts'
-import { ChangeStream } from './change-stream.ts'
-import { checkSlot } from './slot.ts'
+import { type ChangeStream } from './change-stream.ts'
+import { writePoint } from './points.ts'
+import { Relations } from './relations.ts'
+import { Snapshots } from './snapshot.ts'
 import { type SourceLog } from './source-log.ts'
 import { type SourceSession } from './source-session.ts'
-import { completeRows, deleteRows } from './topic-rows.ts'
+import { keylessError, needsNewTopic, oversizedOf, problemOf } from './table-problems.ts'
+import { ToastValues } from './toast-values.ts'
+import { deletionsOf } from './topic-rows.ts'
+import { readVisibility, WalProgress } from './wal-progress.ts'
 
 /** How often the position is stored while there are no records. */
-const confirmIntervalMs = 1000
+const storeIntervalMs = 1000
 /** Each confirmation requests a keepalive, so a longer silence means that the connection is dead. */
 const silenceMsMax = 120_000
+const pointIntervalMsMin = 200
+/** Comparing the catalog for a point takes at most this share of the time, unless that makes it rarer than each poll. */
+const comparisonShare = 0.05
+const maintenanceIntervalMs = 50
 
-export class Follower {
+export class Follower implements AsyncDisposable {
   readonly #session: SourceSession
   readonly #log: SourceLog
-  readonly #untilLsn: Lsn | undefined
   readonly #batcher: ChangeBatcher
-  /** By relation ID. A relation that is not captured has none. */
-  readonly #encoders = new Map<number, ChangeEncoder>()
+  readonly #progress: WalProgress
+  readonly #relations: Relations
+  readonly #snapshots: Snapshots
+  readonly #toast: ToastValues
+  /** What the last comparison of the catalog has seen. */
+  #isCompared: Visibility = () => false
+  #isPointDue = true
   #storedAtMs = 0
+  #maintainAtMs = 0
+  #pointAtMs = 0
+  #pollAtMs = 0
 
-  /** With `untilLsn`, it writes exactly the transactions that committed before it. Otherwise it runs until a table is stale. */
-  constructor(session: SourceSession, log: SourceLog, untilLsn?: Lsn) {
+  constructor(session: SourceSession, log: SourceLog) {
     this.#session = session
     this.#log = log
-    this.#untilLsn = untilLsn
     this.#batcher = new ChangeBatcher(present(log.position, 'the position'))
+    this.#progress = new WalProgress(session)
+    this.#relations = new Relations(session, log)
+    this.#snapshots = new Snapshots(session, log, this.#progress)
+    this.#toast = new ToastValues(session, this.#progress)
   }
 
-  get #tables(): readonly CapturedTable[] {
-    return this.#log.capture?.tables ?? []
-  }
-
-  get #stored(): Position {
-    return present(this.#log.position, 'the position')
-  }
-
-  async run(): Promise<void> {
-    const stream = await ChangeStream.open(this.#session, () => this.#stored)
-    try {
-      await this.#follow(stream)
-    } catch (error) {
-      // These name the remedy, which PostgreSQL's own errors for a lost slot or publication do not.
-      if (sqlStateOf(error) !== '')
-        await checkSlot(this.#session, this.#stored).then(async () =>
-          refreshTables(this.#session, this.#log),
-        )
-      throw error
-    } finally {
-      await stream.close()
-    }
-  }
-
-  async #follow(stream: ChangeStream): Promise<void> {
-    let checkedAtMs = clock.nowMs()
-    while (
-      this.#untilLsn === undefined ? !this.#tables.some(({ isStale }) => isStale) : !this.#isAtEnd()
-    ) {
-      const reader = await stream.take({ timeout: { clock, ms: silenceMsMax } })
-      if (reader === undefined)
+  /** It ends only with an error. */
+  async run(stream: ChangeStream): Promise<never> {
+    // Nothing is known about the DDL that came and went while no source ran.
+    await this.#progress.hold()
+    for (let heardAtMs = clock.nowMs(); ;) {
+      const signal = this.#batcher.isIdle
+        ? this.#snapshots.wakeSignal(this.#batcher.position)
+        : undefined
+      const timeout = { clock, ms: this.#isPointDue ? maintenanceIntervalMs : storeIntervalMs / 2 }
+      const reader = await stream.take({ timeout, ...(signal && { signal }) })
+      if (reader !== undefined) heardAtMs = clock.nowMs()
+      else if (stream.hasEnded || clock.nowMs() - heardAtMs > silenceMsMax)
         throw new SluiceError('DATABASE_UNAVAILABLE', 'PostgreSQL has stopped sending changes')
-      await this.#read(reader)
+      if (reader !== undefined) await this.#read(reader)
       await this.#flush()
-      if (clock.nowMs() - checkedAtMs < pollIntervalMs) continue
-      await refreshTables(this.#session, this.#log)
-      await checkTopics(this.#session, this.#tables)
-      // Only a write shows an idle source that `resnapshot` has fenced it.
-      if (performance.now() - this.#storedAtMs > 2 * pollIntervalMs) await this.#flush(true)
-      checkedAtMs = clock.nowMs()
+      await this.#maintain()
     }
   }
 
-  #isAtEnd(): boolean {
-    return this.#untilLsn !== undefined && this.#batcher.hasReached(this.#untilLsn)
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#toast[Symbol.dispose]()
+    await this.#snapshots[Symbol.asyncDispose]()
   }
 
   async #read(reader: MessageReader): Promise<void> {
     const batcher = this.#batcher
-    while (!this.#isAtEnd() && reader.next()) {
+    // Under constant load, what has arrived rarely ends between two transactions.
+    let isMaintenanceDue = !batcher.isIdle && clock.nowMs() >= this.#maintainAtMs
+    while (reader.next()) {
       const message = reader.message()
       switch (message.type) {
         case 'begin':
           batcher.begin(message)
+          this.#progress.streamed(message.transactionId)
           break
         case 'insert':
         case 'update':
         case 'delete':
-          if (!batcher.skipIfWritten()) batcher.add(this.#recordsOf(message))
+          if (!batcher.skipIfWritten())
+            batcher.add(this.#recordsOf(message) ?? (await this.#recordsAfterChecks(message)))
           if (batcher.isFull) await this.#flush()
           break
         case 'commit':
           batcher.commit(message.endLsn)
+          if (isMaintenanceDue) await this.#flush().then(async () => this.#maintain())
+          isMaintenanceDue = false
           break
         case 'keepalive':
           batcher.keepalive(message.endLsn)
@@ -129,89 +135,206 @@ export class Follower {
     }
   }
 
-  async #flush(isForced = this.#isAtEnd()): Promise<void> {
-    const { records, position } = this.#batcher.take()
-    const isDue =
-      position.lsn > this.#stored.lsn && performance.now() - this.#storedAtMs >= confirmIntervalMs
-    if (records.length === 0 && !isDue && !isForced) return
-    await this.#log.commit({ position }, await completeRows(this.#session, records))
-    this.#storedAtMs = performance.now()
+  async #flush(isForced = false): Promise<void> {
+    const { records: taken, position } = this.#batcher.take()
+    const stored = present(this.#log.position, 'the position')
+    const isDue = position.lsn > stored.lsn && clock.nowMs() - this.#storedAtMs >= storeIntervalMs
+    if (taken.length === 0 && !isDue && !isForced) return
+    const { tables } = this.#log
+    // A table may have stopped, or lost its topic, since these were encoded.
+    const wanted = taken.filter(({ table: { topic, topicId } }) => {
+      const table = tables.get(topic)
+      return table?.topicId === topicId && table.problem === undefined
+    })
+    const splitId = position.changeCount > 0 ? this.#batcher.openTransactionId : undefined
+    const { records, staleTopics } = await this.#toast.complete(
+      this.#snapshots.changed(wanted),
+      tables,
+      splitId,
+    )
+    await this.#update(
+      staleTopics.map((topic) => withSnapshot(present(tables.get(topic), 'a table'))),
+    )
+    await this.#commit(position, records)
+    this.#storedAtMs = clock.nowMs()
+    this.#isPointDue ||= records.length > 0
     this.#session.status.wrote(records.length)
   }
 
-  #recordsOf(change: RowChange): readonly ChangeRecord[] {
-    const encoder = this.#encoders.get(change.relationId)
-    if (encoder === undefined) return []
-    if (
-      change.type !== 'insert' &&
-      encoder.table.key.length === 0 &&
-      this.#session.context.format === 'row'
-    )
-      throw this.#keylessError(encoder.table, change.type)
-    return encoder.change(change, this.#batcher.transaction)
-  }
-
-  #keylessError({ sqlName, topic }: CapturedTable, operation: string): Error {
-    const first = `Give it one, for example: ALTER TABLE ${sqlName} ADD id bigserial PRIMARY KEY; ${deleteTopicStep(topic)}`
-    return resnapshotError(
-      this.#session.options.name,
-      `no record can express the ${operation.toUpperCase()} of ${sqlName}, which has no primary key`,
-      first,
-    )
-  }
-
-  /** A relation describes the columns as they were at the time of the changes that follow it. */
-  async #define({ relationId, columns, hasFullIdentity }: Relation): Promise<void> {
-    const find = (): CapturedTable | undefined =>
-      this.#tables.find(({ leafIds }) => leafIds.includes(relationId))
-    const known = new Set(find()?.columns.map(({ name }) => name))
-    // A sink looks up the type of a new column when it reads the first record that has it.
-    if (columns.some(({ name }) => !known.has(name))) await refreshTables(this.#session, this.#log)
-    const table = find()
-    if (table === undefined) return
-    // A column was added and then renamed or dropped, all since the catalog was last read.
-    const fields = new Set(fieldNamesOf(table))
-    if (table.key.length > 0 && !table.isStale && columns.some(({ name }) => !fields.has(name)))
-      await this.#log.updateTable(table.id, { isStale: true })
-    const encoded: EncodedColumn[] = []
-    for (const column of columns)
-      encoded.push({ ...column, form: await this.#session.catalog.formOf(column.typeId) })
-    // Without a replica identity PostgreSQL allows only inserts, which have every column.
-    const identity = encoded.filter(({ isIdentity }) => isIdentity === true)
-    const isKey = hasFullIdentity || identity.length === 0 || identity.length === table.key.length
-    if (
-      !isKey ||
-      keySignatureOf(table.key, identity.length === 0 ? encoded : identity) !==
-        keySignatureOf(table.key, table.columns)
-    ) {
-      await refreshTables(this.#session, this.#log)
-      throw resnapshotError(
-        this.#session.options.name,
-        `the primary key or replica identity of ${table.sqlName} has changed`,
+  /** A row that is too large stops only its table. */
+  async #commit(position: Position, records: readonly ChangeRecord[]): Promise<void> {
+    try {
+      await this.#log.commit({ position }, records)
+    } catch (error) {
+      const oversized = oversizedOf(error, records)
+      if (oversized === undefined) throw error
+      await this.#stop(...oversized)
+      await this.#commit(
+        position,
+        records.filter(({ table }) => table.topic !== oversized[0].topic),
       )
     }
-    this.#encoders.set(relationId, new ChangeEncoder(table, encoded, this.#session.context))
+  }
+
+  /** All complete transactions must be flushed. */
+  async #maintain(): Promise<void> {
+    const { isIdle, position } = this.#batcher
+    const nowMs = clock.nowMs()
+    const isPollDue = nowMs >= this.#pollAtMs
+    if (isIdle && (nowMs >= this.#maintainAtMs || this.#snapshots.isReady(position))) {
+      this.#isPointDue = (await this.#snapshots.advance(position)) || this.#isPointDue
+      this.#maintainAtMs = clock.nowMs() + maintenanceIntervalMs
+      await this.#report()
+    }
+    if (!isPollDue && !(isIdle && this.#isPointDue && nowMs >= this.#pointAtMs)) return
+    const startedAtMs = clock.nowMs()
+    const isSeen = await this.#compare(isPollDue ? 'all' : 'definitions')
+    const pauseMs = Math.min(pollIntervalMs, (clock.nowMs() - startedAtMs) / comparisonShare)
+    if (isIdle && isSeen) this.#isPointDue = await writePoint(this.#log, this.#progress, position)
+    if (isIdle) this.#pointAtMs = clock.nowMs() + Math.max(pointIntervalMsMin, pauseMs)
+    if (!isPollDue) return
+    this.#pollAtMs = clock.nowMs() + pollIntervalMs
+    await this.#log.closeQuietSpans()
+    // Only a write shows an idle source that `resnapshot` has fenced it.
+    if (clock.nowMs() - this.#storedAtMs > 2 * pollIntervalMs) await this.#flush(true)
+  }
+
+  /** Throws if no table is left to capture. */
+  async #report(): Promise<void> {
+    const { status, options } = this.#session
+    const tables = [...this.#log.tables.values()].filter(
+      ({ problem }) => problem?.until !== 'listed',
+    )
+    const active = tables.filter(({ problem }) => problem === undefined)
+    if (active.length === 0) throw connectorError(tables[0]?.problem?.message ?? '')
+    const waitOf = (table: CapturedTable): string | undefined =>
+      table.tasks.length === 0
+        ? undefined
+        : this.#snapshots.waitOf(table, options.snapshotTimeoutMs ?? 60_000)
+    const failures = tables.flatMap((table) => {
+      const error = table.problem?.message ?? waitOf(table)
+      return error === undefined ? [] : { table: table.sqlName, error }
+    })
+    await status.enter(active.some(({ tasks }) => tasks.length > 0) ? 'snapshot' : 'running')
+    await status.tablesFailed(failures)
+  }
+
+  /** Returns whether it has seen every streamed transaction, and so all DDL before the position. */
+  async #compare(depth: Depth): Promise<boolean> {
+    this.#isCompared = await readVisibility(this.#session.database)
+    await this.#update(await compareTables(this.#session, this.#log, depth))
+    return this.#progress.isSeenBy(this.#isCompared)
+  }
+
+  async #update(tables: readonly CapturedTable[]): Promise<void> {
+    if (tables.length === 0) return
+    // A new file alone, as after each `TRUNCATE`, changes nothing for a reader.
+    const essenceOf = (table: CapturedTable | undefined): unknown =>
+      table && [table.columns, table.tasks, table.partitions, table.problem]
+    const altered = tables.filter(
+      (table) => !isDeepStrictEqual(essenceOf(table), essenceOf(this.#log.tables.get(table.topic))),
+    )
+    for (const { topic } of tables) await this.#snapshots.reset(topic)
+    await this.#progress.hold(altered.map(({ topic }) => topic))
+    await this.#log.commit({ tables })
+    this.#relations.forget()
+    this.#isPointDue = true
+  }
+
+  async #stop(table: CapturedTable, error: unknown): Promise<void> {
+    const current = present(this.#log.tables.get(table.topic), 'a table')
+    await this.#update([{ ...current, problem: problemOf(error, 'restart') }])
+  }
+
+  /** A definition is stored before the first record that has it. */
+  async #define(relation: Relation): Promise<void> {
+    const mayBeNew = await this.#relations.define(relation)
+    if (!mayBeNew || this.#isCompared(this.#batcher.transaction.transactionId)) return
+    await this.#progress.awaitVisibility()
+    await this.#compare('definitions')
+  }
+
+  /** Undefined if the change needs `#recordsAfterChecks`. */
+  #recordsOf(change: RowChange): readonly ChangeRecord[] | undefined {
+    const encoder = this.#relations.encoderOf(change.relationId)
+    if (encoder === null || encoder === undefined) return encoder === null ? [] : undefined
+    const { transaction } = this.#batcher
+    const table = present(this.#log.tables.get(encoder.table.topic), 'a table')
+    if (!this.#snapshots.accepts(table, change.relationId, transaction.transactionId)) return []
+    const isExpressible =
+      change.type === 'insert' || table.key.length > 0 || this.#session.context.format !== 'row'
+    return isExpressible ? encoder.change(change, transaction) : undefined
+  }
+
+  async #recordsAfterChecks(change: RowChange): Promise<readonly ChangeRecord[]> {
+    const { relationId, type } = change
+    if (this.#relations.encoderOf(relationId) === undefined) {
+      const { table, isFaithful = true } = (await this.#relations.resolve(relationId)) ?? {}
+      if (table !== undefined && !isFaithful && !isAwaitingSnapshot(table)) {
+        const reason = `DDL has changed the columns or the replica identity of ${table.sqlName}, which has no primary key`
+        if (table.key.length > 0) await this.#update([withSnapshot(table)])
+        else await this.#stop(table, needsNewTopic(table, reason))
+        await this.#relations.resolve(relationId)
+      }
+    }
+    const records = this.#recordsOf(change)
+    const table = this.#relations.tableOf(relationId)
+    if (records === undefined && table !== undefined)
+      await this.#stop(table, keylessError(table, `the ${type.toUpperCase()}`))
+    return records ?? []
   }
 
   /** Commits the tombstones itself, and returns the records that go with the position. */
   async #truncate(relationIds: readonly number[]): Promise<readonly ChangeRecord[]> {
-    const { client, context, signal } = this.#session
-    const origin = this.#batcher.transaction
+    const { transactionId } = this.#batcher.transaction
     this.#batcher.split()
-    await this.#flush()
+    await this.#flush(true)
     const records: ChangeRecord[] = []
-    for (const table of this.#tables) {
-      const count = table.leafIds.filter((id) => relationIds.includes(id)).length
-      if (count === 0) continue
-      const isWhole = count === table.leafIds.length
-      if (table.key.length > 0 && isWhole) await deleteRows(this.#session, this.#log, table, origin)
-      // The topic does not say which rows were in a partition.
-      else if (table.key.length > 0) await this.#log.updateTable(table.id, { isStale: true })
-      else if (context.format === 'debezium' && isWhole)
-        records.push(new ChangeEncoder(table, [], context).truncation(origin))
-      else if (await new TopicReader(client, table.topic, signal).hasRecords())
-        throw this.#keylessError(table, 'truncate')
+    const byTopic = groupBy(relationIds, (id) => this.#relations.tableOf(id)?.topic ?? '')
+    for (const [topic, ids] of byTopic) {
+      const table = this.#log.tables.get(topic)
+      if (table === undefined) continue
+      const isWanted = ids.some((id) => this.#snapshots.accepts(table, id, transactionId))
+      if (!isWanted) continue
+      await this.#snapshots.reset(topic)
+      try {
+        records.push(...(await this.#truncateTable(table, ids)))
+      } catch (error) {
+        await this.#stop(table, error)
+      }
     }
     return records
+  }
+
+  async #truncateTable(
+    table: CapturedTable,
+    ids: readonly number[],
+  ): Promise<readonly ChangeRecord[]> {
+    const { client, context, signal, status } = this.#session
+    const origin = this.#batcher.transaction
+    const isWhole = [...table.leafIds, ...table.retiredLeafIds].every((id) => ids.includes(id))
+    const isKeyless = table.key.length === 0
+    if (!isWhole && (isKeyless || table.leafSpans === undefined)) {
+      await this.#update([withPartitionSnapshot(table, ids, [])])
+      return []
+    }
+    if (isKeyless) {
+      if (context.format === 'debezium')
+        return [new ChangeEncoder(table, [], context).truncation(origin)]
+      if (await new TopicReader(client, table.topic, signal).hasRecords())
+        throw keylessError(table, 'the TRUNCATE')
+      return []
+    }
+    const scope = table.leafSpans === undefined ? null : ids
+    // A key moves to another partition only with DDL, which leaves a task.
+    const movedFrom = table.tasks.length === 0 ? await this.#log.endsOf(table) : undefined
+    for await (const records of deletionsOf(this.#session, table, { scope, movedFrom, origin })) {
+      await this.#log.commit({}, records)
+      status.wrote(records.length)
+    }
+    const current = present(this.#log.tables.get(table.topic), 'a table')
+    await this.#log.commit({ tables: [withoutSpans({ leafSpans: {}, ...current }, ids)] })
+    this.#isPointDue = true
+    return []
   }
 }

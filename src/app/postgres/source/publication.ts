@@ -13,23 +13,6 @@ import {
 } from './publication-catalog.ts'
 import { type SourceSession } from './source-session.ts'
 
-/** The tables of the options, as they are captured now. */
-export async function describeTables({
-  selection,
-  options,
-  database,
-}: SourceSession): Promise<readonly DescribedTable[]> {
-  const tables = new Map<number, DescribedTable>()
-  for (const [at, described] of (await selection.describe()).entries()) {
-    if (described === undefined)
-      throw connectorError(
-        `the database ${database.name} has no table ${options.tables[at] ?? ''}. Name it as in SQL, such as sales.orders or "Orders"`,
-      )
-    tables.set(described.table.id, described)
-  }
-  return [...tables.values()]
-}
-
 /** The `membershipId` of each table whose changes are published, by table ID. */
 export async function membershipsOf({
   database,

@@ -1,180 +1,279 @@
 /**
- * Copies tables as of the LSN at which a new slot starts. The rows and the position commit in one transaction, so an
- * interrupted snapshot leaves no record behind. A source that already has a position first follows its own slot up to
- * that LSN, so that no change is skipped or repeated.
+ * Runs the snapshot tasks of a source beside its stream, one at a time. Steps are prepared in the background, but only
+ * the follower's loop commits them, so they never interleave with a batch of changes. All progress is in the stored
+ * tasks, so a run can be discarded at any time.
  */
-import { randomBytes } from 'node:crypto'
-import { isDeepStrictEqual } from 'node:util'
 import { present } from '../../../base/assert.ts'
-import {
-  ChangeEncoder,
-  type ChangeRecord,
-  type Origin,
-} from '../../../core/postgres/change-records.ts'
-import { positionOfNewSlot } from '../../../core/postgres/history.ts'
-import { type Lsn, parseLsn } from '../../../core/postgres/pgoutput.ts'
-import { rowFilterOf } from '../../../core/postgres/selection.ts'
-import { quoteName } from '../../../core/postgres/sink-statements.ts'
-import { SluiceError } from '../../sdk/index.ts'
-import { type DescribedTable } from '../catalog.ts'
+import { type Position } from '../../../core/postgres/change-batcher.ts'
+import { type ChangeRecord } from '../../../core/postgres/change-records.ts'
+import { withStartedTasks, withoutFirstTask } from '../../../core/postgres/snapshot-tasks.ts'
+import { type CapturedTable, type SnapshotTask } from '../../../core/postgres/tables.ts'
+import { type Visibility } from '../../../core/postgres/visibility.ts'
+import { clock } from '../connector.ts'
 import { type Database } from '../database.ts'
-import { connectorError, withRemedy } from '../errors.ts'
-import { prepareTopics } from './captured-tables.ts'
-import { CopyStream } from './copy-stream.ts'
-import { Follower } from './follower.ts'
-import { describeTables } from './publication.ts'
-import { dropSlot, openReplication } from './slot.ts'
+import { insufficientPrivilege, sqlStateOf } from '../errors.ts'
+import { openReplication } from './slot.ts'
+import { isAltered, type Step, stepsOf, type TaskContext } from './snapshot-steps.ts'
 import { type SourceLog } from './source-log.ts'
 import { type SourceSession } from './source-session.ts'
+import { oversizedOf, problemOf } from './table-problems.ts'
+import { writersOf } from './table-scan.ts'
+import { readVisibility, type WalProgress } from './wal-progress.ts'
+import { WrittenKeys, WrittenMultiset } from './written-rows.ts'
 
-const rowsPerWrite = 1000
-
-export function snapshotTimeoutMsOf({ options }: SourceSession): number {
-  return options.snapshotTimeoutMs ?? 900_000
+interface Run {
+  readonly context: TaskContext
+  readonly steps: AsyncGenerator<Step, boolean>
+  /** For a table without a key, the snapshot of the database that is copied. */
+  readonly isVisible: Visibility | undefined
+  outcome?: IteratorResult<Step, boolean> | { readonly error: unknown } | undefined
 }
 
-export async function takeSnapshot(
-  session: SourceSession,
-  log: SourceLog,
-  described: readonly DescribedTable[],
-): Promise<void> {
-  const definitions = described.map(({ table }) => table)
-  // An unusable topic must fail before there is a slot that retains WAL.
-  let tables = await prepareTopics(session, log, definitions)
-  const replication = await openReplication(session)
-  try {
-    const timestampMs = Date.now()
-    const lsn = await beginSnapshot(session, replication, log.position === undefined)
-    await lockTables(session, replication, described)
-    if (log.position !== undefined) {
-      await new Follower(session, log, lsn).run()
-      tables = await prepareTopics(session, log, definitions)
+/** A task that cannot run yet. */
+interface Wait {
+  readonly sinceMs: number
+  readonly retryAtMs: number
+  /** The transactions that it waits for. */
+  readonly writers?: Awaited<ReturnType<typeof writersOf>>
+}
+
+const retryMs = 100
+
+export class Snapshots implements AsyncDisposable {
+  readonly #session: SourceSession
+  readonly #log: SourceLog
+  readonly #progress: WalProgress
+  /** By topic. */
+  readonly #waits = new Map<string, Wait>()
+  #scanner: Database | undefined
+  #run: Run | undefined
+  #wake: AbortController | undefined
+
+  constructor(session: SourceSession, log: SourceLog, progress: WalProgress) {
+    this.#session = session
+    this.#log = log
+    this.#progress = progress
+  }
+
+  /** Whether `advance` has something to commit at this position. */
+  isReady({ lsn }: Position): boolean {
+    const outcome = this.#run?.outcome
+    return (
+      outcome !== undefined &&
+      ('error' in outcome || outcome.done === true || outcome.value.lsn <= lsn)
+    )
+  }
+
+  /** Aborts when a step has been prepared. */
+  wakeSignal(position: Position): AbortSignal | undefined {
+    if (this.#run === undefined) return undefined
+    this.#wake = new AbortController()
+    if (this.isReady(position)) this.#wake.abort()
+    return this.#wake.signal
+  }
+
+  /** Why the snapshot of a table has been waiting for at least this long. */
+  waitOf({ topic, sqlName }: CapturedTable, limitMs: number): string | undefined {
+    const { sinceMs = Infinity, writers = [] } = this.#waits.get(topic) ?? {}
+    if (clock.nowMs() - sinceMs < limitMs) return undefined
+    const pids = writers.map(({ pid }) => pid ?? 'a prepared transaction').join(', ')
+    return writers.length === 0
+      ? `the snapshot of ${sqlName} cannot read the table, because it is locked or keeps being altered`
+      : `the snapshot of ${sqlName} is waiting for open transactions that have written or locked it (process IDs: ${pids}). Commit or end them`
+  }
+
+  /** Whether the stream writes a change. Otherwise a snapshot shows its result. */
+  accepts(
+    { topic, key, tasks, problem }: CapturedTable,
+    leafId: number,
+    transactionId: number,
+  ): boolean {
+    const [first] = tasks
+    if (problem !== undefined || first === undefined) return problem === undefined
+    if (key.length > 0)
+      return first.scope !== null || first.sweeps || first.startOffsets !== undefined
+    const last = tasks.findLast(({ scope }) => scope?.includes(leafId) !== false)
+    const isRunning = last === first && this.#run?.context.table.topic === topic
+    return last === undefined || (isRunning && this.#run?.isVisible?.(transactionId) === false)
+  }
+
+  /** Takes the stream's records just before they are written, and returns those to write. */
+  changed(records: readonly ChangeRecord[]): readonly ChangeRecord[] {
+    if (this.#run === undefined) return records
+    const { table, written } = this.#run.context
+    const isOwn = (record: ChangeRecord): boolean => record.table.topic === table.topic
+    return [
+      ...records.filter((record) => !isOwn(record)),
+      ...written.changed(records.filter(isOwn)),
+    ]
+  }
+
+  /** Discards what was read from a table. Its task resumes from the stored progress. */
+  async reset(topic: string): Promise<void> {
+    const run = this.#run
+    if (run?.context.table.topic !== topic) return
+    this.#run = undefined
+    run.steps.return(false).catch(() => undefined)
+    await this.#disconnect()
+  }
+
+  /** Commits at most one step. Call it between transactions, with all their records written. Returns whether it did. */
+  async advance(position: Position): Promise<boolean> {
+    const run = this.isReady(position) ? this.#run : undefined
+    if (run !== undefined)
+      await this.#isolated(run.context.table, async () => this.#commitStep(run, position))
+    const due = [...this.#log.tables.values()].filter(
+      ({ tasks, problem }) => tasks.length > 0 && problem === undefined,
+    )
+    await this.#start(due, position)
+    for (const { topic } of due) {
+      if (this.#run !== undefined) break
+      const table = present(this.#log.tables.get(topic), 'a table')
+      if (await this.#isFree(table)) await this.#isolated(table, async () => this.#begin(table))
     }
-    const origin = { commitLsn: lsn, timestampMs, transactionId: null }
-    const capture = present(log.capture, 'the captured tables')
-    const kept =
-      log.position === undefined
-        ? []
-        : capture.tables.filter(({ id }) => tables.every((table) => table.id !== id))
-    await withinTimeLimit(session, async () =>
-      log.transact(async (write) => {
-        for (const [at, table] of tables.entries()) {
-          const stream = CopyStream.open(
-            replication,
-            copyStatementOf(present(described[at], 'a table')),
-          )
-          for await (const records of rowsOf(
-            stream,
-            new ChangeEncoder(table, table.columns, session.context),
-            origin,
-          )) {
-            await write(records)
-            session.status.wrote(records.length)
-          }
-        }
-        return {
-          position: log.position ?? positionOfNewSlot(lsn),
-          capture: { ...capture, tables: [...kept, ...tables] },
-        }
-      }),
+    if (due.length === 0) await this.#disconnect()
+    return run !== undefined
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.reset(this.#run?.context.table.topic ?? '')
+    await this.#disconnect()
+  }
+
+  async #disconnect(): Promise<void> {
+    const scanner = this.#scanner
+    this.#scanner = undefined
+    await scanner?.close()
+  }
+
+  /** A task starts once the stream has passed its cause, so that all later records have the new definition. */
+  async #start(due: readonly CapturedTable[], position: Position): Promise<void> {
+    const tables: CapturedTable[] = []
+    for (const table of due) {
+      const isDue = table.tasks.some(({ startOffsets }) => startOffsets === undefined)
+      if (isDue && position.lsn >= this.#progress.heldUntil(table.topic))
+        tables.push(withStartedTasks(table, await this.#log.endsOf(table)))
+    }
+    if (tables.length > 0) await this.#log.commit({ position, tables })
+  }
+
+  /**
+   * A transaction that wrote to the table before the task started may be streamed or unpublished, and still not visible.
+   * The scan therefore waits for those that hold locks on it now, and for no others.
+   */
+  async #isFree({ topic, tasks: [task] }: CapturedTable): Promise<boolean> {
+    const wait = this.#waits.get(topic)
+    if (task?.startOffsets === undefined || clock.nowMs() < (wait?.retryAtMs ?? 0)) return false
+    const writers = (await writersOf(this.#session.database, task.leafIds)).filter(
+      ({ id }) => wait?.writers?.some((earlier) => earlier.id === id) !== false,
     )
-  } finally {
-    await replication.close()
+    const sinceMs = wait?.sinceMs ?? clock.nowMs()
+    if (writers.length > 0)
+      this.#waits.set(topic, { sinceMs, retryAtMs: clock.nowMs() + retryMs, writers })
+    else if (wait !== undefined) this.#waits.set(topic, { sinceMs, retryAtMs: 0 })
+    return writers.length === 0
+  }
+
+  async #begin(table: CapturedTable): Promise<void> {
+    const session = this.#session
+    const task = present(table.tasks[0], 'a task')
+    const scanner = (this.#scanner ??= await openReplication(session))
+    await scanner.query("SET lock_timeout = '1s'; SET max_parallel_workers_per_gather = 0")
+    const written = new (table.key.length > 0 ? WrittenKeys : WrittenMultiset)(session, table, task)
+    let isVisible: Visibility | undefined
+    if (written instanceof WrittenMultiset) {
+      await written.load()
+      await this.#progress.awaitVisibility()
+      await scanner.query('BEGIN READ ONLY ISOLATION LEVEL REPEATABLE READ')
+      isVisible = await readVisibility(scanner)
+    }
+    const timestampMs = task.cursor?.timestampMs ?? Date.now()
+    const context = {
+      session,
+      progress: this.#progress,
+      scanner,
+      table,
+      task,
+      written,
+      timestampMs,
+    }
+    this.#run = { context, steps: stepsOf(context), isVisible }
+    this.#prepare(this.#run)
+  }
+
+  #prepare(run: Run): void {
+    const settle = (outcome: Run['outcome']): void => {
+      run.outcome = outcome
+      this.#wake?.abort()
+    }
+    run.outcome = undefined
+    run.steps.next().then(settle, (error: unknown) => {
+      settle({ error })
+    })
+  }
+
+  async #commitStep(run: Run, position: Position): Promise<void> {
+    const { context } = run
+    const { topic } = context.table
+    const table = present(this.#log.tables.get(topic), 'a table')
+    const outcome = present(run.outcome, 'a prepared step')
+    if ('error' in outcome) {
+      const isLocked = sqlStateOf(outcome.error) === '55P03' // lock_not_available
+      if (!isLocked && (sqlStateOf(outcome.error) === '' || !(await isAltered(context))))
+        throw outcome.error
+      return this.#postpone(topic)
+    }
+    if (outcome.done === true && !outcome.value) return this.#postpone(topic)
+    this.#waits.delete(topic)
+    if (outcome.done === true) {
+      this.#run = undefined
+      return this.#log.commit({ position, tables: [withoutFirstTask(table)] })
+    }
+    const step = outcome.value
+    const records = context.written.missing(step.records)
+    const task =
+      step.next && progressed(context, table, { ...step.next, ends: await this.#log.endsOf(table) })
+    const tables = task === undefined ? [] : [{ ...table, tasks: table.tasks.with(0, task) }]
+    run.outcome = undefined
+    if (step.isBarrier !== true) this.#prepare(run)
+    if (records.length + tables.length > 0)
+      await this.#log.commit({ position, tables }, records).catch((error: unknown) => {
+        throw oversizedOf(error, records)?.[1] ?? error
+      })
+    if (step.isBarrier === true) this.#prepare(run)
+    this.#session.status.wrote(records.length)
+  }
+
+  async #postpone(topic: string): Promise<void> {
+    const sinceMs = this.#waits.get(topic)?.sinceMs ?? clock.nowMs()
+    this.#waits.set(topic, { sinceMs, retryAtMs: clock.nowMs() + 5 * retryMs })
+    await this.reset(topic)
+  }
+
+  /** An error that needs an operator stops only this table. */
+  async #isolated({ topic }: CapturedTable, work: () => Promise<void>): Promise<void> {
+    try {
+      await work()
+    } catch (error) {
+      const problem = problemOf(
+        error,
+        sqlStateOf(error) === insufficientPrivilege ? 'checks' : 'restart',
+      )
+      await this.reset(topic)
+      await this.#log.commit({
+        tables: [{ ...present(this.#log.tables.get(topic), 'a table'), problem }],
+      })
+    }
   }
 }
 
-/** PostgreSQL first waits for all open transactions that have written. */
-async function beginSnapshot(
-  session: SourceSession,
-  replication: Database,
-  isFirst: boolean,
-): Promise<Lsn> {
-  const { database, slot } = session
-  if (isFirst) await dropSlot(database, slot)
-  const name = isFirst ? slot : `sluice_snapshot_${randomBytes(8).toString('hex')} TEMPORARY`
-  const [limit] = await database.query<{ readonly raised: number }>(
-    "SELECT current_setting('max_replication_slots')::int + 10 AS raised",
-  )
-  await replication.query('BEGIN READ ONLY ISOLATION LEVEL REPEATABLE READ')
-  const timer = setTimeout(() => {
-    // @warning waits: The snapshot of a PostgreSQL source waits for open transactions.
-    session.advise(
-      'The snapshot is waiting for open transactions to end. To list them, run: SELECT pid, xact_start, query FROM pg_stat_activity WHERE backend_xid IS NOT NULL;',
-    )
-  }, 10_000)
-  const [created] = await withRemedy(
-    '53400', // configuration_limit_exceeded
-    `ALTER SYSTEM SET max_replication_slots = ${present(limit, 'a setting').raised}; Then restart PostgreSQL`,
-    replication.query<{ readonly consistent_point: string }>(
-      `CREATE_REPLICATION_SLOT ${name} LOGICAL pgoutput USE_SNAPSHOT`,
-    ),
-  ).finally(() => {
-    clearTimeout(timer)
-  })
-  return parseLsn(present(created, 'the new slot').consistent_point)
-}
-
-/** A table that is rewritten after the snapshot began would look empty in it. */
-async function lockTables(
-  session: SourceSession,
-  replication: Database,
-  described: readonly DescribedTable[],
-): Promise<void> {
-  // Unlike LOCK, a query needs only the privilege for some column.
-  await replication.query(
-    described.map((one) => `SELECT FROM ${relationOf(one)} LIMIT 0`).join(';'),
-  )
-  const ids = described.flatMap(({ table }) => table.leafIds).join()
-  const rewritten = await replication.query(
-    `SELECT FROM pg_class WHERE oid = ANY('{${ids}}') AND relfilenode <> pg_relation_filenode(oid)`,
-  )
-  if (
-    rewritten.length > 0 ||
-    !isDeepStrictEqual(
-      described,
-      (await describeTables(session)).filter(({ table }) =>
-        described.some((one) => one.table.id === table.id),
-      ),
-    )
-  )
-    throw new SluiceError('DATABASE_UNAVAILABLE', 'a table was altered while its snapshot began')
-}
-
-/** The tables that inherit from a table are not published with it. */
-function relationOf({ table, isPartitioned }: DescribedTable): string {
-  return isPartitioned ? table.sqlName : `ONLY ${table.sqlName}`
-}
-
-function copyStatementOf(described: DescribedTable): string {
-  const names = described.table.columns.map(({ name }) => quoteName(name))
-  return `COPY (SELECT ${names.join()} FROM ${relationOf(described)} WHERE ${rowFilterOf(described.table)}) TO STDOUT`
-}
-
-async function* rowsOf(
-  stream: CopyStream,
-  encoder: ChangeEncoder,
-  origin: Origin,
-): AsyncGenerator<readonly ChangeRecord[]> {
-  for (let reader = await stream.take(); reader !== undefined; reader = await stream.take()) {
-    const records: ChangeRecord[] = []
-    while (reader.next())
-      if (records.push(encoder.snapshotRow(reader.row(), origin)) === rowsPerWrite)
-        yield records.splice(0)
-    yield records
-  }
-}
-
-/** A timed-out transaction is otherwise retried, which would repeat the snapshot indefinitely. */
-async function withinTimeLimit(session: SourceSession, work: () => Promise<void>): Promise<void> {
-  const limitMs = snapshotTimeoutMsOf(session)
-  const startedAtMs = performance.now()
-  try {
-    await work()
-  } catch (cause) {
-    if (performance.now() - startedAtMs < limitMs) throw cause
-    throw connectorError(
-      `the snapshot took more than ${limitMs} ms. Raise --snapshot-timeout (snapshotTimeoutMs) and the brokers' transaction.max.timeout.ms, or add the tables one at a time`,
-      cause,
-    )
-  }
+function progressed(
+  { written, timestampMs }: TaskContext,
+  { tasks }: CapturedTable,
+  { leafIds, page, ends }: NonNullable<Step['next']> & { readonly ends: readonly number[] },
+): SnapshotTask {
+  const task = present(tasks[0], 'a task')
+  const hasChanges = written instanceof WrittenKeys && written.hasChanges
+  const changesFrom = hasChanges ? (task.cursor?.changesFrom ?? task.startOffsets ?? []) : ends
+  return { ...task, leafIds, cursor: { page, timestampMs, changesFrom, rowsFrom: ends } }
 }

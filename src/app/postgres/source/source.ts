@@ -1,29 +1,30 @@
-/** One session of a source: checks the database against the stored state, takes the snapshots that are due, and follows the slot. */
+/** One session of a source: checks the database against the stored state, and follows the slot. */
 import { present } from '../../../base/assert.ts'
-import { changeTopic, connectorTopic } from '../../../core/ownership/names.ts'
+import { connectorTopic } from '../../../core/ownership/names.ts'
 import { SluiceError } from '../../sdk/index.ts'
-import { Catalog, type DescribedTable } from '../catalog.ts'
+import { Catalog } from '../catalog.ts'
 import { type Session } from '../connector.ts'
-import { connectorError, resnapshotError } from '../errors.ts'
+import { connectorError, resnapshotError, sqlStateOf } from '../errors.ts'
 import { type PostgresSourceOptions } from '../options.ts'
-import { checkTopics, refreshTables } from './captured-tables.ts'
+import { compareTables, describeListed } from './captured-tables.ts'
+import { ChangeStream } from './change-stream.ts'
 import { Follower } from './follower.ts'
 import { proveHistory } from './history.ts'
-import { describeTables, publish, publishGeneratedColumns } from './publication.ts'
+import { publishGeneratedColumns } from './publication.ts'
 import {
   checkServer,
+  checkSlot,
+  createSlot,
   databaseIdOf,
   findSlot,
   isSnapshotRequested,
   slotNameOf,
   walEndOf,
 } from './slot.ts'
-import { snapshotTimeoutMsOf, takeSnapshot } from './snapshot.ts'
 import { SourceLog } from './source-log.ts'
 import { type SourceSession } from './source-session.ts'
 import { checkTables } from './table-checks.ts'
 import { TableSelection } from './table-selection.ts'
-import { deleteRows } from './topic-rows.ts'
 
 export async function runSource(base: Session<PostgresSourceOptions>): Promise<void> {
   const session = sourceSessionOf(base)
@@ -33,44 +34,22 @@ export async function runSource(base: Session<PostgresSourceOptions>): Promise<v
   await session.catalog.checkNames(options.tables)
   await publishGeneratedColumns(session)
   const stateTopic = connectorTopic(name, 'source')
-  if ((await client.admin.listTopics({ signal })).some((topic) => topic.name === stateTopic))
-    await SourceLog.use(client, { name, signal }, async (log) => {
-      session.selection.remember(log.capture?.tables)
-      return Promise.resolve()
-    })
-  const tables = await describeTables(session)
-  await checkTables(session, tables)
-  checkTopicNames(name, tables)
+  // A mistyped first command leaves no connector behind.
+  if ((await client.admin.listTopics({ signal })).every((topic) => topic.name !== stateTopic))
+    await checkTables(session, (await describeListed(session, new Map(), 'start')).found)
   await status.register()
-  let following: SourceLog | undefined
-  session.poll(async () => {
-    const end = await walEndOf(database)
-    if (following?.position !== undefined)
-      status.measured(Number(following.position.lsn), Number(end))
-  })
-  try {
-    for (;;) {
-      await SourceLog.use(client, { name, signal }, async (log) => {
-        if ((await prepare(session, log)).length > 0) return
-        await status.enter('running')
-        following = log
-        await new Follower(session, log).run()
-        following = undefined
+  await SourceLog.use(client, { name, signal }, async (log) => {
+    try {
+      await prepare(session, log)
+      session.poll(async () => {
+        const end = await walEndOf(database)
+        if (log.position !== undefined) status.measured(Number(log.position.lsn), Number(end))
       })
-      await status.enter('snapshot')
-      // Only a snapshot gets the long timeout, for which the transaction of a killed source stays open.
-      await SourceLog.use(
-        client,
-        { name, signal, transactionTimeoutMs: snapshotTimeoutMsOf(session) },
-        async (log) => {
-          const due = await prepare(session, log)
-          if (due.length > 0) await takeSnapshot(session, log, due)
-        },
-      )
+      await follow(session, log)
+    } catch (error) {
+      throw await explained(session, log, error)
     }
-  } catch (error) {
-    throw withAdvice(name, error)
-  }
+  })
 }
 
 function sourceSessionOf(session: Session<PostgresSourceOptions>): SourceSession {
@@ -90,42 +69,28 @@ function sourceSessionOf(session: Session<PostgresSourceOptions>): SourceSession
   }
 }
 
-function checkTopicNames(name: string, tables: readonly DescribedTable[]): void {
-  const owners = new Map<string, string>()
-  for (const { table } of tables) {
-    const topic = changeTopic(name, table)
-    const owner = owners.get(topic)
-    if (owner !== undefined)
-      throw connectorError(
-        `${owner} and ${table.sqlName} would share the topic ${topic}. Capture them with separate sources`,
-      )
-    owners.set(topic, table.sqlName)
-  }
-}
-
-/** Returns the tables that need a snapshot. */
-async function prepare(session: SourceSession, log: SourceLog): Promise<readonly DescribedTable[]> {
+async function prepare(session: SourceSession, log: SourceLog): Promise<void> {
+  session.selection.remember([...log.tables.values()])
   await claimDatabase(session, log)
   if (log.position !== undefined && (await isSnapshotRequested(session, log.position.lsn)))
     await log.commit({ position: null })
   await proveHistory(session, log)
-  const { position } = log
-  await refreshTables(session, log)
-  await publish(session, await describeTables(session))
-  const tables = await describeTables(session)
-  if (position === undefined) return tables
-  const captured = present(log.capture, 'the captured tables').tables
-  await checkTopics(session, captured)
-  for (const table of captured) {
-    if (table.sweepBefore === null) continue
-    await deleteRows(session, log, table, {
-      commitLsn: position.lsn,
-      timestampMs: Date.now(),
-      transactionId: null,
-    })
-    await log.updateTable(table.id, { sweepBefore: null })
+  // An unusable table or topic must fail before there is a slot that retains WAL.
+  const tables = await compareTables(session, log, 'start')
+  if (tables.length > 0) await log.commit({ tables })
+  if (log.position !== undefined) return
+  await session.status.enter('snapshot')
+  await log.commit({ position: await createSlot(session) })
+}
+
+async function follow(session: SourceSession, log: SourceLog): Promise<void> {
+  const stream = await ChangeStream.open(session, () => present(log.position, 'the position'))
+  try {
+    await using follower = new Follower(session, log)
+    await follower.run(stream)
+  } finally {
+    await stream.close()
   }
-  return tables.filter(({ table }) => captured.find(({ id }) => id === table.id)?.isStale !== false)
 }
 
 /** Throws if the position belongs to another database, or the slot to another source. */
@@ -136,7 +101,7 @@ async function claimDatabase(
   const { name } = options
   const { format } = context
   const { capture } = log
-  if (capture !== undefined && capture.tables.length > 0 && capture.format !== format)
+  if (capture !== undefined && log.tables.size > 0 && capture.format !== format)
     throw connectorError(
       `the topics of source ${name} have the format ${capture.format}, not ${format}. Keep that format, or choose another name`,
     )
@@ -153,22 +118,23 @@ async function claimDatabase(
         `the replication slot ${slot} exists, but this cluster has no position for it. If another source uses it, choose another name. Otherwise run: SELECT pg_drop_replication_slot('${slot}');`,
       )
   } else if (capture.format === format) return
-  await log.commit({ capture: { databaseId, format, tables: capture?.tables ?? [] } })
+  await log.commit({ capture: { databaseId, format } })
 }
 
-function withAdvice(name: string, error: unknown): unknown {
-  if (!(error instanceof SluiceError)) return error
+/** Returns the error that ends the session. One that concerns a single table lets the next session continue without it. */
+async function explained(session: SourceSession, log: SourceLog, error: unknown): Promise<unknown> {
+  if (!(error instanceof SluiceError) || session.signal.aborted) return error
   const problem = error.message.replace(/\.$/, '')
-  if (error.code === 'MESSAGE_TOO_LARGE')
-    return resnapshotError(
-      name,
-      `a row is too large: ${problem}`,
-      "Up to 16 MiB, raise the topic's max.message.bytes and restart the source. Otherwise shrink the row.",
-    )
-  if (error.code === 'INVALID_TRANSACTION_TIMEOUT')
-    return connectorError(
-      `${problem}. Lower --snapshot-timeout (snapshotTimeoutMs), or raise the brokers' transaction.max.timeout.ms`,
-      error,
-    )
-  return error.code === 'UNKNOWN_TOPIC_OR_PARTITION' ? resnapshotError(name, problem) : error
+  if (error.code === 'UNKNOWN_TOPIC_OR_PARTITION')
+    return new SluiceError('NOT_READY', problem, { isRetriable: true, cause: error })
+  if (sqlStateOf(error) === '' || log.position === undefined) return error
+  // These name the remedy, which PostgreSQL's own errors for a lost slot or publication do not.
+  await checkSlot(session, log.position)
+  const isUnpublished = sqlStateOf(error) === '42704' && problem.includes(session.slot) // undefined_object
+  return isUnpublished
+    ? resnapshotError(
+        session.options.name,
+        `the publication ${session.slot} was changed or dropped: ${problem}`,
+      )
+    : error
 }

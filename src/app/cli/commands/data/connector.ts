@@ -108,7 +108,7 @@ export function addCommand(program: Command): void {
     )
     .addOption(format())
     .option('--partitions <count>', 'partitions of each new topic')
-    .option('--snapshot-timeout <duration>', 'time limit of a snapshot (default: 15m)')
+    .option('--snapshot-timeout <duration>', 'report a blocked snapshot after this (default: 1m)')
     .action(source)
   withDatabase('sink <name>')
     .description('Copy all tables of a source by transaction, or write one topic to a table')

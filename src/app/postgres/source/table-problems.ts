@@ -1,0 +1,51 @@
+/** Errors that concern one table. The source stores them with that table, and keeps capturing the others. */
+import { type ChangeRecord } from '../../../core/postgres/change-records.ts'
+import { type CapturedTable, type TableProblem } from '../../../core/postgres/tables.ts'
+import { SluiceError } from '../../sdk/index.ts'
+import { connectorError, deleteTopicStep } from '../errors.ts'
+
+const problems = new WeakMap<Error, TableProblem>()
+
+export function tableError(problem: TableProblem): SluiceError {
+  const error = connectorError(problem.message)
+  problems.set(error, problem)
+  return error
+}
+
+/** For a topic that no snapshot can repair. */
+export function needsNewTopic(
+  { topic }: Pick<CapturedTable, 'topic'>,
+  reason: string,
+): SluiceError {
+  const message = `${reason}. ${deleteTopicStep(topic)} The source then takes a new snapshot of that table`
+  return tableError({ message, until: 'new-topic' })
+}
+
+export function keylessError(table: CapturedTable, event: string): SluiceError {
+  const { sqlName } = table
+  return needsNewTopic(
+    table,
+    `no record can express ${event} of ${sqlName}, which has no primary key. Give it one, for example: ALTER TABLE ${sqlName} ADD id bigserial PRIMARY KEY`,
+  )
+}
+
+/** Rethrows an error that needs no operator. `until` applies to one that `tableError` did not create. */
+export function problemOf(error: unknown, until: TableProblem['until']): TableProblem {
+  if (!(error instanceof SluiceError) || error.code !== 'CONNECTOR_FAILED') throw error
+  return problems.get(error) ?? { message: error.message, until }
+}
+
+/** If the cluster has rejected one of these records for its size, returns its table with the error. */
+export function oversizedOf(
+  error: unknown,
+  records: readonly ChangeRecord[],
+): readonly [CapturedTable, SluiceError] | undefined {
+  if (!(error instanceof SluiceError) || error.code !== 'MESSAGE_TOO_LARGE') return undefined
+  const named = records.filter(({ table }) => error.message.includes(table.topic))
+  const [largest] = (named.length > 0 ? named : records).toSorted(
+    (one, other) => (other.value?.length ?? 0) - (one.value?.length ?? 0),
+  )
+  if (largest === undefined) return undefined
+  const message = `a row of ${largest.table.sqlName} is too large: ${error.message.replace(/\.$/, '')}. Up to 16 MiB, raise the topic's max.message.bytes. Otherwise shrink the row, or exclude its column. Then restart the source, which takes a new snapshot of that table`
+  return [largest.table, tableError({ message, until: 'restart' })]
+}
