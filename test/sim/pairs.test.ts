@@ -23,7 +23,17 @@ test.each(['demotion', 'demoted-and-off'] as const)(
   },
 )
 
+test('a partition fails over if its leader is cut off from its followers, also as the active controller', async () => {
+  const scenario = pairsScenario({ first: 'low-directory', second: 'cut-off-leader' })
+  await expectSeeds(scenario, { firstSeed: 7017, seedCount: 2 }, { 'cut-off controllers': 1 })
+})
+
 test('offset commits resume in time, although the lookup of their coordinator picks a dead host', async () => {
   const scenario = pairsScenario({ first: 'corruption', second: 'dead-host' })
   await expectSeeds(scenario, { firstSeed: 14, seedCount: 1 }, { [outlasting]: 0 })
+})
+
+test('a client finds the new leader, although only an isolated broker is neither demoted nor suspect', async () => {
+  const scenario = pairsScenario({ first: 'demotion', second: 'cut-off-leader' })
+  await expectSeeds(scenario, { firstSeed: 7028, seedCount: 1 }, { [outlasting]: 1 })
 })

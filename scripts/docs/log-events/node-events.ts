@@ -46,8 +46,8 @@ export const nodeEvents: LogEvents = {
   'disk-responds': info('No file operation in `directory` hangs any more.'),
   'controller-resigned': warn(
     'waits',
-    'The active controller resigned because its metadata disk hangs. Another one takes over.',
-    '[Check the disk](../operations/hung-disk.md) that `reason` names.',
+    'The active controller resigned because its metadata disk hangs, or because brokers that reach other voters cannot reach it. Another one takes over.',
+    '[Check the disk](../operations/hung-disk.md) or the network links that `reason` names.',
   ),
   'further-broker-ended': error(
     'waits',

@@ -42,17 +42,16 @@ export function severityOf(cause: string | undefined): number {
   return cause === undefined ? 0 : (severities.get(cause) ?? severityOf('slow-disk'))
 }
 
-/** The severity of a replica whose broker is demoted for a full or hung disk, but whose own log directory works. */
-export const intactSeverity = severityOf('full-disk') - 0.5
-
-/** The severity of one replica of a broker. A full or hung disk affects only the replicas that are stored on it. */
-export function replicaSeverity(brokerSeverity: number, isDirectoryIntact: boolean): number {
-  return isDirectoryIntact ? Math.min(brokerSeverity, intactSeverity) : brokerSeverity
+/** Whether a broker of this severity has a full or hung directory, which says nothing about its other directories. */
+export function isDirectoryFault(severity: number): boolean {
+  return severity >= severityOf('full-disk')
 }
 
-/** How a leader ranks a follower. Only the controller knows which of the follower's directories has the fault. */
-export function followerSeverity(brokerSeverity: number, directoryCount: number): number {
-  return replicaSeverity(brokerSeverity, directoryCount > 1)
+/** The severity of one replica of a broker. Beside a full or hung directory, a replica in an intact one can still commit. */
+export function replicaSeverity(brokerSeverity: number, isDirectoryIntact: boolean): number {
+  return isDirectoryIntact && isDirectoryFault(brokerSeverity)
+    ? severityOf('slow-disk')
+    : brokerSeverity
 }
 
 /** Whether a broker of this severity was measured to be slow or stuck, and is not merely demoted as a precaution. */
@@ -163,7 +162,7 @@ export const reportHealth = {
     /** Absent if the disks were idle. */
     disk: optional(diskSample),
     fullDirectory: optional(shape({ directory: text, freeBytes: count })),
-    /** The log directories that work while another one is full or hangs. None does without the metadata directory. */
+    /** The log directories that have space and respond. None does without the metadata directory. */
     intactDirectoryIds: nonEmptyList(directoryId),
     /** The longest delay of a timer. */
     delayMs: count,
@@ -186,6 +185,8 @@ export const reportHealth = {
     /** The cause of the demotion, which a broker with a hung metadata directory learns only from here. */
     cause: optional(text),
     receivedAt: optional(controllerTime),
+    /** Of all brokers that are demoted for a full or hung disk, so that leaders rank replicas as the controller does. */
+    intactDirectoryIds: nonEmptyList(directoryId),
   }),
 }
 export type HealthReport = Value<typeof reportHealth.request>

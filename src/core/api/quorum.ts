@@ -110,6 +110,10 @@ export type EndQuorumEpochResponse = Value<typeof endQuorumEpoch.response>
 export const snapshotId = shape({ endOffset: offset, epoch })
 export type SnapshotId = Value<typeof snapshotId>
 
+/** A node that has sent a fetch or a vote request to a voter that does not lead, and how long ago. */
+const leaderSeeker = shape({ nodeId, ageMs: count })
+export type LeaderSeeker = Value<typeof leaderSeeker>
+
 export const quorumFetch = {
   /**
    * A voter or observer fetches from the leader. The fetch offset acknowledges that all records below it are fsynced.
@@ -134,6 +138,8 @@ export const quorumFetch = {
     clock: optional(clockReport),
     /** The operation that hangs in the replica's metadata directory. */
     hungDisk: optional(text),
+    /** A voter that lists any offers to take over from a leader that they cannot reach. */
+    leaderSeekers: nonEmptyList(leaderSeeker),
   }),
   /** Carries record batches, a diverging epoch to truncate to, or a snapshot to fetch. */
   response: shape({

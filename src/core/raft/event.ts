@@ -2,7 +2,7 @@
  * The input events of the Raft state machine. The driver or the simulator creates them, and passes the current time
  * separately.
  */
-import { type Epoch, type Offset } from '../../base/id.ts'
+import { type Epoch, type NodeId, type Offset } from '../../base/id.ts'
 import type * as api from '../api/quorum.ts'
 import { type EpochEntry } from '../record/epoch-history.ts'
 import { type VoterSet, type VoterSetEntry } from './voter-set.ts'
@@ -86,6 +86,6 @@ export type RaftEvent =
       readonly mayTrim: boolean
     }
   /** Step down as leader, and delay this node's next election. */
-  | { readonly type: 'resign' }
+  | { readonly type: 'resign'; readonly successorId?: NodeId | undefined }
   /** Storage has failed. This instance must never vote, lead or acknowledge again. */
   | { readonly type: 'halt' }

@@ -191,7 +191,8 @@ export class Raft {
         return
       }
       case 'resign':
-        if (this.#role instanceof Leader) this.#transition(this.#role.resign(), nowMs)
+        if (this.#role instanceof Leader)
+          this.#transition(this.#role.resign(event.successorId), nowMs)
         return
       case 'halt':
         this.#halt(nowMs)

@@ -38,6 +38,8 @@ export interface BrokerInfo {
   readonly severity?: number
   /** The broker's online log directories. */
   readonly directoryIds: readonly DirectoryId[]
+  /** Those that still work, if the broker is demoted for a full or hung disk. */
+  readonly intactDirectoryIds?: readonly DirectoryId[]
 }
 
 /** The inputs of `planIsr`. */

@@ -20,7 +20,7 @@ import {
   type PartitionEpoch,
 } from '../../base/id.ts'
 import { type Writable } from '../../base/writable.ts'
-import { followerSeverity, intactSeverity } from '../api/demotion.ts'
+import { replicaSeverity } from '../api/demotion.ts'
 import { type ReplicaPosition } from '../api/replica-fetch.ts'
 import { type PartitionRegistration } from '../metadata/image/image.ts'
 import { Confirmations } from './confirmations.ts'
@@ -388,7 +388,7 @@ export class Leader {
     const healthy = replicas.filter(
       (id, at) =>
         id !== this.#localId &&
-        this.#severityOf(id, brokers) < this.#severity &&
+        this.#severityOf(id, brokers) < this.#severityOf(this.#localId, brokers) &&
         isReplicaOnline(brokers(id), directories[at]),
     )
     const usesElr = !healthy.some((id) => isr.includes(id)) && healthy.length >= this.#minIsrCount
@@ -402,9 +402,12 @@ export class Leader {
   }
 
   #severityOf(id: NodeId, brokers: IsrInputs['brokers']): number {
-    const { severity = 0, directoryIds = [] } = brokers(id) ?? {}
-    if (id !== this.#localId) return followerSeverity(severity, directoryIds.length)
-    return this.#severity === intactSeverity ? intactSeverity : Math.max(severity, this.#severity)
+    const { severity = 0, intactDirectoryIds = [] } = brokers(id) ?? {}
+    const { replicas, directories } = this.#registration
+    return replicaSeverity(
+      id === this.#localId ? Math.max(severity, this.#severity) : severity,
+      intactDirectoryIds.some((each) => each === directories[replicas.indexOf(id)]),
+    )
   }
 
   #electableReplicas(): readonly NodeId[] {

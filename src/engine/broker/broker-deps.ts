@@ -83,6 +83,7 @@ export interface BrokerOptions {
   /** Times the calls on the node's directories. */
   readonly io: {
     readonly takeSample: () => DiskSample | undefined
+    readonly pendingMs: (path: string) => number
     readonly hungOperations: () => readonly HungOperation[]
   }
   readonly metadata: MetadataPublisher

@@ -1,5 +1,5 @@
 /** Looks up the state and inter-broker endpoints of brokers in the latest metadata image. */
-import { type NodeId } from '../../base/id.ts'
+import { type DirectoryId, type NodeId } from '../../base/id.ts'
 import { findListener } from '../../base/listener-name.ts'
 import { severityOf } from '../../core/api/demotion.ts'
 import { type Endpoint } from '../../core/api/endpoint.ts'
@@ -18,6 +18,7 @@ export class Peers {
   /** Both sides of every follower fetch need a registration, so each is looked up once until they change. */
   readonly #known = new Map<NodeId, Peer>()
   #brokers: MetadataImage['brokers'] | undefined
+  #intactDirectoryIds: readonly DirectoryId[] = []
 
   constructor(options: {
     readonly metadata: Pick<MetadataPublisher, 'current'>
@@ -38,6 +39,12 @@ export class Peers {
     return this.#known.get(id) ?? this.#lookUp(id)
   }
 
+  /** Takes the list of the controller's latest response to a health report. */
+  setIntactDirectories(ids: readonly DirectoryId[]): void {
+    if (ids.length > 0 || this.#intactDirectoryIds.length > 0) this.#known.clear()
+    this.#intactDirectoryIds = ids
+  }
+
   endpoint(id: NodeId): Endpoint | undefined {
     return this.info(id)?.endpoint
   }
@@ -52,6 +59,7 @@ export class Peers {
       isActive: !isFenced && !inControlledShutdown,
       severity: severityOf(broker.demotion?.cause),
       directoryIds,
+      intactDirectoryIds: this.#intactDirectoryIds.filter((each) => directoryIds.includes(each)),
       endpoint,
     }
     this.#known.set(id, peer)

@@ -8,6 +8,7 @@ import { reject, type Rejection } from '../../core/api/error-code.ts'
 import { type DescribeQuorumResponse } from '../../core/api/quorum.ts'
 import { type Notifier } from '../runtime/notifier.ts'
 import { type LeaderLog } from '../state-machine/leader-log.ts'
+import { type LeaderSeekers } from '../quorum/leader-seekers.ts'
 import { type QuorumCheckpointer } from '../quorum/quorum-checkpointer.ts'
 import { notController } from './not-controller.ts'
 
@@ -24,7 +25,8 @@ export interface ControllerLog {
   readonly activeSince: () => { readonly epoch: Epoch; readonly offset: Offset } | undefined
   readonly checkpointer: Pick<QuorumCheckpointer, 'isUnconfirmed'>
   /** Steps down as leader. Resolves once `activeSince()` is undefined. */
-  readonly resign: () => Promise<void>
+  readonly resign: (successorId?: NodeId) => Promise<void>
+  readonly seekers: Pick<LeaderSeekers, 'reports' | 'noteResignation'>
   /** The voters and observers. Undefined unless this node leads. */
   readonly replicas: () => Pick<DescribeQuorumResponse, 'voters' | 'observers'> | undefined
   /** The log start offset. */

@@ -243,6 +243,7 @@ export class ControllerRuntime {
       term,
       heartbeats,
       detector,
+      quorum,
       lifecycle,
     })
     if (quorum.checkpointer.isUnconfirmed(epoch))

@@ -2,7 +2,7 @@
  * Runs `core/controller/demotion` during one controller term. It sets no timer while automatic demotion is off and no
  * broker is demoted.
  */
-import { healthIntervalMs } from '../../core/api/demotion.ts'
+import { healthIntervalMs, type LinkSample } from '../../core/api/demotion.ts'
 import { type NodeConfigContext } from '../../core/config/effective-config.ts'
 import { type DegradationDetector } from '../../core/controller/demotion/degradation-detector.ts'
 import { demotionPolicy, isHealthMonitored } from '../../core/controller/demotion/policy.ts'
@@ -14,7 +14,7 @@ import { type Notifier } from '../runtime/notifier.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { type ControllerLog } from './controller-log.ts'
 import { type ControllerTerm } from './controller-term.ts'
-import { nodeId as toNodeId } from '../../base/id.ts'
+import { type NodeId, nodeId as toNodeId } from '../../base/id.ts'
 
 export interface DemotionMonitorOptions {
   readonly clock: Clock
@@ -35,6 +35,8 @@ export async function monitorDemotions(options: DemotionMonitorOptions): Promise
   const { controller, signal } = term
   /** An image in which the demoted brokers have nothing left to give up. */
   let settled: MetadataImage | undefined
+  /** The intact directories with which it was settled. */
+  let settledIntact = ''
   let resignAtMs = Infinity
   while (
     !signal.aborted &&
@@ -47,17 +49,23 @@ export async function monitorDemotions(options: DemotionMonitorOptions): Promise
       nowMs,
       wallMs: clock.wallMs(),
     })
-    if (records.length > 0 || image !== settled) {
+    const intact = detector.intactDirectoryIds(image, nowMs).join()
+    if (records.length > 0 || image !== settled || intact !== settledIntact) {
       const outcome = await term.perform(() =>
         controller.image().brokers === image.brokers
           ? controller.decideDemotions(records, (broker) => detector.reportOf(broker, nowMs))
           : decided([], { isWaiting: true }),
       )
       settled = outcome.ok && !outcome.value.isWaiting ? image : undefined
+      settledIntact = intact
     }
     const severity = brokerSeverity(image, toNodeId(nodeConfig.nodeId))
     resignAtMs = severity > 0 ? Math.min(resignAtMs, nowMs + resignAfterMs) : Infinity
-    if (nowMs >= resignAtMs && term.isActive() && hasSuccessor(quorum, image, severity))
+    const linksOf = (id: NodeId): readonly LinkSample[] => {
+      const broker = image.brokers.get(id)
+      return (broker && detector.reportOf(broker, nowMs)?.links) ?? []
+    }
+    if (nowMs >= resignAtMs && term.isActive() && hasSuccessor(quorum, image, severity, linksOf))
       await quorum.resign()
   }
 }
@@ -67,11 +75,15 @@ function hasSuccessor(
   quorum: DemotionMonitorOptions['quorum'],
   image: MetadataImage,
   severity: number,
+  linksOf: (id: NodeId) => readonly LinkSample[],
 ): boolean {
   const voters = quorum.replicas()?.voters ?? []
   const healthy = voters.filter(
     ({ nodeId, lagMs, lastFetchMs }) =>
       brokerSeverity(image, nodeId) < severity && Math.max(lagMs, lastFetchMs) < successorLagMsMax,
   )
-  return 2 * healthy.length > voters.length
+  const isCut = ({ brokerId, roundTripMs }: LinkSample): boolean =>
+    roundTripMs >= successorLagMsMax && healthy.some(({ nodeId }) => nodeId === brokerId)
+  const connected = healthy.filter(({ nodeId }) => !linksOf(nodeId).some(isCut))
+  return 2 * connected.length > voters.length
 }

@@ -1,7 +1,7 @@
 /**
  * Fences unresponsive brokers. After 300 ms without a heartbeat in flight, it probes the broker for evidence of a
  * crash. After the session timeout, it fences the broker without evidence. It wakes when the next of these is due,
- * usually a few times a second.
+ * usually a few times a second. If the brokers are only cut off from this node, it resigns instead.
  */
 import { findListener } from '../../base/listener-name.ts'
 import { type BrokerRegistration } from '../../core/metadata/image/image.ts'
@@ -14,6 +14,8 @@ import { sleep } from '../runtime/sleep.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
 import { probeAfterMs, findCrashEvidence } from './crash-evidence.ts'
 import { type HeartbeatManager } from './heartbeat-manager.ts'
+import { planSuccessor } from '../../core/controller/cluster/cut-off-brokers.ts'
+import { type ControllerLog } from './controller-log.ts'
 import { type ControllerTerm } from './controller-term.ts'
 import {
   type DegradationDetector,
@@ -34,6 +36,7 @@ export interface SessionMonitorOptions {
   readonly term: ControllerTerm
   readonly heartbeats: HeartbeatManager
   readonly detector: DegradationDetector
+  readonly quorum: Pick<ControllerLog, 'replicas' | 'resign' | 'seekers'>
   /** Runs the crash probes. */
   readonly lifecycle: Lifecycle
 }
@@ -49,13 +52,33 @@ export class SessionMonitor {
   /** Runs until the term ends. */
   async run(): Promise<void> {
     const { clock, term, heartbeats } = this.#options
+    const startedAtMs = clock.nowMs()
     while (!term.signal.aborted) {
+      await this.#resignIfCutOff(clock.nowMs() - startedAtMs)
       const dueInMs = await this.#check()
       const dueAtMs = clock.nowMs() + dueInMs
       await sleep(clock, dueInMs, term.signal)
       const lateMs = clock.nowMs() - dueAtMs
       if (lateMs > stallMsMin) heartbeats.extendSessions(lateMs)
     }
+  }
+
+  async #resignIfCutOff(termMs: number): Promise<void> {
+    const { clock, term, heartbeats, settings, quorum, telemetry } = this.#options
+    const reports = quorum.seekers.reports()
+    if (reports.length === 0 || !term.isActive()) return
+    const { voters = [], observers = [] } = quorum.replicas() ?? {}
+    const fetches = new Map([...observers, ...voters].map((one) => [one.nodeId, one.lastFetchMs]))
+    const overdueMs = 1.5 * settings['broker.heartbeat.interval.ms']
+    const plan = planSuccessor(term.controller.image(), reports, {
+      lastFetchMs: (id) => Math.min(termMs, fetches.get(id) ?? termMs),
+      isSilent: (broker) => heartbeats.msSinceContact(broker, clock.nowMs()) >= overdueMs,
+    })
+    if (plan === undefined) return
+    const reason = `brokers ${plan.brokerIds.join(', ')} reach other voters, but not this node`
+    telemetry.log('warn', 'controller-resigned', { reason })
+    quorum.seekers.noteResignation()
+    await quorum.resign(plan.successorId)
   }
 
   // Returns the delay until the next check.

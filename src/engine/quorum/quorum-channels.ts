@@ -27,6 +27,7 @@ import { RejectionMonitor } from '../runtime/rejection-monitor.ts'
 import { type ClusterClock } from './cluster-clock.ts'
 import { describeFetched } from './fetched-range.ts'
 import { type HungVoters } from './hung-voters.ts'
+import { type LeaderSeekers } from './leader-seekers.ts'
 import { type QuorumAddress, VoterAddresses } from './voter-addresses.ts'
 
 /** A response, or the fact that none arrived. */
@@ -60,6 +61,7 @@ export interface QuorumChannelsOptions {
   readonly clock: Clock
   readonly clocks: ClusterClock
   readonly hung: Pick<HungVoters, 'local' | 'note'>
+  readonly seekers: Pick<LeaderSeekers, 'local'>
   readonly nodeId: NodeId
   /** Whether this node ID and directory ID are in the voter set. */
   readonly isVoter: () => boolean
@@ -209,7 +211,13 @@ export class QuorumChannels {
       case 'quorum-fetch': {
         const { api, ...rest } = request
         const hungDisk = this.#options.hung.local()
-        const body = { ...rest, metadataVersionMax, ...(hungDisk !== undefined && { hungDisk }) }
+        const leaderSeekers = this.#options.seekers.local()
+        const body = {
+          ...rest,
+          metadataVersionMax,
+          ...(hungDisk !== undefined && { hungDisk }),
+          ...(leaderSeekers.length > 0 && { leaderSeekers }),
+        }
         const waitMs = timeoutMs + body.waitMsMax
         const outcome = await this.#options.clocks.send(body, async (fetch) =>
           channel.request(api, fetch, { timeoutMs: waitMs, signal }),

@@ -38,6 +38,7 @@ import { type ClusterClock } from './cluster-clock.ts'
 import { CommittedLog, type CommittedReader } from './committed-log.ts'
 import { HungVoters } from './hung-voters.ts'
 import { IncomingRequests } from './incoming-requests.ts'
+import { LeaderSeekers } from './leader-seekers.ts'
 import { PendingProposals, type Proposed } from './pending-proposals.ts'
 import { QuorumChannels, type QuorumRejection, type RequestResult } from './quorum-channels.ts'
 import { ReadyPerformer } from './ready-performer.ts'
@@ -101,6 +102,7 @@ export class Quorum {
   /** Notified after each change of `leadership()` or `activeSince()`. */
   readonly leadershipChanged = new Notifier()
   readonly checkpointer: QuorumCheckpointer
+  readonly seekers: LeaderSeekers
   readonly #options: QuorumOptions
   readonly #lifecycle: Lifecycle
   readonly #channels: QuorumChannels
@@ -137,7 +139,9 @@ export class Quorum {
       hang: options.hang,
       voters: () => this.replicas()?.voters,
     })
+    this.seekers = new LeaderSeekers(clock, () => this.replicas()?.voters)
     this.#channels = new QuorumChannels({
+      seekers: this.seekers,
       hung: this.#hung,
       transport,
       telemetry,
@@ -175,9 +179,10 @@ export class Quorum {
       read: async (query) => this.#read(query),
       readSnapshot: async (piece) => options.snapshots.serve(piece),
     })
+    const handlers = { ...this.#incoming.handlers(), ...this.#hung.wrap(this.#incoming.handlers()) }
     this.#handlers = {
-      ...this.#incoming.handlers(),
-      ...this.#hung.wrap(this.#incoming.handlers()),
+      ...handlers,
+      ...this.seekers.wrap(handlers, () => this.activeSince() !== undefined),
       'describe-quorum': async () => Promise.resolve(this.#describe()),
     }
     this.#incarnation = this.#startIncarnation(1, start)
@@ -330,10 +335,10 @@ export class Quorum {
   }
 
   /** Steps down and names the preferred successors. Resolves once the voters have responded or timed out. */
-  async resign(): Promise<void> {
+  async resign(successorId?: NodeId): Promise<void> {
     const { clock } = this.#options.ports
     const ms = this.#options.settings['controller.quorum.request.timeout.ms']
-    this.#step({ type: 'resign' })
+    this.#step({ type: 'resign', successorId })
     await this.#stepped.until(() => !this.#incarnation.raft.isResigning(), {
       timeout: { clock, ms },
       signal: this.#lifecycle.signal,

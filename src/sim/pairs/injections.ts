@@ -51,11 +51,8 @@ export class Injections {
     if (working.every((replica) => this.#has('low', replica))) return false
     const [only, ...others] = working
     if (only === undefined || others.length > 0) return true
-    // A crash, or another faulty directory of its broker, may have cost a lone replica records that only its peer has.
-    const isInDoubt = this.#injected.some(
-      ({ type, node }) => node === only.node && ['crashed', 'unwritable', 'low'].includes(type),
-    )
-    return !isInDoubt || replicas.every(({ node }) => this.#isRunning(node))
+    // A crash may have cost a lone replica records that only its peer has.
+    return !this.#has('crashed', only) || replicas.every(({ node }) => this.#isRunning(node))
   }
 
   /** Whether a record has an intact copy on a replica that works now. */

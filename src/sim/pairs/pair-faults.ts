@@ -2,6 +2,7 @@
 import { unreachable } from '../../base/assert.ts'
 import { type Random } from '../../base/random.ts'
 import { sleep } from '../../engine/runtime/sleep.ts'
+import { partitionsOf } from '../cluster/final-state.ts'
 import { drawBetween, lowFreeBytes } from '../degraded/degradations.ts'
 import { metadataPath } from '../recovery/disk-loss.ts'
 import { formatLost, orUndefined } from '../recovery/operator.ts'
@@ -48,7 +49,10 @@ export class PairFaults {
         this.#switchOff(node, fault === 'dead-host' ? 'power-loss' : 'kill')
         return
       case 'isolation':
-        this.#isolate(node)
+        this.#cut(node, cluster.nodes)
+        return
+      case 'cut-off-leader':
+        this.#cut(node, this.#followersOf(node) ?? cluster.nodes)
         return
       case 'hung-disk':
         this.#hang(node, [metadataPath, ...shape.directories])
@@ -116,6 +120,8 @@ export class PairFaults {
     const active = sound.find(({ node }) => node?.status().isActiveController === true)
     const hasQuorum = nodes.filter(({ planned }) => planned.roles.includes('controller')).length > 1
     if (fault === 'hung-controller' && active !== undefined && hasQuorum) return active
+    if (fault === 'cut-off-leader' && this.#random.chance(0.7))
+      return brokers.find((broker) => broker === active) ?? pick(this.#random, brokers)
     const hitsAnyNode = ['dead-process', 'dead-host', 'isolation', 'shutdown', 'crash'].includes(
       fault,
     )
@@ -172,10 +178,26 @@ export class PairFaults {
     this.#note(node, { type: 'down', node: node.planned.id })
   }
 
+  /**
+   * The followers of a partition that the node leads, if they run and have no other fault. Without a working link between
+   * them, nothing shows which end of a cut link is at fault.
+   */
+  #followersOf(node: ClusterNode): readonly ClusterNode[] | undefined {
+    return partitionsOf(this.#context.monitor.image())
+      .filter(({ registration }) => registration.leader === node.planned.id)
+      .map(({ registration: { replicas } }) =>
+        this.#soundNodes().filter(
+          (other) => other !== node && replicas.some((id) => id === other.planned.id),
+        ),
+      )
+      .find(({ length }) => length === 2)
+  }
+
   /** Clients still reach the node. */
-  #isolate(node: ClusterNode): void {
-    const { nodes, network } = this.#context.cluster
-    for (const { host } of nodes.filter((other) => other !== node)) {
+  #cut(node: ClusterNode, others: readonly ClusterNode[]): void {
+    const { network } = this.#context.cluster
+    if (node.node?.status().isActiveController === true) this.#context.count('cut-off controllers')
+    for (const { host } of others.filter((other) => other !== node)) {
       network.links.cut(host, node.host)
       network.links.cut(node.host, host)
     }

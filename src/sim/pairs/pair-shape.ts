@@ -11,6 +11,7 @@ export const standingFaults = [
   'dead-process',
   'dead-host',
   'isolation',
+  'cut-off-leader',
   'hung-disk',
   'hung-directory',
   'hung-controller',

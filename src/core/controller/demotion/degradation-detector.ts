@@ -2,11 +2,12 @@
  * Collects the brokers' health reports during one controller term, and decides at each interval which automatic
  * demotions begin and end. Its state is in memory only, so a new controller starts every observation again.
  */
-import { type Epoch, type NodeId } from '../../../base/id.ts'
+import { type DirectoryId, type Epoch, type NodeId } from '../../../base/id.ts'
 import {
   type Demotion,
   type HealthReport,
   isDegraded,
+  isDirectoryFault,
   type ReportHealthResponse,
   severityOf,
 } from '../../api/demotion.ts'
@@ -14,6 +15,7 @@ import { failureDomainsOf } from '../../metadata/hosts.ts'
 import { type BrokerRegistration, type MetadataImage } from '../../metadata/image/image.ts'
 import { type BrokerDemotionRecord } from '../../metadata/records/broker.ts'
 import { isActive } from '../replication/eligibility.ts'
+import { replicaSetsOf } from '../replication/partitions.ts'
 import {
   compare,
   type Comparison,
@@ -25,6 +27,7 @@ import { automaticRecord, byOperator, demotedBrokers, isOrdered } from './demote
 import {
   diagnose,
   type Diagnosis,
+  hasSlowLinks,
   historyLength,
   isRecovering,
   peakDiskMs,
@@ -45,6 +48,8 @@ interface Observation {
   latest: (Received & { isCompared: boolean }) | undefined
   /** The latest report with a list of partitions. */
   listed: Received | undefined
+  /** When each log directory was last reported as faulty, or was behind slow links. */
+  readonly faultyAtMs: Map<DirectoryId, number>
   history: (Comparison | undefined)[]
   fencings: { readonly reason: FenceReason; readonly atMs: number }[]
   recoveringSinceMs: number | undefined
@@ -58,6 +63,8 @@ const reportAgeMsMax = 2000
 /** How long the brokers are measured closely: after a stall that may repeat, and after any other suspicious report. */
 const compareMs = 30_000
 const briefCompareMs = 4000
+/** A directory that works only now and then must not win its partitions back each time. */
+const intactMsMin = 10_000
 const fencingWindowMs = 60_000
 /** A broker is flapping after two session timeouts or three crashes. */
 const fencingWeights = { 'session-timeout': 3, 'crash-evidence': 2 }
@@ -87,7 +94,10 @@ export class DegradationDetector {
   ): ReportHealthResponse {
     const broker = image.brokers.get(report.brokerId)
     if (broker?.epoch === report.registrationEpoch) {
-      this.#store(this.#currentObservationOf(broker, nowMs), report, nowMs)
+      const observation = this.#currentObservationOf(broker, nowMs)
+      this.#store(observation, report, nowMs)
+      for (const id of broker.directoryIds)
+        if (report.intactDirectoryIds?.includes(id) !== true) observation.faultyAtMs.set(id, nowMs)
       // Close measurements tell a starved process from a busy one, so a mere delay does not prolong them.
       const evidence =
         nowMs < this.#compareUntilMs ? { ...report, delayMs: report.stallMs } : report
@@ -101,13 +111,22 @@ export class DegradationDetector {
         this.#transfersUntilMs = nowMs + compareMs
     }
     const cause = broker?.demotion?.cause
+    const intactDirectoryIds = this.intactDirectoryIds(image, nowMs)
     return {
       isDemoted: cause !== undefined,
       ...(cause !== undefined && { cause }),
       receivedAt: { epoch: this.#epoch, ms: Math.max(0, Math.floor(nowMs)) },
       isComparing: nowMs < this.#compareUntilMs,
       wantsTransfers: nowMs < this.#transfersUntilMs,
+      ...(intactDirectoryIds.length > 0 && { intactDirectoryIds }),
     }
+  }
+
+  /** The log directories whose replicas rank better than their broker. */
+  intactDirectoryIds(image: MetadataImage, nowMs: number): readonly DirectoryId[] {
+    return demotedBrokers(image)
+      .filter(({ demotion }) => isDirectoryFault(severityOf(demotion?.cause)))
+      .flatMap((broker) => this.reportOf(broker, nowMs)?.intactDirectoryIds ?? [])
   }
 
   /**
@@ -142,10 +161,13 @@ export class DegradationDetector {
    * the demotion in which it was sent.
    */
   reportOf({ id, epoch }: BrokerRegistration, nowMs: number): HealthReport | undefined {
-    const { latest, listed, causeSinceMs = 0 } = this.#observations.get(id) ?? {}
+    const { latest, listed, faultyAtMs, causeSinceMs = 0 } = this.#observations.get(id) ?? {}
     if (latest?.report.registrationEpoch !== epoch || nowMs - latest.atMs > reportAgeMsMax)
       return undefined
-    const { unreplicated: _, ...report } = latest.report
+    const { unreplicated: _, intactDirectoryIds = [], ...measured } = latest.report
+    const isStable = (each: DirectoryId): boolean =>
+      nowMs - (faultyAtMs?.get(each) ?? -Infinity) >= intactMsMin
+    const report = { ...measured, intactDirectoryIds: intactDirectoryIds.filter(isStable) }
     if (listed?.report.registrationEpoch !== epoch) return report
     const { unreplicated, isTransferring } = listed.report
     const isValid =
@@ -220,6 +242,8 @@ export class DegradationDetector {
     bridgeCongestion(history, policy)
     if (history.length > historyLength) history.shift()
     if (latest !== undefined) latest.isCompared = true
+    if (hasSlowLinks(history, policy))
+      for (const each of broker.directoryIds) observation.faultyAtMs.set(each, nowMs)
     const isHealthy =
       demotion !== undefined && !broker.isFenced && isRecovering(history, demotion, policy)
     observation.recoveringSinceMs = isHealthy ? (observation.recoveringSinceMs ?? nowMs) : undefined
@@ -299,6 +323,7 @@ export class DegradationDetector {
     const observation = this.#observations.get(id) ?? {
       latest: undefined,
       listed: undefined,
+      faultyAtMs: new Map<DirectoryId, number>(),
       history: [],
       fencings: [],
       recoveringSinceMs: undefined,
@@ -308,23 +333,6 @@ export class DegradationDetector {
     this.#observations.set(id, observation)
     return observation
   }
-}
-
-/** Each set is listed once, however many partitions have it. */
-const replicaSets = new WeakMap<MetadataImage['topics'], readonly (readonly NodeId[])[]>()
-
-/** The replicas of each partition that the broker has a replica of. */
-function replicaSetsOf({ topics }: MetadataImage, id: NodeId): readonly (readonly NodeId[])[] {
-  let sets = replicaSets.get(topics)
-  if (sets === undefined) {
-    const byKey = new Map<string, readonly NodeId[]>()
-    for (const { partitions } of topics.values())
-      for (const { replicas } of partitions)
-        byKey.set(replicas.toSorted((left, right) => left - right).join(), replicas)
-    sets = [...byKey.values()]
-    replicaSets.set(topics, sets)
-  }
-  return sets.filter((replicas) => replicas.includes(id))
 }
 
 /** Whether the broker is demoted for a measurement, and must be measured to return. */

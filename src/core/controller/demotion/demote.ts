@@ -10,8 +10,8 @@ import {
   type DemoteBrokerRequest,
   type DemoteBrokerResponse,
   type Demotion,
-  followerSeverity,
   type HealthReport,
+  isDirectoryFault,
   membersToReplace,
   replicaSeverity,
 } from '../../api/demotion.ts'
@@ -28,6 +28,7 @@ import { type ClusterView, type Decision, Draft } from '../decision.ts'
 import {
   brokerSeverity,
   type ImagePartition,
+  isActive,
   isEligible,
   registrationAt,
 } from '../replication/eligibility.ts'
@@ -118,6 +119,10 @@ export function decideDemotions(
   for (const broker of demotedBrokers(draft.view().image)) {
     const current = draft.view()
     const report = reportOf(broker)
+    isWaiting ||=
+      report === undefined &&
+      isActive(broker) &&
+      isDirectoryFault(brokerSeverity(current.image, broker.id))
     const unreplicated =
       report?.unreplicated && new Set(report.unreplicated.partitions.map(partitionKey))
     for (const target of partitionsWhere(current.image, ({ isr }) => isr.includes(broker.id))) {
@@ -150,35 +155,29 @@ function planRelease(
     name: target.topic.name,
     replicaCount: originalReplicas(partition).length,
   })
-  const actual = (replica: NodeId): number => {
+  const severityOf = (replica: NodeId): number => {
     const broker = image.brokers.get(replica)
-    const intactIds = (broker?.demotion && reportOf(broker)?.intactDirectoryIds) ?? []
+    const report = broker?.demotion && reportOf(broker)
     const directoryId = partition.directories[replicas.indexOf(replica)]
-    const isIntact = intactIds.some((each) => each === directoryId)
+    // Without a report, as after a controller failover, a replica neither loses a place nor takes one on a guess.
+    const isIntact =
+      report === undefined
+        ? replica === id
+        : report.intactDirectoryIds?.some((each) => each === directoryId) === true
     return replicaSeverity(brokerSeverity(image, replica), isIntact)
   }
-  const seenByLeader = (replica: NodeId): number => {
-    const directoryCount = image.brokers.get(replica)?.directoryIds.length ?? 0
-    return replica === leader
-      ? actual(replica)
-      : followerSeverity(brokerSeverity(image, replica), directoryCount)
-  }
-  const severity = actual(id)
-  // The leader would add a follower again that it does not also see as worse.
+  const severity = severityOf(id)
   const healthier = replicas.filter(
-    (each) =>
-      actual(each) < severity &&
-      seenByLeader(each) < seenByLeader(id) &&
-      isEligible(image, partition, each),
+    (each) => severityOf(each) < severity && isEligible(image, partition, each),
   )
   const memberCount = isr.filter((each) => healthier.includes(each)).length
   if (memberCount >= membersToReplace(severity, minIsr))
-    return planChange(view, target, { leaving: id, severityOf: actual })
+    return planChange(view, target, { leaving: id, severityOf })
   if (leader !== id) return undefined
-  if (memberCount > 0) return planChange(view, target, { replacesLeader: true, severityOf: actual })
+  if (memberCount > 0) return planChange(view, target, { replacesLeader: true, severityOf })
   // A leader behind a slow link may have removed all of its followers, which are then in the ELR.
   if (isr.length >= minIsr || healthier.length < minIsr) return undefined
-  const change = planChange(view, target, { leaving: id, severityOf: actual })
+  const change = planChange(view, target, { leaving: id, severityOf })
   return change?.isUnclean !== true && healthier.some((each) => each === change?.leader)
     ? change
     : undefined

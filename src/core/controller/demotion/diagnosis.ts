@@ -105,6 +105,12 @@ export function isRecovering(
   )
 }
 
+/** Whether a broker's links are slow, which a worse cause would hide. */
+export function hasSlowLinks(history: History, { roundTripMs }: DemotionThresholds): boolean {
+  const readings = history.slice(-recentLength).flatMap((each) => each?.link ?? [])
+  return readings.filter((each) => isOutlier(each, roundTripMs)).length >= sustainedLength
+}
+
 function thresholdOf(resource: Resource, { latencyMs, roundTripMs }: DemotionThresholds): number {
   return resource === 'link' ? roundTripMs : latencyMs
 }

@@ -10,7 +10,7 @@
  * - A leader that is being removed keeps leading, without counting itself, and resigns once the removal is committed.
  */
 import { assert } from '../../../base/assert.ts'
-import { offset, type Offset } from '../../../base/id.ts'
+import { type NodeId, offset, type Offset } from '../../../base/id.ts'
 import { type Endpoint } from '../../api/endpoint.ts'
 import { reject, type Outcome } from '../../api/error-code.ts'
 import {
@@ -215,11 +215,13 @@ export class Leader implements Role {
       )
   }
 
-  /** Steps down, listing the voters with the longest logs first as preferred successors. */
-  resign(): Transition {
+  /** Steps down, listing `successorId` and then the voters with the longest logs as preferred successors. */
+  resign(successorId?: NodeId): Transition {
     const voters = this.#voterProgress().filter((one) => !isSameReplica(one.key, this.#state.local))
+    const isChosen = ({ key }: ReplicaProgress): number => Number(key.nodeId === successorId)
     const successors = [...voters]
       .sort((left, right) => right.endOffset - left.endOffset)
+      .sort((left, right) => isChosen(right) - isChosen(left))
       .map((one) => one.key)
     return { to: 'resigned', successors }
   }

@@ -7,7 +7,6 @@ import {
   type ControllerTime,
   healthIntervalMs,
   type HealthReport,
-  replicaSeverity,
   type ReportHealthResponse,
   severityOf,
 } from '../../../core/api/demotion.ts'
@@ -29,6 +28,8 @@ const reportTimeoutMs = 8000
 const unreplicatedLengthMax = 1000
 /** A report that lists more partitions, at about 30 bytes each, could delay the heartbeats on a narrow link. */
 const sharedLengthMax = 16
+/** Shorter than the hang that demotes a broker, so that the directory never counts as intact by then. */
+const stuckMs = 2000
 const calm: ReportHealthResponse = { isDemoted: false, isComparing: false, wantsTransfers: false }
 
 export class HealthReporter {
@@ -85,7 +86,7 @@ export class HealthReporter {
         const ms = healthIntervalMs * (0.8 + 0.2 * ports.entropy.random())
         await this.#stalls.measure(ms, this.#response.isComparing, signal)
       }
-      this.#response = calm
+      this.#adopt(calm)
       if (this.#isTransferring && !signal.aborted) this.#prepareLeaders(0)
     }
     await this.#connection.close()
@@ -132,56 +133,50 @@ export class HealthReporter {
   #measure(registrationEpoch: BrokerEpoch): HealthReport {
     const disk = this.#io.takeSample()
     const fullDirectory = this.#disks.fullDirectory()
+    const intactDirectoryIds = this.#intactDirectoryIds()
     return {
       brokerId: this.#deps.identity.nodeId,
       registrationEpoch,
       ...(disk && { disk }),
       ...(fullDirectory && { fullDirectory }),
+      ...(intactDirectoryIds.length > 0 && { intactDirectoryIds }),
       ...this.#stalls.take(),
       links: this.#links.samples(),
       isTransferring: false,
     }
   }
 
-  /** Empty unless the fault is known to be confined to other log directories. */
+  /** A broker that cannot store metadata can neither take over a partition nor follow its next leader. */
   #intactDirectoryIds(): readonly DirectoryId[] {
-    const hungPaths = this.#io.hungOperations().map(({ directory }) => directory)
-    const works = (directory: ProbedDirectory): boolean =>
-      directory.state() === 'online' && !hungPaths.includes(directory.path)
-    const all = this.#deps.directories.all()
-    if (all.every(works) || !works(this.#metadataDirectory)) return []
-    return all.filter(works).map(({ directoryId }) => directoryId)
+    const responds = ({ path }: ProbedDirectory): boolean => this.#io.pendingMs(path) < stuckMs
+    const metadata = this.#metadataDirectory
+    if (!responds(metadata) || !['online', 'low'].includes(metadata.state())) return []
+    return this.#deps.directories
+      .all()
+      .filter((directory) => directory.state() === 'online' && responds(directory))
+      .map(({ directoryId }) => directoryId)
   }
 
-  #prepareLeaders(
-    severity: number,
-  ): Pick<HealthReport, 'unreplicated' | 'isTransferring' | 'intactDirectoryIds'> {
-    const intactDirectoryIds = this.#intactDirectoryIds()
+  #adopt(response: ReportHealthResponse): void {
+    this.#response = response
+    this.#deps.peers.setIntactDirectories(response.intactDirectoryIds ?? [])
+  }
+
+  #prepareLeaders(severity: number): Pick<HealthReport, 'unreplicated' | 'isTransferring'> {
     const { peers, ports } = this.#deps
     const brokers = peers.info.bind(peers)
     const isTransferring = severity > 0
     this.#isTransferring = isTransferring
     const partitions = []
-    for (const {
-      state,
-      log,
-      topicId,
-      topicName: topic,
-      partition,
-    } of this.#deps.partitions.all()) {
+    for (const { state, topicId, topicName: topic, partition } of this.#deps.partitions.all()) {
       const leader = state.leader()
       if (leader === undefined) continue
-      const own = replicaSeverity(
-        severity,
-        intactDirectoryIds.includes(log.directory().directoryId),
-      )
-      if (leader.prepareTransfer(own, brokers) && !leader.hasEnoughInSync())
+      if (leader.prepareTransfer(severity, brokers) && !leader.hasEnoughInSync())
         ports.telemetry.log('warn', 'leader-hands-over', { topic, partition })
       if (leader.mayLoseRecordsInTransfer(brokers)) partitions.push({ topicId, partition })
     }
     return {
       isTransferring,
-      ...(intactDirectoryIds.length > 0 && { intactDirectoryIds }),
       ...(partitions.length <= unreplicatedLengthMax && { unreplicated: { partitions } }),
     }
   }
@@ -218,7 +213,7 @@ export class HealthReporter {
       // A response that was overtaken on the other connection must not end a transfer.
       else if (number > this.#respondedNumber) {
         this.#respondedNumber = number
-        this.#response = outcome.value
+        this.#adopt(outcome.value)
         this.#respondedAtMs = this.#deps.ports.clock.nowMs()
       }
     } catch (cause) {

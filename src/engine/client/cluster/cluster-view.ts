@@ -100,6 +100,8 @@ export class ClusterView {
   #lost: SluiceError | undefined
   /** The address at which a request last failed. A host that has vanished makes each further request wait for a timeout. */
   #suspect: { readonly key: string; readonly untilMs: number } | undefined
+  /** The address that the last metadata came from. */
+  #refreshedFrom: string | undefined
 
   constructor(
     ports: ClientPorts,
@@ -265,8 +267,11 @@ export class ClusterView {
       : new SluiceError('BROKER_UNREACHABLE', `broker ${from} is not responding`)
   }
 
-  /** The addresses to try: live brokers, starting at a random one and ending with those that are demoted or just failed, then the bootstrap list. */
-  candidates(): readonly Address[] {
+  /**
+   * The addresses to try: live brokers, starting at a random one and ending with those that are demoted or just failed,
+   * then the bootstrap list. After a failure, `previous` also comes late: it may be cut off, with outdated metadata.
+   */
+  candidates(previous?: string): readonly Address[] {
     const live = this.cache.brokers.filter((broker) => !broker.isFenced)
     const addresses = live.map(addressOf).filter((address) => address !== undefined)
     const start = Math.floor(this.ports.entropy.random() * addresses.length)
@@ -274,9 +279,12 @@ export class ClusterView {
     const demoted = live
       .flatMap((broker) => (broker.demotion && addressOf(broker)) ?? [])
       .map(addressText)
+    const hasFailed = this.ports.clock.nowMs() < untilMs
     const rank = (address: Address): number =>
       Number(demoted.includes(addressText(address))) +
-      2 * Number(addressText(address) === key && this.ports.clock.nowMs() < untilMs)
+      (hasFailed
+        ? 1.5 * Number(addressText(address) === previous) + 3 * Number(addressText(address) === key)
+        : 0)
     const brokers = [...addresses.slice(start), ...addresses.slice(0, start)]
     const all = [...brokers.toSorted((one, other) => rank(one) - rank(other)), ...this.#bootstrap]
     const byKey = new Map(all.map((address) => [addressText(address), address]))
@@ -354,11 +362,12 @@ export class ClusterView {
     let foreign: SluiceError | undefined
     let fatal: SluiceError | undefined
     let notReady: string | undefined
-    const addresses = this.candidates()
+    const addresses = this.candidates(this.#refreshedFrom)
     for (const address of addresses) {
       if (this.isClosed) throw new SluiceError('CLOSED', 'the client is closed')
       try {
         const outcome = await this.#describe(address, [...topics])
+        this.#refreshedFrom = addressText(address)
         if (outcome.ok && this.#applyMetadata(outcome.value)) return
         if (outcome.ok) foreign = this.#foreignClusterError(address, outcome.value.clusterId)
         else if (outcome.code === 'NOT_READY') notReady = outcome.message

@@ -147,6 +147,13 @@ export class DirectoryIo {
     return sample
   }
 
+  /** The latency so far of a directory's slowest call in flight, or 0. */
+  pendingMs(path: string): number {
+    const nowMs = this.#clock.nowMs()
+    const running = this.directoryOf(path)?.running ?? []
+    return running.reduce((most, call) => Math.max(most, latencyOf(call, nowMs)), 0)
+  }
+
   #mayStart({ directory: { running }, kind }: IoCall): boolean {
     const share = this.#freeCount + (kind === 'commit' ? commitAdvantage : 0)
     return running.length === 0 || (running.length < share && this.#freeCount > reservedThreads)

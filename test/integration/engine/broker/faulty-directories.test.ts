@@ -31,6 +31,11 @@ async function write(fixture: BrokerFixture, topicId: TopicId, acks: 'all' | 1 =
   return error === undefined
 }
 
+async function load(fixture: BrokerFixture, leader: number, topicId: TopicId): Promise<void> {
+  await fixture.produce(leader, topicId, { timeoutMs: 500 })
+  await fixture.sleep(250)
+}
+
 /** Writes for `ms`, and returns the longest time without a successful write. */
 async function longestStallMs(fixture: BrokerFixture, topicId: TopicId, ms: number) {
   let [lastMs, longestMs] = [fixture.nowMs(), 0]
@@ -92,3 +97,39 @@ test.each([
     await withBrokers(3, body, settings)
   },
 )
+
+test.each(['hung', 'low'] as const)(
+  'one of two replicas keeps its failover beside a %s directory, and leaves the ISR in one',
+  async (fault) => {
+    const body = async (fixture: BrokerFixture): Promise<void> => {
+      const topicId = await createTopic(fixture, [1, 2])
+      const other = await fixture.topic('other', [3, 2])
+      inject(fixture, 2, fault, 'other')
+      while (causes(fixture)[1] === undefined) await load(fixture, 3, other)
+      await longestStallMs(fixture, topicId, 3000)
+      const idle = await fixture.describe('other')
+      expect(idle.isr).toEqual([3])
+      await longestStallMs(fixture, topicId, 5000)
+      expect(await fixture.describe('other')).toEqual(idle)
+      fixture.cluster.stop(fixture.node(1), 'kill')
+      await fixture.sleep(5000)
+      expect(await write(fixture, topicId)).toBe(true)
+    }
+    await withBrokers(5, body, settings)
+  },
+)
+
+test('a replica beside a hung directory leaves the ISR when its broker is cut off too', async () => {
+  const body = async (fixture: BrokerFixture): Promise<void> => {
+    const topicId = await createTopic(fixture, [4, 5])
+    const other = await fixture.topic('other', [5])
+    inject(fixture, 5, 'hung', 'other')
+    while (causes(fixture)[4] === undefined) await load(fixture, 5, other)
+    await longestStallMs(fixture, topicId, 3000)
+    for (const { host, node } of fixture.cluster.nodes.slice(0, 4))
+      if (node?.status().isActiveController !== true)
+        fixture.cluster.network.links.cut(fixture.node(5).host, host)
+    expect(await longestStallMs(fixture, topicId, 18_000)).toBeLessThan(15_000)
+  }
+  await withBrokers(5, body, { ...settings, 'replica.lag.time.max.ms': '30000' })
+})

@@ -253,3 +253,64 @@ test.each([
     await withBrokers(5, work, { ...settings, 'broker.demotion.recovery.ms': '5000' })
   },
 )
+
+function cut(fixture: BrokerFixture, id: number, others: readonly number[]): void {
+  for (const other of others) {
+    fixture.cluster.network.links.cut(fixture.node(id).host, fixture.node(other).host)
+    fixture.cluster.network.links.cut(fixture.node(other).host, fixture.node(id).host)
+  }
+}
+
+function quorumEpochOf({ cluster }: BrokerFixture): number {
+  return Math.max(
+    ...cluster.nodes.map((node) => cluster.partsOf(node)?.quorum.leadership().epoch ?? 0),
+  )
+}
+
+test('an active controller that is cut off only from its followers hands over', async () => {
+  const work = async (fixture: BrokerFixture): Promise<void> => {
+    const ids = idsOf(fixture)
+    const followers = ids.slice(3)
+    const topics = await createTopics(fixture, [[ids[0], ...followers]])
+    await fixture.sleep(5000)
+    cut(fixture, ids[0], followers)
+    await expectCommits(fixture, topics)
+    const state = async () => [
+      await fixture.describe([...topics.keys()][0]),
+      quorumEpochOf(fixture),
+    ]
+    const before = await state()
+    await fixture.sleep(30_000)
+    expect(await state()).toEqual(before)
+  }
+  await withBrokers(5, work, settings)
+})
+
+test('the active controller stays for two dead hosts, and for one broker that is cut off', async () => {
+  const work = async (fixture: BrokerFixture): Promise<void> => {
+    const [active, , , first, second] = idsOf(fixture)
+    await createTopics(fixture, [[active, first, second]])
+    const epoch = quorumEpochOf(fixture)
+    cut(fixture, active, [first])
+    await fixture.sleep(12_000)
+    for (const id of [first, second]) fixture.cluster.stop(fixture.node(id), 'power-loss')
+    await fixture.sleep(12_000)
+    expect(quorumEpochOf(fixture)).toBe(epoch)
+  }
+  await withBrokers(5, work, settings)
+})
+
+test('the elections end if every voter is cut off from two brokers', async () => {
+  const work = async (fixture: BrokerFixture): Promise<void> => {
+    const ring = [1, 2, 3, 4, 5]
+    await createTopics(fixture, [ring])
+    const first = quorumEpochOf(fixture)
+    for (const id of ring) cut(fixture, id, [((id + 1) % 5) + 1])
+    await fixture.sleep(40_000)
+    const last = quorumEpochOf(fixture)
+    expect(last).toBeGreaterThan(first)
+    await fixture.sleep(30_000)
+    expect(quorumEpochOf(fixture)).toBe(last)
+  }
+  await withBrokers(5, work, settings)
+})

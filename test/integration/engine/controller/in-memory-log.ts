@@ -42,6 +42,7 @@ export class InMemoryLog implements ControllerLog {
       : { epoch: this.#epoch, leaderId: nodeId(1), isLeader: true }
 
   readonly checkpointer = { isUnconfirmed: (): boolean => false }
+  readonly seekers = { reports: (): [] => [], noteResignation: (): void => undefined }
 
   readonly activeSince = (): ReturnType<ControllerLog['activeSince']> =>
     this.#since === undefined ? undefined : { epoch: this.#epoch, offset: this.#since }

@@ -22,7 +22,7 @@ test.each([
   ['one long stall', 300, {}, 30],
 ])('close measurement ends in time after %s', (_, delayMs, later, seconds) => {
   const detector = new DegradationDetector(1)
-  const image = { brokers: new Map([[1, { id: 1, epoch: 1 }]]) }
+  const image = { brokers: new Map([[1, { id: 1, epoch: 1, directoryIds: [] }]]) }
   const calm = { brokerId: 1, registrationEpoch: 1, delayMs: 0, stallMs: 0, links: [] }
   const isComparing = (report: object, atMs: number) =>
     detector.report(image, { ...calm, ...report }, { latencyMs: 50, roundTripMs: 180 }, atMs)
@@ -43,7 +43,7 @@ test.each([
     const policy = { isEnabled: true, latencyMs: 50, roundTripMs: 180, recoveryMs: 10_000 }
     const ids = [1, 2, 3]
     const image = {
-      brokers: new Map(ids.map((id) => [id, { id, epoch: 1, isFenced: false }])),
+      brokers: new Map(ids.map((id) => [id, { id, epoch: 1, isFenced: false, directoryIds: [] }])),
       topics: new Map(),
     }
     const detector = new DegradationDetector(1)
@@ -80,7 +80,7 @@ test.each([
   const calm = { brokerId: 1, registrationEpoch: 1, delayMs: 0, stallMs: 0, links: [] }
   const listAfter = (fields: object, nowMs: number) => {
     const report = { ...calm, isTransferring: true, ...fields }
-    const broker = { id: 1, epoch: report.registrationEpoch }
+    const broker = { id: 1, epoch: report.registrationEpoch, directoryIds: [] }
     detector.report({ brokers: new Map([[1, broker]]) }, report, thresholds, nowMs)
     return detector.reportOf(broker, nowMs)?.unreplicated
   }
@@ -105,7 +105,7 @@ test.each([
   const policy = { ...thresholds, isEnabled: true, recoveryMs: 10_000 }
   const ids = [1, 2, 3]
   const image = {
-    brokers: new Map(ids.map((id) => [id, { id, epoch: 1, isFenced: false }])),
+    brokers: new Map(ids.map((id) => [id, { id, epoch: 1, isFenced: false, directoryIds: [] }])),
     topics: new Map(),
   }
   const detector = new DegradationDetector(1)
@@ -127,7 +127,7 @@ test.each([
   ['is late, but of this demotion, which stopped such records', 15_000, true, true],
   ['is of an earlier demotion', 9000, true, false],
 ])('a list of partitions that %s', (_, ms, isTransferring, isUsed) => {
-  const broker = { id: 1, epoch: 1, demotion: { cause: 'operator', detail: '' } }
+  const broker = { id: 1, epoch: 1, directoryIds: [], demotion: { cause: 'operator', detail: '' } }
   const image = { brokers: new Map([[1, broker]]) }
   const detector = new DegradationDetector(1)
   detector.tick(image, { isEnabled: false }, { nowMs: 10_000, wallMs: 0 })
@@ -137,7 +137,7 @@ test.each([
 })
 
 test('a report that was overtaken does not replace the newer one', () => {
-  const broker = { id: 1, epoch: 1 }
+  const broker = { id: 1, epoch: 1, directoryIds: [] }
   const image = { brokers: new Map([[1, broker]]) }
   const detector = new DegradationDetector(1)
   const report = { ...calmReport, brokerId: 1 }
@@ -157,7 +157,7 @@ test.each([
   const policy = { ...thresholds, isEnabled: true, recoveryMs: 10_000 }
   const ids = [1, 2, 3, 4, 5]
   const image = {
-    brokers: new Map(ids.map((id) => [id, { id, epoch: 1, isFenced: false }])),
+    brokers: new Map(ids.map((id) => [id, { id, epoch: 1, isFenced: false, directoryIds: [] }])),
     topics: new Map([['t', { partitions: [{ replicas: [1, 2, 3] }, { replicas: [1, 4, 5] }] }]]),
   }
   const detector = new DegradationDetector(1)

@@ -45,6 +45,7 @@ test.each([
   ['a hung controller and a dead replica', [hung(1, '/metadata'), down(4)], target],
   ['one of two replicas dead', [down(4)], on(4, 5)],
   ['one of two replicas hung, and another disk of its peer', [hung(4, '/more'), hung(5)], on(4, 5)],
+  ['one of two replicas dead, and another disk of its peer', [hung(4, '/more'), down(5)], on(4, 5)],
 ])('F1: a stall of more than 15 s is a violation with %s', (_, injected, partition) => {
   const { checker } = checkerOf(injected)
   expect(rules(checker.checkWrite(partition, 15_000))).toEqual([])
@@ -60,7 +61,6 @@ test.each([
     [hung(4, '/metadata'), { type: 'crashed', node: 5 } as const],
     on(4, 5),
   ],
-  ['the in-sync replica of two is dead', [hung(4, '/more'), down(5)], on(4, 5)],
   [
     'the last replica of two has crashed',
     [down(4), { type: 'crashed', node: 5 } as const],
