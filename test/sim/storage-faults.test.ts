@@ -113,8 +113,9 @@ test('with flush=interval, a process kill loses nothing, and a power loss loses 
   }
 })
 
-test('a flipped bit in any row is detected: the log is truncated and unclean, or the open fails as corrupt', async () => {
+test('two flipped bits in any row are corrected, and more are detected', async () => {
   for (let byteAt = 0; byteAt < 60; byteAt++) {
+    const bitCount = [1, 2, 3, 3, 5][byteAt % 5]
     await withFixture(`row ${byteAt}`, async (world) => {
       const directory = await world.open()
       const writers = await Promise.all(
@@ -134,15 +135,26 @@ test('a flipped bit in any row is detected: the log is truncated and unclean, or
         )
       const key = keys[byteAt % keys.length]
       if (key === undefined) throw new Error('no row')
-      table.database.flipBit(key, byteAt * 7)
+      for (let count = 0; count < bitCount; count++) table.database.flipBit(key, byteAt * 7 + count)
       const isLogRow = key[0] === idKey('log', 1)[0]
-      if (isLogRow) {
+      if (isLogRow && bitCount > 2) {
         await expect(world.open()).rejects.toMatchObject({ code: 'corrupt' })
         return
       }
       const again = await world.open()
-      expect(again.report.uncleanLogs).toMatchObject([{ topicId: topicOf(0), reason: 'corrupt' }])
-      await expectPrefix(await createLog(again, 0), writers[0]?.batches ?? [])
+      const log = await createLog(again, 0)
+      const { uncleanLogs } = again.report
+      if (bitCount <= 2) {
+        expect([uncleanLogs, await expectPrefix(log, writers[0].batches)]).toEqual([[], 30])
+      } else if (log.corruptFrom() === undefined) {
+        expect(uncleanLogs).toMatchObject([{ topicId: topicOf(0), reason: 'corrupt' }])
+        await expectPrefix(log, writers[0].batches)
+      } else {
+        expect([uncleanLogs, log.endOffset()]).toEqual([[], 30])
+        await expect(expectPrefix(log, writers[0].batches)).rejects.toMatchObject({
+          code: 'corrupt',
+        })
+      }
       expect(await expectPrefix(await createLog(again, 1), writers[1]?.batches ?? [])).toBe(30)
     })
   }

@@ -85,6 +85,11 @@ export const storageEvents: LogEvents = {
     'At startup, a header in the journal had a flipped bit. It was corrected, and no record was lost.',
     'Check the disk, and [replace it](../operations/replace-failed-disk.md) if that happens again.',
   ),
+  'table-rows-corrected': warn(
+    'hardware',
+    'At startup, rows of the segment table had flipped bits. They were corrected, and no record was lost.',
+    'Check the disk, and [replace it](../operations/replace-failed-disk.md) if that happens again.',
+  ),
   'extent-damaged': error(
     'hardware',
     'A range of a log is corrupt, or cannot be read because of `cause`. The broker repairs it from another replica.',

@@ -31,7 +31,7 @@ export const readRange = {
     /** `absent`: the log does not have those offsets in that epoch. */
     state: enumOf(['intact', 'corrupt', 'absent', 'undecided']),
     nextOffset: offset,
-    /** Verified batches of that epoch. The first may start before the requested offset. */
+    /** Verified batches of that epoch. The first may start before the requested offset. Those of a `corrupt` range may belong to another log. */
     records,
     /** Compaction may have removed records from the range. */
     isCompacted: flag,

@@ -7,7 +7,7 @@ import { drawBetween, lowFreeBytes } from '../degraded/degradations.ts'
 import { metadataPath } from '../recovery/disk-loss.ts'
 import { formatLost, orUndefined } from '../recovery/operator.ts'
 import { type ClusterNode } from '../sim-cluster.ts'
-import { flipRecord } from './bit-flips.ts'
+import { flipRecord, flipRow } from './bit-flips.ts'
 import { type Injection } from './injections.ts'
 import { type AcknowledgedRecord } from './pair-checker.ts'
 import { type PairClients, type PairContext, preloadCount } from './pair-clients.ts'
@@ -23,6 +23,10 @@ export class PairFaults {
   readonly #repairs: (() => void)[] = []
   /** Nodes that are down, cut off or have a faulty disk. The second fault spares them. */
   readonly #faulty = new Set<ClusterNode>()
+  /** The replicas with a corrupt header. */
+  readonly #corruptHeaders = new Set<string>()
+  /** The replica and the ID of each corrupt record. */
+  readonly #corruptRecords = new Set<string>()
 
   constructor(context: PairContext, clients: PairClients) {
     this.#context = context
@@ -39,6 +43,9 @@ export class PairFaults {
     switch (fault) {
       case 'corruption':
         this.#corrupt()
+        // Rows are written after their records.
+        await sleep(cluster.clock, 300)
+        this.#corruptRows()
         return
       case 'demotion':
         return this.#demote(node)
@@ -146,15 +153,32 @@ export class PairFaults {
       )
       for (const node of victims)
         for (const record of new Set([...common, pick(random, records)]))
-          this.#flip(node, `${target.name}@${record.offset}`, record)
+          this.#flip(node, target.name, record)
     }
   }
 
+  #corruptRows(): void {
+    const { cluster, shape, count } = this.#context
+    const random = this.#random
+    for (const { machine, host } of cluster.nodes)
+      for (const directory of shape.directories)
+        if (random.chance(0.5) && flipRow(machine.disk, directory, random)) {
+          cluster.telemetry.note(host, 'fault: bits of a table row flip', { directory })
+          count('flipped rows')
+        }
+  }
+
+  /** A replica gets at most one corrupt header, with an intact body. Otherwise it cannot prove the batches around them on its own. */
   #flip({ planned, machine, host }: ClusterNode, name: string, record: AcknowledgedRecord): void {
     const { cluster, injections, count } = this.#context
-    if (!flipRecord(machine.disk, record, this.#random)) return
+    const replica = `${host} ${name}`
+    if (this.#corruptRecords.has(`${replica} ${record.id}`)) return
+    const part = !this.#corruptHeaders.has(replica) && this.#random.chance(0.5) ? 'header' : 'body'
+    if (!flipRecord(machine.disk, record, part, this.#random)) return
+    this.#corruptRecords.add(`${replica} ${record.id}`)
+    if (part === 'header') this.#corruptHeaders.add(replica)
     injections.add({ type: 'flipped', node: planned.id, recordId: record.id })
-    cluster.telemetry.note(host, `fault: a bit of ${name} flips`)
+    cluster.telemetry.note(host, `fault: bits of ${name}@${record.offset} flip`, { part })
     count('flipped bits')
   }
 

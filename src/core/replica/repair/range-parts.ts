@@ -11,8 +11,7 @@ import {
   forEachBatch,
   nextOffset,
 } from '../../record/batch-header.ts'
-import { parseBatches } from '../../record/parsed-batches.ts'
-import { verifyBatch, verifyParsed } from '../../record/verify-batch.ts'
+import { verifyBatch } from '../../record/verify-batch.ts'
 
 export interface OffsetRange {
   readonly first: Offset
@@ -35,15 +34,26 @@ export interface CorruptPart extends OffsetRange {
   readonly stored?: { readonly at: number; readonly length: number }
   /** The header of its only batch, if that is intact. */
   readonly header?: Uint8Array
+  /** Valid batches among its bytes that may belong to another log. Only the header CRC of a complete run proves them. */
+  readonly unproven?: readonly Uint8Array[]
 }
 
 export type RangePart = IntactPart | CorruptPart
 
-/** Divides a run whose batch headers are known to be intact. */
-export function salvageBodies(bytes: Uint8Array, first: Offset): readonly RangePart[] {
+/** Divides a run whose batch headers are known to be intact, except for that of `unreadable`, which has the right length. */
+export function salvageBodies(
+  bytes: Uint8Array,
+  first: Offset,
+  unreadable?: { readonly at: number; readonly next: Offset },
+): readonly RangePart[] {
   const parts: RangePart[] = []
   forEachBatch(bytes, (at, length) => {
-    const range = { first: parts.at(-1)?.next ?? first, next: nextOffset(bytes, at) }
+    const from = parts.at(-1)?.next ?? first
+    if (at === unreadable?.at) {
+      parts.push({ first: from, next: unreadable.next, stored: { at, length } })
+      return
+    }
+    const range = { first: from, next: nextOffset(bytes, at) }
     const batch = bytes.subarray(at, at + length)
     parts.push(
       verifyBatch(batch, 0) === undefined
@@ -52,54 +62,6 @@ export function salvageBodies(bytes: Uint8Array, first: Offset): readonly RangeP
     )
   })
   return joinIntact(parts)
-}
-
-/**
- * Returns a copy of a run in which one flipped header bit is corrected, if that makes `isOriginal` hold. Nothing of a
- * run is salvaged without that proof, because valid batches at the right offsets may still belong to another log.
- */
-export function* correctHeader(
-  corrupt: Uint8Array,
-  run: EpochRange,
-  isOriginal: (bytes: Uint8Array) => boolean,
-): Generator<undefined, Uint8Array | undefined> {
-  const bytes = Uint8Array.from(corrupt)
-  for (const { at, length } of suspectHeaders(bytes, run).slice(0, suspectsMax))
-    for (let bit = 0; bit < 8 * length; bit++) {
-      const position = at + (bit >> 3)
-      const before = bytes[position] ?? 0
-      bytes[position] = before ^ (1 << (bit & 7))
-      if (isOriginal(bytes)) return bytes
-      bytes[position] = before
-      yield
-    }
-  return undefined
-}
-
-const suspectsMax = 32
-const baseOffsetBytes = 8
-
-/** The invalid headers, and then the base offsets beside a gap, which no batch CRC covers. */
-function suspectHeaders(
-  bytes: Uint8Array,
-  run: EpochRange,
-): readonly { readonly at: number; readonly length: number }[] {
-  const { headers, end } = parseBatches(bytes)
-  const invalid = headers
-    .filter(
-      (header) => header.leaderEpoch !== run.epoch || verifyParsed(bytes, header) !== undefined,
-    )
-    .map(({ at }) => at)
-    .concat(end + batchHeaderBytes <= bytes.length ? [end] : [])
-  const besideGap = headers.filter(
-    (header, index) =>
-      header.baseOffset !== (headers[index - 1]?.nextOffset ?? run.first) ||
-      header.nextOffset !== (headers[index + 1]?.baseOffset ?? run.next),
-  )
-  return [
-    ...invalid.map((at) => ({ at, length: batchHeaderBytes })),
-    ...besideGap.map(({ at }) => ({ at, length: baseOffsetBytes })),
-  ]
 }
 
 /**

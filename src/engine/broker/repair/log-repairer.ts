@@ -40,7 +40,7 @@ export interface LogRepairerDeps {
 }
 
 /** `exhausted`: the source has nothing of what is still corrupt. `unwritable`: the local directory takes no writes. */
-type AttemptOutcome = 'exhausted' | 'later' | 'unsupported' | 'unwritable'
+type AttemptOutcome = 'exhausted' | 'unwritable' | SourceUnavailable['reason']
 
 type Source = NodeId | 'store'
 
@@ -285,7 +285,13 @@ export class LogRepairer implements Repairs {
       if (isRepeated && isr.some((id) => id === source && id !== this.#deps.localId))
         this.#deps.resign(hosted)
     }
-    return { clock, compressor, hosted, onRepaired }
+    // A follower waits for its leader. A leader can no longer send the tombstones, so waiting would only lose the range.
+    const pending = [...(this.#currentRound(hosted)?.pending.values() ?? ['later'])]
+    const isLastResort =
+      hosted.state.leader() !== undefined &&
+      pending.length > 0 &&
+      pending.every((outcome) => outcome === 'behind')
+    return { clock, compressor, hosted, onRepaired, isLastResort }
   }
 
   /** Only for a member that has responded. One that has not may be down, and could not lead. */

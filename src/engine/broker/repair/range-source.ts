@@ -16,10 +16,10 @@ export type SendRead = (
   request: ReadRangeRequest,
 ) => Promise<Outcome<ReadRangeResponse> | undefined>
 
-/** Ends the work with one source. `unsupported`: its release serves no ranges. */
+/** Ends the work with one source. `unsupported`: its release serves no ranges. `behind`: it may have values whose tombstones are gone. */
 export class SourceUnavailable extends Error {
   override readonly name = 'SourceUnavailable'
-  readonly reason: 'unsupported' | 'later'
+  readonly reason: 'unsupported' | 'later' | 'behind'
 
   constructor(reason: SourceUnavailable['reason'] = 'later') {
     super(reason)

@@ -23,6 +23,7 @@ import {
   type OffsetRange,
   type RangePart,
 } from '../../../core/replica/repair/range-parts.ts'
+import { mergeBatches } from '../../../core/replica/repair/corrupt-headers.ts'
 import { withDeletions, withoutRemoved } from '../../../core/replica/repair/reconcile-batch.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
 import { sealResult } from '../../partitions/trim-batch.ts'
@@ -44,6 +45,8 @@ export interface AttemptDeps extends Pick<Ports, 'clock' | 'compressor'> {
   readonly hosted: HostedPartition
   /** Called for offsets that were corrupt and are readable again. */
   readonly onRepaired: (range: OffsetRange) => void
+  /** No other source can supply the records, so one that has missed deletions is used too. */
+  readonly isLastResort?: boolean
 }
 
 /** A stored range with what the source has supplied, up to `next`. */
@@ -65,7 +68,7 @@ const heldBytesMax = 16 * 1024 * 1024
 export async function salvage(deps: AttemptDeps): Promise<void> {
   for (let at = offset(0), stored; (stored = await nextCorrupt(deps, at)); at = stored.next) {
     const { parts, extent } = stored
-    // A restart would truncate the log at a lost row, but not at a hole.
+    // A lost row makes the log unclean, but a hole does not.
     if (parts.some(isIntact) || extent === undefined) await store(deps, stored, parts)
   }
 }
@@ -113,7 +116,10 @@ async function hasRecords(hosted: HostedPartition, range: EpochRange): Promise<b
     value: { ...(await readContents(log, request)), isCompacted: false, supersededBy: offset(0) },
   }))
   for await (const part of own.read(range))
-    if (clipPart(part, range)?.batches.some((batch) => recordCount(batch, 0) > 0) === true)
+    if (
+      part.state === 'intact' &&
+      clipPart(part, range)?.batches.some((batch) => recordCount(batch, 0) > 0) === true
+    )
       return true
   return false
 }
@@ -162,14 +168,17 @@ export class RepairAttempt {
     const stored = await nextCorrupt(this.#deps, at)
     if (stored === undefined) return undefined
     const supplied: SourceRange[] = []
+    const offered: SourceRange[] = []
     let { next } = stored
     let bytes = 0
     for (const part of stored.parts) {
       if (isIntact(part) || bytes >= heldBytesMax) continue
       for await (const range of source.read({ ...part, epoch: stored.epoch })) {
         if (range.state === 'undecided') this.#isExhausted = false
-        const usable = range.state === 'intact' ? clipPart(range, part) : undefined
+        const usable = clipPart(range, part)
         if (usable === undefined) continue
+        offered.push({ ...range, ...usable })
+        if (range.state !== 'intact') continue
         supplied.push({ ...range, ...usable })
         for (const { length } of usable.batches) bytes += length
         if (bytes < heldBytesMax) continue
@@ -177,6 +186,9 @@ export class RepairAttempt {
         break
       }
     }
+    const whole = proveTogether(stored, offered)
+    if (whole !== undefined)
+      return { stored, parts: [whole], supplied: [whole], next: stored.next, bytes }
     const parts = stored.parts.flatMap((part) => (isIntact(part) ? part : fillPart(part, supplied)))
     return { stored, parts, supplied, next, bytes }
   }
@@ -225,6 +237,13 @@ export class RepairAttempt {
     return isSameHistory
   }
 
+  /** A source that lacks offsets at which this log may have removed tombstones can still have their values. */
+  #requireDeletions({ state, first }: SourceRange): void {
+    const { hosted, isLastResort = false } = this.#deps
+    if (state === 'absent' && first < hosted.tombstonesRemovedBelow() && !isLastResort)
+      throw new SourceUnavailable('behind')
+  }
+
   /** Applies `reconcile` wherever both logs are intact, and stores the extents that it has changed. */
   async #rewrite(
     { first, next }: OffsetRange,
@@ -259,6 +278,7 @@ export class RepairAttempt {
   ): Promise<IntactPart> {
     const own = new Map(part.batches.map((batch) => [nextOffset(batch, 0), batch]))
     for await (const range of ranges) {
+      if (reconcile === this.#restoreDeletions) this.#requireDeletions(range)
       const isUsable = range.state === 'intact' && this.#mayCompare(range)
       const shared = isUsable ? clipPart(range, part) : undefined
       if (shared !== undefined) await reconcile(own, shared)
@@ -305,6 +325,24 @@ export class RepairAttempt {
         : await inflateBatch(this.#deps.compressor, batch, 0)
     return { batch, records }
   }
+}
+
+/** Returns the whole extent if its header CRC proves it, after the unproven batches of both logs have filled its gaps. */
+function proveTogether(
+  { extent, parts, first, next }: StoredRange,
+  offered: readonly SourceRange[],
+): SourceRange | undefined {
+  const hasUnproven =
+    parts.some((part) => !isIntact(part) && part.unproven !== undefined) ||
+    offered.some(({ state, batches }) => state === 'corrupt' && batches.length > 0)
+  const [any] = offered
+  if (extent === undefined || any === undefined || !hasUnproven) return undefined
+  const own = parts.flatMap((part) => (isIntact(part) ? part.batches : (part.unproven ?? [])))
+  const theirs = offered.flatMap(({ batches }) => batches)
+  const batches = [mergeBatches(own, theirs), mergeBatches(theirs, own)].find((merged) =>
+    matchesRun(concatBytes(merged), extent, true),
+  )
+  return batches && { ...any, state: 'intact', first, next, batches }
 }
 
 function isOriginal({ stored: { extent }, parts }: FilledRange): boolean {

@@ -10,6 +10,7 @@ import {
   producerId,
 } from '../../../core/record/batch-header.ts'
 import { hideAborted } from '../../../core/replica/hide-aborted.ts'
+import { isIntact } from '../../../core/replica/repair/range-parts.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
 import { type Partitions } from '../../partitions/partitions.ts'
 import { type StorageFailureHandler } from '../../partitions/storage-failure-handler.ts'
@@ -83,8 +84,10 @@ async function read(log: PartitionLog, from: Offset, upTo: Offset): Promise<Cont
     if (!(cause instanceof StorageFault) || cause.code !== 'corrupt') throw cause
     const part = (await log.inspect(from))?.parts.find(({ next }) => next > from)
     if (part === undefined) throw cause
-    const records = part.batches?.filter((batch) => nextOffset(batch, 0) > from)
-    return { state: records ? 'intact' : 'corrupt', nextOffset: part.next, records: records ?? [] }
+    const records = (isIntact(part) ? part.batches : (part.unproven ?? [])).filter(
+      (batch) => nextOffset(batch, 0) > from,
+    )
+    return { state: isIntact(part) ? 'intact' : 'corrupt', nextOffset: part.next, records }
   }
 }
 
@@ -106,7 +109,7 @@ function decided(
   const batches = contents.records.flatMap((slice) => batchesOf(slice))
   const needsOutcome = (batch: Uint8Array): boolean =>
     isTransactional(batch, 0) && !isControl(batch, 0) && baseOffset(batch, 0) < decidedBelow
-  if (!batches.some(needsOutcome)) return contents
+  if (contents.state !== 'intact' || !batches.some(needsOutcome)) return contents
   if (!producers.isCurrent()) return undefined
   const open = new Map(producers.openTransactions().map((one) => [one.producerId, one.first]))
   const undecided = batches.find((batch) => {

@@ -267,10 +267,7 @@ export class ClusterView {
       : new SluiceError('BROKER_UNREACHABLE', `broker ${from} is not responding`)
   }
 
-  /**
-   * The addresses to try: live brokers, starting at a random one and ending with those that are demoted or just failed,
-   * then the bootstrap list. After a failure, `previous` also comes late: it may be cut off, with outdated metadata.
-   */
+  /** The addresses to try: live brokers from a random one on, ending with the demoted ones, then the bootstrap list. After a failure, that broker comes last, behind `previous`, which may be isolated and outdated. */
   candidates(previous?: string): readonly Address[] {
     const live = this.cache.brokers.filter((broker) => !broker.isFenced)
     const addresses = live.map(addressOf).filter((address) => address !== undefined)
@@ -279,12 +276,10 @@ export class ClusterView {
     const demoted = live
       .flatMap((broker) => (broker.demotion && addressOf(broker)) ?? [])
       .map(addressText)
-    const hasFailed = this.ports.clock.nowMs() < untilMs
+    const late = this.ports.clock.nowMs() < untilMs ? [previous, key] : []
     const rank = (address: Address): number =>
       Number(demoted.includes(addressText(address))) +
-      (hasFailed
-        ? 1.5 * Number(addressText(address) === previous) + 3 * Number(addressText(address) === key)
-        : 0)
+      2 * (1 + late.lastIndexOf(addressText(address)))
     const brokers = [...addresses.slice(start), ...addresses.slice(0, start)]
     const all = [...brokers.toSorted((one, other) => rank(one) - rank(other)), ...this.#bootstrap]
     const byKey = new Map(all.map((address) => [addressText(address), address]))

@@ -132,6 +132,7 @@ export class DirectoryIncarnation {
       sharedAllocator,
       incarnation: this.#recovered,
     })
+    for (const range of log.lostRanges ?? []) state.addCorruptRange(range)
     const open = new OpenLog(state, commit, this.#logParts)
     this.#states.add(state)
     this.#byName.set(logName(state), open)

@@ -17,7 +17,7 @@ import { type TruncationEntry } from '../journal/journal-group.ts'
 import { type JournalGeneration } from '../journal/journal-ring.ts'
 import { type FlushMode, type LogPolicy } from '../log-policy.ts'
 import { type AppendListener, isBehind } from '../log-query.ts'
-import { quarantineRow } from '../table/extent.ts'
+import { correctedExtent, quarantineRow } from '../table/extent.ts'
 import { put } from '../table/log-table.ts'
 import { dropRowsMax, type TableDeps } from '../table/segment-table.ts'
 import { type ExtentRewriter } from '../maintenance/extent-rewriter.ts'
@@ -309,7 +309,8 @@ export class OpenLog {
   ): Promise<{ readonly boundary: Offset; readonly shortened: RunSummary | undefined }> {
     const { state } = this
     const { table, reader } = this.deps
-    const [extent] = offset < state.table.end ? await table.extentsAt(state.logId, offset, 1) : []
+    const [extent] =
+      offset < state.table.end ? await table.extentsAt(state.logId, offset, 1, correctedExtent) : []
     // None of the extent remains, so it need not be readable.
     if (extent?.first === offset) return { boundary: offset, shortened: undefined }
     const entry = state.tail.find(offset)

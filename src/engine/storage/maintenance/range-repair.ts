@@ -12,6 +12,10 @@ import { nextOffset, stampBatch } from '../../../core/record/batch-header.ts'
 import { encodeGap } from '../../../core/record/producer-reset.ts'
 import {
   correctHeader,
+  findBatches,
+  salvageAroundHeader,
+} from '../../../core/replica/repair/corrupt-headers.ts'
+import {
   type CorruptPart,
   type EpochRange,
   type IntactPart,
@@ -25,9 +29,9 @@ import { type LogState } from '../log/log-state.ts'
 import { type OpenLogDeps } from '../log/open-log.ts'
 import { extentBytesMax } from '../log/placement.ts'
 import { matchesRun, maxOffset, minOffset, runOf, unreadableRun } from '../log/run.ts'
-import { decodeExtent, type Extent } from '../table/extent.ts'
+import { correctedExtent, type Extent } from '../table/extent.ts'
 import { extentsFrom } from '../table/keys.ts'
-import { forEachRow } from '../table/scan-rows.ts'
+import { forEachRow, pagesOf } from '../table/scan-rows.ts'
 import { type ExtentCopier } from './extent-rewriter.ts'
 
 interface LocatedRange extends EpochRange {
@@ -70,19 +74,21 @@ async function partsOf(
   const { fileId, position, length } = extent
   const cached = concatBytes(log.tail.read({ from: first, bytesMax: length }, next)?.slices ?? [])
   if (matchesRun(cached, extent, true)) return salvageBodies(cached, first)
+  const corrupt = { first, next, stored: { at: 0, length } }
   try {
     const bytes = await files.use(fileId, async (file) => file.read(position, length))
     const isOriginal = (run: Uint8Array): boolean => matchesRun(run, extent, false)
     if (isOriginal(bytes)) return salvageBodies(bytes, first)
-    const corrected =
-      extent.batchCount > 0 && bytes.length === length
-        ? await new TimeSlicer(clock).run(correctHeader(bytes, extent, isOriginal))
-        : undefined
+    if (extent.batchCount === 0 || bytes.length !== length) return [corrupt]
+    const turns = new TimeSlicer(clock)
+    const corrected = await turns.run(correctHeader(bytes, extent, isOriginal))
     if (corrected !== undefined) return salvageBodies(corrected, first)
+    const parts = await turns.run(salvageAroundHeader(bytes, extent))
+    return parts ?? [{ ...corrupt, unproven: findBatches(bytes, extent) }]
   } catch (cause) {
     if (!isUnreadable(cause)) throw cause
+    return [corrupt]
   }
-  return [{ first, next, stored: { at: 0, length } }]
 }
 
 async function locate(
@@ -91,7 +97,7 @@ async function locate(
   at: Offset,
 ): Promise<LocatedRange | undefined> {
   if (at < log.start || at >= log.tableEnd) return undefined
-  const extent = await table.nextValidExtent(log.logId, at)
+  const extent = await nextExtent(table, log, at)
   if (extent !== undefined && extent.first <= at) {
     const { first, next, epoch, segmentId } = extent
     return next <= log.tableEnd ? { first, next, epoch, segmentId, extent } : undefined
@@ -104,11 +110,25 @@ async function locate(
   let first = maxOffset(segment.base, entry.startOffset)
   const before = { ...extentsFrom(log.logId, first), to: extentsFrom(log.logId, at).from }
   await forEachRow(table.store, before, (row) => {
-    first = decodeExtent(row)?.next ?? first
+    first = correctedExtent(row)?.next ?? first
   })
   const end = epochs[index + 1]?.startOffset ?? segment.next
   const next = minOffset(minOffset(end, log.tableEnd), extent?.first ?? end)
   return { first, next, epoch: entry.epoch, segmentId: segment.fileId, extent: undefined }
+}
+
+/** Unlike a reader, a repair also uses a row that can be corrected. It then replaces that row. */
+async function nextExtent(
+  { store }: OpenLogDeps['table'],
+  { logId }: LogState,
+  from: Offset,
+): Promise<Extent | undefined> {
+  for await (const rows of pagesOf(store, extentsFrom(logId, from)))
+    for (const row of rows) {
+      const extent = correctedExtent(row)
+      if (extent !== undefined) return extent
+    }
+  return undefined
 }
 
 /** See `PartitionLog.replace`. */

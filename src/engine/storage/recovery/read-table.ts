@@ -1,17 +1,26 @@
 /**
  * Loads the segment table during recovery: each log's row, tail and segments, and the extents that its last segment row
- * does not yet summarize. An inconsistent log is truncated at its first gap and reported. The extents after the gap are
- * quarantined, and their bytes are kept.
+ * does not yet summarize. Up to two flipped bits of a row are corrected. The offsets of lost extent rows stay in the log
+ * for a repair, if their leader epoch is certain. Otherwise the log is truncated at its first gap and reported. The extents
+ * after the gap are then quarantined, and their bytes are kept.
  */
 import { equalBytes } from '../../../base/bytes.ts'
 import { offset, type Offset } from '../../../base/id.ts'
+import { type OffsetRange } from '../../../core/replica/repair/range-parts.ts'
 import { StorageFault } from '../../ports/fault.ts'
 import {
   type KeyValueEntry,
   type KeyValueOperation,
   type KeyValueStore,
 } from '../../ports/key-value-store.ts'
-import { decodeExtent, type Extent } from '../table/extent.ts'
+import { correctRow } from '../table/correct-row.ts'
+import {
+  correctedExtent,
+  decodeExtent,
+  type Extent,
+  extentRow,
+  quarantineRow,
+} from '../table/extent.ts'
 import {
   batchNumberOf,
   extentKey,
@@ -46,6 +55,8 @@ import {
 } from '../table/rows.ts'
 import { allRows, forEachRow } from '../table/scan-rows.ts'
 import { type RecoveredTable } from '../table/segment-table.ts'
+import { segmentHeaderBytes } from '../files/segment-files.ts'
+import { unreadableRun } from '../log/run.ts'
 import { SharedTally } from '../files/shared-tally.ts'
 import { RangeReader } from './range-reader.ts'
 
@@ -58,6 +69,8 @@ export interface TableLog {
   readonly isDamaged: boolean
   /** Extents whose bytes are known to be corrupt. Their offsets remain part of the log. */
   readonly quarantined: readonly Extent[]
+  /** Offsets of the log whose rows were lost. */
+  readonly lostRanges?: readonly OffsetRange[]
 }
 
 /** The contents of the table. */
@@ -72,6 +85,7 @@ export interface TableImage extends RecoveredTable {
   readonly mayMissLogs: boolean
   /** True if rows were missing or are discarded now. Bytes without a row may then be acknowledged records. */
   readonly hasLostRows: boolean
+  readonly correctedRowCount: number
   /** The live and written bytes of each shared file, by file ID. */
   readonly sharedFiles: ReadonlyMap<number, SharedUsage>
   /** The IDs of all logs that have a row, and of their segments. This includes dropped logs. */
@@ -80,20 +94,32 @@ export interface TableImage extends RecoveredTable {
   readonly repairs: readonly KeyValueOperation[]
 }
 
-/** Loads the entire table. `lastNumberMin` is the table batch number recorded in the commit mark. */
-export async function readTable(
-  store: KeyValueStore,
-  where: { readonly path: string; readonly lastNumberMin: number },
-): Promise<TableImage> {
+interface TableLocation {
+  readonly path: string
+  /** The table batch number recorded in the commit mark. */
+  readonly lastNumberMin: number
+  /** Other replicas can repair a range of these logs. */
+  readonly repairsRanges?: boolean
+}
+
+type RowDecoder = <T>(
+  entry: KeyValueEntry,
+  decode: (entry: KeyValueEntry) => T | undefined,
+) => T | undefined
+
+/** Loads the entire table. */
+export async function readTable(store: KeyValueStore, where: TableLocation): Promise<TableImage> {
+  const corrections = new Map<string, KeyValueOperation>()
+  const decodeRow = correctingDecoder(corrections)
   const rows: LogRow[] = []
   await forEachRow(store, rangeOfKind('log'), (entry) => {
-    const row = decodeLogRow(entry)
+    const row = decodeRow(entry, decodeLogRow)
     if (row === undefined)
       throw new StorageFault('corrupt', `the row of log ${idOf(entry.key)} in ${where.path}`)
     rows.push(row)
   })
-  const tails = await byLog(store, 'tail', decodeTailRow)
-  const segments = await byLog(store, 'segment', decodeSegmentRow)
+  const tails = await byLog(store, 'tail', (entry) => decodeRow(entry, decodeTailRow))
+  const segments = await byLog(store, 'segment', (entry) => decodeRow(entry, decodeSegmentRow))
   // If a log has no valid snapshot, its producer state is rebuilt from its batches.
   const producers = await byLog(store, 'producers', decodeProducersRow)
   const quarantine = await byLog(store, 'quarantine', (entry) => entry)
@@ -113,6 +139,9 @@ export async function readTable(
     const loaded = await readLog(store, row, {
       discarded,
       extents,
+      decodeRow,
+      // A lost batch may have held a truncation, so the rows before a gap could be of another history.
+      keepsGaps: where.repairsRanges === true && row.role !== 'future' && !hasGap,
       tail: tails.get(row.logId)?.[0],
       hasTail: tails.has(row.logId),
       segments: segments.get(row.logId) ?? [],
@@ -129,7 +158,9 @@ export async function readTable(
     ...numbers,
     hasGap,
     mayMissLogs: hasGap || wasHoled,
-    hasLostRows: hasGap || wasHoled || read.some(({ log }) => log.isDamaged),
+    hasLostRows:
+      hasGap || wasHoled || read.some(({ log }) => log.isDamaged || log.lostRanges !== undefined),
+    correctedRowCount: corrections.size,
     obsolete: obsolete.map(({ key }) => idOf(key)),
     sharedFiles,
     usedIds: {
@@ -137,6 +168,7 @@ export async function readTable(
       file: [...segments.values()].flat().flatMap((row) => row?.segment.fileId ?? []),
     },
     repairs: [
+      ...corrections.values(),
       ...(hasGap ? [put(missingLogsRow())] : []),
       ...(numbers.hasGap ? numberRows.map(remove) : []),
       ...lost.map((logId) => remove({ key: idKey('tail', logId) })),
@@ -146,6 +178,18 @@ export async function readTable(
         ? Array.from(sharedFiles, ([fileId, use]) => put(sharedRow(fileId, use)))
         : []),
     ],
+  }
+}
+
+/** Adds each corrected row to `corrections`, by its key. */
+function correctingDecoder(corrections: Map<string, KeyValueOperation>): RowDecoder {
+  return (entry, decode) => {
+    const intact = decode(entry)
+    const corrected = intact === undefined ? correctRow(entry) : undefined
+    const row = corrected && decode(corrected)
+    if (corrected === undefined || row === undefined) return intact
+    corrections.set(entry.key.join(), put(corrected))
+    return row
   }
 }
 
@@ -164,7 +208,7 @@ async function readShared(
   if (isKnown) return { files: found, isRecounted: false }
   const counted = new SharedTally()
   await forEachRow(store, rangeOfKind('extent'), (entry) => {
-    const extent = decodeExtent(entry)
+    const extent = correctedExtent(entry)
     if (extent !== undefined) counted.add(extent)
   })
   for (const fileId of new Set([...found.keys(), ...counted.added.keys()])) {
@@ -233,6 +277,15 @@ interface LogRows {
   readonly discarded: SharedTally
   /** Shared by all logs, which are loaded in key order. */
   readonly extents: RangeReader
+  readonly decodeRow: RowDecoder
+  /** Whether offsets without a row may stay in the log. */
+  readonly keepsGaps: boolean
+}
+
+/** A log's invalid extent rows, and the holes that take the place of those and of missing ones. */
+interface Gaps {
+  readonly holes: Extent[]
+  readonly rows: KeyValueEntry[]
 }
 
 interface LoadedLog {
@@ -244,11 +297,28 @@ async function readLog(store: KeyValueStore, row: LogRow, rows: LogRows): Promis
   const { logId } = row
   if (!rows.hasTail && rows.segments.length === 0)
     return intactLog(row, new LogTable(logId, offset(0)), [])
-  const hasMissingRows = rows.quarantine.some(({ value }) => value.length === 0)
-  const table = hasMissingRows ? undefined : await readIntact(logId, rows)
+  // An empty quarantine row has only the last offset of a range without a row. Its repair finds the rest.
+  const missing = rows.quarantine
+    .filter(({ value }) => value.length === 0)
+    .map(({ key }) => lastOffsetOf(key))
+  const gaps: Gaps = { holes: [], rows: [] }
+  const table =
+    missing.length > 0 && !rows.keepsGaps ? undefined : await readIntact(logId, rows, gaps)
   const quarantined = await currentQuarantine(store, rows.quarantine)
-  if (table !== undefined) return intactLog(row, table, quarantined)
-  return readCorrupt(store, row, { ...rows, quarantined })
+  if (table === undefined) return readCorrupt(store, row, { ...rows, quarantined })
+  const { log } = intactLog(row, table, quarantined)
+  const lostRanges = [
+    ...gaps.holes,
+    ...missing
+      .filter((at) => at >= table.start && at < table.end)
+      .map((at) => ({ first: at, next: offset(at + 1) })),
+  ]
+  if (lostRanges.length === 0) return { log, repairs: [] }
+  const added = gaps.holes.flatMap((hole) => [extentRow(logId, hole), quarantineRow(logId, hole)])
+  return {
+    log: { ...log, lostRanges },
+    repairs: [...gaps.rows.map(remove), ...[...added, table.tail()].map(put)],
+  }
 }
 
 function intactLog(row: LogRow, table: LogTable, quarantined: readonly Extent[]): LoadedLog {
@@ -272,10 +342,8 @@ async function currentQuarantine(
 }
 
 /** Builds a log's table state. Returns undefined if its segment, extent and tail rows are inconsistent. */
-async function readIntact(
-  logId: number,
-  { tail, segments, extents }: LogRows,
-): Promise<LogTable | undefined> {
+async function readIntact(logId: number, rows: LogRows, gaps: Gaps): Promise<LogTable | undefined> {
+  const { tail, segments } = rows
   if (tail === undefined) return undefined
   const table = new LogTable(logId, tail.start)
   let next: Offset | undefined
@@ -284,7 +352,7 @@ async function readIntact(
   for (const [index, { segment, isSealed }] of sorted.entries()) {
     if (next !== undefined && segment.base !== next) return undefined
     if (isSealed !== index < sorted.length - 1) return undefined
-    if (!isSealed && !(await addRemainingExtents(extents, logId, segment))) return undefined
+    if (!isSealed && !(await addRemainingExtents(table, segment, rows, gaps))) return undefined
     table.segments.push(segment)
     table.extentCount += segment.extentCount
     next = segment.next
@@ -294,7 +362,8 @@ async function readIntact(
   table.cleanedTo = tail.cleanedTo
   table.supersededBy = tail.supersededBy
   table.erasedTo = tail.erasedTo ?? offset(0)
-  const agrees = table.end === tail.end && table.extentCount === tail.extentCount
+  const agrees =
+    table.end === tail.end && (gaps.holes.length > 0 || table.extentCount === tail.extentCount)
   return agrees ? table : undefined
 }
 
@@ -315,16 +384,36 @@ function inOrder(segments: LogRows['segments']): readonly SegmentRow[] | undefin
  * Adds the extents that follow those summarized in a segment's row. Returns false if they do not continue the segment.
  */
 async function addRemainingExtents(
-  extents: RangeReader,
-  logId: number,
+  table: LogTable,
   segment: TableSegment,
+  { extents, decodeRow, keepsGaps }: LogRows,
+  gaps: Gaps,
 ): Promise<boolean> {
-  for (const entry of await extents.rows(extentsFrom(logId, segment.next))) {
-    const extent = decodeExtent(entry)
-    if (extent?.first !== segment.next || extent.segmentId !== segment.fileId) return false
+  for (const entry of await extents.rows(extentsFrom(table.logId, segment.next))) {
+    const extent = decodeRow(entry, decodeExtent)
+    if (extent === undefined) {
+      gaps.rows.push(entry)
+      continue
+    }
+    if (extent.first < segment.next || extent.segmentId !== segment.fileId) return false
+    if (extent.first > segment.next) {
+      // Epochs never decrease, so the gap has the epoch that both of its neighbors have.
+      const before = segment.epochs.at(-1) ?? table.segments.at(-1)?.epochs.at(-1)
+      if (!keepsGaps || (before?.epoch ?? 0) !== extent.epoch) return false
+      const run = unreadableRun({ first: segment.next, next: extent.first, epoch: extent.epoch })
+      // Every row refers to some bytes, and those of a dedicated file are not counted.
+      const hole = {
+        ...run,
+        segmentId: segment.fileId,
+        fileId: segment.fileId,
+        position: segmentHeaderBytes,
+      }
+      gaps.holes.push(hole)
+      addToSegment(segment, hole)
+    }
     addToSegment(segment, extent)
   }
-  return true
+  return gaps.rows.length === 0 || gaps.holes.length > 0
 }
 
 /** Builds a log's table state up to its first gap, and quarantines everything after the gap. */
@@ -336,13 +425,14 @@ async function readCorrupt(
     quarantine,
     quarantined,
     discarded,
+    decodeRow,
   }: LogRows & { readonly quarantined: readonly Extent[] },
 ): Promise<LoadedLog> {
   const { logId } = row
   const table = new LogTable(logId, tail?.start ?? offset(0))
   const bad: KeyValueEntry[] = []
   await forEachRow(store, rangeOfLog('extent', logId), (entry) => {
-    const extent = decodeExtent(entry)
+    const extent = decodeRow(entry, decodeExtent)
     const isNext = table.extentCount === 0 || extent?.first === table.end
     if (extent !== undefined && isNext && bad.length === 0) table.restoreExtent(extent)
     else bad.push(entry)
@@ -364,7 +454,7 @@ async function readCorrupt(
   for (const { key, value } of quarantine)
     if (value.length === 0) repairs.push({ type: 'delete', key })
   for (const entry of bad) {
-    const extent = decodeExtent(entry)
+    const extent = correctedExtent(entry)
     if (extent !== undefined) discarded.remove(extent)
     const key = extentKey('quarantine', logId, lastOffsetOf(entry.key))
     repairs.push({ type: 'delete', key: entry.key }, { type: 'put', key, value: entry.value })

@@ -108,7 +108,11 @@ export async function recover(
       disk,
       capacityFreed: new Notifier(),
     }
-    const stored = await readTable(store, { path, lastNumberMin: mark.state().tableNumber })
+    const stored = await readTable(store, {
+      path,
+      lastNumberMin: mark.state().tableNumber,
+      repairsRanges: !markEachGroup,
+    })
     const image = await liftQuarantine(stored, deps)
     const foundFiles = await files.list()
     const seen = { wasClean, isOtherBoot, intervalGroup, foundFiles, losses }
@@ -350,6 +354,11 @@ function logCorruption(context: RecoveryContext, logCount: number): void {
   for (const { isCorrected, file, number } of rings.flatMap(({ groups }) => groups))
     if (isCorrected)
       deps.telemetry.log('warn', 'journal-header-corrected', { path: file.path, group: number })
+  if (image.correctedRowCount > 0)
+    deps.telemetry.log('warn', 'table-rows-corrected', {
+      path: deps.path,
+      rowCount: image.correctedRowCount,
+    })
   const corrupt = rings.filter(({ hasGap }) => hasGap).map(({ mode }) => mode)
   const why = image.hasGap
     ? 'rows of the segment table are missing'

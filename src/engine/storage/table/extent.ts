@@ -21,6 +21,7 @@ import { portableCrc32c } from '../../../base/crc32c.ts'
 import { int32At, int64At, setInt32, setInt64, uint32At } from '../../../base/big-endian.ts'
 import { epoch, offset, type Offset } from '../../../base/id.ts'
 import { type KeyValueEntry } from '../../ports/key-value-store.ts'
+import { correctRow } from './correct-row.ts'
 import { extentKey } from './keys.ts'
 import { type RunSummary } from '../log/run.ts'
 
@@ -81,6 +82,11 @@ export function decodeExtent(row: KeyValueEntry): Extent | undefined {
     headersCrc: uint32At(value, 50),
     segmentId: uint32At(value, 54),
   }
+}
+
+/** Like `decodeExtent`, but corrects flipped bits. Readers do not, so that they report the row and a repair replaces it. */
+export function correctedExtent(row: KeyValueEntry): Extent | undefined {
+  return decodeExtent(row) ?? decodeExtent(correctRow(row) ?? row)
 }
 
 function rowCrc(key: Uint8Array, value: Uint8Array): number {

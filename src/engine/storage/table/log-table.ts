@@ -13,7 +13,7 @@ import { offset as offsetOf, type Offset } from '../../../base/id.ts'
 import { type EpochEntry } from '../../../core/record/epoch-history.ts'
 import { type OffsetRange } from '../../../core/replica/repair/range-parts.ts'
 import { type KeyValueEntry, type KeyValueOperation } from '../../ports/key-value-store.ts'
-import { decodeExtent, extentRow, type Extent } from './extent.ts'
+import { correctedExtent, extentRow, type Extent } from './extent.ts'
 import { lastOffsetOf, segmentKey } from './keys.ts'
 import { obsoleteFileRow, emptySegment, segmentRow, tailRow, type TableSegment } from './rows.ts'
 import { type RunSummary } from '../log/run.ts'
@@ -202,7 +202,7 @@ export class LogTable {
     const isReplaced = ({ key }: KeyValueEntry): boolean =>
       first <= lastOffsetOf(key) && lastOffsetOf(key) < next
     const extents = found.rows
-      .flatMap((row) => (isReplaced(row) ? [] : (decodeExtent(row) ?? [])))
+      .flatMap((row) => (isReplaced(row) ? [] : (correctedExtent(row) ?? [])))
       .concat(rewrite.to, rewrite.kept ?? [])
       .sort((left, right) => left.first - right.first)
     const sum = emptySegment(before.fileId, before.base)
@@ -249,7 +249,7 @@ export class LogTable {
     const last = kept.at(-1)
     const rebuilt = last === undefined ? undefined : emptySegment(last.fileId, last.base)
     for (const row of rows) {
-      const extent = decodeExtent(row)
+      const extent = correctedExtent(row)
       if (extent !== undefined && extent.next <= offset) {
         if (rebuilt !== undefined) addToSegment(rebuilt, extent)
         continue
@@ -386,7 +386,7 @@ export function addToSegment(segment: TableSegment, extent: RunSummary): void {
 
 /** Subtracts a row's extent from its shared file. Returns the extent's length, or 0 if the row is corrupt. */
 function removeShared(row: KeyValueEntry, shared: SharedTally): number {
-  const extent = decodeExtent(row)
+  const extent = correctedExtent(row)
   if (extent !== undefined) shared.remove(extent)
   return extent?.length ?? 0
 }

@@ -171,11 +171,16 @@ export class SegmentTable {
   }
 
   /** Returns up to `countMax` extents of a log that end after `from`, stopping at the first corrupt row. */
-  async extentsAt(logId: number, from: Offset, countMax: number): Promise<readonly Extent[]> {
+  async extentsAt(
+    logId: number,
+    from: Offset,
+    countMax: number,
+    decode = decodeExtent,
+  ): Promise<readonly Extent[]> {
     const rows = await this.store.scan(extentsFrom(logId, from), countMax)
     const extents: Extent[] = []
     for (const row of rows) {
-      const extent = decodeExtent(row)
+      const extent = decode(row)
       if (extent === undefined) break
       extents.push(extent)
     }

@@ -160,12 +160,13 @@ export class BrokerFixture {
       readonly bytes?: Uint8Array
       readonly acks?: Acks
       readonly timeoutMs?: number
+      readonly partition?: number
     } = {},
   ): Promise<PartitionProduced | { readonly error: { readonly code: ErrorCode } }> {
     const records = options.bytes ?? batchOf(options.values ?? ['value'])
     const request = {
       acks: options.acks ?? ('all' as const),
-      partitions: [{ topicId, partition: partitionIndex(0), records }],
+      partitions: [{ topicId, partition: partitionIndex(options.partition ?? 0), records }],
     }
     const outcome = await this.request(id, 'produce', request, {
       timeoutMs: options.timeoutMs ?? 30_000,

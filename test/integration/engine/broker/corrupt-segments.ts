@@ -3,6 +3,7 @@ import { present } from '../../../../src/base/assert.ts'
 import { offset } from '../../../../src/base/id.ts'
 import { pageBytes } from '../../../../src/engine/ports/file-store.ts'
 import { segmentHeaderBytes } from '../../../../src/engine/storage/files/segment-files.ts'
+import { decodeExtent } from '../../../../src/engine/storage/table/extent.ts'
 import { type SimDisk } from '../../../../src/sim/disk/sim-disk.ts'
 import { type KeyedRecord, keyedRecordsOf } from '../../../../src/sim/storage/keyed-log.ts'
 import { type BrokerFixture } from './broker-fixture.ts'
@@ -20,8 +21,8 @@ export function corruptSegments(disk: SimDisk, where: CorruptedPart): void {
     const start = isPadded ? pageBytes : segmentHeaderBytes
     const end = bytes.findLastIndex((byte) => byte !== 0)
     disk.flipBit(path, { header: start + 20, body: start + 500, 'last body': end - 500 }[where])
-    // A single flipped header bit would be corrected.
-    if (where === 'header') disk.flipBit(path, start + 19)
+    // With less damage, the header would be corrected, or the other batches salvaged.
+    if (where === 'header') for (const at of [17, 18, 19, 30]) disk.flipBit(path, start + at)
   }
 }
 
@@ -30,7 +31,7 @@ export function corruptRecord(
   fixture: BrokerFixture,
   broker: number,
   text: string,
-  part: 'body' | 'length' | 'base offset' | 'header' = 'body',
+  part: 'body' | 'length' | 'base offset' | 'header bits' | 'header' = 'body',
 ): void {
   const { disk } = fixture.node(broker).machine
   let count = 0
@@ -46,12 +47,27 @@ export function corruptRecord(
         body: [at + 50],
         length: [start + 10],
         'base offset': [start + 7],
+        'header bits': [7, 10, 15, 18, 25, 40].map((index) => start + index),
         header,
       }
       for (const position of positions[part]) disk.flipBit(path, position)
     }
   }
   if (count === 0) throw new Error(`No segment file of broker ${broker} has ${text}`)
+}
+
+/** Flips bits in the table row of the extent that has an offset of the topic `t`. Up to two can be corrected. */
+export function corruptRow(
+  fixture: BrokerFixture,
+  broker: number,
+  at: number,
+  bitCount: number,
+): void {
+  const table = fixture.node(broker).machine.disk.find('/data/table')
+  if (table?.type !== 'database') throw new Error(`Broker ${broker} has no table`)
+  const row = table.database.rows.find(({ entry }) => (decodeExtent(entry)?.next ?? 0) > at)
+  for (let count = 0; count < bitCount; count++)
+    table.database.flipBit(present(row, 'a row').entry.key, 5 + 8 * count)
 }
 
 /** Flips a bit of the record that contains a text, in a stopped broker's journal. */

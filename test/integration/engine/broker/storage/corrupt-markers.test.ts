@@ -42,14 +42,14 @@ async function appendEach(fixture: BrokerFixture, batches: readonly Uint8Array[]
   }
 }
 
-/** Flips two bits in the header of a batch on the disk of broker 1. A single one would be corrected. */
+/** Corrupts the header of a batch on the disk of broker 1, so much that it cannot be corrected. */
 function corrupt(fixture: BrokerFixture, batch: Uint8Array): void {
   const { disk } = fixture.node(1).machine
   for (const path of disk.filePaths()) {
     const entry = disk.find(path)
     if (entry?.type !== 'file' || !path.endsWith('.segment')) continue
     const at = Buffer.from(entry.inode.read(0, entry.inode.size)).indexOf(batch)
-    if (at >= 0) for (const position of [19, 20]) disk.flipBit(path, at + position)
+    if (at >= 0) for (const position of [17, 18, 19, 20, 30]) disk.flipBit(path, at + position)
   }
 }
 
