@@ -194,3 +194,97 @@ test('the quorum reuses no leader epoch and no producer ID of the lost metadata'
     settings,
   )
 })
+
+test('users, ACLs and added partitions return, and so do their removals', async () => {
+  const work = async (on: BrokerFixture): Promise<void> => {
+    const send: BrokerFixture['request'] = async (id, api, request) => {
+      const outcome = await on.request(id, api, request)
+      expect(JSON.stringify(outcome)).not.toMatch(/"error"|"ok":false/)
+      return outcome
+    }
+    const credentialOf = (seed: number) => {
+      const key = new Uint8Array(32).fill(seed)
+      return { salt: key, iterations: 4096, storedKey: key, serverKey: key }
+    }
+    const setUser = async (name: string, seed?: number) =>
+      send(2, 'alter-users', {
+        changes: [
+          {
+            name,
+            mechanism: 'SCRAM-SHA-256',
+            ...(seed !== undefined && { credential: credentialOf(seed) }),
+          },
+        ],
+      })
+    const aclOf = (user: string) =>
+      ({
+        resourceType: 'topic',
+        patternType: 'literal',
+        name: 't',
+        principal: `User:${user}`,
+        host: '*',
+        operation: 'read',
+        permission: 'allow',
+      }) as const
+    const topicId = await on.topic('t', [1, 2])
+    for (const name of ['removed', 'rotated']) await setUser(name, 1)
+    await send(2, 'create-acls', { acls: [aclOf('removed')] })
+    await fork(
+      on,
+      async () => {
+        await setUser('lost', 2)
+        await setUser('rotated', 3)
+        await setUser('removed')
+        await send(2, 'create-acls', { acls: [aclOf('lost')] })
+        await send(2, 'delete-acls', { filters: [aclOf('removed')] })
+        const topics = [
+          {
+            name: 't',
+            partitionCount: 3,
+            assignments: [
+              [1, 2],
+              [2, 1],
+            ],
+          },
+        ]
+        await send(2, 'create-partitions', { topics, validateOnly: false, force: true } as never)
+        await on.sleep(2000)
+        for (const partition of [1, 2])
+          expect(await on.produce(partition, topicId, { partition })).toMatchObject({
+            baseOffset: 0,
+          })
+      },
+      async () => {
+        await setUser('newer', 4)
+        await send(2, 'create-acls', { acls: [aclOf('newer')] })
+      },
+    )
+    expect(imageOn(on, 2).topics.get(topicId)?.partitions).toHaveLength(1)
+    expect(await restore(on)).toMatchObject({ isRestored: true, skipped: [] })
+    await start(on, [1])
+    await on.sleep(30_000)
+    for (const id of all) {
+      const { users, acls } = imageOn(on, id)
+      expect(Object.fromEntries(users.entries())).toEqual({
+        lost: { 'SCRAM-SHA-256': credentialOf(2) },
+        rotated: { 'SCRAM-SHA-256': credentialOf(3) },
+        newer: { 'SCRAM-SHA-256': credentialOf(4) },
+      })
+      expect(Array.from(acls.values(), ({ principal }) => principal).toSorted()).toEqual([
+        'User:lost',
+        'User:newer',
+      ])
+    }
+    for (const partition of [1, 2]) {
+      const { leader = 0, isr = [] } =
+        imageOn(on, 2).topics.get(topicId)?.partitions[partition] ?? {}
+      expect(isr).toHaveLength(2)
+      expect(await on.produce(leader, topicId, { partition })).toMatchObject({ baseOffset: 1 })
+    }
+  }
+  await withBrokers(3, work, {
+    ...settings,
+    'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+    'super.users': 'User:ANONYMOUS',
+  })
+})
