@@ -111,13 +111,7 @@ type RowDecoder = <T>(
 export async function readTable(store: KeyValueStore, where: TableLocation): Promise<TableImage> {
   const corrections = new Map<string, KeyValueOperation>()
   const decodeRow = correctingDecoder(corrections)
-  const rows: LogRow[] = []
-  await forEachRow(store, rangeOfKind('log'), (entry) => {
-    const row = decodeRow(entry, decodeLogRow)
-    if (row === undefined)
-      throw new StorageFault('corrupt', `the row of log ${idOf(entry.key)} in ${where.path}`)
-    rows.push(row)
-  })
+  const rows = await readLogRows(store, where.path, decodeRow)
   const tails = await byLog(store, 'tail', (entry) => decodeRow(entry, decodeTailRow))
   const segments = await byLog(store, 'segment', (entry) => decodeRow(entry, decodeSegmentRow))
   // If a log has no valid snapshot, its producer state is rebuilt from its batches.
@@ -179,6 +173,21 @@ export async function readTable(store: KeyValueStore, where: TableLocation): Pro
         : []),
     ],
   }
+}
+
+async function readLogRows(
+  store: KeyValueStore,
+  path: string,
+  decodeRow: RowDecoder,
+): Promise<readonly LogRow[]> {
+  const rows: LogRow[] = []
+  await forEachRow(store, rangeOfKind('log'), (entry) => {
+    const row = decodeRow(entry, decodeLogRow)
+    if (row === undefined)
+      throw new StorageFault('corrupt', `the row of log ${idOf(entry.key)} in ${path}`)
+    rows.push(row)
+  })
+  return rows
 }
 
 /** Adds each corrected row to `corrections`, by its key. */
