@@ -21,6 +21,7 @@ import { nameOf, type PostgresSinkOptions } from '../options.ts'
 import { type DecodedRow, misfit, RecordDecoder, type SinkRecord } from './record-decoder.ts'
 import {
   checkedTraitsOf,
+  orderDependencyOf,
   rejectTriggers,
   type TableTraits,
 } from './table-traits.ts'
@@ -106,7 +107,12 @@ export class TargetTable {
     if (traits === undefined || this.#described === undefined) return {}
     if (this.source.name === undefined || options.mode === 'insert') return { traits }
     rejectTriggers(traits, this.source.name)
-    return { traits }
+    // An identity column that the source lacks never needs an update.
+    const { table } = this.#described
+    const columns = table.columns.filter(
+      ({ name }) => currentName(this.source.table?.columns ?? [], name) !== undefined,
+    )
+    return { traits, dependency: orderDependencyOf(traits, { ...table, columns }, this.key ?? []) }
   }
 
   /** Creates the table, or adds and renames columns, as the source has, because it does not write its rows again for that. */
