@@ -1079,7 +1079,7 @@
 - sentence: A crash can repeat a dead-letter record.
   noPromise: It states a limit.
 
-- sentence: A sink that may have missed a tombstone stops.
+- sentence: A sink that may have missed a tombstone stops, or fills its table again.
   tests:
     - file: unit/core/postgres/tombstone-guard
       title: a restart after %s
@@ -1089,3 +1089,14 @@
         - 'false'
     - file: interop/postgres/sink
       title: stops if compaction has removed an unread tombstone, but not for a long pause alone
+    - file: interop/postgres/copy
+      title: fills a table again after it was recreated, or after compaction has removed an unread tombstone
+
+- sentence: The target of a sink of a whole source is always a state that the source had.
+  tests:
+    - file: interop/postgres/copy
+      title: commits only states that the source had, through large transactions and compaction
+      mutant:
+        - app/postgres/sink/copy-sink.ts
+        - this.#apply(point, changed)
+        - this.#apply(point, changed.slice(0, 1))

@@ -50,6 +50,7 @@ const settings = {
 type Use = keyof typeof settings
 
 const queryTimeoutMs = 300_000
+const longQueryTimeoutMs = 86_400_000
 
 export class Database {
   /** The user, quoted for SQL. */
@@ -63,6 +64,7 @@ export class Database {
   readonly #server: Pick<Connection, 'endpoint' | 'startedAt'>
   #last: Promise<unknown> = Promise.resolve()
   #failure: unknown
+  #limit: { readonly query_timeout?: number } = {}
 
   /** Connects to the primary among the URL's hosts. The connection closes when `signal` aborts, which fails its running statement. */
   static async open(options: DatabaseOptions, use: Use, signal: AbortSignal): Promise<Database> {
@@ -120,13 +122,20 @@ export class Database {
     text: string,
     values: readonly unknown[] = [],
   ): Promise<readonly Row[]> {
-    const result = this.#last.then(async () => this.#client.query(text, [...values]))
+    const statement = { text, values: [...values], ...this.#limit }
+    const result = this.#last.then(async () => this.#client.query(statement))
     this.#last = result.catch(() => undefined)
     try {
       return (await result).rows as readonly Row[] // decoder: the statement defines the columns
     } catch (cause) {
       throw databaseError(this.#failure ?? cause, this.#address)
     }
+  }
+
+  /** For work with statements that take longer the larger a table is, such as `ALTER TABLE`. */
+  async withLongStatements<T>(work: () => Promise<T>): Promise<T> {
+    this.#limit = { query_timeout: longQueryTimeoutMs }
+    return work().finally(() => (this.#limit = {}))
   }
 
   /** Runs a statement that responds with `CopyData`. A payload is valid only during the call of `onData`. */

@@ -1,9 +1,15 @@
 /** A sink of one topic keeps its table equal to the source, or stops: through restores, other tables and narrower types. */
+import { spawn } from 'node:child_process'
+import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { describe, expect, test } from 'vitest'
-import { outputOf } from '../external-programs.ts'
-import { postgresBin } from '../apps/postgres.ts'
-import { isInterop, type Pipeline, usePipelines } from './pipeline.ts'
+import { Client } from 'pg'
+import { describe, expect, onTestFinished, test } from 'vitest'
+import { freePort } from '../../processes/free-port.ts'
+import { publicCache } from '../download-cache.ts'
+import { condaBin } from '../kubernetes/programs.ts'
+import { isInstalled, outputOf } from '../external-programs.ts'
+import { isInterop, type Pipeline, polling, usePipelines } from './pipeline.ts'
 
 const columns = '(id int PRIMARY KEY, n int)'
 const rows = (from: number, to: number): string =>
@@ -12,8 +18,25 @@ const remedyOf = (message: string): string => message.split('run: ').at(-1) ?? '
 
 async function dump(db: Pipeline, ...tables: readonly string[]): Promise<() => Promise<void>> {
   const args = [db.url, '--clean', ...tables.map((table) => `--table=${table}`)]
-  const sql = await outputOf(join(postgresBin() ?? '', 'pg_dump'), args)
+  const sql = await outputOf(join(db.servers.postgres.bin, 'pg_dump'), args)
   return async () => db.servers.postgres.execute(`\\connect ${db.name}\nBEGIN;\n${sql}\nCOMMIT;`)
+}
+
+/** Starts PgBouncer in transaction mode, and returns its URL. */
+async function startPooler(db: Pipeline): Promise<string> {
+  const [bin, port] = await Promise.all([condaBin('pgbouncer', publicCache), freePort()])
+  const dir = await mkdtemp(join(tmpdir(), 'sluice-pooler-'))
+  const user = process.getuid?.() === 0 ? 'user=postgres' : ''
+  await writeFile(
+    join(dir, 'pooler.ini'),
+    `[databases]\n*=host=127.0.0.1 port=${db.servers.postgres.port} user=postgres\n[pgbouncer]\nlisten_addr=127.0.0.1\nlisten_port=${port}\nunix_socket_dir=\nauth_type=any\npool_mode=transaction\n${user}\n`,
+  )
+  const pooler = spawn(join(bin, 'pgbouncer'), [join(dir, 'pooler.ini')], { stdio: 'ignore' })
+  onTestFinished(async () => {
+    pooler.kill('SIGKILL')
+    await rm(dir, { recursive: true })
+  })
+  return db.url.replace(`:${db.servers.postgres.port}/`, `:${port}/`)
 }
 
 describe.runIf(isInterop)('a PostgreSQL sink of one topic', () => {
@@ -42,6 +65,46 @@ describe.runIf(isInterop)('a PostgreSQL sink of one topic', () => {
     await db.sql(remedyOf(await sink.ended))
     db.sink({ mode: 'insert' })
     await db.expectEqual()
+  })
+
+  test.runIf(isInstalled('micromamba', '--version'))(
+    'writes no record twice behind a pooler that gives its lock to two instances',
+    async () => {
+      const db = await start('CREATE TABLE copy (id int, n int)')
+      const database = await startPooler(db)
+      const first = await db.sink({ database, mode: 'insert' }).reach('running')
+      await db.expectEqual()
+      const second = db.sink({ database, mode: 'insert' })
+      await expect.poll(second.status, polling).toBeDefined()
+      await db.sql(rows(11, 1000))
+      // It occupies the server connection that has the lock.
+      const other = new Client(database).on('error', () => undefined)
+      await other.connect()
+      await other.query('BEGIN')
+      await db.sql(rows(1001, 2000))
+      expect(await Promise.race([first.ended, second.ended])).toContain('pooler')
+      await Promise.all([first.stop(), second.stop(), other.end()])
+      await db.sql(`SELECT pg_terminate_backend(pid) FROM pg_locks WHERE locktype = 'advisory'`)
+      db.sink({ mode: 'insert' })
+      await db.expectEqual()
+    },
+  )
+
+  test('follows a rename and a default with createTable, and otherwise names their SQL', async () => {
+    const db = await start(`CREATE TABLE own ${columns}`)
+    const options = { name: `${db.name}-own`, table: 'own', createTable: false, key: ['id'] }
+    const own = db.sink(options)
+    db.sink()
+    await db.expectEqual()
+    await db.expectEqual('t', 'own')
+    await db.sql(`ALTER TABLE t RENAME id TO key; ALTER TABLE t RENAME n TO m;
+      ALTER TABLE t ADD state text DEFAULT 'new'`)
+    await db.sql(remedyOf(await own.ended))
+    await db.sql('UPDATE t SET m = 0 WHERE key = 1; DELETE FROM t WHERE key = 2')
+    db.sink(options)
+    db.sink({ name: `${db.name}-late`, table: 'late' })
+    for (const table of ['copy', 'own', 'late'])
+      await db.expectEqual('t', `(SELECT key, m, state FROM ${table})`)
   })
 
   test('fills a recreated table again, but not one that took the name of its own', async () => {

@@ -285,7 +285,7 @@ class CopySink {
     if (changed.length === 0) return
     try {
       await this.#offsets.transact(async () => {
-        await this.#apply(point, changed)
+        await this.#session.database.withLongStatements(async () => this.#apply(point, changed))
         return changed.flatMap(({ updates }) => updates)
       })
     } catch (error) {

@@ -49,6 +49,8 @@ export class TargetTable {
     const { database, options } = session
     const catalog = new Catalog(database)
     await catalog.checkNames([options.table])
+    // A policy can only reject an insert, which is an error.
+    if (options.mode === 'insert') await database.query('SET row_security = on')
     const [found] = await database.query<{ readonly schema: string; readonly name: string }>(
       `SELECT quote_ident(parts[cardinality(parts)]) AS name, coalesce(
         (SELECT relnamespace::regnamespace::text FROM pg_class WHERE oid = to_regclass($1)),
@@ -127,7 +129,11 @@ export class TargetTable {
       return
     }
     const rules = { ...this.rules, isShared }
-    await followColumns(this.#session.database, this.#described, { before, now }, rules)
+    const { database } = this.#session
+    const described = this.#described
+    await database.withLongStatements(async () =>
+      followColumns(database, described, { before, now }, rules),
+    )
     await this.reload()
   }
 
