@@ -6,8 +6,6 @@ import { join } from 'node:path'
 import { Client } from 'pg'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { freePort } from '../../processes/free-port.ts'
-import { publicCache } from '../download-cache.ts'
-import { condaBin } from '../kubernetes/programs.ts'
 import { isInstalled, outputOf } from '../external-programs.ts'
 import { isInterop, type Pipeline, polling, usePipelines } from './pipeline.ts'
 
@@ -24,14 +22,14 @@ async function dump(db: Pipeline, ...tables: readonly string[]): Promise<() => P
 
 /** Starts PgBouncer in transaction mode, and returns its URL. */
 async function startPooler(db: Pipeline): Promise<string> {
-  const [bin, port] = await Promise.all([condaBin('pgbouncer', publicCache), freePort()])
+  const port = await freePort()
   const dir = await mkdtemp(join(tmpdir(), 'sluice-pooler-'))
   const user = process.getuid?.() === 0 ? 'user=postgres' : ''
   await writeFile(
     join(dir, 'pooler.ini'),
-    `[databases]\n*=host=127.0.0.1 port=${db.servers.postgres.port} user=postgres\n[pgbouncer]\nlisten_addr=127.0.0.1\nlisten_port=${port}\nunix_socket_dir=\nauth_type=any\npool_mode=transaction\n${user}\n`,
+    `[databases]\n*=host=127.0.0.1 port=${db.servers.postgres.port} user=postgres\n[pgbouncer]\nlisten_addr=127.0.0.1\nlisten_port=${port}\nunix_socket_dir=\nauth_type=any\nignore_startup_parameters=options\npool_mode=transaction\n${user}\n`,
   )
-  const pooler = spawn(join(bin, 'pgbouncer'), [join(dir, 'pooler.ini')], { stdio: 'ignore' })
+  const pooler = spawn('pgbouncer', [join(dir, 'pooler.ini')], { stdio: 'ignore' })
   onTestFinished(async () => {
     pooler.kill('SIGKILL')
     await rm(dir, { recursive: true })
@@ -67,7 +65,7 @@ describe.runIf(isInterop)('a PostgreSQL sink of one topic', () => {
     await db.expectEqual()
   })
 
-  test.runIf(isInstalled('micromamba', '--version'))(
+  test.runIf(isInstalled('pgbouncer', '--version'))(
     'writes no record twice behind a pooler that gives its lock to two instances',
     async () => {
       const db = await start('CREATE TABLE copy (id int, n int)')
