@@ -1100,3 +1100,9 @@
         - app/postgres/sink/copy-sink.ts
         - this.#apply(point, changed)
         - this.#apply(point, changed.slice(0, 1))
+    - file: interop/postgres/copy
+      title: waits for a later point if compaction has removed a row in favor of a record beyond its own
+      mutant:
+        - app/postgres/sink/topic-copy.ts
+        - this.required[at] ?? 0
+        - '0'

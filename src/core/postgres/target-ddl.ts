@@ -19,7 +19,7 @@ export interface Definition {
 }
 
 export type ColumnChange =
-  | { readonly type: 'drop'; readonly name: string }
+  | { readonly type: 'drop' | 'drop-expression'; readonly name: string }
   | { readonly type: 'rename'; readonly from: string; readonly to: string }
   /** The target has a column of the new name too, which needs the values. */
   | { readonly type: 'merge'; readonly from: string; readonly to: string }
@@ -92,6 +92,7 @@ export function planColumnChanges(
       if (policy === 'all') changes.push({ type: 'drop', name: from })
     }
     if (!types.has(column.name)) changes.push({ type: 'add', column })
+    else if (type === undefined && policy === 'all') changes.push({ type: 'drop-expression', name: column.name })
     else if (type === undefined || before === undefined) continue
     else if (old === undefined && column.missingJson !== undefined)
       changes.push({ type: 'fill', column })
@@ -112,7 +113,10 @@ export function columnChangeSql(
   typeOf: (column: Column) => string,
 ): string {
   const alter = `ALTER TABLE ${table.sqlName}`
-  if (change.type === 'drop') return `${alter} DROP ${quoteName(change.name)};`
+  if ('name' in change) {
+    const name = quoteName(change.name)
+    return change.type === 'drop' ? `${alter} DROP ${name};` : `${alter} ALTER ${name} DROP EXPRESSION;`
+  }
   if ('from' in change) {
     const [from, to] = [quoteName(change.from), quoteName(change.to)]
     return change.type === 'rename'

@@ -1,6 +1,8 @@
 /** A sink of a whole source, whose target has the source's schema. PostgreSQL renders the rows that are compared. */
+import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { type PostgresCopyOptions, resnapshotSource } from '../../../src/app/postgres/index.ts'
+import { outputOf } from '../external-programs.ts'
 import { type Instance, isInterop, type Pipeline, polling, usePipelines } from './pipeline.ts'
 
 const remedyOf = (message: string): string => message.split('run: ').at(-1) ?? ''
@@ -137,10 +139,59 @@ describe.runIf(isInterop)('a PostgreSQL sink of a whole source', () => {
     expect(await to.sql('SELECT DISTINCT count, sum FROM states')).toEqual([['12000', '0']])
   })
 
+  test('waits for a later point if compaction has removed a row in favor of a record beyond its own', async () => {
+    const { from, to, copy, expectEqual } = await createPair(plain, 'INSERT INTO t VALUES (1, 0), (2, 0)')
+    const name = from.topicOf('t')
+    const config = { 'cleanup.policy': 'compact', 'segment.ms': '50', 'min.cleanable.dirty.ratio': '0' }
+    await from.client.admin.createTopic(name, { partitions: 1, config })
+    const source = await from.source().reach('running')
+    const first = copy()
+    await expectEqual('t')
+    await Promise.all([source.stop(), first.stop()])
+    await to.sql(`DROP TABLE t; ${plain}`)
+    // A source that stops within a large transaction leaves such records.
+    const producer = from.client.producer()
+    await expect
+      .poll(async () => {
+        await producer.send(name, { key: '{"id":1}', value: '{"id":1,"n":1}' })
+        return (await from.history())['{"id":1}']?.[0]
+      }, polling)
+      .toEqual({ id: 1, n: 1 })
+    const reports = new Set<unknown>()
+    const sink = await copy().reach('running')
+    await expect.poll(() => reports.add(sink.status()?.reportedAtMs).size, polling).toBe(3)
+    expect(await to.sql('TABLE t')).toEqual([])
+    await from.sql('UPDATE t SET n = 1 WHERE id = 1')
+    from.source()
+    await expectEqual('t')
+  })
+
+  test('continues from a restore of its database, and reports a table that its source cannot capture', async () => {
+    const { from, to, copy, expectEqual } = await createPair(
+      `${plain} CREATE TABLE log (n int); ALTER TABLE log REPLICA IDENTITY FULL;`,
+      'INSERT INTO t VALUES (1, 0); INSERT INTO log VALUES (1)',
+    )
+    const source = await from.source({ tables: ['t', 'log'] }).reach('running')
+    const sink = copy()
+    await expectEqual('t', 'log')
+    const { bin, execute } = to.servers.postgres
+    const dump = await outputOf(join(bin, 'pg_dump'), [to.url, '--clean'])
+    await from.sql("ALTER TABLE t ADD s text DEFAULT 'x'; INSERT INTO t VALUES (2); INSERT INTO log VALUES (2)")
+    await expectEqual('t', 'log')
+    await execute(`BEGIN;\n${dump}\nCOMMIT;`, to.name)
+    await expectEqual('t', 'log')
+    await from.sql('DELETE FROM log; DELETE FROM t')
+    await expect.poll(() => sink.status()?.error, polling).toContain('the copy waits for public.log')
+    expect(await to.sql('SELECT FROM t')).toHaveLength(2)
+    await source.stop()
+    from.source()
+    await expectEqual('t')
+  })
+
   test.each(['row', 'debezium'] as const)(
     'follows added, dropped, renamed and widened columns in the format %s',
     async (format) => {
-      const schema = `CREATE TYPE mood AS ENUM ('ok'); CREATE TABLE t (id int PRIMARY KEY, n numeric(5,2), r real, s varchar(3), old int NOT NULL);
+      const schema = `CREATE TYPE mood AS ENUM ('ok'); CREATE TABLE t (id int PRIMARY KEY, n numeric(5,2), r real, s varchar(3), old int NOT NULL, g int GENERATED ALWAYS AS (1) STORED);
         CREATE TABLE child (id int PRIMARY KEY, parent int REFERENCES t);`
       const rows =
         "INSERT INTO t VALUES (1, 2.5, 0.1, '7', 0), (2, 1, 1, '8', 0); INSERT INTO child VALUES (1, 1)"
@@ -155,6 +206,7 @@ describe.runIf(isInterop)('a PostgreSQL sink of a whole source', () => {
         'UPDATE t SET r = 2 WHERE id = 2; ALTER TABLE t RENAME id TO key; ALTER TABLE t RENAME r TO ratio; DELETE FROM t WHERE key = 3',
         "ALTER TABLE t ALTER s TYPE varchar(9); UPDATE t SET s = '12345' WHERE key = 1",
         'ALTER TABLE t ALTER n TYPE numeric(10,4), ALTER ratio TYPE numeric, ALTER key TYPE bigint; INSERT INTO t VALUES (9007199254740993, 0.0049, 1234567.89)',
+        'ALTER TABLE t ALTER g DROP EXPRESSION; UPDATE t SET g = 2 WHERE key = 1',
         'ALTER TABLE t RENAME n TO x; ALTER TABLE t RENAME s TO n; ALTER TABLE t RENAME x TO s',
         'ALTER TABLE t ALTER n TYPE date USING current_date, ADD token uuid DEFAULT gen_random_uuid()',
       ]) {

@@ -81,6 +81,8 @@ class CopySink {
   readonly #catalog: Catalog
   /** By topic. */
   readonly #copies = new Map<string, TopicCopy>()
+  /** The problem of a source's table, as last reported. */
+  #wait: string | undefined
   #stagedCount = 0
   #committedCount = 0
 
@@ -198,13 +200,10 @@ class CopySink {
     const { status } = this.#session
     await this.select(point)
     const layouts = this.#layoutsOf(point)
-    const problem = layouts.find((layout) => layout.problem !== null)
-    if (problem === undefined) await status.enter('running')
-    else
-      await status.enter(
-        'retrying',
-        `the copy waits for ${problem.sqlName}: ${problem.problem ?? ''}`,
-      )
+    const failed = layouts.find(({ problem }) => problem !== null)
+    const wait = failed && `the copy waits for ${failed.sqlName}: ${failed.problem ?? ''}`
+    if (wait !== this.#wait) await status.enter(wait === undefined ? 'running' : 'retrying', wait)
+    this.#wait = wait
     if (layouts.some(({ pending }) => pending)) return true
     for (const layout of layouts)
       await this.#aim(present(this.#copies.get(layout.topic), 'a copy'), layout)
