@@ -70,7 +70,7 @@ export interface PostgresSinkOptions
   readonly mode?: 'upsert' | 'insert' | undefined
   /** The key columns for `upsert`. Default: the table's primary key or, for a new table, the fields of the record key. */
   readonly key?: readonly string[] | undefined
-  /** Creates the table if it is missing, adds a column for each new field, and renames columns as a source does. Default false. */
+  /** Creates the table if it is missing, adds a column for each new field, and renames and widens columns as a source does. Default false. */
   readonly createTable?: boolean | undefined
   /** Omits fields that have no column. Default false: such a record fails. */
   readonly ignoreUnknownFields?: boolean | undefined

@@ -26,7 +26,7 @@ export type ColumnChange =
   /** `fill`: the target has the new column, but its rows may lack the value that the source gave them. */
   | { readonly type: 'add' | 'fill' | 'retype'; readonly column: Column }
 
-/** `all` follows every change. `add` never drops a column or changes its type. `none` is for a role that runs no DDL. */
+/** `all` follows every change. `add` never drops or narrows a column. `none` is for a role that runs no DDL. */
 export type DdlPolicy = 'all' | 'add' | 'none'
 
 export function definitionOf(
@@ -92,14 +92,40 @@ export function planColumnChanges(
       if (policy === 'all') changes.push({ type: 'drop', name: from })
     }
     if (!types.has(column.name)) changes.push({ type: 'add', column })
-    else if (type === undefined && policy === 'all') changes.push({ type: 'drop-expression', name: column.name })
+    else if (type === undefined && policy === 'all')
+      changes.push({ type: 'drop-expression', name: column.name })
     else if (type === undefined || before === undefined) continue
     else if (old === undefined && column.missingJson !== undefined)
       changes.push({ type: 'fill', column })
-    else if (policy === 'all' && old?.type === type && type !== column.type)
+    else if (old?.type === type && followsType(policy, type, column.type))
       changes.push({ type: 'retype', column })
   }
   return changes
+}
+
+/** Each type in one of these lists holds every value of those before it. */
+const widenings = [
+  ['smallint', 'integer', 'bigint', 'numeric'],
+  ['real', 'double precision', 'numeric'],
+  ['date', 'timestamp without time zone'],
+]
+
+function followsType(policy: DdlPolicy, from: string, to: string): boolean {
+  if (policy === 'none' || from === to) return false
+  if (policy === 'all' || to === (from.endsWith('[]') ? 'text[]' : 'text')) return true
+  const limits = /\((\d+)(?:,(-?\d+))?\)/
+  const [before, now] = [from, to].map((type) => {
+    const [, precision = Infinity, scale = 0] = limits.exec(type) ?? []
+    return {
+      base: type.replace(limits, ''),
+      whole: Number(precision) - Number(scale),
+      scale: Number(scale),
+    }
+  })
+  if (before === undefined || now === undefined) return false
+  if (before.base === now.base)
+    return now.whole === Infinity || (now.whole >= before.whole && now.scale >= before.scale)
+  return widenings.some((list) => list.includes(from) && list.indexOf(to) > list.indexOf(from))
 }
 
 function quoteLiteral(text: string | null): string {
@@ -115,7 +141,9 @@ export function columnChangeSql(
   const alter = `ALTER TABLE ${table.sqlName}`
   if ('name' in change) {
     const name = quoteName(change.name)
-    return change.type === 'drop' ? `${alter} DROP ${name};` : `${alter} ALTER ${name} DROP EXPRESSION;`
+    return change.type === 'drop'
+      ? `${alter} DROP ${name};`
+      : `${alter} ALTER ${name} DROP EXPRESSION;`
   }
   if ('from' in change) {
     const [from, to] = [quoteName(change.from), quoteName(change.to)]

@@ -140,9 +140,16 @@ describe.runIf(isInterop)('a PostgreSQL sink of a whole source', () => {
   })
 
   test('waits for a later point if compaction has removed a row in favor of a record beyond its own', async () => {
-    const { from, to, copy, expectEqual } = await createPair(plain, 'INSERT INTO t VALUES (1, 0), (2, 0)')
+    const { from, to, copy, expectEqual } = await createPair(
+      plain,
+      'INSERT INTO t VALUES (1, 0), (2, 0)',
+    )
     const name = from.topicOf('t')
-    const config = { 'cleanup.policy': 'compact', 'segment.ms': '50', 'min.cleanable.dirty.ratio': '0' }
+    const config = {
+      'cleanup.policy': 'compact',
+      'segment.ms': '50',
+      'min.cleanable.dirty.ratio': '0',
+    }
     await from.client.admin.createTopic(name, { partitions: 1, config })
     const source = await from.source().reach('running')
     const first = copy()
@@ -176,12 +183,16 @@ describe.runIf(isInterop)('a PostgreSQL sink of a whole source', () => {
     await expectEqual('t', 'log')
     const { bin, execute } = to.servers.postgres
     const dump = await outputOf(join(bin, 'pg_dump'), [to.url, '--clean'])
-    await from.sql("ALTER TABLE t ADD s text DEFAULT 'x'; INSERT INTO t VALUES (2); INSERT INTO log VALUES (2)")
+    await from.sql(
+      "ALTER TABLE t ADD s text DEFAULT 'x'; INSERT INTO t VALUES (2); INSERT INTO log VALUES (2)",
+    )
     await expectEqual('t', 'log')
     await execute(`BEGIN;\n${dump}\nCOMMIT;`, to.name)
     await expectEqual('t', 'log')
     await from.sql('DELETE FROM log; DELETE FROM t')
-    await expect.poll(() => sink.status()?.error, polling).toContain('the copy waits for public.log')
+    await expect
+      .poll(() => sink.status()?.error, polling)
+      .toContain('the copy waits for public.log')
     expect(await to.sql('SELECT FROM t')).toHaveLength(2)
     await source.stop()
     from.source()

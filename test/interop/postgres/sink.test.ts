@@ -60,13 +60,17 @@ describe.runIf(isInterop)('the PostgreSQL sink', () => {
     await db.expectEqual('(VALUES (1), (2))')
   })
 
-  test('stops instead of rounding the values of a column that the source has widened', async () => {
+  test('widens a column with createTable, and otherwise stops instead of rounding its values', async () => {
     const db =
       await create(`CREATE TABLE t (id int PRIMARY KEY, n numeric(5,2), d date, s timestamp(0), r real);
       INSERT INTO t VALUES (1, 1.25, '2024-01-01', '2024-01-01', 0.1)`)
     await db.source().reach('running')
     let sink = db.sink()
     await db.expectEqual()
+    await sink.stop()
+    sink = db.sink({ createTable: false })
+    db.sink({ name: `${db.name}-wide`, table: 'wide' })
+    await expect.poll(async () => db.sql('TABLE wide').catch(() => []), polling).toHaveLength(1)
     await db.sql(`ALTER TABLE t ALTER n TYPE numeric(9,4), ALTER d TYPE timestamp, ALTER s TYPE timestamp, ALTER r TYPE float8;
       UPDATE t SET n = 1.2501, d = d + '1 hour', s = s + '1 ms', r = pi()`)
     for (const column of ['n', 'd', 's', 'r']) {
@@ -74,9 +78,10 @@ describe.runIf(isInterop)('the PostgreSQL sink', () => {
       const sql = remedyOf(await sink.ended)
       expect(sql).toContain(`ALTER "${column}" TYPE`)
       await db.sql(sql)
-      sink = db.sink()
+      sink = db.sink({ createTable: false })
     }
     await db.expectEqual()
+    await db.expectEqual('t', 'wide')
   })
 
   test('stops at a record that does not fit, or dead-letters exactly those', async () => {

@@ -42,7 +42,7 @@ export async function typeResolverOf(
   return ({ type }) => (found.some((one) => one.type === type) ? type : portableType(type))
 }
 
-/** Applies the changes between two definitions, except for those of types, which it returns. */
+/** Applies the changes between two definitions, except that it returns those of types under the policy `all`. */
 export async function followColumns(
   database: Database,
   { table, generatedColumns }: DescribedTable,
@@ -66,9 +66,14 @@ export async function followColumns(
       `the source of ${table.sqlName} has other columns. Add --create-table (createTable) to follow it or, as the table's owner, run: ${sql}`,
     )
   if (sql !== '') await withRemedy(insufficientPrivilege, sql, database.query(sql))
-  return changes.flatMap((change) =>
-    change.type === 'retype' ? { name: change.column.name, type: typeOf(change.column) } : [],
+  const retypes = changes.flatMap((change) =>
+    'column' in change && change.type === 'retype' ? change : [],
   )
+  if (rules.ddl === 'all')
+    return retypes.map(({ column }) => ({ name: column.name, type: typeOf(column) }))
+  // A view can prevent it. The sink then stops only at a value that needs the wider type.
+  for (const change of retypes) await attempt(database, columnChangeSql(table, change, typeOf))
+  return []
 }
 
 /** A new column without a value matters only once a record has it. */

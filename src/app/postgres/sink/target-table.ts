@@ -117,7 +117,7 @@ export class TargetTable {
     return { traits, dependency: orderDependencyOf(traits, { ...table, columns }, this.key ?? []) }
   }
 
-  /** Creates the table, or adds and renames columns, as the source has, because it does not write its rows again for that. */
+  /** Creates the table, or adds, renames and widens columns, as the source has, because it does not write its rows again for that. */
   async follow(before: Definition | undefined, isShared: boolean): Promise<void> {
     const now = this.source.table
     await this.reload()

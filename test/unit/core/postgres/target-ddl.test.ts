@@ -28,7 +28,14 @@ describe('the DDL of a target', () => {
       'all',
       'drop a, rename b x, retype c, add d',
     ],
-    ['no loss for one topic', 'a b c', '- x<b c:text d', 'a b c', 'add', 'rename b x, add d'],
+    [
+      'no loss for one topic',
+      'a b c',
+      '- x<b c:text d',
+      'a b c',
+      'add',
+      'rename b x, retype c, add d',
+    ],
     ['nothing that an operator has done', 'a b c', '- x<b c:text d', 'x c:text d', 'all', ''],
     ['a column that came back', 'a', '- a', 'a', 'all', 'drop a, add a'],
     ['the default of a column that the target had first', 'a', 'a b=1', 'a b', 'none', 'fill b'],
@@ -61,6 +68,27 @@ describe('the DDL of a target', () => {
       'column' in change ? `${change.type} ${change.column.name}` : Object.values(change).join(' '),
     )
     expect(shown.join(', ')).toBe(expected)
+  })
+
+  test.each([
+    ['integer', 'bigint', true],
+    ['bigint', 'integer', false],
+    ['bigint', 'double precision', false],
+    ['numeric(5,2)', 'numeric(9,4)', true],
+    ['numeric(5,2)', 'numeric(5,4)', false],
+    ['numeric(5,2)', 'numeric', true],
+    ['numeric', 'numeric(5,2)', false],
+    ['timestamp(0) with time zone', 'timestamp(3) with time zone', true],
+    ['text', 'character varying(9)', false],
+  ])('of one topic changes %s to %s: %s', (from, to, expected) => {
+    const [before, now] = [from, to].map((type) => [{ name: 'a', number: 1, type } as Column])
+    const changes = planColumnChanges(
+      { id: 1, columns: before ?? [], partitions: [] },
+      { id: 1, columns: now ?? [] },
+      new Map([['a', from]]),
+      'add',
+    )
+    expect(changes.length > 0).toBe(expected)
   })
 
   test('contains no expression from a topic', () => {
