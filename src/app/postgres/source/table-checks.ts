@@ -49,8 +49,10 @@ interface Access {
   readonly deferrableKey: string | null
 }
 
+/** DDL may have renamed or dropped a column since it was described, which the next comparison notices. */
 const accessSql = `
-  SELECT (SELECT bool_and(has_column_privilege($1::oid, name, 'SELECT')) FROM unnest($2::text[]) name) AS "isReadable",
+  SELECT NOT EXISTS (SELECT FROM pg_attribute WHERE attrelid = $1::oid AND attname = ANY($2::text[])
+      AND NOT has_column_privilege(attrelid, attnum, 'SELECT')) AS "isReadable",
     row_security_active($1::oid) AS "hasPolicies",
     (SELECT quote_ident(conname) FROM pg_constraint WHERE conrelid = $1::oid AND contype = 'p' AND condeferrable) AS "deferrableKey"`
 
