@@ -99,14 +99,10 @@ export function newRowOf({ before, after }: RowChange): Tuple | undefined {
   return after?.map((cell, at) => (cell === undefined ? (before?.[at] ?? undefined) : cell))
 }
 
-/** It belongs to no relation, but still counts, so that a position inside a transaction does not depend on the filter. */
-export function filteredOut(change: RowChange): RowChange {
-  return { ...change, relationId: 0 }
-}
-
 /** An update into the filter is an insert, and one out of it is a delete. An update without an old row has kept its key. */
 export function filterChange(change: RowChange, wasIn: boolean, isIn: boolean): RowChange {
-  if (!wasIn && !isIn) return filteredOut(change)
+  // It belongs to no relation but still counts, so that a position inside a transaction does not depend on the filter.
+  if (!wasIn && !isIn) return { ...change, relationId: 0 }
   if (change.type !== 'update' || change.before === undefined || wasIn === isIn) return change
   return isIn
     ? { ...change, type: 'insert', before: undefined, after: newRowOf(change) }

@@ -59,6 +59,35 @@ describe.each(['system', 'newest'] as const)('a source on the %s PostgreSQL', (v
         }
       })
 
+      test('takes a snapshot for changes that precede the identity of its filter', async () => {
+        const db = await create(users)
+        const options = { where: { t: "region = 'eu'" } }
+        await db.sql(full)
+        await (await db.source(options).reach('running')).stop()
+        await db.sql(
+          `ALTER TABLE t REPLICA IDENTITY DEFAULT; UPDATE t SET region = CASE id WHEN 2 THEN 'eu' END; ${full}`,
+        )
+        db.source(options)
+        await expectTopic(db, "SELECT * FROM t WHERE region = 'eu'")
+      })
+
+      test('stops only the table whose filter fails, and repairs it at the next start', async () => {
+        const db = await create(`${users} CREATE TABLE u (id int PRIMARY KEY)`)
+        const options = { tables: ['t', 'u'], where: { u: '10 / id > 0' } }
+        const source = await db.source(options).reach('running')
+        await db.sql("INSERT INTO u VALUES (0), (1); UPDATE t SET region = 'ch'")
+        await expectTopic(db, 'TABLE t')
+        await expect
+          .poll(() => JSON.stringify(source.status()), polling)
+          .toContain('division by zero')
+        await source.stop()
+        await db.sql('DELETE FROM u WHERE id = 0')
+        db.source(options)
+        await expect
+          .poll(async () => db.history(db.topicOf('u')), polling)
+          .toEqual({ '{"id":1}': [{ id: 1 }] })
+      })
+
       test("keeps a column out of Debezium's envelope when it is renamed or dropped", async () => {
         const db = await create(users + full)
         const options = { format: 'debezium', excludeColumns: ['t.hash'] } as const

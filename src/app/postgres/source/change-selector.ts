@@ -1,4 +1,5 @@
 /** Removes from a replication stream the columns and rows that a source leaves out, and generated columns. */
+import { present } from '../../../base/assert.ts'
 import { groupBy } from '../../../base/group-by.ts'
 import {
   type CopyDataReader,
@@ -6,24 +7,32 @@ import {
   type ReplicationMessage,
   type RowChange,
 } from '../../../core/postgres/pgoutput.ts'
-import {
-  type ColumnUse,
-  filteredOut,
-  projectChange,
-  projectRelation,
-} from '../../../core/postgres/selection.ts'
+import { type ColumnUse, projectChange, projectRelation } from '../../../core/postgres/selection.ts'
 import { sleep } from '../../../engine/runtime/sleep.ts'
 import { SluiceError } from '../../sdk/index.ts'
 import { clock } from '../connector.ts'
 import { RowFilter } from './row-filter.ts'
 import { type SourceSession } from './source-session.ts'
 
-export type MessageReader = Pick<CopyDataReader, 'next' | 'message'>
+/** Replaces a change that cannot be selected. With an error its table must stop, and otherwise it needs a snapshot. */
+export interface MissedChange {
+  readonly type: 'missed'
+  readonly relationId: number
+  readonly error: SluiceError | undefined
+}
 
-/** How the changes that follow one relation message are selected. Without `uses`, all of them are left out. */
+export type Message = ReplicationMessage | MissedChange
+
+export interface MessageReader {
+  readonly next: () => boolean
+  readonly message: () => Message
+}
+
+/** How the changes that follow one relation message are selected. Without `uses`, all of them are missed. */
 interface View {
   readonly uses?: readonly ColumnUse[]
   readonly filter?: RowFilter | undefined
+  readonly error?: SluiceError
 }
 
 const visibilityPollMs = 50
@@ -42,7 +51,7 @@ export class ChangeSelector {
   async select(reader: CopyDataReader): Promise<MessageReader> {
     // Decoding one message at a time creates no long-lived objects.
     if (this.#views.size === 0 && !reader.hasRelation()) return this.#unchanged(reader)
-    const messages: ReplicationMessage[] = []
+    const messages: Message[] = []
     const changes: { readonly at: number; readonly change: RowChange; readonly view: View }[] = []
     while (reader.next()) {
       const message = this.#noted(reader.message())
@@ -51,13 +60,13 @@ export class ChangeSelector {
         changes.push({ at: messages.length, change: message, view })
       messages.push(message.type === 'relation' ? await this.#define(message) : message)
     }
-    for (const [{ uses, filter }, ofView] of groupBy(changes, ({ view }) => view)) {
-      const filtered = await filter?.apply(ofView.map(({ change }) => change))
-      for (const [index, { at, change }] of ofView.entries())
-        messages[at] =
-          uses === undefined
-            ? filteredOut(change)
-            : projectChange(filtered?.[index] ?? change, uses)
+    for (const [view, ofView] of groupBy(changes, (one) => one.view)) {
+      const selected = await selectedBy(
+        view,
+        ofView.map(({ change }) => change),
+      )
+      for (const [index, { at }] of ofView.entries())
+        messages[at] = present(selected[index], 'a change')
     }
     let at = -1
     return {
@@ -76,7 +85,16 @@ export class ChangeSelector {
   }
 
   async #define(relation: Relation): Promise<Relation> {
-    const { selection } = this.#session
+    try {
+      return await this.#defineView(relation)
+    } catch (error) {
+      this.#views.set(relation.relationId, { error: tableErrorOf(error) })
+      return relation
+    }
+  }
+
+  async #defineView(relation: Relation): Promise<Relation> {
+    const { selection, database } = this.#session
     const { relationId, columns } = relation
     const names = columns.map(({ name }) => name)
     if (selection.needsRefresh(relationId, names)) {
@@ -86,12 +104,20 @@ export class ChangeSelector {
     const found = selection.find(relationId, names)
     this.#views.delete(relationId)
     if (found === undefined) {
-      // It may become a partition of a table of which something is left out.
+      // If it does belong to a table, nothing says which of its columns are left out.
       if (selection.hasOptions) this.#views.set(relationId, {})
       return relation
     }
     const { table, uses } = found
-    const filter = await RowFilter.of(this.#session, table, relation)
+    const condition = table.selection?.condition
+    const filter =
+      condition === undefined
+        ? undefined
+        : new RowFilter(database, table, {
+            condition,
+            relation,
+            columns: await selection.filterColumnsOf(table, condition),
+          })
     if (filter !== undefined || uses.some((use) => use !== 'keep'))
       this.#views.set(relationId, { uses, filter })
     return projectRelation(relation, uses)
@@ -112,4 +138,25 @@ export class ChangeSelector {
       await sleep(clock, visibilityPollMs, signal)
     }
   }
+}
+
+async function selectedBy(
+  { uses, filter, error }: View,
+  changes: readonly RowChange[],
+): Promise<readonly Message[]> {
+  const missed = (cause: SluiceError | undefined): Message[] =>
+    changes.map(({ relationId }) => ({ type: 'missed', relationId, error: cause }))
+  if (uses === undefined) return missed(error)
+  try {
+    const filtered = filter === undefined ? changes : await filter.apply(changes)
+    return filtered?.map((change) => projectChange(change, uses)) ?? missed(undefined)
+  } catch (cause) {
+    return missed(tableErrorOf(cause))
+  }
+}
+
+/** Rethrows an error that needs no operator. */
+function tableErrorOf(error: unknown): SluiceError {
+  if (error instanceof SluiceError && error.code === 'CONNECTOR_FAILED') return error
+  throw error
 }

@@ -4,7 +4,7 @@
  */
 import { type Position } from '../../../core/postgres/change-batcher.ts'
 import { confirmableLsnOf, HeartbeatSchedule } from '../../../core/postgres/history.ts'
-import { type ReplicationMessage, standbyStatus } from '../../../core/postgres/pgoutput.ts'
+import { standbyStatus } from '../../../core/postgres/pgoutput.ts'
 import { type WaitOptions } from '../../../engine/runtime/notifier.ts'
 import { type Database } from '../database.ts'
 import { insufficientPrivilege, withRemedy } from '../errors.ts'
@@ -56,9 +56,9 @@ export class ChangeStream {
     const reader = await this.#selector.select(arrived)
     return {
       next: () => reader.next(),
-      message: (): ReplicationMessage => {
+      message: () => {
         const message = reader.message()
-        this.#heartbeats.observe(message)
+        if (message.type !== 'missed') this.#heartbeats.observe(message)
         return message
       },
     }

@@ -21,7 +21,7 @@ import { clock, pollIntervalMs } from '../connector.ts'
 import { connectorError } from '../errors.ts'
 import { TopicReader } from '../topic-reader.ts'
 import { compareTables, type Depth } from './captured-tables.ts'
-import { type MessageReader } from './change-selector.ts'
+import { type MessageReader, type MissedChange } from './change-selector.ts'
 import { type ChangeStream } from './change-stream.ts'
 import { writePoint } from './points.ts'
 import { Relations } from './relations.ts'
@@ -109,6 +109,9 @@ export class Follower implements AsyncDisposable {
           if (!batcher.skipIfWritten())
             batcher.add(this.#recordsOf(message) ?? (await this.#recordsAfterChecks(message)))
           if (batcher.isFull) await this.#flush()
+          break
+        case 'missed':
+          await this.#miss(message)
           break
         case 'commit':
           batcher.commit(message.endLsn)
@@ -244,6 +247,15 @@ export class Follower implements AsyncDisposable {
   async #stop(table: CapturedTable, error: unknown): Promise<void> {
     const current = present(this.#log.tables.get(table.topic), 'a table')
     await this.#update([{ ...current, problem: problemOf(error, 'restart') }])
+  }
+
+  async #miss({ relationId, error }: MissedChange): Promise<void> {
+    if (this.#batcher.skipIfWritten()) return
+    const table = this.#relations.tableOf(relationId)
+    if (table !== undefined && error !== undefined) await this.#stop(table, error)
+    else if (table !== undefined && !isAwaitingSnapshot(table))
+      await this.#update([withSnapshot(table)])
+    this.#batcher.add([])
   }
 
   /** A definition is stored before the first record that has it. */

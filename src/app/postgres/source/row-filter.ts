@@ -5,8 +5,7 @@ import { quoteName } from '../../../core/postgres/sink-statements.ts'
 import { type Table } from '../../../core/postgres/tables.ts'
 import { SluiceError } from '../../sdk/index.ts'
 import { type Database } from '../database.ts'
-import { connectorError, insufficientPrivilege, resnapshotError, withRemedy } from '../errors.ts'
-import { type SourceSession } from './source-session.ts'
+import { connectorError, insufficientPrivilege, withRemedy } from '../errors.ts'
 
 export interface FilterColumn {
   readonly name: string
@@ -76,27 +75,15 @@ async function withCondition<T>({ sqlName }: Table, work: Promise<T>): Promise<T
 }
 
 export class RowFilter {
-  readonly #session: SourceSession
+  readonly #database: Database
   readonly #table: Table
   readonly #sql: string
   /** Where each column of the condition is in a tuple, or -1. */
   readonly #indexes: readonly number[]
   readonly #hasOldValues: boolean
 
-  /** Undefined for a table without the option. */
-  static async of(
-    session: SourceSession,
-    table: Table,
-    relation: Relation,
-  ): Promise<RowFilter | undefined> {
-    const condition = table.selection?.condition
-    if (condition === undefined) return undefined
-    const columns = await session.selection.filterColumnsOf(table, condition)
-    return new RowFilter(session, table, { condition, columns, relation })
-  }
-
-  private constructor(
-    session: SourceSession,
+  constructor(
+    database: Database,
     table: Table,
     {
       condition,
@@ -108,7 +95,7 @@ export class RowFilter {
       readonly relation: Relation
     },
   ) {
-    this.#session = session
+    this.#database = database
     this.#table = table
     this.#indexes = columns.map(({ name }) =>
       relation.columns.findIndex((one) => one.name === name),
@@ -122,18 +109,20 @@ export class RowFilter {
       ORDER BY sluice_number`
   }
 
-  /** Returns each change as it appears through the filter. */
-  async apply(changes: readonly RowChange[]): Promise<readonly RowChange[]> {
-    const rows = changes.flatMap((change) => {
-      const lacksValues =
-        change.type === 'insert' ? this.#indexes.includes(-1) : !this.#hasOldValues
-      if (lacksValues) throw this.#incompleteError()
-      return [change.before, newRowOf(change)].filter((row) => row !== undefined)
-    })
+  /** Returns each change as it appears through the filter, or undefined if they precede a column or the identity that it needs. */
+  async apply(changes: readonly RowChange[]): Promise<readonly RowChange[] | undefined> {
+    if (this.#indexes.includes(-1)) return undefined
+    if (!this.#hasOldValues && changes.some(({ type }) => type !== 'insert')) {
+      await this.#checkIdentity(changes[0]?.relationId)
+      return undefined
+    }
+    const rows = changes.flatMap((change) =>
+      [change.before, newRowOf(change)].filter((row) => row !== undefined),
+    )
     const cellsOf = (row: Tuple): Tuple => this.#indexes.map((at) => row[at])
     const results = await withCondition(
       this.#table,
-      this.#session.database.query<{ readonly isIn: boolean }>(this.#sql, [
+      this.#database.query<{ readonly isIn: boolean }>(this.#sql, [
         JSON.stringify(rows.map(cellsOf)),
       ]),
     )
@@ -143,12 +132,15 @@ export class RowFilter {
     return changes.map((change) => filterChange(change, isIn(change.before), isIn(change.after)))
   }
 
-  #incompleteError(): Error {
-    const { sqlName } = this.#table
-    return resnapshotError(
-      this.#session.options.name,
-      `a change of ${sqlName} lacks a value that its row filter needs, because it precedes the column or the replica identity FULL`,
-      `Check that you have run: ALTER TABLE ${sqlName} REPLICA IDENTITY FULL;`,
+  /** Otherwise each update would cause a snapshot. */
+  async #checkIdentity(relationId: number | undefined): Promise<void> {
+    const [leaf] = await this.#database.query<{ readonly name: string }>(
+      "SELECT oid::regclass::text AS name FROM pg_class WHERE oid = $1 AND relreplident <> 'f'",
+      [relationId],
     )
+    if (leaf !== undefined)
+      throw connectorError(
+        `a change of ${this.#table.sqlName} lacks the old values that its row filter needs. Restart the source after you run: ALTER TABLE ${leaf.name} REPLICA IDENTITY FULL;`,
+      )
   }
 }

@@ -59,7 +59,7 @@ function sourceSessionOf(session: Session<PostgresSourceOptions>): SourceSession
   return {
     ...session,
     catalog,
-    selection: new TableSelection(session.database, catalog, session.options),
+    selection: new TableSelection(session, catalog, slotNameOf(name)),
     context: { format, connector: name, database: session.database.name, wallMs: Date.now },
     slot: slotNameOf(name),
     advise: (reason) => {

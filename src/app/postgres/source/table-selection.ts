@@ -9,12 +9,12 @@ import {
 } from '../../../core/postgres/selection.ts'
 import { type CapturedTable, fieldNamesOf, type Table } from '../../../core/postgres/tables.ts'
 import { type Catalog, type DescribedTable } from '../catalog.ts'
+import { type Session } from '../connector.ts'
 import { type Database } from '../database.ts'
 import { connectorError } from '../errors.ts'
 import { type PostgresSourceOptions } from '../options.ts'
 import { isRestricted, type Publication, readPublication } from './publication-catalog.ts'
 import { filterCandidatesOf, type FilterColumn, usedColumnsOf } from './row-filter.ts'
-import { slotNameOf } from './slot.ts'
 
 /** One entry of `includeColumns`, `excludeColumns` or `where`. */
 interface Rule {
@@ -42,6 +42,7 @@ export class TableSelection {
   readonly #database: Database
   readonly #catalog: Catalog
   readonly #options: PostgresSourceOptions
+  readonly #publication: string
   readonly #given: readonly (readonly [Rule['kind'], string])[]
   /** By `sqlName`. */
   readonly #known = new Map<string, KnownTable>()
@@ -53,11 +54,16 @@ export class TableSelection {
     { readonly key: string; readonly used: readonly FilterColumn[] }
   >()
 
-  constructor(database: Database, catalog: Catalog, options: PostgresSourceOptions) {
+  constructor(
+    { database, options }: Session<PostgresSourceOptions>,
+    catalog: Catalog,
+    publication: string,
+  ) {
     const { includeColumns = [], excludeColumns = [], where = {} } = options
     this.#database = database
     this.#catalog = catalog
     this.#options = options
+    this.#publication = publication
     this.#given = [
       ...includeColumns.map((text) => ['included', text] as const),
       ...excludeColumns.map((text) => ['excluded', text] as const),
@@ -71,6 +77,8 @@ export class TableSelection {
 
   /** Takes the stored tables, before the first `describe`. */
   remember(tables: readonly CapturedTable[] = []): void {
+    for (const { retiredLeafIds, sqlName } of tables)
+      for (const id of retiredLeafIds) this.#owners.set(id, sqlName)
     for (const table of tables)
       if (!this.#known.has(table.sqlName)) this.#learn(table, fieldNamesOf(table), [])
   }
@@ -78,7 +86,7 @@ export class TableSelection {
   /** Returns undefined for each table that does not exist. */
   async describe(names = this.#options.tables): Promise<readonly (DescribedTable | undefined)[]> {
     const all = await this.#catalog.describe(names)
-    const publication = await readPublication(this.#database, slotNameOf(this.#options.name))
+    const publication = await readPublication(this.#database, this.#publication)
     const rules = await this.#rules()
     return all.map((described, at) => {
       const own = rules.filter(({ tables }) => tables.includes(names[at] ?? ''))
@@ -153,7 +161,10 @@ export class TableSelection {
     publication: Publication | undefined,
   ): DescribedTable {
     const { id, sqlName } = described.table
-    const before = this.#known.get(sqlName)?.table
+    // A renamed table keeps what was left out of it.
+    const known =
+      this.#known.get(sqlName) ?? [...this.#known.values()].find((one) => one.table.id === id)
+    const before = known?.table
     const entry = publication?.entries.get(id)
     const of = (kind: Rule['kind']): Rule[] => rules.filter((rule) => rule.kind === kind)
     const conditions = of('condition').map(({ text }) => this.#options.where?.[text])
