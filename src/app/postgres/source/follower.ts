@@ -252,9 +252,9 @@ export class Follower implements AsyncDisposable {
   async #miss({ relationId, error }: MissedChange): Promise<void> {
     if (this.#batcher.skipIfWritten()) return
     const table = this.#relations.tableOf(relationId)
-    if (table !== undefined && error !== undefined) await this.#stop(table, error)
-    else if (table !== undefined && !isAwaitingSnapshot(table))
-      await this.#update([withSnapshot(table)])
+    // A snapshot that has not started shows the result of the change, or meets the same error.
+    if (table !== undefined && !isAwaitingSnapshot(table))
+      await (error === undefined ? this.#update([withSnapshot(table)]) : this.#stop(table, error))
     this.#batcher.add([])
   }
 
