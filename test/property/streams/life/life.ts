@@ -244,8 +244,8 @@ async function liveDays(world: World): Promise<void> {
   let staggered: { readonly partition: number; readonly records: Unsent[] } | undefined
   let instanceCount = 1 + random.below(2)
   deployment.start(instanceCount)
-  // Compaction waits for an application from its first commit.
-  if (plan.hasCompactedPrices) await cluster.advance(5000)
+  // Until its first commit, an application is new: compaction does not wait for it, and it cannot miss deleted input.
+  if (plan.hasCompactedPrices || !plan.keepsInput) await cluster.advance(5000)
   for (let step = 0; step < 70 && deployment.refusal === undefined; step++) {
     const draw = random.below(100)
     if (draw < 88) {
