@@ -56,31 +56,40 @@ export class SourceRows {
     return this.#writeOf(row ?? 'null', jsonNulls)
   }
 
-  /**
-   * What consecutive records do to a table without a key: whether it is truncated, and then how often each row is added.
-   * A negative count removes rows.
-   */
+  /** What consecutive records do to a table without a key, in the order of the result's fields. */
   netChangeOf(records: readonly SourceRecord[]): {
     readonly isTruncated: boolean
-    readonly rows: readonly { readonly row: RowWrite; readonly count: number }[]
+    readonly deleted: readonly RowWrite[]
+    readonly inserted: readonly RowWrite[]
   } {
-    const rows = new Map<string, { readonly row: RowWrite; count: number }>()
-    const add = (row: RowWrite | undefined, count: number): void => {
-      if (row === undefined) return
-      const id = JSON.stringify([...row.cells.values()])
-      rows.set(id, { row, count: count + (rows.get(id)?.count ?? 0) })
-    }
+    // The old row of a change does not distinguish JSON's null from SQL's.
+    const idOf = ({ cells }: RowWrite): string =>
+      JSON.stringify(
+        this.#table.columns.map(
+          ({ name, form }) => cells.get(name) ?? (form.scalar === 'json' ? 'null' : null),
+        ),
+      )
+    const inserted = new Map<string, RowWrite[]>()
+    let deleted: RowWrite[] = []
     let isTruncated = false
     for (const record of records) {
       const envelope = this.#format === 'debezium' ? jsonFields(record.value ?? '{}') : undefined
       if (envelope?.get('op') === '"t"') {
         isTruncated = true
-        rows.clear()
+        inserted.clear()
+        deleted = []
       }
-      add(this.#writeOf(envelope?.get('before') ?? 'null', null), -1)
-      add(this.rowOf(record), 1)
+      const before = this.#writeOf(envelope?.get('before') ?? 'null', null)
+      if (before !== undefined && inserted.get(idOf(before))?.pop() === undefined)
+        deleted.push(before)
+      const after = this.rowOf(record)
+      if (after === undefined) continue
+      const id = idOf(after)
+      const equal = inserted.get(id) ?? []
+      equal.push(after)
+      inserted.set(id, equal)
     }
-    return { isTruncated, rows: [...rows.values()] }
+    return { isTruncated, deleted, inserted: [...inserted.values()].flat() }
   }
 
   #writeOf(row: string, jsonNulls: string | null): RowWrite | undefined {

@@ -56,8 +56,8 @@ export function planColumnChanges(
   const identity = before?.id === now.id ? 'number' : 'name'
   const pairs = now.columns.map((column) => {
     const old = before?.columns.find((one) => one[identity] === column[identity])
-    const from = old?.name ?? column.formerNames?.find((name) => target.has(name)) ?? column.name
-    return { column, old, from: target.has(from) ? from : column.name }
+    const names = [old?.name ?? column.name, ...(column.formerNames ?? [])]
+    return { column, old, from: names.find((name) => target.has(name)) ?? column.name }
   })
   const dropped = (policy === 'all' ? (before?.columns ?? []) : [])
     .filter((one) => target.has(one.name) && pairs.every(({ old }) => old !== one))

@@ -2,6 +2,7 @@
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { type PostgresCopyOptions, resnapshotSource } from '../../../src/app/postgres/index.ts'
+import { PointReader } from '../../../src/app/postgres/point-reader.ts'
 import { outputOf } from '../external-programs.ts'
 import { type Instance, isInterop, type Pipeline, polling, usePipelines } from './pipeline.ts'
 
@@ -118,7 +119,8 @@ describe.runIf(isInterop)('a PostgreSQL sink of a whole source', () => {
     // It runs at each commit of the sink, and so sees every state of the target.
     await to.sql(`CREATE TABLE states (count bigint, sum bigint);
       CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS
-        'BEGIN INSERT INTO states SELECT count(*), sum(n) FROM (TABLE a UNION ALL TABLE b) one; RETURN NULL; END'`)
+        'BEGIN INSERT INTO states SELECT count(*), sum(n) FROM (TABLE a UNION ALL TABLE b) one
+          HAVING EXISTS (SELECT FROM sluice_offsets WHERE definition ~ $$generation$$); RETURN NULL; END'`)
     // The sink creates `sluice_offsets` before it looks for its tables.
     await from.source({ tables: ['a', 'b'] }).reach('running')
     await to.sql('ALTER TABLE a RENAME TO hidden')
@@ -231,6 +233,36 @@ describe.runIf(isInterop)('a PostgreSQL sink of a whole source', () => {
     },
   )
 
+  test('follows the DDL between its start and its first rows', async () => {
+    const { from, to, copy, expectEqual } = await createPair(
+      `${plain} CREATE TABLE log (n int); ALTER TABLE log REPLICA IDENTITY FULL;`,
+      'INSERT INTO t VALUES (1, 0); INSERT INTO log VALUES (1)',
+    )
+    const source = await from.source({ tables: ['t', 'log'] }).reach('running')
+    // No point is complete from here on.
+    await from.sql('DELETE FROM log')
+    await expect.poll(() => source.status()?.error, polling).toContain('public.log')
+    await expect
+      .poll(async () => {
+        const point = await new PointReader(
+          from.client,
+          from.name,
+          new AbortController().signal,
+        ).latest()
+        return point?.tables.some(({ problem }) => problem !== null)
+      }, polling)
+      .toBe(true)
+    await (await copy().reach('retrying')).stop()
+    expect(await to.sql('TABLE t')).toEqual([])
+    await source.stop()
+    await from.sql(
+      'ALTER TABLE t RENAME id TO key; ALTER TABLE t ALTER n TYPE bigint; UPDATE t SET n = 1e12',
+    )
+    from.source()
+    copy()
+    await expectEqual('t')
+  })
+
   test('creates and drops partitions as the source does', async () => {
     const partition = (n: number): string =>
       `CREATE TABLE t${n} PARTITION OF t FOR VALUES FROM (${n}0) TO (${n + 1}0);`
@@ -265,6 +297,8 @@ describe.runIf(isInterop)('a PostgreSQL sink of a whole source', () => {
     for (const sql of [
       '',
       "UPDATE s.log SET n = 9 WHERE ctid = '(0,1)'; DELETE FROM s.log WHERE n = 2",
+      "INSERT INTO s.log VALUES (7, NULL, 'null'); UPDATE s.log SET n = 8 WHERE n = 7",
+      'DELETE FROM s.log WHERE n = 8',
       'INSERT INTO s.log VALUES (5); TRUNCATE s.log; INSERT INTO s.log VALUES (6), (6)',
     ]) {
       await from.sql(sql)

@@ -145,20 +145,27 @@ class CopySink {
       targets.map(({ sqlName }) => sqlName),
     )
     const filled: string[] = []
+    const empty: TopicCopy[] = []
     for (const [at, layout] of added.entries()) {
       const { topic, topicId } = layout
       const { sqlName: target, exists } = present(targets[at], 'a target')
-      const { isNew } = await this.#open(
+      const copy = await this.#open(
         { connector: `${options.name}/${topic}`, target, topic, topicId },
         layout,
       )
-      if (isNew && exists && (await database.query(`SELECT FROM ${target} LIMIT 1`)).length > 0)
-        filled.push(target)
+      if (!copy.isNew || !exists) continue
+      if ((await database.query(`SELECT FROM ${target} LIMIT 1`)).length > 0) filled.push(target)
+      else empty.push(copy)
     }
     if (filled.length > 0)
       throw connectorError(
         `sink ${options.name} has not written the rows of ${filled.slice(0, 10).join(', ')}. If those of the source are to replace them, run: BEGIN; ${replicaRoleSql}; ${filled.map((name) => `DELETE FROM ${name};`).join(' ')} COMMIT;`,
       )
+    // The first snapshot can take hours, and the DDL of that time must be followed too.
+    await this.#offsets.transact(async () =>
+      Promise.resolve(empty.flatMap(({ updates }) => updates)),
+    )
+    for (const copy of empty) copy.markStored()
   }
 
   #layoutsOf({ tables }: ConsistentPoint): readonly PointTable[] {

@@ -137,16 +137,14 @@ export class TableCopy {
     const table = this.#copiedPart()
     await this.#followPartitions()
     for await (const page of this.#context.stage.pages(layout.topic, 'records')) {
-      const { isTruncated, rows } = this.#rows.netChangeOf(page)
-      const repeated = (sign: number): RowWrite[] =>
-        rows.flatMap(({ row, count }) => Array<RowWrite>(Math.max(0, sign * count)).fill(row))
+      const { isTruncated, deleted, inserted } = this.#rows.netChangeOf(page)
       if (isTruncated) await this.#context.database.query(`DELETE FROM ${relationOf(table)}`)
-      for (const { text, values, rowCount } of planKeylessDeletes(table, repeated(-1)))
+      for (const { text, values, rowCount } of planKeylessDeletes(table, deleted))
         if ((await this.#context.database.query(text, values)).length !== rowCount)
           throw connectorError(
             `${sqlName} lacks a row that its source has changed, so another writer has modified it. To fill it again, recreate it`,
           )
-      await this.#run(planInserts(table, await this.#checked(repeated(1))))
+      await this.#run(planInserts(table, await this.#checked(inserted)))
     }
   }
 
