@@ -251,7 +251,7 @@
     - file: integration/engine/client/delivery
       title: a send whose %s is lost has an unknown outcome, and sending it again stores %j
       mutant:
-        - engine/client/producer/produce-sender.ts
+        - engine/client/producer/produce-failure.ts
         - "batch.mayHaveHappened ? 'unknown' : lastOutcome"
         - "'refused'"
 
@@ -476,7 +476,7 @@
     - file: integration/engine/client/delivery
       title: a send whose %s is lost has an unknown outcome, and sending it again stores %j
       mutant:
-        - engine/client/producer/produce-sender.ts
+        - engine/client/producer/produce-failure.ts
         - "batch.mayHaveHappened ? 'unknown' : lastOutcome"
         - "'refused'"
 
@@ -1060,7 +1060,7 @@
       case: is ahead
       mutant:
         - app/postgres/source/slot.ts
-        - parseLsn(found.confirmedLsn) > lsn
+        - parseLsn(found.confirmedLsn) > confirmable
         - 'false'
     - file: interop/postgres/source
       title: stops with "%s" instead of missing changes, and a new snapshot repairs the target
