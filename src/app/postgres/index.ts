@@ -32,7 +32,7 @@ export { removeConnector } from './remove.ts'
 export { type ConnectorStatus } from './status.ts'
 
 /**
- * Writes a snapshot of tables to topics, and then each change, exactly once. It retries outages of the database and the
+ * Writes a snapshot of tables to topics, and each change, exactly once. It retries outages of the database and the
  * cluster, and is a standby while another instance has its name. Resolves when `signal` aborts or the client closes.
  * Rejects with `CONNECTOR_FAILED` if an operator must act.
  *

@@ -1,4 +1,4 @@
-/** Writes a source's consistent points, and notes which partitions are no longer being written. */
+/** Writes a source's consistent points: the offsets at which its topics together are one state of the database. */
 import { isDeepStrictEqual } from 'node:util'
 import { present } from '../../../base/assert.ts'
 import { type Position } from '../../../core/postgres/change-batcher.ts'
