@@ -178,12 +178,12 @@ function withPartitionTasks(
   // All changes of these are in the stream, so their tasks start at once, and write only the rows that it lacks.
   if (created.length > 0)
     tasks.push({ scope: created, leafIds: created, sweeps: false, startOffsets: ends })
-  // The topic has no rows of these yet, so it need not say which rows are theirs.
+  // All records of these will name their partition, even if older records do not.
   const isAddition = interrupted.length === 0 && attached.every((id) => !known.has(id))
   if (isAddition && attached.length > 0 && table.leafSpans === undefined)
     return {
       ...table,
-      tasks: [...table.tasks, ...tasks, { scope: attached, leafIds: attached, sweeps: false }],
+      tasks: [...table.tasks, ...tasks, { scope: attached, leafIds: attached, sweeps: true }],
     }
   const extended = { ...table, tasks: [...table.tasks, ...tasks] }
   return withPartitionSnapshot(extended, [...interrupted, ...attached], verified)

@@ -228,8 +228,12 @@ describe.runIf(isInterop)('the PostgreSQL source', () => {
 
   test('lets a snapshot wait only for writers of its own table, and reports the wait', async () => {
     const db = await create(`${marks} ${filled('t')} ${filled('u')}`)
-    await (await db.source({ tables }).reach('running')).stop()
-    await openTransaction(db.url.replace(db.name, 'postgres'), 'SELECT pg_current_xact_id()')
+    const other = await openTransaction(db.url.replace(db.name, 'postgres'), 'SELECT pg_current_xact_id()')
+    const first = db.source({ tables, snapshotTimeoutMs: 100 })
+    await expectFailed(first, ['public.t', 'public.marks']) // the slot
+    await other.query('COMMIT')
+    await (await first.reach('running')).stop()
+    await other.query('BEGIN; SELECT pg_current_xact_id()')
     const writer = await openTransaction(db.url, 'UPDATE u SET n = 1')
     const source = db.source({ tables: [...tables, 'u'], snapshotTimeoutMs: 100 })
     await expectFailed(source, ['public.u'])
@@ -250,6 +254,11 @@ describe.runIf(isInterop)('the PostgreSQL source', () => {
     ],
     ['ALTER TABLE u ALTER id TYPE text', topicDeletion, ''],
     ['ALTER TABLE u RENAME TO v; CREATE VIEW u AS TABLE v', `DROP VIEW u; ${filled('u', 8)}`, ''],
+    [
+      'ALTER TABLE u REPLICA IDENTITY USING INDEX other; UPDATE u SET id = -id',
+      'ALTER TABLE u REPLICA IDENTITY DEFAULT',
+      'ALTER TABLE u ADD s serial CONSTRAINT other UNIQUE',
+    ],
     ['ALTER TABLE u REPLICA IDENTITY NOTHING', 'ALTER TABLE u REPLICA IDENTITY DEFAULT', ''],
     [
       "UPDATE u SET s = repeat('x', 40000000) WHERE id = 1",
@@ -277,6 +286,19 @@ describe.runIf(isInterop)('the PostgreSQL source', () => {
     )
     expect(new Set(rows)).toEqual(new Set((await db.sql('SELECT to_jsonb(u) FROM u')).flat()))
     expect((await db.history())['{"id":1}']).toMatchObject([{ n: 0 }, { n: 1 }, { n: 2 }])
+  })
+
+  test('completes an update of a row that a snapshot has yet to write', async () => {
+    const db = await create(`${marks} ${filled('t')} ALTER TABLE t ADD body text; UPDATE t SET body = ${large} || id`)
+    await (await db.source({ tables: ['marks'] }).reach('running')).stop()
+    const writer = await openTransaction(db.url, 'UPDATE t SET n = 9 WHERE id = 9')
+    await expectFailed(db.source({ tables, snapshotTimeoutMs: 100 }), ['public.t'])
+    await db.sql(`UPDATE t SET n = 1 WHERE id < 5; UPDATE t SET id = -id WHERE id = 2; DELETE FROM t WHERE id = 3;
+      UPDATE t SET n = 2, body = 'short' WHERE id = 4; SAVEPOINT nested; UPDATE t SET id = -id WHERE id = 5`)
+    await expectTopic(db, 'SELECT * FROM t WHERE id < 5')
+    expect((await db.history())['{"id":4}']).toEqual([{ id: 4, n: 2, body: 'short' }])
+    await writer.query('COMMIT')
+    await expectTopic(db, 'SELECT * FROM t')
   })
 
   test('takes back a table after a start without it', async () => {

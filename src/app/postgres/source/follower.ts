@@ -25,10 +25,10 @@ import { type MessageReader, type MissedChange } from './change-selector.ts'
 import { type ChangeStream } from './change-stream.ts'
 import { writePoint } from './points.ts'
 import { Relations } from './relations.ts'
-import { Snapshots } from './snapshot.ts'
+import { Snapshots, waitLimitMsOf } from './snapshot.ts'
 import { type SourceLog } from './source-log.ts'
 import { type SourceSession } from './source-session.ts'
-import { keylessError, needsNewTopic, oversizedOf, problemOf } from './table-problems.ts'
+import { keylessError, needsNewTopic, oversizedOf, problemOf, tableError } from './table-problems.ts'
 import { ToastValues } from './toast-values.ts'
 import { deletionsOf } from './topic-rows.ts'
 import { readVisibility, WalProgress } from './wal-progress.ts'
@@ -185,7 +185,11 @@ export class Follower implements AsyncDisposable {
     const nowMs = clock.nowMs()
     const isPollDue = nowMs >= this.#pollAtMs
     if (isIdle && (nowMs >= this.#maintainAtMs || this.#snapshots.isReady(position))) {
-      this.#isPointDue = (await this.#snapshots.advance(position)) || this.#isPointDue
+      if (await this.#snapshots.advance(position)) {
+        // What a relation could skip before a task started, it cannot skip now.
+        this.#relations.forget()
+        this.#isPointDue = true
+      }
       this.#maintainAtMs = clock.nowMs() + maintenanceIntervalMs
       await this.#report()
     }
@@ -204,7 +208,7 @@ export class Follower implements AsyncDisposable {
 
   /** Throws if no table is left to capture. */
   async #report(): Promise<void> {
-    const { status, options } = this.#session
+    const { status } = this.#session
     const tables = [...this.#log.tables.values()].filter(
       ({ problem }) => problem?.until !== 'listed',
     )
@@ -213,7 +217,7 @@ export class Follower implements AsyncDisposable {
     const waitOf = (table: CapturedTable): string | undefined =>
       table.tasks.length === 0
         ? undefined
-        : this.#snapshots.waitOf(table, options.snapshotTimeoutMs ?? 60_000)
+        : this.#snapshots.waitOf(table, waitLimitMsOf(this.#session))
     const failures = tables.flatMap((table) => {
       const error = table.problem?.message ?? waitOf(table)
       return error === undefined ? [] : { table: table.sqlName, error }
@@ -233,7 +237,7 @@ export class Follower implements AsyncDisposable {
     if (tables.length === 0) return
     // A new file alone, as after each `TRUNCATE`, changes nothing for a reader.
     const essenceOf = (table: CapturedTable | undefined): unknown =>
-      table && [table.columns, table.tasks, table.partitions, table.problem]
+      table && { ...table, fileIds: [], createdInPlaceIds: [] }
     const altered = tables.filter(
       (table) => !isDeepStrictEqual(essenceOf(table), essenceOf(this.#log.tables.get(table.topic))),
     )
@@ -264,6 +268,8 @@ export class Follower implements AsyncDisposable {
     if (!mayBeNew || this.#isCompared(this.#batcher.transaction.transactionId)) return
     await this.#progress.awaitVisibility()
     await this.#compare('definitions')
+    // It may be a partition that came and went, so that the topic lacks rows that the table had for a time.
+    if (this.#relations.tableOf(relation.relationId) === undefined) await this.#progress.hold()
   }
 
   /** Undefined if the change needs `#recordsAfterChecks`. */
@@ -280,20 +286,28 @@ export class Follower implements AsyncDisposable {
 
   async #recordsAfterChecks(change: RowChange): Promise<readonly ChangeRecord[]> {
     const { relationId, type } = change
-    if (this.#relations.encoderOf(relationId) === undefined) {
-      const { table, isFaithful = true } = (await this.#relations.resolve(relationId)) ?? {}
-      if (table !== undefined && !isFaithful && !isAwaitingSnapshot(table)) {
-        const reason = `DDL has changed the columns or the replica identity of ${table.sqlName}, which has no primary key`
-        if (table.key.length > 0) await this.#update([withSnapshot(table)])
-        else await this.#stop(table, needsNewTopic(table, reason))
-        await this.#relations.resolve(relationId)
-      }
-    }
+    if (this.#relations.encoderOf(relationId) === undefined) await this.#resolve(relationId)
     const records = this.#recordsOf(change)
     const table = this.#relations.tableOf(relationId)
     if (records === undefined && table !== undefined)
       await this.#stop(table, keylessError(table, `the ${type.toUpperCase()}`))
     return records ?? []
+  }
+
+  async #resolve(relationId: number): Promise<void> {
+    const { table, encoder, isFaithful } = (await this.#relations.resolve(relationId)) ?? {}
+    if (table === undefined || isFaithful === true || isAwaitingSnapshot(table)) return
+    if (encoder === undefined) {
+      // The checks name the remedy, or find that the identity has been restored, and plan a snapshot.
+      const message = `the replica identity of ${table.sqlName} has changed`
+      await this.#stop(table, tableError({ message, until: 'checks' }))
+      await this.#compare('all')
+    } else if (table.key.length > 0) await this.#update([withSnapshot(table)])
+    else {
+      const reason = `DDL has changed columns of ${table.sqlName}, which has no primary key, so its records cannot be interpreted`
+      await this.#stop(table, needsNewTopic(table, reason))
+    }
+    await this.#relations.resolve(relationId)
   }
 
   /** Commits the tombstones itself, and returns the records that go with the position. */

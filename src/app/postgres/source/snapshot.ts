@@ -39,6 +39,11 @@ interface Wait {
 
 const retryMs = 100
 
+/** How long a snapshot may be blocked before its table is reported. */
+export function waitLimitMsOf({ options }: SourceSession): number {
+  return options.snapshotTimeoutMs ?? 60_000
+}
+
 export class Snapshots implements AsyncDisposable {
   readonly #session: SourceSession
   readonly #log: SourceLog
@@ -117,7 +122,7 @@ export class Snapshots implements AsyncDisposable {
     await this.#disconnect()
   }
 
-  /** Commits at most one step. Call it between transactions, with all their records written. Returns whether it did. */
+  /** Commits at most one step. Call it between transactions, with all their records written. Returns whether a task has advanced. */
   async advance(position: Position): Promise<boolean> {
     const run = this.isReady(position) ? this.#run : undefined
     if (run !== undefined)
@@ -125,14 +130,14 @@ export class Snapshots implements AsyncDisposable {
     const due = [...this.#log.tables.values()].filter(
       ({ tasks, problem }) => tasks.length > 0 && problem === undefined,
     )
-    await this.#start(due, position)
+    const hasStarted = await this.#start(due, position)
     for (const { topic } of due) {
       if (this.#run !== undefined) break
       const table = present(this.#log.tables.get(topic), 'a table')
       if (await this.#isFree(table)) await this.#isolated(table, async () => this.#begin(table))
     }
     if (due.length === 0) await this.#disconnect()
-    return run !== undefined
+    return run !== undefined || hasStarted
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -147,7 +152,7 @@ export class Snapshots implements AsyncDisposable {
   }
 
   /** A task starts once the stream has passed its cause, so that all later records have the new definition. */
-  async #start(due: readonly CapturedTable[], position: Position): Promise<void> {
+  async #start(due: readonly CapturedTable[], position: Position): Promise<boolean> {
     const tables: CapturedTable[] = []
     for (const table of due) {
       const isDue = table.tasks.some(({ startOffsets }) => startOffsets === undefined)
@@ -155,6 +160,7 @@ export class Snapshots implements AsyncDisposable {
         tables.push(withStartedTasks(table, await this.#log.endsOf(table)))
     }
     if (tables.length > 0) await this.#log.commit({ position, tables })
+    return tables.length > 0
   }
 
   /**

@@ -21,6 +21,7 @@ import {
   slotNameOf,
   walEndOf,
 } from './slot.ts'
+import { waitLimitMsOf } from './snapshot.ts'
 import { SourceLog } from './source-log.ts'
 import { type SourceSession } from './source-session.ts'
 import { checkTables } from './table-checks.ts'
@@ -80,7 +81,16 @@ async function prepare(session: SourceSession, log: SourceLog): Promise<void> {
   if (tables.length > 0) await log.commit({ tables })
   if (log.position !== undefined) return
   await session.status.enter('snapshot')
-  await log.commit({ position: await createSlot(session) })
+  const timer = setTimeout(() => {
+    const error =
+      'the new replication slot is waiting for open transactions. To list them, run: SELECT pid, xact_start, query FROM pg_stat_activity WHERE backend_xid IS NOT NULL;'
+    const waiting = [...log.tables.values()].filter(({ problem }) => problem === undefined)
+    session.status.tablesFailed(waiting.map(({ sqlName: table }) => ({ table, error }))).catch(session.fail)
+  }, Math.min(waitLimitMsOf(session), 2 ** 31 - 1))
+  const position = await createSlot(session).finally(() => {
+    clearTimeout(timer)
+  })
+  await log.commit({ position })
 }
 
 async function follow(session: SourceSession, log: SourceLog): Promise<void> {
