@@ -228,7 +228,10 @@ describe.runIf(isInterop)('the PostgreSQL source', () => {
 
   test('lets a snapshot wait only for writers of its own table, and reports the wait', async () => {
     const db = await create(`${marks} ${filled('t')} ${filled('u')}`)
-    const other = await openTransaction(db.url.replace(db.name, 'postgres'), 'SELECT pg_current_xact_id()')
+    const other = await openTransaction(
+      db.url.replace(db.name, 'postgres'),
+      'SELECT pg_current_xact_id()',
+    )
     const first = db.source({ tables, snapshotTimeoutMs: 100 })
     await expectFailed(first, ['public.t', 'public.marks']) // the slot
     await other.query('COMMIT')
@@ -289,16 +292,18 @@ describe.runIf(isInterop)('the PostgreSQL source', () => {
   })
 
   test('completes an update of a row that a snapshot has yet to write', async () => {
-    const db = await create(`${marks} ${filled('t')} ALTER TABLE t ADD body text; UPDATE t SET body = ${large} || id`)
+    const db = await create(
+      `${marks} ${filled('t')} ALTER TABLE t ADD body text; UPDATE t SET body = ${large} || id`,
+    )
     await (await db.source({ tables: ['marks'] }).reach('running')).stop()
     const writer = await openTransaction(db.url, 'UPDATE t SET n = 9 WHERE id = 9')
     await expectFailed(db.source({ tables, snapshotTimeoutMs: 100 }), ['public.t'])
     await db.sql(`UPDATE t SET n = 1 WHERE id < 5; UPDATE t SET id = -id WHERE id = 2; DELETE FROM t WHERE id = 3;
       UPDATE t SET n = 2, body = 'short' WHERE id = 4; SAVEPOINT nested; UPDATE t SET id = -id WHERE id = 5`)
     await expectTopic(db, 'SELECT * FROM t WHERE id < 5')
-    expect((await db.history())['{"id":4}']).toEqual([{ id: 4, n: 2, body: 'short' }])
     await writer.query('COMMIT')
     await expectTopic(db, 'SELECT * FROM t')
+    expect((await db.history())['{"id":4}']).toEqual([{ id: 4, n: 2, body: 'short' }])
   })
 
   test('takes back a table after a start without it', async () => {

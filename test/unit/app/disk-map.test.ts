@@ -4,7 +4,7 @@ import { DiskMap } from '../../../src/app/postgres/source/disk-map.ts'
 test('a map that spills to disk has the entries of one that does not', () => {
   using map = new DiskMap()
   const model = new Map<string, number>()
-  const keyOf = (id: number): string => `${id}é😀`.padEnd(2000, "x")
+  const keyOf = (id: number): string => `${id}é😀`.padEnd(2000, 'x')
   for (let step = 0; step < 10_000; step++) {
     const key = keyOf((step * 7919) % 7000)
     expect(map.get(key)).toBe(model.get(key) ?? 0)

@@ -8,6 +8,10 @@ import { type Database } from '../database.ts'
 
 const bufferedBytesMax = 1_048_576
 
+export function readerOf(bytes: Buffer): CopyDataReader {
+  return new CopyDataReader(bytes, (from, to) => bytes.toString(undefined, from, to))
+}
+
 export class CopyStream {
   readonly #database: Database
   readonly #changed = new Notifier()
@@ -39,18 +43,22 @@ export class CopyStream {
 
   /** Returns what has arrived, which is valid until the next call. Returns undefined at the end, or after the timeout. */
   async take(wait: WaitOptions = {}): Promise<CopyDataReader | undefined> {
+    const bytes = await this.takeBytes(wait)
+    return bytes && readerOf(bytes)
+  }
+
+  /** Like `take`, for a caller that decodes later. */
+  async takeBytes(wait: WaitOptions = {}): Promise<Buffer | undefined> {
     if (this.#length === 0 && this.#end === undefined) await this.#changed.wait(wait)
     if (typeof this.#end === 'object') throw this.#end.cause
     if (this.#length === 0) return undefined
     const bytes = this.#filling
-    const reader = new CopyDataReader(bytes.subarray(0, this.#length), (from, to) =>
-      bytes.toString(undefined, from, to),
-    )
+    const arrived = bytes.subarray(0, this.#length)
     this.#filling = this.#taken
     this.#taken = bytes
     this.#length = 0
     this.#database.setPaused(false)
-    return reader
+    return arrived
   }
 
   readonly #append = (payload: Buffer): void => {

@@ -28,7 +28,15 @@ import { Relations } from './relations.ts'
 import { Snapshots, waitLimitMsOf } from './snapshot.ts'
 import { type SourceLog } from './source-log.ts'
 import { type SourceSession } from './source-session.ts'
-import { keylessError, needsNewTopic, oversizedOf, problemOf, tableError } from './table-problems.ts'
+import {
+  keylessError,
+  needsNewTopic,
+  isOversized,
+  oversizedError,
+  oversizedTableOf,
+  problemOf,
+  tableError,
+} from './table-problems.ts'
 import { ToastValues } from './toast-values.ts'
 import { deletionsOf } from './topic-rows.ts'
 import { readVisibility, WalProgress } from './wal-progress.ts'
@@ -169,12 +177,13 @@ export class Follower implements AsyncDisposable {
     try {
       await this.#log.commit({ position }, records)
     } catch (error) {
-      const oversized = oversizedOf(error, records)
-      if (oversized === undefined) throw error
-      await this.#stop(...oversized)
+      if (!isOversized(error)) throw error
+      const table = oversizedTableOf(error, records)
+      if (table === undefined) throw error
+      await this.#stop(table, oversizedError(table, error))
       await this.#commit(
         position,
-        records.filter(({ table }) => table.topic !== oversized[0].topic),
+        records.filter((record) => record.table.topic !== table.topic),
       )
     }
   }

@@ -1,10 +1,15 @@
 /** Carries out one snapshot task as a series of steps, each of which commits with the progress that it makes. */
 import { isDeepStrictEqual } from 'node:util'
-import { ChangeEncoder, type ChangeRecord } from '../../../core/postgres/change-records.ts'
+import {
+  ChangeEncoder,
+  type ChangeRecord,
+  type Origin,
+} from '../../../core/postgres/change-records.ts'
 import { type Lsn } from '../../../core/postgres/pgoutput.ts'
 import { evolve } from '../../../core/postgres/table-evolution.ts'
 import { type CapturedTable, type SnapshotTask } from '../../../core/postgres/tables.ts'
 import { type Database } from '../database.ts'
+import { readerOf } from './copy-stream.ts'
 import { type SourceSession } from './source-session.ts'
 import { describeLeaf, type Leaf, pagesPerRange, scanRange } from './table-scan.ts'
 import { deletionsOf } from './topic-rows.ts'
@@ -14,7 +19,10 @@ import { type WrittenKeys, WrittenMultiset } from './written-rows.ts'
 export interface Step {
   /** The step may commit once the stream has reached this LSN. */
   readonly lsn: Lsn
-  readonly records: readonly ChangeRecord[]
+  /** Rows wait as bytes, and are decoded while they are sent, so that they create no long-lived objects. */
+  readonly records: Iterable<ChangeRecord>
+  /** The relation whose rows it has, unless it has none, or only deletes. */
+  readonly leafId?: number | undefined
   /** Set if the scan continues after this step from another page or relation. */
   readonly next?: { readonly leafIds: readonly number[]; readonly page: number }
   /** Set if the following step depends on this one's commit, so that it cannot be prepared meanwhile. */
@@ -32,12 +40,12 @@ export interface TaskContext {
   readonly timestampMs: number
 }
 
-const stepLengthMax = 4_194_304
+const stepBytesMax = 4_194_304
 
 /** Returns false if the table was altered, so that the task must start again with its new definition. */
 export async function* stepsOf(context: TaskContext): AsyncGenerator<Step, boolean> {
   const { session, progress, scanner, table, task, timestampMs } = context
-  using written = context.written
+  const { written } = context
   const isKeyless = written instanceof WrittenMultiset
   if (!isKeyless && task.leafIds.length > 0) await written.load()
   for (const [at, id] of task.leafIds.entries()) {
@@ -73,25 +81,29 @@ async function* rangeStepsOf(
   const { session, progress, scanner, table, timestampMs } = context
   const encoder = new ChangeEncoder(table, table.columns, session.context, leaf.id)
   let lsn: Lsn | undefined
-  let records: ChangeRecord[] = []
-  let length = 0
-  for await (const rows of scanRange(scanner, table, leaf, page)) {
+  const parts: Buffer[] = []
+  const stepOf = (commitLsn: Lsn): Step => ({
+    lsn: commitLsn,
+    leafId: parts.some(({ length }) => length > 0) ? leaf.id : undefined,
+    records: rowsOf(parts.splice(0), encoder, { commitLsn, timestampMs, transactionId: null }),
+  })
+  for await (const bytes of scanRange(scanner, table, leaf, page)) {
     // The statement has its lock and its snapshot by now, so this covers all that it returns.
     if (lsn === undefined && (await isAltered(context))) return undefined
     lsn ??= await progress.readLsn()
-    if (length >= stepLengthMax) {
-      yield { lsn, records }
-      records = []
-      length = 0
-    }
-    const origin = { commitLsn: lsn, timestampMs, transactionId: null }
-    for (const row of rows) {
-      const record = encoder.snapshotRow(row, origin)
-      records.push(record)
-      length += record.value?.length ?? 0
-    }
+    if (parts.reduce((sum, { length }) => sum + length, 0) >= stepBytesMax) yield stepOf(lsn)
+    parts.push(bytes)
   }
-  return lsn === undefined ? undefined : { lsn, records }
+  return lsn === undefined ? undefined : stepOf(lsn)
+}
+
+function* rowsOf(
+  parts: readonly Buffer[],
+  encoder: ChangeEncoder,
+  origin: Origin,
+): Generator<ChangeRecord> {
+  for (const reader of parts.map(readerOf))
+    while (reader.next()) yield encoder.snapshotRow(reader.row(), origin)
 }
 
 export async function isAltered({ session, table }: TaskContext): Promise<boolean> {

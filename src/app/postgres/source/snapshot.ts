@@ -16,7 +16,7 @@ import { openReplication } from './slot.ts'
 import { isAltered, type Step, stepsOf, type TaskContext } from './snapshot-steps.ts'
 import { type SourceLog } from './source-log.ts'
 import { type SourceSession } from './source-session.ts'
-import { oversizedOf, problemOf } from './table-problems.ts'
+import { isOversized, oversizedError, problemOf } from './table-problems.ts'
 import { writersOf } from './table-scan.ts'
 import { readVisibility, type WalProgress } from './wal-progress.ts'
 import { WrittenKeys, WrittenMultiset } from './written-rows.ts'
@@ -118,7 +118,8 @@ export class Snapshots implements AsyncDisposable {
     const run = this.#run
     if (run?.context.table.topic !== topic) return
     this.#run = undefined
-    run.steps.return(false).catch(() => undefined)
+    // The step that is being prepared may still use the written rows.
+    run.steps.return(false).finally(() => { run.context.written[Symbol.dispose]() }).catch(() => undefined)
     await this.#disconnect()
   }
 
@@ -233,21 +234,31 @@ export class Snapshots implements AsyncDisposable {
     this.#waits.delete(topic)
     if (outcome.done === true) {
       this.#run = undefined
+      context.written[Symbol.dispose]()
       return this.#log.commit({ position, tables: [withoutFirstTask(table)] })
     }
     const step = outcome.value
-    const records = context.written.missing(step.records)
+    let count = 0
+    function* missing(): Generator<ChangeRecord> {
+      for (const record of step.records) {
+        if (!context.written.isMissing(record)) continue
+        count += 1
+        yield record
+      }
+    }
     const task =
       step.next && progressed(context, table, { ...step.next, ends: await this.#log.endsOf(table) })
     const tables = task === undefined ? [] : [{ ...table, tasks: table.tasks.with(0, task) }]
     run.outcome = undefined
     if (step.isBarrier !== true) this.#prepare(run)
-    if (records.length + tables.length > 0)
-      await this.#log.commit({ position, tables }, records).catch((error: unknown) => {
-        throw oversizedOf(error, records)?.[1] ?? error
+    const leafIds = step.leafId === undefined ? [] : [step.leafId]
+    await this.#log
+      .write({ position, tables }, [{ topic, leafIds, records: missing() }])
+      .catch((error: unknown) => {
+        throw isOversized(error) ? oversizedError(table, error) : error
       })
     if (step.isBarrier === true) this.#prepare(run)
-    this.#session.status.wrote(records.length)
+    this.#session.status.wrote(count)
   }
 
   async #postpone(topic: string): Promise<void> {

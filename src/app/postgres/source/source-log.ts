@@ -22,7 +22,7 @@ import { type Capture, CaptureReader, captureRecords } from '../capture-reader.t
 import { entryRecord, readEntry } from '../state-topic.ts'
 import { TopicReader } from '../topic-reader.ts'
 
-export interface StateChange {
+interface StateChange {
   /** Null requests a new slot and a snapshot of every table. */
   readonly position?: Position | null
   readonly capture?: Omit<Capture, 'tables'>
@@ -30,6 +30,13 @@ export interface StateChange {
   readonly tables?: readonly CapturedTable[]
   readonly layouts?: StoredLayouts
   readonly point?: StoredPoint
+}
+
+interface TopicWrite {
+  readonly topic: string
+  /** The relations of which the records may have rows. */
+  readonly leafIds: readonly number[]
+  readonly records: Iterable<ChangeRecord>
 }
 
 type Outgoing = ProducerRecord<Uint8Array, string | undefined> & { readonly partition: number }
@@ -139,16 +146,22 @@ export class SourceLog {
   }
 
   async commit(change: StateChange, records: readonly ChangeRecord[] = []): Promise<void> {
-    const byTopic = groupBy(records, ({ table }) => table.topic)
-    const whole = await this.#completed(change, byTopic)
+    const writes = [...groupBy(records, ({ table }) => table.topic)].map(([topic, own]) => {
+      const leafIds = new Set<number>()
+      for (const { leafId } of own) leafIds.add(leafId)
+      return { topic, leafIds: [...leafIds], records: own }
+    })
+    await this.write(change, writes)
+  }
+
+  /** Like `commit`, for records that are produced while they are sent. */
+  async write(change: StateChange, writes: readonly TopicWrite[]): Promise<void> {
+    const whole = await this.#completed(change, writes)
     const lasts: Promise<readonly [string, SendResult] | undefined>[] = []
     await this.#producer.transaction(async (tx) => {
-      for (const [topic, ofTopic] of byTopic) {
-        const all = ofTopic.map(producerRecordOf)
+      for (const { topic, records } of writes) {
         const last: Outgoing[] = []
-        for (const record of all) last[record.partition] = record
-        const others = all.filter((record) => record !== last[record.partition])
-        if (others.length > 0) await tx.sendMany(topic, others)
+        await tx.sendMany(topic, allButLast(records, last))
         // Only `send` reports an offset. A failure also fails the transaction.
         for (const record of Object.values(last))
           lasts.push(
@@ -191,20 +204,15 @@ export class SourceLog {
   }
 
   /** Adds the state that the records and the stored version imply. */
-  async #completed(
-    change: StateChange,
-    byTopic: ReadonlyMap<string, readonly ChangeRecord[]>,
-  ): Promise<StateChange> {
+  async #completed(change: StateChange, writes: readonly TopicWrite[]): Promise<StateChange> {
     const tables = new Map(this.#isVersion1 ? this.#tables : [])
     for (const table of change.tables ?? []) tables.set(table.topic, table)
-    for (const [topic, records] of byTopic) {
+    for (const { topic, leafIds: ids } of writes) {
       const table = tables.get(topic) ?? this.#tables.get(topic)
       if (table?.leafSpans === undefined) continue
       const spans = table.leafSpans
-      const ids = new Set<number>()
-      for (const { leafId } of records) ids.add(leafId)
       for (const id of ids) this.#writtenAtMs.set(id, performance.now())
-      const closed = [...ids].filter((id) => spans[id] === undefined || spans[id].to !== undefined)
+      const closed = ids.filter((id) => spans[id] === undefined || spans[id].to !== undefined)
       if (closed.length === 0) continue
       const ends = await this.endsOf(table)
       const opened = closed.map((id) => [id, { from: spans[id]?.from ?? ends }] as const)
@@ -236,6 +244,16 @@ function entriesOf(change: StateChange): readonly ProducerRecord<string, string>
     ...(stored === undefined ? [] : [entryRecord('position', stored)]),
     ...(point === undefined ? [] : [entryRecord('point', point)]),
   ]
+}
+
+/** Leaves the last record of each partition in `last`. */
+function* allButLast(records: Iterable<ChangeRecord>, last: Outgoing[]): Generator<Outgoing> {
+  for (const record of records) {
+    const next = producerRecordOf(record)
+    const previous = last[next.partition]
+    last[next.partition] = next
+    if (previous !== undefined) yield previous
+  }
 }
 
 function producerRecordOf(record: ChangeRecord): Outgoing {

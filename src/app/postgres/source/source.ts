@@ -81,12 +81,17 @@ async function prepare(session: SourceSession, log: SourceLog): Promise<void> {
   if (tables.length > 0) await log.commit({ tables })
   if (log.position !== undefined) return
   await session.status.enter('snapshot')
-  const timer = setTimeout(() => {
-    const error =
-      'the new replication slot is waiting for open transactions. To list them, run: SELECT pid, xact_start, query FROM pg_stat_activity WHERE backend_xid IS NOT NULL;'
-    const waiting = [...log.tables.values()].filter(({ problem }) => problem === undefined)
-    session.status.tablesFailed(waiting.map(({ sqlName: table }) => ({ table, error }))).catch(session.fail)
-  }, Math.min(waitLimitMsOf(session), 2 ** 31 - 1))
+  const timer = setTimeout(
+    () => {
+      const error =
+        'the new replication slot is waiting for open transactions. To list them, run: SELECT pid, xact_start, query FROM pg_stat_activity WHERE backend_xid IS NOT NULL;'
+      const waiting = [...log.tables.values()].filter(({ problem }) => problem === undefined)
+      session.status
+        .tablesFailed(waiting.map(({ sqlName: table }) => ({ table, error })))
+        .catch(session.fail)
+    },
+    Math.min(waitLimitMsOf(session), 2 ** 31 - 1),
+  )
   const position = await createSlot(session).finally(() => {
     clearTimeout(timer)
   })

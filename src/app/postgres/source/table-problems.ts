@@ -35,17 +35,22 @@ export function problemOf(error: unknown, until: TableProblem['until']): TablePr
   return problems.get(error) ?? { message: error.message, until }
 }
 
-/** If the cluster has rejected one of these records for its size, returns its table with the error. */
-export function oversizedOf(
-  error: unknown,
+export function isOversized(error: unknown): error is SluiceError {
+  return error instanceof SluiceError && error.code === 'MESSAGE_TOO_LARGE'
+}
+
+export function oversizedError({ sqlName }: CapturedTable, error: SluiceError): SluiceError {
+  const message = `a row of ${sqlName} is too large: ${error.message.replace(/\.$/, '')}. Up to 16 MiB, raise the topic's max.message.bytes. Otherwise shrink the row, or exclude its column. Then restart the source, which takes a new snapshot of that table`
+  return tableError({ message, until: 'restart' })
+}
+
+/** The table of the record that was too large: the largest of the topics that the error names, or else of all. */
+export function oversizedTableOf(
+  error: SluiceError,
   records: readonly ChangeRecord[],
-): readonly [CapturedTable, SluiceError] | undefined {
-  if (!(error instanceof SluiceError) || error.code !== 'MESSAGE_TOO_LARGE') return undefined
+): CapturedTable | undefined {
   const named = records.filter(({ table }) => error.message.includes(table.topic))
-  const [largest] = (named.length > 0 ? named : records).toSorted(
+  return (named.length > 0 ? named : records).toSorted(
     (one, other) => (other.value?.length ?? 0) - (one.value?.length ?? 0),
-  )
-  if (largest === undefined) return undefined
-  const message = `a row of ${largest.table.sqlName} is too large: ${error.message.replace(/\.$/, '')}. Up to 16 MiB, raise the topic's max.message.bytes. Otherwise shrink the row, or exclude its column. Then restart the source, which takes a new snapshot of that table`
-  return [largest.table, tableError({ message, until: 'restart' })]
+  )[0]?.table
 }

@@ -3,15 +3,14 @@
  * snapshot, no index and no order of keys. Each statement is short, so it delays neither DDL nor vacuum.
  */
 import { present } from '../../../base/assert.ts'
-import { type Tuple } from '../../../core/postgres/pgoutput.ts'
 import { rowFilterOf } from '../../../core/postgres/selection.ts'
 import { quoteName } from '../../../core/postgres/sink-statements.ts'
 import { type Table } from '../../../core/postgres/tables.ts'
 import { type Database } from '../database.ts'
 import { CopyStream } from './copy-stream.ts'
 
-/** 2 MiB with the default page size. */
-export const pagesPerRange = 256
+/** 4 MiB with the default page size. */
+export const pagesPerRange = 512
 
 /** A relation that holds rows. */
 export interface Leaf {
@@ -41,26 +40,20 @@ export async function describeLeaf(connection: Database, table: Table, id: numbe
   return { pageCount, source }
 }
 
-/** Yields at least once. A list of rows is valid until the next one is requested. */
+/** Yields the `CopyData` of a range as it arrives, and at least once. */
 export async function* scanRange(
   connection: Database,
   table: Table,
   { source }: Leaf,
   page: number,
-): AsyncGenerator<Iterable<Tuple>> {
+): AsyncGenerator<Buffer> {
   const names = table.columns.map(({ name }) => quoteName(name))
   const stream = CopyStream.open(
     connection,
     `COPY (SELECT ${names.join()} ${source} AND ctid >= '(${page},0)' AND ctid < '(${page + pagesPerRange},0)') TO STDOUT`,
   )
-  let reader = await stream.take()
-  do {
-    const current = reader
-    yield (function* rows() {
-      while (current?.next() === true) yield current.row()
-    })()
-    reader = await stream.take()
-  } while (reader !== undefined)
+  let bytes: Buffer | undefined = (await stream.takeBytes()) ?? Buffer.alloc(0)
+  for (; bytes !== undefined; bytes = await stream.takeBytes()) yield Buffer.from(bytes)
 }
 
 /** The open transactions that have written to these relations, or hold them exclusively. */

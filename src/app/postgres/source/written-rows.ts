@@ -17,13 +17,13 @@ import { type SourceSession } from './source-session.ts'
 import { keylessError, needsNewTopic } from './table-problems.ts'
 import { leafIdOf } from './topic-rows.ts'
 
-export interface WrittenRows extends Disposable {
+interface WrittenRows extends Disposable {
   /** Reads what the topic has. */
   readonly load: () => Promise<void>
   /** Takes the table's records from the stream, and returns those to write. */
   readonly changed: (records: readonly ChangeRecord[]) => readonly ChangeRecord[]
-  /** Takes records of the snapshot, and returns those to write. */
-  readonly missing: (records: readonly ChangeRecord[]) => readonly ChangeRecord[]
+  /** Takes each record of the snapshot once, and returns whether to write it. */
+  readonly isMissing: (record: ChangeRecord) => boolean
 }
 
 /**
@@ -74,10 +74,8 @@ export class WrittenKeys implements WrittenRows {
     return records
   }
 
-  missing(records: readonly ChangeRecord[]): readonly ChangeRecord[] {
-    return this.#keys.isEmpty
-      ? records
-      : records.filter(({ key = '' }) => this.#keys.get(key) === 0)
+  isMissing({ key = '' }: ChangeRecord): boolean {
+    return this.#keys.isEmpty || this.#keys.get(key) === 0
   }
 
   [Symbol.dispose](): void {
@@ -152,16 +150,13 @@ export class WrittenMultiset implements WrittenRows {
     })
   }
 
-  missing(records: readonly ChangeRecord[]): readonly ChangeRecord[] {
-    if (this.#format === 'row' && this.#unmatched.isEmpty) return records
-    return records.filter(({ value = '{}' }) => {
-      const { before, after = '' } = this.#rowsOf(value)
-      if (before !== undefined) return true
-      const isWritten = this.#unmatched.get(after) > 0
-      if (isWritten) add(this.#unmatched, after, -1)
-      else if (this.#format !== 'row') add(this.#present, after, 1)
-      return !isWritten
-    })
+  isMissing({ value = '{}', isRow }: ChangeRecord): boolean {
+    if (!isRow || (this.#format === 'row' && this.#unmatched.isEmpty)) return true
+    const { after = '' } = this.#rowsOf(value)
+    const isWritten = this.#unmatched.get(after) > 0
+    if (isWritten) add(this.#unmatched, after, -1)
+    else if (this.#format !== 'row') add(this.#present, after, 1)
+    return !isWritten
   }
 
   /** After the scan, the deletes of the rows that it has not found. */

@@ -1,7 +1,11 @@
 import { describe, expect, test } from 'vitest'
 import { currentFields } from '../../../../src/core/postgres/column-history.ts'
 import { evolve, isKnownRelation } from '../../../../src/core/postgres/table-evolution.ts'
-import { type CapturedTable, type Column, type Table } from '../../../../src/core/postgres/tables.ts'
+import {
+  type CapturedTable,
+  type Column,
+  type Table,
+} from '../../../../src/core/postgres/tables.ts'
 import { visibilityOf } from '../../../../src/core/postgres/visibility.ts'
 
 /** Takes the columns in the order of their numbers. `-` is a dropped one, and `x=1` was added with a default. */
@@ -13,13 +17,26 @@ function tableOf(names: string): Table {
     return name === '-' ? [] : [{ name, number: at + 1, form, missingValues, ...rest }]
   })
   const identity = { id: 1, schema: 'public', name: 't', sqlName: 'public.t', key: ['id'] }
-  return { ...identity, columns, columnNumberMax: names.split(' ').length, leafIds: [1], fileIds: [1] }
+  return {
+    ...identity,
+    columns,
+    columnNumberMax: names.split(' ').length,
+    leafIds: [1],
+    fileIds: [1],
+  }
 }
 
 function after(first: string, ...later: readonly string[]): CapturedTable {
   const topic = { topic: 't', topicId: 't', partitionCount: 1, membershipId: 1, generation: 1 }
-  let table: CapturedTable = { ...tableOf(first), ...topic, startOffsets: [0], retiredLeafIds: [], tasks: [] }
-  for (const names of later) table = evolve(table, tableOf(names), { ends: [0], verified: [0] }).table
+  let table: CapturedTable = {
+    ...tableOf(first),
+    ...topic,
+    startOffsets: [0],
+    retiredLeafIds: [],
+    tasks: [],
+  }
+  for (const names of later)
+    table = evolve(table, tableOf(names), { ends: [0], verified: [0] }).table
   return table
 }
 
@@ -27,7 +44,12 @@ describe('the column history', () => {
   test('gives an old record the columns of today without a snapshot', () => {
     const { columns, tasks } = after('id a b', 'id x b c=7', 'id y - c d')
     const old = new Map(Object.entries({ id: '1', a: '2', b: '3' }))
-    expect(Object.fromEntries(currentFields(columns, old))).toEqual({ id: '1', y: '2', c: '7', d: 'null' })
+    expect(Object.fromEntries(currentFields(columns, old))).toEqual({
+      id: '1',
+      y: '2',
+      c: '7',
+      d: 'null',
+    })
     expect(tasks).toEqual([])
   })
 
@@ -55,5 +77,11 @@ describe('the column history', () => {
 
 test('a snapshot sees the transactions that had ended, also across a wraparound of their IDs', () => {
   const isVisible = visibilityOf(`${2 ** 32 - 2}:${2 ** 32 + 5}:${2 ** 32 - 2},${2 ** 32 + 3}`)
-  expect([2 ** 32 - 3, 2 ** 32 - 2, 3, 4, 5].map(isVisible)).toEqual([true, false, false, true, false])
+  expect([2 ** 32 - 3, 2 ** 32 - 2, 3, 4, 5].map(isVisible)).toEqual([
+    true,
+    false,
+    false,
+    true,
+    false,
+  ])
 })
