@@ -12,6 +12,11 @@ export function withSnapshot(table: CapturedTable): CapturedTable {
   return { ...table, tasks: [{ scope: null, leafIds: table.leafIds, sweeps: !isFirst }] }
 }
 
+/** For a table without a key in Debezium's envelope, whose earlier records a truncation will supersede. */
+export function withRefill(table: CapturedTable): CapturedTable {
+  return { ...table, tasks: [{ scope: null, leafIds: table.leafIds, sweeps: false }] }
+}
+
 /** Adds a snapshot of some partitions. Without `leafSpans`, the topic does not say which rows were in them. */
 export function withPartitionSnapshot(
   table: CapturedTable,

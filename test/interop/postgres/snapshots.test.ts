@@ -298,12 +298,26 @@ describe.runIf(isInterop)('the PostgreSQL source', () => {
     await (await db.source({ tables: ['marks'] }).reach('running')).stop()
     const writer = await openTransaction(db.url, 'UPDATE t SET n = 9 WHERE id = 9')
     await expectFailed(db.source({ tables, snapshotTimeoutMs: 100 }), ['public.t'])
-    await db.sql(`UPDATE t SET n = 1 WHERE id < 5; UPDATE t SET id = -id WHERE id = 2; DELETE FROM t WHERE id = 3;
-      UPDATE t SET n = 2, body = 'short' WHERE id = 4; SAVEPOINT nested; UPDATE t SET id = -id WHERE id = 5`)
+    await db.sql(`BEGIN; UPDATE t SET n = 1 WHERE id < 5; UPDATE t SET id = -id WHERE id = 2; DELETE FROM t WHERE id = 3;
+      UPDATE t SET n = 2, body = 'short' WHERE id = 4; SAVEPOINT nested; UPDATE t SET id = -id WHERE id = 5; COMMIT`)
     await expectTopic(db, 'SELECT * FROM t WHERE id < 5')
     await writer.query('COMMIT')
     await expectTopic(db, 'SELECT * FROM t')
     expect((await db.history())['{"id":4}']).toEqual([{ id: 4, n: 2, body: 'short' }])
+  })
+
+  test("replaces the rows of a table without a key after a rewrite, in Debezium's envelope", async () => {
+    const db = await create(
+      `${marks} CREATE TABLE t AS SELECT 1 n; ALTER TABLE t REPLICA IDENTITY FULL`,
+    )
+    await db.source({ tables, format: 'debezium' }).reach('running')
+    await db.sql('ALTER TABLE t ALTER n TYPE bigint')
+    await settle(db)
+    expect((await db.history())['']).toMatchObject([
+      { after: { n: 1 } },
+      { op: 't' },
+      { op: 'r', after: { n: '1' } },
+    ])
   })
 
   test('takes back a table after a start without it', async () => {

@@ -6,7 +6,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { jsonKeyOrderKey } from '../../../base/json-key.ts'
 import { changeTopic, changeTopicConfigs } from '../../../core/ownership/names.ts'
-import { withSnapshot } from '../../../core/postgres/snapshot-tasks.ts'
+import { withRefill, withSnapshot } from '../../../core/postgres/snapshot-tasks.ts'
 import { evolve, hasOtherKey } from '../../../core/postgres/table-evolution.ts'
 import { type CapturedTable, type Table, type TableProblem } from '../../../core/postgres/tables.ts'
 import { SluiceError } from '../../sdk/index.ts'
@@ -207,13 +207,12 @@ async function updated(
     return withNewTopic(session, comparison)
   const offsets = { ends: await log.endsOf(old), verified: log.verifiedEndsOf(old) }
   const evolution = hasOtherKey(old, now) ? undefined : evolve(old, now, offsets)
-  const isKeyless = now.key.length === 0
-  if (
-    evolution === undefined ||
-    old.problem?.until === 'new-topic' ||
-    (isKeyless && evolution.isRewritten)
-  )
+  if (evolution === undefined || old.problem?.until === 'new-topic')
     return withNewTopic(session, comparison)
+  if (now.key.length === 0 && evolution.isRewritten)
+    return session.context.format === 'row'
+      ? withNewTopic(session, comparison)
+      : withRefill({ ...evolution.table, membershipId })
   const hasGap =
     old.problem !== undefined || old.membershipId !== membershipId || log.position === undefined
   return hasGap ? withSnapshot({ ...evolution.table, membershipId }) : evolution.table

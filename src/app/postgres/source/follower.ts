@@ -12,6 +12,7 @@ import {
   isAwaitingSnapshot,
   withoutSpans,
   withPartitionSnapshot,
+  withRefill,
   withSnapshot,
 } from '../../../core/postgres/snapshot-tasks.ts'
 import { type CapturedTable } from '../../../core/postgres/tables.ts'
@@ -312,6 +313,7 @@ export class Follower implements AsyncDisposable {
       await this.#stop(table, tableError({ message, until: 'checks' }))
       await this.#compare('all')
     } else if (table.key.length > 0) await this.#update([withSnapshot(table)])
+    else if (this.#session.context.format === 'debezium') await this.#update([withRefill(table)])
     else {
       const reason = `DDL has changed columns of ${table.sqlName}, which has no primary key, so its records cannot be interpreted`
       await this.#stop(table, needsNewTopic(table, reason))

@@ -5,7 +5,7 @@
  */
 import { present } from '../../../base/assert.ts'
 import { type Position } from '../../../core/postgres/change-batcher.ts'
-import { type ChangeRecord } from '../../../core/postgres/change-records.ts'
+import { ChangeEncoder, type ChangeRecord } from '../../../core/postgres/change-records.ts'
 import { withStartedTasks, withoutFirstTask } from '../../../core/postgres/snapshot-tasks.ts'
 import { type CapturedTable, type SnapshotTask } from '../../../core/postgres/tables.ts'
 import { type Visibility } from '../../../core/postgres/visibility.ts'
@@ -119,7 +119,12 @@ export class Snapshots implements AsyncDisposable {
     if (run?.context.table.topic !== topic) return
     this.#run = undefined
     // The step that is being prepared may still use the written rows.
-    run.steps.return(false).finally(() => { run.context.written[Symbol.dispose]() }).catch(() => undefined)
+    run.steps
+      .return(false)
+      .finally(() => {
+        run.context.written[Symbol.dispose]()
+      })
+      .catch(() => undefined)
     await this.#disconnect()
   }
 
@@ -160,7 +165,17 @@ export class Snapshots implements AsyncDisposable {
       if (isDue && position.lsn >= this.#progress.heldUntil(table.topic))
         tables.push(withStartedTasks(table, await this.#log.endsOf(table)))
     }
-    if (tables.length > 0) await this.#log.commit({ position, tables })
+    const { context } = this.#session
+    const origin = { commitLsn: position.lsn, timestampMs: Date.now(), transactionId: null }
+    // Without a key, only a truncation supersedes the records of an earlier generation.
+    const truncations = tables
+      .filter(
+        ({ key, startOffsets: [start = 0] }) =>
+          key.length === 0 && start > 0 && context.format === 'debezium',
+      )
+      .filter(({ topic, generation }) => generation !== this.#log.tables.get(topic)?.generation)
+      .map((table) => new ChangeEncoder(table, [], context).truncation(origin))
+    if (tables.length > 0) await this.#log.commit({ position, tables }, truncations)
     return tables.length > 0
   }
 
