@@ -18,6 +18,7 @@ export interface Relation {
     readonly name: string
     readonly typeId: number
     readonly isIdentity: boolean
+    readonly typeModifier: number
   }[]
 }
 
@@ -176,9 +177,8 @@ export class CopyDataReader {
     const hasFullIdentity = this.#tag() === 'f'
     const columns = Array.from({ length: this.#view.getUint16(this.#skip(2)) }, () => {
       const isIdentity = (this.#view.getUint8(this.#skip(1)) & 1) === 1
-      const column = { isIdentity, name: this.#name(), typeId: this.#uint32() }
-      this.#skip(4) // type modifier
-      return column
+      const [name, typeId] = [this.#name(), this.#uint32()]
+      return { isIdentity, name, typeId, typeModifier: this.#view.getInt32(this.#skip(4)) }
     })
     return { type: 'relation', relationId, hasFullIdentity, columns }
   }

@@ -176,6 +176,17 @@ describe.runIf(isInterop)('a PostgreSQL sink of one topic', () => {
     await db.expectEqual('(TABLE t OFFSET 1)', '(SELECT * FROM copy WHERE id > 0)')
   })
 
+  test('stores no rounded value if the first change of a table follows its widening', async () => {
+    const db = await create(`CREATE TABLE t (id int PRIMARY KEY, n numeric(8,2));
+      CREATE TABLE copy (LIKE t INCLUDING ALL); INSERT INTO t VALUES (1, 2.5)`)
+    await db.source().reach('running')
+    const sink = db.sink({ createTable: false })
+    await db.expectEqual()
+    await db.sql('ALTER TABLE t ALTER n TYPE numeric(10,4); UPDATE t SET n = 0.0049')
+    expect(await sink.ended).toContain('would change the value')
+    expect(await db.sql('SELECT n FROM copy')).toEqual([['2.50']])
+  })
+
   test('rejects a record that changes an identity column', async () => {
     const db = await create(
       'CREATE TABLE copy (id int PRIMARY KEY, n int GENERATED ALWAYS AS IDENTITY)',

@@ -34,9 +34,19 @@ export class Relations {
     const isRepeated = this.#relations.has(relationId)
     this.#relations.set(relationId, relation)
     this.#encoders.delete(relationId)
-    const described = (await this.#columnsOf(relation)).map(({ name, form }) => ({ name, form }))
-    const stored = this.tableOf(relationId)?.columns.map(({ name, form }) => ({ name, form }))
-    return isRepeated || !isDeepStrictEqual(described, stored)
+    if (isRepeated) return true
+    // A sink must learn of a wider type, such as a larger scale, before its first value.
+    const { columns } = relation
+    const described = await this.#session.database.query(
+      'SELECT name, format_type(id, modifier) AS type FROM unnest($1::text[], $2::oid[], $3::int[]) given (name, id, modifier)',
+      [
+        columns.map(({ name }) => name),
+        columns.map(({ typeId }) => typeId),
+        columns.map(({ typeModifier }) => typeModifier),
+      ],
+    )
+    const stored = this.tableOf(relationId)?.columns.map(({ name, type }) => ({ name, type }))
+    return !isDeepStrictEqual(described, stored)
   }
 
   /** Call it when a stored definition has changed. */
