@@ -34,7 +34,9 @@ export class TopicCopy {
     const definition = all[0]?.definition ?? undefined
     this.feed = feed
     this.layout = layout
-    this.positions = starts.map((start, partition) => rows.get(partition)?.nextOffset ?? start)
+    // A table whose snapshot has yet to start has no offsets, and its rows must still count.
+    const firsts = starts.length > 0 ? starts : Array<number>(Math.max(1, rows.size)).fill(0)
+    this.positions = firsts.map((start, partition) => rows.get(partition)?.nextOffset ?? start)
     this.completeness = {
       atMs: Math.min(now.atMs, ...all.map(({ atMs }) => atMs)),
       retentionMs: Math.min(now.retentionMs, ...all.map(({ retentionMs }) => retentionMs)),
