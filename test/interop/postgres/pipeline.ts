@@ -122,9 +122,12 @@ export class Pipeline {
   }
 
   /** Runs `sluice connector …` in a process. */
-  spawn(args: readonly string[]): { readonly child: ChildProcess; readonly output: () => string } {
+  spawn(
+    args: readonly string[],
+    program = command,
+  ): { readonly child: ChildProcess; readonly output: () => string } {
     const child = spawn(process.execPath, [
-      command,
+      program,
       '--bootstrap',
       this.servers.running.bootstrap,
       'connector',
@@ -167,6 +170,17 @@ export class Pipeline {
       .poll(async () => (this.#lastError === '' ? this.sql(sql) : []), options)
       .toEqual([])
     expect(this.#lastError).toBe('')
+  }
+
+  /** Like `expectEqual`, for a table in two databases. */
+  async expectCopyOf(source: Pipeline, table: string): Promise<void> {
+    const sql = `SELECT count(*), md5(string_agg(each::text, '' ORDER BY each::text)), max(each::text) FROM ${table} each`
+    const expected = await source.sql(sql)
+    const errors = (): string => source.#lastError + this.#lastError
+    await expect
+      .poll(async () => (errors() === '' ? this.sql(sql) : expected), polling)
+      .toEqual(expected)
+    expect(errors()).toBe('')
   }
 
   #start(run: (options: ConnectorOptions) => Promise<void>): Instance {
