@@ -28,6 +28,9 @@ const checkIntervalMsMin = 10
 /** If a check runs this much later than scheduled, this process has stalled and the brokers are not to blame. */
 const stallMsMin = 100
 
+/** A broker that has just learned of this leader from another voter looks cut off until it has connected. */
+const cutOffMsMin = 1000
+
 export interface SessionMonitorOptions {
   readonly clock: Clock
   readonly transport: Transport
@@ -44,6 +47,8 @@ export interface SessionMonitorOptions {
 export class SessionMonitor {
   readonly #options: SessionMonitorOptions
   readonly #probing = new Set<NodeId>()
+  /** Since when every check has found brokers that are cut off. */
+  #cutOffSinceMs = Infinity
 
   constructor(options: SessionMonitorOptions) {
     this.#options = options
@@ -64,21 +69,27 @@ export class SessionMonitor {
   }
 
   async #resignIfCutOff(termMs: number): Promise<void> {
-    const { clock, term, heartbeats, settings, quorum, telemetry } = this.#options
-    const reports = quorum.seekers.reports()
-    if (reports.length === 0 || !term.isActive()) return
-    const { voters = [], observers = [] } = quorum.replicas() ?? {}
-    const fetches = new Map([...observers, ...voters].map((one) => [one.nodeId, one.lastFetchMs]))
-    const overdueMs = 1.5 * settings['broker.heartbeat.interval.ms']
-    const plan = planSuccessor(term.controller.image(), reports, {
-      lastFetchMs: (id) => Math.min(termMs, fetches.get(id) ?? termMs),
-      isSilent: (broker) => heartbeats.msSinceContact(broker, clock.nowMs()) >= overdueMs,
-    })
-    if (plan === undefined) return
+    const { quorum, telemetry } = this.#options
+    const plan = this.#planSuccessor(termMs)
+    this.#cutOffSinceMs = plan === undefined ? Infinity : Math.min(this.#cutOffSinceMs, termMs)
+    if (plan === undefined || termMs - this.#cutOffSinceMs < cutOffMsMin) return
     const reason = `brokers ${plan.brokerIds.join(', ')} reach other voters, but not this node`
     telemetry.log('warn', 'controller-resigned', { reason })
     quorum.seekers.noteResignation()
     await quorum.resign(plan.successorId)
+  }
+
+  #planSuccessor(termMs: number): ReturnType<typeof planSuccessor> {
+    const { clock, term, heartbeats, settings, quorum } = this.#options
+    const reports = quorum.seekers.reports()
+    if (reports.length === 0 || !term.isActive()) return undefined
+    const { voters = [], observers = [] } = quorum.replicas() ?? {}
+    const fetches = new Map([...observers, ...voters].map((one) => [one.nodeId, one.lastFetchMs]))
+    const overdueMs = settings['broker.heartbeat.interval.ms']
+    return planSuccessor(term.controller.image(), reports, {
+      lastFetchMs: (id) => Math.min(termMs, fetches.get(id) ?? termMs),
+      isSilent: (broker) => heartbeats.msSinceContact(broker, clock.nowMs()) >= overdueMs,
+    })
   }
 
   // Returns the delay until the next check.

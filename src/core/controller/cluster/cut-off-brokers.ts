@@ -20,8 +20,8 @@ interface Contact {
   readonly isSilent: (broker: BrokerRegistration) => boolean
 }
 
-/** A node that has found the leader fetches well within this time. */
-const silenceMsMin = 2000
+/** A node that has found the leader fetches within this time. */
+const silenceMsMin = 1000
 /** The clocks of a report are only approximate, and a node that died just after an election must not count. */
 const marginMs = 500
 

@@ -30,17 +30,23 @@ import { SimScheduler } from '../../../../src/sim/runtime/sim-scheduler.ts'
 const host = openSimHost()
 const clientHello: Hello = { protocolMin: 1, protocolMax: 1, clientId: 'test', features: [] }
 
-/** Runs a test once all brokers of a new cluster are unfenced. */
+interface ClusterSize {
+  readonly brokerCount: number
+  readonly voterCount: number
+}
+
+/** Runs a test once all brokers of a new cluster are unfenced. By default, every broker is also a voter. */
 export async function withBrokers(
-  brokerCount: number,
+  size: number | ClusterSize,
   body: (fixture: BrokerFixture) => Promise<void>,
   settings: Readonly<Record<string, string>> = {},
   portsOf: PortsHook = (_, __, ports) => ports,
 ): Promise<void> {
-  const scheduler = new SimScheduler({ seed: `broker/${brokerCount}`, host })
+  const counts = typeof size === 'number' ? { brokerCount: size, voterCount: size } : size
+  const scheduler = new SimScheduler({ seed: `broker/${counts.brokerCount}`, host })
   const violations: Violation[] = []
   const served: ServedRequest[] = []
-  const cluster = new SimCluster(scheduler, shapeOf(brokerCount, settings), {
+  const cluster = new SimCluster(scheduler, shapeOf(counts, settings), {
     violate: (violation) => violations.push(violation),
     onResponse: (response) => served.push(response),
     portsOf,
@@ -242,13 +248,13 @@ export function offsetsOf(fetched: PartitionFetched | undefined): readonly Offse
 }
 
 function shapeOf(
-  brokerCount: number,
+  { brokerCount, voterCount }: ClusterSize,
   settings: Readonly<Record<string, string>>,
 ): ConstructorParameters<typeof SimCluster>[1] {
   return {
     nodes: Array.from({ length: brokerCount }, (_, index) => ({
       id: index + 1,
-      roles: ['broker', 'controller'],
+      roles: index < voterCount ? ['broker', 'controller'] : ['broker'],
     })),
     settings: { 'broker.session.timeout.ms': '3000', 'log.level': 'debug', ...settings },
     directories: settings['log.dirs']?.split(',') ?? ['/data'],

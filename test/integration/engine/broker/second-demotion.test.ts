@@ -300,6 +300,26 @@ test('the active controller stays for two dead hosts, and for one broker that is
   await withBrokers(5, work, settings)
 })
 
+test('the active controller stays for brokers that have just started, and take a moment to connect to it', async () => {
+  const work = async (fixture: BrokerFixture): Promise<void> => {
+    const { cluster } = fixture
+    const ids = [4, 5]
+    await createTopics(fixture, [ids])
+    for (const id of ids) cluster.stop(fixture.node(id), 'kill')
+    // They then start by asking a voter that no longer leads.
+    await cluster.partsOf(fixture.node(idsOf(fixture)[0]))?.quorum.resign()
+    await fixture.sleep(4000)
+    const epoch = quorumEpochOf(fixture)
+    cut(fixture, idsOf(fixture)[0], ids)
+    for (const id of ids) cluster.start(fixture.node(id))
+    await fixture.sleep(900)
+    cluster.network.links.healAll()
+    await fixture.until(() => ids.every((id) => fixture.isRunning(fixture.node(id))))
+    expect(quorumEpochOf(fixture)).toBe(epoch)
+  }
+  await withBrokers({ brokerCount: 5, voterCount: 3 }, work, settings)
+})
+
 test('the elections end if every voter is cut off from two brokers', async () => {
   const work = async (fixture: BrokerFixture): Promise<void> => {
     const ring = [1, 2, 3, 4, 5]
