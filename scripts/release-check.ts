@@ -95,8 +95,20 @@ const checks = {
     inputs: [
       ...product,
       ...withoutScenarios,
+      'test/property/seeds.ts',
       'test/property/streams/life',
       'test/integration/engine',
+    ],
+  },
+  'postgres-copies': {
+    command: 'COPY_SEEDS=fresh:100 ./scripts/test test/interop/postgres/copy/',
+    inputs: [
+      ...product,
+      ...withoutScenarios,
+      'test/property/seeds.ts',
+      'test/interop/postgres',
+      'test/interop/apps/postgres.ts',
+      'test/processes',
     ],
   },
   ...Object.fromEntries(mutantChecks),

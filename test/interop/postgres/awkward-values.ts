@@ -1,6 +1,6 @@
 /** Values of each kind of type that a conversion could change, as SQL for a table `t` with a scalar and an array of each. */
 
-const samples: Readonly<Record<string, readonly string[]>> = {
+export const samples: Readonly<Record<string, readonly string[]>> = {
   boolean: ['t', 'f'],
   smallint: ['-32768'],
   bigint: ['9223372036854775807', '-9007199254740993'],
@@ -45,8 +45,10 @@ const rows = Array.from({ length: 6 }, (_, row) => {
   return `(${row}, ${cells.join()})`
 })
 
-export const awkwardTable = `
-  CREATE TYPE mood AS ENUM ('so so'); CREATE DOMAIN positive AS int CHECK (VALUE > 0); CREATE TYPE pair AS (n int, s text);
+export const sampleTypes =
+  "CREATE TYPE mood AS ENUM ('so so'); CREATE DOMAIN positive AS int CHECK (VALUE > 0); CREATE TYPE pair AS (n int, s text);"
+
+export const awkwardTable = `${sampleTypes}
   CREATE TABLE t (id bigint PRIMARY KEY, ${Object.keys(samples)
     .map((type) => `"${type}" ${type}, "${type}""s" ${type}[]`)
     .join()});

@@ -2,21 +2,11 @@
  * An application with default options lives an ordinary life, and gives the batch result or refuses.
  * `LIFE_SEEDS=100-400` runs those seeds, and `LIFE_SEEDS=fresh:500` that many new ones.
  */
-import { randomInt } from 'node:crypto'
 import { expect, test } from 'vitest'
+import { seedsOf } from '../../seeds.ts'
 import { type History } from './history.ts'
 import { live } from './life.ts'
 import { problemsOf } from './oracle.ts'
-
-function seedsOf(text: string): readonly number[] {
-  const freshCount = /^fresh:(\d+)$/.exec(text)?.[1]
-  if (freshCount !== undefined)
-    return Array.from({ length: Number(freshCount) }, () => randomInt(2 ** 32))
-  return text.split(',').flatMap((range) => {
-    const [first = 1, last = first] = range.split('-').map(Number)
-    return Array.from({ length: last - first + 1 }, (_, at) => first + at)
-  })
-}
 
 /** Lists the input, with times relative to the first write. */
 function describe({ plan, sent, outages, dropped, refusal }: History): string {
