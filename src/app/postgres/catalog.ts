@@ -62,6 +62,7 @@ const tableSql = `
       FROM (SELECT * FROM pg_index WHERE indrelid = c.oid AND (indisprimary OR indisreplident)
         ORDER BY indisprimary DESC LIMIT 1) i, unnest(indkey) WITH ORDINALITY k (number, position), pg_attribute
       WHERE attrelid = c.oid AND attnum = number AND position <= indnkeyatts ORDER BY position) AS key,
+    (SELECT oid FROM pg_constraint WHERE conrelid = c.oid AND contype = 'p') AS "primaryKeyId",
     ${partitionsSql} AS partitions, leaves.*
   FROM unnest($1::text[]) WITH ORDINALITY given (name, position)
     LEFT JOIN pg_class c ON c.oid = to_regclass(given.name) LEFT JOIN pg_namespace n ON n.oid = relnamespace,

@@ -53,7 +53,11 @@ export interface Evolution {
 /** Returns the table with its current definition. Its key must be the same. */
 export function evolve(before: CapturedTable, now: Table, offsets: TopicOffsets): Evolution {
   const isRecreated = before.id !== now.id
-  const isRewritten = isRecreated || hasOtherSelection(before, now) || hasRewrittenRows(before, now)
+  const isRewritten =
+    isRecreated ||
+    hasOtherSelection(before, now) ||
+    hasRecreatedKey(before, now) ||
+    hasRewrittenRows(before, now)
   const columns = now.columns.map((column) =>
     isRecreated ? column : withHistory(column, before, now),
   )
@@ -105,6 +109,17 @@ function withHistory(column: Column, before: Table, now: Table): Column {
     ...(formerNames.length > 0 && { formerNames }),
     ...(missingJson !== undefined && { missingJson }),
   }
+}
+
+/**
+ * While the primary key was dropped, two rows may have had one record key, so that the tombstone of one has deleted the
+ * other. Widening a column of the key also recreates the constraint, but within one statement.
+ */
+function hasRecreatedKey(before: Table, now: Table): boolean {
+  if (before.primaryKeyId === undefined || before.primaryKeyId === now.primaryKeyId) return false
+  const typesOf = ({ key, columns }: Table): string =>
+    key.map((name) => columns.find((one) => one.name === name)?.type).join()
+  return typesOf(before) === typesOf(now)
 }
 
 function isAnyGone(before: readonly string[] = [], now: readonly string[] = []): boolean {

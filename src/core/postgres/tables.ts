@@ -61,6 +61,8 @@ export interface Table {
   readonly columnNumberMax?: number
   /** The primary key, or else the replica identity index. Empty if it has neither. */
   readonly key: readonly string[]
+  /** The OID of the primary key's constraint, which `REINDEX` keeps. Missing if Sluice 0.5.0 stored the table. */
+  readonly primaryKeyId?: number | null
   /** The relations that hold the rows: the table itself, or its partitions. */
   readonly leafIds: readonly number[]
   /** The file of each of `leafIds`, which a rewrite replaces. */

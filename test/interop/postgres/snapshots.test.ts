@@ -320,6 +320,29 @@ describe.runIf(isInterop)('the PostgreSQL source', () => {
     ])
   })
 
+  test('takes a snapshot after the primary key was dropped and added again, but not after it is widened or reindexed', async () => {
+    const db = await create(
+      `${marks} ${filled('t')} ALTER TABLE t ADD s varchar(9) DEFAULT '', DROP CONSTRAINT t_pkey, ADD PRIMARY KEY (id, s), REPLICA IDENTITY FULL`,
+    )
+    await db.source({ tables }).reach('running')
+    for (const sql of ['ALTER TABLE t ALTER s TYPE varchar(20)', 'REINDEX TABLE CONCURRENTLY t'])
+      expect(await costOf(db, sql), sql).toBe(0)
+    await db.sql(
+      'ALTER TABLE t DROP CONSTRAINT t_pkey; UPDATE t SET id = id + 1; ALTER TABLE t ADD PRIMARY KEY (id, s)',
+    )
+    await expectTopic(db, 'SELECT * FROM t')
+  })
+
+  test('keeps capturing its other tables after one with an excluded column is dropped', async () => {
+    const db = await create(`${filled('t')} ${filled('u')}`)
+    const options = { tables: ['t', 'u'], excludeColumns: ['public.u.n'] }
+    const source = await db.source(options).reach('running')
+    await db.sql('DROP TABLE u')
+    await expectFailed(source, ['public.u'])
+    await db.sql('UPDATE t SET n = 1')
+    await expectTopic(db, 'SELECT * FROM t')
+  })
+
   test('takes back a table after a start without it', async () => {
     const db = await create(`${marks} ${filled('t')}`)
     for (const list of [tables, ['marks']])

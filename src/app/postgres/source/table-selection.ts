@@ -31,9 +31,11 @@ interface KnownTable {
   readonly names: ReadonlyMap<string, boolean>
 }
 
+/** A table that is gone keeps its rules, with or without its schema, so that they do not stop the other tables. */
 const rulesSql = `
   SELECT kind, text, parts[cardinality(parts)] AS "column",
-    ARRAY(SELECT name FROM unnest($3::text[]) name WHERE parse_ident(name) = "table" OR to_regclass(name) = id) AS tables
+    ARRAY(SELECT name FROM unnest($3::text[]) name, parse_ident(name) listed WHERE to_regclass(name) = id OR listed = "table"
+      OR (id IS NULL AND to_regclass(name) IS NULL AND listed[cardinality(listed)] = "table"[cardinality("table")])) AS tables
   FROM unnest($1::text[], $2::text[]) given (kind, text), parse_ident(text) parts,
     trim_array(parts, (kind <> 'condition')::int) "table",
     to_regclass((SELECT string_agg(quote_ident(part), '.') FROM unnest("table") part)) id`
