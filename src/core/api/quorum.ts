@@ -114,6 +114,12 @@ export type SnapshotId = Value<typeof snapshotId>
 const leaderSeeker = shape({ nodeId, ageMs: count })
 export type LeaderSeeker = Value<typeof leaderSeeker>
 
+/** The nodes that have asked a voter for the leader. Their ages are current. */
+export interface VoterReport {
+  readonly voterId: Value<typeof nodeId>
+  readonly seekers: readonly LeaderSeeker[]
+}
+
 export const quorumFetch = {
   /**
    * A voter or observer fetches from the leader. The fetch offset acknowledges that all records below it are fsynced.

@@ -6,8 +6,7 @@
  * as a successor, and resigns only a few times, until no node has looked for the leader for a while.
  */
 import { type NodeId } from '../../base/id.ts'
-import { type LeaderSeeker, type QuorumReplica } from '../../core/api/quorum.ts'
-import { type VoterReport } from '../../core/controller/cluster/cut-off-brokers.ts'
+import { type LeaderSeeker, type QuorumReplica, type VoterReport } from '../../core/api/quorum.ts'
 import { type Clock } from '../ports/clock.ts'
 import { type PeerHandlers } from './incoming-requests.ts'
 

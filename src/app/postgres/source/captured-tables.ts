@@ -165,7 +165,7 @@ async function checkAndPublish(
 }
 
 /** Checks all tables at once, and one by one only to find those that fail. */
-export async function errorsOf(
+async function errorsOf(
   session: SourceSession,
   tables: readonly DescribedTable[],
   check: typeof checkTables,

@@ -3,15 +3,9 @@
  * this node looks dead here, and fencing two replicas of a partition stops its writes although they could commit together.
  */
 import { type NodeId } from '../../../base/id.ts'
-import { type LeaderSeeker } from '../../api/quorum.ts'
+import { type LeaderSeeker, type VoterReport } from '../../api/quorum.ts'
 import { type BrokerRegistration, type MetadataImage } from '../../metadata/image/image.ts'
 import { replicaSetsOf } from '../replication/partitions.ts'
-
-/** The nodes that have asked a voter for the leader. Their ages are current. */
-export interface VoterReport {
-  readonly voterId: NodeId
-  readonly seekers: readonly LeaderSeeker[]
-}
 
 interface Contact {
   /** The time since a node's last quorum fetch, at most since this term began. */
