@@ -248,6 +248,21 @@ describe.runIf(isInterop)('the PostgreSQL source', () => {
     await expectFailed(source, [])
   })
 
+  test('lets a snapshot that replaces a waiting one wait for the later writers too', async () => {
+    const db = await create(
+      `${marks} ${filled('t')} CREATE TYPE mood AS ENUM ('ok'); ALTER TABLE t ADD m mood`,
+    )
+    const source = await db.source({ tables, snapshotTimeoutMs: 100 }).reach('running')
+    for (const [id, rename] of ["'ok' TO 'fine'", "'fine' TO 'good'"].entries()) {
+      const writer = await openTransaction(db.url, `INSERT INTO t VALUES (${-1 - id})`)
+      const { rows } = await writer.query<{ pid: number }>('SELECT pg_backend_pid() AS pid')
+      await db.sql(`ALTER TYPE mood RENAME VALUE ${rename}`)
+      await expect
+        .poll(() => JSON.stringify(source.status()), polling)
+        .toMatch(new RegExp(`process IDs: [^)]*${rows[0]?.pid}`))
+    }
+  })
+
   const topicDeletion = 'delete the topic'
   test.each([
     [

@@ -165,6 +165,11 @@ export class Snapshots implements AsyncDisposable {
       if (isDue && position.lsn >= this.#progress.heldUntil(table.topic))
         tables.push(withStartedTasks(table, await this.#log.endsOf(table)))
     }
+    // A new task must also wait for the writers that began after the task that it replaces.
+    for (const { topic } of tables) {
+      const wait = this.#waits.get(topic)
+      if (wait !== undefined) this.#waits.set(topic, { sinceMs: wait.sinceMs, retryAtMs: 0 })
+    }
     const { context } = this.#session
     const origin = { commitLsn: position.lsn, timestampMs: Date.now(), transactionId: null }
     // Without a key, only a truncation supersedes the records of an earlier generation.
