@@ -88,6 +88,17 @@ describe.each(['system', 'newest'] as const)('a source on the %s PostgreSQL', (v
           .toEqual({ '{"id":1}': [{ id: 1 }] })
       })
 
+      test('reports the failure of a filter without the value, in the stream and in a snapshot', async () => {
+        const db = await create(`${users} ${full} UPDATE t SET hash = '1'`)
+        const options = { excludeColumns: ['t.hash'], where: { t: 'hash::int > 0' } }
+        const source = await db.source(options).reach('running')
+        await db.sql("UPDATE t SET hash = 'secret'")
+        for (const problem of [await source.ended, await db.source(options).ended]) {
+          expect(problem).not.toContain('secret')
+          expect(problem).toMatch(/SQLSTATE 22P02.*hash::int > 0/)
+        }
+      })
+
       test("keeps a column out of Debezium's envelope when it is renamed or dropped", async () => {
         const db = await create(users + full)
         const options = { format: 'debezium', excludeColumns: ['t.hash'] } as const

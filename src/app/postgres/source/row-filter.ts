@@ -5,7 +5,7 @@ import { quoteName } from '../../../core/postgres/sink-statements.ts'
 import { type Table } from '../../../core/postgres/tables.ts'
 import { SluiceError } from '../../sdk/index.ts'
 import { type Database } from '../database.ts'
-import { connectorError, insufficientPrivilege, withRemedy } from '../errors.ts'
+import { connectorError, insufficientPrivilege, sqlStateOf, withRemedy } from '../errors.ts'
 
 export interface FilterColumn {
   readonly name: string
@@ -74,6 +74,26 @@ async function withCondition<T>({ sqlName }: Table, work: Promise<T>): Promise<T
   }
 }
 
+/** Division by zero, a missing privilege, column or function, and storage faults. Their messages quote no value. */
+const statesWithoutValues = /^(22012|42501|42703|42883|58|XX00[12])/
+
+/**
+ * For the error of a statement that applies a table's filter to rows. PostgreSQL's message can quote a value that the
+ * source leaves out, so neither the result nor its cause has that message.
+ */
+export function withoutRowValues({ sqlName, rowFilter }: Table, error: unknown): unknown {
+  const code = sqlStateOf(error)
+  if (!(error instanceof SluiceError) || error.code !== 'CONNECTOR_FAILED') return error
+  if (rowFilter === undefined || code === '') return error
+  const problem = `the row filter of ${sqlName} cannot be evaluated (SQLSTATE ${code}): ${rowFilter.replaceAll('\n', ' ')}`
+  return statesWithoutValues.test(code)
+    ? connectorError(`${problem}. ${error.message}`, error.cause)
+    : connectorError(
+        `${problem}. PostgreSQL's message can quote a value, so it is only in the server's log. Correct the row or --where (where), and restart the source`,
+        Object.assign(new Error(`SQLSTATE ${code}`), { severity: 'ERROR', code }),
+      )
+}
+
 export class RowFilter {
   readonly #database: Database
   readonly #table: Table
@@ -120,12 +140,11 @@ export class RowFilter {
       [change.before, newRowOf(change)].filter((row) => row !== undefined),
     )
     const cellsOf = (row: Tuple): Tuple => this.#indexes.map((at) => row[at])
-    const results = await withCondition(
-      this.#table,
-      this.#database.query<{ readonly isIn: boolean }>(this.#sql, [
-        JSON.stringify(rows.map(cellsOf)),
-      ]),
-    )
+    const results = await this.#database
+      .query<{ readonly isIn: boolean }>(this.#sql, [JSON.stringify(rows.map(cellsOf))])
+      .catch((error: unknown) => {
+        throw withoutRowValues(this.#table, error)
+      })
     let at = 0
     const isIn = (row: Tuple | undefined): boolean =>
       row !== undefined && results[at++]?.isIn === true

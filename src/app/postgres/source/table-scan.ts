@@ -8,6 +8,7 @@ import { quoteName } from '../../../core/postgres/sink-statements.ts'
 import { type Table } from '../../../core/postgres/tables.ts'
 import { type Database } from '../database.ts'
 import { CopyStream } from './copy-stream.ts'
+import { withoutRowValues } from './row-filter.ts'
 
 /** 4 MiB with the default page size. */
 export const pagesPerRange = 512
@@ -52,8 +53,12 @@ export async function* scanRange(
     connection,
     `COPY (SELECT ${names.join()} ${source} AND ctid >= '(${page},0)' AND ctid < '(${page + pagesPerRange},0)') TO STDOUT`,
   )
-  let bytes: Buffer | undefined = (await stream.takeBytes()) ?? Buffer.alloc(0)
-  for (; bytes !== undefined; bytes = await stream.takeBytes()) yield Buffer.from(bytes)
+  const take = async (): Promise<Buffer | undefined> =>
+    stream.takeBytes().catch((error: unknown) => {
+      throw withoutRowValues(table, error)
+    })
+  let bytes: Buffer | undefined = (await take()) ?? Buffer.alloc(0)
+  for (; bytes !== undefined; bytes = await take()) yield Buffer.from(bytes)
 }
 
 /** The open transactions that have written to these relations, or hold them exclusively. */
