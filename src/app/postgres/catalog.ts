@@ -29,6 +29,9 @@ const labelsSql = `
         UNION ALL SELECT f.atttypid FROM pg_attribute f WHERE f.attrelid = u.typrelid
         UNION ALL SELECT rngsubtype FROM pg_range WHERE u.oid IN (rngtypid, rngmultitypid)) parts (part) WHERE part >= 16384)
     SELECT e.oid || ' ' || enumlabel FROM used JOIN pg_enum e ON enumtypid = id
+    UNION ALL SELECT 'version ' || e.oid || ' ' || e.xmin FROM used JOIN pg_enum e ON enumtypid = id
+    UNION ALL SELECT 'nested ' || count(*) FROM used JOIN pg_enum ON enumtypid = id HAVING count(*) > 0
+      AND (SELECT bool_or(typtype IN ('c', 'r')) OR count(*) FILTER (WHERE typtype = 'b') > 1 FROM used JOIN pg_type u ON u.oid = id)
     UNION ALL SELECT id || ' ' || ARRAY(SELECT f.attnum FROM pg_attribute f WHERE f.attrelid = u.typrelid AND NOT f.attisdropped ORDER BY 1)::text
       FROM used JOIN pg_type u ON u.oid = id AND u.typtype = 'c' ORDER BY 1) END`
 

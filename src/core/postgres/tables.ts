@@ -14,7 +14,12 @@ export interface Column {
   readonly isAlwaysIdentity: boolean
   /** The ID of the transaction that last altered it. */
   readonly version: string
-  /** Each enum value and each composite type's attributes, at any depth of its type. They determine a value's text. */
+  /**
+   * What determines a value's text, at any depth of its type. An entry that disappears causes a snapshot.
+   * - `OID LABEL` and `version OID XMIN` for each enum value. The second also changes if a label is renamed back.
+   * - `OID {NUMBERS}` for the attributes of each composite type.
+   * - `nested COUNT` for enum values in a composite type, a range or an array of arrays, which `enum-labels.ts` cannot check.
+   */
   readonly labels?: readonly string[]
   /** The names that it has in older records of a source's topic. */
   readonly formerNames?: readonly string[]

@@ -6,6 +6,7 @@ import { describe, expect, test } from 'vitest'
 import { removeConnector, resnapshotSource } from '../../../src/app/postgres/index.ts'
 import { sluice } from '../../processes/command.ts'
 import { isInterop, polling, usePipelines } from './pipeline.ts'
+import { expectTopic } from './topic-table.ts'
 
 const table =
   'CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t SELECT id, 0 FROM generate_series(1, 9) id;'
@@ -114,6 +115,40 @@ describe.runIf(isInterop)('the PostgreSQL source', () => {
       await db.expectEqual()
     }
     expect((await db.history())['{"id":1}']).toHaveLength(3)
+  })
+
+  test('repairs enum labels that came and went, and takes no snapshot for a written new one', async () => {
+    const db =
+      await create(`CREATE TYPE a AS ENUM ('ok', 'no'); CREATE TYPE b AS ENUM ('NULL'); CREATE TYPE c AS ENUM ('ok');
+      CREATE DOMAIN list AS b[]; CREATE TYPE pair AS (n int, m c);
+      CREATE TABLE t (id int PRIMARY KEY, a a, b list, c pair); INSERT INTO t VALUES (0)`)
+    let source = await db.source().reach('running')
+    const expectRows = async (): Promise<void> => expectTopic(db, 'SELECT id, a, b, c::text FROM t')
+    await db.sql(String.raw`ALTER TYPE a ADD VALUE 'new'; ALTER TYPE b ADD VALUE '{a, "\b"}'`)
+    await db.sql(`INSERT INTO t VALUES (1, 'new', enum_range(NULL::b) || NULL::b)`)
+    await expectRows()
+    await db.sql('INSERT INTO t VALUES (2)')
+    await expectRows()
+    expect((await db.history())['{"id":0}']).toHaveLength(1)
+    const rename = (type: string, from: string, to: string): string =>
+      `ALTER TYPE ${type} RENAME VALUE '${from}' TO '${to}';`
+    const typo = (type: string, value: string): string[] => [
+      `ALTER TYPE ${type} ADD VALUE 'typo'`,
+      `UPDATE t SET ${type} = '${value}' WHERE id = 1`,
+      rename(type, 'typo', 'fixed'),
+    ]
+    const swap = rename('a', 'ok', 'x') + rename('a', 'no', 'ok') + rename('a', 'x', 'no')
+    for (const steps of [
+      typo('a', 'typo'),
+      typo('b', '{NULL,typo}'),
+      typo('c', '(1,typo)'),
+      [swap, "INSERT INTO t VALUES (3, 'ok')", swap],
+    ]) {
+      await source.stop()
+      for (const sql of steps) await db.sql(sql)
+      source = db.source()
+      await expectRows()
+    }
   })
 
   const addFilled = 'ALTER TABLE t ADD x int; UPDATE t SET x = id;'

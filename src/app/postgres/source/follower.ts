@@ -289,6 +289,7 @@ export class Follower implements AsyncDisposable {
     const { transaction } = this.#batcher
     const table = present(this.#log.tables.get(encoder.table.topic), 'a table')
     if (!this.#snapshots.accepts(table, change.relationId, transaction.transactionId)) return []
+    if (this.#hasUnknownLabel(table, change)) return undefined
     const isExpressible =
       change.type === 'insert' || table.key.length > 0 || this.#session.context.format !== 'row'
     return isExpressible ? encoder.change(change, transaction) : undefined
@@ -297,11 +298,39 @@ export class Follower implements AsyncDisposable {
   async #recordsAfterChecks(change: RowChange): Promise<readonly ChangeRecord[]> {
     const { relationId, type } = change
     if (this.#relations.encoderOf(relationId) === undefined) await this.#resolve(relationId)
+    await this.#checkLabels(change)
     const records = this.#recordsOf(change)
     const table = this.#relations.tableOf(relationId)
     if (records === undefined && table !== undefined)
       await this.#stop(table, keylessError(table, `the ${type.toUpperCase()}`))
     return records ?? []
+  }
+
+  #hasUnknownLabel(table: CapturedTable, change: RowChange): boolean {
+    return this.#relations.hasUnknownLabel(change) && !isAwaitingSnapshot(table)
+  }
+
+  /** An unknown enum label was either added since the last comparison, or has been renamed since the change. */
+  async #checkLabels(change: RowChange): Promise<void> {
+    const { relationId } = change
+    const { transactionId } = this.#batcher.transaction
+    const affectedTable = (): CapturedTable | undefined => {
+      const table = this.#relations.tableOf(relationId)
+      return table !== undefined &&
+        this.#snapshots.accepts(table, relationId, transactionId) &&
+        this.#hasUnknownLabel(table, change)
+        ? table
+        : undefined
+    }
+    if (affectedTable() !== undefined && !this.#isCompared(transactionId)) {
+      await this.#progress.awaitVisibility()
+      await this.#compare('definitions')
+      await this.#resolve(relationId)
+    }
+    const table = affectedTable()
+    if (table === undefined) return
+    await this.#rewrite(table)
+    await this.#relations.resolve(relationId)
   }
 
   async #resolve(relationId: number): Promise<void> {
@@ -312,13 +341,18 @@ export class Follower implements AsyncDisposable {
       const message = `the replica identity of ${table.sqlName} has changed`
       await this.#stop(table, tableError({ message, until: 'checks' }))
       await this.#compare('all')
-    } else if (table.key.length > 0) await this.#update([withSnapshot(table)])
+    } else await this.#rewrite(table)
+    await this.#relations.resolve(relationId)
+  }
+
+  /** For a table whose changes show DDL that no comparison of the catalog has seen. */
+  async #rewrite(table: CapturedTable): Promise<void> {
+    if (table.key.length > 0) await this.#update([withSnapshot(table)])
     else if (this.#session.context.format === 'debezium') await this.#update([withRefill(table)])
     else {
       const reason = `DDL has changed columns of ${table.sqlName}, which has no primary key, so its records cannot be interpreted`
       await this.#stop(table, needsNewTopic(table, reason))
     }
-    await this.#relations.resolve(relationId)
   }
 
   /** Commits the tombstones itself, and returns the records that go with the position. */

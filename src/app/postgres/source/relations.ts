@@ -2,7 +2,8 @@
 import { isDeepStrictEqual } from 'node:util'
 import { ChangeEncoder, type EncodedColumn } from '../../../core/postgres/change-records.ts'
 import { currentName } from '../../../core/postgres/column-history.ts'
-import { type Relation } from '../../../core/postgres/pgoutput.ts'
+import { type LabelCheck, labelCheckOf } from '../../../core/postgres/enum-labels.ts'
+import { type Relation, type RowChange } from '../../../core/postgres/pgoutput.ts'
 import { isKnownRelation } from '../../../core/postgres/table-evolution.ts'
 import { type CapturedTable } from '../../../core/postgres/tables.ts'
 import { type SourceLog } from './source-log.ts'
@@ -21,6 +22,7 @@ export class Relations {
   readonly #log: SourceLog
   readonly #relations = new Map<number, Relation>()
   readonly #encoders = new Map<number, ChangeEncoder | null>()
+  readonly #labelChecks = new Map<number, LabelCheck | undefined>()
   #topics: Map<number, string> | undefined
 
   constructor(session: SourceSession, log: SourceLog) {
@@ -75,6 +77,12 @@ export class Relations {
     return this.#encoders.get(relationId)
   }
 
+  /** Whether a change has an enum label that the stored definition lacks. Its relation must have an encoder. */
+  hasUnknownLabel({ relationId, before, after }: RowChange): boolean {
+    const isKnown = this.#labelChecks.get(relationId)
+    return isKnown !== undefined && !(isKnown(before) && isKnown(after))
+  }
+
   async resolve(relationId: number): Promise<Resolution | undefined> {
     const relation = this.#relations.get(relationId)
     const table = this.tableOf(relationId)
@@ -84,6 +92,7 @@ export class Relations {
     if (!hasKey(table, relation)) return { table, encoder: undefined, isFaithful: false }
     const encoder = new ChangeEncoder(table, columns, this.#session.context, relationId)
     this.#encoders.set(relationId, encoder)
+    this.#labelChecks.set(relationId, labelCheckOf(table.columns, columns))
     const names = columns.map(({ name }) => name)
     const isFaithful =
       isKnownRelation(table, names) ||
