@@ -69,10 +69,11 @@ const tableSql = `
     ${partitionsSql} AS partitions, leaves.*
   FROM unnest($1::text[]) WITH ORDINALITY given (name, position)
     LEFT JOIN pg_class c ON c.oid = to_regclass(given.name) LEFT JOIN pg_namespace n ON n.oid = relnamespace,
-    LATERAL (WITH RECURSIVE tree AS (SELECT c.oid, c.relkind, c.relfilenode, c.relpersistence, '' AS path
-        UNION ALL SELECT child.oid, child.relkind, child.relfilenode, child.relpersistence, path || ' ' || pg_inherits.xmin
+    LATERAL (WITH RECURSIVE tree AS (SELECT c.oid, c.relkind, c.relfilenode, c.reltoastrelid, c.relpersistence, '' AS path
+        UNION ALL SELECT child.oid, child.relkind, child.relfilenode, child.reltoastrelid, child.relpersistence, path || ' ' || pg_inherits.xmin
         FROM tree JOIN pg_inherits ON inhparent = tree.oid AND tree.relkind = 'p' JOIN pg_class child ON child.oid = inhrelid)
       SELECT coalesce(array_agg(oid ORDER BY oid), '{}') AS "leafIds", coalesce(array_agg(relfilenode ORDER BY oid), '{}') AS "fileIds",
+        coalesce(array_agg(reltoastrelid ORDER BY oid), '{}') AS "toastIds",
         coalesce(array_agg(oid || path || CASE relpersistence WHEN 'p' THEN '' ELSE ' unlogged' END ORDER BY oid), '{}') AS attachments,
         coalesce(array_agg(oid ORDER BY oid) FILTER (WHERE relfilenode = oid
           AND path = ' ' || (SELECT xmin FROM pg_attribute WHERE attrelid = tree.oid AND attnum = -1)), '{}') AS "createdInPlaceIds"

@@ -174,6 +174,21 @@ function continued(task: SnapshotTask, before: Table, now: Table): SnapshotTask 
   return { ...rest, leafIds }
 }
 
+/**
+ * The partitions that may have been unlogged for a time, so that the stream lacks their changes. `SET LOGGED` replaces
+ * the file and the TOAST table, whereas `TRUNCATE` and `VACUUM FULL` keep the TOAST table's OID. PostgreSQL rejects
+ * `SET UNLOGGED` for the published table itself.
+ */
+export function possiblyUnloggedIds(before: Table, now: Table): readonly number[] {
+  const indexes = new Map(before.leafIds.map((id, at) => [id, at]))
+  return now.leafIds.filter((id, at) => {
+    const old = indexes.get(id)
+    if (id === now.id || old === undefined || before.fileIds[old] === now.fileIds[at]) return false
+    const toastId = before.toastIds?.[old] ?? 0
+    return toastId === 0 || toastId !== now.toastIds?.[at]
+  })
+}
+
 function withPartitionTasks(
   table: CapturedTable,
   before: CapturedTable,
@@ -182,9 +197,12 @@ function withPartitionTasks(
   const kept = new Set(table.attachments)
   const known = new Set([...before.leafIds, ...before.retiredLeafIds])
   const current = new Set(table.leafIds)
+  const unlogged = new Set(possiblyUnloggedIds(before, table))
   const interrupted = before.leafIds.filter((id, at) => {
     const attachment = before.attachments?.[at]
-    return !current.has(id) || (attachment !== undefined && !kept.has(attachment))
+    return (
+      !current.has(id) || unlogged.has(id) || (attachment !== undefined && !kept.has(attachment))
+    )
   })
   const added = table.leafIds.filter((id) => !before.leafIds.includes(id))
   const created = added.filter((id) => !known.has(id) && isCreatedInPlace(table, id))

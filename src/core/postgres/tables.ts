@@ -72,6 +72,8 @@ export interface Table {
   readonly leafIds: readonly number[]
   /** The file of each of `leafIds`, which a rewrite replaces. */
   readonly fileIds: readonly number[]
+  /** The OID of the TOAST table of each of `leafIds`, or 0 if it has none. */
+  readonly toastIds?: readonly number[]
   /** Each of `leafIds` with the transactions that attached it, and `unlogged` if it is. Changes of a detached or unlogged partition are not published. */
   readonly attachments?: readonly string[]
   /** Those of `leafIds` that have been attached and logged ever since they were created. */

@@ -130,6 +130,62 @@ describe.runIf(isInterop)('the PostgreSQL source', () => {
     }
   })
 
+  /** Its partitions have TOAST tables only after `addText`. */
+  const partitioned = (key: string): string =>
+    `${marks} CREATE TABLE t (id int ${key}, n int) PARTITION BY RANGE (id);
+    CREATE TABLE low PARTITION OF t FOR VALUES FROM (0) TO (10);
+    CREATE TABLE rest PARTITION OF t DEFAULT; INSERT INTO t VALUES (1, 0), (2, 0), (11, 0), (12, 0);
+    ALTER TABLE low REPLICA IDENTITY FULL; ALTER TABLE rest REPLICA IDENTITY FULL`
+  const addText = 'ALTER TABLE t ADD s text'
+  const unlogged = (name: string, sql: string): string =>
+    `ALTER TABLE ${name} SET UNLOGGED; ${sql}; ALTER TABLE ${name} SET LOGGED`
+
+  test('writes the changes of a partition or table that was briefly unlogged', async () => {
+    const db = await create(partitioned('PRIMARY KEY'))
+    const source = await db.source({ tables }).reach('running')
+    for (const [sql, cost] of [
+      [unlogged('low', 'INSERT INTO t VALUES (3, 0); DELETE FROM t WHERE id = 1'), 3],
+      [`${addText}; UPDATE t SET s = ''`, 4],
+      [`TRUNCATE rest; ${unlogged('rest', 'INSERT INTO t VALUES (13, 0)')}`, 3],
+      ['VACUUM FULL low', 0],
+      ['TRUNCATE low; INSERT INTO t VALUES (4, 0)', 3],
+    ] as const) {
+      expect(await costOf(db, sql), sql).toBe(cost)
+      await expectTopic(db, 'SELECT * FROM t')
+    }
+    await source.stop()
+    await db.sql('UPDATE t SET n = 1')
+    await db.sql(unlogged('rest', 'UPDATE t SET n = 2'))
+    const insert = unlogged('marks', 'INSERT INTO marks VALUES (-1)')
+    await expect(db.sql(insert)).rejects.toThrow('part of a publication')
+    const alter = `ALTER PUBLICATION sluice_${db.name}`
+    await db.sql(`${alter} DROP TABLE marks; ${insert}; ${alter} ADD TABLE marks`)
+    db.source({ tables })
+    await settle(db)
+    await expectTopic(db, 'SELECT * FROM t')
+    expect(await db.history(db.topicOf('marks'))).toHaveProperty(['{"id":-1}'])
+  })
+
+  test.each(['row', 'debezium'] as const)(
+    'compares a briefly unlogged partition without a key with its topic in the format %s',
+    async (format) => {
+      const db = await create(partitioned(''))
+      const source = await db.source({ tables, format }).reach('running')
+      expect(await costOf(db, 'VACUUM FULL t')).toBe(0)
+      expect(await costOf(db, unlogged('rest', 'INSERT INTO t VALUES (11, 0)'))).toBe(1)
+      await costOf(db, addText)
+      await db.client.admin.deleteRecords(db.topicOf('t'), [{ partition: 0, before: 5 }])
+      expect(await costOf(db, 'VACUUM FULL low')).toBe(0)
+      await db.sql(unlogged('rest', 'DELETE FROM t WHERE id = 11'))
+      if (format === 'row') return expectFailed(source, ['public.t'])
+      await settle(db)
+      expect((await db.history())['']?.slice(-4)).toMatchObject([
+        { op: 't' },
+        ...[1, 2, 12].map((id) => ({ after: { id } })),
+      ])
+    },
+  )
+
   test.runIf(existsSync('/proc/self/io'))(
     'reads a small part of a large topic for an unchanged TOAST value, and for a dropped partition',
     async () => {

@@ -7,7 +7,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { jsonKeyOrderKey } from '../../../base/json-key.ts'
 import { changeTopic, changeTopicConfigs } from '../../../core/ownership/names.ts'
 import { withRefill, withSnapshot } from '../../../core/postgres/snapshot-tasks.ts'
-import { evolve, hasOtherKey } from '../../../core/postgres/table-evolution.ts'
+import { evolve, hasOtherKey, possiblyUnloggedIds } from '../../../core/postgres/table-evolution.ts'
 import { type CapturedTable, type Table, type TableProblem } from '../../../core/postgres/tables.ts'
 import { SluiceError } from '../../sdk/index.ts'
 import { type DescribedTable } from '../catalog.ts'
@@ -213,9 +213,25 @@ async function updated(
     return session.context.format === 'row'
       ? withNewTopic(session, comparison)
       : withRefill({ ...evolution.table, membershipId })
+  if (await needsRefill(session, old, now)) return withRefill({ ...evolution.table, membershipId })
   const hasGap =
     old.problem !== undefined || old.membershipId !== membershipId || log.position === undefined
   return hasGap ? withSnapshot({ ...evolution.table, membershipId }) : evolution.table
+}
+
+/** A rewritten partition without a key cannot be compared with records that have expired, but a truncation supersedes them. */
+async function needsRefill(
+  { client, context, signal }: SourceSession,
+  old: CapturedTable,
+  now: Table,
+): Promise<boolean> {
+  if (now.key.length > 0 || context.format === 'row') return false
+  const starts = possiblyUnloggedIds(old, now).flatMap((id) =>
+    old.leafSpans === undefined ? old.startOffsets : (old.leafSpans[id]?.from ?? []),
+  )
+  if (starts.length === 0) return false
+  const [earliest = 0] = await new TopicReader(client, old.topic, signal).offsets('earliest')
+  return starts.some((start) => start < earliest)
 }
 
 async function hasSameTopic(

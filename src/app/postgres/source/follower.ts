@@ -245,9 +245,12 @@ export class Follower implements AsyncDisposable {
 
   async #update(tables: readonly CapturedTable[]): Promise<void> {
     if (tables.length === 0) return
-    // A new file alone, as after each `TRUNCATE`, changes nothing for a reader.
+    // A new file alone, as after each `TRUNCATE`, changes nothing for a reader. A planned task of a partitioned table
+    // must still wait for it, because the stream's earlier changes may precede unlogged ones.
     const essenceOf = (table: CapturedTable | undefined): unknown =>
-      table && { ...table, fileIds: [], createdInPlaceIds: [] }
+      table === undefined || (table.tasks.length > 0 && !table.leafIds.includes(table.id))
+        ? table
+        : { ...table, fileIds: [], createdInPlaceIds: [] }
     const altered = tables.filter(
       (table) => !isDeepStrictEqual(essenceOf(table), essenceOf(this.#log.tables.get(table.topic))),
     )

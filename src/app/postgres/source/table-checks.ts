@@ -196,7 +196,7 @@ function captureProblemOf(
   const full = `ALTER TABLE ${name} REPLICA IDENTITY FULL`
   if (!leaf.isLogged)
     return [
-      `the table ${name} is unlogged, so its changes are not in the WAL. If it became so while this source was stopped, the source also needs a resnapshot`,
+      `the table ${name} is unlogged, so its changes are not in the WAL`,
       `ALTER TABLE ${name} SET LOGGED`,
     ]
   if (leaf.isFull) return undefined
