@@ -23,7 +23,10 @@ export function selectFrom(table: Table, rules: SelectionRules, before?: Selecti
   if (names.size === 0 && condition === undefined && !isRestricted)
     return { ...table, selection: undefined, rowFilter: undefined }
   const all = table.columns.map(({ name, number }) => ({ name, number }))
-  const earlier = (before?.named ?? []).filter(({ name }) => names.has(name))
+  // A restored database has lost the columns above its highest number, and will give their numbers to others.
+  const earlier = (before?.named ?? [])
+    .filter(({ name }) => names.has(name))
+    .map((one) => (one.number > (table.columnNumberMax ?? Infinity) ? { ...one, number: 0 } : one))
   const isNew = ({ name, number }: NumberedColumn): boolean =>
     names.has(name) && earlier.every((one) => one.name !== name || one.number !== number)
   const named = [...earlier, ...all.filter(isNew)]

@@ -13,6 +13,7 @@ import {
   type SnapshotTask,
   type Table,
 } from './tables.ts'
+import { holdsValues } from './target-ddl.ts'
 import { jsonEncoderOf } from './values.ts'
 
 /** The type without a length or precision. A change of those alone keeps the text of each value, unless it rewrites the table. */
@@ -75,6 +76,26 @@ export function evolve(before: CapturedTable, now: Table, offsets: TopicOffsets)
   return { table: withPartitionTasks(table, before, offsets), isRewritten }
 }
 
+/**
+ * For a table that the source has not been following. Its database may have been restored, and have given the number of
+ * a lost column to a new one. The position does not rule that out, because a stored definition can be newer than it.
+ * With the same or a wider type the new column passes for a rename, and a snapshot corrects any values that differ.
+ */
+export function withoutLostColumns(before: CapturedTable, now: Table): CapturedTable {
+  const isLost = ({ number, name, formerNames = [], type }: Column): boolean =>
+    !before.key.includes(name) &&
+    now.columns.some(
+      (one) =>
+        one.number === number &&
+        !holdsValues(type, one.type) &&
+        ![name, ...formerNames].includes(one.name),
+    )
+  const columns = before.columns.filter((column) => !isLost(column))
+  const kept = fieldNamesOf({ ...before, columns, droppedNames: [] })
+  const droppedNames = fieldNamesOf(before).filter((name) => !kept.includes(name))
+  return { ...before, columns, droppedNames }
+}
+
 /** What a definition does not replace. */
 function captureOf(table: CapturedTable): Omit<CapturedTable, keyof Table> {
   const { topic, topicId, partitionCount, membershipId, generation, startOffsets } = table
@@ -130,6 +151,7 @@ function isAnyGone(before: readonly string[] = [], now: readonly string[] = []):
 function hasRewrittenRows(before: CapturedTable, now: Table): boolean {
   const files = new Set(now.fileIds)
   const hasNewFiles = before.fileIds.every((id) => !files.has(id))
+  const hasSameFiles = before.fileIds.join() === now.fileIds.join()
   const numberMax = before.columnNumberMax ?? before.columns.at(-1)?.number ?? 0
   const omittedNumbers = now.selection?.omitted.map(({ number }) => number) ?? []
   const addedNumbers = new Set([...now.columns.map(({ number }) => number), ...omittedNumbers])
@@ -156,6 +178,9 @@ function hasRewrittenRows(before: CapturedTable, now: Table): boolean {
     if (old === undefined) return !isExactAddition(column)
     // `ALTER … TYPE … USING` can change the values and keep the type. `VACUUM FULL` alters no column.
     if (hasNewFiles && old.version !== column.version) return true
+    // Within the same files, only another column with the same number has another value for the older rows.
+    const [was, is] = [old, column].map(({ missingValues }) => missingValues?.toSorted().join())
+    if (hasSameFiles && was !== undefined && was !== is) return true
     return isAnyGone(old.labels, column.labels) || unlimited(old.type) !== unlimited(column.type)
   })
 }

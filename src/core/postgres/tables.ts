@@ -44,7 +44,7 @@ export interface NumberedColumn {
 export interface Selection {
   /** The columns that the options or the publication leave out. */
   readonly omitted: readonly NumberedColumn[]
-  /** Each name in the options with every column that has had it, so that an option follows a renamed column. */
+  /** Each name in the options with every column that has had it, so that an option follows a renamed column. The number 0 is for one that a restore has lost. */
   readonly named: readonly NumberedColumn[]
   /** The option `where`. */
   readonly condition?: string

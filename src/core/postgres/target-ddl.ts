@@ -2,11 +2,12 @@
  * Plans the DDL that gives a target the columns and partitions that its source has now. A change that an operator has
  * already made to the target is skipped.
  */
+import { currentName } from './column-history.ts'
 import { quoteName, relationOf } from './sink-statements.ts'
 import { type Column, type Partition, type Table } from './tables.ts'
 import { postgresTextOf } from './values.ts'
 
-export type SourceDefinition = Pick<Table, 'id' | 'columns' | 'partitions'>
+export type SourceDefinition = Pick<Table, 'id' | 'columns' | 'key' | 'partitions'>
 
 /** What a sink stores with its offsets: the source's table as the target has followed it. */
 export interface Definition {
@@ -46,6 +47,19 @@ export function sqlNameOf({ schema, name }: Pick<Table, 'schema' | 'name'>): str
   return `${quoteName(schema)}.${quoteName(name)}`
 }
 
+/** A restored database gives the number of a lost column to the next new one, so a rename needs more evidence. */
+function isSameColumn(
+  old: Definition['columns'][number],
+  column: Column,
+  { columns, key }: SourceDefinition,
+): boolean {
+  if (old.number !== column.number) return false
+  const owner = currentName(columns, old.name)
+  if (owner === column.name || key.includes(column.name)) return true
+  // A column loses a former name when another one takes it. The source then writes every row again.
+  return owner !== undefined && old.type === column.type
+}
+
 /** `target` has the type of each column of the target by its name, and undefined for a generated one. */
 export function planColumnChanges(
   before: Definition | undefined,
@@ -53,15 +67,22 @@ export function planColumnChanges(
   target: ReadonlyMap<string, string | undefined>,
   policy: DdlPolicy,
 ): readonly ColumnChange[] {
-  const identity = before?.id === now.id ? 'number' : 'name'
-  const pairs = now.columns.map((column) => {
-    const old = before?.columns.find((one) => one[identity] === column[identity])
-    const names = [old?.name ?? column.name, ...(column.formerNames ?? [])]
-    return { column, old, from: names.find((name) => target.has(name)) ?? column.name }
-  })
+  const olds = now.columns.map((column) =>
+    before?.columns.find((one) =>
+      before.id === now.id
+        ? isSameColumn(one, column, now)
+        : currentName(now.columns, one.name) === column.name,
+    ),
+  )
   const dropped = (policy === 'all' ? (before?.columns ?? []) : [])
-    .filter((one) => target.has(one.name) && pairs.every(({ old }) => old !== one))
+    .filter((one) => target.has(one.name) && !olds.includes(one))
     .map(({ name }) => name)
+  const pairs = now.columns.map((column, at) => {
+    const old = olds[at]
+    const names = [old?.name ?? column.name, ...(column.formerNames ?? [])]
+    const from = names.find((name) => target.has(name) && !dropped.includes(name))
+    return { column, old, from: from ?? column.name }
+  })
   const renamed = pairs.filter(({ column, from }) => from !== column.name)
   const isFree = (name: string): boolean =>
     !target.has(name) ||
@@ -111,8 +132,12 @@ const widenings = [
 ]
 
 function followsType(policy: DdlPolicy, from: string, to: string): boolean {
-  if (policy === 'none' || from === to) return false
-  if (policy === 'all' || to === (from.endsWith('[]') ? 'text[]' : 'text')) return true
+  return policy !== 'none' && from !== to && (policy === 'all' || holdsValues(from, to))
+}
+
+/** Whether the type `to` holds every value of `from`. */
+export function holdsValues(from: string, to: string): boolean {
+  if (to === (from.endsWith('[]') ? 'text[]' : 'text')) return true
   const limits = /\((\d+)(?:,(-?\d+))?\)/
   const [before, now] = [from, to].map((type) => {
     const [, precision = Infinity, scale = 0] = limits.exec(type) ?? []

@@ -2,7 +2,7 @@
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { resnapshotSource } from '../../../src/app/postgres/index.ts'
 import { SourceLog } from '../../../src/app/postgres/source/source-log.ts'
-import { hasNewestPostgres, type Standby } from '../apps/postgres.ts'
+import { hasNewestPostgres, type Standby, startTemporaryPostgres } from '../apps/postgres.ts'
 import { isInterop, type Pipeline, polling, usePipelines } from './pipeline.ts'
 import { expectTopic, problemOf } from './topic-table.ts'
 
@@ -34,6 +34,43 @@ describe.runIf(isInterop)('a PostgreSQL source after a disk restore', () => {
     await resnapshotSource(db.client, db.name)
     await db.source().reach('running')
     await expectTopic(db, 'TABLE t')
+  })
+
+  test('has no sink take a column with the number of a lost one for a rename', async () => {
+    const db = await create(
+      `${table} CREATE TABLE keyless AS TABLE t; ALTER TABLE keyless REPLICA IDENTITY FULL`,
+    )
+    const { postgres } = db.servers
+    const target = await startTemporaryPostgres({ settings })
+    onTestFinished(target.stop)
+    const database = target.url()
+    const tables = ['t', 'keyless']
+    const startSinks = () => [
+      db.sink({ database }),
+      db.copy({ database, source: db.name, createTable: true }),
+    ]
+    const expectRows = async (sql: string, ...rows: string[]): Promise<void> =>
+      expect.poll(async () => target.query(sql), { timeout: 20_000 }).toEqual(rows)
+    const source = await db.source({ tables }).reach('running')
+    const sinks = startSinks()
+    const restore = await postgres.saveDisk()
+    await postgres.execute(
+      tables.map((one) => `ALTER TABLE ${one} ADD lost int DEFAULT 7;`).join(''),
+      db.name,
+    )
+    await expectRows('SELECT t.lost, copy.lost, keyless.lost FROM t, copy, keyless', '7 7 7')
+    await Promise.all([source, ...sinks].map(async (one) => one.stop()))
+    await restore()
+    // The source never sees `t` without a second column. It does see `keyless` so, but the sinks do not.
+    await postgres.execute(`ALTER TABLE t ADD day date DEFAULT '2024-03-31'`, db.name)
+    await resnapshotSource(db.client, db.name)
+    await db.source({ tables }).reach('running')
+    await postgres.execute('ALTER TABLE keyless ADD size int DEFAULT 8', db.name)
+    startSinks()
+    await expectRows(
+      'SELECT t.day, copy.day, size FROM t, copy, keyless',
+      '2024-03-31 2024-03-31 8',
+    )
   })
 
   test('stops at the slot of an earlier snapshot, and at one that was created again', async () => {

@@ -7,7 +7,12 @@ import { isDeepStrictEqual } from 'node:util'
 import { jsonKeyOrderKey } from '../../../base/json-key.ts'
 import { changeTopic, changeTopicConfigs } from '../../../core/ownership/names.ts'
 import { withRefill, withSnapshot } from '../../../core/postgres/snapshot-tasks.ts'
-import { evolve, hasOtherKey, possiblyUnloggedIds } from '../../../core/postgres/table-evolution.ts'
+import {
+  evolve,
+  hasOtherKey,
+  possiblyUnloggedIds,
+  withoutLostColumns,
+} from '../../../core/postgres/table-evolution.ts'
 import { type CapturedTable, type Table, type TableProblem } from '../../../core/postgres/tables.ts'
 import { SluiceError } from '../../sdk/index.ts'
 import { type DescribedTable } from '../catalog.ts'
@@ -49,7 +54,10 @@ export async function compareTables(
     try {
       if (errors.has(described)) throw errors.get(described)
       if (membershipId === undefined) throw unpublishedError(session, described.table)
-      tables.push(await updated(session, log, { old, now: described.table, membershipId, topics }))
+      const now = described.table
+      const isResumed = depth === 'start' || old?.problem !== undefined
+      const known = isResumed ? old && withoutLostColumns(old, now) : old
+      tables.push(await updated(session, log, { old: known, now, membershipId, topics }))
     } catch (error) {
       if (old === undefined) throw error
       tables.push({ ...old, problem: problemOf(error, 'checks') })
@@ -284,7 +292,9 @@ async function withNewTopic(
   if (!hasExpired && !isUnsuitable && !(await reader.hasRecords())) {
     const tasks = [{ scope: null, leafIds: now.leafIds, sweeps: false }]
     const fresh = { ...now, ...base, partitionCount: all.length, retiredLeafIds: [], tasks }
-    return evolveFresh(fresh, now)
+    // A sink follows a rename only if the column has its former name.
+    const { columns } = old === undefined ? now : evolve(old, now, { ends: [], verified: [] }).table
+    return evolveFresh({ ...fresh, columns }, now)
   }
   const hasSameKey = old !== undefined && !hasOtherKey(old, now)
   // The source may have written to a recreated topic before it noticed.

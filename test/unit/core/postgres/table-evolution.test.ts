@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { currentFields } from '../../../../src/core/postgres/column-history.ts'
 import { evolve, isKnownRelation } from '../../../../src/core/postgres/table-evolution.ts'
+import { selectFrom } from '../../../../src/core/postgres/selection.ts'
 import {
   type CapturedTable,
   type Column,
@@ -40,9 +41,22 @@ function after(first: string, ...later: readonly string[]): CapturedTable {
   return table
 }
 
+test.each([
+  ['included', ['id', 'lost'], [], ['id']],
+  ['excluded', [], ['lost'], ['id', 'other']],
+])('a column is not %s for having the number of one that a restore has lost', (...row) => {
+  const [, included, excluded, captured] = row
+  const filters = { condition: undefined, publishedNumbers: undefined, publishedFilter: undefined }
+  const rules = { ...filters, included, excluded, isRestricted: false }
+  let table = tableOf('id')
+  for (const names of ['id lost', 'id', 'id other'])
+    table = selectFrom(tableOf(names), rules, table.selection)
+  expect(table.columns.map(({ name }) => name)).toEqual(captured)
+})
+
 describe('the column history', () => {
   test('gives an old record the columns of today without a snapshot', () => {
-    const { columns, tasks } = after('id a b', 'id x b c=7', 'id y - c d')
+    const { columns, tasks } = after('id a b', 'id x b c=7', 'id y - c=7 d')
     const old = new Map(Object.entries({ id: '1', a: '2', b: '3' }))
     expect(Object.fromEntries(currentFields(columns, old))).toEqual({
       id: '1',
@@ -59,6 +73,7 @@ describe('the column history', () => {
     ['id - b', 'id - a'],
     ['id x b', 'id x b a'],
     ['id a b - c'],
+    ['id a b c=7', 'id a b d=8'],
   ])('needs a snapshot when a name may mean two columns: %s', (...later) => {
     expect(after('id a b', ...later).tasks).toMatchObject([{ scope: null, sweeps: true }])
   })

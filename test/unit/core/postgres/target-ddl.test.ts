@@ -37,6 +37,9 @@ describe('the DDL of a target', () => {
       'rename b x, retype c, add d',
     ],
     ['nothing that an operator has done', 'a b c', '- x<b c:text d', 'x c:text d', 'all', ''],
+    ['a number that a restored database has reused', 'a', 'b=1', 'a', 'all', 'drop a, add b'],
+    ['the same for one topic', 'a', 'b:date', 'a', 'add', 'add b'],
+    ['a column that came back and was renamed', 'a', '- b<a', 'a', 'all', 'drop a, add b'],
     ['a column that came back', 'a', '- a', 'a', 'all', 'drop a, add a'],
     ['the default of a column that the target had first', 'a', 'a b=1', 'a b', 'none', 'fill b'],
     ['a rename before the first commit', undefined, 'b<a', 'a', 'all', 'rename a b'],
@@ -60,7 +63,7 @@ describe('the DDL of a target', () => {
   ])('follows %s', (...[, before, now, target, policy, expected]) => {
     const changes = planColumnChanges(
       before === undefined ? undefined : { id: 1, columns: columnsOf(before), partitions: [] },
-      { id: 1, columns: columnsOf(now) },
+      { id: 1, columns: columnsOf(now), key: [] },
       new Map(columnsOf(target).map(({ name, type }) => [name, type])),
       policy,
     )
@@ -84,7 +87,7 @@ describe('the DDL of a target', () => {
     const [before, now] = [from, to].map((type) => [{ name: 'a', number: 1, type } as Column])
     const changes = planColumnChanges(
       { id: 1, columns: before ?? [], partitions: [] },
-      { id: 1, columns: now ?? [] },
+      { id: 1, columns: now ?? [], key: [] },
       new Map([['a', from]]),
       'add',
     )
