@@ -27,9 +27,19 @@ export function selectFrom(table: Table, rules: SelectionRules, before?: Selecti
   const earlier = (before?.named ?? [])
     .filter(({ name }) => names.has(name))
     .map((one) => (one.number > (table.columnNumberMax ?? Infinity) ? { ...one, number: 0 } : one))
+  const aliases = (before?.aliases ?? []).filter(({ name }) => excluded.includes(name))
+  const matches = all.flatMap(({ name, number }) => [
+    ...(names.has(name) ? [{ name, number }] : []),
+    ...aliases.filter(({ alias }) => alias === name).map((one) => ({ name: one.name, number })),
+  ])
   const isNew = ({ name, number }: NumberedColumn): boolean =>
-    names.has(name) && earlier.every((one) => one.name !== name || one.number !== number)
-  const named = [...earlier, ...all.filter(isNew)]
+    earlier.every((one) => one.name !== name || one.number !== number)
+  const named = [...earlier, ...matches.filter(isNew)]
+  for (const { name, number } of named.filter((one) => excluded.includes(one.name))) {
+    const alias = all.find((one) => one.number === number)?.name ?? name
+    if (alias !== name && aliases.every((one) => one.name !== name || one.alias !== alias))
+      aliases.push({ name, alias })
+  }
   const isIn = (list: readonly string[], number: number): boolean =>
     named.some((one) => one.number === number && list.includes(one.name))
   const isCaptured = ({ number }: NumberedColumn): boolean =>
@@ -55,6 +65,7 @@ export function selectFrom(table: Table, rules: SelectionRules, before?: Selecti
       omitted,
       named,
       isRestricted,
+      ...(aliases.length > 0 && { aliases }),
       ...(condition !== undefined && { condition, conditionVersion }),
     },
     rowFilter: filters.length === 0 ? undefined : filters.join(' AND '),

@@ -46,6 +46,8 @@ export interface Selection {
   readonly omitted: readonly NumberedColumn[]
   /** Each name in the options with every column that has had it, so that an option follows a renamed column. The number 0 is for one that a restore has lost. */
   readonly named: readonly NumberedColumn[]
+  /** Each other name that an excluded column has had, with its name in the options. A restore can give it another number. */
+  readonly aliases?: readonly { readonly name: string; readonly alias: string }[]
   /** The option `where`. */
   readonly condition?: string
   /** Changes if DDL alters an omitted column that the condition may use, which can move rows across it. */

@@ -117,6 +117,41 @@ describe.each(['system', 'newest'] as const)('a source on the %s PostgreSQL', (v
         await expectNoSecret(db)
       })
 
+      test('includes a renamed column only if it has seen the rename', async () => {
+        const db = await create(users)
+        const options = { includeColumns: ['t.id', 't.region'] }
+        const source = await db.source(options).reach('running')
+        await db.sql("ALTER TABLE t RENAME region TO area; UPDATE t SET area = 'ch'")
+        await expectTopic(db, 'SELECT id, area FROM t')
+        await db.sql("UPDATE t SET area = 'uk'")
+        await expectTopic(db, 'SELECT id, area FROM t')
+        await source.stop()
+        await (await db.source(options).reach('running')).stop()
+        // The catalog looks the same if a restore has lost the column, and a new one has its number.
+        await db.sql("ALTER TABLE t RENAME area TO token; UPDATE t SET token = 'secret'")
+        const stopped = db.source(options)
+        await expect
+          .poll(() => stopped.status()?.error, { timeout: 15_000 })
+          .toMatch(/token.*region.*--include-column/)
+        await stopped.stop()
+        db.source({ includeColumns: ['t.id'] })
+        await expectTopic(db, 'SELECT id FROM t')
+        await expectNoSecret(db)
+      })
+
+      test('keeps a renamed column out of a table that is restored from a dump', async () => {
+        const db = await create(users)
+        const options = { excludeColumns: ['t.hash'] }
+        await (await db.source(options).reach('running')).stop()
+        await db.sql('ALTER TABLE t RENAME hash TO old; ALTER TABLE t ADD hash text')
+        await (await db.source(options).reach('running')).stop()
+        await db.sql(`CREATE TABLE dump AS SELECT old, hash, id + 10 AS id, region FROM t; DROP TABLE t;
+          ALTER TABLE dump RENAME TO t; ALTER TABLE t ADD PRIMARY KEY (id)`)
+        db.source(options)
+        await expect.poll(async () => db.history(), polling).toHaveProperty(['{"id":11}'])
+        await expectNoSecret(db)
+      })
+
       test('rewrites the topic when the options change, with only the privileges for its columns', async () => {
         const role = `reader_${version}`
         const db = await create(`${users} CREATE ROLE ${role} LOGIN REPLICATION`)

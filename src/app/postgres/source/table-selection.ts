@@ -48,6 +48,8 @@ export class TableSelection {
   readonly #given: readonly (readonly [Rule['kind'], string])[]
   /** By `sqlName`. */
   readonly #known = new Map<string, KnownTable>()
+  /** The definitions from before this connection to the database, which may have been restored since. */
+  readonly #stored = new WeakSet<Table>()
   /** The `sqlName` of the table of each relation. A partition stays, because the stream may still have its changes. */
   readonly #owners = new Map<number, string>()
   /** By `sqlName`, with the candidates from which they were found. */
@@ -81,8 +83,10 @@ export class TableSelection {
   remember(tables: readonly CapturedTable[] = []): void {
     for (const { retiredLeafIds, sqlName } of tables)
       for (const id of retiredLeafIds) this.#owners.set(id, sqlName)
-    for (const table of tables)
+    for (const table of tables) {
+      this.#stored.add(table)
       if (!this.#known.has(table.sqlName)) this.#learn(table, fieldNamesOf(table), [])
+    }
   }
 
   /** Returns undefined for each table that does not exist. */
@@ -182,11 +186,15 @@ export class TableSelection {
       isRestricted:
         entry === undefined ? before?.selection?.isRestricted === true : isRestricted(entry),
     }
+    // The columns of a recreated table have other numbers.
+    const last =
+      before?.id === id ? before.selection : before?.selection && { ...before.selection, named: [] }
     const table = {
-      ...selectFrom(described.table, selection, before?.id === id ? before.selection : undefined),
+      ...selectFrom(described.table, selection, last),
       ...(publication !== undefined && { publicationVersion: publication.version }),
     }
     checkColumns({ ...described, table }, selection)
+    if (before !== undefined && this.#stored.has(before)) checkRenames(before, table, selection)
     this.#learn(
       table,
       table.columns.map(({ name }) => name),
@@ -204,6 +212,18 @@ export class TableSelection {
     for (const name of [...omitted.map((column) => column.name), ...hidden]) names.set(name, false)
     this.#known.set(table.sqlName, { table, names })
     for (const id of table.leafIds) this.#owners.set(id, table.sqlName)
+  }
+}
+
+/** A restored database gives the number of a lost column to the next new one, which then looks like a renamed column. */
+function checkRenames(stored: Table, now: Table, { included }: SelectionRules): void {
+  for (const { name, number } of now.columns) {
+    const listed = now.selection?.named.find((one) => one.number === number)?.name
+    const isKnown = stored.columns.some((one) => one.number === number && one.name === name)
+    if (listed !== undefined && !isKnown && !included.includes(name))
+      throw connectorError(
+        `the column ${name} of ${now.sqlName} has the position of ${listed}, which --include-column (includeColumns) lists, but the source has not seen a rename. If it was renamed, list ${name} instead. If a restore has lost it, start the source once without ${listed} in that option`,
+      )
   }
 }
 

@@ -54,6 +54,17 @@ test.each([
   expect(table.columns.map(({ name }) => name)).toEqual(captured)
 })
 
+test.each([
+  ['undoes its rename', ['id hash', 'id old']],
+  ['loses it, and it returns under its later name', ['id hash', 'id new', 'id', 'id - new']],
+])('a column stays excluded if a restore %s', (_, steps) => {
+  const filters = { condition: undefined, publishedNumbers: undefined, publishedFilter: undefined }
+  const rules = { ...filters, included: [], excluded: ['hash'], isRestricted: false }
+  let table = tableOf('id')
+  for (const names of steps) table = selectFrom(tableOf(names), rules, table.selection)
+  expect(table.columns.map(({ name }) => name)).toEqual(['id'])
+})
+
 describe('the column history', () => {
   test('gives an old record the columns of today without a snapshot', () => {
     const { columns, tasks } = after('id a b', 'id x b c=7', 'id y - c=7 d')
