@@ -3,8 +3,8 @@
  * already made to the target is skipped.
  */
 import { currentName } from './column-history.ts'
-import { quoteName, relationOf } from './sink-statements.ts'
-import { type Column, type Partition, type Table } from './tables.ts'
+import { portableType, quoteName, relationOf } from './sink-statements.ts'
+import { type CapturedTable, type Column, type Partition, type Table } from './tables.ts'
 import { postgresTextOf } from './values.ts'
 
 export type SourceDefinition = Pick<Table, 'id' | 'columns' | 'key' | 'partitions'>
@@ -13,6 +13,8 @@ export type SourceDefinition = Pick<Table, 'id' | 'columns' | 'key' | 'partition
 export interface Definition {
   readonly id: number
   readonly columns: readonly Pick<Column, 'name' | 'number' | 'type'>[]
+  /** The names that the source no longer uses, with their last types. The target of one topic may still have them. */
+  readonly leftovers?: readonly Pick<Column, 'name' | 'type'>[]
   /** The SQL name and the bound of each partition. */
   readonly partitions: readonly (readonly [string, string])[]
   /** Identifies the snapshot that the rows of a whole-source sink stem from. */
@@ -22,6 +24,8 @@ export interface Definition {
 export type ColumnChange =
   | { readonly type: 'drop' | 'drop-expression'; readonly name: string }
   | { readonly type: 'rename'; readonly from: string; readonly to: string }
+  /** The source needs the name for values of another type, so the column keeps its values under another. */
+  | { readonly type: 'set-aside'; readonly from: string; readonly to: string }
   /** The target has a column of the new name too, which needs the values. */
   | { readonly type: 'merge'; readonly from: string; readonly to: string }
   /** `fill`: the target has the new column, but its rows may lack the value that the source gave them. */
@@ -30,13 +34,35 @@ export type ColumnChange =
 /** `all` follows every change. `add` never drops or narrows a column. `none` is for a role that runs no DDL. */
 export type DdlPolicy = 'all' | 'add' | 'none'
 
+/** PostgreSQL's limit. */
+const columnCountMax = 1600
+
+function everyColumnOf(definition?: Definition): readonly Pick<Column, 'name' | 'type'>[] {
+  return [...(definition?.columns ?? []), ...(definition?.leftovers ?? [])]
+}
+
 export function definitionOf(
-  { id, columns, partitions = [] }: SourceDefinition,
+  {
+    id,
+    columns,
+    partitions = [],
+    droppedNames = [],
+  }: SourceDefinition & Pick<CapturedTable, 'droppedNames'>,
+  before: Definition | undefined,
   generation?: string,
 ): string {
+  const names = new Set(columns.map(({ name }) => name))
+  const known = everyColumnOf(before)
+  // These were dropped before the sink's first start, so their types are unknown.
+  const older = [...new Set(droppedNames)].filter((name) => known.every((one) => one.name !== name))
+  const leftovers = [...known, ...older.map((name) => ({ name, type: '' }))]
+    .filter(({ name }) => !names.has(name))
+    .slice(0, columnCountMax)
+    .map(({ name, type }) => ({ name, type }))
   const definition: Definition = {
     id,
     columns: columns.map(({ name, number, type }) => ({ name, number, type })),
+    ...(leftovers.length > 0 && { leftovers }),
     partitions: partitions.map((one) => [sqlNameOf(one), one.bound]),
     generation,
   }
@@ -60,20 +86,90 @@ function isSameColumn(
   return owner !== undefined && old.type === column.type
 }
 
-/** `target` has the type of each column of the target by its name, and undefined for a generated one. */
-export function planColumnChanges(
+/** The type of each column of a target by its name, and undefined for a generated one. */
+type TargetTypes = ReadonlyMap<string, string | undefined>
+
+/** For each of the source's columns, what it was in `before`. */
+function oldColumnsOf(
   before: Definition | undefined,
   now: SourceDefinition,
-  target: ReadonlyMap<string, string | undefined>,
-  policy: DdlPolicy,
-): readonly ColumnChange[] {
-  const olds = now.columns.map((column) =>
+): readonly (Definition['columns'][number] | undefined)[] {
+  return now.columns.map((column) =>
     before?.columns.find((one) =>
       before.id === now.id
         ? isSameColumn(one, column, now)
         : currentName(now.columns, one.name) === column.name,
     ),
   )
+}
+
+/** The types of a family accept each other's text, within their ranges. */
+function familyOf(type: string): string {
+  return portableType(type)
+    .replace(/\(.*\)/, '')
+    .replace(/^(smallint|integer|bigint|real|double precision)/, 'numeric')
+    .replace(/^character( varying)?/, 'text')
+    .replace(/^timestamp with(out)? time zone/, 'date')
+    .replace(/^jsonb/, 'json')
+}
+
+/** The target's columns whose names the source now uses for another type. The source then writes every row again. */
+function outdatedNamesOf(
+  before: Definition | undefined,
+  now: SourceDefinition,
+  target: TargetTypes,
+): readonly string[] {
+  const olds = oldColumnsOf(before, now)
+  const earlier = everyColumnOf(before)
+  return now.columns.flatMap(({ name, type }, at) => {
+    const owner = earlier.find((one) => one.name === name)
+    const actual = target.get(name)
+    if (owner === undefined || actual === undefined || now.key.includes(name)) return []
+    if ([owner.type, actual].includes(type) || actual === portableType(type)) return []
+    // After a restore, another column can have the same name and number.
+    if (owner === olds[at]) {
+      const isCompatible =
+        familyOf(actual) === familyOf(type) ||
+        holdsValues(actual, type) ||
+        holdsValues(type, actual)
+      return actual === owner.type && !isCompatible ? name : []
+    }
+    const renamed = now.columns.find((_, other) => olds[other] === owner)
+    return renamed === undefined || target.has(renamed.name) ? name : []
+  })
+}
+
+/** Stays within the 63 bytes of a name. */
+function asideNameOf(name: string, target: TargetTypes): string {
+  const [start = ''] = /^[ -~]{13,50}|^.{0,12}/su.exec(name) ?? []
+  let number = 1
+  while (target.has(`${start}_old${number}`)) number++
+  return `${start}_old${number}`
+}
+
+export function planColumnChanges(
+  before: Definition | undefined,
+  now: SourceDefinition,
+  target: TargetTypes,
+  policy: DdlPolicy,
+): readonly ColumnChange[] {
+  const types = new Map(target)
+  const changes: ColumnChange[] = []
+  for (const from of policy === 'all' ? [] : outdatedNamesOf(before, now, target)) {
+    const to = asideNameOf(from, types)
+    changes.push({ type: 'set-aside', from, to })
+    types.set(to, types.get(from)).delete(from)
+  }
+  return [...changes, ...planFollowing(before, now, types, policy)]
+}
+
+function planFollowing(
+  before: Definition | undefined,
+  now: SourceDefinition,
+  target: TargetTypes,
+  policy: DdlPolicy,
+): readonly ColumnChange[] {
+  const olds = oldColumnsOf(before, now)
   const dropped = (policy === 'all' ? (before?.columns ?? []) : [])
     .filter((one) => target.has(one.name) && !olds.includes(one))
     .map(({ name }) => name)
@@ -172,6 +268,11 @@ export function columnChangeSql(
   }
   if ('from' in change) {
     const [from, to] = [quoteName(change.from), quoteName(change.to)]
+    if (change.type === 'set-aside') {
+      // An upsert keeps only the columns that have a default, and PostgreSQL does not store a plain NULL as one.
+      const type = table.columns.find(({ name }) => name === change.from)?.type ?? 'text'
+      return `${alter} RENAME ${from} TO ${to}; ${alter} ALTER ${to} DROP NOT NULL, ALTER ${to} SET DEFAULT coalesce(NULL::${type});`
+    }
     return change.type === 'rename'
       ? `${alter} RENAME ${from} TO ${to};`
       : `UPDATE ${relationOf(table)} SET ${to} = ${from};`

@@ -73,6 +73,35 @@ describe.runIf(isInterop)('a PostgreSQL source after a disk restore', () => {
     )
   })
 
+  test('has a sink set a column aside whose name returns with another type', async () => {
+    const db = await create(
+      'CREATE TABLE t (id int PRIMARY KEY, c int); INSERT INTO t VALUES (1, 7); CREATE TABLE manual AS TABLE t; ALTER TABLE manual ADD PRIMARY KEY (id)',
+    )
+    const manual = {
+      name: 'manual',
+      table: 'manual',
+      createTable: false,
+      onFailure: () => 'skip' as const,
+    }
+    db.sink()
+    await db.source().reach('running')
+    await db.expectEqual()
+    await db.sql('ALTER TABLE t DROP c; INSERT INTO t VALUES (2)')
+    await db.expectEqual('t', '(SELECT id FROM copy)')
+    const sink = db.sink(manual)
+    await db.expectEqual('t', '(SELECT id FROM manual)')
+    await db.sql("ALTER TABLE t ADD c date; INSERT INTO t VALUES (3, '2024-03-31')")
+    const problem = await problemOf(sink)
+    expect(problem).toMatch(/run: ALTER TABLE public.manual RENAME/)
+    await db.sql(problem.split('run: ').at(-1) ?? '')
+    db.sink(manual)
+    // This one also reads the records of the earlier column.
+    db.sink({ name: 'late', table: 'late' })
+    for (const one of ['copy', 'manual', 'late'])
+      await db.expectEqual('t', `(SELECT id, c FROM ${one})`)
+    expect(await db.sql('SELECT c_old1 FROM copy WHERE id = 1')).toEqual([[7]])
+  })
+
   test('stops at the slot of an earlier snapshot, and at one that was created again', async () => {
     const db = await create(table)
     const { postgres } = db.servers

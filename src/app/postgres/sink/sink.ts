@@ -3,6 +3,7 @@
  * batch that fails is halved until one record remains, which then follows the failure policy of `consumer.run`.
  */
 import { setImmediate } from 'node:timers/promises'
+import { isAwaitingSnapshot } from '../../../core/postgres/snapshot-tasks.ts'
 import { definitionOf } from '../../../core/postgres/target-ddl.ts'
 import { type Completeness, TombstoneGuard } from '../../../core/postgres/tombstone-guard.ts'
 import { type Consumer, type FailurePolicy, type Producer, SluiceError } from '../../sdk/index.ts'
@@ -227,11 +228,22 @@ class Sink {
       if (isTransient(error)) throw error
       await offsets.verify()
       await target.reload()
-      throw error
+      // A field of a superseded record may have the type of an earlier column with its name.
+      const current = records.filter((record) => !this.#isSuperseded(record))
+      if (current.length === records.length || !sqlStateOf(error).startsWith('22')) throw error
+      return this.#commit(current, partition, nextOffset)
     }
     stored.set(partition, nextOffset)
     guard.markStored(partition, completeness)
     status.wrote(records.length)
+  }
+
+  /** Whether a later snapshot writes the row again, or its tombstone. */
+  #isSuperseded({ partition, offset, value }: SinkRecord): boolean {
+    const { table } = this.#parts.target.source
+    if (table === undefined || table.key.length === 0 || value === undefined) return false
+    if (this.#session.options.mode === 'insert') return false
+    return isAwaitingSnapshot(table) || offset < (table.startOffsets[partition] ?? 0)
   }
 
   /** The consumer's position also passes transaction markers and aborted records. */
@@ -278,10 +290,11 @@ class Sink {
   async #followSource(hasRecords: boolean): Promise<void> {
     const { feed, target, offsets, stored, guard } = this.#parts
     await target.source.refresh(hasRecords)
-    const definition = target.source.table && definitionOf(target.source.table)
+    const before = parseDefinition(this.#definition)
+    const definition = target.source.table && definitionOf(target.source.table, before)
     if (definition === undefined || definition === this.#definition) return
     await offsets.transact(async () => {
-      await target.follow(parseDefinition(this.#definition), await offsets.isShared(feed))
+      await target.follow(before, await offsets.isShared(feed))
       return Array.from(stored, ([partition, nextOffset]) => ({
         ...guard.completenessOf(partition),
         feed,

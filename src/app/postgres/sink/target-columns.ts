@@ -53,14 +53,20 @@ export async function followColumns(
     ...table.columns.map(({ name, type }) => [name, type] as const),
     ...generatedColumns.map((name) => [name, undefined] as const),
   ])
-  const changes = planColumnChanges(before, now, types, rules.ddl).filter((change) =>
-    isNeeded(change, rules),
+  const planned = planColumnChanges(before, now, types, rules.ddl)
+  const setsAside = planned.some(({ type }) => type === 'set-aside')
+  const changes = planned.filter(
+    (change) => isNeeded(change, rules) || (setsAside && change.type === 'add'),
   )
   if (changes.length === 0) return []
   const typeOf = await typeResolverOf(database, now.columns, rules.ddl)
   const sql = changes
     .flatMap((change) => (change.type === 'retype' ? [] : columnChangeSql(table, change, typeOf)))
     .join(' ')
+  if (setsAside && rules.isShared)
+    throw connectorError(
+      `the source of ${table.sqlName} now uses the name of a column for another type, and another sink writes that table too. Once all their sources agree, run as the table's owner: ${sql}`,
+    )
   if (rules.ddl === 'none' && changes.some(({ type }) => type === 'add' || type === 'rename'))
     throw connectorError(
       `the source of ${table.sqlName} has other columns. Add --create-table (createTable) to follow it or, as the table's owner, run: ${sql}`,

@@ -124,7 +124,7 @@ export class TopicCopy {
   }
 
   get #definition(): string {
-    return definitionOf(this.layout, this.#generation)
+    return definitionOf(this.layout, parseDefinition(this.#stored.definition), this.#generation)
   }
 }
 
