@@ -154,8 +154,12 @@ async function checkAndPublish(
     (one) => isEntering(one) || !isDeepStrictEqual(oldOf(one)?.attachments, one.table.attachments),
   )
   const errors = await errorsOf(session, suspects, checkTables)
-  const others = found.filter((one) => !suspects.includes(one))
-  if (depth !== 'definitions')
+  // A table that has lost its key fails the application's updates, so it must not wait for the next poll.
+  const hasChangedKey = (one: DescribedTable): boolean =>
+    hasOtherKey(oldOf(one) ?? one.table, one.table)
+  const exposed = depth === 'definitions' ? due.filter(hasChangedKey) : found
+  const others = exposed.filter((one) => !suspects.includes(one))
+  if (depth !== 'definitions' || others.length > 0)
     for (const [one, error] of await errorsOf(session, others, protectTables))
       errors.set(one, error)
   for (const [one, error] of errors) if (oldOf(one) === undefined) throw error
