@@ -29,6 +29,11 @@ export const caveats: readonly Caveat[] = [
     'A corrupt Streams store is restored from its changelog.',
   ),
   caveat(
+    'waits',
+    /if a later snapshot replaces that record/,
+    'A PostgreSQL sink gets a row from a later snapshot if its older record has the type of a former column.',
+  ),
+  caveat(
     'stops',
     /outcome: 'unknown'/,
     'A send with an unknown outcome fails. The caller decides whether to risk a duplicate.',
