@@ -29,7 +29,21 @@ export const otherLimits: Readonly<Record<string, readonly string[]>> = {
   // The work of one call, whose result says that it is approximate.
   counts: ['engine/client/queue/admin/job-lister.ts#quickDeadCountMax'],
   // The work of one attempt to correct a corrupt extent. Other replicas supply what it does not find.
-  repairs: ['core/replica/repair/range-parts.ts#suspectsMax'],
+  repairs: [
+    'core/replica/repair/corrupt-headers.ts#rebuiltSuspectsMax',
+    'core/replica/repair/corrupt-headers.ts#suspectsMax',
+    'core/replica/repair/range-parts.ts#suspectsMax',
+  ],
+  // Evidence and a retry budget for a controller's resignation. Both expire with time, and neither rejects a request.
+  resignations: [
+    'engine/quorum/leader-seekers.ts#resignationCountMax',
+    'engine/quorum/leader-seekers.ts#seekerCountMax',
+  ],
+  // Beyond these, entries move to disk.
+  spills: [
+    'app/postgres/source/disk-map.ts#entriesInMemoryMax',
+    'app/postgres/source/disk-map.ts#lengthInMemoryMax',
+  ],
   // Caches, free lists and histories. A full one drops entries, and rejects nothing.
   caches: [
     'core/coordinator/share/purged-ranges.ts#rangesMax',
@@ -92,7 +106,10 @@ export const otherLimits: Readonly<Record<string, readonly string[]>> = {
   // The size of one request, response, batch, value or pass. Nothing is held afterwards.
   sizes: [
     'core/postgres/sink-statements.ts#parametersMax',
+    'core/postgres/target-ddl.ts#columnCountMax',
     'core/postgres/values.ts#dimensionsMax',
+    'app/postgres/source/topic-index.ts#gapMax',
+    'app/postgres/status.ts#failedTablesMax',
     'core/iceberg/rows/row-filter.ts#erasedKeysMax',
     'core/iceberg/rows/text-types.ts#decimalPrecisionMax',
     'core/iceberg/rows/text-types.ts#digitCountMax',
