@@ -32,7 +32,6 @@ export const otherLimits: Readonly<Record<string, readonly string[]>> = {
   repairs: [
     'core/replica/repair/corrupt-headers.ts#rebuiltSuspectsMax',
     'core/replica/repair/corrupt-headers.ts#suspectsMax',
-    'core/replica/repair/range-parts.ts#suspectsMax',
   ],
   // Evidence and a retry budget for a controller's resignation. Both expire with time, and neither rejects a request.
   resignations: [
@@ -114,7 +113,6 @@ export const otherLimits: Readonly<Record<string, readonly string[]>> = {
     'core/iceberg/rows/text-types.ts#decimalPrecisionMax',
     'core/iceberg/rows/text-types.ts#digitCountMax',
     'app/postgres/options.ts#namesMax',
-    'app/postgres/source/topic-rows.ts#keysInMemoryMax',
     'engine/streams/changes/store-fill.ts#chunkRecordCountMax',
     'engine/streams/changes/task-starter.ts#failureCountMax',
     'engine/streams/async/driver-host.ts#repeatCountMax',
