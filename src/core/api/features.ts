@@ -57,6 +57,9 @@ export const updateFeatures = {
 export type UpdateFeaturesRequest = Value<typeof updateFeatures.request>
 export type UpdateFeaturesResponse = Value<typeof updateFeatures.response>
 
+/** The lowest `metadata.version` that this build runs at: that of release 0.5.0. A lower stored level behaves like it. */
+export const metadataVersionMin = 9
+
 /** The highest `metadata.version` of this build. A new cluster starts at it, and at the first level of other features. */
 export const metadataVersionMax = 10
 

@@ -5,13 +5,20 @@ import {
   levelRejection,
   metadataVersionFeature,
   metadataVersionMax,
+  metadataVersionMin,
   safeDefaultsLevel,
   type FeatureDescription,
 } from '../api/features.ts'
 import { type BrokerRegistration, type FeatureLevels, type MetadataImage } from './image/image.ts'
 
 // Clients need these too.
-export { jobOptionsLevel, metadataVersionFeature, metadataVersionMax, safeDefaultsLevel }
+export {
+  jobOptionsLevel,
+  metadataVersionFeature,
+  metadataVersionMax,
+  metadataVersionMin,
+  safeDefaultsLevel,
+}
 
 /**
  * Enables partition reassignment and unregistering brokers. Older builds count adding replicas when they compute
@@ -114,7 +121,7 @@ const transactionVersionFeature = 'transaction.version'
 
 /** The features that this build supports. Each broker sends them with its registration. */
 export const supportedFeatures: readonly FeatureLevels[] = [
-  { name: metadataVersionFeature, min: 1, max: metadataVersionMax },
+  { name: metadataVersionFeature, min: metadataVersionMin, max: metadataVersionMax },
   { name: transactionVersionFeature, min: 1, max: 2 },
 ]
 
