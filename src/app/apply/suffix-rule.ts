@@ -1,5 +1,5 @@
 /**
- * The names that releases up to 0.3.3 (`32781f14`) took for a feature's topics, and neither exported nor pruned. A file of
+ * The names that releases up to 0.3.3 took for a feature's topics, and neither exported nor pruned. A file of
  * `formatVersion` 1 may omit such a topic without meaning to delete it. This rule is frozen: `core/ownership` has today's.
  */
 

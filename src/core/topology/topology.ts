@@ -33,7 +33,7 @@ export class Topology {
   /** The groups of topics that must have the same partition count. */
   readonly coPartitions: readonly CopartitionGroup[]
 
-  /** @internal True if only a shared source topic connects some operators. Releases up to 2724cf4e gave them separate tasks. */
+  /** @internal True if only a shared source topic connects some operators. Releases up to 0.4.0 gave them separate tasks. */
   readonly hasSharedSource: boolean
 
   /** Called by `StreamsBuilder.build`. Throws `TopologyError` if the graph is invalid. */

@@ -1,7 +1,7 @@
 /**
  * Finds the members of an application with which this one cannot share tasks, so that `LocalRunner` joins only after they
  * have left. Members with stream time send no watermarks. If the topology has a shared source
- * (`Topology.hasSharedSource`), the task IDs of a release up to 2724cf4e mean other tasks.
+ * (`Topology.hasSharedSource`), the task IDs of a release up to 0.4.0 mean other tasks.
  */
 import { type DescribedMember } from '../../../core/api/consumer-groups.ts'
 import { memberTimeOf, usesStreamTime } from '../../../core/topology/time/member-time.ts'

@@ -4,7 +4,7 @@
  * it does not have.
  *
  * Each batch writes a key with its number and deletes that of the previous batch. The first also writes the number 0,
- * which stays. An intact database therefore has two such keys, or none. Versions up to 2724cf4e ignore them.
+ * which stays. An intact database therefore has two such keys, or none. Releases up to 0.4.0 ignore them.
  */
 import { int64At, setInt64 } from '../../../base/big-endian.ts'
 import { StorageFault } from '../../ports/fault.ts'
