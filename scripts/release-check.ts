@@ -8,7 +8,6 @@ import { mainOrders } from '../test/rolling/orders.ts'
 import { releases } from '../test/rolling/releases.ts'
 import { mutants } from '../test/sim/mutants/all.ts'
 import { stages } from './check-stages.ts'
-import { listsWithout } from './mutant-lists.ts'
 import { type Check, runResumable } from './resumable-checks.ts'
 import unshipped from './sim/unshipped.json' with { type: 'json' }
 
@@ -54,14 +53,7 @@ const upgrades = releases.map(({ name }): [string, Check] => [
 const mutantChecks = Array.from(
   new Set(mutants.map(({ scenario }) => scenario)),
   (scenario): [string, Check] => {
-    const group = mutants.filter((mutant) => mutant.scenario === scenario)
-    const tests = group.flatMap(({ stagedIn }) => stagedIn ?? [])
-    if (group.some(({ name }) => name.startsWith('guarantee:'))) tests.push('test/guarantees')
-    const lists = ['test/sim/mutants', ...listsWithout(group).map((path) => `:!${path}`)]
-    return [
-      `mutants-${scenario}`,
-      campaign('sim', `--mutants --scenario ${scenario}`, ...lists, ...tests),
-    ]
+    return [`mutants-${scenario}`, campaign('sim', `--mutants --scenario ${scenario}`, 'test')]
   },
 )
 

@@ -206,10 +206,16 @@
   tests:
     - file: integration/engine/broker/storage/corrupt-ranges
       title: a replica that returns with the only intact copy repairs the leader, and the follower that was sent a hole
-      mutant: a corrupt range is not repaired
+      mutant:
+        - 'engine/broker/repair/repair-attempt.ts'
+        - 'if (supplied.length === 0) continue'
+        - 'if (supplied.length >= 0) continue'
     - file: integration/engine/node/disk-loss
       title: an unclean election by ${trigger} does not pick a replaced disk while the survivor is down
-      mutant: 'recovery: a replica on a replaced disk wins while the survivor is down'
+      mutant:
+        - 'core/controller/election/unclean.ts'
+        - 'isBestWiped: best?.isWiped === true,'
+        - 'isBestWiped: false,'
     - file: integration/engine/node/disk-rollback
       title: after a power loss of all nodes, the cluster recovers without node %i
     - file: sim/cluster-seeds
@@ -270,7 +276,10 @@
       mutant: recovery discards the acknowledged groups above the commit mark
     - file: sim/storage-file-errors
       title: what recovery keeps after a sync in $part/ failed with $code survives a power loss
-      mutant: recovery does not rewrite a journal group whose sync may have failed
+      mutant:
+        - 'engine/storage/recovery/recovery.ts'
+        - 'for (const group of unproven)'
+        - 'for (const group of [])'
     - file: crash/kth-fault
       title: storage survives a %s fault at the k-th operation on real files and LevelDB
 
@@ -310,14 +319,20 @@
   tests:
     - file: integration/engine/node/disk-rollback
       title: nothing is lost if the nodes start in the order %s
-      mutant: 'rollback: an ELR member leads although its log is in doubt'
+      mutant:
+        - 'core/controller/election/eligible.ts'
+        - '.filter(election.isVerified)'
+        - ''
 
 - sentence: "For a restored metadata directory, this needs controller.quorum.restart.wait.ms=-1 or that the other controllers return in time: the quorum's wait is limited by default."
   tests:
     - file: integration/engine/node/disk-rollback
       title: nothing is lost if the nodes start in the order %s
       case: '/metadata'
-      mutant: 'rollback: a rolled-back voter and a lagging one elect a leader'
+      mutant:
+        - 'core/raft/rollback-guard.ts'
+        - 'soundCount < majorityCount'
+        - 'false'
     - file: integration/engine/node/disk-rollback
       title: loses nothing while the quorum waits
     - file: integration/engine/node/disk-rollback
@@ -327,7 +342,10 @@
   tests:
     - file: integration/engine/node/disk-rollback
       title: a follower keeps committed records that its leader lacks, also after a restart, until broker %i is chosen
-      mutant: 'rollback: a follower truncates committed records'
+      mutant:
+        - 'engine/broker/replication/diverged-replicas.ts'
+        - 'from >= upTo'
+        - 'true'
     - file: integration/engine/node/disk-rollback
       title: stops the intact node after the wait, instead of %s
 
@@ -457,7 +475,10 @@
       mutant: a duplicate batch is appended again
     - file: integration/engine/client/delivery
       title: each key keeps its partition and its order, without duplicates, through retries and the loss of node %i
-      mutant: an out-of-order sequence number is accepted
+      mutant:
+        - 'core/replica/producer-state.ts'
+        - '?? outOfOrder(append, next)'
+        - '?? { type: ''accept'' }'
 
 - sentence: Records with the same key go to the same partition while the partition count is unchanged.
   tests:
@@ -484,7 +505,10 @@
   tests:
     - file: integration/engine/broker/idempotence
       title: a new leader detects duplicates of the previous leader’s appends
-      mutant: a follower does not track the producers of replicated batches, so failover loses their state
+      mutant:
+        - 'engine/partitions/hosted-partition.ts'
+        - "    this.appendTimes.appended(endBefore, times)\n    this.producers.appended(batches)"
+        - "    this.appendTimes.appended(endBefore, times)\n    const headers = batches.headers.map((header) => ({ ...header, producerId: -1 }))\n    this.producers.appended({ ...batches, headers })"
     - file: integration/engine/broker/idempotence
       title: after a ${mode}, producer state is rebuilt from the snapshot and the log
     - file: integration/engine/broker/idempotence
@@ -604,7 +628,10 @@
   tests:
     - file: integration/engine/client/group/group-run
       title: commits do not pass a record that is still being handled
-      mutant: the SDK commits records that were delivered but not yet processed
+      mutant:
+        - 'engine/client/group/group-partition.ts'
+        - 'return this.unfinished ?? this.reader.resumeOffset()'
+        - 'return this.reader.resumeOffset()'
     - file: sim/groups
       title: consumer groups read every record and never share a partition, despite member churn and faults
 
@@ -612,7 +639,10 @@
   tests:
     - file: integration/engine/coordinator/late-requests
       title: after a coordinator failover, a late commit does not undo $what
-      mutant: a stale commit is applied after a newer one
+      mutant:
+        - 'core/coordinator/group/offsets.ts'
+        - 'commitNumber < source.commitNumber'
+        - 'commitNumber < 0'
 
 - sentence: 'Other commits apply in the order of arrival.'
   tests:
@@ -646,7 +676,10 @@
     - file: integration/engine/client/producer/producer-fencing
       title: '$steps, at $at'
       case: "[ 'operator abort' ]"
-      mutant: the offsets of an aborted transaction take effect
+      mutant:
+        - 'core/coordinator/group/offsets.ts'
+        - 'if (!isCommit || value === undefined) return [tombstone]'
+        - 'if (value === undefined) return [tombstone]'
     - file: integration/engine/client/delivery
       title: the records and offsets of a transaction take effect together, and a consumer sees only committed records by default
       mutant: read_committed consumers receive records of aborted transactions
@@ -708,10 +741,16 @@
   tests:
     - file: integration/engine/broker/storage/corrupt-markers
       title: a corrupt leader that $who serves the records after the corruption, but no aborted ones
-      mutant: 'skipped marker: a leader serves the records of its transaction'
+      mutant:
+        - 'engine/broker/handlers/fetch-reads.ts'
+        - 'hosted.producers.firstUndecidedFrom(entry.fetchOffset)'
+        - 'undefined'
     - file: integration/engine/broker/storage/corrupt-markers
       title: a transaction with a corrupt marker does not block read_committed consumers after it
-      mutant: 'skipped marker: its transaction stays open'
+      mutant:
+        - 'core/replica/transactions.ts'
+        - 'this.#open.clear()'
+        - ''
 
 - sentence: 'A record within its grace period in its own input partition is not late, unless that partition was idle.'
   tests:
@@ -723,24 +762,36 @@
         - 'undefined'
     - file: integration/engine/streams/watermarks
       title: a burst that reaches idle partitions one after another loses nothing
-      mutant: 'watermarks: an idle partition follows records that have just arrived'
+      mutant:
+        - 'core/topology/time/source-watermark.ts'
+        - 'if (readOffset <= this.#agedOffset) '
+        - ''
 
 - sentence: 'Within the limits of time and joins, results do not depend on the partition count, the instances, crashes or the backlog.'
   tests:
     - file: property/streams/batch-equivalence
       title: query %i gives the result of a batch computation
-      mutant: 'watermarks: an operator ignores how long upstream windows hold their results'
+      mutant:
+        - 'core/topology/time/time-plan.ts'
+        - ' + (feeder.time.delayMs ?? 0)'
+        - ''
     - file: sim/streams
       title: under faults, windows and joins equal a batch computation over the same input
     - file: property/streams/batch-equivalence
       title: '$shape gives the result of a batch computation, without a warning: seed $seed'
-      mutant: 'watermarks: an operator ignores how long upstream windows hold their results'
+      mutant:
+        - 'core/topology/time/time-plan.ts'
+        - ' + (feeder.time.delayMs ?? 0)'
+        - ''
 
 - sentence: Records of an added partition are not late, unless their windows had closed before it was created.
   tests:
     - file: integration/engine/streams/added-partitions
       title: the first records of an added partition are not late after %s
-      mutant: 'watermarks: progress is used without a check for added partitions'
+      mutant:
+        - 'engine/streams/time/partition-check.ts'
+        - 'number <= this.#passedNumber'
+        - 'true'
 
 - sentence: Asynchronous operators keep the order of their input, and exactly-once holds for their output.
   tests:
@@ -839,7 +890,10 @@
   tests:
     - file: integration/engine/client/queue/option-model
       title: 'every chosen option keeps its promise, seed %i: %s'
-      mutant: 'options: deduplicated records overtake each other'
+      mutant:
+        - 'engine/client/producer/key-sequencer.ts'
+        - 'if (step.inFlightCount > 0) return true'
+        - ''
 
 - sentence: 'A combination that cannot hold is rejected.'
   tests:
@@ -858,7 +912,10 @@
   tests:
     - file: integration/engine/client/queue/job-lifecycle
       title: retention.ms spares the jobs of a queue that has had no worker and is %s
-      mutant: 'options: retention deletes unfinished jobs'
+      mutant:
+        - 'core/replica/retention-plan.ts'
+        - ' && segment.next <= spareFrom'
+        - ''
     - file: integration/engine/client/queue/job-lifecycle
       title: 'jobs and their IDs outlast retention.ms and a restart, and then expire: %j'
     - file: integration/engine/client/queue/job-lifecycle
@@ -1009,7 +1066,10 @@
   tests:
     - file: integration/engine/backup/partial-points
       title: a partition without a leader leaves out only what would be inconsistent without it
-      mutant: 'partial restore point: a unit is split'
+      mutant:
+        - 'core/backup/partial-point.ts'
+        - 'ownership.unitOf(name)'
+        - '[name]'
 
 - sentence: A restored tiered topic has the committed records that were uploaded and not deleted.
   tests:

@@ -16,8 +16,6 @@ import { queueMutants } from './queues.ts'
 import { raftMutants } from './raft.ts'
 import { recoveryMutants } from './recovery.ts'
 import { replicaMutants } from './replica.ts'
-import { scenarioMutants } from './scenarios.ts'
-import { clusterMutants } from './cluster.ts'
 import { snapshotMutants } from './snapshots.ts'
 import { storageMutants } from './storage.ts'
 import { streamsMutants } from './streams.ts'
@@ -38,7 +36,6 @@ const componentMutants: readonly Mutant[] = [
   ...recoveryMutants,
   ...replicaMutants,
   ...followerReadMutants,
-  ...clusterMutants,
   ...logLifecycleMutants,
   ...idempotenceMutants,
   ...mirrorMutants,
@@ -54,7 +51,6 @@ const componentMutants: readonly Mutant[] = [
   ...tableMutants,
   ...scheduledMutants,
   ...clockMutants,
-  ...scenarioMutants,
   ...assertionMutants,
   ...leakMutants,
 ]

@@ -3,15 +3,6 @@ import { type Mutant } from './mutant.ts'
 
 export const controllerMutants: readonly Mutant[] = [
   {
-    name: 'a late registration from an earlier incarnation replaces the active broker',
-    file: 'src/core/controller/cluster/register.ts',
-    find: 'before?.isFenced === false &&',
-    replacement: 'before?.isFenced === true &&',
-    scenario: 'cluster',
-    seedCountMax: 1,
-    stagedIn: 'test/integration/engine/broker/late-registration.test.ts',
-  },
-  {
     name: 'a fenced broker stays in the ISR and keeps its leaderships',
     file: 'src/core/controller/replication/eligibility.ts',
     find: 'return broker !== undefined && !broker.isFenced && !broker.inControlledShutdown',
@@ -78,36 +69,5 @@ export const controllerMutants: readonly Mutant[] = [
     scenario: 'cluster',
     firstSeed: 20,
     seedCountMax: 10,
-  },
-  {
-    name: 'a leader keeps serving a partition that was reassigned away from it',
-    file: 'src/engine/broker/replica-manager.ts',
-    find: `    if (this.#isUpToDate(this.#image)) this.#drop(hosted)
-`,
-    replacement: `    if (hosted.state.leader() !== undefined) return
-    if (this.#isUpToDate(this.#image)) this.#drop(hosted)
-`,
-    scenario: 'cluster',
-    seedCountMax: 5,
-    stagedIn: 'test/integration/engine/broker/replication/reassignments.test.ts',
-  },
-  {
-    name: 'a leader that resigns because of a full disk is treated as unclean',
-    file: 'src/core/controller/replication/alter-partition.ts',
-    find: "alteration.hasAll === true ? 'whole' : 'unclean'",
-    replacement: "'unclean'",
-    scenario: 'counters',
-    seedCountMax: 1,
-    stagedIn: 'test/golden/controller/controller.test.ts',
-  },
-  {
-    name: 'a broker replaced by one with the same ID is rejected as stale instead of duplicate, and retries forever',
-    file: 'src/core/controller/cluster/register.ts',
-    find: 'context.isAlive(before.id) && ',
-    replacement:
-      'context.isAlive(before.id) && (before.isFenced || !context.wasRegistered(before.id, request.incarnationId)) && ',
-    scenario: 'cluster',
-    seedCountMax: 1,
-    stagedIn: 'test/unit/core/controller/registration.test.ts',
   },
 ]

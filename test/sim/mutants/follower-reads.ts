@@ -1,14 +1,8 @@
 /** Mutants of fetch from follower (KIP-392). */
 import { type Mutant } from './mutant.ts'
 
-const rules = 'src/core/replica/follower-reads.ts'
 const fetch = 'src/engine/broker/handlers/fetch-reads.ts'
 const followerPlan = 'const plan = planRead(deps, request, hosted, entry)'
-const staged = {
-  scenario: 'cluster',
-  seedCountMax: 1,
-  stagedIn: 'test/integration/engine/broker/follower-reads.test.ts',
-} as const
 
 export const followerReadMutants: readonly Mutant[] = [
   {
@@ -28,19 +22,5 @@ export const followerReadMutants: readonly Mutant[] = [
       "const plan = planRead(deps, { ...request, isolation: 'uncommitted' }, hosted, entry)",
     scenario: 'transactions',
     seedCountMax: 20,
-  },
-  {
-    ...staged,
-    name: 'follower reads: a follower keeps its consumers although its high watermark is stale',
-    file: rules,
-    find: ' && !isStalled',
-    replacement: '',
-  },
-  {
-    ...staged,
-    name: 'follower reads: a follower returns records that it read during a truncation',
-    file: fetch,
-    find: ' || followerGeneration !== hosted.producers.generation()',
-    replacement: '',
   },
 ]

@@ -46,12 +46,4 @@ export const mirrorMutants: readonly Mutant[] = [
     find: 'local.offset === local.mirroredOffset || ',
     replacement: '',
   },
-  {
-    ...defaults,
-    name: 'a coordinator accepts a late commit of a mirror',
-    file: 'src/engine/coordinator/group-shard-service.ts',
-    find: 'mirror !== undefined && mirror.fence !==',
-    replacement: "mirror !== undefined && mirror.fence === '' && mirror.fence !==",
-    stagedIn: 'test/integration/engine/mirror/group-offsets.test.ts',
-  },
 ]

@@ -21,8 +21,8 @@ export interface Mutant {
    */
   readonly firstSeed?: number
   /**
-   * For a mutant that few or no seeds detect: the test file that scripts the required history and must fail. No seeds
-   * are run in that case, so changes to the simulated histories cannot hide the mutant.
+   * Only for the mutant of a guarantee: the test file that must fail. No seeds are run in that case. Any other bug that
+   * only a scripted test detects needs no mutant.
    */
   readonly stagedIn?: string
   /** A regular expression for the tests of `stagedIn` that may detect the mutant. Default: all. */

@@ -9,7 +9,6 @@ const defaults = { scenario: 'queues', seedCountMax: 20 } as const
 const jobs = { scenario: 'jobs', seedCountMax: 10 } as const
 const retries = { scenario: 'retries', seedCountMax: 10 } as const
 
-/** Edits of the share partition leader, the share coordinator and the SDK's queue worker. */
 export const queueMutants: readonly Mutant[] = [
   {
     ...defaults,
@@ -113,22 +112,6 @@ export const queueMutants: readonly Mutant[] = [
     replacement: '',
   },
   {
-    ...defaults,
-    name: 'an offset reset is applied again when its first attempt arrives late',
-    file: `${leader}/share-coordinator.ts`,
-    find: 'this.#recentResetIds.get(changeId) === true',
-    replacement: 'false',
-    stagedIn: 'test/integration/engine/broker/share/share-coordinator.test.ts',
-  },
-  {
-    ...defaults,
-    name: 'a former leader truncates share state to the end of its dropped log when its fencing write completes',
-    stagedIn: 'test/integration/engine/broker/share/leader-share-group.test.ts',
-    file: 'src/engine/broker/share/leader-share-group.ts',
-    find: 'if (hosted.state.leader() !== leader || hosted.isDropped()) continue',
-    replacement: '',
-  },
-  {
     ...jobs,
     name: 'jobs: a job that was cancelled in a long backoff runs when its retry is due',
     file: `${worker}/job-reporter.ts`,
@@ -143,35 +126,10 @@ export const queueMutants: readonly Mutant[] = [
     replacement: 'if (false) job.abort(',
   },
   {
-    ...jobs,
-    name: 'jobs: the statuses of a failed save are not sent again',
-    file: `${leader}/leader-share-partition.ts`,
-    find: 'if (error === undefined) this.jobs.completeSave(',
-    replacement: 'this.jobs.completeSave(',
-    stagedIn: 'test/integration/engine/broker/share/leader-share-group.test.ts',
-  },
-  {
     ...retries,
     name: 'retries: a job of a deleted topic is run by the topic that takes its name',
     file: `${worker}/job-processor.ts`,
     find: 'if (current?.id === oldId) return undefined',
     replacement: 'if (current !== undefined) return undefined',
-  },
-  {
-    ...retries,
-    name: 'retries: a purge leaves the retries that are already due',
-    file: 'src/engine/client/queue/admin/queue-admin.ts',
-    find: 'await this.#skip(retryTopic, ends, { ...plan, dryRun })',
-    replacement: '{ count: 0, isExact: true }',
-    stagedIn: 'test/integration/engine/client/queue/purge.test.ts',
-  },
-  {
-    name: 'a late move to the retry topic ends a later delivery',
-    file: 'src/core/replica/share/share-partition.ts',
-    find: '(isSameDelivery || !isMove(ack))',
-    replacement: 'true',
-    scenario: 'jobs',
-    seedCountMax: 1,
-    stagedIn: 'test/unit/core/replica/late-acknowledgements.test.ts',
   },
 ]

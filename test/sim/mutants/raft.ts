@@ -122,20 +122,4 @@ export const raftMutants: readonly Mutant[] = [
     find: 'if (role instanceof Prospective && role.isFormerLeader(leaderId)) return false',
     replacement: '',
   },
-  {
-    ...defaults,
-    name: 'a leader of an older epoch keeps its role after EndQuorumEpoch for a newer epoch',
-    file: `${core}/requests.ts`,
-    find: 'const mustTransition = isNewer || role instanceof Follower || role instanceof Unattached',
-    replacement: 'const mustTransition = role instanceof Follower || role instanceof Unattached',
-    stagedIn: 'test/golden/raft.test.ts',
-  },
-  {
-    ...defaults,
-    name: 'a voter that rejected a pre-vote because it had a leader is not asked again after losing that leader',
-    file: `${core}/roles/prospective.ts`,
-    find: 'this.#round.reopen(voter)',
-    replacement: '',
-    stagedIn: 'test/golden/raft.test.ts',
-  },
 ]

@@ -3,7 +3,6 @@ import { type Mutant } from './mutant.ts'
 
 const defaults = { scenario: 'later', seedCountMax: 40 } as const
 
-/** Edits of `core/schedule` and `test/integration/engine/schedule`. */
 export const scheduledMutants: readonly Mutant[] = [
   {
     ...defaults,
@@ -41,38 +40,6 @@ export const scheduledMutants: readonly Mutant[] = [
     file: 'src/engine/schedule/dispatcher.ts',
     find: 'this.#producer.producerEpoch += 1',
     replacement: 'this.#producer.producerEpoch += 0',
-  },
-  {
-    ...defaults,
-    name: 'a record can be cancelled while its delivery is in flight',
-    stagedIn: 'test/integration/engine/schedule/commit-first.test.ts',
-    file: 'src/core/schedule/round.ts',
-    find: '?.ids.includes(id) === true',
-    replacement: '?.ids.includes(-1) === true',
-  },
-  {
-    ...defaults,
-    name: 'a dead-letter record that may have been delivered can be cancelled or expedited',
-    stagedIn: 'test/integration/engine/schedule/in-doubt.test.ts',
-    file: 'src/core/schedule/round.ts',
-    find: 'skipsInDoubt === true && isInDoubt(entry)',
-    replacement: 'skipsInDoubt === false && isInDoubt(entry)',
-  },
-  {
-    ...defaults,
-    name: 'a retry forgets that a dead-letter record may have been delivered',
-    stagedIn: 'test/integration/engine/schedule/in-doubt.test.ts',
-    file: 'src/core/schedule/entry-validator.ts',
-    find: "markInDoubt('', isInDoubt(entry))",
-    replacement: "''",
-  },
-  {
-    ...defaults,
-    name: 'a cancellation is acknowledged before it is committed',
-    stagedIn: 'test/integration/engine/schedule/commit-first.test.ts',
-    file: 'src/engine/schedule/dispatcher.ts',
-    find: 'await unlessAborted(proposed.committed, signal)',
-    replacement: 'await unlessAborted(Promise.resolve(true), signal)',
   },
   {
     ...defaults,
@@ -140,22 +107,6 @@ export const scheduledMutants: readonly Mutant[] = [
   },
   {
     ...defaults,
-    name: 'a request by deduplication ID overtakes the deduplication of acknowledged records',
-    stagedIn: 'test/integration/engine/schedule/deduplication.test.ts',
-    file: 'src/engine/schedule/schedule-replica.ts',
-    find: 'found.value.index.resolvedEnd() >= end',
-    replacement: 'found.value.index.position().end >= end',
-  },
-  {
-    ...defaults,
-    name: 'a record is delivered although its acknowledged replacement is not yet resolved',
-    file: 'src/engine/schedule/dispatcher.ts',
-    find: 'this.#resolvedTime.deliverable(entries)',
-    replacement: 'entries',
-    stagedIn: 'test/integration/engine/schedule/deduplication.test.ts',
-  },
-  {
-    ...defaults,
     name: 'a delivered record keeps its deduplication ID',
     file: 'src/core/schedule/round.ts',
     find: 'if (this.#idOf(key) === id) this.assign(key, undefined)',
@@ -174,22 +125,6 @@ export const scheduledMutants: readonly Mutant[] = [
     file: 'src/engine/schedule/schedule-replica.ts',
     find: 'found.value.index.resolvedEnd() >= end',
     replacement: 'found.value.index.position().end >= end',
-  },
-  {
-    ...defaults,
-    name: 'a duplicate is detected by the time of its resolution',
-    stagedIn: 'test/integration/engine/schedule/deduplication-window.test.ts',
-    file: 'src/core/schedule/deduplication.ts',
-    find: 'entry.deduplication?.sentAtMs ?? round.now.elapsedMs',
-    replacement: 'round.now.elapsedMs',
-  },
-  {
-    ...defaults,
-    name: 'a retried request runs a schedule again',
-    stagedIn: 'test/integration/engine/schedule/operations.test.ts',
-    file: 'src/core/schedule/schedule-change.ts',
-    find: 'const isRepeated = runOf(before) !== undefined',
-    replacement: 'const isRepeated = runOf(before) === -1',
   },
   {
     ...defaults,
@@ -212,23 +147,5 @@ export const scheduledMutants: readonly Mutant[] = [
     file: 'src/core/schedule/deduplication.ts',
     find: 'replaced?.deduplication ?? entry.deduplication',
     replacement: 'entry.deduplication',
-  },
-  {
-    name: 'a record whose topic is deleted after an attempt with unknown outcome is treated as undelivered',
-    file: 'src/engine/schedule/deliver.ts',
-    find: 'markInDoubt(topicDeletedReason(image, topic), mayHaveArrived)',
-    replacement: 'topicDeletedReason(image, topic)',
-    scenario: 'later',
-    seedCountMax: 1,
-    stagedIn: 'test/integration/engine/schedule/in-doubt.test.ts',
-  },
-  {
-    name: 'dead-lettering a record again forgets that it may have been delivered',
-    file: 'src/core/schedule/round.ts',
-    find: 'markInDoubt(cause, isInDoubt(entry))',
-    replacement: 'cause',
-    scenario: 'later',
-    seedCountMax: 1,
-    stagedIn: 'test/integration/engine/schedule/in-doubt.test.ts',
   },
 ]

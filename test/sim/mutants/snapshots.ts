@@ -64,12 +64,4 @@ export const snapshotMutants: readonly Mutant[] = [
     find: 'this.#voters = new VoterHistory([voterSetAt(snapshot, voters)])',
     replacement: 'voterSetAt(snapshot, voters)',
   },
-  {
-    ...defaults,
-    name: 'the last snapshot received is installed regardless of the requested snapshot ID',
-    file: 'src/engine/quorum/snapshot-receiver.ts',
-    find: ' && isSameSnapshot(last.id, id)',
-    replacement: '',
-    stagedIn: 'test/integration/engine/quorum/snapshots.test.ts',
-  },
 ]
