@@ -4,8 +4,7 @@
  */
 import { type IntSetting, type Setting } from '../../src/core/config/define.ts'
 import {
-  settingAliases,
-  standardSettingNames,
+  kafkaAliases,
   kafkaKeyPrefixes,
   kafkaKeys,
   needlessKeys,
@@ -81,13 +80,12 @@ function ruleOf(setting: Setting): Rule {
 }
 
 function kafkaRuleOf(name: string): Rule {
-  const alias = settingAliases[name]
+  const alias = kafkaAliases[name]
   if (alias === undefined) {
     const isAccepted = parseSettings([{ source: 'file', where: '', values: { [name]: '?' } }]).ok
     return isAccepted ? {} : { expected: 'empty, because Sluice lacks this feature', pattern: '^$' }
   }
   const setting: Setting = settings[alias.key]
-  if (standardSettingNames.get(alias.key) === name) return ruleOf(setting)
   return setting.type === 'int' ? ruleOf(inUnit(setting, Number(alias.convert('1')))) : {}
 }
 

@@ -1,5 +1,4 @@
 /** Builds the configuration reference from the tables of `core/config`. */
-import { standardSettingNames } from '../../src/core/config/kafka-keys.ts'
 import { accessSettings } from '../../src/core/config/settings/access-settings.ts'
 import { addressQuotas, clientQuotas } from '../../src/core/config/client-quotas.ts'
 import { coordinatorSettings } from '../../src/core/config/settings/coordinator-settings.ts'
@@ -61,7 +60,6 @@ const introduction = `A node reads its settings from four sources. The first tha
 An invalid value stops the node, and so does an unknown key, with the nearest known key as a hint. A malformed value for a feature that is off, such as \`super.users\` without an authorizer, causes only a warning. A key that is set twice takes its last value, with a warning.
 In a properties file, write each backslash twice: \`backup.topics=orders\\\\.v\\\\d+\`. A single one causes a warning, or an error before a letter in a topic or variable pattern.
 \`sluice config show --source\` prints every value with its source.
-A setting with a deprecated name accepts both names. If one source gives both, the deprecated one is ignored. Commands and APIs that list settings show the deprecated one.
 Kafka settings that are renamed or ignored are listed under [Kafka compatibility](kafka-compatibility.md#settings).
 
 The scope says where else a setting can be changed:
@@ -118,17 +116,12 @@ export function configurationPage(): Page {
   ])
 }
 
-function namesOf(key: string): string {
-  const [, standard] = [...standardSettingNames].find(([released]) => released === key) ?? []
-  return standard === undefined ? code(key) : `${code(standard)}<br>Deprecated: ${code(key)}`
-}
-
 function settingsTable(
   entries: Entries,
   column?: readonly [string, (key: string, setting: Setting) => string],
 ): string {
   const rows = entries.map(([key, setting]) => [
-    namesOf(key),
+    code(key),
     escaped(setting.doc),
     defaultOf(key, setting),
     validValuesOf(setting),

@@ -46,7 +46,7 @@ export interface CampaignResult {
 
 /** Heap growth beyond this is a leak. Compiled code and the groups and topics that clients create account for some. */
 const growthMibMax = 12
-const rejectionEvent = 'client-refused'
+const rejectionEvent = 'connection-rejected'
 const logLinesShown = 20
 const senderCount = 8
 const problemCountMax = 20

@@ -56,7 +56,7 @@ beforeAll(async () => {
     `sasl.jaas.config=ScramLoginModule required username="admin" password="${password}";`,
     'authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer',
     'super.users=User:admin',
-    'http.plaintext.login.enable=true',
+    'http.plaintext.auth.enable=true',
     'offsets.topic.num.partitions=1',
     'transaction.state.log.num.partitions=1',
     `broker.rack=${hostile}`,

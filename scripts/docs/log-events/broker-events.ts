@@ -2,24 +2,24 @@
 import { debug, error, info, type LogEvents, warn } from './entry.ts'
 
 export const replicationEvents: LogEvents = {
-  'follower-gone': warn(
+  'follower-crash-detected': warn(
     'waits',
     'A follower appears to have crashed, so this leader removes it from the ISR early.',
     'Check the broker in `brokerId`. It rejoins once it has caught up.',
   ),
-  'leader-hands-over': warn(
+  'leader-resigned': warn(
     'waits',
     'A demoted leader is giving up a partition that has too few in-sync replicas.',
     "Check that the other brokers can reach this broker's advertised address.",
   ),
-  'isr-asked': info(
+  'isr-change-requested': info(
     'A leader requested an ISR change. It has the level `debug` if it was rejected or is one of many.',
   ),
-  'isrs-asked': info('A leader requested ISR changes for many partitions at once.'),
+  'isr-changes-requested': info('A leader requested ISR changes for many partitions at once.'),
   'partition-role': debug('A replica became a leader or a follower.'),
   'log-truncated': debug('A follower truncated records that the leader does not have.'),
   'replica-fetch-failed': debug('A follower could not reach the leader.'),
-  'replica-fetch-refused': debug("The leader rejected a follower's fetch."),
+  'replica-fetch-rejected': debug("The leader rejected a follower's fetch."),
   'replica-fetch-unusable': debug('A follower could not use the records that it fetched.'),
   'no-producer-ids': debug('The broker could not get a block of producer IDs from the controller.'),
 }
@@ -40,17 +40,17 @@ export const storageEvents: LogEvents = {
     'The ballast file could not be created.',
     "Check the disk's free space, and that the directory is writable.",
   ),
-  'node-waits-for-room': error(
+  'metadata-directory-full-at-startup': error(
     'waits',
     'The metadata directory cannot be opened, because its disk is full.',
     '[Free some space](../operations/full-disk.md#if-the-broker-does-not-start). No restart is needed.',
   ),
-  'broker-waits-for-room': error(
+  'log-directory-full-at-startup': error(
     'waits',
     'A log directory cannot be opened, because its disk is full.',
     '[Free some space](../operations/full-disk.md#if-the-broker-does-not-start). No restart is needed.',
   ),
-  'directory-takes-no-writes': error(
+  'log-directory-write-failed': error(
     'stops',
     'A write to a log directory failed, because its disk is full or failing, or the process is out of open files or memory.',
     'With `willReopen: true`, [free some space](../operations/full-disk.md) or raise the limit that `cause` names. Otherwise remove the cause and restart, or [replace the disk](../operations/replace-failed-disk.md).',
@@ -70,12 +70,12 @@ export const storageEvents: LogEvents = {
     'A failed directory could not be marked as failed, so the next start may not notice that records with `flush=interval` were lost.',
     'If a topic uses `flush=interval`, reboot the host or [replace the disk](../operations/replace-failed-disk.md) before you restart the node.',
   ),
-  'log-directory-damaged': error(
+  'log-directory-corrupt': error(
     'hardware',
     "At startup, a directory's logs may lack acknowledged records. They cannot lead until they have caught up from an intact replica.",
     'Keep the other replicas running until `sluice doctor` reports no problem. Check the disk, and that it honors fsync.',
   ),
-  'log-damaged-in-journal': error(
+  'log-corrupt-in-journal': error(
     'hardware',
     "At startup, a log's latest records could not be recovered from the journal. The log ends before them until it has caught up.",
     'Keep the other replicas running until `sluice doctor` reports no problem. Check the disk, and that it honors fsync.',
@@ -90,7 +90,7 @@ export const storageEvents: LogEvents = {
     'At startup, rows of the segment table had flipped bits. They were corrected, and no record was lost.',
     'Check the disk, and [replace it](../operations/replace-failed-disk.md) if that happens again.',
   ),
-  'extent-damaged': error(
+  'extent-corrupt': error(
     'hardware',
     'A range of a log is corrupt, or cannot be read because of `cause`. The broker repairs it from another replica.',
     'Check the disk. See [Corrupt records](../operations/corrupt-records.md).',
@@ -193,7 +193,7 @@ export const storageEvents: LogEvents = {
     'Nothing, if the topic was deleted or reassigned while the broker was down. Otherwise run `sluice why broker ID`.',
   ),
   'directory-reopened': info('A directory that was full accepts writes again.'),
-  'broker-starts-again': info('A broker that waited for free space is starting.'),
+  'broker-start-resumed': info('A broker that waited for free space is starting.'),
   'directory-scrubbed': info(
     'The scrubber finished a directory. `damagedCount` counts the corrupt ranges.',
   ),
@@ -211,7 +211,7 @@ export const groupsEvents: LogEvents = {
     'The coordinator aborted a transaction that was open for too long.',
     'Check that producer. If it is only slow, raise its transaction timeout.',
   ),
-  'group-topics-not-made': warn(
+  'internal-topics-not-created': warn(
     'waits',
     'The internal topics of a Streams application could not be created.',
     'Fix what `message` names, such as a missing ACL or too few brokers.',
@@ -231,7 +231,7 @@ export const groupsEvents: LogEvents = {
     'Records were deleted before a share group had processed them: on request, or by a retention that does not spare them, as for Kafka’s share consumers.',
     "Raise the topic's retention, or add workers. `reason` has the lost offsets.",
   ),
-  'share-records-given-up': warn(
+  'share-records-discarded': warn(
     'kafka',
     "A Kafka share consumer's record was discarded at its delivery limit.",
     'To keep such records, set `errors.deadletterqueue.topic.name` on the group.',
@@ -246,7 +246,7 @@ export const groupsEvents: LogEvents = {
     'A batch of `_schemas` cannot be decompressed, so the registry cannot load.',
     'Read `cause`. If a codec is missing, install Sluice with its optional dependencies and restart.',
   ),
-  'schemas-are-damaged': warn(
+  'schemas-inconsistent': warn(
     'stops',
     'The topic `_schemas` has inconsistent records, such as one ID with two schemas.',
     'Check the subjects that `reason` names with `sluice schema show`, and register the right schemas again.',
@@ -298,17 +298,17 @@ export const objectStoreEvents: LogEvents = {
     'Requests to the object store fail. It is an error at startup, and a warning later.',
     'Read `reason`. See [The object store is failing](../operations/alerts-backups.md#the-object-store-is-failing).',
   ),
-  'old-records-not-read': warn(
+  'remote-read-failed': warn(
     'waits',
     'Remote data could not be read. Its consumers wait.',
     'Read `reason`. See [When the store is unavailable](../operations/object-store-outages.md).',
   ),
-  'object-damaged': error(
+  'object-corrupt': error(
     'hardware',
     'An object of tiered storage is corrupt.',
     'Run `sluice backup verify`. Put the object back, or skip it with `sluice topic delete-records`.',
   ),
-  'old-records-given-up': warn(
+  'remote-data-discarded': warn(
     'requested',
     'A partition discarded its remote data, as a `begin-anew` object requested.',
     'Nothing, if you [requested it](../operations/object-store-outages.md#a-wrong-or-empty-store). Otherwise check who can write to the store.',
@@ -348,7 +348,7 @@ export const objectStoreEvents: LogEvents = {
     'A mirror partition cannot copy records, and keeps trying.',
     'Read `reason`. See [A mirror is waiting](../operations/alerts-mirrors.md#a-mirror-is-waiting).',
   ),
-  'mirror-leaves-out': warn(
+  'mirror-partial': warn(
     'advice',
     'A mirror omits settings, ACLs, groups or other state of its source.',
     'Create what `reason` names yourself before you promote. See [A mirror is partial](../operations/alerts-mirrors.md#a-mirror-is-partial).',

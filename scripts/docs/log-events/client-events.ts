@@ -7,7 +7,7 @@ export const clientEvents: LogEvents = {
     'An operation has been retried for more than 2 s.',
     'Read `reason`. If it continues, run `sluice doctor`.',
   ),
-  'argument-passed-over': warn(
+  'unknown-option-ignored': warn(
     'input',
     'An argument has no effect, and would not change any record.',
     'Correct or remove the argument that `reason` names.',
@@ -109,7 +109,7 @@ export const handlersEvents: LogEvents = {
     'The previous worker of a job crashed or was unresponsive. That used an attempt, and the job runs again or is dead.',
     'Check why that worker stopped. Make handlers idempotent, because the attempt may have had effects.',
   ),
-  'queue-end-not-told': warn(
+  'queue-final-acknowledgement-failed': warn(
     'waits',
     'A stopping worker could not send its last acknowledgements. Those jobs are redelivered.',
     'Nothing, if handlers are idempotent. Run `sluice doctor`.',
@@ -165,7 +165,7 @@ export const streamsEvents: LogEvents = {
     'A record failed, and `onError` skipped or dead-lettered it.',
     'Read `operator` and `cause`. `place` identifies the record.',
   ),
-  'streams-records-left-out': warn(
+  'streams-records-dropped': warn(
     'waits',
     'An operator cannot use records that are late or lack a key. They are kept in the topic `APPLICATION-dropped-records`, unless `droppedRecords` is `discard`.',
     'Read `reason`. Raise `graceMs`, or fix the keys or timestamps.',
@@ -185,17 +185,17 @@ export const streamsEvents: LogEvents = {
     'This instance runs no tasks until the instances of another version have stopped, because they use stream time or divide the topology into other tasks.',
     'Continue the rolling deployment, or stop the instance that `reason` names.',
   ),
-  'streams-tasks-hindered': warn(
+  'streams-tasks-blocked': warn(
     'waits',
     'The coordinator reports why tasks cannot run, such as a missing topic.',
     'Fix what `detail` names.',
   ),
-  'streams-tasks-begin-anew': warn(
+  'streams-tasks-restarted': warn(
     'waits',
     'A transaction was aborted, so the tasks restart from their last commit.',
     'Nothing after a failover. If it repeats, read `cause`.',
   ),
-  'streams-records-kept': warn(
+  'streams-repartition-purge-failed': warn(
     'advice',
     'Processed records of a repartition topic could not be deleted.',
     'If it repeats, read `cause`, and check that the application has `delete` on that topic.',
@@ -205,7 +205,7 @@ export const streamsEvents: LogEvents = {
     'The stores could not be saved at shutdown. The next start restores more from the changelogs.',
     'Check the disk of `stateDir`.',
   ),
-  'streams-stores-damaged': warn(
+  'streams-stores-corrupt': warn(
     'hardware',
     'The stores in `stateDir` are corrupt, and are restored from their changelogs.',
     'Check that disk.',
@@ -222,7 +222,7 @@ export const streamsEvents: LogEvents = {
     'Input topics have gained partitions. The process restarts its tasks to read them.',
   ),
   'streams-tasks-moved': info('Tasks were assigned to this process or revoked from it.'),
-  'streams-transaction-left': debug(
+  'streams-transaction-not-aborted': debug(
     'An open transaction could not be aborted, and is left to its timeout.',
   ),
 }

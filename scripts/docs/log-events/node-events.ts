@@ -18,7 +18,7 @@ export const nodeEvents: LogEvents = {
     '[Synchronize the clocks, or start another node](../operations/clocks.md#the-time-is-unconfirmed).',
   ),
   'clock-agreed': info('The host’s clock agrees with the cluster time again.'),
-  defect: error(
+  'uncaught-exception': error(
     'stops',
     'An uncaught exception is ending the process. This is a bug.',
     'Restart the node, and report the bug with this line.',
@@ -49,17 +49,17 @@ export const nodeEvents: LogEvents = {
     'The active controller resigned because its metadata disk hangs, or because brokers that reach other voters cannot reach it. Another one takes over.',
     '[Check the disk](../operations/hung-disk.md) or the network links that `reason` names.',
   ),
-  'further-broker-ended': error(
+  'broker-process-exited': error(
     'waits',
     'An additional broker process exited and will be restarted.',
     "If it repeats, read `reason` and that broker's earlier events, and check the host's memory.",
   ),
-  'further-brokers-wait': warn(
+  'broker-processes-not-started': warn(
     'waits',
     'The additional processes of `broker.processes` cannot start at this `metadata.version`.',
     'Run `sluice features upgrade`.',
   ),
-  'settings-remark': warn(
+  'configuration-warning': warn(
     'input',
     "A setting in the node's configuration is ignored or questionable.",
     'Correct or remove the setting that `remark` names.',
@@ -94,12 +94,12 @@ export const nodeEvents: LogEvents = {
     'A client failed SASL authentication. Each address is logged at most once a minute.',
     'Correct the credentials of the client at `peer`. `sluice top --sort errors` lists all such clients.',
   ),
-  'client-refused': warn(
+  'connection-rejected': warn(
     'stops',
     'A connection was rejected, for example at the connection limit. Repeats from one address are counted instead of logged.',
     'Read `why`. Run `sluice doctor connect` on the host in `peer`, or see the [connection limits](limits-requests.md#connections).',
   ),
-  'node-asks-again': warn(
+  'node-request-retrying': warn(
     'waits',
     "Another node keeps rejecting this node's requests.",
     'Read `code` and `reason`. See [Troubleshooting](../operations/troubleshooting-nodes.md#a-node-does-not-start-or-join).',
@@ -132,7 +132,7 @@ export const nodeEvents: LogEvents = {
   'topic-not-auto-created': info(
     'A client requested a missing topic while `auto.create.topics.enable` is off. Logged once per topic in ten minutes.',
   ),
-  'survey-failed': debug("The console's poll of the cluster status failed."),
+  'status-poll-failed': debug("The console's poll of the cluster status failed."),
 }
 
 export const securityEvents: LogEvents = {
@@ -161,12 +161,12 @@ export const securityEvents: LogEvents = {
     'An option in `sasl.jaas.config` is unsupported or unusable.',
     'Correct or remove the option that `reason` names.',
   ),
-  'super-user-is-nobody': warn(
+  'super-user-invalid': warn(
     'input',
     'An entry of `super.users` can never match a principal.',
     'Correct it as `reason` says.',
   ),
-  'audit-lines-lost': warn(
+  'audit-records-lost': warn(
     'waits',
     'The audit topic did not acknowledge the record in `line` within 5 s, so it is kept in this log. It may also reach the topic.',
     'Run `sluice doctor`, and read `cause` if the write failed. See [Audit log](../security/audit-log.md).',
@@ -195,7 +195,7 @@ export const quorumEvents: LogEvents = {
     'A bare majority of the voters is running, and waits for one more. `reason` is `restarted` if any of them may have an older copy of its disk, and `stale` if one does.',
     'Start the other controllers. See [Restore a disk from a copy](../operations/restore-disk-copy.md#when-an-election-waits).',
   ),
-  'quorum-short-of-mark': warn(
+  'metadata-log-incomplete': warn(
     'hardware',
     "This voter's metadata log is shorter than what it acknowledged. It catches up from the leader.",
     'Keep the other controllers running until `sluice quorum status` shows no lag. Check that the disk honors fsync.',
@@ -210,12 +210,12 @@ export const quorumEvents: LogEvents = {
     'A write to the metadata log failed, so this node left the quorum.',
     'If the disk is full, free some space, and the node resumes. Otherwise [replace the disk](../operations/replace-failed-disk.md).',
   ),
-  'quorum-fetch-damaged': warn(
+  'quorum-fetch-corrupt': warn(
     'waits',
     'Metadata records from the leader were invalid, and were not stored.',
     "If it repeats, run `sluice log verify` on the leader's metadata directory, and check the network.",
   ),
-  'snapshot-damaged': error(
+  'snapshot-corrupt': error(
     'hardware',
     "A metadata snapshot is corrupt. The node uses an older one, or the leader's state.",
     'Check the disk. See [The metadata log](../operations/metadata-log.md).',
@@ -225,7 +225,7 @@ export const quorumEvents: LogEvents = {
     'A metadata snapshot could not be written.',
     'Check the free space and the health of the metadata disk.',
   ),
-  'snapshot-not-taken': warn(
+  'snapshot-install-failed': warn(
     'waits',
     'A snapshot from the leader could not be stored or decoded.',
     "If it repeats, check the metadata disk that `cause` points to: this node's or the leader's.",
@@ -235,7 +235,7 @@ export const quorumEvents: LogEvents = {
     'The broker has not joined the cluster yet, and keeps trying.',
     'Read `reason`. Check that a controller is active and reachable.',
   ),
-  'broker-registration-refused': warn(
+  'broker-registration-rejected': warn(
     'stops',
     'The controller rejected this broker, which stops.',
     'Fix what `message` names, such as a duplicate `node.id` or a wrong cluster ID, and restart.',
@@ -270,9 +270,9 @@ export const quorumEvents: LogEvents = {
   'broker-registered': info('This broker registered with the controller.'),
   'broker-changed': info('A broker was fenced or unfenced, or began a controlled shutdown.'),
   'leaders-changed': info('Partitions got new leaders.'),
-  'leaders-returned': info('Leaderships moved back to their preferred replicas.'),
+  'preferred-leaders-elected': info('Leaderships moved back to their preferred replicas.'),
   'replicas-added': info(
     'The controller added replicas to topics that were created while the cluster was too small for their replication factor.',
   ),
-  'partitions-moved': info('Partition reassignments completed.'),
+  'reassignments-completed': info('Partition reassignments completed.'),
 }

@@ -1,7 +1,6 @@
 /** Builds the reference of log events from the catalog, and checks the catalog against the source. */
 import { globSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { standardEventNames } from '../../../src/engine/ports/log-event-names.ts'
 import { code, type Page, referencePage, root, table, undescribed } from '../page.ts'
 import * as broker from './broker-events.ts'
 import * as client from './client-events.ts'
@@ -33,9 +32,7 @@ const levels = ['error', 'warn', 'info', 'debug']
 
 const introduction = `Nodes and the SDK log named events. The names are stable, so you can alert on them. The wording of their fields may change.
 
-A node's [log](../operations/monitoring.md#logs) has the name in \`msg\`. The SDK passes it to the client's [logger](../guides/client-configuration.md#logging). An event with several levels is listed with its highest. The [kind](warnings.md) of a warning or an error says why Sluice may continue.
-
-Some events have a standard name and a deprecated one. Their lines keep the deprecated name in \`msg\`, so existing filters work, and have the standard name in the field \`event\`. To get the standard name of any line, use \`event\` if it is present: \`jq -r '.event // .msg'\`.`
+A node's [log](../operations/monitoring.md#logs) has the name in \`msg\`. The SDK passes it to the client's [logger](../guides/client-configuration.md#logging). An event with several levels is listed with its highest. The [kind](warnings.md) of a warning or an error says why Sluice may continue.`
 
 export function logEventsPage(): Page {
   const sources = globSync('src/{app,core,edge,engine}/**/*.ts', { cwd: root }).map(
@@ -48,10 +45,7 @@ export function logEventsPage(): Page {
       Object.entries(events).toSorted(byLevelAndName).map(row),
     ),
   ])
-  const problems = [
-    ...catalogProblems(catalog, new Map(sources)),
-    ...aliasProblems(catalog, standardEventNames),
-  ]
+  const problems = catalogProblems(catalog, new Map(sources))
   return referencePage('log-events', ['# Log events', introduction, ...blocks], problems)
 }
 
@@ -59,38 +53,16 @@ type Entry = readonly [name: string, event: LogEvent]
 
 function byLevelAndName([nameA, a]: Entry, [nameB, b]: Entry): number {
   const byLevel = levels.indexOf(a.level) - levels.indexOf(b.level)
-  return byLevel === 0 ? standardName(nameA).localeCompare(standardName(nameB), 'en') : byLevel
+  return byLevel === 0 ? nameA.localeCompare(nameB, 'en') : byLevel
 }
 
 function row([name, { level, kind, meaning, advice = '' }]: Entry): readonly string[] {
-  const standard = standardName(name)
-  const names =
-    standard === name ? anchored(name) : `${anchored(standard)}<br>Deprecated: ${anchored(name)}`
   const link = kind === 'various' ? 'warnings.md' : `warnings.md#${kind}`
-  return [names, level, kind === undefined ? '' : `[${kind}](${link})`, meaning, advice]
+  return [anchored(name), level, kind === undefined ? '' : `[${kind}](${link})`, meaning, advice]
 }
 
 function anchored(name: string): string {
   return `<a id="${name}"></a>${code(name)}`
-}
-
-export function standardName(name: string): string {
-  return standardEventNames.get(name) ?? name
-}
-
-/** Checks that each deprecated name is an event, and that no two events share a name. */
-export function aliasProblems(
-  events: LogEvents,
-  aliases: ReadonlyMap<string, string>,
-): readonly string[] {
-  const names = [...Object.keys(events), ...aliases.values()]
-  return [...aliases].flatMap(([name, standard]) => {
-    if (!Object.hasOwn(events, name))
-      return `${name} has a standard name, but is not in the catalog`
-    return names.indexOf(standard) === names.lastIndexOf(standard)
-      ? []
-      : `${standard} names two events`
-  })
 }
 
 /** Compares a catalog with source files, given by their paths. */

@@ -1,7 +1,7 @@
 /** Builds the list of all warnings and caveats by kind, and checks it against the source and the manual. */
 import { globSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { standardName, catalog } from '../log-events/page.ts'
+import { catalog } from '../log-events/page.ts'
 import { code, type Page, referencePage, root, table } from '../page.ts'
 import { caveats } from './caveats.ts'
 import { caveatProblems } from './find-caveats.ts'
@@ -71,7 +71,7 @@ export function warningsPage(): Page {
 
 function labelOf(origin: string): string {
   const [, label] = originLabels.find(([pattern]) => pattern.test(origin)) ?? []
-  return label ?? `[${code(standardName(origin))}](log-events.md#${origin})`
+  return label ?? `[${code(origin)}](log-events.md#${origin})`
 }
 
 function isGenerated(path: string, text: string): boolean {

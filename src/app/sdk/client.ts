@@ -38,7 +38,6 @@ import { type QueueOptions } from '../../engine/client/queue/worker/queue-option
 import { type Queue } from '../../engine/client/queue/worker/queue.ts'
 import { type CallOptions, type ProducerOptions } from '../../engine/client/records.ts'
 import { type TopicHandle, type TopicSerdes } from '../../engine/client/topic-handle.ts'
-import { withStandardName } from '../../engine/ports/log-event-names.ts'
 import { type LogLevel, type Telemetry } from '../../engine/ports/telemetry.ts'
 import { guardPlaintext, requireLoopback } from './plaintext-guard.ts'
 import { optionVariables } from '../config/client-variables.ts'
@@ -308,7 +307,7 @@ function telemetryOf(logger: Logger | undefined): Telemetry {
   if (logger === undefined) return { log: warnProcess }
   return {
     log: (level, event, fields = {}) => {
-      logger[level](withStandardName(event, fields), event)
+      logger[level](fields, event)
     },
   }
 }

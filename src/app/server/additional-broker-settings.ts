@@ -13,10 +13,8 @@ const portMax = 65_535
 /** The settings of every broker except the first. Empty without the broker role. Throws `StartFailure`. */
 export function planAdditionalBrokers(settings: Settings): readonly Settings[] {
   const count = settings['process.roles'].includes('broker') ? settings['broker.processes'] : 1
-  if (count > 1 && settings['broker.machine'] !== -1)
-    throw invalid(
-      'applies only to the first node of a host: omit either it or broker.host.id (broker.machine)',
-    )
+  if (count > 1 && settings['broker.host.id'] !== -1)
+    throw invalid('applies only to the first node of a host: omit either it or broker.host.id')
   return Array.from({ length: count - 1 }, (_, index) => settingsFor(settings, index + 1))
 }
 
@@ -40,7 +38,7 @@ function settingsFor(settings: Settings, rank: number): Settings {
     'node.id': id,
     'process.roles': ['broker'],
     'broker.processes': 1,
-    'broker.machine': settings['node.id'],
+    'broker.host.id': settings['node.id'],
     listeners: shifted(settings.listeners),
     'advertised.listeners': shifted(settings['advertised.listeners']),
     'http.listener': '',

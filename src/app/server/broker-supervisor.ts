@@ -55,7 +55,7 @@ export class BrokerSupervisor {
     if (this.#planned.length === 0) return
     const rejection = requireExtensions(metadata.current(), 'Setting broker.processes')
     if (rejection === undefined) return this.#startAll(first)
-    this.#telemetry.log('warn', 'further-brokers-wait', { reason: rejection.message })
+    this.#telemetry.log('warn', 'broker-processes-not-started', { reason: rejection.message })
     this.#lifecycle.spawn('broker-supervisor', async (signal) => {
       await metadata.published.until(() => supportsExtensions(metadata.current()), { signal })
       // The node is already serving and continues to. A broker that cannot start is logged and retried.
@@ -138,7 +138,7 @@ export class BrokerSupervisor {
         if (isStopping()) return
         if (performance.now() - sinceMs > backoffMs.last) pauseMs = backoffMs.first
         const reason = broker.whyNot
-        this.#telemetry.log('error', 'further-broker-ended', { broker: id, reason, pauseMs })
+        this.#telemetry.log('error', 'broker-process-exited', { broker: id, reason, pauseMs })
         await pause(pauseMs, undefined, { signal }).catch(() => undefined)
         if (isStopping()) return
         broker = new BrokerProcess({ type: 'start', settings }, this.#heapMib)

@@ -38,7 +38,7 @@ export function httpProtection({ node, settings, listeners }: SystemNode): HttpP
       allowsAnonymous: settings['http.anonymous.enable'] && candidates.some(allowsAnonymous),
       hasTls: tls !== undefined,
       allowsRemoteAccess: settings['http.remote.access.enable'],
-      allowsPlaintextAuth: settings['http.plaintext.login.enable'],
+      allowsPlaintextAuth: settings['http.plaintext.auth.enable'],
       hasPublicMetrics: hasException(settings, 'public-metrics'),
       hostNames: [...names, hostname(), settings['http.listener'].replace(/:\d+$/, '')].map(
         (name) => name.toLowerCase(),

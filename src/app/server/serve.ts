@@ -68,7 +68,7 @@ export async function serve(
   const buffers = Object.fromEntries(sizedSettings.map((key) => [key, settings[key]]))
   telemetry.log('info', 'memory-sized', { ...limits, processBytes, ...buffers })
   logFastPaths(settings, telemetry)
-  for (const note of notes) telemetry.log('warn', 'settings-remark', { remark: note })
+  for (const note of notes) telemetry.log('warn', 'configuration-warning', { remark: note })
   const supervisor = new BrokerSupervisor(settings, telemetry, brokerHeapMib)
   const running: RunningNode = {
     telemetry,
@@ -173,7 +173,7 @@ function installProcessHandlers(running: RunningNode): void {
   process.on('SIGINT', onSignal)
   process.on('SIGHUP', onSignal)
   process.on('uncaughtException', (cause) => {
-    exitWithError(running, 'defect', cause)
+    exitWithError(running, 'uncaught-exception', cause)
   })
   allowReadsIntoMessages()
 }

@@ -3,7 +3,7 @@ import { flag, integer, list, nodeId, optional, shape, type Value } from './shap
 
 /** A replica's clocks when it sends a fetch. Times are in ms since the Unix epoch. */
 export const clockReport = shape({
-  /** The node whose host this replica runs on (`broker.machine`). The processes of one host count as one clock. */
+  /** The node whose host this replica runs on (`broker.host.id`). The processes of one host count as one clock. */
   machine: nodeId,
   hostMs: integer,
   /** The cluster time, if the replica knows it. */

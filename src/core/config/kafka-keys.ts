@@ -54,20 +54,6 @@ export const kafkaAliases: Readonly<Record<string, SettingAlias>> = {
   },
 }
 
-/** The standard name of each setting whose released name is deprecated. Output keeps the released name, which programs read. */
-export const standardSettingNames: ReadonlyMap<SettingKey, string> = new Map([
-  ['broker.machine', 'broker.host.id'],
-  ['http.plaintext.login.enable', 'http.plaintext.auth.enable'],
-] as const)
-
-/** Every other name under which a setting can be given. */
-export const settingAliases: Readonly<Record<string, SettingAlias>> = {
-  ...kafkaAliases,
-  ...Object.fromEntries(
-    Array.from(standardSettingNames, ([key, name]) => [name, { key, convert: same }] as const),
-  ),
-}
-
 /**
  * Keys that are accepted but ignored: thread pools, buffers, indexes, ZooKeeper and the formats of older releases.
  * Remove a key from this list when it becomes a setting.
@@ -155,7 +141,7 @@ export const kafkaKeyPrefixes: readonly string[] = [...ignoredPrefixes, ...kafka
 
 /** All Kafka keys known here, used to suggest a correction for a misspelled key. */
 export const kafkaKeys: readonly string[] = [
-  ...Object.keys(settingAliases),
+  ...Object.keys(kafkaAliases),
   ...ignoredKeys,
   ...kafkaSecurityKeys,
 ]
@@ -187,5 +173,5 @@ export function isIgnoredDynamicKey(text: string): boolean {
 }
 
 function isSettingOrAlias(key: string): boolean {
-  return isSettingKey(key) || Object.hasOwn(settingAliases, key)
+  return isSettingKey(key) || Object.hasOwn(kafkaAliases, key)
 }

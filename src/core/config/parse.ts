@@ -5,7 +5,7 @@
  */
 import { present } from '../../base/assert.ts'
 import { type Setting } from './define.ts'
-import { classifyKafkaKey, kafkaKeys, settingAliases, standardSettingNames } from './kafka-keys.ts'
+import { classifyKafkaKey, kafkaAliases, kafkaKeys } from './kafka-keys.ts'
 import { missingProtection } from './kafka-security-keys.ts'
 import {
   listenerKeyName,
@@ -88,6 +88,15 @@ function credentialsHint(key: string): string {
     ? ' Set the credentials in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.'
     : ''
 }
+
+/**
+ * The current name of each removed one. A removed name stops the start, also in the environment, where other unknown
+ * names only warn: without its value, a node would have another failure domain or reject its proxy's users.
+ */
+const renamedKeys: ReadonlyMap<string, SettingKey> = new Map([
+  ['broker.machine', 'broker.host.id'],
+  ['http.plaintext.login.enable', 'http.plaintext.auth.enable'],
+])
 
 /** Applies the layers, highest precedence first, over the defaults. */
 export function parseSettings(layers: readonly SettingLayer[]): ParsedSettings {
@@ -254,7 +263,7 @@ export function environmentLayer(
     if (isKubernetesVariable(name.slice(prefix.length), value)) continue
     const word = name.slice(prefix.length).toLowerCase()
     const key = keys.get(word) ?? listenerKeyOf(word, keys) ?? word.replaceAll('_', '.')
-    if (isKnown(key) || nearest(key) !== undefined) values[key] = value
+    if (isKnown(key) || renamedKeys.has(key) || nearest(key) !== undefined) values[key] = value
     else unknownVariables.push(name)
   }
   const layer = {
@@ -312,21 +321,21 @@ export function declarationOf(key: AnyKey): Setting {
 function isKnown(key: string): boolean {
   if (parseListenerKey(key) !== undefined) return true
   return (
-    isSettingKey(key) || Object.hasOwn(settingAliases, key) || classifyKafkaKey(key) !== undefined
+    isSettingKey(key) || Object.hasOwn(kafkaAliases, key) || classifyKafkaKey(key) !== undefined
   )
 }
 
 /**
  * The raw values of a layer by setting. A setting's own key takes precedence over its aliases, and among those
- * the first in the table wins. A deprecated key yields to its standard name.
+ * the first in the table wins.
  */
 function rawValuesIn({ values, nameOf = identity }: SettingLayer): ReadonlyMap<AnyKey, RawValue> {
   const given = new Map<AnyKey, RawValue>()
   for (const [name, value] of Object.entries(values))
     if (isSettingKey(name)) given.set(name, { raw: unquoted(value), name: nameOf(name) })
-  for (const [name, { key, convert }] of Object.entries(settingAliases)) {
+  for (const [name, { key, convert }] of Object.entries(kafkaAliases)) {
     const value = values[name]
-    if (value === undefined || (given.has(key) && standardSettingNames.get(key) !== name)) continue
+    if (value === undefined || given.has(key)) continue
     given.set(key, { raw: convert(unquoted(value)), name: nameOf(name) })
   }
   return given
@@ -376,9 +385,7 @@ function shadowedAliasWarnings(given: {
   readonly values: ReadonlyMap<AnyKey, RawValue>
 }): readonly string[] {
   const { values, where, nameOf = identity } = given.layer
-  return Object.entries(settingAliases).flatMap(([alias, { key, convert }]) => {
-    // A standard name is never ignored, but the deprecated key beside it is.
-    const name = standardSettingNames.get(key) === alias ? key : alias
+  return Object.entries(kafkaAliases).flatMap(([name, { key, convert }]) => {
     const [value, used] = [values[name], given.values.get(key)]
     if (value === undefined || used === undefined || independentAliases.includes(name)) return []
     if (convert(unquoted(value)) === used.raw) return []
@@ -441,6 +448,9 @@ function unknownListenerError(key: string, settings: Settings): string | undefin
 }
 
 function unknownKeyError(key: string, { where, nameOf = identity }: SettingLayer): string {
+  const renamed = renamedKeys.get(key)
+  if (renamed !== undefined)
+    return `Setting ${nameOf(key)} in ${where} has been removed: rename it to ${nameOf(renamed)}.`
   const near = nearest(key)
   // Do not echo a line that does not look like a key: it could be part of a password or private key.
   const isName = near !== undefined || (/^[\w-]+(\.[\w-]+)+$/.test(key) && key.length <= 100)

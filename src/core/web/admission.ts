@@ -23,7 +23,7 @@ export interface AdmissionRules {
   readonly hasTls: boolean
   /** `http.remote.access.enable`. */
   readonly allowsRemoteAccess: boolean
-  /** `http.plaintext.login.enable`. */
+  /** `http.plaintext.auth.enable`. */
   readonly allowsPlaintextAuth: boolean
   /** `public-metrics` in `security.exceptions`. */
   readonly hasPublicMetrics?: boolean

@@ -79,7 +79,7 @@ function diagnosedFault(
     ? undefined
     : fault(
         'refused',
-        'accepted the connection and closed it. It is a broker at a connection limit or quota (see client-refused in its log), a proxy that cannot reach the broker, or no gRPC server',
+        'accepted the connection and closed it. It is a broker at a connection limit or quota (see connection-rejected in its log), a proxy that cannot reach the broker, or no gRPC server',
       )
 }
 

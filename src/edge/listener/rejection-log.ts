@@ -34,6 +34,6 @@ export class RejectionLog {
     }
     this.#logged.set(address, { atMs: nowMs, suppressedCount: 0 })
     const earlier = logged === undefined ? {} : { refusedSinceLastLine: logged.suppressedCount }
-    telemetry.log('warn', 'client-refused', { peer, why, ...earlier })
+    telemetry.log('warn', 'connection-rejected', { peer, why, ...earlier })
   }
 }

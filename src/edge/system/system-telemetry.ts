@@ -1,6 +1,5 @@
 /** Implements the `Telemetry` port, which writes the engine's log as JSON lines with pino. */
 import { pino, type DestinationStream } from 'pino'
-import { withStandardName } from '../../engine/ports/log-event-names.ts'
 import { type LogLevel, type Telemetry } from '../../engine/ports/telemetry.ts'
 
 export interface TelemetryOptions {
@@ -24,7 +23,7 @@ export function systemTelemetry(options: TelemetryOptions): Telemetry {
       const entries = Object.entries(fields).map(
         ([key, value]) => [key, toLogValue(value)] as const,
       )
-      logger[level](withStandardName(event, Object.fromEntries(entries)), event)
+      logger[level](Object.fromEntries(entries), event)
     },
   }
 }

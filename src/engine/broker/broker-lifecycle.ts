@@ -185,7 +185,7 @@ export class BrokerLifecycle {
         await this.#pause(300, signal)
         continue
       }
-      ports.telemetry.log('warn', 'broker-registration-refused', { ...outcome })
+      ports.telemetry.log('warn', 'broker-registration-rejected', { ...outcome })
       this.#rejected = outcome
       registrationState.transitionTo('stopped')
       return false
@@ -197,7 +197,7 @@ export class BrokerLifecycle {
     signal: AbortSignal,
   ): Promise<'again' | RegisterBrokerResponse | RegistrationRejected> {
     const { identity, settings, endpoints, directories, connection } = this.#deps
-    const { 'broker.rack': rack, 'broker.machine': machine } = settings
+    const { 'broker.rack': rack, 'broker.host.id': machine } = settings
     const request = {
       brokerId: identity.nodeId,
       clusterId: identity.clusterId,

@@ -23,7 +23,7 @@ export class IgnoredArguments {
 
   /** Logs a warning, unless this client has already logged the same one. */
   warn(reason: string): void {
-    if (this.#isNew(reason)) this.#telemetry.log('warn', 'argument-passed-over', { reason })
+    if (this.#isNew(reason)) this.#telemetry.log('warn', 'unknown-option-ignored', { reason })
   }
 
   /** Like `warn`, for an argument that is used. */

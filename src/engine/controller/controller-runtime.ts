@@ -291,7 +291,7 @@ export class ControllerRuntime {
       const outcome = await term.perform(() => term.controller.decideRebalance())
       if (!outcome.ok) continue
       const { movedCount, waitingCount } = outcome.value
-      if (movedCount > 0) ports.telemetry.log('info', 'leaders-returned', { movedCount })
+      if (movedCount > 0) ports.telemetry.log('info', 'preferred-leaders-elected', { movedCount })
       seen = waitingCount === 0 && movedCount === 0 ? image : undefined
     }
   }

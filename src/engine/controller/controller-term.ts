@@ -122,6 +122,6 @@ export class ControllerTerm {
       }
     }
     if (leaderCount > 0) this.#telemetry.log('info', 'leaders-changed', { leaderCount })
-    if (movedCount > 0) this.#telemetry.log('info', 'partitions-moved', { movedCount })
+    if (movedCount > 0) this.#telemetry.log('info', 'reassignments-completed', { movedCount })
   }
 }

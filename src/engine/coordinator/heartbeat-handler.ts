@@ -289,7 +289,10 @@ export class HeartbeatHandler {
         what,
         why: rejection.code,
       })
-      this.#deps.ports.telemetry.log('warn', 'group-topics-not-made', { groupId, ...rejection })
+      this.#deps.ports.telemetry.log('warn', 'internal-topics-not-created', {
+        groupId,
+        ...rejection,
+      })
     })
   }
 }

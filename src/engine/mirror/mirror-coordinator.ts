@@ -86,7 +86,7 @@ export class MirrorCoordinator {
     if (signal.aborted) return
     const { from } = this.#mirror.settings
     for (const reason of problems.filter((one) => !this.#problems.includes(one)))
-      this.#deps.ports.telemetry.log('warn', 'mirror-leaves-out', { from, reason })
+      this.#deps.ports.telemetry.log('warn', 'mirror-partial', { from, reason })
     this.#problems = problems
   }
 

@@ -47,7 +47,8 @@ class AuditTopic implements Audit {
     const { clock, telemetry } = this.#cluster.ports
     let isLogged = false
     const log = (cause?: unknown): void => {
-      if (!isLogged) telemetry.log('warn', 'audit-lines-lost', { topic: this.#topic, line, cause })
+      if (!isLogged)
+        telemetry.log('warn', 'audit-records-lost', { topic: this.#topic, line, cause })
       isLogged = true
     }
     const timer = clock.after(unloggedMsMax, log)

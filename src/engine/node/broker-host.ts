@@ -182,7 +182,10 @@ export class BrokerHost {
     }
     if (opened.state !== 'full') throw startFailureOf(opened.path, opened.fault)
     const { telemetry } = this.#options.ports
-    telemetry.log('error', 'broker-waits-for-room', { path: opened.path, cause: opened.fault })
+    telemetry.log('error', 'log-directory-full-at-startup', {
+      path: opened.path,
+      cause: opened.fault,
+    })
     this.#directories = undefined
     this.#unopened = this.#options.paths.map((path) => ({ ...opened, path }))
   }
@@ -221,7 +224,7 @@ export class BrokerHost {
     for (;;) {
       const full = this.#unopened.filter(({ state }) => state === 'full').map(({ path }) => path)
       if (!(await awaitFreeSpace(this.#storageOf(full), signal)) || this.#isStopping) return
-      this.#options.ports.telemetry.log('info', 'broker-starts-again', { withRoomAgain: full })
+      this.#options.ports.telemetry.log('info', 'broker-start-resumed', { withRoomAgain: full })
       const broker = this.#broker
       const aborted = new Notifier().wait({ signal })
       await Promise.race([this.#moveLeadership(), aborted])

@@ -148,7 +148,7 @@ export async function retryWhileDiskFull<T>(
       return await open()
     } catch (cause) {
       if (!(cause instanceof StorageFault) || cause.code !== 'no-space') throw cause
-      if (!isLogged) telemetry.log('error', 'node-waits-for-room', { path, cause })
+      if (!isLogged) telemetry.log('error', 'metadata-directory-full-at-startup', { path, cause })
       await freeSpace()
       await sleep(clock, diskFullRetryMs, signal)
       if (signal?.aborted === true) {

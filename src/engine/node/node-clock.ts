@@ -12,7 +12,7 @@ export function nodeClock(
   images: MetadataPublisher,
   caughtUpQuorum: () => Quorum | undefined,
 ): ClusterClock {
-  const configured = node.settings['broker.machine']
+  const configured = node.settings['broker.host.id']
   const machine = configured === -1 ? node.nodeId : nodeId(configured)
   const isOnlyHost = (): boolean => {
     for (const broker of images.current().brokers.values())

@@ -243,7 +243,7 @@ export class QuorumChannels {
     const { records, ...rest } = value
     const fetched = describeFetched(records)
     if (typeof fetched === 'string') {
-      this.#options.telemetry.log('warn', 'quorum-fetch-damaged', { reason: fetched })
+      this.#options.telemetry.log('warn', 'quorum-fetch-corrupt', { reason: fetched })
       return noResponse
     }
     return {

@@ -146,7 +146,7 @@ async function readNewest({ snapshots, ports }: QuorumMember): Promise<{
       return { sound: found, newest: { id, contents: await snapshots.read(id) } }
     } catch (cause) {
       if (!(cause instanceof StorageFault) || isShortage(cause)) throw cause
-      ports.telemetry.log('error', 'snapshot-damaged', { cause })
+      ports.telemetry.log('error', 'snapshot-corrupt', { cause })
       found.pop()
     }
   }
@@ -187,7 +187,7 @@ export function checkStart(
         `Node ${nodeId}: ${what}, and there is no other replica. If the metadata directory is an older copy, restore the current one. To continue without the later changes, see: sluice quorum recover --help`,
       )
     }
-    telemetry.log('warn', 'quorum-short-of-mark', { nodeId })
+    telemetry.log('warn', 'metadata-log-incomplete', { nodeId })
   }
   if (localEndpoint !== undefined && !isVoter && voterCount > 0) {
     telemetry.log('warn', 'quorum-not-a-voter', { nodeId })

@@ -182,7 +182,7 @@ export class SnapshotFiles {
       return await this.readChunk(read.snapshot, read)
     } catch (cause) {
       if (!(cause instanceof StorageFault)) throw cause
-      if (!isShortage(cause)) this.#deps.telemetry.log('error', 'snapshot-damaged', { cause })
+      if (!isShortage(cause)) this.#deps.telemetry.log('error', 'snapshot-corrupt', { cause })
       return undefined
     }
   }

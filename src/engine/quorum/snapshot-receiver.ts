@@ -71,7 +71,7 @@ export class SnapshotReceiver {
     } catch (cause) {
       const isExpected = cause instanceof MalformedBytesError || cause instanceof StorageFault
       if (!isExpected) throw cause
-      this.#deps.telemetry.log('warn', 'snapshot-not-taken', { ...snapshot, cause })
+      this.#deps.telemetry.log('warn', 'snapshot-install-failed', { ...snapshot, cause })
       await this.close()
       const code = cause instanceof StorageFault ? 'KAFKA_STORAGE_ERROR' : 'CORRUPT_MESSAGE'
       return { error: code, leader, position: 0 }

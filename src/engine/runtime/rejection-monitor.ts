@@ -44,7 +44,7 @@ export class RejectionMonitor {
     const fields = { request: this.#request, code, reason: message }
     this.#ports.telemetry.log(
       'warn',
-      'node-asks-again',
+      'node-request-retrying',
       subject === '' ? fields : { ...fields, subject },
     )
   }

@@ -110,7 +110,7 @@ export class SchemaRegistry {
       allowsStale: true,
     })
     for (const reason of found?.ok === true ? found.value : [])
-      ports.telemetry.log('warn', 'schemas-are-damaged', { reason })
+      ports.telemetry.log('warn', 'schemas-inconsistent', { reason })
   }
 
   async handle<A extends RegistryApi>(

@@ -386,7 +386,7 @@ export class LogDirectory {
   #onFailure({ cause, code }: StorageFault): void {
     const willReopen = code !== 'poisoned'
     const { ports, path } = this.#options
-    ports.telemetry.log('error', 'directory-takes-no-writes', { path, cause, willReopen })
+    ports.telemetry.log('error', 'log-directory-write-failed', { path, cause, willReopen })
     this.#marking = this.#markFailure(willReopen ? 'running' : 'failed').catch((fault: unknown) => {
       if (!willReopen)
         ports.telemetry.log('error', 'directory-failure-not-marked', { path, cause: fault })

@@ -293,7 +293,7 @@ export class ManifestStore {
       // Remove the marker before the fencing write, so that it cannot linger and permit a later loss.
       await controlRequests.run(async () => bucket.remove(prefix + resetMarkerName))
       const reason = `The records of ${topicName}-${partition} below offset ${localStart} are discarded, as requested by ${prefix}${resetMarkerName}.`
-      ports.telemetry.log('warn', 'old-records-given-up', { topic: topicName, partition, reason })
+      ports.telemetry.log('warn', 'remote-data-discarded', { topic: topicName, partition, reason })
       return
     }
     const hasObjects = names.some((name) => writerEpoch(name) !== undefined)

@@ -148,7 +148,7 @@ export class ReadCache<T> {
       } catch (fault) {
         if (!(fault instanceof ObjectStoreFault) || signal.aborted) throw fault
         if (entry.failureCount === 0)
-          telemetry.log('warn', 'old-records-not-read', { key, reason: fault.message })
+          telemetry.log('warn', 'remote-read-failed', { key, reason: fault.message })
         const pauseMs = this.#backoff.afterMs(entry.failureCount++)
         entry.phase = { type: 'failed', fault, retryAtMs: clock.nowMs() + pauseMs }
         entry.pinnedUntilMs = clock.nowMs()

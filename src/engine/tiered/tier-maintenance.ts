@@ -307,7 +307,7 @@ export class TierMaintenance {
       if (!(cause instanceof ObjectStoreFault) || cause.code !== 'damaged') throw cause
       this.#corruptObjectName = object.name
       const fields = { topic: hosted.topicName, partition: hosted.partition }
-      ports.telemetry.log('error', 'object-damaged', { ...fields, reason: cause.message })
+      ports.telemetry.log('error', 'object-corrupt', { ...fields, reason: cause.message })
       return undefined
     }
   }

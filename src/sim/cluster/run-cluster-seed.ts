@@ -36,7 +36,7 @@ const countedEvents: Readonly<Record<string, string>> = {
   'records-deleted': 'deletions',
   'broker-demoted': 'demotions',
   'log-moved': 'log moves',
-  'partitions-moved': 'reassignments',
+  'reassignments-completed': 'reassignments',
   'range-repaired': 'rebuilds',
   'snapshot-taken': 'snapshots',
   'snapshot-installed': 'snapshots installed',

@@ -19,7 +19,6 @@ const toleratedErrors: ReadonlySet<string> = new Set(['object-store-failed', 'ta
 
 interface LogLine {
   readonly msg?: string
-  readonly event?: string
   readonly level?: number
 }
 
@@ -103,7 +102,7 @@ export class Monitor {
   #evaluate(id: number, text: string): void {
     const { findings } = this.#soak
     const line = parseLine(text)
-    const event = line?.event ?? line?.msg ?? ''
+    const event = line?.msg ?? ''
     const level = line?.level ?? 0
     if (event === 'soak-probe') {
       const probe = line as ProbeLine

@@ -31,7 +31,6 @@ rules:
   broker.host.id: {"expected":"an integer from 0 to 2147483647, or -1","pattern":"^-?\\d{1,16}$","min":0,"max":2147483647,"also":-1,"allowsUnlimited":true}
   broker.id.generation.enable: {}
   broker.id: {"expected":"an integer from 0 to 2147483647","pattern":"^-?\\d{1,16}$","min":0,"max":2147483647}
-  broker.machine: {"expected":"an integer from 0 to 2147483647, or -1","pattern":"^-?\\d{1,16}$","min":0,"max":2147483647,"also":-1,"allowsUnlimited":true}
   broker.processes.hang.timeout.ms: {"expected":"an integer of at least 2000","pattern":"^-?\\d{1,16}$","min":2000,"max":9007199254740991,"allowsUnlimited":true}
   broker.processes.port.step: {"expected":"an integer from 0 to 10000","pattern":"^-?\\d{1,16}$","min":0,"max":10000}
   broker.processes: {"expected":"an integer from 1 to 64","pattern":"^-?\\d{1,16}$","min":1,"max":64}
@@ -154,7 +153,6 @@ rules:
   http.host.names: {"expected":"a list of full host names without a scheme or port, or *","pattern":"^(\\*|[\\w.-]+)$","isString":true,"isList":true}
   http.listener: {"expected":"host:port","isString":true}
   http.plaintext.auth.enable: {"expected":"true or false","pattern":"(?i)^(true|false)$"}
-  http.plaintext.login.enable: {"expected":"true or false","pattern":"(?i)^(true|false)$"}
   http.records.enable: {"expected":"true or false","pattern":"(?i)^(true|false)$"}
   http.remote.access.enable: {"expected":"true or false","pattern":"(?i)^(true|false)$"}
   iceberg.file.bytes: {"expected":"an integer from 1024 to 268435456","pattern":"^-?\\d{1,16}$","min":1024,"max":268435456}

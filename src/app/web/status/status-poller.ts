@@ -166,7 +166,7 @@ export class StatusPoller {
   /** Polls in the background, and only logs a failure. */
   async #pollInBackground(): Promise<void> {
     await this.#poll().catch((cause: unknown) => {
-      this.#shared.started.ports.telemetry.log('debug', 'survey-failed', { cause })
+      this.#shared.started.ports.telemetry.log('debug', 'status-poll-failed', { cause })
     })
   }
 

@@ -30,7 +30,7 @@ export const httpSettings = {
       expected: 'full host names without a scheme or port, or *',
     },
   },
-  'http.plaintext.login.enable': boolean(
+  'http.plaintext.auth.enable': boolean(
     'static',
     false,
     'Whether remote hosts may send credentials to the HTTP port without TLS, for example behind a TLS-terminating proxy.',

@@ -23,7 +23,7 @@ export const processSettings = {
     'Silence after which the node kills and restarts an additional broker process, in ms; ten times as long while that process starts. The node reports not ready after half of it, at most 10 s.',
     { min: 2000 },
   ),
-  'broker.machine': int(
+  'broker.host.id': int(
     'static',
     -1,
     'ID of the first broker on this host, for a node that was started manually beside another. Brokers on one host count as one failure domain. -1 means this broker.',

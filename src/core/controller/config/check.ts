@@ -12,11 +12,7 @@ import { type Setting } from '../../config/define.ts'
 import { backupSettings } from '../../config/settings/backup-settings.ts'
 import { groupSettings } from '../../config/settings/group-settings.ts'
 import { parseListenerKey } from '../../config/settings/listener-settings.ts'
-import {
-  classifyKafkaKey,
-  isIgnoredDynamicKey,
-  standardSettingNames,
-} from '../../config/kafka-keys.ts'
+import { classifyKafkaKey, isIgnoredDynamicKey } from '../../config/kafka-keys.ts'
 import { nearestWord } from '../../../base/nearest.ts'
 import { originsKey, originsSetting } from '../../config/record-origins.ts'
 import { settings } from '../../config/settings.ts'
@@ -77,8 +73,7 @@ export function settingOf(
   const prefixed = parseListenerKey(key)
   if (prefixed !== undefined && settings[prefixed.key].scope === 'dynamic')
     return { ok: true, setting: settings[prefixed.key] }
-  const released = [...standardSettingNames].find(([, name]) => name === key)?.[0] ?? key
-  if (isSettingKey(released) && settings[released].scope === 'static') {
+  if (isSettingKey(key) && settings[key].scope === 'static') {
     return reject(
       'INVALID_CONFIG',
       `${key} is a static setting. Set it in the node's configuration file and restart the node.`,

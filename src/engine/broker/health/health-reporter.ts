@@ -172,7 +172,7 @@ export class HealthReporter {
       const leader = state.leader()
       if (leader === undefined) continue
       if (leader.prepareTransfer(severity, brokers) && !leader.hasEnoughInSync())
-        ports.telemetry.log('warn', 'leader-hands-over', { topic, partition })
+        ports.telemetry.log('warn', 'leader-resigned', { topic, partition })
       if (leader.mayLoseRecordsInTransfer(brokers)) partitions.push({ topicId, partition })
     }
     return {

@@ -173,7 +173,8 @@ export class AlterPartitionManager {
         alterations.toReversed().map((requested) => [partitionKey(requested), requested]),
       )
       const isMany = alterations.length > loggedCountMax
-      if (isMany) this.#deps.telemetry.log('info', 'isrs-asked', { partitionCount: byKey.size })
+      if (isMany)
+        this.#deps.telemetry.log('info', 'isr-changes-requested', { partitionCount: byKey.size })
       let isComplete = true
       for (const result of outcome.value.partitions) {
         const [key, code] = [partitionKey(result), result.error?.code]
@@ -228,6 +229,12 @@ export class AlterPartitionManager {
     const { topicId, partition, resigns, newIsr } = requested
     const isr = newIsr.map(({ brokerId }) => brokerId)
     const level = code === undefined && !isMany ? 'info' : 'debug'
-    this.#deps.telemetry.log(level, 'isr-asked', { topicId, partition, isr, resigns, code })
+    this.#deps.telemetry.log(level, 'isr-change-requested', {
+      topicId,
+      partition,
+      isr,
+      resigns,
+      code,
+    })
   }
 }

@@ -63,7 +63,10 @@ function suspect(
   partitions: readonly HostedPartition[],
 ): void {
   const { telemetry } = deps.ports
-  telemetry.log('warn', 'follower-gone', { brokerId: id, partitionCount: partitions.length })
+  telemetry.log('warn', 'follower-crash-detected', {
+    brokerId: id,
+    partitionCount: partitions.length,
+  })
   for (const hosted of partitions) {
     if (hosted.state.leader()?.suspect(id) === true) deps.isr.maybeUpdateIsr(hosted)
   }

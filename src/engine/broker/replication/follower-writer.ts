@@ -295,7 +295,7 @@ export class FollowerWriter {
   }
 
   async #handleError(hosted: HostedPartition, fetched: ReplicaFetched): Promise<void> {
-    this.#owner.log('replica-fetch-refused', { ...logFieldsOf(hosted), ...fetched.error })
+    this.#owner.log('replica-fetch-rejected', { ...logFieldsOf(hosted), ...fetched.error })
     // Responses omit partitions without updates, so only a new epoch ends a series of rejections.
     const subject = `${hosted.topicName}-${hosted.partition} at epoch ${hosted.followedEpoch() ?? ''}`
     if (fetched.error !== undefined) this.#owner.rejections.recordRejection(fetched.error, subject)

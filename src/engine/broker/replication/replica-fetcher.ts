@@ -256,7 +256,7 @@ export class ReplicaFetcher {
     try {
       if (outcome.ok) this.#apply(outcome.value)
       else {
-        this.#log('replica-fetch-refused', { code: outcome.code, message: outcome.message })
+        this.#log('replica-fetch-rejected', { code: outcome.code, message: outcome.message })
         this.#rejections.recordRejection(outcome, this.#id.leaderId)
         this.#stop('failed')
       }

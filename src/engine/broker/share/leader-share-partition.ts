@@ -472,7 +472,7 @@ export class LeaderSharePartition {
     const { groupId, hosted } = this
     const offsets = first === last ? `offset ${first}` : `offsets ${first} to ${last}`
     const reason = `Share group ${groupId} discarded ${hosted.topicName}-${hosted.partition} at ${offsets} after ${deliveryCount} deliveries. To keep such records, set errors.deadletterqueue.topic.name on the group.`
-    this.#deps.ports.telemetry.log('warn', 'share-records-given-up', { groupId, reason })
+    this.#deps.ports.telemetry.log('warn', 'share-records-discarded', { groupId, reason })
   }
 }
 

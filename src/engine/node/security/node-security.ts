@@ -58,7 +58,7 @@ export function nodeSecurity({ settings, ports, images, isCaughtUp }: SecurityDe
   const hasAuthorizer = settings['authorizer.class.name'] !== ''
   if (hasAuthorizer) {
     for (const { name, reason } of unmatchableSuperUsers(settings['super.users']))
-      ports.telemetry.log('warn', 'super-user-is-nobody', { name, reason })
+      ports.telemetry.log('warn', 'super-user-invalid', { name, reason })
     checkNodesAreSuperUsers(settings, superUsers)
   }
   const { clock, passwords, tokens } = ports

@@ -21,7 +21,7 @@ export function quarantinePlaced(
   for (const extent of extents) {
     const { first, next } = extent
     if (!log.isCorruptAt(first)) continue
-    telemetry.log('error', 'extent-damaged', { log: logName(log), first, next })
+    telemetry.log('error', 'extent-corrupt', { log: logName(log), first, next })
     table.enqueue({ rows: [put(quarantineRow(log.logId, extent))] })
   }
 }
@@ -40,7 +40,7 @@ export async function quarantine(
 ): Promise<void> {
   const { layout, logId } = log
   const { first, next } = range
-  telemetry.log('error', 'extent-damaged', { log: logName(log), first, next, cause })
+  telemetry.log('error', 'extent-corrupt', { log: logName(log), first, next, cause })
   if (guard.isWritable()) {
     const value = extent === undefined ? new Uint8Array(0) : extentRow(logId, extent).value
     table.enqueue({ rows: [put({ key: extentKey('quarantine', logId, next - 1), value })] })

@@ -368,7 +368,7 @@ function logCorruption(context: RecoveryContext, logCount: number): void {
         ? 'records with flush=interval were not synced before a disk failure'
         : undefined
   if (why === undefined) return
-  deps.telemetry.log('error', 'log-directory-damaged', { path: deps.path, why, logCount })
+  deps.telemetry.log('error', 'log-directory-corrupt', { path: deps.path, why, logCount })
 }
 
 /** Returns a log's row, marked unclean if the table, the journal or the marker file gives a reason. */

@@ -70,7 +70,7 @@ export async function replay(image: RingImage, ring: JournalRing, deps: ReplayDe
       if (broken.has(state) || (await replayEntries(entries, log, source, deps))) continue
       broken.add(state)
       const where = { log: logName(state), offset: state.end, group: group.number }
-      deps.telemetry.log('error', 'log-damaged-in-journal', where)
+      deps.telemetry.log('error', 'log-corrupt-in-journal', where)
     }
   }
   for (const { logId } of broken) deps.losses.logIds.add(logId)

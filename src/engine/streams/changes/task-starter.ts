@@ -145,7 +145,7 @@ export class TaskStarter {
       const count = last?.metadata === metadata ? last.count + 1 : 1
       if (count >= failureCountMax) throw sluiceErrorOf(cause.cause, 'filling a new store')
       this.#failures.set(planned, { metadata, count })
-      context.telemetry.log('warn', 'streams-tasks-begin-anew', { cause: cause.cause })
+      context.telemetry.log('warn', 'streams-tasks-restarted', { cause: cause.cause })
       await sleep(context.clock, retryPauseMs, signal)
     } finally {
       this.#fillCount--

@@ -125,7 +125,7 @@ export async function abortTransactions(
     try {
       await admin.transactions.abort(transactionalId)
     } catch (cause) {
-      telemetry.log('debug', 'streams-transaction-left', { transactionalId, cause })
+      telemetry.log('debug', 'streams-transaction-not-aborted', { transactionalId, cause })
     }
   }
 }

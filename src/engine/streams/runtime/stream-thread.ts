@@ -147,7 +147,7 @@ export class StreamThread {
         this.#lifecycle.spawn('end-transactions', async () => this.#abortTransactions(memberIds))
       },
       onStatus: (status) => {
-        cluster.ports.telemetry.log('warn', 'streams-tasks-hindered', { ...status })
+        cluster.ports.telemetry.log('warn', 'streams-tasks-blocked', { ...status })
       },
     })
     const isExactlyOnce = options.guarantee === 'exactly-once'
@@ -379,7 +379,7 @@ export class StreamThread {
     if (!(cause instanceof TransactionUndone)) throw cause
     if (clock.nowMs() - this.#committedAtMs > rollbackMsMax)
       throw sluiceErrorOf(cause.cause, 'a commit')
-    telemetry.log('warn', 'streams-tasks-begin-anew', { cause: cause.cause })
+    telemetry.log('warn', 'streams-tasks-restarted', { cause: cause.cause })
     await this.#discardTasks()
   }
 
@@ -543,7 +543,10 @@ export class StreamThread {
         await this.#deps.client.admin.deleteRecords(topic, [{ partition, before }], { signal })
       } catch (cause) {
         if (signal.aborted) return
-        this.#cluster.ports.telemetry.log('warn', 'streams-records-kept', { topic, cause })
+        this.#cluster.ports.telemetry.log('warn', 'streams-repartition-purge-failed', {
+          topic,
+          cause,
+        })
       }
     }
   }

@@ -333,7 +333,7 @@ async function openOrReplace(
   if (!(found instanceof StorageFault)) return found
   if (found.code === 'corrupt') {
     const reason = `The stores in ${path} are corrupt and will be restored from their changelogs: ${found.message}`
-    telemetry.log('warn', 'streams-stores-damaged', { path, reason })
+    telemetry.log('warn', 'streams-stores-corrupt', { path, reason })
   }
   return withNumberedBatches(await stores.open(path, { create: true, replace: true }))
 }

@@ -50,7 +50,7 @@ export class DroppedRecordLog {
     const isKept = this.#droppedTopic !== undefined && Object.hasOwn(dropCodes, cause)
     const kept = isKept ? `. They are kept in the topic ${this.#droppedTopic}` : ''
     const reason = `${operator} is dropping records: ${description}; ${count} so far, first: ${first}${kept}${advice ?? ''}`
-    this.#telemetry.log('warn', 'streams-records-left-out', { operator, count, first, reason })
+    this.#telemetry.log('warn', 'streams-records-dropped', { operator, count, first, reason })
   }
 }
 

@@ -20,7 +20,7 @@ afterAll(async () => cluster[Symbol.asyncDispose]())
 function newClient() {
   const warnings: string[] = []
   const logger = warningsTo(({ reason }, event) => {
-    if (event === 'argument-passed-over') warnings.push(String(reason))
+    if (event === 'unknown-option-ignored') warnings.push(String(reason))
   })
   return { client: cluster.client({ logger }), warnings }
 }
@@ -135,12 +135,4 @@ test('an admin call that has no dry run rejects one, and changes nothing', async
     await expect(client.admin.createPartitions('jobs', 2, extra)).rejects.toThrow('has no option')
   expect((await client.admin.describeTopic('jobs')).partitions).toHaveLength(1)
   await client.close()
-})
-
-test('the logger gets the released name of the warning, and its standard name in the fields', async () => {
-  const names: unknown[] = []
-  const logger = warningsTo((fields, event) => names.push([event, fields['event']]))
-  await using client = cluster.client({ logger })
-  await client.producer().flush({ timeout: 1000 } as object)
-  expect(names).toContainEqual(['argument-passed-over', 'unknown-option-ignored'])
 })

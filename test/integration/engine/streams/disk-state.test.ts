@@ -183,7 +183,7 @@ test('a checkpoint beyond the changelog end is permanently discarded with its ro
 })
 
 test.each([
-  ['.ldb', ['streams-stores-damaged']],
+  ['.ldb', ['streams-stores-corrupt']],
   ['CURRENT', []],
 ])('a database that has lost its %s file is recreated empty', async (ending, events) => {
   await using directory = await newDirectory()

@@ -15,7 +15,7 @@ test('additional brokers get separate IDs, ports and directories, and are not co
   )
   expect(last).toMatchObject({
     'node.id': 2007,
-    'broker.machine': 7,
+    'broker.host.id': 7,
     'process.roles': ['broker'],
     listeners: ['CLIENT://127.0.0.1:7292'],
     'advertised.listeners': ['CLIENT://[::1]:643'],
@@ -31,7 +31,7 @@ test('a node without the broker role has no additional brokers', async () => {
 test.each([
   ['listeners=CLIENT://127.0.0.1:65400', /the port 65600/],
   ['node.id=2147483000', /choose a smaller node.id/],
-  ['broker.machine=1', /first node of a host/],
+  ['broker.host.id=1', /first node of a host/],
 ])('%s is rejected together with broker.processes', async (setting, expected) => {
   await expect(plan(setting)).rejects.toThrow(expected)
 })

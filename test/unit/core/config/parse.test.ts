@@ -181,3 +181,16 @@ test('quotes around a value are removed, and an unbalanced quote is rejected', (
   expect(dirsOf('"/data/a')).toBe('refused')
   expect(messageOf(parseSettings([file({ 'node.id': '"7"', 'log.level': 'INFO' })]))).toBe('ok')
 })
+
+test.each([
+  ['broker.machine', 'broker.host.id', '7'],
+  ['http.plaintext.login.enable', 'http.plaintext.auth.enable', 'true'],
+])('the removed name %s stops the start, and the error names %s', (removed, current, value) => {
+  expect(messageOf(parseSettings([file({ [removed]: value })]))).toBe(
+    `Setting ${removed} in node.properties has been removed: rename it to ${current}.`,
+  )
+  const variableOf = (key: string): string => `SLUICE_${key.replaceAll('.', '_').toUpperCase()}`
+  const { layer } = environmentLayer({ [variableOf(removed)]: value }, [])
+  expect(messageOf(parseSettings([layer]))).toContain(`rename it to ${variableOf(current)}.`)
+  expect(messageOf(parseSettings([file({ [current]: value })]))).toBe('ok')
+})

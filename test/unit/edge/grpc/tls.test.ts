@@ -74,7 +74,7 @@ async function open(
       },
       telemetry: {
         log: (_, event, fields) => {
-          if (event === 'client-refused') rejections.push(fields?.['why'])
+          if (event === 'connection-rejected') rejections.push(fields?.['why'])
         },
       },
     },

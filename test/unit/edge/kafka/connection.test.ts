@@ -220,9 +220,9 @@ test('repeated rejections of one address are logged once, and later with their c
   nowMs = 600_000
   rejections.add('::1:6', 'noise')
   expect(lines).toEqual([
-    ['client-refused', { peer: '::1:1', why: 'noise' }],
-    ['client-refused', { peer: '10.0.0.1:1', why: 'noise' }],
-    ['client-refused', { peer: '::1:6', why: 'noise', refusedSinceLastLine: 4 }],
+    ['connection-rejected', { peer: '::1:1', why: 'noise' }],
+    ['connection-rejected', { peer: '10.0.0.1:1', why: 'noise' }],
+    ['connection-rejected', { peer: '::1:6', why: 'noise', refusedSinceLastLine: 4 }],
   ])
 })
 

@@ -76,7 +76,7 @@ test('a flood of idle connections neither locks out new clients nor evicts authe
   expect(idle.filter(({ destroyed }) => !destroyed).length).toBeGreaterThan(
     pendingConnectionCountMax / 2,
   )
-  expect(events).toEqual(['client-refused'])
+  expect(events).toEqual(['connection-rejected'])
   for (const socket of idle) socket.destroy()
   for (const peer of [early, late]) await peer[Symbol.asyncDispose]()
   await listener.close({ graceMs: 0 })

@@ -1,7 +1,6 @@
 /** The names in a node's log lines. */
 import { expect, test } from 'vitest'
 import { systemTelemetry } from '../../../../src/edge/system/system-telemetry.ts'
-import { standardEventNames } from '../../../../src/engine/ports/log-event-names.ts'
 
 function lineOf(event: string): unknown {
   let line = ''
@@ -10,11 +9,6 @@ function lineOf(event: string): unknown {
   return JSON.parse(line)
 }
 
-test('a deprecated event keeps its name in msg, and has its standard name in event', () => {
-  for (const [msg, event] of standardEventNames)
-    expect(lineOf(msg)).toMatchObject({ msg, event, reason: 'full' })
-})
-
-test('an event with one name has no event field', () => {
-  expect(lineOf('broker-fenced')).not.toHaveProperty('event')
+test('a line has the name of its event in msg, beside its fields', () => {
+  expect(lineOf('extent-corrupt')).toMatchObject({ msg: 'extent-corrupt', reason: 'full' })
 })

@@ -144,7 +144,7 @@ async function describe(id: string, _: object, command: Command): Promise<void> 
   for (const watermark of status.watermarks) shell.note(`  ${describeWatermark(watermark)}`)
   // @warning none: A heading.
   if (status.operators.length > 0) shell.note('Discarded records:')
-  // @warning none: Shows the counts of the event `streams-records-left-out`.
+  // @warning none: Shows the counts of the event `streams-records-dropped`.
   for (const counts of status.operators) shell.note(`  ${describeDiscards(counts)}`)
   shell.note(`Internal topics: ${topics.length === 0 ? 'none' : topics.join(', ')}.`)
 }

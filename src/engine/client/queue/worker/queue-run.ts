@@ -182,7 +182,7 @@ export class QueueRun<K, V> {
     })
     if (!isFlushed)
       this.#warn(
-        'queue-end-not-told',
+        'queue-final-acknowledgement-failed',
         'Brokers were not reached in time: some processed records will be redelivered.',
       )
     await Promise.all([this.#background.close(), ...fetchers.map(async (one) => one.leave())])

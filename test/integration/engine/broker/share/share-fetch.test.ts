@@ -212,7 +212,7 @@ test('pending dead-letter records are discarded with a warning when the topic is
   await fetch('ann', ack('reject', 0, 1))
   await client.admin.alterConfig({ type: 'group', name: 'g' }, { [key]: undefined })
   await cluster.advance(3000)
-  expect(warnings.filter((line) => line.includes('share-records-given-up'))).toEqual([
+  expect(warnings.filter((line) => line.includes('share-records-discarded'))).toEqual([
     expect.stringContaining('jobs-0 at offsets 0 to 1'),
   ])
 })
