@@ -11,9 +11,9 @@ export function brokenLinks(root: string): readonly string[] {
     ['README.md', 'LICENSE', ...files].some((entry) => `${path}/`.startsWith(`${entry}/`))
   const anchors = new Map<string, ReadonlySet<string>>()
   const anchorsAt = (path: string): ReadonlySet<string> => {
-    const found = anchors.get(path) ?? anchorsOf(readFileSync(join(root, path), 'utf8'))
-    anchors.set(path, found)
-    return found
+    return anchors.getOrInsertComputed(path, () =>
+      anchorsOf(readFileSync(join(root, path), 'utf8')),
+    )
   }
   const problemOf = (page: string, link: string): string | undefined => {
     const [file = '', anchor] = link.split('#')

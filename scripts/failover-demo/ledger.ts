@@ -141,9 +141,9 @@ export class Ledger {
     this.#ackedAtMs.forEach((ackedAtMs, index) => {
       if (ackedAtMs === Infinity) return
       const partition = this.#ackedPartition[index] ?? -1
-      const acks = partitions.get(partition) ?? []
-      acks.push({ sentAtMs: this.#sentAtMs[index] ?? ackedAtMs, ackedAtMs })
-      partitions.set(partition, acks)
+      partitions
+        .getOrInsert(partition, [])
+        .push({ sentAtMs: this.#sentAtMs[index] ?? ackedAtMs, ackedAtMs })
     })
     for (const acks of partitions.values()) acks.sort((a, b) => a.ackedAtMs - b.ackedAtMs)
     return partitions

@@ -12,11 +12,6 @@ interface RefCount {
   count: number
 }
 
-/** `ArrayBuffer.transfer` is ES2024. Node 20 lacks it, so there all buffers are left to the garbage collector. */
-interface Freeable {
-  readonly transfer?: (byteLength: number) => unknown
-}
-
 const freedBytesMin = 256 * 1024
 /** Smaller frames are cheap to collect. */
 const trackedFrameBytesMin = 32 * 1024
@@ -53,13 +48,10 @@ export function releaseSlice(slice: Uint8Array): void {
   if (refCount === undefined) return
   retainedSlices.delete(slice)
   refCount.count -= 1
-  if (refCount.count > 0) return
-  const memory = slice.buffer as Freeable
-  memory.transfer?.(0)
+  if (refCount.count === 0) freeBuffer(slice.buffer, 0)
 }
 
 /** Frees a buffer of `bytesMin` or more now, instead of at a later garbage collection. It must have no other user. */
 export function freeBuffer(memory: ArrayBufferLike, bytesMin = freedBytesMin): void {
-  const freeable = memory as Freeable
-  if (memory.byteLength >= bytesMin) freeable.transfer?.(0)
+  if (memory.byteLength >= bytesMin && 'transfer' in memory) memory.transfer(0) // A shared buffer has none.
 }

@@ -1,4 +1,7 @@
-/** Converts between 16-byte IDs and the 22 base64url characters that Kafka's `Uuid` prints. */
+/**
+ * Converts between 16-byte IDs and the 22 base64url characters that Kafka's `Uuid` prints. For so few bytes, these loops
+ * are faster than the base64 methods of `Uint8Array`.
+ */
 import { assert } from './assert.ts'
 
 const alphabet = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_'

@@ -2,7 +2,7 @@
  * The simulator's `TableEncoder`. It makes rows as a node does, but stores them as JSON, because Parquet and Protobuf
  * need libraries. Its files have no column metrics, and a Protobuf record is invalid.
  */
-import { fromBase64, toBase64 } from '../base/base64.ts'
+import { fromBase64 } from '../base/base64.ts'
 import { textOf, utf8 } from '../base/bytes.ts'
 import { avroRows } from '../core/iceberg/rows/avro-rows.ts'
 import { isWide } from '../core/iceberg/rows/columns.ts'
@@ -64,7 +64,7 @@ function rowsIn(file: Uint8Array): Row {
 function stored(cell: Cell): Cell {
   if (typeof cell === 'number' || typeof cell === 'bigint')
     return Object.is(cell, -0) ? '-0' : String(cell)
-  if (cell instanceof Uint8Array) return toBase64(cell)
+  if (cell instanceof Uint8Array) return cell.toBase64()
   return Array.isArray(cell) ? cellsOf(cell).map(stored) : cell
 }
 

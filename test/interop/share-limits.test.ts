@@ -1,7 +1,6 @@
 /** Runs Kafka's Java share consumer under order per key and the limits of a group. Part of `npm run interop`. */
 import { expect, test } from 'vitest'
 import { Client } from '../../src/app/sdk/index.ts'
-import { groupBy } from '../../src/base/group-by.ts'
 import { startTemporaryCluster } from '../processes/temporary-cluster.ts'
 import { startJava } from './java-process.ts'
 
@@ -73,8 +72,10 @@ test.skipIf(!isFullRun)(
       await expect.poll(() => accepted(name).length, patiently).toBe(count)
 
     for (const name of ['ordered', 'compressed'] as const) {
-      expect(groupBy(accepted(name), keyOf)).toEqual(groupBy(valuesOf(groups[name].count), keyOf))
-      const byKey = groupBy(eventsOf(java.stdout(), name), ({ value }) => keyOf(value))
+      expect(Map.groupBy(accepted(name), keyOf)).toEqual(
+        Map.groupBy(valuesOf(groups[name].count), keyOf),
+      )
+      const byKey = Map.groupBy(eventsOf(java.stdout(), name), ({ value }) => keyOf(value))
       expect(Math.max(...Array.from(byKey.values(), peakOf))).toBe(1)
     }
     expect(peakOf(eventsOf(java.stdout(), 'concurrent'))).toBeLessThanOrEqual(4)

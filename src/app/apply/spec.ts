@@ -1,6 +1,5 @@
 /** Reads the files of `sluice apply` into a `Spec`, with config values in the form that the controller stores. */
 import { present } from '../../base/assert.ts'
-import { groupBy } from '../../base/group-by.ts'
 import { type ConfigResource } from '../../core/api/cluster-admin.ts'
 import { isInternalTopic } from '../../core/api/internal-topics.ts'
 import { fitsKafkaString } from '../../core/api/request-limits.ts'
@@ -133,7 +132,7 @@ function mergedSections(documents: readonly Tree[]): ReadonlyMap<string, Tree> {
     if (value === undefined)
       throw lineError(line, `${name} has no value. Remove it, or write {} or [] for none.`)
   return new Map(
-    [...groupBy(parts, ([name]) => name)].map(([name, found]) => {
+    [...Map.groupBy(parts, ([name]) => name)].map(([name, found]) => {
       const trees = found.map(([, tree]) => tree)
       const isList = ['acls', 'quotas', 'keepTopics'].includes(name)
       const value = isList ? trees.flatMap(listOf) : mergedEntries(name, trees)

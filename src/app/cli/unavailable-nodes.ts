@@ -2,7 +2,6 @@
  * Notes and warnings about unavailable nodes: brokers that are down and affect a command, and a missing active
  * controller, without which metadata may be stale.
  */
-import { groupBy } from '../../base/group-by.ts'
 import { type MetadataResponse } from '../../core/api/metadata.ts'
 import { type NewReassignment } from '../../engine/client/admin/reassignment-admin.ts'
 import { abbreviatedList } from '../doctor/check-cluster.ts'
@@ -95,7 +94,7 @@ export function noteBlockingBrokers(
     const now = topics.get(topic)?.[partition]
     return now !== undefined && now.leader === undefined
   })
-  for (const [topic, waiting] of groupBy(leaderless, (move) => move.topic)) {
+  for (const [topic, waiting] of Map.groupBy(leaderless, (move) => move.topic)) {
     const states = waiting.flatMap(({ partition }) => topics.get(topic)?.[partition] ?? [])
     const names = abbreviatedList(waiting.map(({ partition }) => `${topic}-${partition}`))
     const advice = adviseLeaderless(states, { fencedIds: down, faultyIds: [] }, topic)

@@ -139,10 +139,9 @@ function checkExceptions({ exceptions }: ClusterInfo): readonly Finding[] {
 
 /** One finding for each `super.users` entry that matches no principal, naming all brokers that have it. */
 function checkSuperUsers({ superUsers }: ClusterInfo): readonly Finding[] {
-  const byRemark = new Map<string, readonly number[]>()
+  const byRemark = new Map<string, number[]>()
   for (const [id, setting] of superUsers)
-    for (const note of superUserWarnings(setting))
-      byRemark.set(note, [...(byRemark.get(note) ?? []), id])
+    for (const note of superUserWarnings(setting)) byRemark.getOrInsert(note, []).push(id)
   return Array.from(byRemark, ([note, ids]) =>
     bad('super-users', `${note} Correct or remove it on broker ${ids.join(', ')}.`),
   )

@@ -2,7 +2,6 @@
  * Collects the input of `check-stop.ts`. The metadata lists a hung node as in sync until a timeout expires, so each
  * node that would take over must prove that it is alive now: a broker by responding, a voter by fetching.
  */
-import { groupBy } from '../../base/group-by.ts'
 import { type MetadataResponse } from '../../core/api/metadata.ts'
 import { brokersSelectedBy } from '../../core/metadata/hosts.ts'
 import { requestAnyBroker } from '../../engine/client/cluster/request-any-broker.ts'
@@ -74,7 +73,7 @@ export async function awaitStandbys(
         (ends.get(`${name}@${id}`) ?? -1) >= (targets.get(`${name}@${leader}`) ?? Infinity),
     )
     if (caughtUp.length === awaited.length || clock.nowMs() >= endAtMs) {
-      const byName = groupBy(caughtUp, ({ name }) => name)
+      const byName = Map.groupBy(caughtUp, ({ name }) => name)
       return new Map(Array.from(byName, ([name, all]) => [name, all.map(({ id }) => id)]))
     }
     await sleep(clock, pollMs)

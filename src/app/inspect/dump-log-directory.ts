@@ -68,7 +68,7 @@ export async function readLogTables(path: string): Promise<LogTables> {
     const brokenRows: string[] = []
     const extents: DumpedExtent[] = []
     const broken = (kind: RowKind, { key }: KeyValueEntry): void => {
-      brokenRows.push(`${kind} row ${Buffer.from(key).toString('hex')}`)
+      brokenRows.push(`${kind} row ${key.toHex()}`)
     }
     for (const entry of await entriesOf(store, 'log')) {
       const log = decodeLogRow(entry)
@@ -79,7 +79,7 @@ export async function readLogTables(path: string): Promise<LogTables> {
       for (const entry of await entriesOf(store, kind))
         if (decode(kind, entry) === undefined) broken(kind, entry)
     // A quarantine row has the value of its extent's row.
-    const hexOf = ({ value }: KeyValueEntry): string => Buffer.from(value).toString('hex')
+    const hexOf = ({ value }: KeyValueEntry): string => value.toHex()
     const quarantined = new Set((await entriesOf(store, 'quarantine')).map(hexOf))
     for (const entry of await entriesOf(store, 'extent')) {
       const extent = decodeExtent(entry)
@@ -136,7 +136,7 @@ async function dump(store: KeyValueStore): Promise<readonly DumpedRow[]> {
       const decoded = decode(kind, entry)
       rows.push(
         decoded === undefined
-          ? { row: 'broken', kind, key: Buffer.from(entry.key).toString('hex') }
+          ? { row: 'broken', kind, key: entry.key.toHex() }
           : { row: kind, ...decoded },
       )
     }

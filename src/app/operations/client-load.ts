@@ -9,7 +9,6 @@ import { deadlineOf } from '../../engine/client/cluster/deadline.ts'
 import { requestAnyBroker } from '../../engine/client/cluster/request-any-broker.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
 import { type Client } from '../sdk/client.ts'
-import { groupBy } from '../../base/group-by.ts'
 
 export interface ClientReports {
   readonly reports: ReadonlyMap<number, BrokerClients>
@@ -54,7 +53,7 @@ export class LoadGroup {
     loads: readonly ClientLoad[],
     keyOf: (load: ClientLoad) => unknown,
   ): readonly LoadGroup[] {
-    const groups = groupBy(loads, (load) => JSON.stringify(keyOf(load)))
+    const groups = Map.groupBy(loads, (load) => JSON.stringify(keyOf(load)))
     return Array.from(groups.values(), (group) => new LoadGroup(group))
   }
 

@@ -69,9 +69,7 @@ export function jsonHeaders(headers: readonly Header[]): {
 } {
   const byName = new Map<string, JsonBytes[]>()
   for (const header of headers) {
-    const values = byName.get(header.name)
-    if (values === undefined) byName.set(header.name, [jsonBytes(header.value)])
-    else values.push(jsonBytes(header.value))
+    byName.getOrInsert(header.name, []).push(jsonBytes(header.value))
   }
   const entries = Array.from(byName, ([name, values]) => {
     const [only = null] = values
@@ -197,7 +195,7 @@ export function jsonBytes(bytes: Uint8Array | undefined): JsonBytes {
   try {
     return decoder.decode(bytes)
   } catch {
-    return { base64: Buffer.from(bytes).toString('base64') }
+    return { base64: bytes.toBase64() }
   }
 }
 

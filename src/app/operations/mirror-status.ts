@@ -55,7 +55,7 @@ export function mirrorNotes(mirror: MirrorStatus): readonly string[] {
         state === 'stopped'
           ? `has stopped: ${message}. To keep it as it is, promote it with --now. To mirror it again from the start: sluice mirror restart --topics ${name}`
           : `is waiting: ${message}.`
-      byMessage.set(what, [...(byMessage.get(what) ?? []), `${name}-${partition}`])
+      byMessage.getOrInsert(what, []).push(`${name}-${partition}`)
     }
   const isLimited = bytesPerSecondMax !== undefined && phase !== 'stopped'
   return [

@@ -175,8 +175,8 @@ class BrokerProcess {
       stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
     })
     let rejection: StartError | undefined
-    let resolveReady: (rejection: StartError | undefined) => void
-    this.ready = new Promise((resolve) => (resolveReady = resolve))
+    const { promise, resolve: resolveReady } = Promise.withResolvers<StartError | undefined>()
+    this.ready = promise
     assert(start.type === 'start', 'the first command starts the broker')
     const detector = new HangDetector(start.settings['broker.processes.hang.timeout.ms'])
     const watch = setInterval(() => {

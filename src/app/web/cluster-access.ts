@@ -67,8 +67,9 @@ export class WebContext {
     this.listen = present(listen, 'a listener of a started node')
     const connect: Transport['connect'] = (options) => {
       const key = addressText(options)
-      const channel = this.#channels.get(key) ?? ports.transport.connect(options)
-      this.#channels.set(key, channel)
+      const channel = this.#channels.getOrInsertComputed(key, () =>
+        ports.transport.connect(options),
+      )
       const { submit, peer } = channel
       return new Channel({ submit, peer, close: async () => Promise.resolve() })
     }

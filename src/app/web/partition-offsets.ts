@@ -40,9 +40,7 @@ export async function offsetsAt(
   const byLeader = new Map<NodeId, (readonly [number, PartitionWithLeader])[]>()
   for (const [index, target] of targets.entries()) {
     if (target.leader === undefined) continue
-    const led = byLeader.get(target.leader) ?? []
-    byLeader.set(target.leader, led)
-    led.push([index, target])
+    byLeader.getOrInsert(target.leader, []).push([index, target])
   }
   const requests = Array.from(byLeader, async ([leader, led]) => {
     let outcome: Outcome<ListOffsetsResponse> | undefined

@@ -160,10 +160,12 @@ export class ClientUsage {
     const stalled = new Map<Client, { stalledCount: number; stalledBytes: number }>()
     for (const { client, requestAtMs, sentBytes, memory } of this.#connections.values()) {
       if (sentBytes < stall.responseBytes || nowMs - requestAtMs < stall.afterMs) continue
-      const known = stalled.get(client) ?? { stalledCount: 0, stalledBytes: 0 }
+      const known = stalled.getOrInsertComputed(client, () => ({
+        stalledCount: 0,
+        stalledBytes: 0,
+      }))
       known.stalledCount += 1
       known.stalledBytes += Math.max(0, memory?.transferBytes ?? 0)
-      stalled.set(client, known)
     }
     const clients = [...this.#clients.values()].filter(isActive).map((client) => {
       const [user, address, clientId, isBroker] = JSON.parse(client.key) as [

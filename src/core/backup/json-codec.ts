@@ -1,5 +1,5 @@
 /** Encodes the documents of a restore point as JSON, and validates them against their shapes. Bytes are base64. */
-import { fromBase64, toBase64 } from '../../base/base64.ts'
+import { fromBase64 } from '../../base/base64.ts'
 import { MalformedBytesError } from '../../base/bytes.ts'
 import { type JsonObject, parseChecksummed, withChecksum } from '../../base/checksummed-json.ts'
 import { isUuid } from '../../base/id.ts'
@@ -20,7 +20,7 @@ export function decodeDocument<T>(kind: Kind<T>, bytes: Uint8Array): T {
 /** Reads the value from its holder, because a `Buffer` has already been converted by its `toJSON`. */
 function withBase64(this: JsonObject, key: string, value: unknown): unknown {
   const original = this[key]
-  return original instanceof Uint8Array ? toBase64(original) : value
+  return original instanceof Uint8Array ? original.toBase64() : value
 }
 
 function decodeValue(kind: Kind, value: unknown, name: string): unknown {

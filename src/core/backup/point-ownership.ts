@@ -1,5 +1,4 @@
 /** Applies `core/ownership` to the cluster that a restore point was taken of. */
-import { groupBy } from '../../base/group-by.ts'
 import { type GroupFacts } from '../ownership/evidence.ts'
 import { deadLetterEnableKey, deadLetterKey } from '../ownership/names.ts'
 import { TopicOwnership } from '../ownership/topic-ownership.ts'
@@ -34,7 +33,7 @@ export function queuesOf({ document, shares }: PointState): readonly GroupFacts[
     ),
   )
   return Array.from(
-    groupBy(shares, ({ group }) => group),
+    Map.groupBy(shares, ({ group }) => group),
     ([id, states]) => ({
       id,
       type: 'share',

@@ -1,5 +1,4 @@
 /** Counts the scheduled records and deduplication windows, and lists the schedules of some topics, from the records of `__scheduled` in a backup. */
-import { groupBy } from '../../base/group-by.ts'
 import { decodeEntry } from '../schedule/entry.ts'
 import { hasWindow } from '../schedule/receipts.ts'
 import { scheduleCodec } from '../schedule/records.ts'
@@ -46,7 +45,7 @@ export class ScheduledTally {
     readonly windowCount: number
     readonly schedules: readonly string[]
   } {
-    this.#byTopic ??= groupBy([...this.#entries.values()], (entry) => entry.topic)
+    this.#byTopic ??= Map.groupBy([...this.#entries.values()], (entry) => entry.topic)
     const entries = this.#byTopic.get(topic) ?? []
     const schedules = entries.flatMap(({ name }) => name ?? []).toSorted()
     const windowCount = entries.filter(({ isWindow }) => isWindow).length

@@ -56,7 +56,7 @@ function attributeOf({ value: attribute }: { readonly value: Uint8Array }): stri
   const keyword = keywords[id]
   if (keyword !== undefined && stringTags.includes(value.tag))
     return `${keyword}=${escaped(new TextDecoder().decode(value.value))}`
-  const hex = Array.from(value.encoded, (byte) => byte.toString(16).padStart(2, '0')).join('')
+  const hex = value.encoded.toHex()
   return `${keyword ?? id}=#${hex}`
 }
 

@@ -52,9 +52,8 @@ export class HandledOffsets {
         ? Infinity
         : (partitionOrigins(this.#origins, partition).find((one) => one.topicId === topicId)
             ?.endOffset ?? 0)
-    const known = this.#ranges.get(partition) ?? []
+    const known = this.#ranges.getOrInsert(partition, [])
     for (const [from, to] of ranges) if (from < end) known.push([from, Math.min(to, end)])
-    this.#ranges.set(partition, known)
   }
 
   /** The offsets of a partition must be queried in ascending order. */

@@ -11,9 +11,12 @@ export class TopicUses {
   readonly #counts = new Map<string, Record<TopicPurpose, number>>()
 
   add(topic: string, purpose: TopicPurpose): void {
-    const counts = this.#counts.get(topic) ?? { produce: 0, consume: 0, inspect: 0 }
+    const counts = this.#counts.getOrInsertComputed(topic, () => ({
+      produce: 0,
+      consume: 0,
+      inspect: 0,
+    }))
     counts[purpose] += 1
-    this.#counts.set(topic, counts)
   }
 
   /** Undoes one `add`. Returns whether the topic is still in use. */

@@ -6,7 +6,7 @@ export function editList(
 ): string {
   const removed = new Set(itemsOf(subtract))
   const items = new Set([...itemsOf(list), ...itemsOf(append)])
-  return [...items].filter((item) => !removed.has(item)).join(',')
+  return [...items.difference(removed)].join(',')
 }
 
 function itemsOf(list: string): readonly string[] {

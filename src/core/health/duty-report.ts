@@ -24,9 +24,7 @@ export function dutyReport<D extends Duty>(duty: D, symptoms: readonly Symptom<D
     for (const symptom of symptoms.filter((each) => each.condition === condition)) {
       const isListed = byDetail.has(symptom.detail) || byDetail.size < detailCountMax
       const detail = isListed ? symptom.detail : undefined
-      const same = byDetail.get(detail) ?? []
-      byDetail.set(detail, same)
-      same.push(symptom)
+      byDetail.getOrInsert(detail, []).push(symptom)
     }
     return Array.from(byDetail, ([detail, same]): HealthProblem => {
       const longestMs = same.reduce((most, { durationMs = -1 }) => Math.max(most, durationMs), -1)

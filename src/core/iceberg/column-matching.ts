@@ -71,8 +71,7 @@ export function matchColumns(
     if (matches.size === sources.length) break
     const byKey = new Map<string, { at: number; type: IcebergType }[]>()
     for (const [at, column] of columns.entries())
-      for (const key of ofColumn(column))
-        byKey.set(key, [...(byKey.get(key) ?? []), { at, type: column.type }])
+      for (const key of ofColumn(column)) byKey.getOrInsert(key, []).push({ at, type: column.type })
     for (const source of sources.filter((one) => !matches.has(one))) {
       const match = ofSource(source)
         .flatMap((key) => byKey.get(key) ?? [])

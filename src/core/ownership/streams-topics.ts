@@ -2,7 +2,6 @@
  * Recognizes the internal topics of Streams applications, Sluice's and Kafka's. Names alone are ambiguous:
  * `billing-eu-totals-changelog` may be the store `eu-totals` of `billing`, `totals` of `billing-eu`, or a user's topic.
  */
-import { groupBy } from '../../base/group-by.ts'
 import { type Evidence, prefixesOf, type TopicFacts, type TopicOwner } from './evidence.ts'
 import {
   applicationTopic,
@@ -101,7 +100,7 @@ export function streamsOwners({ topics, groups = [] }: Evidence): Map<string, To
   }
 
   // Kafka Streams may declare a table's source topic as its changelog.
-  const sources = groupBy(subtopologies, ({ id }) => id)
+  const sources = Map.groupBy(subtopologies, ({ id }) => id)
   for (const { id, changelogTopics, repartitionSourceTopics } of subtopologies) {
     const isInternal = ({ name }: { readonly name: string }): boolean =>
       names.has(name) &&

@@ -3,7 +3,6 @@
  * `doctor`, deletions and the console all use this class, so that they agree.
  */
 import { unreachable } from '../../base/assert.ts'
-import { groupBy } from '../../base/group-by.ts'
 import { isInternalTopic } from '../api/internal-topics.ts'
 import { schemasTopic } from '../api/schemas.ts'
 import { type Evidence, prefixesOf, type TopicOwner, type TopicRole } from './evidence.ts'
@@ -31,11 +30,11 @@ export class TopicOwnership {
     this.#mirrors = new Set(
       evidence.topics.flatMap((one) => (one.isMirror === true ? one.name : [])),
     )
-    this.#children = groupBy(
+    this.#children = Map.groupBy(
       [...owners].flatMap(([name, { parents }]) => parents.map((parent) => ({ name, parent }))),
       ({ parent }) => parent,
     )
-    this.#ofApplication = groupBy(
+    this.#ofApplication = Map.groupBy(
       evidence.topics.flatMap(({ name }) =>
         (streams.get(name)?.groups ?? []).map((id) => ({ name, id })),
       ),

@@ -2,7 +2,6 @@
  * Plans the SQL of a sink. Every value is a parameter, which PostgreSQL parses as its column's type. Every name is a
  * quoted identifier, and every type comes from a fixed list.
  */
-import { groupBy } from '../../base/group-by.ts'
 import { type Column, type Table } from './tables.ts'
 
 export interface Statement {
@@ -121,7 +120,7 @@ export function planOrderedUpserts(
   const ids = new Set<string>()
   let runIndex = 0
   let runShape = ''
-  const runs = groupBy(rows, (row) => {
+  const runs = Map.groupBy(rows, (row) => {
     const id = idOf(row, key)
     const shape = [row.isDelete, ...row.cells.keys()].join('\0')
     if (shape !== runShape || ids.has(id)) {
@@ -149,7 +148,7 @@ function planRounds(
   rows: readonly RowWrite[],
 ): readonly Statement[] {
   const counts = new Map<string, number>()
-  const rounds = groupBy(rows, (row) => {
+  const rounds = Map.groupBy(rows, (row) => {
     const id = idOf(row, key)
     const round = counts.get(id) ?? 0
     counts.set(id, round + 1)
@@ -166,7 +165,7 @@ function planRounds(
       key,
       round.filter(({ isDelete }) => isDelete),
     )
-    const shapes = groupBy(
+    const shapes = Map.groupBy(
       round.filter(({ isDelete }) => !isDelete),
       ({ cells }) => defaulted.map(({ name }) => cells.has(name)).join(),
     )

@@ -85,9 +85,7 @@ export class SourceRows {
       const after = this.rowOf(record)
       if (after === undefined) continue
       const id = idOf(after)
-      const equal = inserted.get(id) ?? []
-      equal.push(after)
-      inserted.set(id, equal)
+      inserted.getOrInsert(id, []).push(after)
     }
     return { isTruncated, deleted, inserted: [...inserted.values()].flat() }
   }

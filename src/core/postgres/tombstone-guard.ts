@@ -86,13 +86,11 @@ export class TombstoneGuard {
   }
 
   #stateOf(partition: number): PartitionState {
-    const state = this.#partitions.get(partition) ?? {
+    return this.#partitions.getOrInsertComputed(partition, () => ({
       stored: undefined,
       complete: this.#latest,
       removedCount: 0,
-    }
-    this.#partitions.set(partition, state)
-    return state
+    }))
   }
 }
 

@@ -14,9 +14,7 @@ export class TransactionCleaning {
 
   constructor(aborted: readonly AbortedRange[]) {
     for (const range of aborted) {
-      const known = this.#aborted.get(range.producerId)
-      if (known === undefined) this.#aborted.set(range.producerId, [range])
-      else known.push(range)
+      this.#aborted.getOrInsert(range.producerId, []).push(range)
     }
   }
 

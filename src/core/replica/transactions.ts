@@ -86,7 +86,7 @@ export class Transactions {
 
   /** Applies a transactional data batch. The first one opens the transaction. */
   applyBatch(batch: OpenTransaction): void {
-    if (!this.#open.has(batch.producerId)) this.#open.set(batch.producerId, batch)
+    this.#open.getOrInsert(batch.producerId, batch)
   }
 
   /**

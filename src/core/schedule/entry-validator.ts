@@ -53,10 +53,9 @@ export class EntryValidator {
   }
 
   config(topic: string): TopicConfig {
-    const config =
-      this.#configs.get(topic) ?? topicConfig(this.image, this.#context.nodeConfig, topic)
-    this.#configs.set(topic, config)
-    return config
+    return this.#configs.getOrInsertComputed(topic, () =>
+      topicConfig(this.image, this.#context.nodeConfig, topic),
+    )
   }
 
   pendingCountMax(): number {

@@ -370,9 +370,11 @@ export class Round {
     const entry = { ...before, name: undefined, incoming: undefined }
     const reason = markInDoubt(cause, isInDoubt(entry))
     this.write(id, { ...entry, kind: 'dead', dueMs: this.#now.timeOfDayMs, reason })
-    const tally = this.deadLettered.get(reason) ?? { topic: entry.topic, count: 0 }
+    const tally = this.deadLettered.getOrInsertComputed(reason, () => ({
+      topic: entry.topic,
+      count: 0,
+    }))
     tally.count += 1
-    this.deadLettered.set(reason, tally)
     this.#markSchedule(entry, { outcome: 'dead', reason })
   }
 

@@ -220,9 +220,7 @@ export class Schedule {
   }
 
   #trackHeld(batch: HeldBatch): void {
-    const batches = this.#held.get(batch.producerId)
-    if (batches === undefined) this.#held.set(batch.producerId, [batch])
-    else batches.push(batch)
+    this.#held.getOrInsert(batch.producerId, []).push(batch)
   }
 
   #isHeld(id: Offset): boolean {

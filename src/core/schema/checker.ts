@@ -3,7 +3,6 @@
  * data to plain data, which a node runs in a worker thread (`engine/ports/schema-checker.ts`) so that a complex schema
  * cannot block the event loop.
  */
-import { toBase64 } from '../../base/base64.ts'
 import { unreachable } from '../../base/assert.ts'
 import { type Outcome, reject } from '../api/error-code.ts'
 import { type SchemaType } from '../api/schemas.ts'
@@ -57,7 +56,7 @@ function execute(request: CheckRequest): Partial<CheckResult> {
       const { schema } = request
       const imports = schema.imports.map(({ name, text }) => ({ name, text: protoText(text) }))
       const files = descriptorsOf({ text: protoText(schema.text), imports }, request.name)
-      return { texts: files.map((bytes) => toBase64(bytes)) }
+      return { texts: files.map((bytes) => bytes.toBase64()) }
     }
     default:
       return unreachable(request)

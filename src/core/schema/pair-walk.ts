@@ -25,8 +25,7 @@ export class PairWalk<T> {
 
   /** The paths in the result are relative to this pair. */
   compare(reader: T, writer: T): readonly Incompatibility[] {
-    const ofReader = this.#results.get(reader) ?? new Map<T, readonly Incompatibility[]>()
-    this.#results.set(reader, ofReader)
+    const ofReader = this.#results.getOrInsertComputed(reader, () => new Map())
     const known = ofReader.get(writer)
     this.budget.spend()
     if (known !== undefined) return known

@@ -98,13 +98,12 @@ export class AclIndex {
   add(entry: Acl): void {
     const acl = { ...entry, host: normalizeAddress(entry.host) ?? entry.host }
     const { resourceType, patternType, name, principal } = acl
-    const ofType = this.#types.get(resourceType) ?? {
+    const ofType = this.#types.getOrInsertComputed(resourceType, () => ({
       literal: new Map<string, Set<Acl>>(),
       prefixed: new Map<string, Set<Acl>>(),
       byPrefixLength: new Map<number, Set<Acl>>(),
       byPrincipal: new Map<string, Set<Acl>>(),
-    }
-    this.#types.set(resourceType, ofType)
+    }))
     this.#indexed.set(entry, acl)
     addTo(ofType[patternType], name, acl)
     addTo(ofType.byPrincipal, principal, acl)
@@ -142,7 +141,7 @@ export class AclIndex {
 }
 
 function addTo<K>(index: Map<K, Set<Acl>>, key: K, acl: Acl): void {
-  index.set(key, (index.get(key) ?? new Set<Acl>()).add(acl))
+  index.getOrInsertComputed(key, () => new Set()).add(acl)
 }
 
 function removeFrom<K>(index: Map<K, Set<Acl>>, key: K, acl: Acl): void {

@@ -8,7 +8,7 @@
  *     c=biws,r=abcdef,p=(proof)                ──▶
  *                                              ◀──        v=(signature)
  */
-import { fromBase64, toBase64 } from '../../base/base64.ts'
+import { fromBase64 } from '../../base/base64.ts'
 import { MalformedBytesError, textOf, utf8 } from '../../base/bytes.ts'
 
 export const scramMechanisms = ['SCRAM-SHA-256', 'SCRAM-SHA-512'] as const
@@ -121,7 +121,7 @@ export class ScramServer {
       /^(c=([^,]+),r=([^,]+)),p=([^,]+)$/.exec(text) ?? []
     const proof = fromBase64(proofText)
     if (nonce !== this.#nonce || proof === undefined) return undefined
-    if (binding !== toBase64(utf8(this.#first.header))) return undefined
+    if (binding !== utf8(this.#first.header).toBase64()) return undefined
     const message = utf8(`${this.#first.bare},${this.#challenge()},${bare}`)
     const { hash, hmac } = this.#digests
     const mechanism = this.#mechanism
@@ -130,14 +130,14 @@ export class ScramServer {
       const clientKey = xor(proof, signature)
       if (clientKey === undefined || !constantTimeEqual(hash(mechanism, clientKey), storedKey))
         continue
-      return utf8(`v=${toBase64(hmac(mechanism, serverKey, message))}`)
+      return utf8(`v=${hmac(mechanism, serverKey, message).toBase64()}`)
     }
     return undefined
   }
 
   #challenge(): string {
     const { salt, iterations } = this.#salting
-    return `r=${this.#nonce},s=${toBase64(salt)},i=${iterations}`
+    return `r=${this.#nonce},s=${salt.toBase64()},i=${iterations}`
   }
 }
 
@@ -188,12 +188,12 @@ export class ScramClient {
     const [serverFirst = '', nonce = ''] = readChallenge(challenge)
     const { hash, hmac } = this.#digests
     const mechanism = this.#mechanism
-    const bare = `c=${toBase64(utf8('n,,'))},r=${nonce}`
+    const bare = `c=${utf8('n,,').toBase64()},r=${nonce}`
     const message = utf8(`${this.#bare},${serverFirst},${bare}`)
     const clientKey = hmac(mechanism, saltedPassword, utf8('Client Key'))
     const signature = hmac(mechanism, hash(mechanism, clientKey), message)
     this.#expected = hmac(mechanism, hmac(mechanism, saltedPassword, utf8('Server Key')), message)
-    return utf8(`${bare},p=${toBase64(xor(clientKey, signature) ?? signature)}`)
+    return utf8(`${bare},p=${(xor(clientKey, signature) ?? signature).toBase64()}`)
   }
 
   /** Whether the server-final-message proves that the server knows the credential. */

@@ -20,12 +20,12 @@ export function changelogStages(
 ): ReadonlyMap<StoreSpec, number> {
   const known = new Map<GraphNode, boolean>()
   const leadsToBuffer = (node: GraphNode): boolean => {
-    const leads =
-      known.get(node) ??
-      (node.stores().some((store) => store.isChangeBuffer === true) ||
-        node.children.some(leadsToBuffer))
-    known.set(node, leads)
-    return leads
+    return known.getOrInsertComputed(
+      node,
+      () =>
+        node.stores().some((store) => store.isChangeBuffer === true) ||
+        node.children.some(leadsToBuffer),
+    )
   }
   const upstream = new Set(nodes.filter(leadsToBuffer).flatMap((node) => node.stores()))
   // `stores` is in the order in which the operators were added, so each store follows the stores upstream of it.

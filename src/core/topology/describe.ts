@@ -40,9 +40,7 @@ export function describeAsMermaid(subtopologies: readonly DescribedSubtopology[]
   const ids = new Map<string, string>()
   const idOf = (kind: string, name: string): string => {
     const key = `${kind}:${name}`
-    const id = ids.get(key) ?? `${kind}${ids.size}`
-    ids.set(key, id)
-    return id
+    return ids.getOrInsertComputed(key, () => `${kind}${ids.size}`)
   }
   const lines = ['flowchart TD']
   const outside = new Set<string>()

@@ -93,7 +93,7 @@ function createSubtopology(
     nodes,
     sourceTopics: [...sourceTopics],
     sinkTopics: [...sinkTopics],
-    stores: [...stores].filter((store) => !globals.has(store)),
+    stores: [...stores.difference(globals)],
   }
 }
 
@@ -126,9 +126,7 @@ function connectedComponents(
   }
   const found = new Map<GraphNode | StoreSpec, GraphNode[]>()
   for (const node of nodes) {
-    const part = found.get(rootOf(node))
-    if (part === undefined) found.set(rootOf(node), [node])
-    else part.push(node)
+    found.getOrInsert(rootOf(node), []).push(node)
   }
   return [...found.values()]
 }

@@ -109,9 +109,10 @@ export class DayHistory {
 
   #seriesOf(name: string): Series | undefined {
     if (!this.isKept(name)) return undefined
-    const series = this.#series.get(name) ?? { sums: new Float32Array(slotCount), activeAtMs: 0 }
-    this.#series.set(name, series)
-    return series
+    return this.#series.getOrInsertComputed(name, () => ({
+      sums: new Float32Array(slotCount),
+      activeAtMs: 0,
+    }))
   }
 
   /** Returns the slot index of a step, and clears the slot if it held an earlier step. */

@@ -43,8 +43,8 @@ const snappyConcurrencyMax = 32
 
 const gzipAsync = promisify<InputType, ZlibOptions, Buffer>(gzip)
 const gunzipAsync = promisify<InputType, ZlibOptions, Buffer>(gunzip)
-const zstdAsync = promisifyZstd(zstdCompress)
-const unzstdAsync = promisifyZstd(zstdDecompress)
+const zstdAsync = promisify<InputType, ZstdOptions, Buffer>(zstdCompress)
+const unzstdAsync = promisify<InputType, ZstdOptions, Buffer>(zstdDecompress)
 
 const codecs: Readonly<Record<CompressionName, Codec>> = {
   none: {
@@ -92,21 +92,6 @@ export function nativeCompressor(): Compressor {
     },
     boundOf: uncompressedSizeBound,
   }
-}
-
-type ZstdFunction = (
-  bytes: InputType,
-  options: ZstdOptions,
-  done: (error: Error | null, result: Buffer) => void,
-) => void
-
-/** Promisifies a zstd function. On a Node version without zstd, every call rejects with `no-codec`. */
-function promisifyZstd(
-  zstd: ZstdFunction | undefined,
-): (bytes: Uint8Array, options: ZstdOptions) => Promise<Buffer> {
-  if (zstd !== undefined) return promisify<InputType, ZstdOptions, Buffer>(zstd)
-  const message = `the codec zstd needs Node 22.15 or later, and this is ${process.versions.node}`
-  return async () => Promise.reject(new StorageFault('no-codec', message))
 }
 
 async function lz4Package(): Promise<typeof Lz4> {

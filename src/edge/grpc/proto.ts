@@ -37,12 +37,9 @@ const loaded = new Map<string, PackageDefinition>()
 
 /** Returns the definitions of a file under `proto/`. Each file is parsed once. */
 export function definitionsOf(path: string): PackageDefinition {
-  let definitions = loaded.get(path)
-  if (definitions === undefined) {
-    definitions = loadDefinitions(JSON.parse(present(protos[path], path)) as object)
-    loaded.set(path, definitions)
-  }
-  return definitions
+  return loaded.getOrInsertComputed(path, () =>
+    loadDefinitions(JSON.parse(present(protos[path], path)) as object),
+  )
 }
 
 /** The path of a service's file under `proto/`. */

@@ -192,18 +192,18 @@ const certificateCache = new WeakMap<SourceTls, Certificates>()
 /** Throws `CertificateError`. */
 function certificatesOf(tls: SourceTls, clock: Clock): Certificates {
   const { ca, cert, key = '', passphrase } = tls
-  const certificates =
-    certificateCache.get(tls) ??
-    new Certificates(
-      {
-        keystore:
-          cert === undefined ? [] : [{ text: cert + key, name: 'the keystore for the source' }],
-        truststore:
-          ca === undefined ? undefined : { text: ca, name: 'the truststore for the source' },
-        keyPassword: passphrase,
-      },
-      { clock, telemetry: { log: () => undefined } },
-    )
-  certificateCache.set(tls, certificates)
-  return certificates
+  return certificateCache.getOrInsertComputed(
+    tls,
+    () =>
+      new Certificates(
+        {
+          keystore:
+            cert === undefined ? [] : [{ text: cert + key, name: 'the keystore for the source' }],
+          truststore:
+            ca === undefined ? undefined : { text: ca, name: 'the truststore for the source' },
+          keyPassword: passphrase,
+        },
+        { clock, telemetry: { log: () => undefined } },
+      ),
+  )
 }

@@ -70,9 +70,11 @@ export class SourceTokens {
       if (this.#clock.nowMs() >= Math.max(refreshAtMs, token?.expiresAtMs ?? 0))
         this.#entries.delete(key)
     const key = JSON.stringify([tokenUrl, tokenCa, username, password, scope])
-    const entry = this.#entries.get(key) ?? { refreshAtMs: 0, result: undefined, token: undefined }
-    this.#entries.set(key, entry)
-    return entry
+    return this.#entries.getOrInsertComputed(key, () => ({
+      refreshAtMs: 0,
+      result: undefined,
+      token: undefined,
+    }))
   }
 
   async #refresh(entry: CacheEntry, credentials: SourceCredentials): Promise<IssuedToken> {

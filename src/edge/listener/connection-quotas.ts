@@ -58,8 +58,7 @@ export class ConnectionQuotas {
       const isBanned = (override ?? limits.countPerAddress) === 0
       return { ok: false, kind: 'limit', reason, ...(isBanned && { isBanned }) }
     }
-    const own = this.#listeners.get(listener) ?? newUsage()
-    this.#listeners.set(listener, own)
+    const own = this.#listeners.getOrInsertComputed(listener, () => newUsage())
     const scopes: [Usage, ConnectionLimit, prefix: string][] = [
       [own, limits.listener, `listener.name.${listener.toLowerCase()}.`],
     ]

@@ -29,9 +29,9 @@ export class PendingConnections {
   add(peer: string, end: () => void, timeoutMs = authenticationTimeoutMs): void {
     this.remove(peer) // The port may be reused from a connection whose close has not been noticed yet.
     const { address, port } = splitPeer(peer)
-    const byPort = this.#byAddress.get(address) ?? new Map<string, PendingConnection>()
-    this.#byAddress.set(address, byPort)
-    byPort.set(port, { end, timer: this.#clock.after(timeoutMs, end) })
+    this.#byAddress
+      .getOrInsertComputed(address, () => new Map())
+      .set(port, { end, timer: this.#clock.after(timeoutMs, end) })
     this.#count += 1
     if (this.#count > pendingConnectionCountMax) this.#evictOne()
   }

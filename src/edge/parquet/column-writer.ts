@@ -2,7 +2,7 @@
  * One primitive column of the row group that is being written. Values go straight into a `PLAIN` page, because passing
  * them to the library as an array takes several times the CPU time. The library encodes the levels and the page header.
  */
-import * as zlib from 'node:zlib'
+import { constants, zstdCompressSync } from 'node:zlib'
 import { ByteWriter } from 'hyparquet-writer/src/bytewriter.js'
 import { writePageHeader } from 'hyparquet-writer/src/datapage.js'
 import { writeRleBitPackedHybrid } from 'hyparquet-writer/src/encoding.js'
@@ -18,8 +18,6 @@ import { type Chunk, type ChunkStatistics, comparedBytes, statisticsOf } from '.
 const compressedBytesMin = 1024
 /** Each call of zstd holds native memory until the request ends, which adds up over thousands of small files. */
 const zstdBytesMin = 16 * 1024
-/** Node.js has zstd from version 22.15. */
-const hasZstd = 'zstdCompressSync' in zlib
 const noBytes = Buffer.alloc(0)
 const noLevels = new Uint8Array(0)
 const noView = new DataView(new ArrayBuffer(0))
@@ -241,7 +239,7 @@ export class ColumnWriter {
 
 function codecFor(pageBytes: number): Chunk['codec'] {
   if (pageBytes < compressedBytesMin) return 'UNCOMPRESSED'
-  return hasZstd && pageBytes >= zstdBytesMin ? 'ZSTD' : 'SNAPPY'
+  return pageBytes >= zstdBytesMin ? 'ZSTD' : 'SNAPPY'
 }
 
 function doubled(values: Uint8Array): Uint8Array {
@@ -266,7 +264,7 @@ function zstd(plain: Uint8Array): Uint8Array {
   const options = {
     pledgedSrcSize: plain.length,
     chunkSize: Math.min(plain.length, 256 * 1024),
-    params: { [zlib.constants.ZSTD_c_compressionLevel]: 1 },
+    params: { [constants.ZSTD_c_compressionLevel]: 1 },
   }
-  return zlib.zstdCompressSync(plain, options)
+  return zstdCompressSync(plain, options)
 }

@@ -20,9 +20,7 @@ export interface ParquetSchema {
 const known = new WeakMap<TableSchema, ParquetSchema>()
 
 export function parquetSchemaOf(schema: TableSchema): ParquetSchema {
-  const result = known.get(schema) ?? build(rootColumn(schema.fields))
-  known.set(schema, result)
-  return result
+  return known.getOrInsertComputed(schema, () => build(rootColumn(schema.fields)))
 }
 
 function build(root: Column): ParquetSchema {

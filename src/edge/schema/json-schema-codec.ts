@@ -100,13 +100,11 @@ function fileOf(
     const names = importNames.get(from) ?? new Set()
     if ([from, ...path].some((name) => names.has(name)))
       throw new Error(`${from} has a circular reference to another schema: merge the two schemas`)
-    const files =
-      known.get(from) ??
+    return known.getOrInsertComputed(from, () =>
       imports
         .filter(({ name }) => names.has(name))
-        .map((one) => ({ ...one, imports: importsOf(one.name, [...path, from]) }))
-    known.set(from, files)
-    return files
+        .map((one) => ({ ...one, imports: importsOf(one.name, [...path, from]) })),
+    )
   }
   return { text, imports: importsOf('', []) }
 }

@@ -2,7 +2,7 @@
  * Describes values that a schema library would silently write as something else. `@bufbuild/protobuf` accepts
  * any object as a map or message, so a `Map` would be written as an empty map and a `Date` as the year 1970.
  */
-import { loneSurrogateMessage, isWellFormed } from '../../base/well-formed.ts'
+import { loneSurrogateMessage } from '../../base/well-formed.ts'
 
 /** A part of a value that does not match its schema. For `items.2.at is a Date`, `path` is `.items.2.at`. */
 export interface Mismatch {
@@ -29,7 +29,7 @@ export function mismatchOf(value: unknown, expected: string): Mismatch {
 
 /** The mismatch for a string with a lone surrogate, which UTF-8 cannot encode. Undefined for any other value. */
 export function stringMismatch(value: unknown): Mismatch | undefined {
-  return typeof value !== 'string' || isWellFormed(value)
+  return typeof value !== 'string' || value.isWellFormed()
     ? undefined
     : { path: '', problem: loneSurrogateMessage }
 }
@@ -47,7 +47,7 @@ export function firstMismatch(
   items: object,
   check: (item: unknown) => Mismatch | undefined,
 ): Mismatch | undefined {
-  if (!Array.isArray(items) && !Object.keys(items).every(isWellFormed))
+  if (!Array.isArray(items) && !Object.keys(items).every((key) => key.isWellFormed()))
     return { path: '', problem: `has a key that ${loneSurrogateMessage}` }
   const all: readonly unknown[] = Array.isArray(items) ? items : Object.values(items)
   for (let index = 0; index < all.length; index++) {

@@ -60,9 +60,9 @@ export function hasChangedFields({ reader, writer }: Pair<DescMessage>): boolean
       if (read.oneof !== undefined && read.oneof !== written.oneof) return true
       if (read === written || !read.children || !written.children) continue
       const next = { reader: read.children(), writer: written.children() }
-      const partners = seen.get(next.writer) ?? new Set()
+      const partners = seen.getOrInsertComputed(next.writer, () => new Set())
       if (!partners.has(next.reader)) pending.push(next)
-      seen.set(next.writer, partners.add(next.reader))
+      partners.add(next.reader)
     }
   return false
 }

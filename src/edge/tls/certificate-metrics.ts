@@ -37,12 +37,10 @@ export function firstExpiryOf(
 
 function expiriesOf(loaded: LoadedCertificates): Expiries {
   const { cert = '', ca = [] } = loaded.pem
-  const expiries = parsed.get(loaded) ?? {
+  return parsed.getOrInsertComputed(loaded, () => ({
     keystore: Math.min(...pemPartsOf(cert).certificates.map(expiryOf)),
     truststore: Math.min(...ca.map(expiryOf)),
-  }
-  parsed.set(loaded, expiries)
-  return expiries
+  }))
 }
 
 function expiryOf(pem: string): number {

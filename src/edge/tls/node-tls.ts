@@ -50,7 +50,7 @@ export function openNodeTls(
   const controllers = settings['controller.listener.names']
   const bySources = new Map<string, Certificates>()
   const byListener = new Map<string, Certificates>()
-  const stores = new Map<Certificates, readonly CheckedListener[]>()
+  const stores = new Map<Certificates, CheckedListener[]>()
   for (const listener of new Set([...ownListeners, ...controllers])) {
     if (!isEncrypted(protocolOf(settings, listener))) continue
     const options = sourcesOf(settings, listener)
@@ -60,10 +60,12 @@ export function openNodeTls(
       )
     // Listeners with the same TLS settings share one `Certificates` instance.
     const sources = JSON.stringify(options)
-    const certificates = bySources.get(sources) ?? new Certificates(options, deps)
-    bySources.set(sources, certificates)
+    const certificates = bySources.getOrInsertComputed(
+      sources,
+      () => new Certificates(options, deps),
+    )
     byListener.set(listener, certificates)
-    stores.set(certificates, [...(stores.get(certificates) ?? []), ...opened(settings, listener)])
+    stores.getOrInsert(certificates, []).push(...opened(settings, listener))
   }
   return {
     stores,

@@ -2,7 +2,6 @@
  * Handles `backup-step` on every broker. It takes part in one attempt at a time: a new attempt ends the previous one,
  * and so does the silence of the broker that coordinates it.
  */
-import { groupBy } from '../../base/group-by.ts'
 import { isUuid, partitionKey } from '../../base/id.ts'
 import {
   type BackupStepRequest,
@@ -182,9 +181,10 @@ export class BackupParticipant {
     if (this.#copiers.seriesId !== seriesId)
       this.#copiers = { seriesId, byPartition: new WeakMap() }
     const { byPartition } = this.#copiers
-    const copier = byPartition.get(hosted) ?? new PartitionCopier(this.#deps, hosted, series)
-    byPartition.set(hosted, copier)
-    return copier
+    return byPartition.getOrInsertComputed(
+      hosted,
+      () => new PartitionCopier(this.#deps, hosted, series),
+    )
   }
 }
 
@@ -209,7 +209,7 @@ async function previousCopies(
     name === undefined ? undefined : unlessDamaged(series.read(pointDocument, name))
   const point = await read(points.at(-1)?.name)
   const topics = [...(point?.topics ?? [])]
-  for (const [name, missing] of groupBy(
+  for (const [name, missing] of Map.groupBy(
     point?.partial?.topics ?? [],
     (one) => one.lastPoint ?? '',
   )) {

@@ -3,7 +3,6 @@
  * however stale, so a sweep may run beside an attempt and on several brokers.
  */
 import { assert } from '../../base/assert.ts'
-import { groupBy } from '../../base/group-by.ts'
 import { isUuid } from '../../base/id.ts'
 import { type PartitionCopy } from '../../core/api/backup.ts'
 import { lastPointsOf } from '../../core/backup/partial-point.ts'
@@ -51,7 +50,7 @@ export async function sweepSeries(
     pointsDirectory,
     kept.flatMap(({ name, document }) => [name, ...document.groups]),
   )
-  const topics = groupBy(
+  const topics = Map.groupBy(
     kept.flatMap(({ document }) => document.topics),
     ({ id }): string => id,
   )

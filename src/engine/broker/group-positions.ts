@@ -149,8 +149,9 @@ export async function fetchOffsetBounds(
   for (const { topicId, partition } of positions) {
     const leader = image.topics.get(topicId)?.partitions.at(partition)?.leader
     if (leader === undefined) continue
-    const ofLeader = byLeader.get(leader) ?? new Map<string, PartitionId>()
-    byLeader.set(leader, ofLeader.set(partitionKey({ topicId, partition }), { topicId, partition }))
+    byLeader
+      .getOrInsertComputed(leader, () => new Map())
+      .set(partitionKey({ topicId, partition }), { topicId, partition })
   }
   const ends = new Map<string, Offset>()
   const requests = Array.from(byLeader, async ([leader, ids]) => {

@@ -16,7 +16,7 @@ import {
   type Serde,
   type Windowed,
 } from '../../base/serde.ts'
-import { loneSurrogateMessage, isWellFormed } from '../../base/well-formed.ts'
+import { loneSurrogateMessage } from '../../base/well-formed.ts'
 import { SluiceError } from './errors.ts'
 import { checkedJsonText } from './json-text.ts'
 import {
@@ -38,14 +38,14 @@ function present(bytes: Uint8Array | undefined): Uint8Array {
 export function checkedUtf8(text: string, what: string): Uint8Array {
   const bytes = utf8(text)
   // A lone surrogate encodes to three bytes, so a string with one byte per character needs no further check.
-  if (bytes.length === text.length || isWellFormed(text)) return bytes
+  if (bytes.length === text.length || text.isWellFormed()) return bytes
   throw new SluiceError('SERIALIZATION_FAILED', `${what} ${loneSurrogateMessage}`)
 }
 
 const bytesSerde: Serde<Uint8Array> = { serialize: (value) => value, deserialize: present }
 
 function checkedText(value: unknown): string {
-  if (typeof value === 'string' && isWellFormed(value)) return value
+  if (typeof value === 'string' && value.isWellFormed()) return value
   const message =
     typeof value === 'string'
       ? `the text ${loneSurrogateMessage}`

@@ -461,9 +461,7 @@ export class GroupCoordinator {
     const byPartition = new Map<PartitionIndex | undefined, string[]>()
     for (const groupId of groupIds) {
       const partition = this.#partitionOf(groupId)
-      const ids = byPartition.get(partition) ?? []
-      ids.push(groupId)
-      byPartition.set(partition, ids)
+      byPartition.getOrInsert(partition, []).push(groupId)
     }
     return byPartition
   }

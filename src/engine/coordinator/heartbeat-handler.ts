@@ -253,8 +253,7 @@ export class HeartbeatHandler {
     const isDelayed = delayMs > 0
     const remainingMs = deadlineAtMs - clock.nowMs() - responseMarginMs
     const ms = Math.min(waitMsMax, remainingMs, isDelayed ? Math.ceil(delayMs) : Infinity)
-    const notifier = this.#notifiers.get(groupId) ?? new Notifier()
-    this.#notifiers.set(groupId, notifier)
+    const notifier = this.#notifiers.getOrInsertComputed(groupId, () => new Notifier())
     const hasUpdate = (): boolean => {
       const group = this.#deps.groups.group(groupId)
       return (

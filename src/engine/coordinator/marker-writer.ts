@@ -210,9 +210,7 @@ export class MarkerWriter {
     const byLeader = new Map<NodeId | undefined, MarkedPartition[]>()
     for (const marked of partitions) {
       const leader = this.#registrationOf(marked)?.leader
-      const known = byLeader.get(leader)
-      if (known === undefined) byLeader.set(leader, [marked])
-      else known.push(marked)
+      byLeader.getOrInsert(leader, []).push(marked)
     }
     return byLeader
   }

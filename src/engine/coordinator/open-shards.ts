@@ -35,11 +35,7 @@ export class OpenShards {
 
   /** A failed open is retried by the next call. */
   serviceOf(shard: GroupShard): ServiceLookup {
-    const known = this.#services.get(shard)
-    if (known !== undefined) return known
-    const opening = this.#open(shard)
-    this.#services.set(shard, opening)
-    return opening
+    return this.#services.getOrInsertComputed(shard, () => this.#open(shard))
   }
 
   async #open(shard: GroupShard): Promise<Outcome<GroupShardService>> {

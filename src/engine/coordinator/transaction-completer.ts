@@ -100,8 +100,7 @@ export class TransactionCompleter {
   /** Resolves when this ID's prepared transaction has all its markers, or after `ms`. */
   async waitForMarkers(transactionalId: string, ms: number): Promise<void> {
     if (this.#pendingCompletions.has(transactionalId)) return // The last marker was just written.
-    const notifier = this.#markersWritten.get(transactionalId) ?? new Notifier()
-    this.#markersWritten.set(transactionalId, notifier)
+    const notifier = this.#markersWritten.getOrInsertComputed(transactionalId, () => new Notifier())
     await notifier.wait({ timeout: { clock: this.#options.ports.clock, ms } })
     if (notifier.waiterCount === 0 && this.#markersWritten.get(transactionalId) === notifier)
       this.#markersWritten.delete(transactionalId)

@@ -298,8 +298,7 @@ export class TransactionCoordinator {
     const { ports, settings, time } = this.#options
     const nowMs = ports.clock.wallMs()
     const deadline = backgroundOptions(ports.clock)
-    const ages = this.#ages.get(shard) ?? new TransactionAges(checkIntervalMs)
-    this.#ages.set(shard, ages)
+    const ages = this.#ages.getOrInsertComputed(shard, () => new TransactionAges(checkIntervalMs))
     const openFor = ages.open.at(time.now())
     const timedOut = await shard.execute(
       (machine) => machine.decideTimeouts(openFor, nowMs),

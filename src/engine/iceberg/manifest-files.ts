@@ -175,8 +175,10 @@ export class ManifestFiles {
 
   async #add(draft: Draft, entry: ManifestEntry): Promise<void> {
     const { partitioning, columns } = entry.file
-    const open = draft.open.get(partitioning) ?? { entries: [], metricCount: 0 }
-    draft.open.set(partitioning, open)
+    const open = draft.open.getOrInsertComputed(partitioning, () => ({
+      entries: [],
+      metricCount: 0,
+    }))
     open.entries.push(entry)
     open.metricCount += columns.length
     if (isManifestFull(open.entries.length, open.metricCount))

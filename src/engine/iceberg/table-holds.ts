@@ -51,8 +51,10 @@ export class TableHolds {
 
   #holdOf(id: TopicId): Hold {
     const { ports, background } = this.#deps
-    const hold = this.#holds.get(id) ?? { table: undefined, readAtMs: -Infinity }
-    this.#holds.set(id, hold)
+    const hold = this.#holds.getOrInsertComputed(id, () => ({
+      table: undefined,
+      readAtMs: -Infinity,
+    }))
     if (ports.clock.nowMs() - hold.readAtMs < refreshIntervalMs) return hold
     hold.readAtMs = Infinity
     background.spawn('table-hold', async () => {

@@ -38,9 +38,7 @@ export async function callLeaders<A extends LeaderApi>(
   const byLeader = new Map<NodeId | undefined, PartitionIndex[]>()
   for (const partition of partitions) {
     const leader = topic.partitions[partition]?.leader
-    const led = byLeader.get(leader) ?? []
-    byLeader.set(leader, led)
-    led.push(partition)
+    byLeader.getOrInsert(leader, []).push(partition)
   }
   const results = new Map<PartitionIndex, PartitionResult<A> | ItemError>()
   const call = async (

@@ -95,8 +95,10 @@ export class SourceCluster {
 
   link(address: Address): SourceLink {
     const key = addressText(address)
-    const link = this.#links.get(key) ?? new SourceLink(this.#ports, this.#access, address)
-    this.#links.set(key, link)
+    const link = this.#links.getOrInsertComputed(
+      key,
+      () => new SourceLink(this.#ports, this.#access, address),
+    )
     if (this.#isClosed) link.close()
     return link
   }
@@ -196,9 +198,7 @@ export function byTopic<T extends { readonly topic: string }>(
 ): readonly (readonly [string, readonly T[]])[] {
   const topics = new Map<string, T[]>()
   for (const item of items) {
-    const known = topics.get(item.topic)
-    if (known === undefined) topics.set(item.topic, [item])
-    else known.push(item)
+    topics.getOrInsert(item.topic, []).push(item)
   }
   return [...topics]
 }

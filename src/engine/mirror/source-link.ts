@@ -6,7 +6,6 @@
  * No fault includes the source's authentication error text, which could contain the password.
  */
 import { present } from '../../base/assert.ts'
-import { toBase64 } from '../../base/base64.ts'
 import { MalformedBytesError, utf8 } from '../../base/bytes.ts'
 import { type SourceAccess, type SourceCredentials } from '../../core/api/mirrors.ts'
 import { type Address, addressText } from '../../core/client/address.ts'
@@ -188,7 +187,7 @@ export class SourceLink {
     const { mechanism, username, password } = credentials
     if (passwords === undefined)
       throw this.#fault('rejected', 'needs password authentication, which is disabled here')
-    const nonce = toBase64(passwords.random(nonceBytes))
+    const nonce = passwords.random(nonceBytes).toBase64()
     const client = new ScramClient(passwords, { mechanism, username, nonce })
     const challenge = await send(client.first())
     const salting = client.salting(challenge)

@@ -410,8 +410,7 @@ export class LogCleaner {
 
   /** Returns the age function for a log's segments. */
   #agesOf({ key, log }: HostedPartition): AgeOf {
-    const ages = this.#ages.get(log.directory()) ?? new Ages()
-    this.#ages.set(log.directory(), ages)
+    const ages = this.#ages.getOrInsertComputed(log.directory(), () => new Ages())
     const ageOf = ages.at(this.#deps.time.now())
     return (segment, storedAtMs) => ageOf(`${key}/${segment}`, storedAtMs)
   }

@@ -275,8 +275,10 @@ export class QuorumChannels {
     address: QuorumAddress,
     rejection: RejectionCause | undefined,
   ): void {
-    const watch = this.#rejections.get(api) ?? new RejectionMonitor(this.#options, api)
-    this.#rejections.set(api, watch)
+    const watch = this.#rejections.getOrInsertComputed(
+      api,
+      () => new RejectionMonitor(this.#options, api),
+    )
     // All fetches are tracked together, because a rejected follower soon tries another node.
     const subject = api === 'quorum-fetch' ? '' : nameOf(address)
     if (rejection === undefined) watch.recordSuccess(subject)

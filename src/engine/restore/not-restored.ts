@@ -3,7 +3,6 @@
  * that cannot be checked is listed with the kind `unchecked`, so an empty list is never a guess.
  */
 import { commandLine } from '../../base/command-line.ts'
-import { groupBy } from '../../base/group-by.ts'
 import { isInternalTopic, scheduledTopic } from '../../core/api/internal-topics.ts'
 import { schemasTopic } from '../../core/api/schemas.ts'
 import { tableModeKey } from '../../core/config/settings/table-settings.ts'
@@ -196,7 +195,7 @@ export function partialGaps({ document, series }: RestorePoint): readonly NotRes
 export function mergeTopics(entries: readonly NotRestored[]): readonly NotRestored[] {
   const whatOf = ({ topic = '', message }: NotRestored): string =>
     message.slice(`Topic ${topic} has `.length)
-  const alike = groupBy(entries, (entry) => (entry.topic === undefined ? entry : whatOf(entry)))
+  const alike = Map.groupBy(entries, (entry) => (entry.topic === undefined ? entry : whatOf(entry)))
   return [...alike.values()].flatMap((same) => {
     const [first, second] = same
     if (first === undefined || second === undefined) return same

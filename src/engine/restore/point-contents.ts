@@ -1,6 +1,5 @@
 /** Lists everything in a restore point, without a cluster. Of its records, only schemas and scheduled records are read. */
 import { partitionKey } from '../../base/id.ts'
-import { groupBy } from '../../base/group-by.ts'
 import { isInternalTopic } from '../../core/api/internal-topics.ts'
 import { schemasTopic } from '../../core/api/schemas.ts'
 import { pointOwnership } from '../../core/backup/point-ownership.ts'
@@ -129,7 +128,7 @@ function groupsOf({ document, offsets, shares }: RestorePoint): readonly GroupCo
     const lag = shareLag(decodeShare(one.state), copy)
     return { group: one.group, type: 'queue' as const, topic: copy.name, lag }
   })
-  return [...groupBy([...consumers, ...queues], ({ group }) => group)]
+  return [...Map.groupBy([...consumers, ...queues], ({ group }) => group)]
     .map(([group, rows]) => ({
       group,
       type: rows[0]?.type ?? 'consumer',

@@ -2,7 +2,6 @@
  * Finds and reads the restore points in a bucket, without a cluster. It never writes, and every function rejects with
  * `ObjectStoreFault`.
  */
-import { groupBy } from '../../base/group-by.ts'
 import { epoch, isUuid } from '../../base/id.ts'
 import { decodeDocument } from '../../core/backup/json-codec.ts'
 import { emptyCopy } from '../../core/backup/copy-plan.ts'
@@ -87,8 +86,8 @@ export function pointsUntil(found: readonly FoundSeries[], atMs: number): readon
     .map((one) => ({ ...one, points: one.points.filter((point) => point.atMs <= atMs) }))
     .filter(({ points }) => points.length > 0)
     .toSorted((one, other) => lastMsOf(other) - lastMsOf(one))
-  return [...groupBy(earlier, ({ series }) => series.location.clusterId).values()].flatMap((own) =>
-    own.slice(0, 1),
+  return [...Map.groupBy(earlier, ({ series }) => series.location.clusterId).values()].flatMap(
+    (own) => own.slice(0, 1),
   )
 }
 
@@ -128,7 +127,7 @@ export async function readPoint(series: StoredSeries, entry: PointEntry): Promis
   const parts = await mapBounded(concurrencyMax, document.groups, async (name) =>
     series.read(groupsDocument, name),
   )
-  const offsets = groupBy(
+  const offsets = Map.groupBy(
     parts.flatMap((part) => part.offsets),
     ({ topicId }): string => topicId,
   )

@@ -7,7 +7,6 @@
  *
  * No topic accepts a record, and no scheduled record is delivered, until everything has been copied.
  */
-import { groupBy } from '../../base/group-by.ts'
 import { scheduledTopic } from '../../core/api/internal-topics.ts'
 import { schemasTopic } from '../../core/api/schemas.ts'
 import { pointOwnership, restorableConfigs } from '../../core/backup/point-ownership.ts'
@@ -141,7 +140,7 @@ class ClusterRestore {
       if (acls.length > 0) await this.#requireAuthorizer()
       await this.#setProgress(id)
     }
-    const configs = groupBy(restorableConfigs(document).configs, ({ resource }) =>
+    const configs = Map.groupBy(restorableConfigs(document).configs, ({ resource }) =>
       isQuotaEntity(resource) ? 'quota' : resource.type,
     )
     if (!isCopied) {

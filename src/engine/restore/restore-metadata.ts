@@ -2,7 +2,6 @@
  * Restores the configuration, users, ACLs and quotas of a restore point. Every function is idempotent, removes
  * nothing, and rejects with `SluiceError`.
  */
-import { groupBy } from '../../base/group-by.ts'
 import { type AlterConfigsRequest } from '../../core/api/cluster-admin.ts'
 import { type ItemError } from '../../core/api/error-code.ts'
 import { type CredentialsDocument, type PointDocument } from '../../core/backup/restore-point.ts'
@@ -101,7 +100,7 @@ async function restoreUsers(
   credentials: CredentialsDocument['changes'],
 ): Promise<void> {
   if (isDryRun) return
-  for (const users of chunksOf([...groupBy(credentials, ({ name }) => name).values()])) {
+  for (const users of chunksOf([...Map.groupBy(credentials, ({ name }) => name).values()])) {
     const request = { changes: users.flat() }
     const response = await requestAnyBroker(cluster, 'alter-users', request, {
       deadline: deadline(),

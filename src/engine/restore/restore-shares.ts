@@ -1,5 +1,4 @@
 /** Restores the delivery state of share groups from a restore point. */
-import { groupBy } from '../../base/group-by.ts'
 import { type ItemError } from '../../core/api/error-code.ts'
 import { restoredShares } from '../../core/backup/restored-state.ts'
 import { type Admin } from '../client/admin/admin.ts'
@@ -20,7 +19,7 @@ export async function restoreShares(
   const results = new Map<string, ItemError | undefined>()
   const topics = new Map(point.document.topics.map((topic) => [topic.id, topic]))
   const busy = isDryRun && point.shares.length > 0 ? await groupsWithMembers(admin) : undefined
-  for (const [groupId, shares] of groupBy(point.shares, ({ group }) => group)) {
+  for (const [groupId, shares] of Map.groupBy(point.shares, ({ group }) => group)) {
     const partitions = restoredShares(shares, topics, newIds)
     if (partitions.length === 0) continue
     if (busy !== undefined) {

@@ -1,6 +1,6 @@
 /**
- * Lets any number of waits share one listener on an `AbortSignal`. Node 20 warns of a leak at the eleventh listener,
- * and a consumer has one wait per partition and per record that awaits a retry.
+ * Lets any number of waits share one listener on an `AbortSignal`. Adding or removing a listener scans all the
+ * others, and a consumer has one wait per partition and per record that awaits a retry.
  */
 
 interface SharedListener {

@@ -2,7 +2,6 @@
  * Finds out whether the jobs that hold the IDs of incoming unique jobs have finished, for one leader of `__scheduled`.
  * A round must not wait for another broker, so it starts the lookups, and a later round takes their results.
  */
-import { groupBy } from '../../base/group-by.ts'
 import { type Offset } from '../../base/id.ts'
 import { type Outcome } from '../../core/api/error-code.ts'
 import { deliveredRivalOf, resolveIncoming } from '../../core/schedule/deduplication.ts'
@@ -60,7 +59,7 @@ export class UniqueChecks {
       else resolveIncoming(round, stored, result?.value)
     }
     if (checks.length > 0) this.#results.clear()
-    for (const ofTopic of groupBy(checks, ({ rival }) => rival.topicId).values()) {
+    for (const ofTopic of Map.groupBy(checks, ({ rival }) => rival.topicId).values()) {
       this.#pendingCount += 1
       this.#deps.background.spawn('unique-jobs', async () => {
         await this.#lookUp(ofTopic)

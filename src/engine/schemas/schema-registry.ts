@@ -239,10 +239,11 @@ export class SchemaRegistry {
         ? rejectMirrorWrite(image, topic.id)
         : registryOff
     }
-    const service =
-      this.#services.get(shard) ??
-      new RegistryShardService({ shard, checker, life, rejectIfReadOnly, clock: ports.clock })
-    this.#services.set(shard, service)
+    const service = this.#services.getOrInsertComputed(
+      shard,
+      () =>
+        new RegistryShardService({ shard, checker, life, rejectIfReadOnly, clock: ports.clock }),
+    )
     return { ok: true, value: service }
   }
 

@@ -28,7 +28,9 @@ export class TermRequest<R, T> {
     this.#decide = decide
     this.#options = options
     this.deadlineAtMs = options.deadlineAtMs
-    this.outcome = new Promise((resolve) => (this.#resolve = resolve))
+    const { promise, resolve } = Promise.withResolvers<Outcome<T>>()
+    this.outcome = promise
+    this.#resolve = resolve
     options.slots.take(options.principal)
   }
 

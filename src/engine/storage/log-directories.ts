@@ -346,7 +346,7 @@ async function resolveMoves(opened: readonly LogDirectory[], areAllOpen: boolean
   for (const directory of opened)
     for (const log of directory.copies()) {
       const name = logName(log.state)
-      byName.set(name, [...(byName.get(name) ?? []), { directory, log }])
+      byName.getOrInsert(name, []).push({ directory, log })
     }
   for (const copies of byName.values())
     if (copies.length > 1 || copies[0]?.log.state.row.role !== 'current')

@@ -359,12 +359,7 @@ export class LogDirectory {
 
   #serveLog(opened: OpenLog): PartitionLog {
     const name = logName(opened.state)
-    let log = this.#logs.get(name)
-    if (log === undefined) {
-      log = new PartitionLog(opened.state, this, opened)
-      this.#logs.set(name, log)
-    }
-    return log
+    return this.#logs.getOrInsertComputed(name, () => new PartitionLog(opened.state, this, opened))
   }
 
   /**

@@ -441,9 +441,7 @@ export class TopologyTestDriver {
   }
 
   #rowsOf(store: StoreSpec): MemoryRows {
-    const rows = this.#rows.get(store.name) ?? new MemoryRows()
-    this.#rows.set(store.name, rows)
-    return rows
+    return this.#rows.getOrInsertComputed(store.name, () => new MemoryRows())
   }
 }
 

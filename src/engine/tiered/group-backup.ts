@@ -63,12 +63,11 @@ export class GroupBackup {
     const { bucket, clusterId } = this.#deps
     for (const shard of this.#written.keys()) if (!byShard.has(shard)) this.#written.delete(shard)
     for (const [shard, positions] of byShard) {
-      const written = this.#written.get(shard) ?? new Map<TopicId, Uint8Array>()
-      this.#written.set(shard, written)
+      const written = this.#written.getOrInsertComputed(shard, () => new Map())
       // A topic whose groups were all deleted gets an empty list.
       const byTopic = new Map([...written.keys()].map((id) => [id, [] as StoredOffset[]]))
       for (const { topicId, ...position } of positions) {
-        if (!byTopic.has(topicId)) byTopic.set(topicId, [])
+        byTopic.getOrInsert(topicId, [])
         byTopic.get(topicId)?.push(position)
       }
       for (const [topicId, topicOffsets] of byTopic) {

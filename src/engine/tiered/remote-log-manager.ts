@@ -188,11 +188,13 @@ export class RemoteLogManager {
   #entryOf(hosted: HostedPartition): ReplicaEntry {
     const image = this.#deps.image()
     const config = hosted.config()
-    let entry = this.#replicas.get(hosted)
-    if (entry === undefined) {
-      entry = { image: undefined, config, tier: undefined, untiered: undefined, growth: undefined }
-      this.#replicas.set(hosted, entry)
-    }
+    const entry = this.#replicas.getOrInsertComputed(hosted, () => ({
+      image: undefined,
+      config,
+      tier: undefined,
+      untiered: undefined,
+      growth: undefined,
+    }))
     if (entry.image === image && entry.config === config) return entry
     entry.image = image
     entry.config = config

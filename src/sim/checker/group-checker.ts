@@ -277,12 +277,13 @@ export class GroupChecker {
   }
 
   #stateOf(partition: PartitionName): PartitionState {
-    let state = this.#partitions.get(partition)
-    if (state === undefined) {
-      state = { ownerships: [], commits: [], floors: [], done: new Set(), processedTo: 0 }
-      this.#partitions.set(partition, state)
-    }
-    return state
+    return this.#partitions.getOrInsertComputed(partition, () => ({
+      ownerships: [],
+      commits: [],
+      floors: [],
+      done: new Set(),
+      processedTo: 0,
+    }))
   }
 
   #report(rule: string, message: string): void {

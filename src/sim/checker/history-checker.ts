@@ -321,20 +321,15 @@ export class HistoryChecker {
   }
 
   #stateOf(partition: PartitionName): PartitionState {
-    let state = this.#partitions.get(partition)
-    if (state === undefined) {
-      state = {
-        sends: [],
-        values: new Map(),
-        consumed: new Set(),
-        acknowledgedOffset: -1,
-        deletedTo: 0,
-        isRead: false,
-        isCompacted: false,
-      }
-      this.#partitions.set(partition, state)
-    }
-    return state
+    return this.#partitions.getOrInsertComputed(partition, () => ({
+      sends: [],
+      values: new Map(),
+      consumed: new Set(),
+      acknowledgedOffset: -1,
+      deletedTo: 0,
+      isRead: false,
+      isCompacted: false,
+    }))
   }
 
   #report(rule: string, message: string): void {

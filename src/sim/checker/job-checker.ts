@@ -79,13 +79,11 @@ export class JobChecker {
   }
 
   #jobOf(name: string): JobHistory {
-    const job = this.#jobs.get(name) ?? {
+    return this.#jobs.getOrInsertComputed(name, () => ({
       attemptMax: 0,
       hasSucceeded: false,
       wasCancelRequested: false,
-    }
-    this.#jobs.set(name, job)
-    return job
+    }))
   }
 
   #violate(rule: Violation['rule'], message: string): void {

@@ -9,7 +9,6 @@
  * - L5: nothing is delivered while every broker knows that the group is paused.
  * - L6: a record is not delivered once it has been discarded.
  */
-import { groupBy } from '../../base/group-by.ts'
 import { type QueueLimits } from '../../core/config/settings/queue-limits.ts'
 import { type Violation } from './history.ts'
 import { type QueueEvent } from './queue-checker.ts'
@@ -71,11 +70,11 @@ export class LimitChecker {
 
   finish(records: KeyedRecords): readonly Violation[] {
     const { concurrency = Infinity, keyConcurrency = Infinity } = this.#limits
-    const said = groupBy(this.#acknowledgements, ({ recordName }) => recordName)
+    const said = Map.groupBy(this.#acknowledgements, ({ recordName }) => recordName)
     const holds = this.#deliveries.map((one) => this.#holdOf(one, said.get(one.recordName) ?? []))
     const keys = new Map(records.map(({ name, key }) => [name, key]))
     const keyed = holds.filter(({ delivery }) => keys.get(delivery.recordName) !== undefined)
-    const byKey = groupBy(keyed, ({ delivery }) => keys.get(delivery.recordName))
+    const byKey = Map.groupBy(keyed, ({ delivery }) => keys.get(delivery.recordName))
     const messages = {
       L1: this.#findOvertaking(records, said),
       L2: [...byKey.values()].map((same) => findOverlap(same, keyConcurrency)).find(Boolean),

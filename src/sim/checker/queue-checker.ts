@@ -69,7 +69,7 @@ export class QueueChecker {
 
   observe(event: QueueEvent): void {
     if (event.type === 'leaves') {
-      if (!this.#leftAtMs.has(event.member)) this.#leftAtMs.set(event.member, event.sentAtMs)
+      this.#leftAtMs.getOrInsert(event.member, event.sentAtMs)
       return
     }
     const history = this.#historyOf(event.recordName)
@@ -163,17 +163,13 @@ export class QueueChecker {
   }
 
   #historyOf(recordName: RecordName): RecordHistory {
-    const known = this.#records.get(recordName)
-    if (known !== undefined) return known
-    const history = {
+    return this.#records.getOrInsertComputed(recordName, () => ({
       deliveries: [],
       acknowledgements: [],
       renewals: [],
       finishedAtMs: Infinity,
       isHandled: false,
-    }
-    this.#records.set(recordName, history)
-    return history
+    }))
   }
 
   #report(rule: string, message: string): void {

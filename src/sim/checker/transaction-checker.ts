@@ -102,7 +102,7 @@ export class TransactionChecker {
         this.#onRead(event)
         return
       case 'copied':
-        this.#copies.set(event.value, [...(this.#copies.get(event.value) ?? []), event.copy])
+        this.#copies.getOrInsert(event.value, []).push(event.copy)
         return
       case 'began':
         this.#initializations.set(event.transactionalId, [
@@ -159,8 +159,7 @@ export class TransactionChecker {
   }
 
   #onRead({ partition, records, transaction }: EventOf<'got'>): void {
-    const known = this.#reads.get(partition) ?? new Map<number, string>()
-    this.#reads.set(partition, known)
+    const known = this.#reads.getOrInsertComputed(partition, () => new Map())
     for (const { offset, value } of records) {
       known.set(offset, value)
       const writer = this.#writers.get(value)
@@ -240,12 +239,12 @@ export class TransactionChecker {
   }
 
   #transactionOf(name: string): Transaction {
-    let transaction = this.#transactions.get(name)
-    if (transaction === undefined) {
-      transaction = { values: [], readFrom: new Set(), isEnding: false, outcome: undefined }
-      this.#transactions.set(name, transaction)
-    }
-    return transaction
+    return this.#transactions.getOrInsertComputed(name, () => ({
+      values: [],
+      readFrom: new Set(),
+      isEnding: false,
+      outcome: undefined,
+    }))
   }
 
   #report(rule: string, message: string): void {

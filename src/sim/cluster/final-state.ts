@@ -245,7 +245,7 @@ function duplicateMarkers(name: string, bytes: Uint8Array): readonly Violation[]
     const kind = isControl(bytes, at) ? markerKind(bytes, at) : undefined
     if (kind === undefined) return
     const transaction = `producer ${producerId(bytes, at)} up to epoch ${producerEpoch(bytes, at)}`
-    found.set(transaction, [...(found.get(transaction) ?? []), `${kind} @${baseOffset(bytes, at)}`])
+    found.getOrInsert(transaction, []).push(`${kind} @${baseOffset(bytes, at)}`)
   })
   return [...found]
     .filter(([, markers]) => markers.length > 1)

@@ -95,8 +95,7 @@ export class CounterHistory {
   /** Finds responses whose count differs from a replay of the chain. */
   #wrongCounts(chain: readonly string[], ordered: readonly OrderedRequest[]): readonly string[] {
     const responsesAt = new Map<number, OrderedRequest[]>()
-    for (const one of ordered)
-      responsesAt.set(one.position, [...(responsesAt.get(one.position) ?? []), one])
+    for (const one of ordered) responsesAt.getOrInsert(one.position, []).push(one)
     const counts = new Map<string, number>()
     const wrong: string[] = []
     for (let position = 0; position <= chain.length; position++) {

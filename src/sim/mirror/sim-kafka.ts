@@ -70,8 +70,7 @@ export class SimKafka implements KafkaState {
   }
 
   commit(group: string, partitionName: string, offset: number | 'unstable'): void {
-    const offsets = this.groups.get(group) ?? new Map<string, number | 'unstable'>()
-    this.groups.set(group, offsets.set(partitionName, offset))
+    this.groups.getOrInsertComputed(group, () => new Map()).set(partitionName, offset)
   }
 
   maybeCorrupt(records: Uint8Array): Uint8Array {

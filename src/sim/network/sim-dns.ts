@@ -27,8 +27,10 @@ export class SimDns {
   staleMs(client: string, host: string): number {
     const change = this.#changes.get(host)
     if (change === undefined || client === host) return 0
-    const expiresAtMs = change.expiresAtMs.get(client) ?? change.atMs + change.cacheMsOf(client)
-    change.expiresAtMs.set(client, expiresAtMs)
+    const expiresAtMs = change.expiresAtMs.getOrInsertComputed(
+      client,
+      () => change.atMs + change.cacheMsOf(client),
+    )
     return Math.max(0, expiresAtMs - this.#scheduler.nowMs())
   }
 }

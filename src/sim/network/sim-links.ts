@@ -53,7 +53,7 @@ export class SimLinks {
   /** Partitions the network in one direction: messages are held back until `heal`. */
   cut(from: string, to: string): void {
     const key = `${from}>${to}`
-    if (!this.#held.has(key)) this.#held.set(key, [])
+    this.#held.getOrInsert(key, [])
   }
 
   /** Restores one direction. Messages that were held back are delivered first. */

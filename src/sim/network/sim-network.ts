@@ -64,9 +64,7 @@ export class SimNetwork {
       shouldReset: () => this.resetChance > 0 && this.#random.chance(this.resetChance),
       breakLagMs: () => this.#random.next() ** 2 * breakLagMsMax,
       onBroken: (host) => {
-        const times = this.brokenAtMs.get(host) ?? []
-        this.brokenAtMs.set(host, times)
-        times.push(scheduler.nowMs())
+        this.brokenAtMs.getOrInsert(host, []).push(scheduler.nowMs())
       },
       onDefect: (host, cause) => {
         if (!(cause instanceof StorageFault) && !(cause instanceof TransportFault))

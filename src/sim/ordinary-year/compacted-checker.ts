@@ -1,5 +1,4 @@
 /** Checks that a reader of a compacted topic ends with the last acknowledged value of each key, and with no other. */
-import { groupBy } from '../../base/group-by.ts'
 import { type Violation } from '../checker/history.ts'
 
 /** A record as a reader finds it. A tombstone has no value. */
@@ -15,7 +14,7 @@ export function checkCompacted(
   latest: ReadonlyMap<string, string | undefined>,
   found: readonly KeyedRecord[],
 ): readonly Violation[] {
-  const byKey = groupBy(found, ({ key }) => key)
+  const byKey = Map.groupBy(found, ({ key }) => key)
   return [...new Set([...latest.keys(), ...byKey.keys()])].flatMap((key) => {
     const ends = new Map(byKey.get(key)?.map(({ partition, value }) => [partition, value]))
     const values = ends.size === 0 ? [undefined] : [...ends.values()]

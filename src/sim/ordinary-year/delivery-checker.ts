@@ -4,7 +4,6 @@
  * line and no state of a node, so a warning excuses nothing.
  */
 import { present } from '../../base/assert.ts'
-import { groupBy } from '../../base/group-by.ts'
 import { type Violation } from '../checker/history.ts'
 
 /** The documented default of `retention.ms`. */
@@ -316,7 +315,7 @@ export class DeliveryChecker {
   /** Compares what a reader's handlers have written, one ID per record, with what they have handled. */
   checkOutput(name: string, ids: readonly string[]): void {
     const reader = this.#reader(name)
-    const byId = groupBy(ids, (id) => id)
+    const byId = Map.groupBy(ids, (id) => id)
     for (const [id, { state }] of reader.deliveries) {
       const count = byId.get(id)?.length ?? 0
       if (state === 'handled' && count === 0)
@@ -328,7 +327,7 @@ export class DeliveryChecker {
 
   /** Compares the rows of a topic's table, one ID per row, with the writes. */
   checkTable(source: string, ids: readonly string[]): void {
-    const byId = groupBy(ids, (id) => id)
+    const byId = Map.groupBy(ids, (id) => id)
     for (const { id, outcome, source: topic } of this.#writes.values()) {
       const count = byId.get(id)?.length ?? 0
       const countMax = topic === source && outcome !== 'absent' ? 1 : 0

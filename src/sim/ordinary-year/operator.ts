@@ -1,6 +1,5 @@
 /** The operator of the shop, who uses only the admin client: repairs, changes, and the reads that feed the checker. */
 import { textOf } from '../../base/bytes.ts'
-import { groupBy } from '../../base/group-by.ts'
 import { builtInColumns } from '../../core/iceberg/schema.ts'
 import { type ClusterClient } from '../../engine/client/client.ts'
 import { SluiceError, type SluiceErrorCode } from '../../engine/client/errors.ts'
@@ -87,7 +86,7 @@ export class Operator {
   }
 
   async checkLedger(groups: readonly string[]): Promise<void> {
-    const byGroup = groupBy(await this.#read(ledger), ({ key }) => key)
+    const byGroup = Map.groupBy(await this.#read(ledger), ({ key }) => key)
     for (const group of groups)
       this.#world.checker.checkOutput(group, byGroup.get(group)?.map(({ value }) => value.id) ?? [])
   }

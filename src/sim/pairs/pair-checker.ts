@@ -36,7 +36,7 @@ export class PairChecker {
 
   /** Takes ownership of the record. The caller sets its offset later. */
   sent({ name }: PlacedPartition, record: SentRecord): void {
-    this.#sent.set(name, [...(this.#sent.get(name) ?? []), record])
+    this.#sent.getOrInsert(name, []).push(record)
   }
 
   acknowledged({ name }: PlacedPartition): readonly AcknowledgedRecord[] {

@@ -65,14 +65,12 @@ export class RaftChecker {
     this.#nodes = nodes
     for (const { key } of nodes) {
       const name = nameOf(key)
-      if (!this.#histories.has(name)) {
-        this.#histories.set(name, {
-          status: undefined,
-          exposedEpoch: 0,
-          applied: 0,
-          state: emptyState,
-        })
-      }
+      this.#histories.getOrInsertComputed(name, () => ({
+        status: undefined,
+        exposedEpoch: 0,
+        applied: 0,
+        state: emptyState,
+      }))
     }
   }
 

@@ -67,11 +67,8 @@ export function addResult(
   name: ResultTopic,
   { key, value }: Pick<TextRecord, 'key' | 'value'>,
 ): void {
-  const byKey = results.get(name) ?? new Map<string, string[]>()
-  results.set(name, byKey)
-  const values = byKey.get(key)
-  if (values === undefined) byKey.set(key, [value])
-  else values.push(value)
+  const byKey = results.getOrInsertComputed(name, () => new Map())
+  byKey.getOrInsert(key, []).push(value)
 }
 
 /** Describes the first result that differs from the batch result. Returns undefined if all are equal. */

@@ -132,7 +132,7 @@ function lastResults(results: Results): ReadonlyMap<string, readonly Result[]> {
     if (names.size === 0) continue
     const [key = '', startMs, endMs] = window.split(' ')
     const result = { window, key, startMs: Number(startMs), endMs: Number(endMs), names }
-    byKey.set(key, [...(byKey.get(key) ?? []), result])
+    byKey.getOrInsert(key, []).push(result)
   }
   return byKey
 }
@@ -147,9 +147,7 @@ function arrivalsByKey(
     let streamMs = 0
     for (const { key, value: name, timestampMs } of records) {
       streamMs = Math.max(streamMs, timestampMs)
-      const arrivals = byKey.get(key) ?? []
-      byKey.set(key, arrivals)
-      arrivals.push({ name, timestampMs, closedMs: streamMs - openMs })
+      byKey.getOrInsert(key, []).push({ name, timestampMs, closedMs: streamMs - openMs })
     }
   }
   return byKey

@@ -94,9 +94,7 @@ export class StreamsWorkload implements ScenarioWorkload {
     const { random } = this.#context.cluster.scheduler
     for (const [topic, partitions] of this.#input)
       this.#read(topic, (partition, record) => {
-        const records = partitions.get(partition)
-        if (records === undefined) partitions.set(partition, [record])
-        else records.push(record)
+        partitions.getOrInsert(partition, []).push(record)
       })
     for (const name of this.#plan.operators.results)
       this.#read(resultTopics[name], (_, record) => {

@@ -61,10 +61,9 @@ export function unfinishedOffsets(bytes: Uint8Array): readonly number[] {
     const id = producerId(bytes, at)
     if (isControl(bytes, at)) open.delete(id)
     else if (isTransactional(bytes, at)) {
-      const offsets = open.get(id) ?? []
+      const offsets = open.getOrInsert(id, [])
       for (let next = baseOffset(bytes, at); next < nextOffset(bytes, at); next++)
         offsets.push(next)
-      open.set(id, offsets)
     }
   })
   return [...open.values()].flat()

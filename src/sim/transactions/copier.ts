@@ -121,10 +121,6 @@ export class Copier {
   }
 
   #nameOf(transaction: Transaction): string {
-    const existing = this.#names.get(transaction)
-    if (existing !== undefined) return existing
-    const name = `${this.#name}.${this.#count++}`
-    this.#names.set(transaction, name)
-    return name
+    return this.#names.getOrInsertComputed(transaction, () => `${this.#name}.${this.#count++}`)
   }
 }

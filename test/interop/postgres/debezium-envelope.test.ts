@@ -6,7 +6,6 @@ import { spawn } from 'node:child_process'
 import { dirname } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { serde, topic } from '../../../src/app/sdk/index.ts'
-import { groupBy } from '../../../src/base/group-by.ts'
 import { stopChild } from '../../bench/child.ts'
 import { createConnector, startWorker } from '../apps/debezium.ts'
 import { isInterop, type Pipeline, polling, usePipelines } from './pipeline.ts'
@@ -79,7 +78,7 @@ function asDocumented(changes: readonly Change[], table: string, name: string): 
 }
 
 function byKey(changes: readonly unknown[]): unknown {
-  return groupBy(changes, (change) => String(Reflect.get(Object(change), 'key')))
+  return Map.groupBy(changes, (change) => String(Reflect.get(Object(change), 'key')))
 }
 
 describe.runIf(isInterop)("Debezium's envelope", () => {

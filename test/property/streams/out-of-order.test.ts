@@ -1,6 +1,5 @@
 /** An ordered aggregate gives the result of a batch over its sorted input, in whatever order the records arrive. */
 import { expect, test } from 'vitest'
-import { groupBy } from '../../../src/base/group-by.ts'
 import { seededRandom } from '../../../src/base/random.ts'
 import { type KGroupedStream } from '../../../src/core/topology/builder/dsl.ts'
 import { StreamsBuilder } from '../../../src/core/topology/builder/streams-builder.ts'
@@ -77,7 +76,7 @@ function inputOf(seed: number): readonly Sent[] {
 
 function batchResult(kind: Kind, input: readonly Sent[]): Record<string, string> {
   const sorted = input.toSorted((one, other) => one.timestampMs - other.timestampMs)
-  const rows = [...groupBy(sorted, ({ key }) => key)].flatMap(([key, own]) =>
+  const rows = [...Map.groupBy(sorted, ({ key }) => key)].flatMap(([key, own]) =>
     aggregates[kind].rangesOf(own.map(({ timestampMs }) => timestampMs)).map(([first, last]) => {
       const inside = own.filter(({ timestampMs: ms }) => ms >= first && ms <= last)
       return { key: `${key} ${first}`, value: inside.map(({ value }) => value).join(' ') }

@@ -97,15 +97,14 @@ export class ProduceReport {
     // A retriable error at the deadline counts as a timeout.
     const isTimeout =
       isRetriable && at.latencyMs >= this.#timeoutMs && code !== 'BROKER_UNREACHABLE'
-    const reason = this.#reasons.get(code) ?? {
+    const reason = this.#reasons.getOrInsertComputed(code, () => ({
       count: 0,
       message,
       firstLine: at.line,
       isRetriable,
       status: isTimeout ? exitStatus.timedOut : status,
-    }
+    }))
     reason.count += 1
-    this.#reasons.set(code, reason)
     this.#wake()
   }
 

@@ -1,6 +1,5 @@
 /** Removes from a replication stream the columns and rows that a source leaves out, and generated columns. */
 import { present } from '../../../base/assert.ts'
-import { groupBy } from '../../../base/group-by.ts'
 import {
   type CopyDataReader,
   type Relation,
@@ -60,7 +59,7 @@ export class ChangeSelector {
         changes.push({ at: messages.length, change: message, view })
       messages.push(message.type === 'relation' ? await this.#define(message) : message)
     }
-    for (const [view, ofView] of groupBy(changes, (one) => one.view)) {
+    for (const [view, ofView] of Map.groupBy(changes, (one) => one.view)) {
       const selected = await selectedBy(
         view,
         ofView.map(({ change }) => change),

@@ -4,7 +4,6 @@
  */
 import { isDeepStrictEqual } from 'node:util'
 import { present, unreachable } from '../../../base/assert.ts'
-import { groupBy } from '../../../base/group-by.ts'
 import { ChangeBatcher, type Position } from '../../../core/postgres/change-batcher.ts'
 import { ChangeEncoder, type ChangeRecord } from '../../../core/postgres/change-records.ts'
 import { type Relation, type RowChange } from '../../../core/postgres/pgoutput.ts'
@@ -364,7 +363,7 @@ export class Follower implements AsyncDisposable {
     this.#batcher.split()
     await this.#flush(true)
     const records: ChangeRecord[] = []
-    const byTopic = groupBy(relationIds, (id) => this.#relations.tableOf(id)?.topic ?? '')
+    const byTopic = Map.groupBy(relationIds, (id) => this.#relations.tableOf(id)?.topic ?? '')
     for (const [topic, ids] of byTopic) {
       const table = this.#log.tables.get(topic)
       if (table === undefined) continue

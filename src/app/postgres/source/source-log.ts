@@ -3,7 +3,6 @@
  * reads the state, so two instances never continue from the same position.
  */
 import { assert, present } from '../../../base/assert.ts'
-import { groupBy } from '../../../base/group-by.ts'
 import { connectorTopic } from '../../../core/ownership/names.ts'
 import { type Position } from '../../../core/postgres/change-batcher.ts'
 import { type ChangeRecord, leafHeader } from '../../../core/postgres/change-records.ts'
@@ -146,7 +145,7 @@ export class SourceLog {
   }
 
   async commit(change: StateChange, records: readonly ChangeRecord[] = []): Promise<void> {
-    const writes = [...groupBy(records, ({ table }) => table.topic)].map(([topic, own]) => {
+    const writes = [...Map.groupBy(records, ({ table }) => table.topic)].map(([topic, own]) => {
       const leafIds = new Set<number>()
       for (const { leafId } of own) leafIds.add(leafId)
       return { topic, leafIds: [...leafIds], records: own }

@@ -2,7 +2,6 @@
  * Fills in the TOAST values that an update has not changed, and that PostgreSQL does not send. It takes them from the
  * first of these that has them as of the update: an earlier record of the batch, the table, and the topic.
  */
-import { groupBy } from '../../../base/group-by.ts'
 import {
   ChangeEncoder,
   type ChangeRecord,
@@ -56,7 +55,7 @@ export class ToastValues implements Disposable {
   ): Promise<Completion> {
     if (!records.some(isIncomplete)) return { records, staleTopics: [] }
     const parts: Completion[] = []
-    for (const [topic, own] of groupBy(records, ({ table }) => table.topic)) {
+    for (const [topic, own] of Map.groupBy(records, ({ table }) => table.topic)) {
       const table = tables.get(topic)
       parts.push(
         table === undefined || !own.some(isIncomplete)
@@ -117,7 +116,7 @@ export class ToastValues implements Disposable {
     records: readonly IncompleteRecord[],
   ): Promise<Map<string, string | undefined>> {
     const values = new Map<string, string | undefined>()
-    for (const [leafId, own] of groupBy(records, (record) => record.leafId)) {
+    for (const [leafId, own] of Map.groupBy(records, (record) => record.leafId)) {
       const tasks = table.tasks.filter(({ scope }) => scope?.includes(leafId) !== false)
       const all = [table, ...tasks].map(({ startOffsets }) => startOffsets)
       const starts = Array.from({ length: table.partitionCount }, (_, at) =>

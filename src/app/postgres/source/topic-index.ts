@@ -2,7 +2,6 @@
  * Finds the last record of a key in a topic. It reads ever longer tails, and remembers the offset of each key that it
  * passes, so that it reads a record at most once for all lookups together.
  */
-import { groupBy } from '../../../base/group-by.ts'
 import { type CapturedTable } from '../../../core/postgres/tables.ts'
 import { partitionOfKey } from '../../sdk/index.ts'
 import { type RawRecord, stringOf, TopicReader } from '../topic-reader.ts'
@@ -33,7 +32,7 @@ export class TopicIndex implements Disposable {
     if (keys.length === 0) return values
     const reader = new TopicReader(this.#session.client, table.topic, this.#session.signal)
     const ends = await reader.stableEnds()
-    const partitions = groupBy(keys, (key) =>
+    const partitions = Map.groupBy(keys, (key) =>
       partitionOfKey(Buffer.from(key), table.partitionCount),
     )
     for (const [partition, own] of partitions) {

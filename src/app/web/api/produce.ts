@@ -201,9 +201,7 @@ async function write(
   const results: { readonly partition: number; readonly offset: number }[] = []
   const byPartition = new Map<number | undefined, number[]>()
   for (const [index, { partition }] of requested.entries()) {
-    const indexes = byPartition.get(partition) ?? []
-    indexes.push(index)
-    byPartition.set(partition, indexes)
+    byPartition.getOrInsert(partition, []).push(index)
   }
   for (const [partition, indexes] of byPartition) {
     const records = indexes.flatMap((index) => plain[index] ?? [])

@@ -36,9 +36,7 @@ export function totalLag(
 export function lagByTopic(group: PolledGroup): ReadonlyMap<TopicId, TotalLag> {
   const byTopic = new Map<TopicId, GroupPosition[]>()
   for (const position of group.positions) {
-    const same = byTopic.get(position.topicId) ?? []
-    byTopic.set(position.topicId, same)
-    same.push(position)
+    byTopic.getOrInsert(position.topicId, []).push(position)
   }
   return new Map(Array.from(byTopic, ([id, positions]) => [id, totalLag(group, positions)]))
 }

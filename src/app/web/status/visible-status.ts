@@ -292,9 +292,7 @@ export class VisibleStatus {
     this.#readers = new Map()
     for (const group of this.groups)
       for (const [topicId, total] of lagByTopic(group)) {
-        const readers = this.#readers.get(topicId) ?? []
-        this.#readers.set(topicId, readers)
-        readers.push({ group: group.described.groupId, ...total })
+        this.#readers.getOrInsert(topicId, []).push({ group: group.described.groupId, ...total })
       }
     return this.#readers
   }

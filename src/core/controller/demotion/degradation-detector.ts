@@ -320,7 +320,7 @@ export class DegradationDetector {
   }
 
   #observationOf(id: NodeId): Observation {
-    const observation = this.#observations.get(id) ?? {
+    return this.#observations.getOrInsertComputed(id, () => ({
       latest: undefined,
       listed: undefined,
       faultyAtMs: new Map<DirectoryId, number>(),
@@ -329,9 +329,7 @@ export class DegradationDetector {
       recoveringSinceMs: undefined,
       cause: undefined,
       causeSinceMs: -Infinity,
-    }
-    this.#observations.set(id, observation)
-    return observation
+    }))
   }
 }
 

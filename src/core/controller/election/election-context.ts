@@ -155,9 +155,9 @@ function uncleanLogOf(
 ): UncleanReplica | undefined {
   const logs = view.image.brokers.get(replica)?.uncleanLogs ?? []
   if (logs.length === 0) return undefined
-  const byPartition =
-    uncleanByPartition.get(logs) ??
-    new Map(logs.toReversed().map((log) => [partitionKey(log), log]))
-  uncleanByPartition.set(logs, byPartition)
+  const byPartition = uncleanByPartition.getOrInsertComputed(
+    logs,
+    () => new Map(logs.toReversed().map((log) => [partitionKey(log), log])),
+  )
   return byPartition.get(partitionKey({ topicId: target.topic.id, partition: target.partition }))
 }

@@ -300,8 +300,7 @@ class Layout {
   }
 
   #put(placed: PlannedPartition, id: number): void {
-    const there = this.#partitionsByBroker.get(id) ?? new Set()
-    this.#partitionsByBroker.set(id, there.add(placed))
+    this.#partitionsByBroker.getOrInsertComputed(id, () => new Set()).add(placed)
     this.#countTopic(placed, id, 1)
   }
 

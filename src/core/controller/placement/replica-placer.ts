@@ -41,9 +41,7 @@ export function placeReplicas(
   const order = shuffled(brokers, spec.seed)
   const loads = new Map(order.map(({ id }) => [id, new Load()]))
   const loadOf = (id: NodeId): Load => {
-    const load = loads.get(id) ?? new Load()
-    loads.set(id, load)
-    return load
+    return loads.getOrInsertComputed(id, () => new Load())
   }
   const ranks = ranksOf(brokers)
   const count = (replicas: readonly NodeId[]): void => {

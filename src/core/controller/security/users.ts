@@ -48,9 +48,7 @@ export function decideAlterUsers(
   const records: MetadataRecord[] = []
   const byName = new Map<string, UserChange[]>()
   for (const change of changes) {
-    const userChanges = byName.get(change.name) ?? []
-    userChanges.push(change)
-    byName.set(change.name, userChanges)
+    byName.getOrInsert(change.name, []).push(change)
   }
   const users = Array.from(byName, ([name, userChanges]) => {
     let error: UserDescription['error']

@@ -124,10 +124,9 @@ export class StickyBalance {
       const indexes = subscribersOf.get(topic)
       if (indexes === undefined) continue
       const key = indexes.join()
-      const topicClass = classes.get(key) ?? {
+      const topicClass = classes.getOrInsertComputed(key, () => ({
         subscribers: indexes.flatMap((index) => this.#holders[index] ?? []),
-      }
-      classes.set(key, topicClass)
+      }))
       const partitionCount = topics.get(topic) ?? 0
       for (let index = 0; index < partitionCount; index++) {
         partitions.push({ topic, index, class: topicClass })

@@ -146,13 +146,10 @@ export class SubscriptionResolver {
     const all = this.#matching(topicPattern)
     const reader = this.#readerOf(member)
     if (reader === undefined) return all
-    const known = this.#readable.get(reader) ?? new Map<string, readonly TopicId[]>()
-    this.#readable.set(reader, known)
-    const ids =
-      known.get(topicPattern) ??
-      all.filter((id) => reader.denialByTopicId('read', id) === undefined)
-    known.set(topicPattern, ids)
-    return ids
+    const known = this.#readable.getOrInsertComputed(reader, () => new Map())
+    return known.getOrInsertComputed(topicPattern, () =>
+      all.filter((id) => reader.denialByTopicId('read', id) === undefined),
+    )
   }
 
   #readerOf({ principal, host }: Requester): ReadAccess | undefined {

@@ -8,7 +8,6 @@
  * - A status is deleted only together with its window, or with a window that starts above it.
  */
 import { present } from '../../../base/assert.ts'
-import { groupBy } from '../../../base/group-by.ts'
 import { partitionKey } from '../../../base/id.ts'
 import { type JobChange, jobRetentionMsMax } from '../../api/jobs.ts'
 import { type SaveShareStateRequest, type ShareStart } from '../../api/share-groups.ts'
@@ -67,7 +66,7 @@ class JobDraft {
 
   /** Ends the decision. */
   records(): readonly JobRecord[] {
-    for (const deleted of groupBy(
+    for (const deleted of Map.groupBy(
       this.#forgotten,
       (one) => `${partitionKey(one)} ${one.groupId}`,
     ).values()) {

@@ -2,7 +2,6 @@
  * Derives the state of a group's jobs from its delivery states and its job statuses. A job that has left its partition
  * is reported as completed only if a status says so, or if it would have a status had it ended in any other way.
  */
-import { groupBy } from '../../../base/group-by.ts'
 import { offset, type Offset, type TopicId, partitionKey } from '../../../base/id.ts'
 import { appendRange, type OffsetRange, packRanges } from '../../api/count-records.ts'
 import {
@@ -149,7 +148,7 @@ export class JobReader {
   /** The unfinished jobs below the offsets that a request names. */
   unfinished({ topicId, unfinishedBefore = [] }: DescribeJobsRequest): readonly JobRange[] {
     if (unfinishedBefore.length === 0) return []
-    const moved = groupBy(
+    const moved = Map.groupBy(
       this.movedJobs().filter((one) => one.topicId === topicId),
       ({ partition }) => partition,
     )
@@ -325,7 +324,7 @@ export class JobReader {
   /** By partition. */
   #statusesOf(topicId: TopicId): ReadonlyMap<number, readonly Required<StatusRecord>[]> {
     const all = [...(this.#source.jobs.groups.get(this.#groupId)?.statuses.values() ?? [])]
-    return groupBy(
+    return Map.groupBy(
       all.filter((one) => one.topicId === topicId),
       ({ partition }) => partition,
     )

@@ -211,8 +211,9 @@ export class PermitDispenser {
   /** Another coordinator's clock cannot be compared with this one's, so the estimate for its ledger is too low. */
   #elapsedMs(ledger: PermitLedger, intervalMs: number, { nowMs, wallMs }: Moment): number {
     const passedMs = intervalMs > clockSkewMs ? wallMs - ledger.writtenAtWallMs - clockSkewMs : 0
-    const atMs = this.#writtenAtMs.get(ledger) ?? Math.floor(nowMs - Math.max(0, passedMs))
-    this.#writtenAtMs.set(ledger, atMs)
+    const atMs = this.#writtenAtMs.getOrInsertComputed(ledger, () =>
+      Math.floor(nowMs - Math.max(0, passedMs)),
+    )
     return Math.floor(nowMs) - atMs
   }
 

@@ -2,7 +2,6 @@
  * The share-partitions of one group that wait for permits. Priority levels get permits by weight, whatever their
  * partition counts, and the partitions of a level take turns. It is kept only in memory, since it affects only fairness.
  */
-import { groupBy } from '../../../base/group-by.ts'
 import { type NodeId } from '../../../base/id.ts'
 import { WeightedTurns } from '../../../base/weighted-turns.ts'
 import { priorityLevelsMax, type SharePriority } from '../../api/share-groups.ts'
@@ -51,7 +50,7 @@ export class PermitLine {
     )
     const shares = this.#turns.divide(freeCount, this.#wantedCounts())
     const portions = new Map<string, number>()
-    for (const [level, waiters] of groupBy(inTurn, ([, waiter]) => levelOf(waiter))) {
+    for (const [level, waiters] of Map.groupBy(inTurn, ([, waiter]) => levelOf(waiter))) {
       let remainingCount = shares[level] ?? 0
       // A level's permits are divided evenly. If there are too few, the first partitions get one each.
       for (const [index, [key, { wantedCount }]] of waiters.entries()) {

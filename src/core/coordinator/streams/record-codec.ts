@@ -106,7 +106,7 @@ function tasksToKafka(tasks: TopicPartitions, owner?: MemberProgress) {
     const bySubtopology = new Map<string, number[]>()
     for (const { role, subtopologyId, partition } of tasksIn(tasks)) {
       if (role !== listedRole) continue
-      bySubtopology.set(subtopologyId, [...(bySubtopology.get(subtopologyId) ?? []), partition])
+      bySubtopology.getOrInsert(subtopologyId, []).push(partition)
     }
     return [...bySubtopology].map(([subtopologyId, partitions]) => ({ subtopologyId, partitions }))
   }

@@ -3,7 +3,7 @@
  * and does not validate the record. A part that can have several types stays JSON text.
  */
 import { textOf } from '../../../base/bytes.ts'
-import { isWellFormed, loneSurrogateMessage } from '../../../base/well-formed.ts'
+import { loneSurrogateMessage } from '../../../base/well-formed.ts'
 import { parseDecimal, unscaledAt } from '../../schema/avro/decimal.ts'
 import { zonedTimestampName } from '../../schema/avro/logical-types.ts'
 import { type JsonDocument, parseJsonSchema } from '../../schema/json/parse.ts'
@@ -227,7 +227,7 @@ function mismatch(json: Json, expected: string): never {
 
 function stringOf(json: Json): string {
   if (typeof json !== 'string') return mismatch(json, 'a string')
-  if (!isWellFormed(json)) throw new InexactError(loneSurrogateMessage)
+  if (!json.isWellFormed()) throw new InexactError(loneSurrogateMessage)
   return json
 }
 

@@ -2,7 +2,6 @@
  * Turns one record into one row. The row holds the record exactly, or it holds the record's bytes and every column
  * that could be filled. Nothing that a record or a schema contains makes this fail.
  */
-/// <reference lib="es2024.string" />
 import { lenientTextOf, MalformedBytesError, textOf } from '../../../base/bytes.ts'
 import { type SchemaType } from '../../api/schemas.ts'
 import { headerCountMax, varintAt, walkHeaders } from '../../record/batch-reader.ts'

@@ -136,9 +136,7 @@ export function planMerges(
     const age = file.hasUntimed ? committedByMs(table, file.version) : ''
     const period = file.appendedAtMs === undefined ? '' : Math.floor(file.appendedAtMs / periodMs)
     const key = `${file.partitioning}/${file.partitionValue}/${age}/${period}`
-    const same = byPartition.get(key) ?? []
-    byPartition.set(key, same)
-    same.push(file)
+    byPartition.getOrInsert(key, []).push(file)
   }
   const groups: (readonly LiveFile[])[] = []
   let [fileCount, sizeBytes] = [0, 0]

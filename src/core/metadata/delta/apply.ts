@@ -308,9 +308,9 @@ class ImageBuilder {
   #noteRejoinedIsr(id: NodeId, record: PartitionChangeRecord): void {
     const broker = this.#image.brokers.get(id)
     if (broker === undefined || broker.uncleanLogs.length === 0) return
-    const topics = this.#rejoinedIsr.get(id) ?? new Map<TopicId, Set<number>>()
+    const topics = this.#rejoinedIsr.getOrInsertComputed(id, () => new Map())
     const partitions = topics.get(record.topicId) ?? new Set<number>()
-    this.#rejoinedIsr.set(id, topics.set(record.topicId, partitions.add(record.partition)))
+    topics.set(record.topicId, partitions.add(record.partition))
   }
 
   #pruneUncleanLogs(): void {
@@ -326,11 +326,9 @@ class ImageBuilder {
   }
 
   #mutablePartitions(id: TopicId): PartitionRegistration[] {
-    const open = this.#partitions.get(id)
-    if (open !== undefined) return open
-    const copy = [...present(this.#image.topics.get(id), `topic ${id}`).partitions]
-    this.#partitions.set(id, copy)
-    return copy
+    return this.#partitions.getOrInsertComputed(id, () => [
+      ...present(this.#image.topics.get(id), `topic ${id}`).partitions,
+    ])
   }
 
   #allocateProducerIds({ nextProducerId }: ProducerIdsRecord): void {

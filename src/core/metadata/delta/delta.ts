@@ -29,7 +29,7 @@ export function mergeDeltas(earlier: MetadataDelta, later: MetadataDelta): Metad
   const topicIdsRemoved = union(earlier.topicIdsRemoved, later.topicIdsRemoved)
   const topicIdsTouched = union(earlier.topicIdsChanged, later.topicIdsChanged)
   return {
-    topicIdsChanged: new Set([...topicIdsTouched].filter((id) => !topicIdsRemoved.has(id))),
+    topicIdsChanged: topicIdsTouched.difference(topicIdsRemoved),
     topicIdsRemoved,
     brokersChanged: union(earlier.brokersChanged, later.brokersChanged),
     configsChanged: union(earlier.configsChanged, later.configsChanged),

@@ -45,9 +45,8 @@ export class TopicHistorian implements Historian {
       if (record.type !== 'partition-change' || record.topicId !== this.#topicId) continue
       for (const change of this.#readChange(record, causes)) {
         const key = `${change.what}\n${change.why ?? ''}`
-        const same = grouped.get(key) ?? { ...change, partitions: [] }
+        const same = grouped.getOrInsertComputed(key, () => ({ ...change, partitions: [] }))
         same.partitions.push(record.partition)
-        grouped.set(key, same)
       }
     }
     const changes = [...grouped.values()].map(({ what, why, partitions }) => {

@@ -3,7 +3,6 @@
  * end, and throws `MalformedBytesError` instead of returning a value that no writer can have meant.
  */
 import { MalformedBytesError, textOf, utf8 } from '../../../base/bytes.ts'
-import { isWellFormed } from '../../../base/well-formed.ts'
 import { type StepBudget } from '../limits.ts'
 
 /** Maximum number of array items in one record that take no bytes, such as nulls. */
@@ -183,7 +182,7 @@ export class AvroOutput {
   /** Returns false, and writes nothing, if the string has a lone surrogate. */
   string(text: string): boolean {
     if (text.length < 64 && this.#shortAscii(text)) return true
-    if (!isWellFormed(text)) return false
+    if (!text.isWellFormed()) return false
     this.bytes(utf8(text))
     return true
   }

@@ -41,7 +41,7 @@ export function unscaledAt({ unscaled, scale }: Decimal, target: number): bigint
 export function unscaledOf(bytes: Uint8Array): bigint {
   if (bytes.length === 0 || bytes.length > digitCountMax / 2)
     throw new MalformedBytesError(`a decimal has ${bytes.length} bytes`)
-  return BigInt.asIntN(bytes.length * 8, BigInt(`0x${hexOf(bytes)}`))
+  return BigInt.asIntN(bytes.length * 8, BigInt(`0x${bytes.toHex()}`))
 }
 
 /** Uses as few bytes as possible, or exactly `size`. Undefined if the value does not fit in `size` bytes. */
@@ -50,17 +50,5 @@ export function unscaledBytes(unscaled: bigint, size?: number): Uint8Array | und
   const length = size ?? Math.ceil(bitCount / 8)
   if (bitCount > length * 8 || length > digitCountMax / 2) return undefined
   const hex = BigInt.asUintN(length * 8, unscaled).toString(16)
-  return bytesOfHex(hex.padStart(length * 2, '0'))
-}
-
-export function hexOf(bytes: Uint8Array): string {
-  let hex = ''
-  for (const byte of bytes) hex += byte.toString(16).padStart(2, '0')
-  return hex
-}
-
-export function bytesOfHex(hex: string): Uint8Array {
-  const bytes = new Uint8Array(hex.length / 2)
-  for (let at = 0; at < bytes.length; at++) bytes[at] = parseInt(hex.slice(at * 2, at * 2 + 2), 16)
-  return bytes
+  return Uint8Array.fromHex(hex.padStart(length * 2, '0'))
 }

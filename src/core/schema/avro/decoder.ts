@@ -75,8 +75,7 @@ class DecoderBuilder {
   }
 
   decoderOf(reader: AvroType, writer: AvroType): Decoder {
-    const byWriter = this.#decoders.get(reader) ?? new Map<AvroType, Decoder>()
-    this.#decoders.set(reader, byWriter)
+    const byWriter = this.#decoders.getOrInsertComputed(reader, () => new Map())
     const known = byWriter.get(writer)
     if (known !== undefined) return known
     const plain = this.#build(reader, writer)

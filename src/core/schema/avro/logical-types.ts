@@ -7,11 +7,9 @@ import { MalformedBytesError } from '../../../base/bytes.ts'
 import { isObject, type Json, JsonNumber, type JsonObject } from '../json-value.ts'
 import { AvroInput, AvroOutput } from './binary.ts'
 import {
-  bytesOfHex,
   type Decimal,
   digitCountMax,
   formatDecimal,
-  hexOf,
   parseDecimal,
   unscaledAt,
   unscaledBytes,
@@ -104,7 +102,7 @@ export function logicalText({ kind, scale }: LogicalType, datum: Datum): string 
   if (typeof datum !== 'object' || datum === null) return String(datum)
   if (!isBytes(datum))
     return formatDecimal({ unscaled: unscaledOf(datum.value), scale: datum.scale })
-  if (kind === 'uuid') return hexOf(datum).replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-')
+  if (kind === 'uuid') return datum.toHex().replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-')
   if (kind === 'decimal') return formatDecimal({ unscaled: unscaledOf(datum), scale })
   const input = new AvroInput(datum)
   const decimal = { unscaled: unscaledOf(input.bytes()), scale: input.int() }
@@ -118,7 +116,7 @@ export function logicalDatum(type: AvroType, text: string): Datum | undefined {
   switch (logical?.kind) {
     case 'uuid':
       if (!uuidPattern.test(text)) return undefined
-      return type.type === 'fixed' ? bytesOfHex(text.replaceAll('-', '')) : text
+      return type.type === 'fixed' ? Uint8Array.fromHex(text.replaceAll('-', '')) : text
     case 'date':
       return parseDate(text)
     case 'time': {

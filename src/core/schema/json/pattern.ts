@@ -29,12 +29,7 @@ export function unicodePatternOf(pattern: string): string {
 export function regExpOf(pattern: string): RegExp {
   const [prefix = '', flags = ''] = /^\^?\(\?([ims]+)\)/.exec(pattern) ?? []
   const body = `${prefix.startsWith('^') ? '^' : ''}${pattern.slice(prefix.length)}`
-  // Node.js 22 and older lack modifier groups, so one around the whole pattern becomes flags again.
-  const [, modifiers, inner = ''] = /^\(\?([ims]+):(.*)\)$/s.exec(pattern) ?? []
-  const found =
-    compiled(pattern, 'u') ??
-    (modifiers === undefined ? undefined : compiled(inner, `u${modifiers}`)) ??
-    compiled(translated(body), `u${flags}`)
+  const found = compiled(pattern, 'u') ?? compiled(translated(body), `u${flags}`)
   if (found !== undefined) return found
   throw new SchemaError(
     `the pattern ${quoted(pattern)} is not a valid regular expression: use ECMAScript's syntax`,

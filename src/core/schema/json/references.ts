@@ -106,8 +106,7 @@ class Resolver {
   }
 
   #name(uri: string, located: Located): void {
-    const all = this.#byUri.get(uri) ?? []
-    this.#byUri.set(uri, all)
+    const all = this.#byUri.getOrInsert(uri, [])
     if (all.at(-1)?.scope.document !== located.scope.document) all.push(located)
   }
 
@@ -136,10 +135,7 @@ class Resolver {
       this.#visit(target, scope)
       const { name } = from.document
       if (scope.document !== from.document)
-        this.#importNames.set(
-          name,
-          (this.#importNames.get(name) ?? new Set<string>()).add(scope.document.name),
-        )
+        this.#importNames.getOrInsertComputed(name, () => new Set()).add(scope.document.name)
       return target
     }
     throw new SchemaError(`$ref ${quoted(ref)} cannot be resolved`)

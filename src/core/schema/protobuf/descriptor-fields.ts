@@ -44,9 +44,7 @@ export class WireFields {
         throw new MalformedBytesError('an invalid wire type in a descriptor')
       const value =
         (tag & 7) === 0 ? readVarint(reader) : reader.bytes(fixedBytes ?? readVarint(reader))
-      const values = this.#values.get(tag >>> 3) ?? []
-      this.#values.set(tag >>> 3, values)
-      values.push(value)
+      this.#values.getOrInsert(tag >>> 3, []).push(value)
     }
   }
 

@@ -76,9 +76,7 @@ function messageLines(message: ProtoMessage, scope: string, style: Style): reado
   // A oneof is printed at the position of its first field.
   const groups = new Map<string | ProtoField, string[]>()
   for (const field of fields) {
-    const group = groups.get(field.oneof ?? field) ?? []
-    groups.set(field.oneof ?? field, group)
-    group.push(line(field))
+    groups.getOrInsert(field.oneof ?? field, []).push(line(field))
   }
   const hasMaps = style.keepsMapOrder === true && fields.some((one) => one.keyType !== undefined)
   const early = message.messages.filter(({ mapsBefore }) => hasMaps && mapsBefore === 0)

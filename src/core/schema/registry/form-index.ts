@@ -35,7 +35,7 @@ export class FormIndex {
       const forms = formsOf(version.schema)
       if (forms === undefined) continue
       const keys = keysOf(version.schema, forms)
-      for (const key of keys) this.#byKey.set(key, (this.#byKey.get(key) ?? new Set()).add(version))
+      for (const key of keys) this.#byKey.getOrInsertComputed(key, () => new Set()).add(version)
       this.#keys.set(version, keys)
       this.#unindexed.delete(version)
     }

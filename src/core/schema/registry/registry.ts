@@ -181,7 +181,7 @@ export class Registry implements StateMachine<RegistryRecord> {
     }
     if (next === undefined) return
     this.forms.add(next)
-    this.#byId.set(next.id, (this.#byId.get(next.id) ?? new Set<StoredVersion>()).add(next))
+    this.#byId.getOrInsertComputed(next.id, () => new Set()).add(next)
     this.#lastId = Math.max(this.#lastId, next.id)
   }
 }

@@ -18,7 +18,7 @@ import {
   withFormat,
   withTextWriter,
 } from '../../../base/serde.ts'
-import { isWellFormed, loneSurrogateMessage } from '../../../base/well-formed.ts'
+import { loneSurrogateMessage } from '../../../base/well-formed.ts'
 
 /** Deeper values are not compared. The limit also ends the comparison of a cyclic value. */
 const depthMax = 100
@@ -103,7 +103,7 @@ const anyKeySerde = withFormat<unknown>(
     serialize: (key) => {
       if (typeof key === 'string') {
         const bytes = utf8(key)
-        if (bytes.length === key.length || isWellFormed(key)) return bytes
+        if (bytes.length === key.length || key.isWellFormed()) return bytes
         throw new TypeError(`the key ${loneSurrogateMessage}`)
       }
       if (key !== null && isJsonData(key, 0))

@@ -245,7 +245,7 @@ function mergedSessionDeleter<K, V>(
       for (const { key, value } of buffer.changes()) {
         if (value.value === undefined) continue
         const recordKey = recordKeyOf(key)
-        restored.set(recordKey, [...(restored.get(recordKey) ?? []), copyOf(key)])
+        restored.getOrInsert(recordKey, []).push(copyOf(key))
         lastEndMs = windowOf(key).endMs
       }
     }

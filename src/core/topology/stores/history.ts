@@ -123,7 +123,7 @@ export class History<V> {
     const parts = new Map<number, Uint8Array[]>()
     for (const key of Array.from(rows.pageKeys(), textFromBytes).sort()) {
       const number = timeOfSortKey(key, partPrefix.length)
-      parts.set(number, [...(parts.get(number) ?? []), bytesFromText(key)])
+      parts.getOrInsert(number, []).push(bytesFromText(key))
       this.#nextNumber = number + 1
     }
     for (const [number, keys] of parts) this.#restore(number, keys)

@@ -327,8 +327,7 @@ export class TimePlan {
 
   waitOf(part: Subtopology, topic: string, other: string): Wait {
     if (topic === other) return 'none'
-    const early = this.#earlyInputs.get(part) ?? this.#inputsBeforeLoop(part)
-    this.#earlyInputs.set(part, early)
+    const early = this.#earlyInputs.getOrInsertComputed(part, () => this.#inputsBeforeLoop(part))
     // The other inputs wait for the loop's output, so the loop cannot wait for them either.
     if (early.includes(topic) && (this.#isFeedback(part, other) || !early.includes(other)))
       return 'none'

@@ -102,8 +102,7 @@ export const describeAcls = kafkaApi(describeAclsApi, {
         for (const acl of outcome.value.acls) {
           const { resource, entry } = fieldsOf(acl)
           const key = JSON.stringify(resource)
-          const described = resources.get(key) ?? { ...resource, acls: [] }
-          resources.set(key, described)
+          const described = resources.getOrInsertComputed(key, () => ({ ...resource, acls: [] }))
           described.acls.push(entry)
         }
         return {

@@ -7,9 +7,7 @@ export function groupByTopic<T extends { readonly topic: string }, R>(
 ): readonly { readonly topic: string; readonly partitions: readonly R[] }[] {
   const topics = new Map<string, R[]>()
   for (const item of items) {
-    const partitions = topics.get(item.topic)
-    if (partitions === undefined) topics.set(item.topic, [toPartition(item)])
-    else partitions.push(toPartition(item))
+    topics.getOrInsert(item.topic, []).push(toPartition(item))
   }
   return [...topics].map(([topic, partitions]) => ({ topic, partitions }))
 }

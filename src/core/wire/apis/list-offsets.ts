@@ -79,8 +79,7 @@ function distinctPartitions(topics: RequestedTopics) {
   const byName = new Map<string, Map<number, RequestedPartition>>()
   for (const { name, partitions } of topics)
     for (const partition of partitions) {
-      const known = byName.get(name) ?? new Map<number, RequestedPartition>()
-      byName.set(name, known)
+      const known = byName.getOrInsertComputed(name, () => new Map())
       known.set(partition.partitionIndex, {
         ...partition,
         isRepeated: known.has(partition.partitionIndex),

@@ -11,7 +11,6 @@ import {
   scramMechanisms,
 } from '../../../core/security/scram.ts'
 import type { SaslResult, SaslMessage } from './sasl-messages.ts'
-import { toBase64 } from '../../../base/base64.ts'
 import { systemPasswords } from '../../system/security/system-passwords.ts'
 
 /** Sends one SASL message to the server and returns its response. */
@@ -60,7 +59,7 @@ export class ScramAuthenticator implements ClientAuthenticator {
     renewedSession: string,
   ): Promise<Outcome<ClientSession>> {
     const { username } = this.#credentials
-    const nonce = toBase64(systemPasswords.random(nonceBytes))
+    const nonce = systemPasswords.random(nonceBytes).toBase64()
     const client = new ScramClient(systemPasswords, { mechanism, username, nonce })
     const challenge = await exchange({
       mechanism,
@@ -86,7 +85,7 @@ export class ScramAuthenticator implements ClientAuthenticator {
   }
 
   async #saltedPassword(mechanism: ScramMechanism, salting: SaltParameters): Promise<Uint8Array> {
-    const key = `${mechanism} ${salting.iterations} ${toBase64(salting.salt)}`
+    const key = `${mechanism} ${salting.iterations} ${salting.salt.toBase64()}`
     const cached = this.#saltedPasswords.get(key)
     if (cached !== undefined) return cached
     // There is one salt per user and node, so the cache grows only if passwords change often.

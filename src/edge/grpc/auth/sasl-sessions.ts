@@ -155,8 +155,7 @@ export class SaslSessions {
       return reject('ILLEGAL_SASL_STATE', message)
     }
     const connection = connectionOf(peer)
-    const sessions = this.#connections.get(connection) ?? new Map<string, SaslSession>()
-    this.#connections.set(connection, sessions)
+    const sessions = this.#connections.getOrInsertComputed(connection, () => new Map())
     const isFirst = message.session === ''
     const sessionId = isFirst ? newSessionId() : message.session
     const session = isFirst ? newSession() : sessions.get(sessionId)

@@ -1,7 +1,6 @@
 /**
  * Opens a client's bidirectional call on the fast path. Node announces each new HTTP/2 stream on a diagnostics channel,
- * and a metadata entry identifies its call. Where that channel does not exist (before Node 22.17), grpc-js carries the
- * messages.
+ * and a metadata entry identifies its call. On a runtime without that channel, grpc-js carries the messages.
  */
 import { randomUUID } from 'node:crypto'
 import { subscribe } from 'node:diagnostics_channel'

@@ -84,7 +84,8 @@ export function systemFileStore({
     space: async (file) =>
       withStorageFault(`statfs ${file}`, async () => {
         const space = await fs.statfs(file)
-        const blockBytes = blockSizeOf(space)
+        // `frsize` is the unit of the block counts. `bsize` is the preferred I/O size.
+        const blockBytes = space.frsize > 0 ? space.frsize : space.bsize
         return {
           freeBytes: space.bavail * blockBytes,
           totalBytes: space.blocks * blockBytes,
@@ -100,15 +101,6 @@ export function systemFileStore({
 function threadPoolSize(): number {
   const size = Number.parseInt(process.env['UV_THREADPOOL_SIZE'] ?? '4', 10)
   return size > 0 ? size : 1
-}
-
-/**
- * Returns the unit of the block counts. That is `frsize`, which older Node releases do not report. `bsize` is the
- * preferred I/O size.
- */
-function blockSizeOf(space: { readonly bsize: number; readonly frsize?: number }): number {
-  const { bsize, frsize = 0 } = space
-  return frsize > 0 ? frsize : bsize
 }
 
 function flagsOf(options: OpenFileOptions, isDurable: boolean): number {

@@ -15,6 +15,5 @@ let isKept = false
 export function keepFreedMemory(): void {
   if (isKept) return
   isKept = true
-  const block = new ArrayBuffer(largestBytes) as Partial<ArrayBuffer>
-  block.transfer?.(0) // Node 20 has no `transfer`.
+  new ArrayBuffer(largestBytes).transfer(0)
 }

@@ -169,7 +169,7 @@ export class LinkProber {
   }
 
   #linkTo(id: NodeId): Link {
-    const link = this.#links.get(id) ?? {
+    return this.#links.getOrInsertComputed(id, () => ({
       reachedEpoch: undefined,
       isProbing: false,
       awaitedSinceMs: undefined,
@@ -177,8 +177,6 @@ export class LinkProber {
       usualMs: Infinity,
       transferMs: undefined,
       transferDueAtMs: -Infinity,
-    }
-    this.#links.set(id, link)
-    return link
+    }))
   }
 }

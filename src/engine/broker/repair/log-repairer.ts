@@ -319,10 +319,10 @@ export class LogRepairer implements Repairs {
 
   async #withPermit<T>({ log }: HostedPartition, work: () => Promise<T>): Promise<T> {
     // The queue has at most two entries for each replica.
-    const permits =
-      this.#permits.get(log.directory()) ??
-      new Semaphore({ concurrencyMax, queueCountMax: Infinity })
-    this.#permits.set(log.directory(), permits)
+    const permits = this.#permits.getOrInsertComputed(
+      log.directory(),
+      () => new Semaphore({ concurrencyMax, queueCountMax: Infinity }),
+    )
     return permits.run(work)
   }
 

@@ -88,9 +88,10 @@ export class RemovalVerifier {
     const { hosted, isCurrent, signal } = verification
     const directory = hosted.log.directory()
     // The queue has one entry for each reassignment.
-    const permits =
-      this.#permits.get(directory) ?? new Semaphore({ concurrencyMax, queueCountMax: Infinity })
-    this.#permits.set(directory, permits)
+    const permits = this.#permits.getOrInsertComputed(
+      directory,
+      () => new Semaphore({ concurrencyMax, queueCountMax: Infinity }),
+    )
     let missing = epochRanges(hosted.log)
     while (isCurrent()) {
       const sought = missing

@@ -3,7 +3,6 @@
  * whether they are caught up, and only each partition's leader knows. A leader that does not respond proves nothing.
  */
 import { type NodeId, offset, type Offset, partitionKey } from '../../../base/id.ts'
-import { groupBy } from '../../../base/group-by.ts'
 import { isStandby, type ReplicationProgress } from '../../../core/api/demotion.ts'
 import { isDemoted } from '../../../core/controller/replication/eligibility.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
@@ -91,7 +90,10 @@ export class DemotedReplicas {
     all: readonly HostedPartition[],
   ): Promise<ReadonlyMap<string, ReplicationProgress>> {
     const { peerConnections, identity, background } = this.#deps
-    const byLeader = groupBy(all, ({ state }): NodeId | undefined => state.registration()?.leader)
+    const byLeader = Map.groupBy(
+      all,
+      ({ state }): NodeId | undefined => state.registration()?.leader,
+    )
     const responses = Array.from(byLeader, async ([leader, hosted]) => {
       if (leader === undefined) return []
       const partitions = hosted.map(({ topicId, partition }) => ({ topicId, partition }))

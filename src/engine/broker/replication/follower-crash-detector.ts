@@ -86,9 +86,7 @@ function unresponsiveFollowers(
       const follower = leader.follower(id)
       if (!suspects.has(id) || follower === undefined || follower.isSuspect) continue
       if (nowMs - follower.fetchedAtMs < silenceMs) continue
-      const partitions = unresponsive.get(id) ?? []
-      partitions.push(hosted)
-      unresponsive.set(id, partitions)
+      unresponsive.getOrInsert(id, []).push(hosted)
     }
   }
   return unresponsive

@@ -2,7 +2,6 @@
  * Makes stored locks and permits expire although no member fetches their partition. Only a leader that has loaded a
  * share-partition expires them, and a new leader loads it on the first request. So the share coordinator sends one.
  */
-import { groupBy } from '../../../base/group-by.ts'
 import { type NodeId } from '../../../base/id.ts'
 import { type StoredRecord } from '../../../core/coordinator/share/share-state-machine.ts'
 import { mapBounded } from '../../runtime/semaphore.ts'
@@ -29,7 +28,7 @@ export async function runLeaseExpiry(
     const { topics } = deps.metadata.current()
     const unchanged = leased.filter((stored) => before.has(stored))
     before = new Set(leased)
-    const byLeader = groupBy(
+    const byLeader = Map.groupBy(
       unchanged,
       ({ topicId, partition }) => topics.get(topicId)?.partitions.at(partition)?.leader,
     )
@@ -50,7 +49,7 @@ async function load(
 ): Promise<void> {
   await mapBounded(
     concurrencyMax,
-    [...groupBy(states, (one) => one.groupId)],
+    [...Map.groupBy(states, (one) => one.groupId)],
     async ([groupId, own]) => {
       const partitions = own.map(({ topicId, partition }) => ({
         topicId,

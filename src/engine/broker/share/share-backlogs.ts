@@ -2,7 +2,6 @@
  * This broker's copy of where the unfinished jobs of all share groups begin. An outdated copy lacks the newest
  * groups, so retention refreshes it first, and deletes nothing by age while a share coordinator does not respond.
  */
-import { groupBy } from '../../../base/group-by.ts'
 import { type NodeId, offset, partitionIndex, type TopicId } from '../../../base/id.ts'
 import { shareStateTopic } from '../../../core/api/internal-topics.ts'
 import {
@@ -129,9 +128,9 @@ export class ShareBacklogs {
     this.version += 1
     const all = [...this.#byShard.values()].flatMap(({ backlogs }) => backlogs)
     this.#byTopic = new Map()
-    for (const [topicId, ofTopic] of groupBy(all, (one) => one.topicId)) {
+    for (const [topicId, ofTopic] of Map.groupBy(all, (one) => one.topicId)) {
       const groups = Array.from(
-        groupBy(ofTopic, (one) => one.groupId),
+        Map.groupBy(ofTopic, (one) => one.groupId),
         ([groupId, own]) => [groupId, new Map(own.map((one) => [one.partition, one]))] as const,
       )
       this.#byTopic.set(topicId, new Map(groups))

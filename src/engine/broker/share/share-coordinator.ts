@@ -279,16 +279,13 @@ export class ShareCoordinator {
 
   async #nextSave(groupId: string, ms: number): Promise<void> {
     const { ports, background } = this.#deps
-    const notifier = this.#permitWaits.get(groupId) ?? new Notifier()
-    this.#permitWaits.set(groupId, notifier)
+    const notifier = this.#permitWaits.getOrInsertComputed(groupId, () => new Notifier())
     await notifier.wait({ signal: background.signal, timeout: { clock: ports.clock, ms } })
     if (this.#permitWaits.get(groupId)?.waiterCount === 0) this.#permitWaits.delete(groupId)
   }
 
   #idOf(states: ShareStateMachine): string {
-    const id = this.#machineIds.get(states) ?? this.#deps.ports.entropy.uuid()
-    this.#machineIds.set(states, id)
-    return id
+    return this.#machineIds.getOrInsertComputed(states, () => this.#deps.ports.entropy.uuid())
   }
 
   #permitContext(): PermitContext {
@@ -394,8 +391,7 @@ export class ShareCoordinator {
 function backUp(states: ShareStateMachine): GroupsDocument['shares'] {
   const jobsByGroup = new Map<string, ReadonlyMap<string, Uint8Array>>()
   return states.all().map(({ groupId: group, topicId, partition, value: { state } }) => {
-    const ofGroup = jobsByGroup.get(group) ?? backUpJobs(states.jobs, group)
-    jobsByGroup.set(group, ofGroup)
+    const ofGroup = jobsByGroup.getOrInsertComputed(group, () => backUpJobs(states.jobs, group))
     const jobs = ofGroup.get(partitionKey({ topicId, partition }))
     return { group, topicId, partition, state, ...(jobs && { jobs }) }
   })

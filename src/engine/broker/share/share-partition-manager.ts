@@ -108,9 +108,10 @@ export class SharePartitionManager {
     const forgetIfUnused = (): void => {
       if (this.#groups.get(groupId)?.isUnused === true) this.#groups.delete(groupId)
     }
-    const group =
-      this.#groups.get(groupId) ?? new LeaderShareGroup(this.#deps, groupId, forgetIfUnused)
-    this.#groups.set(groupId, group)
+    const group = this.#groups.getOrInsertComputed(
+      groupId,
+      () => new LeaderShareGroup(this.#deps, groupId, forgetIfUnused),
+    )
     group.userCount += 1
     try {
       const call = this.#callOf(request, context, group.config())

@@ -2,7 +2,6 @@
 import { isBytes } from '../../../base/builtin-types.ts'
 import { utf8 } from '../../../base/bytes.ts'
 import { offset, type Offset, partitionIndex, type PartitionIndex } from '../../../base/id.ts'
-import { isWellFormed } from '../../../base/well-formed.ts'
 import { type Apis } from '../../../core/api/apis.ts'
 import { type TableAction, type TableDescription } from '../../../core/api/tables.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
@@ -105,7 +104,7 @@ export class TableAdmin {
     const given: unknown = keys
     if (
       !Array.isArray(given) ||
-      !keys.every((key) => (typeof key === 'string' ? isWellFormed(key) : isBytes(key)))
+      !keys.every((key) => (typeof key === 'string' ? key.isWellFormed() : isBytes(key)))
     )
       throw new SluiceError(
         'INVALID_ARGUMENT',

@@ -55,9 +55,7 @@ export async function requestLeaders<I extends PartitionQuery, T>(
     const described = cluster.cache.topic(query.topic)?.partitions[query.partition]
     if (known?.leader === undefined || described === undefined) continue
     const topicIdPartition = { topicId: known.topicId, partition: described.partition }
-    const of = byLeader.get(known.leader) ?? []
-    of.push({ index, query: { ...query, topicIdPartition } })
-    byLeader.set(known.leader, of)
+    byLeader.getOrInsert(known.leader, []).push({ index, query: { ...query, topicIdPartition } })
   }
   const requests = Array.from(byLeader, async ([leader, leaderQueries]) => {
     const outcome = await sendOne(leader, {

@@ -13,7 +13,7 @@ export function listsOf(partitions: readonly AssignedPartition[]): readonly Topi
   const byKey = new Map(partitions.map((one) => [partitionKey(one), one]))
   const byTopic = new Map<TopicId, PartitionIndex[]>()
   for (const [, { topicId, partition }] of [...byKey].sort(([a], [b]) => (a < b ? -1 : 1)))
-    byTopic.set(topicId, [...(byTopic.get(topicId) ?? []), partition])
+    byTopic.getOrInsert(topicId, []).push(partition)
   return [...byTopic].map(([topicId, inTopic]) => ({ topicId, partitions: inTopic }))
 }
 
@@ -24,7 +24,7 @@ export function byTopic(
   const topics = new Map<string, number[]>()
   const sorted = [...topicPartitions].sort((left, right) => left.partition - right.partition)
   for (const { topic, partition } of sorted) {
-    topics.set(topic, [...(topics.get(topic) ?? []), partition])
+    topics.getOrInsert(topic, []).push(partition)
   }
   return new Map([...topics].sort(([left], [right]) => (left < right ? -1 : 1)))
 }

@@ -468,7 +468,7 @@ export class GroupSession implements MemberHost {
     const known = texts.find((text) => text !== undefined)
     const count = this.#cluster.cache.topic(reader.topic)?.partitions.length ?? 0
     partition.firstPartitionCount = known === undefined ? count : Number(known)
-    if (!this.#firstTopicIds.has(reader.topic)) this.#firstTopicIds.set(reader.topic, topicId)
+    this.#firstTopicIds.getOrInsert(reader.topic, topicId)
     const withdrawn = this.#withdrawn.get(reader.topic)
     this.#withdrawn.delete(reader.topic)
     if (withdrawn !== undefined && withdrawn.topicId !== topicId) this.reading.fail(withdrawn.error)

@@ -1,7 +1,7 @@
 /** Validates and serializes an application's record, and chooses its partition. */
 import { isComposite, jsonStartOf } from '../../../base/json-key.ts'
 import { isBytes, isError } from '../../../base/builtin-types.ts'
-import { loneSurrogateMessage, isWellFormed } from '../../../base/well-formed.ts'
+import { loneSurrogateMessage } from '../../../base/well-formed.ts'
 import { partitionOfKey } from '../../../core/client/murmur2.ts'
 import { type RecordInput } from '../../../core/client/partition-queue.ts'
 import { recordBytesMax, type RecordHeader } from '../../../core/record/batch-writer.ts'
@@ -171,7 +171,7 @@ function headerList(headers: HeadersInput, topic: string): readonly RecordHeader
     : Array.from(isIterable(headers) ? headers : Object.entries(headers), headerOf)
   for (const { name, value } of list as readonly { name: unknown; value: unknown }[]) {
     const hasBytes = value === undefined || isBytes(value)
-    if (typeof name === 'string' && hasBytes && isWellFormed(name)) continue
+    if (typeof name === 'string' && hasBytes && name.isWellFormed()) continue
     const why =
       typeof name !== 'string'
         ? 'a header in a list has no name: write [name, value] or { name, value }'

@@ -410,8 +410,7 @@ export class ProduceSender {
 
   #failMissing(name: string, why: { readonly code: ErrorCode; readonly message: string }): void {
     const nowMs = this.#cluster.ports.clock.nowMs()
-    const sinceMs = this.#missingSinceMs.get(name) ?? nowMs
-    this.#missingSinceMs.set(name, sinceMs)
+    const sinceMs = this.#missingSinceMs.getOrInsert(name, nowMs)
     if (nowMs - sinceMs < missingTopicMs && isRetriable(why.code)) return
     for (const { queue, batch } of this.accumulator.removeOlder(Infinity, name)) {
       this.#fail(queue, batch, errorOf(queue, batch, failureOfCode(why.code, why.message)))

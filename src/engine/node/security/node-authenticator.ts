@@ -3,7 +3,6 @@
  * Nodes authenticate to each other with credentials from their settings, which need no metadata. So a quorum can form
  * before any user exists, and changing users never locks the nodes out.
  */
-import { toBase64 } from '../../../base/base64.ts'
 import { equalBytes, utf8 } from '../../../base/bytes.ts'
 import { reject, type Outcome, type Rejection } from '../../../core/api/error-code.ts'
 import { type UserCredentials } from '../../../core/metadata/image/image.ts'
@@ -172,7 +171,7 @@ export class NodeAuthenticator {
         if (!('credentials' in known)) return known
         const { passwords } = this.#options
         // Base64 contains no comma, which would terminate the nonce.
-        const nonce = toBase64(passwords.random(nonceBytes))
+        const nonce = passwords.random(nonceBytes).toBase64()
         const salting = known.credentials[0]
         const server = new ScramServer(passwords, { mechanism, first, salting, nonce })
         session = { server, known }

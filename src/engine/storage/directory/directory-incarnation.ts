@@ -160,12 +160,7 @@ export class DirectoryIncarnation {
   async groupCommitFor(mode: FlushMode): Promise<GroupCommit> {
     const open = this.#commits.get(mode)
     if (open !== undefined) return open
-    let opening = this.#openingCommits.get(mode)
-    if (opening === undefined) {
-      opening = this.#openCommit(mode)
-      this.#openingCommits.set(mode, opening)
-    }
-    return opening
+    return this.#openingCommits.getOrInsertComputed(mode, () => this.#openCommit(mode))
   }
 
   /** Returns all logs that are not dropped. */
@@ -187,14 +182,9 @@ export class DirectoryIncarnation {
       existing.state.applyPolicy(options.policy)
       return existing
     }
-    let creating = this.#creating.get(name)
-    if (creating === undefined) {
-      creating = guard
-        .run(async () => this.#create(options))
-        .finally(() => this.#creating.delete(name))
-      this.#creating.set(name, creating)
-    }
-    return creating
+    return this.#creating.getOrInsertComputed(name, () =>
+      guard.run(async () => this.#create(options)).finally(() => this.#creating.delete(name)),
+    )
   }
 
   /** Drops a log. The drop is durable when this resolves, and the files are deleted in the background. */

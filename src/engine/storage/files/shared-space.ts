@@ -220,9 +220,7 @@ export class SharedSpace {
   /** Returns a file's entry, adding an empty one if necessary. */
   #getOrAdd(fileId: number): SharedFile {
     const fresh = { live: 0, pending: 0, written: 0, erased: 0, isOpen: false, stuck: 0 }
-    const file = this.#files.get(fileId) ?? fresh
-    this.#files.set(fileId, file)
-    return file
+    return this.#files.getOrInsert(fileId, fresh)
   }
 }
 

@@ -19,9 +19,7 @@ export class SharedTally {
   /** Lists an extent among the contents of its file. */
   list(logId: number, extent: Extent): void {
     if (!isShared(extent)) return
-    const refs = this.listed.get(extent.fileId) ?? []
-    this.listed.set(extent.fileId, refs)
-    refs.push({ logId, lastOffset: extent.next - 1 })
+    this.listed.getOrInsert(extent.fileId, []).push({ logId, lastOffset: extent.next - 1 })
   }
 
   /** Counts an extent that gets a row. */

@@ -56,9 +56,7 @@ export class Evacuation {
     const byLog = new Map<number, Extent[]>()
     for (const fileId of fileIds)
       for (const { logId, extent } of (await index.contentsOf(fileId)).extents) {
-        const extents = byLog.get(logId) ?? []
-        byLog.set(logId, extents)
-        extents.push(extent)
+        byLog.getOrInsert(logId, []).push(extent)
       }
     // Handle logs that are being compacted last, because waiting for them can take a long time.
     const rank = (log: LogState): number => (rewriter.isBusy(log) ? 1 : 0)

@@ -3,7 +3,6 @@
  * error number, the kernel marks the pages clean: reads return them, and no later sync writes them. The process may have
  * died before it recorded that failure, so every recovery does this. The bytes do not change, so a torn write is harmless.
  */
-import { groupBy } from '../../../base/group-by.ts'
 import { StorageFault } from '../../ports/fault.ts'
 import { type File, writeAt } from '../../ports/file-store.ts'
 import { closeOnFailure } from '../directory/close-on-failure.ts'
@@ -35,7 +34,7 @@ export async function rewriteDirect(
   entries: readonly DirectEntry[],
   { files, fileStore }: IncarnationDeps,
 ): Promise<void> {
-  for (const [fileId, ranges] of groupBy(entries, (entry) => entry.fileId)) {
+  for (const [fileId, ranges] of Map.groupBy(entries, (entry) => entry.fileId)) {
     const path = files.pathOf(fileId)
     // Not through the cache of handles, where an `ack` log would mistake this one for a durable one.
     const file = await fileStore.open(path, { mode: 'write' })

@@ -143,7 +143,7 @@ export class StreamsProtocol implements MemberProtocol {
       const task = this.#options.tasks[index]
       if (task === undefined) continue
       const id = String(task.part.id)
-      active.set(id, [...(active.get(id) ?? []), partitionIndex(task.partition)])
+      active.getOrInsert(id, []).push(partitionIndex(task.partition))
     }
     const lists = Array.from(active, ([subtopologyId, partitions]) => ({
       subtopologyId,

@@ -35,11 +35,10 @@ export async function sampleJoinedTopics(
   const all = new Map<string, TopicPartitioning>()
   const partitioningOf = (topic: TaskTopic): TopicPartitioning => {
     const { name, fullName, partitionCount } = topic
-    const known = all.get(name)
-    if (known !== undefined) return known
-    const created = new TopicPartitioning(fullName, partitionCount, name !== fullName)
-    all.set(name, created)
-    return created
+    return all.getOrInsertComputed(
+      name,
+      () => new TopicPartitioning(fullName, partitionCount, name !== fullName),
+    )
   }
   for (const { operator, topics: names } of coPartitions) {
     // The response of a foreign-key join returns to the partition of its row, whatever the key.

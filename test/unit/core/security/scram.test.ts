@@ -1,6 +1,6 @@
 /** Tests the SCRAM client and server, and the base64 codec that they use. */
 import { expect, test } from 'vitest'
-import { fromBase64, toBase64 } from '../../../../src/base/base64.ts'
+import { fromBase64 } from '../../../../src/base/base64.ts'
 import { textOf, utf8 } from '../../../../src/base/bytes.ts'
 import { present } from '../../../../src/base/assert.ts'
 import {
@@ -94,7 +94,7 @@ test('base64 matches that of Node.js', () => {
   for (let length = 0; length < 50; length++) {
     const bytes = Uint8Array.from({ length }, (_, index) => (index * 77 + length * 31) & 255)
     const text = Buffer.from(bytes).toString('base64')
-    expect(toBase64(bytes)).toBe(text)
+    expect(bytes.toBase64()).toBe(text)
     expect(fromBase64(text)).toEqual(bytes)
   }
   for (const text of ['a', 'ab=', 'ab==c', 'a b=', '-_==']) expect(fromBase64(text)).toBeUndefined()

@@ -1,6 +1,5 @@
 /** `sluice backup status`: shows the restore points in an object store. It needs no running cluster. */
 import { type Command } from 'commander'
-import { groupBy } from '../../../../base/group-by.ts'
 import { hasUserTopics } from '../../../../core/backup/restore-point.ts'
 import { summarizeNames } from '../../../../core/mirror/names.ts'
 import { type FoundSeries } from '../../../../engine/restore/point-reader.ts'
@@ -31,7 +30,7 @@ export async function status(flags: StatusFlags, command: Command): Promise<void
   const points = summaries.points.filter(
     ({ topics }) => topic === undefined || topics.some(({ name }) => name === topic),
   )
-  const newest = [...groupBy(points, ({ clusterId }) => clusterId).values()].flatMap((own) =>
+  const newest = [...Map.groupBy(points, ({ clusterId }) => clusterId).values()].flatMap((own) =>
     own.slice(0, 1),
   )
   await printPoints(shell, all || topic === undefined ? points : newest, all)
@@ -43,7 +42,7 @@ export async function status(flags: StatusFlags, command: Command): Promise<void
     )
   } else if (topic !== undefined && points.length === 0)
     problems.push(`No restore point has the topic ${topic}. Check backup.topics.`)
-  const clusters = groupBy(found, ({ series }) => series.location.clusterId)
+  const clusters = Map.groupBy(found, ({ series }) => series.location.clusterId)
   for (const [clusterId, series] of clusters) {
     const point = newest.find((one) => one.clusterId === clusterId)
     const prefix = clusters.size > 1 ? `Cluster ${clusterId}: ` : ''

@@ -3,7 +3,7 @@ import { isUtf8 } from 'node:buffer'
 import { counted } from '../../../../base/counted.ts'
 import { textOf, utf8 } from '../../../../base/bytes.ts'
 import { withSortedFields } from '../../../../base/json-key.ts'
-import { isWellFormed, loneSurrogateMessage } from '../../../../base/well-formed.ts'
+import { loneSurrogateMessage } from '../../../../base/well-formed.ts'
 import {
   isObject,
   type Json,
@@ -200,7 +200,7 @@ export class RowInput {
     const isSorted = this.#sortsKeys && (isObject(given) || Array.isArray(given))
     const key = isSorted ? parseJson(textOf(withSortedFields(utf8(printJson(given)), 0))) : given
     if (schema !== undefined) return schema.encode(key)
-    if (typeof key === 'string' && !isWellFormed(key))
+    if (typeof key === 'string' && !key.isWellFormed())
       throw invalidRow(`the key field ${first} ${loneSurrogateMessage}`)
     return utf8(plainTextOf(key))
   }

@@ -1,5 +1,4 @@
 /** Prints records as CSV or JSON Lines. No field is left out silently, and by default a spreadsheet evaluates no cell. */
-import { isWellFormed } from '../../../../base/well-formed.ts'
 import {
   isObject,
   type Json,
@@ -76,7 +75,7 @@ export function csvPrinter(options: CsvOptions): OutputPrinter {
     if (line === '') line = '""'
     else if (line === columns.line) line = lineOf(cells, true)
     const text = isFirst ? `${columns.line}\n${line}` : line
-    if (!isWellFormed(text))
+    if (!text.isWellFormed())
       throw incompleteError(
         record,
         'has a lone surrogate, which UTF-8 cannot encode',

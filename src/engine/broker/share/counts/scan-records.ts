@@ -1,7 +1,6 @@
 /** Reads one part of a leader's log, local or tiered, and finds the offsets that hold a committed record. */
 import { releaseSlice } from '../../../../base/buffer-refcount.ts'
 import { MalformedBytesError } from '../../../../base/bytes.ts'
-import { groupBy } from '../../../../base/group-by.ts'
 import { offset } from '../../../../base/id.ts'
 import { appendRange, type OffsetRange } from '../../../../core/api/count-records.ts'
 import {
@@ -134,7 +133,7 @@ class CommittedBatches {
   readonly #openFrom: ReadonlyMap<number, number>
 
   constructor(aborted: readonly AbortedRange[], open: readonly OpenTransaction[]) {
-    for (const [id, own] of groupBy(aborted, (one) => one.producerId))
+    for (const [id, own] of Map.groupBy(aborted, (one) => one.producerId))
       this.#aborted.set(
         id,
         own.toSorted((left, right) => right.last - left.last),

@@ -2,7 +2,6 @@
  * Completes the share coordinator's counts and listings with what the partition leaders know about the offsets whose
  * state it has inferred. A state is named as exact only if all of their leaders have finished.
  */
-import { groupBy } from '../../../../base/group-by.ts'
 import { offset, type TopicId } from '../../../../base/id.ts'
 import {
   bareResult,
@@ -77,7 +76,7 @@ export async function verifyList(
   const results = await queryLeaders(deps, call, selection)
   if ([...results.values()].some(({ status }) => status !== 'exact'))
     return { jobs: [], ...pendingOf(results) }
-  const stored = groupBy(withStatus, ({ partition }) => partition)
+  const stored = Map.groupBy(withStatus, ({ partition }) => partition)
   const selected = new Map(Array.from(results, ([{ partition }, one]) => [partition, one.selected]))
   const attempts = Number(state === 'completed')
   let sources = [...new Set([...stored.keys(), ...selected.keys()])]
@@ -132,7 +131,7 @@ async function queryLeaders(
   const partitions = metadata.current().topics.get(topicId)?.partitions
   const results = new Map<InferredJobs, RecordResult>()
   const calls = Array.from(
-    groupBy(inferred, ({ partition }) => partitions?.at(partition)?.leader),
+    Map.groupBy(inferred, ({ partition }) => partitions?.at(partition)?.leader),
     async ([leader, own]) => {
       const queries = own.map(({ partition, ranges }) => ({ partition, ranges, ...selection }))
       const call = { api: 'count-records', request: { topicId, queries, waitMsMax } } as const

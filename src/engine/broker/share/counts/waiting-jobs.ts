@@ -1,5 +1,4 @@
 /** Counts the waiting jobs of the share groups that this broker coordinates, for a metrics scrape. */
-import { groupBy } from '../../../../base/group-by.ts'
 import { offset, partitionIndex, partitionKey } from '../../../../base/id.ts'
 import { lagCountRequest } from '../../../../core/api/jobs.ts'
 import { localNodePrincipal } from '../../../../core/api/request-context.ts'
@@ -28,7 +27,7 @@ export async function waitingJobs(
     deadlineAtMs,
   }
   const image = deps.metadata.current()
-  const shared = groupBy(
+  const shared = Map.groupBy(
     positions.filter(({ isShare }) => isShare === true),
     ({ group }) => group,
   )

@@ -201,17 +201,16 @@ export class DeadJobs {
         const isValid = parseRecordId(recordIdOf(from?.id ?? '', partition, at)) !== undefined
         if (!isOfQueue || !isValid || letter.group !== query.group || id === undefined) continue
         const key = `${id} ${partition} ${at}`
-        const job = jobs.get(key) ?? {
+        const job = jobs.getOrInsertComputed(key, () => ({
           id,
           topic,
           partition,
           offset: at,
           atMs: record.timestampMs,
           records: [],
-        }
+        }))
         if (!isHandled)
           job.records.push({ topic: name, partition: record.partition, offset: record.offset })
-        jobs.set(key, job)
       }
     }
     return { jobs: [...jobs.values()], isComplete: true }

@@ -3,7 +3,6 @@
  * topic can have. These are scheduled records that could not be delivered to it, which the cluster keeps, and its own
  * records if it is the dead-letter topic of a group or Streams application (`dead-letter-topic.ts`).
  */
-import { groupBy } from '../../../../base/group-by.ts'
 import { type ScheduledEntry, scheduleIdOf } from '../../../../core/api/scheduled.ts'
 import { producerDefaults } from '../../../../core/config/client-defaults.ts'
 import { type ClusterView } from '../../cluster/cluster-view.ts'
@@ -292,8 +291,8 @@ export class DeadLetterAdmin {
     const deadline = (): Deadline => this.#deadline(options)
     const { allGroups } = options
     let failure: PromiseRejectedResult | undefined
-    for (const [source, ofSource] of groupBy(records, (one) => one.topic))
-      for (const [group, own] of groupBy(ofSource, (one) => one.group)) {
+    for (const [source, ofSource] of Map.groupBy(records, (one) => one.topic))
+      for (const [group, own] of Map.groupBy(ofSource, (one) => one.group)) {
         // These are the names that `client.jobs` uses. Other programs expect a new ID and their own headers.
         const keepsIds = group === queueOf(source) && own[0]?.record.topic === deadJobsTopic(group)
         const call = { cluster, keepsIds, allGroups, writer, deadline, topic: source, group }

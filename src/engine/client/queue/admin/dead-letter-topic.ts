@@ -149,8 +149,7 @@ export class DeadLetterTopic {
   ): Promise<void> {
     const byPartition = new Map<number, HandledRange[]>()
     for (const { partition, offset } of deadLetters.map(({ record }) => record)) {
-      const ranges = byPartition.get(partition) ?? []
-      byPartition.set(partition, ranges)
+      const ranges = byPartition.getOrInsert(partition, [])
       const last = ranges.at(-1)
       if (last?.[1] === offset) last[1] += 1
       else ranges.push([offset, offset + 1])

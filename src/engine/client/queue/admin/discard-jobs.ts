@@ -1,5 +1,4 @@
 /** Makes partition leaders discard or retry records for one share group, whether or not its workers are running. */
-import { groupBy } from '../../../../base/group-by.ts'
 import { offset } from '../../../../base/id.ts'
 import { type Outcome, reject } from '../../../../core/api/error-code.ts'
 import { type JobReport } from '../../../../core/api/jobs.ts'
@@ -54,9 +53,9 @@ export async function retryJobs(
   retries: readonly JobSpan[],
   deadline: Deadline,
 ): Promise<boolean> {
-  const entries = [...groupBy(retries, ({ topic }) => topic)].flatMap(([topic, own]) =>
+  const entries = [...Map.groupBy(retries, ({ topic }) => topic)].flatMap(([topic, own]) =>
     Array.from(
-      groupBy(own, (one) => one.partition),
+      Map.groupBy(own, (one) => one.partition),
       ([partition, same]) => ({ topic, partition, acks: same.map((one) => ackOf('retry', one)) }),
     ),
   )

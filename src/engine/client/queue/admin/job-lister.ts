@@ -2,7 +2,6 @@
  * Lists and counts the jobs of a queue, in all of its priority levels. Both follow from the same states, so a count is
  * the length that the list would have without its limit. The SDK, the CLI and the console all count here.
  */
-import { groupBy } from '../../../../base/group-by.ts'
 import { lenientTextOf } from '../../../../base/bytes.ts'
 import { offset, partitionIndex, type TopicId } from '../../../../base/id.ts'
 import {
@@ -169,7 +168,7 @@ export class JobLister {
     cluster.use(topic, 'inspect')
     try {
       if (known.length > 0) await awaitTopic(cluster, topic, deadline)
-      const byPartition = [...groupBy(known, ({ partition }) => partition)]
+      const byPartition = [...Map.groupBy(known, ({ partition }) => partition)]
       await mapBounded(readConcurrencyMax, byPartition, async ([partition, own]) => {
         const offsets = own.map((job) => job.offset)
         const endOf = async (): Promise<number> => {

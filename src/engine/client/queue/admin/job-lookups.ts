@@ -44,8 +44,9 @@ export class JobLookups {
   ): Promise<JobDescription> {
     const { clock } = this.#cluster.ports
     const key = `${position.topicId} ${groupId}`
-    const queue = this.#queues.get(key) ?? this.#open({ groupId, topicId: position.topicId })
-    this.#queues.set(key, queue)
+    const queue = this.#queues.getOrInsertComputed(key, () =>
+      this.#open({ groupId, topicId: position.topicId }),
+    )
     queue.userCount += 1
     let last: SluiceError | undefined
     const why = (): unknown => last ?? this.#cluster.waits.reason()

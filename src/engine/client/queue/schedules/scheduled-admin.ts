@@ -368,9 +368,8 @@ export class ScheduledClient {
       })
     }
     for (const { scheduledPartition, id } of selection.map(parseScheduleId)) {
-      const selected = byPartition.get(scheduledPartition) ?? { ids: [] }
+      const selected = byPartition.getOrInsertComputed(scheduledPartition, () => ({ ids: [] }))
       selected.ids.push(id)
-      byPartition.set(scheduledPartition, selected)
     }
     return byPartition
   }

@@ -91,7 +91,7 @@ export class JobProcessor<K, V> {
   readonly #isolatedAttempt: number
   readonly #failures: FailureHandler<K, V>
   readonly #reporter: JobReporter<K, V>
-  /** Notified when `ending` aborts. With one abort listener per waiting record, Node.js 20 would warn of a leak. */
+  /** Notified when `ending` aborts. One abort listener per waiting record would take quadratic time. */
   readonly #ended = new Notifier()
   #hasLoggedOtherQueue = false
   #loggedVersion = 0

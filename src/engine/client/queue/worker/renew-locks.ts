@@ -1,5 +1,4 @@
 /** Renews the locks of a worker whose event loop is blocked. It runs in the lock keeper's thread, on a separate client. */
-import { groupBy } from '../../../../base/group-by.ts'
 import { offset } from '../../../../base/id.ts'
 import { type LockHolder } from '../../../ports/lock-keeper.ts'
 import { type ClusterView } from '../../cluster/cluster-view.ts'
@@ -21,7 +20,7 @@ export async function renewLocks(
     topicId === undefined ? [] : partitions.map((one) => ({ ...one, topicId })),
   )
   const renewals = Array.from(
-    groupBy(all, (one) => one.leader),
+    Map.groupBy(all, (one) => one.leader),
     async ([leader, led]) => {
       if (leader === undefined) return
       const partitions = led.map(({ topicId, partition }) => ({

@@ -277,7 +277,7 @@ export class ShareFetcher<K, V> {
           this.#partitions.get(key) ??
           this.#add({ key, topic, topicId, partition, level, group }, start)
         if (leader === undefined) missing ??= noLeader(`${topic.name}-${partition}`)
-        else byLeader.set(leader, [...(byLeader.get(leader) ?? []), known])
+        else byLeader.getOrInsert(leader, []).push(known)
       }
     }
     this.#noteMissing(missing)

@@ -2,7 +2,6 @@
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type Client } from '../../../../../src/app/sdk/client.ts'
 import { type TestCluster } from '../../../../../src/app/testkit/index.ts'
-import { groupBy } from '../../../../../src/base/group-by.ts'
 import { RetryAfterError } from '../../../../../src/engine/client/handler/retry-after.ts'
 import { sleep } from '../../../../../src/engine/runtime/sleep.ts'
 import { startCluster } from '../start-cluster.ts'
@@ -74,7 +73,7 @@ test('every key keeps its order through retries, pauses and a failover', async (
   const byKey = (all: typeof sent) =>
     new Map(
       Array.from(
-        groupBy(all, ({ key }) => key),
+        Map.groupBy(all, ({ key }) => key),
         ([key, ofKey]) => [key, ofKey.filter(({ value }, at) => value !== ofKey[at - 1]?.value)],
       ),
     )

@@ -3,7 +3,6 @@ import { once } from 'node:events'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type Client } from '../../../../../src/app/sdk/client.ts'
 import { type TestCluster } from '../../../../../src/app/testkit/index.ts'
-import { groupBy } from '../../../../../src/base/group-by.ts'
 import { reject } from '../../../../../src/core/api/error-code.ts'
 import { type ShareFetchRequest } from '../../../../../src/core/api/share-groups.ts'
 import { type CompressionName } from '../../../../../src/core/record/compression.ts'
@@ -120,7 +119,7 @@ test.each(['none', 'gzip'] as const)(
       { retry: { backoff: { initialMs: 30, maxMs: 30 } } },
     )
     await cluster.waitUntil(() => seen.done.length === values.length)
-    const byKey = (all: readonly string[]) => groupBy(all, keyOf)
+    const byKey = (all: readonly string[]) => Map.groupBy(all, keyOf)
     expect(byKey(seen.done)).toEqual(byKey(values))
     expect([seen.keyPeak, seen.peak]).toEqual([1, 5])
   },

@@ -3,7 +3,6 @@
  * application sees: its own calls and their results, and the attempts of its handler.
  */
 import { expect } from 'vitest'
-import { groupBy } from '../../../../../src/base/group-by.ts'
 import {
   type JobCounts,
   type JobInfo,
@@ -95,10 +94,10 @@ function expectNone(
 
 export const promises: Readonly<Record<OptionName, (history: History) => void>> = {
   order: ({ attempts }) => {
-    for (const [key, own] of groupBy(attempts, ({ job }) => job.key)) {
+    for (const [key, own] of Map.groupBy(attempts, ({ job }) => job.key)) {
       expect(peakOf(own), `jobs of ${key} at once`).toBe(1)
       const inLine = own.filter(({ job, isRevived }) => !isRevived && job.delayMs === undefined)
-      for (const ofLevel of groupBy(inLine, ({ job }) => job.level).values()) {
+      for (const ofLevel of Map.groupBy(inLine, ({ job }) => job.level).values()) {
         const numbers = ofLevel.map(({ job }) => job.number)
         expect(numbers, `the order of ${key}`).toEqual(
           numbers.toSorted((left, right) => left - right),
