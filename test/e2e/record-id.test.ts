@@ -272,7 +272,7 @@ test('a retried dead-letter record is a new record with a new ID', async () => {
   expect(new Set([...journey.idsByRecord.values()].flatMap((ids) => [...ids])).size).toBe(4)
 })
 
-test('the origins of a restored topic can be neither copied nor removed, and keep metadata.version at 6', async () => {
+test('the origins of a restored topic can be neither copied nor removed', async () => {
   await using journey = await Journey.start({})
   await journey.send()
   const backup = await journey.cluster.backup()
@@ -290,15 +290,4 @@ test('the origins of a restored topic can be neither copied nor removed, and kee
     admin.createTopic('copy', { config: { [key]: entry?.value ?? '' } }),
   ).rejects.toMatchObject(readOnly)
   await expect(admin.alterConfig(resource, { [key]: undefined })).rejects.toMatchObject(readOnly)
-  await expect(admin.updateFeatures({ 'metadata.version': 5 }, { mayLower: true })).rejects.toThrow(
-    /Older nodes/,
-  )
-})
-
-test('a restore into a cluster below metadata.version 6 says that the IDs change', async () => {
-  await using journey = await Journey.start({}, { 'sluice.json.key.order': 'unsorted' })
-  const backup = await journey.cluster.backup()
-  await using old = await TestCluster.start({ brokers: 1, seed: 'old' })
-  await old.client().admin.updateFeatures({ 'metadata.version': 5 }, { mayLower: true })
-  expect((await old.restore(backup)).join()).toMatch(/new values of record.id.*jobs/)
 })

@@ -1,5 +1,5 @@
 /**
- * CLI commands report unavailable nodes. An operation that involves an old, out-of-sync or stopped broker is rejected
+ * CLI commands report unavailable nodes. An operation that involves an out-of-sync or stopped broker is rejected
  * or names that broker. While a coordinator or the active controller is down, no command presents stale or partial
  * state as current and complete. Each test names the cluster state that it needs. In file order, the tests share one
  * cluster.
@@ -16,45 +16,42 @@ import { type CommandResult, sluice } from '../processes/command.ts'
 import { interceptedClient, warningsTo } from '../integration/engine/client/start-cluster.ts'
 
 /**
- * The expected result of a command: it names broker 3, is rejected until all nodes are upgraded, succeeds because the
- * state does not affect it, or is not run (`-`).
+ * The expected result of a command: it names broker 3, succeeds because the state does not affect it, or is not run
+ * (`-`).
  */
-type Expected = 'names' | 'refused' | 'done' | '-'
+type Expected = 'names' | 'done' | '-'
 
 /**
- * Each command, with its expected result when broker 3 may run an old version, is out of sync, or is down. Together the
+ * Each command, with its expected result when broker 3 is out of sync, or is down. Together the
  * commands leave the cluster unchanged.
  */
 // prettier-ignore
-const steps: readonly (readonly [line: string, old: Expected, behind: Expected, down: Expected])[] = [
-  ['elect preferred --topic all',                      'done',    'names', 'names'],
-  ['broker safe-to-stop 2',                            'done',    'names', 'names'],
-  ['doctor --timeout 1s',                              'done',    'names', 'names'],
-  ['top --broker 3 --timeout 1s',                      'done',    '-',     'names'],
-  ['doctor --no-loss all',                             'done',    'names', 'names'],
-  ['reassign plan',                                    'done',    'done',  'names'],
-  ['reassign throttle',                                'done',    'done',  'names'],
-  ['reassign apply -',                                 'refused', 'names', 'names'],
-  ['reassign status',                                  'done',    'names', 'names'],
-  ['reassign cancel',                                  'done',    'done',  'done'],
-  ['broker drain 2 --no-wait',                         'refused', 'names', 'names'],
-  ['broker decommission 2 --timeout 500ms',            'refused', 'names', 'names'],
-  ['broker drain 1',                                   '-',       '-',     'names'], // too few brokers would remain
-  ['broker undrain 2',                                 'done',    'done',  'done'],
-  ['reassign cancel',                                  'done',    'done',  'done'],
-  ['topic create new --replication-factor 4',          'done',    'done',  'names'],
-  ['topic alter new --partitions 2',                   'done',    'done',  'names'],
-  ['topic delete new',                                 'done',    'done',  'done'],
-  ['config set broker 3 log.cleaner.backoff.ms=100',   'done',    'done',  'names'],
-  ['config unset broker 3 log.cleaner.backoff.ms',     'done',    'done',  'names'],
-  ['logdirs list --timeout 400ms',                     'done',    'done',  'names'],
-  ['logdirs move all-0 --broker 3 --to /x --timeout 400ms', '-',  '-',     'names'],
-  ['logdirs erase --broker 3 --timeout 400ms',         '-',       '-',     'names'],
-  ['user set ann --new-password-file package.json',    'refused', 'done',  'done'],
-  ['quota set user ann producer_byte_rate=1000',       'refused', 'done',  'done'],
-  ['schema takeover',                                  'refused', '-',     '-'],
-  ['produce all --delay 1h',                           'refused', '-',     '-'],
-  ['consume all --share --group workers',              'refused', '-',     '-'],
+const steps: readonly (readonly [line: string, behind: Expected, down: Expected])[] = [
+  ['elect preferred --topic all',                      'names', 'names'],
+  ['broker safe-to-stop 2',                            'names', 'names'],
+  ['doctor --timeout 1s',                              'names', 'names'],
+  ['top --broker 3 --timeout 1s',                      '-',     'names'],
+  ['doctor --no-loss all',                             'names', 'names'],
+  ['reassign plan',                                    'done',  'names'],
+  ['reassign throttle',                                'done',  'names'],
+  ['reassign apply -',                                 'names', 'names'],
+  ['reassign status',                                  'names', 'names'],
+  ['reassign cancel',                                  'done',  'done'],
+  ['broker drain 2 --no-wait',                         'names', 'names'],
+  ['broker decommission 2 --timeout 500ms',            'names', 'names'],
+  ['broker drain 1',                                   '-',     'names'], // too few brokers would remain
+  ['broker undrain 2',                                 'done',  'done'],
+  ['reassign cancel',                                  'done',  'done'],
+  ['topic create new --replication-factor 4',          'done',  'names'],
+  ['topic alter new --partitions 2',                   'done',  'names'],
+  ['topic delete new',                                 'done',  'done'],
+  ['config set broker 3 log.cleaner.backoff.ms=100',   'done',  'names'],
+  ['config unset broker 3 log.cleaner.backoff.ms',     'done',  'names'],
+  ['logdirs list --timeout 400ms',                     'done',  'names'],
+  ['logdirs move all-0 --broker 3 --to /x --timeout 400ms', '-',     'names'],
+  ['logdirs erase --broker 3 --timeout 400ms',         '-',     'names'],
+  ['user set ann --new-password-file package.json',    'done',  'done'],
+  ['quota set user ann producer_byte_rate=1000',       'done',  'done'],
 ]
 
 /** Commands that show coordinator state, grouped by the internal topic that stores that state. */
@@ -131,7 +128,15 @@ const withoutRow = Object.values({
     ...['apply', 'export', 'quorum restore-metadata', 'streams replay'],
     ...['schedule set', 'schedule pause', 'schedule resume', 'schedule remove'],
     ...['schedule edit', 'schedule describe', 'schedule run'],
-    ...['schema add', 'schema delete', 'user remove', 'acl add', 'acl remove', 'quota unset'],
+    ...[
+      'schema takeover',
+      'schema add',
+      'schema delete',
+      'user remove',
+      'acl add',
+      'acl remove',
+      'quota unset',
+    ],
     ...['table flush', 'table resume', 'table rebuild', 'table erase', 'table delete'],
     ...['mirror start', 'mirror promote', 'mirror restart', 'mirror stop'],
     ...['connector source', 'connector sink', 'connector resnapshot', 'connector remove'],
@@ -205,15 +210,14 @@ async function expectOutput(line: string, pattern: RegExp): Promise<void> {
   else expect.soft(await outputOf(), line).toMatch(pattern)
 }
 
-async function expectSteps(column: 1 | 2 | 3): Promise<void> {
+async function expectSteps(column: 1 | 2): Promise<void> {
   const pattern = {
     names: /broker 3\b|\b3: (down|\S+ %)/i,
-    refused: /^status 1\n[^]*sluice features upgrade$/m,
     done: /^status 0\n/,
   }
   for (const { 0: line, [column]: expected } of steps) {
     if (expected === '-') continue
-    await waitForMetadata(client, column === 3 ? 3 : undefined)
+    await waitForMetadata(client, column === 2 ? 3 : undefined)
     await expectOutput(line, pattern[expected])
   }
 }
@@ -242,13 +246,6 @@ test('every command has a row in this file, or a reason for having none', async 
   expect(names.filter((name) => !hasRow(name))).toEqual([])
 })
 
-test('while old nodes may be running, operations that they do not support are rejected', async () => {
-  await reach('healthy')
-  await client.admin.updateFeatures({ 'metadata.version': 1 }, { mayLower: true })
-  await expectSteps(1)
-  await expectOutput('features upgrade', /^status 0/)
-})
-
 async function throttleBroker3(): Promise<void> {
   await killBroker3()
   // At this rate, the broker needs most of an hour to catch up.
@@ -265,7 +262,7 @@ async function throttleBroker3(): Promise<void> {
 
 test('with broker 3 out of sync, every operation that depends on it names it', async () => {
   await reach('broker 3 out of sync')
-  await expectSteps(2)
+  await expectSteps(1)
 })
 
 async function stopBroker3WithCoordinators(): Promise<void> {
@@ -276,7 +273,7 @@ async function stopBroker3WithCoordinators(): Promise<void> {
 
 test('with broker 3 down, every operation that depends on it names it', async () => {
   await reach('broker 3 down')
-  await expectSteps(3)
+  await expectSteps(2)
 })
 
 /** Creates the internal topics of all coordinators, with broker 3 as their only replica. */

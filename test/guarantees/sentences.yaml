@@ -580,11 +580,11 @@
 - sentence: 'One broker that is much slower than its peers, or whose disk is full, is demoted.'
   tests:
     - file: integration/engine/broker/demotion
-      title: 'a slow follower delays each write unless it is above the threshold at level 9: %j'
+      title: 'a slow follower delays each write unless it is above the threshold: %j'
       mutant:
         - core/controller/demotion/policy.ts
-        - supportsDemotion(image) &&
-        - ''
+        - countHosts(image.brokers.values()) > 1
+        - 'false'
     - file: sim/degraded
       title: 'writes and commits keep their bounds with $degradation (controller: $isController)'
       case: low-disk
@@ -602,15 +602,15 @@
       case: slow-disk
       mutant:
         - core/controller/demotion/policy.ts
-        - supportsDemotion(image) &&
-        - false &&
+        - countHosts(image.brokers.values()) > 1
+        - 'false'
     - file: sim/degraded
       title: without demotion, a hung disk violates the first bound, and a slow disk the second
 
 - sentence: 'A broker stays if it is below the thresholds, or if no healthier one can replace it.'
   tests:
     - file: integration/engine/broker/demotion
-      title: 'a slow follower delays each write unless it is above the threshold at level 9: %j'
+      title: 'a slow follower delays each write unless it is above the threshold: %j'
       mutant:
         - core/controller/demotion/policy.ts
         - dynamicSetting(image, nodeConfig, 'broker.demotion.latency.ms')

@@ -54,11 +54,6 @@ export const nodeEvents: LogEvents = {
     'An additional broker process exited and will be restarted.',
     "If it repeats, read `reason` and that broker's earlier events, and check the host's memory.",
   ),
-  'broker-processes-not-started': warn(
-    'waits',
-    'The additional processes of `broker.processes` cannot start at this `metadata.version`.',
-    'Run `sluice features upgrade`.',
-  ),
   'configuration-warning': warn(
     'input',
     "A setting in the node's configuration is ignored or questionable.",

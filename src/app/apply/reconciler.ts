@@ -103,9 +103,7 @@ export class Reconciler {
       const error =
         (change.type === 'delete-topic'
           ? rejectIfProtected(change.name, valuesOf({ type: 'topic', name: change.name }))
-          : undefined) ??
-        (/-(user|acl)$/.test(change.type) ? state.securityError : undefined) ??
-        (await this.#send(checked, true))
+          : undefined) ?? (await this.#send(checked, true))
       if (error !== undefined) throw lineError(change.line, error.message)
     }
   }

@@ -7,26 +7,21 @@ import { escapeControls } from './terminal-escape.ts'
 
 /** Explains why a result may be stale or incomplete, or which input had no effect. Programs match on `code`. */
 export interface Warning {
-  readonly code:
-    | 'NO_ACTIVE_CONTROLLER'
-    | 'NODES_NOT_UPGRADED'
-    | 'INPUT_IGNORED'
-    | 'CONFIG_WARNING'
-    | 'ROLLBACK_UNSAFE'
+  readonly code: 'NO_ACTIVE_CONTROLLER' | 'NODES_NOT_UPGRADED' | 'INPUT_IGNORED' | 'CONFIG_WARNING'
   readonly message: string
 }
 
 /** By root command. */
 const warnings = new WeakMap<Command, Warning>()
 
-/** Prints the warning on stderr, or stores it for `warningOf` with `--json`. `--quiet` suppresses it, unless data is at risk. */
+/** Prints the warning on stderr, or stores it for `warningOf` with `--json`. `--quiet` suppresses it. */
 export function warn(command: Command, warning: Warning): void {
   if (command.parent !== null) {
     warn(command.parent, warning)
     return
   }
   const { json, quiet } = command.opts()
-  if (quiet === true && warning.code !== 'ROLLBACK_UNSAFE') return
+  if (quiet === true) return
   if (json !== true) {
     process.stderr.write(`${escapeControls(warning.message)}\n`)
     return

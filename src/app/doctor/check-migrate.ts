@@ -2,7 +2,6 @@
  * The checks of `sluice doctor migrate`: which settings, sizes and features of a source cluster would not work in
  * Sluice, or would not be migrated.
  */
-import { extensionsLevel } from '../../core/metadata/features.ts'
 import { summarizeNames } from '../../core/mirror/names.ts'
 import { type SourcePartition } from '../../engine/mirror/source-cluster.ts'
 import { type SourceScan } from '../../engine/mirror/source-scan.ts'
@@ -28,8 +27,6 @@ export interface SourceInfo {
 
 export interface TargetInfo {
   readonly clusterId: string
-  /** This cluster's `metadata.version`. */
-  readonly level: number
   readonly hasAuthorizer: boolean
   readonly brokerCount: number
   readonly freeBytes: number
@@ -62,7 +59,7 @@ export function checkMigrate(source: SourceInfo, target: TargetInfo): readonly F
       ),
     ]
   return [
-    ...checkSource(source, target),
+    ...checkSource(source),
     ...checkTopics(source, target),
     checkCapacity(source, target),
     ...checkGroupsAndSecurity(source, target),
@@ -74,10 +71,12 @@ export function checkMigrate(source: SourceInfo, target: TargetInfo): readonly F
   ]
 }
 
-function checkSource(
-  { scan, partitions, brokerCount, brokerErrors }: SourceInfo,
-  { level }: TargetInfo,
-): readonly Finding[] {
+function checkSource({
+  scan,
+  partitions,
+  brokerCount,
+  brokerErrors,
+}: SourceInfo): readonly Finding[] {
   const sizes = `${scan.topics.length} topics with ${partitions.length} partitions on ${brokerCount} brokers`
   const hasIds = partitions.every(({ topicId }) => topicId !== undefined)
   return [
@@ -96,14 +95,6 @@ function checkSource(
           bad(
             'ids',
             'The source is older than Kafka 2.8, and its topics have no IDs. Do not recreate a topic while it is mirrored: the mirror might not detect it.',
-          ),
-        ]),
-    ...(level >= extensionsLevel
-      ? []
-      : [
-          bad(
-            'level',
-            `A mirror needs metadata.version ${extensionsLevel}: sluice features upgrade`,
           ),
         ]),
   ]

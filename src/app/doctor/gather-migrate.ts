@@ -61,8 +61,6 @@ export async function gatherTarget(admin: Admin): Promise<TargetInfo> {
       ]),
     ).values(),
   ])
-  const features = await admin.describeFeatures()
-  const level = features.find(({ name }) => name === 'metadata.version')?.level ?? 0
   const mirrors = await admin.mirrors.list().catch(() => [])
   const hasAuthorizer = await admin.acls.list({ name: '' }).then(
     () => true,
@@ -70,7 +68,6 @@ export async function gatherTarget(admin: Admin): Promise<TargetInfo> {
   )
   return {
     clusterId,
-    level,
     hasAuthorizer,
     brokerCount: live.length,
     freeBytes: freeByDisk.reduce((sum, bytes) => sum + Math.max(0, bytes), 0),

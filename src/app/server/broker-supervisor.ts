@@ -11,7 +11,6 @@ import { assert } from '../../base/assert.ts'
 import { type ClusterId } from '../../base/id.ts'
 import { addressText } from '../../core/client/address.ts'
 import { type Settings } from '../../core/config/settings.ts'
-import { supportsExtensions, requireExtensions } from '../../core/metadata/features.ts'
 import { StartFailure } from '../../engine/node/start-failure.ts'
 import { type Metric, type Telemetry } from '../../engine/ports/telemetry.ts'
 import { Lifecycle } from '../../engine/runtime/lifecycle.ts'
@@ -47,20 +46,20 @@ export class BrokerSupervisor {
 
   /**
    * Starts the brokers once the node itself is ready, and resolves when they are ready too. Throws the `StartFailure`
-   * of a broker that cannot start. At an older `metadata.version`, controllers would treat them as separate hosts, so
-   * this resolves immediately and starts them after the upgrade.
+   * of a broker that cannot start.
    */
-  async start(first: SystemNode): Promise<void> {
-    const { metadata } = first.node.internals()
-    if (this.#planned.length === 0) return
-    const rejection = requireExtensions(metadata.current(), 'Setting broker.processes')
-    if (rejection === undefined) return this.#startAll(first)
-    this.#telemetry.log('warn', 'broker-processes-not-started', { reason: rejection.message })
-    this.#lifecycle.spawn('broker-supervisor', async (signal) => {
-      await metadata.published.until(() => supportsExtensions(metadata.current()), { signal })
-      // The node is already serving and continues to. A broker that cannot start is logged and retried.
-      if (!signal.aborted) await this.#startAll(first).catch(() => undefined)
-    })
+  async start({ node, settings }: SystemNode): Promise<void> {
+    if (this.#planned.length === 0 || this.#lifecycle.isClosing) return
+    const key = 'controller.quorum.bootstrap.servers'
+    // A controller does not need this setting, so it may list no live node. Add this node's own controller listener.
+    const own = node
+      .endpoints()
+      .filter(({ listener }) => listener === settings['controller.listener.names'][0])
+    const servers = [...new Set([...own.map(addressText), ...settings[key]])]
+    const started = this.#planned.map(async (planned) =>
+      this.#supervise({ ...planned, [key]: servers }, node.status().clusterId),
+    )
+    await Promise.all(started)
   }
 
   /** Why one of the brokers is not serving, or undefined if all are. */
@@ -101,20 +100,6 @@ export class BrokerSupervisor {
     const closing = this.#lifecycle.close()
     for (const broker of this.#processes.values()) broker.send({ type: 'stop' })
     await closing
-  }
-
-  async #startAll({ node, settings }: SystemNode): Promise<void> {
-    if (this.#lifecycle.isClosing) return
-    const key = 'controller.quorum.bootstrap.servers'
-    // A controller does not need this setting, so it may list no live node. Add this node's own controller listener.
-    const own = node
-      .endpoints()
-      .filter(({ listener }) => listener === settings['controller.listener.names'][0])
-    const servers = [...new Set([...own.map(addressText), ...settings[key]])]
-    const started = this.#planned.map(async (planned) =>
-      this.#supervise({ ...planned, [key]: servers }, node.status().clusterId),
-    )
-    await Promise.all(started)
   }
 
   /**

@@ -1,5 +1,4 @@
 /** Describes and updates the cluster's finalized feature levels (KIP-584, Kafka's UpdateFeatures). */
-import { reject, type Rejection } from './error-code.ts'
 import {
   count,
   flag,
@@ -66,25 +65,5 @@ export const metadataVersionMax = 10
 /** The feature that versions the records of the metadata log. */
 export const metadataVersionFeature = 'metadata.version'
 
-/**
- * Enables deduplication windows, maximum waits, and the limits and manual runs of schedules. Older builds cannot read
- * their entries in `__scheduled`.
- */
-export const jobOptionsLevel = 6
-
-/**
- * Enables the definitions and the unique jobs of `client.jobs`. Older controllers would let one definition replace
- * another, and older leaders of `__scheduled` would deliver duplicates.
- */
-export const jobQueuesLevel = 9
-
 /** Enables the defaults that nodes of 0.5.0 would not uphold, or whose state they cannot read. */
 export const safeDefaultsLevel = 10
-
-/** The error for something that needs a higher `metadata.version`. */
-export function levelRejection(level: number, what: string): Rejection {
-  return reject(
-    'UNSUPPORTED_VERSION',
-    `${what} needs ${metadataVersionFeature} ${level}. Once all nodes run this version, run: sluice features upgrade`,
-  )
-}

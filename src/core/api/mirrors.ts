@@ -81,7 +81,7 @@ const sourceConnectionFields = {
 }
 export type SourceAccess = Value<ReturnType<typeof shape<typeof sourceConnectionFields>>>
 
-/** Whether the credentials have fields that need `metadata.version` 5 (`core/metadata/mirror-oauth-options.ts`). */
+/** Whether the credentials have SASL extensions or a CA for the token endpoint. */
 export function usesOauthOptions({ login }: SourceAccess): boolean {
   return login?.extensions !== undefined || login?.tokenCa !== undefined
 }

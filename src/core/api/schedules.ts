@@ -59,16 +59,6 @@ export function timingIn(source: {
   return Object.fromEntries(given.map((name) => [name, source[name]]))
 }
 
-/** Names what needs `metadata.version` 6 in a request. An older broker would ignore such an option. */
-export function newerOptionIn({
-  action,
-  definition,
-}: Pick<ChangeScheduleRequest, 'action' | 'definition'>): string | undefined {
-  if (action === 'run') return 'Running a schedule now'
-  const newer = ['startAtMs', 'endAtMs', 'countMax', 'skipIfUnfinishedIn'] as const
-  return newer.find((name) => definition?.[name] !== undefined)
-}
-
 const scheduleDefinition = shape({
   ...timingFields,
   key: optional(copiedBytes),

@@ -82,14 +82,6 @@ export function isQuotaEntity(resource: { readonly type: string }): resource is 
   return resource.type === 'client' || resource.type === 'user' || resource.type === 'ip'
 }
 
-/**
- * Whether a quota requires `metadata.version` 4. Older nodes enforce only the byte rates of client IDs and ignore other
- * quotas.
- */
-export function needsMetadataVersion4(resource: string, key: string): boolean {
-  return !resource.startsWith('client/') || !key.endsWith('_byte_rate')
-}
-
 /** The part of the metadata image that holds quotas, keyed by `quotaResource`. */
 export interface QuotaLayer {
   readonly quotas: {

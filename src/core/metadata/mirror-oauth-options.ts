@@ -1,18 +1,8 @@
 /** The rules for a mirror's SASL extensions (KIP-342) and for the CA of its token endpoint. */
 import { reject, type Rejection } from '../api/error-code.ts'
 import { type SourceAccess, usesOauthOptions } from '../api/mirrors.ts'
-import { requireLevel } from './features.ts'
-import { type MetadataImage } from './image/image.ts'
 
-/** The `metadata.version` from which the metadata log can store these options. */
-export const oauthOptionsLevel = 5
 const oauthOptionsName = 'A mirror with SASL extensions or a CA for its token endpoint'
-
-export function withoutOauthOptions<A extends SourceAccess>(access: A): A {
-  if (access.login === undefined) return access
-  const { extensions: _, tokenCa: __, ...login } = access.login
-  return { ...access, login }
-}
 
 /** Applies the grammar of RFC 7628 §3.1. The message omits the value, which could be a secret. */
 export function rejectInvalidOauthOptions(access: SourceAccess): Rejection | undefined {
@@ -27,14 +17,4 @@ export function rejectInvalidOauthOptions(access: SourceAccess): Rejection | und
     'INVALID_CONFIG',
     `The SASL extension "${invalid.name.slice(0, 100)}" is invalid: its name must consist of letters and not be "auth", and its value must be printable ASCII and not empty.`,
   )
-}
-
-/** Rejects settings that the metadata log cannot store at its current level. */
-export function requireOauthOptionsLevel(
-  image: MetadataImage,
-  access: SourceAccess,
-): Rejection | undefined {
-  return usesOauthOptions(access)
-    ? requireLevel(image, oauthOptionsLevel, oauthOptionsName)
-    : undefined
 }

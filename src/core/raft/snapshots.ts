@@ -26,7 +26,7 @@ export function isSameSnapshot(left: SnapshotId, right: SnapshotId): boolean {
 
 /** Limits on deleting snapshots and the log prefix. */
 export interface TrimLimits {
-  /** False while the log is within retention, or while the cluster may have old nodes that cannot fetch snapshots. */
+  /** False while the log is within retention. */
   readonly mayTrim: boolean
   /**
    * The end offset of the oldest snapshot that a follower is downloading, or `Infinity`. That follower will need the

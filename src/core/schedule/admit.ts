@@ -9,7 +9,6 @@ import { epoch, offset, partitionIndex, type Offset } from '../../base/id.ts'
 import { reject, type Outcome, type Rejection } from '../api/error-code.ts'
 import { scheduledTopic } from '../api/internal-topics.ts'
 import { decodeScheduleHeader, deduplicationProblem, type ScheduleSpec } from '../api/scheduled.ts'
-import { jobOptionsLevel, requireLevel, schedulesLevel } from '../metadata/features.ts'
 import {
   baseSequence,
   batchBytes,
@@ -25,7 +24,6 @@ import { ItemCounter, requestItemCountMax, TooManyItemsError } from '../api/requ
 import { type EntryValidator } from './entry-validator.ts'
 import { entryKey, type ClockStamp } from './records.ts'
 import { queueOf } from '../ownership/names.ts'
-import { jobQueuesLevel } from '../api/features.ts'
 
 const dayMs = 86_400_000
 
@@ -151,13 +149,11 @@ function withDeduplication(
   { elapsedMs }: ClockStamp,
 ): Outcome<Entry> {
   if (deduplication === undefined) return { ok: true, value: entry }
-  const { image } = validator
   const { id: name, ifPending, windowMs = 0, debounceMsMax = 0, scope } = deduplication
   const problem = deduplicationProblem(deduplication)
   if (problem !== undefined) return reject('INVALID_RECORD', problem)
   const value: Entry = { ...entry, kind: 'incoming', name, incoming: { kind, ifPending } }
-  if (windowMs + debounceMsMax === 0 && scope === undefined)
-    return requireLevel(image, schedulesLevel, 'A deduplicationId') ?? { ok: true, value }
+  if (windowMs + debounceMsMax === 0 && scope === undefined) return { ok: true, value }
   const option = windowMs > 0 ? 'deduplicationWindowMs' : 'debounceMsMax'
   if (windowMs > validator.delayMsMax()) {
     const message = `${option} is ${windowMs}, but scheduled.delay.max.ms is ${validator.delayMsMax()}: use a shorter window or raise the limit`
@@ -165,17 +161,11 @@ function withDeduplication(
   }
   const dueMs = kind === 'delay' && ms === 0 ? elapsedMs : entry.dueMs
   const timed = { ...value, dueMs, deduplication: { sentAtMs: elapsedMs, windowMs, debounceMsMax } }
-  if (scope === undefined)
-    return requireLevel(image, jobOptionsLevel, option) ?? { ok: true, value: timed }
+  if (scope === undefined) return { ok: true, value: timed }
   // The ID can discard the jobs of the queue's own topic, so it needs the permission to write them.
   const own = validator.writable(entry, queueOf(entry.topic))
   if (!own.ok) return own
   const queue = { topicId: own.value.id, isUnique: scope === 'unique' }
   const scoped = { ...timed, deduplication: { ...timed.deduplication, queue } }
-  return (
-    requireLevel(image, jobQueuesLevel, 'A unique or deduplicated job') ?? {
-      ok: true,
-      value: scoped,
-    }
-  )
+  return { ok: true, value: scoped }
 }

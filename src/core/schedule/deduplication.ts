@@ -8,7 +8,6 @@
  */
 import { present } from '../../base/assert.ts'
 import { offset, type Offset } from '../../base/id.ts'
-import { supportsJobLifecycle } from '../metadata/features.ts'
 import { deadOffsetIn, jobIdIn, withDeadOffset } from '../record/job-id-header.ts'
 import { type Entry, scopeOf } from './entry.ts'
 import { windowEndOf } from './receipts.ts'
@@ -71,11 +70,7 @@ export function resolveIncoming(
       round.deadLetter(stored, `it may not replace another sender's record: ${denial.message}`)
       return
     }
-    const isLinked = supportsJobLifecycle(round.validator.image)
-    round.remove(
-      holder,
-      isLinked ? { outcome: 'replaced', replacedBy: id } : { outcome: 'cancelled' },
-    )
+    round.remove(holder, { outcome: 'replaced', replacedBy: id })
   }
   const pending = { ...entry, kind, incoming: undefined }
   if (entry.deduplication?.queue?.isUnique === true) admitUnique(round, stored, pending, key)

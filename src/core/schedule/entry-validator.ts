@@ -13,7 +13,6 @@ import { dynamicSetting, topicConfig, type NodeConfigContext } from '../config/e
 import { validationKeys } from '../config/settings/schema-settings.ts'
 import { isCompacted, type TopicConfig } from '../config/settings/topic-settings.ts'
 import { nameProblem } from '../api/scheduled.ts'
-import { supportsJobLifecycle } from '../metadata/features.ts'
 import { queueOf } from '../ownership/names.ts'
 import { uniqueIdIn } from '../record/job-id-header.ts'
 import { type MetadataImage, type TopicImage } from '../metadata/image/image.ts'
@@ -217,10 +216,7 @@ export class EntryValidator {
       return { ok: true, value: { ...retried, kind: 'incoming', incoming } }
     }
     // A dead letter has released its `uniqueId`, which a newer job may have taken.
-    const name =
-      entry.kind === 'dead' && supportsJobLifecycle(this.image)
-        ? uniqueIdIn(entry.headers)
-        : undefined
+    const name = entry.kind === 'dead' ? uniqueIdIn(entry.headers) : undefined
     if (name !== undefined && nameProblem('uniqueId', name) === undefined) {
       const own = this.writable(caller, queueOf(entry.topic))
       if (!own.ok) return own

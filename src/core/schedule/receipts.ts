@@ -11,7 +11,6 @@ import { type ScheduledOutcome } from '../api/scheduled.ts'
 import { topicResource } from '../config/effective-config.ts'
 import { originsKey, parseOrigins, partitionOrigins } from '../config/record-origins.ts'
 import { receiptKey } from '../config/settings/schedule-settings.ts'
-import { jobOptionsLevel, requireLevel, supportsJobLifecycle } from '../metadata/features.ts'
 import { type MetadataImage } from '../metadata/image/image.ts'
 import { hasJobIdPlaceholder } from '../record/job-id-header.ts'
 import { retryHeaderName } from '../record/retry-headers.ts'
@@ -48,11 +47,9 @@ export function topicRetentionMsOf(
   // Such a job has no other ID. A receipt has no headers, but keeps the scope.
   const isOfJobQueue =
     hasJobIdPlaceholder(entry.headers) || entry.deduplication?.queue !== undefined
-  if (ms <= 0 && isOfJobQueue && supportsJobLifecycle(image))
+  if (ms <= 0 && isOfJobQueue)
     return hasRoom && entry.kind !== 'incoming' ? jobQueueRetentionMs : retentionMs
   if (ms === 0 || (ms < 0 && !image.topicIds.has(shareStateTopic))) return 0
-  // A node's default may be set before all nodes can read receipts.
-  if (requireLevel(image, jobOptionsLevel, receiptKey) !== undefined) return 0
   if (ms > 0) return ms
   const isJob =
     occurrenceIn(entry) === undefined && !entry.headers.some(({ name }) => name === retryHeaderName)

@@ -15,7 +15,6 @@ import { assert } from '../../base/assert.ts'
 import { offset, type Offset, partitionKey } from '../../base/id.ts'
 import { type ItemError, type Rejection } from '../api/error-code.ts'
 import { type ChangeScheduledRequest, type ScheduledChange } from '../api/scheduled.ts'
-import { supportsJobLifecycle } from '../metadata/features.ts'
 import {
   decodeEntry,
   encodeEntry,
@@ -207,7 +206,7 @@ export class Round {
     const retentionMs = topicRetentionMsOf(entry, this.#validator, receiptCount)
     this.write(id, receiptOf(entry, receipt, this.#now, retentionMs))
     const key = deliveredKeyOf(entry, receipt)
-    if (key !== undefined && supportsJobLifecycle(this.#validator.image)) this.assign(key, id)
+    if (key !== undefined) this.assign(key, id)
     if (receipt.outcome === 'delivered' || receipt.outcome === 'cancelled')
       this.#markSchedule(entry, receipt)
   }

@@ -10,7 +10,6 @@ import { scheduledTopic } from '../api/internal-topics.ts'
 import { nameProblem } from '../api/scheduled.ts'
 import {
   catchUpMsDefault,
-  newerOptionIn,
   occurrenceHeaderNames,
   scheduleRecordBytesMax,
   scheduleSlotCount,
@@ -20,7 +19,6 @@ import {
   type ScheduleDefinition,
 } from '../api/schedules.ts'
 import { partitionOfName } from '../client/scheduled-partition.ts'
-import { jobOptionsLevel, requireLevel, schedulesLevel } from '../metadata/features.ts'
 import { type MetadataImage } from '../metadata/image/image.ts'
 import { recordBytesMax, type RecordHeader } from '../record/batch-writer.ts'
 import { cronDialectProblem } from './cron-dialects.ts'
@@ -64,11 +62,8 @@ export function validateScheduleChange(
       'INVALID_REQUEST',
       `the schedule ${schedule} belongs in ${scheduledTopic}-${partition}`,
     )
-  const newer = newerOptionIn(request)
-  const unsupported = newer === undefined ? undefined : requireLevel(image, jobOptionsLevel, newer)
-  if (unsupported !== undefined) return unsupported
   if (action !== 'upsert' || definition === undefined) return undefined
-  return requireLevel(image, schedulesLevel, 'A schedule') ?? validateRecordOf(definition)
+  return validateRecordOf(definition)
 }
 
 function validateRecordOf(definition: ScheduleDefinition): Rejection | undefined {

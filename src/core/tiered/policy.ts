@@ -8,7 +8,6 @@ import {
 } from '../config/effective-config.ts'
 import { deletedTopicPrefix, generationPrefix } from '../config/settings/remote-settings.ts'
 import { isCompacted, type TopicConfig } from '../config/settings/topic-settings.ts'
-import { supportsExtensions } from '../metadata/features.ts'
 import { type MetadataImage } from '../metadata/image/image.ts'
 
 /** Retention by time and by size. -1 means unlimited. */
@@ -64,7 +63,7 @@ export function tierPolicy(
   { name, config }: { readonly name: string; readonly config: TopicConfig },
 ): TierPolicy | undefined {
   const overrides = image.configs.get(topicResource(name)) ?? {}
-  if (isInternalTopic(name) || !supportsExtensions(image)) return undefined
+  if (isInternalTopic(name)) return undefined
   const total = config['cleanup.policy'].includes('delete')
     ? { retentionMs: config['retention.ms'], retentionBytes: config['retention.bytes'] }
     : { retentionMs: -1, retentionBytes: -1 }

@@ -10,17 +10,12 @@ import { leaderlessPartitions } from '../../core/backup/partial-point.ts'
 import { pointDocument } from '../../core/backup/restore-point.ts'
 import { nextSequence, type PointEntry } from '../../core/backup/series.ts'
 import { clusterResource, dynamicSetting } from '../../core/config/effective-config.ts'
-import {
-  backupLevel,
-  clusterRestoreKey,
-  seriesKey,
-} from '../../core/config/settings/backup-settings.ts'
+import { clusterRestoreKey, seriesKey } from '../../core/config/settings/backup-settings.ts'
 import {
   backupHealth,
   type PointContents,
   pointContentsOf,
 } from '../../core/health/backup-health.ts'
-import { requireLevel } from '../../core/metadata/features.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { isLowestBroker } from '../../core/tiered/policy.ts'
 import { type Metric, metric } from '../ports/telemetry.ts'
@@ -234,8 +229,6 @@ export class BackupManager {
     if (isSet()) return this.#clusterConfig(seriesKey)
     if (!this.#isCoordinator()) return undefined
     requireStore(this.#deps)
-    const rejection = requireLevel(metadata.current(), backupLevel, 'backup.topics')
-    if (rejection !== undefined) throw new AttemptFailure(rejection.message)
     await alterCluster(seriesKey, ports.entropy.uuid())
     const wait = { timeout: { clock: ports.clock, ms: pollMsMax }, signal: background.signal }
     if (await metadata.published.until(isSet, wait)) return this.#clusterConfig(seriesKey)

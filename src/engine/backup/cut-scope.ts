@@ -6,7 +6,6 @@ import { skippedBy } from '../../core/backup/cut.ts'
 import { leaderlessPartitions, type Outage, planGaps } from '../../core/backup/partial-point.ts'
 import { hasUserTopics, type PointGaps } from '../../core/backup/restore-point.ts'
 import { type CutTopics, cutTopics } from '../../core/backup/selection.ts'
-import { continuityLevel, requireLevel } from '../../core/metadata/features.ts'
 import { type MetadataImage, type TopicImage } from '../../core/metadata/image/image.ts'
 import { AttemptFailure } from './backup-deps.ts'
 
@@ -29,7 +28,7 @@ export class CutScope {
 
   /** An attempt that must be complete ignores these, because most are ready by the time their end offset is read. */
   addUnready(unready: Outage['unavailable']): void {
-    if (unready.length === 0 || !this.#allowsPartial || this.#levelProblem() !== undefined) return
+    if (unready.length === 0 || !this.#allowsPartial) return
     this.update(this.#image, { unavailable: [...this.#outage.unavailable, ...unready] })
   }
 
@@ -46,8 +45,6 @@ export class CutScope {
     if (this.gaps === undefined) return
     const { reason = '' } = this.gaps.topics[0] ?? this.gaps.coordinators[0] ?? {}
     if (!this.#allowsPartial) throw new AttemptFailure(reason)
-    const problem = this.#levelProblem()
-    if (problem !== undefined) throw new AttemptFailure(`${reason}. ${problem}`)
     if (
       hasUserTopics({ topics: this.topics.copied }) &&
       !hasUserTopics({ topics: this.included() })
@@ -62,9 +59,5 @@ export class CutScope {
 
   skipped(): ReturnType<typeof skippedBy> {
     return skippedBy(this.#image, this.#outage, this.gaps)
-  }
-
-  #levelProblem(): string | undefined {
-    return requireLevel(this.#image, continuityLevel, 'A partial restore point')?.message
   }
 }

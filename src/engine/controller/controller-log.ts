@@ -29,8 +29,6 @@ export interface ControllerLog {
   readonly seekers: Pick<LeaderSeekers, 'reports' | 'noteResignation'>
   /** The voters and observers. Undefined unless this node leads. */
   readonly replicas: () => Pick<DescribeQuorumResponse, 'voters' | 'observers'> | undefined
-  /** The log start offset. */
-  readonly startOffset: () => Offset
   /** The log end offset. It is beyond the last proposal if a voter change was appended since. */
   readonly endOffset: () => Offset
   /** False while `propose` would be rejected because too much data is uncommitted. */

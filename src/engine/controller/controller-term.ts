@@ -7,7 +7,6 @@ import { type Apis } from '../../core/api/apis.ts'
 import { type Outcome } from '../../core/api/error-code.ts'
 import { type Controller, type ControllerApi } from '../../core/controller/controller.ts'
 import { type Decision } from '../../core/controller/decision.ts'
-import { validateDowngradeAgainstLog } from '../../core/controller/feature/update.ts'
 import { encodeRecord } from '../../core/metadata/record-codec.ts'
 import { type MetadataRecord } from '../../core/metadata/records/record.ts'
 import { type Clock } from '../ports/clock.ts'
@@ -29,12 +28,10 @@ export class ControllerTerm {
   readonly #term: LeaderTerm<MetadataRecord>
   readonly #controller: Controller
   readonly #telemetry: Telemetry
-  readonly #log: Pick<ControllerLog, 'startOffset'>
 
   constructor({ epoch, controller, log, clock, telemetry }: ControllerTermOptions) {
     this.#controller = controller
     this.#telemetry = telemetry
-    this.#log = log
     this.#term = new LeaderTerm({
       log: metadataLog(log, epoch),
       clock,
@@ -76,11 +73,7 @@ export class ControllerTerm {
     api: A,
     request: Apis[A]['request'],
   ): Promise<Outcome<Apis[A]['response']>> {
-    const rejection =
-      'updates' in request
-        ? validateDowngradeAgainstLog(request, this.#log.startOffset())
-        : undefined
-    return rejection ?? this.perform(() => this.#controller.decide(api, request))
+    return this.perform(() => this.#controller.decide(api, request))
   }
 
   /** Runs a decision, appends its records, and resolves once they are committed. */

@@ -15,8 +15,6 @@ import {
   type NextTransaction,
   type TransactionStateMachine,
 } from '../../core/coordinator/transaction/transaction-state-machine.ts'
-import { supportsPipelining } from '../../core/metadata/features.ts'
-import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { decided } from '../../core/state-machine/state-machine.ts'
 import { type Clock } from '../ports/clock.ts'
 import { type Ports } from '../ports/ports.ts'
@@ -32,7 +30,6 @@ interface TransactionCompleterOptions {
   readonly ports: Pick<Ports, 'clock'>
   readonly background: Lifecycle
   readonly markers: MarkerWriter
-  readonly image: () => MetadataImage
 }
 
 /** A commit or abort that was decided in this coordinator epoch. */
@@ -150,7 +147,7 @@ export class TransactionCompleter {
     ending: EndingTransaction,
     { atMs, prepared }: OwnDecision,
   ): Promise<void> {
-    const isPipelined = this.#mayPipeline(prepared)
+    const isPipelined = allowsPipelining(prepared)
     const sender = {
       coordinatorEpoch: shard.epoch,
       signal: shard.signal,
@@ -165,10 +162,6 @@ export class TransactionCompleter {
     else await this.#deferCompletion(shard, ending, atMs, isPipelined && result === 'followed')
   }
 
-  #mayPipeline(prepared: Transaction | undefined): boolean {
-    return supportsPipelining(this.#options.image()) && allowsPipelining(prepared)
-  }
-
   /**
    * The next transaction may have begun under an earlier coordinator, or with a grant whose response was lost. Neither
    * can happen once the markers and a record of this coordinator are committed and `leaseMs` has passed. Resending the
@@ -181,7 +174,7 @@ export class TransactionCompleter {
     const probe = { ...sender, isPipelined: false }
     const nowMs = ports.clock.wallMs()
     const completed = await shard.execute((machine) => {
-      probe.isPipelined = this.#mayPipeline(machine.last(ending.transactionalId))
+      probe.isPipelined = allowsPipelining(machine.last(ending.transactionalId))
       return machine.decideComplete(ending, nowMs, 'unknown')
     }, backgroundOptions(ports.clock))
     this.#markersWritten.get(ending.transactionalId)?.notify()

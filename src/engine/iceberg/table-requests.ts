@@ -18,7 +18,6 @@ import { storeMarkKey, unsetMarkCommand } from '../../core/config/store-marks.ts
 import { rejectFilter } from '../../core/iceberg/rows/row-filter.ts'
 import { describeTable, tableNameOf } from '../../core/iceberg/table/description.ts'
 import { hasTable, topicsWithTables } from '../../core/iceberg/table/table-policy.ts'
-import { requireLevel, tableFormat2Level } from '../../core/metadata/features.ts'
 import { type Timer } from '../ports/clock.ts'
 import { ObjectStoreFault } from '../ports/object-store.ts'
 import { mapBounded } from '../runtime/semaphore.ts'
@@ -209,8 +208,7 @@ export class TableRequests {
         'Only an erasure takes rows, and it needs them. Only a rebuild resets columns.',
       )
     if (action === 'delete') return this.#delete(name, deadlineAtMs)
-    const rejection =
-      rows && (requireLevel(image, tableFormat2Level, 'Erasing rows') ?? rejectFilter(rows))
+    const rejection = rows && rejectFilter(rows)
     if (rejection !== undefined) return rejection
     if (rows === undefined || hasTable(image, name))
       return this.#command(name, { action, ...rest }, deadlineAtMs)

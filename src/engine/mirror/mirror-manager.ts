@@ -16,7 +16,6 @@ import {
 import { type RequestContext } from '../../core/api/request-context.ts'
 import { findMirrorTopic } from '../../core/controller/mirrors/sync.ts'
 import { type MirrorsState } from '../../core/health/mirror-health.ts'
-import { requireExtensions } from '../../core/metadata/features.ts'
 import { type MirrorRecord } from '../../core/metadata/records/mirror.ts'
 import {
   type MirrorSelection,
@@ -26,11 +25,7 @@ import {
   rejectUnmatchable,
   summarizeNames,
 } from '../../core/mirror/names.ts'
-import {
-  rejectInvalidOauthOptions,
-  requireOauthOptionsLevel,
-  withoutOauthOptions,
-} from '../../core/metadata/mirror-oauth-options.ts'
+import { rejectInvalidOauthOptions } from '../../core/metadata/mirror-oauth-options.ts'
 import { rejectMisplacedReference } from '../../core/mirror/secret-references.ts'
 import { abortedTransactionsOf, mirrorStatus, type SourceEnds } from '../../core/mirror/status.ts'
 import { TransportFault } from '../ports/fault.ts'
@@ -87,17 +82,12 @@ export class MirrorManager {
    * Queries the source before anything is stored, so that a wrong address, password or pattern is rejected immediately.
    */
   async start(
-    given: MirrorSettings,
+    settings: MirrorSettings,
     { deadlineAtMs }: RequestContext,
   ): Promise<Outcome<StartMirrorResponse>> {
     const { metadata, ports, callController } = this.#deps
-    // The source may not need these options, so a cluster that cannot store them yet tries without them.
-    const unsupported = requireOauthOptionsLevel(metadata.current(), given)
-    const settings = unsupported === undefined ? given : withoutOauthOptions(given)
-    const notes = unsupported === undefined ? [] : [`Options are ignored. ${unsupported.message}`]
     const selection =
-      requireExtensions(metadata.current(), 'A mirror') ??
-      rejectInvalidOauthOptions(given) ??
+      rejectInvalidOauthOptions(settings) ??
       rejectOutOfRange(settings) ??
       rejectMisplacedReference(settings) ??
       rejectUnmatchable(settings) ??
@@ -107,8 +97,7 @@ export class MirrorManager {
     const scan = await this.#withClient(source, this.#timeBudgetMs(deadlineAtMs), async () =>
       this.#scan(source, settings, selection),
     )
-    if (scan instanceof TransportFault)
-      return reject('INVALID_CONFIG', [unreachableMessage(scan), ...notes].join(' '))
+    if (scan instanceof TransportFault) return reject('INVALID_CONFIG', unreachableMessage(scan))
     if ('ok' in scan) return scan
     const [{ problems }, request] = [scan, syncRequestOf(scan)]
     const outcome = await callController('sync-mirror', { ...request, settings }, deadlineAtMs)
@@ -125,7 +114,7 @@ export class MirrorManager {
     const topics = names.filter((name) => phaseOf(name) === 'copying')
     return {
       ok: true,
-      value: { sourceId, topics, problems: [...notes, ...problems, ...outcome.value.problems] },
+      value: { sourceId, topics, problems: [...problems, ...outcome.value.problems] },
     }
   }
 

@@ -5,7 +5,6 @@
  */
 import { Ages } from '../../base/ages.ts'
 import { encodeSnapshot } from '../../core/metadata/snapshot/snapshot-codec.ts'
-import { supportsSnapshots } from '../../core/metadata/features.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import {
   isTrimDue,
@@ -105,7 +104,7 @@ export class SnapshotGenerator {
       this.#latest = { bytes, atMs: clock.nowMs() }
       const ms = Math.round(clock.nowMs() - fromMs)
       telemetry.log('info', 'snapshot-taken', { ...id, bytes, ms })
-      quorum.snapshotTaken(id, supportsSnapshots(image) && (await this.#isTrimDue(bytes)))
+      quorum.snapshotTaken(id, await this.#isTrimDue(bytes))
       return true
     } catch (cause) {
       if (!(cause instanceof StorageFault)) throw cause

@@ -9,7 +9,6 @@ import { tableModeKey } from '../../core/config/settings/table-settings.ts'
 import { TopicOwnership } from '../../core/ownership/topic-ownership.ts'
 import { countedKinds, type Inventory } from '../../core/tiered/inventory.ts'
 import { describeGaps } from '../../core/backup/partial-point.ts'
-import { continuityLevel } from '../../core/metadata/features.ts'
 import { type Admin } from '../client/admin/admin.ts'
 import { SluiceError } from '../client/errors.ts'
 import { ObjectStoreFault } from '../ports/object-store.ts'
@@ -175,7 +174,7 @@ export async function configDifferences(
     add(
       'record-ids',
       [name],
-      `new values of record.id, because this cluster is below metadata.version ${continuityLevel}.`,
+      'new values of record.id, because an earlier release began its restore.',
     )
   return found
 }

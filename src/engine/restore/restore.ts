@@ -86,7 +86,7 @@ export interface RestoredTopic {
   readonly groupsLeftOut: readonly { readonly group: string; readonly reason: string }[]
   /** Configs in the backup that were not applied, because they refer to brokers of the source cluster. */
   readonly settingsLeftOut: readonly string[]
-  /** False if the cluster is below `metadata.version` 6, so that a queue gives the records new IDs. */
+  /** False if a release without record origins began the restore, so that a queue gives the records new IDs. */
   readonly keepsRecordIds: boolean
   /** The losses that this run skipped. */
   readonly skipped: readonly BackupLoss[]
@@ -301,22 +301,15 @@ class Restore {
     const config = { ...Object.fromEntries(kept), ...options.config, [restoreKey]: this.#source }
     const replicationFactor =
       options.replicationFactor ?? Math.min(spec.replicationFactor, countHosts(brokers))
-    const create = async (more: Readonly<Record<string, string>>): Promise<NewTopic> => {
-      const overrides = { ...config, ...more }
-      const { isNew } = await admin.createTopic(name, {
-        partitions: spec.partitionCount,
-        replicationFactor,
-        config: overrides,
-        ifNotExists: true,
-        validateOnly: options.isDryRun === true,
-      })
-      return { isNew, replicationFactor, overrides }
-    }
-    return create({ [originsKey]: this.#origins() }).catch(async (cause: unknown) => {
-      // The cluster is below `metadata.version` 6, or of a release that does not know the config.
-      if (!(cause instanceof SluiceError) || !cause.message.includes(originsKey)) throw cause
-      return create({})
+    const overrides = { ...config, [originsKey]: this.#origins() }
+    const { isNew } = await admin.createTopic(name, {
+      partitions: spec.partitionCount,
+      replicationFactor,
+      config: overrides,
+      ifNotExists: true,
+      validateOnly: options.isDryRun === true,
     })
+    return { isNew, replicationFactor, overrides }
   }
 
   /** The records of the backup keep their IDs. Later offsets belong to the new topic. */

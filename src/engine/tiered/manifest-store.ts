@@ -12,7 +12,6 @@ import { assert } from '../../base/assert.ts'
 import { type Offset } from '../../base/id.ts'
 import { topicResource } from '../../core/config/effective-config.ts'
 import { markLevel, storeMarkKey, unsetMarkCommand } from '../../core/config/store-marks.ts'
-import { requireLevel, startMarksLevel } from '../../core/metadata/features.ts'
 import { originalReplicas } from '../../core/metadata/image/reassignment.ts'
 import { type Leader } from '../../core/replica/leader.ts'
 import { encodeManifest } from '../../core/tiered/documents.ts'
@@ -117,13 +116,7 @@ export class ManifestStore {
     const { marks, image } = this.#deps
     const key = this.#startMarkKey()
     const mark = nextStartMark(marks.get(key), manifest)
-    const isSupported = requireLevel(image(), startMarksLevel, 'A start mark') === undefined
-    if (
-      mark === undefined ||
-      !isSupported ||
-      !isRemoteStorageEnabled(image(), this.#hosted.topicName)
-    )
-      return true
+    if (mark === undefined || !isRemoteStorageEnabled(image(), this.#hosted.topicName)) return true
     await marks.raise(key, mark)
     return nextStartMark(marks.get(key), manifest) === undefined
   }

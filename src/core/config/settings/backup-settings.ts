@@ -2,9 +2,6 @@
 import { int, secret, text } from '../define.ts'
 import { formats } from '../formats.ts'
 
-/** The `metadata.version` that restore points need. Older brokers cannot take part in one. */
-export const backupLevel = 5
-
 /** The cluster config that names the directory of this cluster's restore points. */
 export const seriesKey = 'backup.series.id'
 

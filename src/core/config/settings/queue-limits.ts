@@ -39,7 +39,7 @@ export const queueLimitSettings = {
   ),
 } as const
 
-/** The group configs that protect unfinished jobs. They need `metadata.version` 9. */
+/** The group configs that protect unfinished jobs. */
 export const queueProtectionSettings = {
   'sluice.share.retain.unfinished': boolean(
     'dynamic',

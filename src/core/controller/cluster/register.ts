@@ -18,7 +18,7 @@ import {
   type UncleanLog,
 } from '../../api/register-broker.ts'
 import { reject, type Rejection } from '../../api/error-code.ts'
-import { firstLevel, requireExtensions } from '../../metadata/features.ts'
+import { firstLevel } from '../../metadata/features.ts'
 import {
   type BrokerRegistration,
   type MetadataImage,
@@ -147,9 +147,7 @@ function validateHost(image: MetadataImage, request: RegisterBrokerRequest): Rej
       `Broker ${brokerId} belongs to the host of node ${hostIdOf(before)}. Give ${id} a different node.id.`,
     )
   }
-  return machine === undefined
-    ? undefined
-    : requireExtensions(image, 'An additional broker on a host')
+  return undefined
 }
 
 // Whether the broker still has one of its previous directories. True if none was online, since there is nothing to

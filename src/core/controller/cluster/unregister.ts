@@ -5,7 +5,6 @@ import {
 } from '../../api/register-broker.ts'
 import { reject } from '../../api/error-code.ts'
 import { brokerResource } from '../../config/effective-config.ts'
-import { supportsReassignment } from '../../metadata/features.ts'
 import { type MetadataRecord } from '../../metadata/records/record.ts'
 import { decided } from '../../state-machine/state-machine.ts'
 import { type ClusterView, type Decision } from '../decision.ts'
@@ -22,13 +21,6 @@ export function decideUnregister(
   const broker = image.brokers.get(brokerId)
   if (broker === undefined)
     return reject('BROKER_ID_NOT_REGISTERED', `Broker ${brokerId} is not registered.`)
-  if (!supportsReassignment(image)) {
-    const next = 'Upgrade every node, then run: sluice features upgrade'
-    return reject(
-      'UNSUPPORTED_VERSION',
-      `The current metadata.version does not support unregistering a broker. ${next}`,
-    )
-  }
   const count = partitionsWhere(image, ({ replicas }) => replicas.includes(brokerId)).length
   if (count > 0) {
     const has = count === 1 ? 'a replica of 1 partition' : `replicas of ${count} partitions`

@@ -10,14 +10,8 @@ import {
   type ConfigResource,
 } from '../../api/cluster-admin.ts'
 import { reject, type Rejection } from '../../api/error-code.ts'
-import {
-  needsMetadataVersion4,
-  isQuotaEntity,
-  quotaResource,
-  type QuotaEntity,
-} from '../../config/client-quotas.ts'
+import { isQuotaEntity, quotaResource, type QuotaEntity } from '../../config/client-quotas.ts'
 import { brokerResource, clusterResource, topicResource } from '../../config/effective-config.ts'
-import { requireExtensions } from '../../metadata/features.ts'
 import { groupResource } from '../../config/settings/group-settings.ts'
 import { topicConfigOf } from '../../config/kafka-names.ts'
 import { editList } from '../../config/list-edit.ts'
@@ -33,11 +27,10 @@ import { rejectLockout } from './connection-limits.ts'
 import { flushCountRecords } from './flush-count.ts'
 import { rejectGroup, rejectGroupChanges } from './group.ts'
 import { tieringToggleRecords, rejectRemoteDefault, rejectRemote } from './tiered-storage.ts'
-import { rejectReceipts } from './receipts.ts'
 import { endedSeriesRecords, isOutdatedMark } from './store-marks.ts'
 import { rejectTable } from './tables.ts'
 import { rejectSchemaConfigs } from '../topics/schema-rules.ts'
-import { rejectRetentionCut, rejectUnsupportedProtection } from './protection.ts'
+import { rejectRetentionCut } from './protection.ts'
 
 type ResourceChange = AlterConfigsRequest['resources'][number]
 type Change = ResourceChange['changes'][number]
@@ -78,12 +71,6 @@ function alter(draft: Draft, { resource, changes }: ResourceChange): Rejection |
         : checkConfig(resource, change.key, editedValue(change, after[change.key]) ?? change.value)
     if (!checked.ok) return checked
     const value = 'value' in checked ? checked.value : undefined
-    const needsExtensions =
-      value !== undefined && isQuotaEntity(resource) && needsMetadataVersion4(key, change.key)
-    const versionRejection = needsExtensions
-      ? requireExtensions(image, `This quota (${change.key})`)
-      : undefined
-    if (versionRejection !== undefined) return versionRejection
     if (isOutdatedMark(image, change.key, value)) continue
     after[change.key] = value
     if (value === current[change.key]) continue
@@ -107,14 +94,9 @@ function alter(draft: Draft, { resource, changes }: ResourceChange): Rejection |
   const groupRejection =
     resource.type === 'group' ? rejectGroupChanges(draft.view(), resource.name, records) : undefined
   if (groupRejection !== undefined) return groupRejection
-  const schemaRejection = rejectSchemaConfigs(
-    image,
-    resource.type === 'topic' ? resource.name : '',
-    after,
-  )
+  const schemaRejection =
+    resource.type === 'topic' ? rejectSchemaConfigs(image, resource.name, after) : undefined
   if (schemaRejection !== undefined) return schemaRejection
-  const levelRejection = rejectReceipts(image, after) ?? rejectUnsupportedProtection(image, after)
-  if (levelRejection !== undefined) return levelRejection
   const cutRejection = rejectRetentionCut(draft.view(), { resource, changes: records })
   if (cutRejection !== undefined) return cutRejection
   if (resource.type === 'topic')
@@ -151,7 +133,7 @@ function rejectResource(image: MetadataImage, resource: ConfigResource): Rejecti
     if (image.topicIds.has(name)) return undefined
     return reject('UNKNOWN_TOPIC_OR_PARTITION', `Topic ${name} does not exist.`)
   }
-  if (type === 'group') return rejectGroup(image, name)
+  if (type === 'group') return rejectGroup(name)
   if (type === 'cluster') {
     return name === ''
       ? undefined

@@ -11,7 +11,6 @@ import { readJaasCredentials } from '../../security/jaas-config.ts'
 import { constantTimeEqual } from '../../security/scram.ts'
 import { decided } from '../../state-machine/state-machine.ts'
 import { type ClusterView, type Decision } from '../decision.ts'
-import { requireSecurityLevel } from '../security/acls.ts'
 import { superUsersOf } from '../security/validate-acl.ts'
 import { settingOf } from './check.ts'
 
@@ -22,7 +21,6 @@ export function decideDescribeResources(
   const { image } = view
   const { settings } = view.nodeConfig
   const nodeUser = readJaasCredentials(settings['sasl.jaas.config'])?.username
-  const rejection = requireSecurityLevel(view)
   return decided([], {
     topics: [...image.topics.values()].map(({ name, id, partitions }) => ({
       name,
@@ -46,7 +44,6 @@ export function decideDescribeResources(
     hasAuthorizer: settings['authorizer.class.name'] !== '',
     allowsIfNoAcl: settings['allow.everyone.if.no.acl.found'],
     canDeleteTopics: settings['delete.topic.enable'],
-    ...(rejection && { securityError: { code: rejection.code, message: rejection.message } }),
   })
 }
 

@@ -5,7 +5,6 @@
  */
 import { topicResource } from '../../config/effective-config.ts'
 import { flushCountKey, topicConfigOf } from '../../config/kafka-names.ts'
-import { flushCountLevel, requireLevel } from '../../metadata/features.ts'
 import { type MetadataImage } from '../../metadata/image/image.ts'
 import { type ConfigRecord } from '../../metadata/records/config.ts'
 
@@ -16,15 +15,10 @@ export function flushCountRecords(
   changes: readonly { readonly key: string; readonly value?: string | undefined }[],
 ): readonly ConfigRecord[] {
   const last = changes.findLast(({ key }) => topicConfigOf(key, undefined)[0] === 'flush')
-  if (last === undefined || requireLevel(image, flushCountLevel, flushCountKey) !== undefined)
-    return []
+  if (last === undefined) return []
   const count = Number(last.value)
   const value = Number.isSafeInteger(count) && count > 1 ? String(count) : undefined
   const resource = topicResource(topic)
   if (value === image.configs.get(resource)?.[flushCountKey]) return []
   return [{ type: 'config', resource, key: flushCountKey, ...(value !== undefined && { value }) }]
-}
-
-export function usesFlushCount({ configs }: MetadataImage): boolean {
-  return [...configs.entries()].some(([, values]) => flushCountKey in values)
 }

@@ -6,23 +6,13 @@ import {
   heartbeatIntervalMsOf,
   validateDeadLetterTopic,
 } from '../../config/settings/group-settings.ts'
-import { queueLimitSettings, queueProtectionSettings } from '../../config/settings/queue-limits.ts'
-import {
-  queueLimitsLevel,
-  requireExtensions,
-  requireLevel,
-  jobLifecycleLevel,
-} from '../../metadata/features.ts'
 import { type MetadataImage } from '../../metadata/image/image.ts'
 import { type ConfigRecord } from '../../metadata/records/config.ts'
 import { type ClusterView, Draft } from '../decision.ts'
 import { definitionVersionOf, queueDefinitionKey } from '../../config/settings/queue-definition.ts'
-import { jobQueuesLevel } from '../../api/features.ts'
 
-/** Rejects an empty group ID, and any group config while `metadata.version` allows older nodes. */
-export function rejectGroup(image: MetadataImage, name: string): Rejection | undefined {
-  if (name === '') return reject('INVALID_REQUEST', 'The group ID must not be empty.')
-  return requireExtensions(image, 'A group config')
+export function rejectGroup(name: string): Rejection | undefined {
+  return name === '' ? reject('INVALID_REQUEST', 'The group ID must not be empty.') : undefined
 }
 
 /** Rejects the first change that the group could not apply. */
@@ -33,12 +23,6 @@ export function rejectGroupChanges(
 ): Rejection | undefined {
   for (const { key, value } of changes) {
     if (value === undefined) continue
-    const unsupported =
-      (key in queueLimitSettings ? requireLevel(view.image, queueLimitsLevel, key) : undefined) ??
-      (key in queueProtectionSettings
-        ? requireLevel(view.image, jobLifecycleLevel, key)
-        : undefined)
-    if (unsupported !== undefined) return unsupported
     const conflict =
       key === queueDefinitionKey ? rejectDefinition(view.image, groupId, value) : undefined
     if (conflict !== undefined) return conflict
@@ -57,8 +41,7 @@ function rejectDefinition(
   const stored = definitionVersionOf(
     image.configs.get(groupResource(groupId))?.[queueDefinitionKey] ?? '',
   )
-  if (stored === undefined || (definitionVersionOf(value) ?? Infinity) > stored)
-    return requireLevel(image, jobQueuesLevel, 'Declaring a job queue')
+  if (stored === undefined || (definitionVersionOf(value) ?? Infinity) > stored) return undefined
   const message = `Queue ${groupId} has a definition of version ${stored}. Use a higher version, or unset ${queueDefinitionKey} first.`
   return reject('POLICY_VIOLATION', message)
 }

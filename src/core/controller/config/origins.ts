@@ -14,7 +14,6 @@ import {
   parseOrigins,
 } from '../../config/record-origins.ts'
 import { restoreKey } from '../../config/settings/remote-settings.ts'
-import { continuityLevel, requireLevel } from '../../metadata/features.ts'
 import { type MetadataImage } from '../../metadata/image/image.ts'
 import { mirrorStateAt } from '../../metadata/image/mirrors.ts'
 import { type ConfigRecord } from '../../metadata/records/config.ts'
@@ -22,20 +21,18 @@ import { type ConfigRecord } from '../../metadata/records/config.ts'
 type Configs = Readonly<Record<string, string | undefined>>
 
 /** Validates a client's change of a topic's config overrides. */
-export function rejectOrigins(
-  image: MetadataImage,
-  { before, after }: { readonly before: Configs; readonly after: Configs },
-): Rejection | undefined {
+export function rejectOrigins({
+  before,
+  after,
+}: {
+  readonly before: Configs
+  readonly after: Configs
+}): Rejection | undefined {
   if (before[originsKey] === after[originsKey]) return undefined
   const isClosed = parseOrigins(after[originsKey] ?? '')?.every(({ ends }) => ends !== undefined)
-  if (after[restoreKey] !== undefined && isClosed === true)
-    return requireLevel(image, continuityLevel, originsKey)
+  if (after[restoreKey] !== undefined && isClosed === true) return undefined
   const message = `${originsKey} is read-only: only a restore or a mirror sets it. Remove it from the request.`
   return reject('INVALID_CONFIG', message)
-}
-
-export function usesOrigins({ configs }: MetadataImage): boolean {
-  return [...configs.values()].some((values) => originsKey in values)
 }
 
 /**
@@ -47,9 +44,7 @@ export function mirrorOriginRecords(
   { name, sourceTopicId, origins }: ScannedTopic,
   { isNew }: { readonly isNew: boolean },
 ): readonly ConfigRecord[] {
-  const isTracked = isNew
-    ? requireLevel(image, continuityLevel, originsKey) === undefined
-    : originsOf(image, name) !== undefined
+  const isTracked = isNew || originsOf(image, name) !== undefined
   if (!isTracked || sourceTopicId === undefined) return []
   return changeOrigins(image, name, formatOrigins(originsOfCopy(sourceTopicId, origins)))
 }

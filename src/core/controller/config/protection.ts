@@ -1,24 +1,13 @@
 /** Rejects the config changes that would shorten the retention of a protected topic, including the defaults that it inherits. */
 import { type Rejection } from '../../api/error-code.ts'
-import { isProtected, protectionKey, rejectIfProtected } from '../../config/deletion-protection.ts'
+import { isProtected, rejectIfProtected } from '../../config/deletion-protection.ts'
 import { brokerResource, topicResource } from '../../config/effective-config.ts'
 import { affectsRetention, type ConfigEdit, retentionCuts } from '../../config/retention-cuts.ts'
 import { isSettingKey } from '../../config/settings/topic-settings.ts'
 import { printSettingValue } from '../../config/value.ts'
-import { protectionLevel, requireLevel } from '../../metadata/features.ts'
-import { type MetadataImage } from '../../metadata/image/image.ts'
 import { type ClusterView } from '../decision.ts'
 
 type Configs = Readonly<Record<string, string | undefined>>
-
-export function rejectUnsupportedProtection(
-  image: MetadataImage,
-  configs: Configs,
-): Rejection | undefined {
-  return hasProtection(configs)
-    ? requireLevel(image, protectionLevel, `The setting ${protectionKey}`)
-    : undefined
-}
 
 /** The protection before the edit counts, so one edit cannot both lift it and shorten the retention. */
 export function rejectRetentionCut(
@@ -43,12 +32,4 @@ export function rejectRetentionCut(
   if (cut?.topic === undefined) return undefined
   const consequence = `${cut.key} cannot be changed in a way that may delete its records sooner`
   return rejectIfProtected(cut.topic, overridesOf(cut.topic), consequence)
-}
-
-export function usesProtection({ configs }: MetadataImage): boolean {
-  return [...configs.values()].some(hasProtection)
-}
-
-function hasProtection(configs: Configs): boolean {
-  return configs[protectionKey] === 'true'
 }

@@ -12,13 +12,11 @@ import {
   warehouseUrlOf,
 } from '../../config/settings/table-settings.ts'
 import { storeMarkKey, storeMarkOf } from '../../config/store-marks.ts'
-import { requireLevel, tableFormat2Level, tablesLevel } from '../../metadata/features.ts'
 import { type MetadataImage } from '../../metadata/image/image.ts'
 import { type ConfigRecord } from '../../metadata/records/config.ts'
 import { parseJsonSchema } from '../../schema/json/parse.ts'
 import { SchemaError } from '../../schema/limits.ts'
 import { type ClusterView } from '../decision.ts'
-import { removeMarks } from './store-marks.ts'
 
 type Configs = Readonly<Record<string, string | undefined>>
 
@@ -38,7 +36,6 @@ export function rejectTable(
   const isNamed =
     (isEnabled(after) && !isEnabled(before)) || after[tableNameKey] !== before[tableNameKey]
   const rejection =
-    rejectBelowFormat2(image, before, after) ??
     rejectDeclarations(before, after) ??
     (isNamed ? rejectTakenName(image, name, after[tableNameKey] ?? '') : undefined)
   if (rejection !== undefined || !isEnabled(after) || isEnabled(before)) return rejection
@@ -47,7 +44,6 @@ export function rejectTable(
       'INVALID_CONFIG',
       `${name} is an internal topic, and cannot have an Iceberg table.`,
     )
-  const versionRejection = requireLevel(image, tablesLevel, 'An Iceberg table')
   // The file of a dedicated controller says nothing about the brokers, and a restore must not fail for want of a
   // table. In both cases the table reports the missing warehouse.
   const mayHaveWarehouse =
@@ -55,29 +51,11 @@ export function rejectTable(
     isStoreRequired(image) ||
     !settings['process.roles'].includes('broker') ||
     after[restoreKey] !== undefined
-  if (versionRejection !== undefined || mayHaveWarehouse) return versionRejection
+  if (mayHaveWarehouse) return undefined
   return reject(
     'INVALID_CONFIG',
     `${tableModeKey} needs an object store for the table. Set ${warehouseKey} on all nodes and restart them.`,
   )
-}
-
-function rejectBelowFormat2(
-  image: MetadataImage,
-  before: Configs,
-  after: Configs,
-): Rejection | undefined {
-  const keys = [
-    tableNameKey,
-    ...declarations.map(([key]) => key),
-    ...(after['sluice.iceberg.key'] === 'schema' ? ['sluice.iceberg.key'] : []),
-  ]
-  const used = keys.find(
-    (key) => (after[key] ?? '') !== '' && (isEnabled(after) || after[key] !== before[key]),
-  )
-  return used === undefined
-    ? undefined
-    : requireLevel(image, tableFormat2Level, `This value of ${used}`)
 }
 
 function rejectDeclarations(before: Configs, after: Configs): Rejection | undefined {
@@ -134,16 +112,10 @@ export function deletedTableRecords(
   topic: { readonly id: TopicId; readonly name: string },
 ): readonly ConfigRecord[] {
   const retention = image.configs.get(topicResource(topic.name))?.[tableRetentionKey] ?? '-1'
-  if (requireLevel(image, tableFormat2Level, 'Its retention') !== undefined)
-    return removeMarks(image, ['table'], topic.id)
   const key = storeMarkKey('table', topic.id)
   const mark = storeMarkOf(image, key)
   if (mark === undefined) return []
   return [{ type: 'config', resource: clusterResource, key, value: `${mark}:${retention}` }]
-}
-
-export function usesTables({ configs }: MetadataImage): boolean {
-  return [...configs.values()].some(isEnabled)
 }
 
 function isEnabled(configs: Configs): boolean {

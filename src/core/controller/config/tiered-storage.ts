@@ -16,7 +16,6 @@ import {
   generationPrefix,
   restoreKey,
 } from '../../config/settings/remote-settings.ts'
-import { supportsExtensions, requireExtensions } from '../../metadata/features.ts'
 import { type MetadataImage } from '../../metadata/image/image.ts'
 import { type ConfigRecord } from '../../metadata/records/config.ts'
 import { type ClusterView } from '../decision.ts'
@@ -41,9 +40,8 @@ export function rejectRemote(
       'INVALID_CONFIG',
       `${restoreKey} cannot be set on an existing topic: only a new topic can be restored.`,
     )
-  const versionRejection = startsRestore ? requireExtensions(view.image, 'A restore') : undefined
   const change = { before: before ?? {}, after }
-  return versionRejection ?? rejectOrigins(view.image, change) ?? rejectStorage(view, change)
+  return rejectOrigins(change) ?? rejectStorage(view, change)
 }
 
 /** The controller's configuration file may lack the URL that the brokers have. */
@@ -58,7 +56,7 @@ function rejectStorage(
   const hasStore = hasObjectStore({ image, nodeConfig })
   const wasOn = before[enable] === 'true'
   if (after[enable] !== 'true') {
-    const isUsed = wasOn && hasStore && supportsExtensions(image)
+    const isUsed = wasOn && hasStore
     if (!isUsed || after[deleteOnDisable] === 'true') return undefined
     return reject(
       'INVALID_CONFIG',
@@ -86,7 +84,7 @@ function rejectStorage(
         `${localKey} (${local}) must not exceed ${totalKey} (${total}). ${totalKey} covers both local and remote data.`,
       )
   }
-  return hasStore && !wasOn ? requireExtensions(image, 'Tiered storage') : undefined
+  return undefined
 }
 
 /** Rejects a change to the configs of the cluster or of a broker that would lose remote records or backups. */
@@ -136,7 +134,7 @@ export function deletedTopicRecords(
   const generationKey = generationPrefix + topic.id
   const hasGeneration = generationKey in (image.configs.get(clusterResource) ?? {})
   const records: ConfigRecord[] = hasGeneration ? [{ ...record, key: generationKey }] : []
-  if (mayHaveObjects && supportsExtensions(image))
+  if (mayHaveObjects)
     records.push({ ...record, key: deletedTopicPrefix + topic.id, value: topic.name })
   return [
     ...records,
@@ -166,14 +164,6 @@ export function tieringToggleRecords(
     const generation = { ...record, key: generationPrefix + id, value: String(image.offset) }
     return record.key in (image.configs.get(clusterResource) ?? {}) ? [record, generation] : []
   }
-  const isUsed = hasObjectStore({ image, nodeConfig }) && supportsExtensions(image)
+  const isUsed = hasObjectStore({ image, nodeConfig })
   return isUsed ? [{ ...record, value: name }, ...removeMarks(image, ['tiered'], id)] : []
-}
-
-/** Whether any topic has tiered storage enabled or is being restored from an object store. */
-export function usesObjectStore(image: MetadataImage): boolean {
-  return [...image.topics.values()].some(({ name }) => {
-    const own = image.configs.get(topicResource(name)) ?? {}
-    return own[enable] === 'true' || restoreKey in own
-  })
 }

@@ -17,7 +17,6 @@ import {
 } from '../../api/demotion.ts'
 import { reject } from '../../api/error-code.ts'
 import { minInsyncReplicas } from '../../config/effective-config.ts'
-import { demotionLevel, requireLevel } from '../../metadata/features.ts'
 import { brokersSelectedBy } from '../../metadata/hosts.ts'
 import { type BrokerRegistration, type MetadataImage } from '../../metadata/image/image.ts'
 import { originalReplicas } from '../../metadata/image/reassignment.ts'
@@ -83,15 +82,11 @@ export function decideDemoteBroker(
   const all = [...image.brokers.values()]
   const ids = brokersSelectedBy(all, brokerId)
   const selected = all.filter(({ id }) => ids.includes(id))
-  if (request.isDemoted) {
-    const unsupported = requireLevel(image, demotionLevel, 'Demoting a broker')
-    if (unsupported !== undefined) return unsupported
-    if (selected.length === all.length)
-      return reject(
-        'INVALID_REQUEST',
-        `No other host can take over from broker ${brokerId}. Add a node first.`,
-      )
-  }
+  if (request.isDemoted && selected.length === all.length)
+    return reject(
+      'INVALID_REQUEST',
+      `No other host can take over from broker ${brokerId}. Add a node first.`,
+    )
   const records = selected
     .filter((broker) => (request.isDemoted ? !isOrdered(broker) : broker.demotion !== undefined))
     .map(({ id, demotion = byOperator }): BrokerDemotionRecord => ({

@@ -1,6 +1,5 @@
 /** The effective settings of automatic demotion, which the controller and the brokers both read. */
 import { dynamicSetting, type NodeConfigContext } from '../../config/effective-config.ts'
-import { supportsDemotion } from '../../metadata/features.ts'
 import { countHosts } from '../../metadata/hosts.ts'
 import { type MetadataImage } from '../../metadata/image/image.ts'
 import { type DemotionThresholds } from './comparison.ts'
@@ -18,7 +17,6 @@ export function demotionPolicy(
   return {
     isEnabled:
       dynamicSetting(image, nodeConfig, 'broker.demotion.enable') &&
-      supportsDemotion(image) &&
       countHosts(image.brokers.values()) > 1,
     latencyMs: dynamicSetting(image, nodeConfig, 'broker.demotion.latency.ms'),
     roundTripMs: dynamicSetting(image, nodeConfig, 'broker.demotion.round.trip.ms'),

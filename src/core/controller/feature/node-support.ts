@@ -5,12 +5,7 @@
  */
 import { type NodeId } from '../../../base/id.ts'
 import { reject, type Rejection } from '../../api/error-code.ts'
-import {
-  firstLevel,
-  supportsReassignment,
-  levelsOfBroker,
-  metadataVersionFeature,
-} from '../../metadata/features.ts'
+import { firstLevel, levelsOfBroker, metadataVersionFeature } from '../../metadata/features.ts'
 import { type MetadataImage } from '../../metadata/image/image.ts'
 import { type ClusterView } from '../decision.ts'
 import { type ControllerReplica, type SoftState } from '../soft-state.ts'
@@ -70,14 +65,7 @@ function blockingBrokers(
     const { id, isFenced } = broker
     const limit = level > max ? `level ${max} at most` : `level ${min} at least`
     const why = `broker ${id}${isFenced ? ', which is down,' : ''} supports ${limit}`
-    // Below `reassignmentLevel` a broker cannot be decommissioned: the command would only ask for this upgrade.
-    return [
-      {
-        id,
-        why,
-        ...(supportsReassignment(image) && { command: `sluice broker decommission ${id}` }),
-      },
-    ]
+    return [{ id, why, command: `sluice broker decommission ${id}` }]
   })
 }
 

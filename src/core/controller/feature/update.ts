@@ -1,12 +1,10 @@
 /** Handles UpdateFeatures (KIP-584). All updates are applied or none, and only to levels that every node supports. */
-import { type Offset } from '../../../base/id.ts'
 import { reject, type Rejection } from '../../api/error-code.ts'
 import { type UpdateFeaturesRequest, type UpdateFeaturesResponse } from '../../api/features.ts'
 import {
   describeFeatures,
   firstLevel,
   metadataVersionFeature,
-  snapshotsLevel,
   supportedFeatures,
 } from '../../metadata/features.ts'
 import { type MetadataRecord } from '../../metadata/records/record.ts'
@@ -14,7 +12,6 @@ import { type ClusterView, type Decision } from '../decision.ts'
 import { decided } from '../../state-machine/state-machine.ts'
 import { type SoftState } from '../soft-state.ts'
 import { rejectUnsupportedLevel } from './node-support.ts'
-import { findUseAbove } from './uses.ts'
 
 export function decideUpdateFeatures(
   view: ClusterView,
@@ -33,6 +30,10 @@ export function decideUpdateFeatures(
       )
     }
     const { min, max } = feature
+    if (name === metadataVersionFeature && level < min)
+      return invalidRequest(
+        `${name} cannot be lower than ${min}, the oldest level that this release supports. Requested: ${level}.`,
+      )
     if (level < min || level > max)
       return invalidRequest(
         `Unsupported level ${level} of ${name}. Supported levels: ${min} to ${max}.`,
@@ -45,29 +46,9 @@ export function decideUpdateFeatures(
       return invalidRequest(
         `${name} is at level ${current}: only a downgrade can lower it to ${level}.`,
       )
-    const isLowered = name === metadataVersionFeature && level < current
-    const use = isLowered ? findUseAbove(image, level, current) : undefined
-    if (use !== undefined) return invalidRequest(use)
     if (level !== current) records.push({ type: 'feature-level', name, level })
   }
   return decided(validateOnly ? [] : records, { changedCount: records.length })
-}
-
-/**
- * Rejects lowering `metadata.version` below the level of snapshots once the log's prefix has been deleted. The log
- * start offset is not part of the image, so the engine calls this separately.
- */
-export function validateDowngradeAgainstLog(
-  { updates }: UpdateFeaturesRequest,
-  logStartOffset: Offset,
-): Rejection | undefined {
-  const isLowered = updates.some(
-    ({ name, level }) => name === metadataVersionFeature && level < snapshotsLevel,
-  )
-  if (!isLowered || logStartOffset === 0) return undefined
-  return invalidRequest(
-    'metadata.version cannot be lowered: the start of the metadata log has been deleted, and older nodes need the whole log.',
-  )
 }
 
 function invalidRequest(message: string): Rejection {

@@ -6,13 +6,11 @@ import {
   type SyncMirrorRequest,
   type SyncMirrorResponse,
 } from '../../api/mirrors.ts'
-import { requireExtensions } from '../../metadata/features.ts'
 import { type MetadataImage } from '../../metadata/image/image.ts'
 import { type MissingTopic, missingTopicRecords } from '../../metadata/image/mirror-reports.ts'
 import { topicsOfMirror } from '../../metadata/image/mirrors.ts'
 import { type MirroredTopicRecord, type MirrorRecord } from '../../metadata/records/mirror.ts'
 import { type Acl, aclKey, matchesResource, wildcardPrincipal } from '../../security/acl.ts'
-import { requireOauthOptionsLevel } from '../../metadata/mirror-oauth-options.ts'
 import { decided } from '../../state-machine/state-machine.ts'
 import { decideAlterConfigs } from '../config/alter.ts'
 import { mirrorOriginRecords } from '../config/origins.ts'
@@ -117,18 +115,15 @@ function mirrorOf(
   const before = image.mirrors.sources.get(sourceId)
   if (settings === undefined) return before ?? rejectUnknownMirror(sourceId)
   const { aclKeys = [], users = [], promotedNames = [] } = before ?? {}
-  return (
-    requireExtensions(image, 'A mirror') ??
-    requireOauthOptionsLevel(image, settings) ?? {
-      type: 'mirror',
-      sourceId,
-      phase: 'running',
-      settings,
-      promotedNames: promotedNames.filter((name) => findMirrorTopic(image, name) !== undefined),
-      aclKeys,
-      users,
-    }
-  )
+  return {
+    type: 'mirror',
+    sourceId,
+    phase: 'running',
+    settings,
+    promotedNames: promotedNames.filter((name) => findMirrorTopic(image, name) !== undefined),
+    aclKeys,
+    users,
+  }
 }
 
 function isNameTaken(image: MetadataImage, name: string, sourceId: string): boolean {

@@ -14,7 +14,6 @@ import {
   type NamedPartition,
 } from '../../api/reassignments.ts'
 import { isCordoned } from '../../config/effective-config.ts'
-import { supportsReassignment } from '../../metadata/features.ts'
 import { type MetadataImage, type PartitionRegistration } from '../../metadata/image/image.ts'
 import { isReassigning, originalReplicas } from '../../metadata/image/reassignment.ts'
 import { type PartitionChangeRecord } from '../../metadata/records/partition.ts'
@@ -39,7 +38,7 @@ export function decideAlterReassignments(
   view: ClusterView,
   { partitions: reassignments, keepsReplicaCount = false }: AlterReassignmentsRequest,
 ): Decision<AlterReassignmentsResponse> {
-  const rejection = validateRequest(view.image, reassignments.length)
+  const rejection = validateRequest(reassignments.length)
   if (rejection !== undefined) return rejection
   const directories = new DirectoryPlacement(view)
   const seen = new Set<string>()
@@ -87,12 +86,7 @@ export function decideListReassignments(
   return decided([], { partitions })
 }
 
-function validateRequest(image: MetadataImage, count: number): Rejection | undefined {
-  if (!supportsReassignment(image))
-    return reject(
-      'UNSUPPORTED_VERSION',
-      'The current metadata.version does not support partition reassignment. Upgrade every node, then run: sluice features upgrade',
-    )
+function validateRequest(count: number): Rejection | undefined {
   if (count <= requestPartitionCountMax) return undefined
   const most = `reassign at most ${requestPartitionCountMax} at a time`
   return reject('INVALID_REQUEST', `${count} partitions are too many for one request: ${most}.`)

@@ -8,7 +8,6 @@ import {
   type DescribeAclsRequest,
   type DescribeAclsResponse,
 } from '../../api/security.ts'
-import { supportsSecurity } from '../../metadata/features.ts'
 import { type MetadataRecord } from '../../metadata/records/record.ts'
 import { type Acl, type AclFilter, aclKey, matchesFilter } from '../../security/acl.ts'
 import { decided } from '../../state-machine/state-machine.ts'
@@ -29,7 +28,7 @@ export function decideCreateAcls(
   view: ClusterView,
   { acls, takesAnyOperation }: CreateAclsRequest,
 ): Decision<CreateAclsResponse> {
-  const rejection = requireAuthorizer(view) ?? requireSecurityLevel(view)
+  const rejection = requireAuthorizer(view)
   if (rejection !== undefined) return rejection
   const draft = new Draft(view)
   const results = acls.map((acl) => {
@@ -77,15 +76,6 @@ function aclNamedBy(filter: AclFilter): Acl | undefined {
   if (principal === undefined || host === undefined) return undefined
   if (operation === undefined || permission === undefined) return undefined
   return { resourceType, patternType, name, principal, host, operation, permission }
-}
-
-/** Users and ACLs are stored in records that older nodes cannot read. */
-export function requireSecurityLevel({ image }: ClusterView): Rejection | undefined {
-  if (supportsSecurity(image)) return undefined
-  return reject(
-    'UNSUPPORTED_VERSION',
-    'Users and ACLs require metadata.version 3. Upgrade all nodes, then run: sluice features upgrade',
-  )
 }
 
 /** Without an authorizer, ACLs would appear to protect resources but never be enforced. */

@@ -12,7 +12,6 @@ import { iterationsMax, iterationsMin, scramMechanisms } from '../../security/sc
 import { fitsKafkaString, stringBytesMax } from '../../api/request-limits.ts'
 import { decided } from '../../state-machine/state-machine.ts'
 import { type ClusterView, type Decision } from '../decision.ts'
-import { requireSecurityLevel } from './acls.ts'
 
 type UserChange = AlterUsersRequest['changes'][number]
 
@@ -43,8 +42,6 @@ export function decideAlterUsers(
   view: ClusterView,
   { changes }: AlterUsersRequest,
 ): Decision<AlterUsersResponse> {
-  const versionRejection = requireSecurityLevel(view)
-  if (versionRejection !== undefined) return versionRejection
   const records: MetadataRecord[] = []
   const byName = new Map<string, UserChange[]>()
   for (const change of changes) {

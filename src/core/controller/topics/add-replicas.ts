@@ -4,12 +4,9 @@
  * first broker fails.
  *
  * A partition gains one replica at a time, and only while all its replicas are in sync and it is not being reassigned.
- * Writes therefore continue even at a `metadata.version` without adding replicas: the default `min.insync.replicas` is
- * 1 for two replicas and 2 for three, and that many are already in sync.
  */
 import { type DirectoryId, type NodeId, partitionIndex } from '../../../base/id.ts'
 import { canCommit, isStandby, severityOf } from '../../api/demotion.ts'
-import { supportsReassignment } from '../../metadata/features.ts'
 import {
   type BrokerRegistration,
   type MetadataImage,
@@ -42,7 +39,7 @@ export function decideAddReplicas(
     .toSorted((left, right) => left.id - right.id)
   const topics = [...image.topics.values()]
   const isInternal = (topic: TopicImage): boolean => configuredFactorOf(view, topic) !== undefined
-  const by = { image, brokers, directories, isReassignment: supportsReassignment(image) }
+  const by = { image, brokers, directories }
   const records: PartitionChangeRecord[] = []
   for (const topic of [...topics.filter(isInternal), ...topics.filter((one) => !isInternal(one))]) {
     const replicationFactor = targetFactorOf(view, topic) ?? 0
@@ -61,11 +58,9 @@ function grow(
     readonly brokers: readonly BrokerRegistration[]
     readonly directories: DirectoryPlacement
     readonly replicationFactor: number
-    /** Whether a new replica is listed in `addingReplicas` until it is in sync. */
-    readonly isReassignment: boolean
   },
 ): readonly PartitionChangeRecord[] {
-  const { image, brokers, directories, replicationFactor, isReassignment } = by
+  const { image, brokers, directories, replicationFactor } = by
   const load = new Load(topic)
   const records: PartitionChangeRecord[] = []
   for (const [index, partition] of topic.partitions.entries()) {
@@ -90,7 +85,7 @@ function grow(
       partition: partitionIndex(index),
       replicas: put(replicas, added.id),
       directories: put(partition.directories, directoryId),
-      ...(isReassignment && { addingReplicas: [added.id] }),
+      addingReplicas: [added.id],
     })
   }
   return records

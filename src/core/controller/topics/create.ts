@@ -24,9 +24,7 @@ import { newPartition, planAssignment } from './assignment.ts'
 import { validateTopicName } from '../../api/topic-name.ts'
 import { rejectTable } from '../config/tables.ts'
 import { validatePartitionCount, validateRequestSize } from '../../api/partition-limits.ts'
-import { rejectReceipts } from '../config/receipts.ts'
 import { rejectSchemaConfigs } from './schema-rules.ts'
-import { rejectUnsupportedProtection } from '../config/protection.ts'
 
 /** A topic that gets fewer replicas by default gains the rest as hosts join (`add-replicas.ts`). */
 const defaultFactor = 3
@@ -95,7 +93,6 @@ function create(draft: Draft, topic: NewTopic, context: CreateContext): TopicRes
     rejectAssignmentWithCounts(topic) ??
     validateScheduledTopic(topic.name, topic.configs) ??
     rejectSchemaConfigs(view.image, topic.name, topic.configs) ??
-    rejectReceipts(view.image, topic.configs) ??
     validatePartitionCount(partitionCount) ??
     validateRequestSize(context.addedCount + partitionCount)
   if (rejection !== undefined) return rejection
@@ -114,7 +111,6 @@ function create(draft: Draft, topic: NewTopic, context: CreateContext): TopicRes
   const after = Object.fromEntries(configs.map(({ key, value }) => [key, value]))
   const conflict =
     validateCompactionLags(topic.configs) ??
-    rejectUnsupportedProtection(view.image, after) ??
     rejectUnsupportedKeyOrder(view.image, after) ??
     rejectRemote(view, { after }) ??
     rejectTable(view, { name: topic.name, after })

@@ -3,10 +3,8 @@
  * nodes may be running.
  */
 import { reject, type Rejection } from '../../api/error-code.ts'
-import { validationKeys } from '../../config/settings/schema-settings.ts'
-import { requireExtensions } from '../../metadata/features.ts'
 import { type MetadataImage } from '../../metadata/image/image.ts'
-import { isRegistryTopic, takeoverOf } from '../../metadata/schemas-topic.ts'
+import { isRegistryTopic } from '../../metadata/schemas-topic.ts'
 
 /** Retention would delete schemas after a week. */
 export const compacted = { key: 'cleanup.policy', value: 'compact' }
@@ -27,10 +25,7 @@ export function rejectSchemasTopic(
   )
 }
 
-/**
- * Rejects configs that would lose schemas, or enable validation that older brokers would skip. `topic` is '' for other
- * resources.
- */
+/** Rejects topic configs that would lose schemas. */
 export function rejectSchemaConfigs(
   image: MetadataImage,
   topic: string,
@@ -38,15 +33,5 @@ export function rejectSchemaConfigs(
 ): Rejection | undefined {
   if (isRegistryTopic(image, topic) && configs[compacted.key] !== compacted.value)
     return rejectSchemasTopic(image, topic, 'have a cleanup.policy other than compact')
-  const key = Object.values(validationKeys).find((one) => /true/i.test(configs[one] ?? ''))
-  return key === undefined ? undefined : requireExtensions(image, `The setting ${key}`)
-}
-
-/** Whether the cluster uses the schema registry or schema validation, which older nodes do not support. */
-export function usesSchemas(image: MetadataImage): boolean {
-  const keys = Object.values(validationKeys)
-  const validates = [...image.configs.values()].some((configs) =>
-    keys.some((key) => configs[key] === 'true'),
-  )
-  return validates || takeoverOf(image) !== undefined
+  return undefined
 }

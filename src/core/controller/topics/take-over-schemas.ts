@@ -3,7 +3,6 @@ import { type Apis } from '../../api/apis.ts'
 import { reject } from '../../api/error-code.ts'
 import { schemasTopic } from '../../api/schemas.ts'
 import { topicResource } from '../../config/effective-config.ts'
-import { requireExtensions } from '../../metadata/features.ts'
 import { type ConfigRecord } from '../../metadata/records/config.ts'
 import { schemasTopicOf, takeoverKey, takeoverOf } from '../../metadata/schemas-topic.ts'
 import { decided } from '../../state-machine/state-machine.ts'
@@ -25,8 +24,6 @@ export function decideTakeOverSchemas(
   const reply = { isOn: !isUndone }
   if ((takeoverOf(image) === undefined) === isUndone) return decided([], reply)
   if (isUndone) return decided([{ type: 'config', resource, key: takeoverKey }], reply)
-  const rejection = requireExtensions(image, 'The schema registry')
-  if (rejection !== undefined) return rejection
   const marks: readonly ConfigRecord[] = [
     { type: 'config', resource, ...compacted },
     { type: 'config', resource, key: takeoverKey, value: String(image.offset) },

@@ -40,8 +40,6 @@ export interface JobContext {
   readonly wallMs: number
   /** The memory for the statuses of one `__share_group_state` partition. */
   readonly bytesMax: () => number
-  /** Whether the `metadata.version` allows ranges in a window. */
-  readonly keepsRanges: boolean
   readonly newGeneration: () => string
   /** Called for each status that is deleted before its retention has ended. */
   readonly onEvicted: (groupId: string) => void
@@ -145,7 +143,7 @@ export function planJobSave(
   const reader = new JobReader(source, groupId, context.wallMs)
   for (const save of saves) {
     const window = table.windowOf(groupId, save) ?? firstWindow(reader, save, context)
-    const next = advanced(window, save, reader, context)
+    const next = advanced(window, save, reader)
     if (next !== table.windowOf(groupId, save)) draft.setWindow(groupId, save, next)
   }
   // Like other shared limits, a group may pin memory while it has pinned less than is left.
@@ -175,33 +173,27 @@ export function planJobReset(
   source: JobSource,
   groupId: string,
   starts: readonly ShareStart[],
-  context: JobContext | undefined,
+  context: JobContext,
 ): readonly JobRecord[] {
   const table = source.jobs
   const draft = new JobDraft(table)
   for (const start of starts) {
-    const purged = context && purgedWindow(source, groupId, start, context)
+    const purged = purgedWindow(source, groupId, start, context)
     if (purged !== undefined) {
       draft.setWindow(groupId, start, purged)
       continue
     }
-    const backup = context && start.jobs && decodeJobBackup(start.jobs)
-    if (context === undefined || backup === undefined) {
+    const backup = start.jobs && decodeJobBackup(start.jobs)
+    if (backup === undefined) {
       if (draft.windowOf(groupId, start) !== undefined) draft.setWindow(groupId, start)
       continue
     }
     const generation = context.newGeneration()
-    const { knownFrom, purgedEnd } = backup.window
-    draft.setWindow(groupId, start, {
-      ...(context.keepsRanges && backup.window),
-      knownFrom,
-      purgedEnd,
-      generation,
-    })
+    draft.setWindow(groupId, start, { ...backup.window, generation })
     for (const { offset, status } of backup.statuses)
       draft.setStatus(groupId, { ...start, offset }, { ...status, generation })
   }
-  if (context !== undefined && table.bytes > context.bytesMax()) evict(source, draft, context)
+  if (table.bytes > context.bytesMax()) evict(source, draft, context)
   return draft.records()
 }
 
@@ -222,7 +214,7 @@ function purgedWindow(
   context: JobContext,
 ): JobWindow | undefined {
   const { isPurge, startOffset: end } = start
-  if (isPurge !== true || end === undefined || !context.keepsRanges) return undefined
+  if (isPurge !== true || end === undefined) return undefined
   const reader = new JobReader(source, groupId, context.wallMs)
   const before = reader.shareOf(start) ?? initialShare(0)
   if (end < before.endOffset) return undefined
@@ -274,7 +266,6 @@ function advanced(
   window: JobWindow,
   save: SaveShareStateRequest['partitions'][number],
   reader: JobReader,
-  { keepsRanges }: JobContext,
 ): JobWindow {
   const { jobs, state } = save
   const knownFrom = Math.max(window.knownFrom, jobs?.droppedEnd ?? 0)
@@ -283,7 +274,7 @@ function advanced(
   if (isSame) return window
   const next = { ...window, knownFrom, purgedEnd }
   const before = purgedEnd > window.purgedEnd ? reader.shareOf(save) : undefined
-  if (before === undefined || !keepsRanges) return next
+  if (before === undefined) return next
   const purge = { before, after: decodeShare(state), end: purgedEnd }
   return { ...next, purged: purgedRanges(window, purge) }
 }
@@ -371,12 +362,11 @@ function evict(source: JobSource, draft: JobDraft, context: JobContext): void {
     let excessBytes = bytes - shareBytes
     for (const record of evictionOrder(table, group, reader)) {
       if (excessBytes <= 0 || count++ >= deletionsPerRoundMax) break
-      const keepsBackoff =
-        context.keepsRanges && isInBackoff(record.status) && reader.isUnfinished(record)
+      const keepsBackoff = isInBackoff(record.status) && reader.isUnfinished(record)
       if (keepsBackoff && !hasRanges) break
       excessBytes -= statusBytes(record.status)
       if (!draft.forget(record, keepsBackoff) || !table.isCurrent(record)) continue
-      if (context.keepsRanges) draft.markEvicted(record)
+      draft.markEvicted(record)
       context.onEvicted(record.groupId)
     }
     leftBytes -= Math.min(bytes, shareBytes)

@@ -7,7 +7,6 @@ import {
   tableTopicSettings,
 } from '../../config/settings/table-settings.ts'
 import { parseStoredValue } from '../../config/value.ts'
-import { metadataVersionFeature, tableFormat2Level } from '../../metadata/features.ts'
 import { type MetadataImage, type TopicImage } from '../../metadata/image/image.ts'
 import { type Partitioning } from '../rows/partitioning.ts'
 import { type KeyMode, type ValueMode } from '../schema.ts'
@@ -79,7 +78,7 @@ export function policyOf(image: MetadataImage, topic = ''): TablePolicy {
       key: valueOf('sluice.iceberg.key.schema'),
       value: valueOf('sluice.iceberg.value.schema'),
     },
-    format: (image.features.get(metadataVersionFeature) ?? 0) >= tableFormat2Level ? 2 : 1,
+    format: 2,
     partitioning: valueOf('sluice.iceberg.partitioning'),
     commitIntervalMs: valueOf('sluice.iceberg.commit.interval.ms'),
     invalidRecords: valueOf('sluice.iceberg.invalid.records'),

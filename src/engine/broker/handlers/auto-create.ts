@@ -10,7 +10,6 @@ import { hasInternalPrefix, scheduledTopic } from '../../../core/api/internal-to
 import { type MetadataRequest } from '../../../core/api/metadata.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
 import { dynamicSetting } from '../../../core/config/effective-config.ts'
-import { supportsExtensions } from '../../../core/metadata/features.ts'
 import { countHosts } from '../../../core/metadata/hosts.ts'
 import { type BrokerDeps } from '../broker-deps.ts'
 import { forward } from './forward.ts'
@@ -30,8 +29,7 @@ export function topicsToCreate(
   const missing = topics.filter((name) => !image.topicIds.has(name))
   const isEnabled = (): boolean =>
     dynamicSetting(image, deps.nodeConfig, 'auto.create.topics.enable')
-  const needsScheduledTopic = missing.includes(scheduledTopic) && supportsExtensions(image)
-  const internal = needsScheduledTopic ? [newScheduledTopic(deps)] : []
+  const internal = missing.includes(scheduledTopic) ? [newScheduledTopic(deps)] : []
   const names = [...new Set(missing)].filter((name) => !hasInternalPrefix(name))
   if (names.length === 0) return internal
   if (!isEnabled()) {

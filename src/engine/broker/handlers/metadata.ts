@@ -4,7 +4,7 @@ import { sortsJsonKeys } from '../../../core/config/json-key-order.ts'
 import { partitionIndex } from '../../../base/id.ts'
 import { findListener } from '../../../base/listener-name.ts'
 import { reject, type Outcome, type Rejection } from '../../../core/api/error-code.ts'
-import { isInternalTopic, scheduledTopic } from '../../../core/api/internal-topics.ts'
+import { isInternalTopic } from '../../../core/api/internal-topics.ts'
 import {
   type BrokerDescription,
   type MetadataRequest,
@@ -13,7 +13,6 @@ import {
 } from '../../../core/api/metadata.ts'
 import { isCordoned } from '../../../core/config/effective-config.ts'
 import { isOrdered } from '../../../core/controller/demotion/demote.ts'
-import { requireExtensions } from '../../../core/metadata/features.ts'
 import { type MetadataImage, type TopicImage } from '../../../core/metadata/image/image.ts'
 import { validateTopicName } from '../../../core/api/topic-name.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
@@ -137,12 +136,8 @@ function topicsOf(image: MetadataImage, request: MetadataRequest): readonly Topi
     if (topic !== undefined) return describeTopic(image, topic)
     const message = `there is no topic ${name}`
     // Producers wait for an unknown topic, so a topic that can never exist needs a different error.
-    const unsupported =
-      name === scheduledTopic ? requireExtensions(image, 'A scheduled record') : undefined
     const error =
-      validateTopicName(name) ??
-      unsupported ??
-      ({ code: 'UNKNOWN_TOPIC_OR_PARTITION', message } as const)
+      validateTopicName(name) ?? ({ code: 'UNKNOWN_TOPIC_OR_PARTITION', message } as const)
     return { name, error: { code: error.code, message: error.message }, partitions: [] }
   })
 }

@@ -7,7 +7,6 @@ import { findListener } from '../../../base/listener-name.ts'
 import { type ItemError } from '../../../core/api/error-code.ts'
 import { type FetchRequest, type PartitionFetch } from '../../../core/api/fetch.ts'
 import { hasFollowerReads } from '../../../core/config/settings/replication-settings.ts'
-import { servesFollowerReads } from '../../../core/metadata/features.ts'
 import { checkFollowerRead, selectReadReplica } from '../../../core/replica/follower-reads.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
 import { type BrokerDeps } from '../broker-deps.ts'
@@ -72,7 +71,7 @@ export function selectFollower(
   const isCandidate = (id: NodeId): boolean => {
     const broker = brokers.get(id)
     if (broker?.rack !== rack || peers.info(id)?.isActive !== true) return false
-    return servesFollowerReads(broker) && findListener(broker.endpoints, listener) !== undefined
+    return findListener(broker.endpoints, listener) !== undefined
   }
   const logStartOffset = hosted.log.startOffset()
   return selectReadReplica(leader, { fetchOffset, logStartOffset, isCandidate, nowMs })

@@ -6,11 +6,6 @@ import {
   listedByLeaders,
 } from '../../../core/api/jobs.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
-import {
-  jobStatusLevel,
-  requireLevel,
-  supportsJobLifecycle,
-} from '../../../core/metadata/features.ts'
 import { type BrokerDeps } from '../broker-deps.ts'
 import { verifyCounts, verifyList } from './counts/verify-jobs.ts'
 import { originIdOf } from './origin-cache.ts'
@@ -27,8 +22,6 @@ export async function describeJobs(
   const { groupId, topicId } = request
   const image = deps.metadata.current()
   if (groupId === '') return reject('INVALID_GROUP_ID', 'The state of a job depends on a group ID.')
-  const unsupported = requireLevel(image, jobStatusLevel, 'Looking up a job')
-  if (unsupported !== undefined) return unsupported
   if (!image.topics.has(topicId))
     return reject('UNKNOWN_TOPIC_ID', `There is no topic with the ID ${topicId}.`)
   const outcome = await readVerified(deps, request, context)
@@ -51,10 +44,7 @@ async function readVerified(
   const { exactStates, ...plain } = request.listing
   const { wantsCounts = false, state, countMax, partitions = [] } = plain
   const unverified = { ...request, listing: plain }
-  if (
-    !supportsJobLifecycle(image) ||
-    !(wantsCounts || (countMax > 0 && listedByLeaders.includes(state)))
-  )
+  if (!(wantsCounts || (countMax > 0 && listedByLeaders.includes(state))))
     return readJobs(deps, unverified, context)
   const missing = partitions.find(
     ({ partition }) => image.topics.get(topicId)?.partitions[partition] === undefined,

@@ -13,12 +13,6 @@ import {
 } from '../../../core/api/share-groups.ts'
 import { type GroupConfig, releaseBackoffMs } from '../../../core/config/settings/group-settings.ts'
 import { type OrderedShare } from '../../../core/health/queue-health.ts'
-import {
-  queueLimitsLevel,
-  requireLevel,
-  jobLifecycleLevel,
-  supportsJobLifecycle,
-} from '../../../core/metadata/features.ts'
 import { type Leader } from '../../../core/replica/leader.ts'
 import { type Acquisition, type FetchBudget } from '../../../core/replica/share/acquisition.ts'
 import { KeyLocks } from '../../../core/replica/share/key-locks.ts'
@@ -206,7 +200,7 @@ export class LeaderSharePartition {
     const config = this.#claimed.config()
     const hasLimits =
       config['sluice.share.paused'] || this.needsPermits() || orderOf(config) !== undefined
-    this.#isQueue = (isWorker || hasLimits) && supportsJobLifecycle(this.#deps.metadata.current())
+    this.#isQueue = isWorker || hasLimits
     if (this.#isQueue) this.state.touch()
   }
 
@@ -256,15 +250,9 @@ export class LeaderSharePartition {
   }
 
   /** Returns why these offsets cannot be discarded or retried now, if they cannot. */
-  validateChange({ type, first, last }: Acknowledgement): ItemError | undefined {
+  validateChange({ first, last }: Acknowledgement): ItemError | undefined {
     const { hosted, state } = this
     const name = `${hosted.topicName}-${hosted.partition}`
-    const image = this.#deps.metadata.current()
-    const unsupported =
-      type === 'retry'
-        ? requireLevel(image, jobLifecycleLevel, 'Retrying a job')
-        : requireLevel(image, queueLimitsLevel, 'Discarding jobs while workers run')
-    if (unsupported !== undefined) return { code: unsupported.code, message: unsupported.message }
     if (last >= hosted.log.endOffset())
       return { code: 'OFFSET_OUT_OF_RANGE', message: `${name} has no offset ${last}.` }
     if (last >= hosted.state.highWatermark())

@@ -10,7 +10,6 @@ import {
 } from '../../../core/api/share-groups.ts'
 import { type NodeConfigContext } from '../../../core/config/effective-config.ts'
 import { groupConfig } from '../../../core/config/settings/group-settings.ts'
-import { supportsJobLifecycle } from '../../../core/metadata/features.ts'
 import { type PartitionId } from '../../../core/replica/fetch-session.ts'
 import { type Partitions } from '../../partitions/partitions.ts'
 import { type Ports } from '../../ports/ports.ts'
@@ -100,7 +99,7 @@ export class ShareBacklogs {
 
   #shards(): readonly { readonly leader?: NodeId | undefined }[] {
     const image = this.#deps.metadata.current()
-    const id = supportsJobLifecycle(image) ? image.topicIds.get(shareStateTopic) : undefined
+    const id = image.topicIds.get(shareStateTopic)
     return id === undefined ? [] : (image.topics.get(id)?.partitions ?? [])
   }
 

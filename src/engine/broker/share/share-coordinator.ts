@@ -46,7 +46,6 @@ import {
   type StoredRecord,
 } from '../../../core/coordinator/share/share-state-machine.ts'
 import { type StateBudget } from '../../../core/coordinator/state-budget.ts'
-import { supportsJobLifecycle, supportsJobStatus } from '../../../core/metadata/features.ts'
 import { decided, type Decision } from '../../../core/state-machine/state-machine.ts'
 import { type Metric, metric } from '../../ports/telemetry.ts'
 import { Notifier } from '../../runtime/notifier.ts'
@@ -164,9 +163,8 @@ export class ShareCoordinator {
     request: SaveShareStateRequest,
     decision: Decision<ShareCoordinatorRecord, SaveShareStateResponse>,
   ): Decision<ShareCoordinatorRecord, SaveShareStateResponse> {
-    const context = this.#jobContext()
     if (!decision.ok) return decision
-    const records = [...decision.records, ...(context ? planJobSave(states, request, context) : [])]
+    const records = [...decision.records, ...planJobSave(states, request, this.#jobContext())]
     if (request.partitions.every(({ keyRequests }) => keyRequests === undefined))
       return { ...decision, records }
     const now = this.#permitContext()
@@ -178,15 +176,12 @@ export class ShareCoordinator {
     return { ...decision, records, reply: (at) => ({ ...decision.reply(at), busyKeys }) }
   }
 
-  /** Undefined while the cluster keeps no job statuses. */
-  #jobContext(): JobContext | undefined {
+  #jobContext(): JobContext {
     const { metadata, nodeConfig, ports } = this.#deps
     const image = metadata.current()
-    if (!supportsJobStatus(image)) return undefined
     return {
       wallMs: Math.floor(ports.clock.wallMs()),
       bytesMax: () => dynamicSetting(image, nodeConfig, 'share.coordinator.job.status.max.bytes'),
-      keepsRanges: supportsJobLifecycle(image),
       newGeneration: () => ports.entropy.uuid().slice(0, generationLength),
       onEvicted: this.#noteEviction.bind(this),
     }

@@ -24,7 +24,6 @@ import {
 } from '../../../core/api/share-groups.ts'
 import { type GroupConfig } from '../../../core/config/settings/group-settings.ts'
 import { type OrderedShare } from '../../../core/health/queue-health.ts'
-import { supportsJobStatus } from '../../../core/metadata/features.ts'
 import {
   type Acquisition,
   type FetchBudget,
@@ -184,10 +183,9 @@ export class SharePartitionManager {
     const partitions = partitionCalls.flatMap((item) => {
       const hosted = holder.isWorker && item.acquisition ? item.share?.hosted : undefined
       const origins = hosted && originsOf(image, hosted)
-      const tracksJobs = hosted !== undefined && supportsJobStatus(image)
       return responseOf(item, call, {
         ...(origins && { origins }),
-        ...(tracksJobs && { tracksJobs }),
+        ...(hosted && { tracksJobs: true }),
       })
     })
     return { lockMs: holder.lockMs, partitions, ...(isLimited && { isLimited }) }
@@ -262,9 +260,7 @@ export class SharePartitionManager {
     const groupIsolation =
       config['share.isolation.level'] === 'read_committed' ? 'committed' : 'uncommitted'
     const connectionId = this.#connectionIdOf(context.connection, request.groupId)
-    // A lock is saved with its epoch, which older brokers cannot read.
-    const { epoch: sent = 0 } = worker ?? {}
-    const epoch = sent > 0 && supportsJobStatus(this.#deps.metadata.current()) ? sent : 0
+    const epoch = Math.max(0, worker?.epoch ?? 0)
     const holder = { memberId, isWorker: worker !== undefined, lockMs, connectionId, epoch }
     return { request, context, holder, isolation: worker?.isolation ?? groupIsolation }
   }

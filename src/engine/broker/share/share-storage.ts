@@ -6,7 +6,6 @@ import { type Apis } from '../../../core/api/apis.ts'
 import { isRetriable, type Outcome, reject } from '../../../core/api/error-code.ts'
 import { shareStateTopic } from '../../../core/api/internal-topics.ts'
 import { coordinatorPartition } from '../../../core/coordinator/coordinator-partition.ts'
-import { requireExtensions } from '../../../core/metadata/features.ts'
 import { type ShareStorage } from '../../coordinator/share-offsets.ts'
 import { type LeaderLookup } from '../../state-machine/leader-calls.ts'
 import { type BrokerDeps } from '../broker-deps.ts'
@@ -49,9 +48,7 @@ export function shareStorage(deps: BrokerDeps): ShareStorage {
   return {
     prepare: async (context) => {
       if (coordinatorTopic(deps, 'share group') !== undefined) return undefined
-      const created =
-        requireExtensions(deps.metadata.current(), 'A share group') ??
-        (await createCoordinatorTopic(deps, 'share group', context))
+      const created = await createCoordinatorTopic(deps, 'share group', context)
       return 'id' in created ? undefined : created
     },
     reset: async (request, { deadlineAtMs }) => {

@@ -274,19 +274,6 @@ test('expiry keeps the last restore point of each missing topic, whose copy is e
   })
 })
 
-test('below metadata.version 6 no restore point is partial', async () => {
-  await withTieredCluster(3, async (fixture) => {
-    await fixture.admin.updateFeatures({ 'metadata.version': 5 }, { mayLower: true })
-    for (const name of ['t', 'other']) await fixture.admin.createTopic(name, { partitions: 1 })
-    await enableBackups(fixture)
-    await nextPoint(fixture)
-    await withoutLeader(fixture, 't', 0, async () => {
-      await fixture.on.sleep(20_000)
-      expect(fixture.keys('.partial')).toEqual([])
-    })
-  })
-})
-
 test('a sweep continues after a directory that cannot be listed', async () => {
   const check = async (fixture: TieredFixture): Promise<void> => {
     const { admin, on, store } = fixture

@@ -245,17 +245,12 @@ test('a broker that cannot apply its own demotion still sends its clients to the
 })
 
 test.each([
-  { syncMs: 25, level: 9, isDemoted: false },
-  { syncMs: 300, level: 8, isDemoted: false },
-  { syncMs: 300, level: 9, isDemoted: true },
+  { syncMs: 25, isDemoted: false },
+  { syncMs: 300, isDemoted: true },
 ])(
-  'a slow follower delays each write unless it is above the threshold at level 9: %j',
-  async ({ syncMs, level, isDemoted }) => {
+  'a slow follower delays each write unless it is above the threshold: %j',
+  async ({ syncMs, isDemoted }) => {
     const work = async (fixture: BrokerFixture): Promise<void> => {
-      const updates = [{ name: 'metadata.version', level, mayLower: true }]
-      expect(
-        await fixture.request(1, 'update-features', { updates, validateOnly: false }),
-      ).toMatchObject({ ok: true })
       await produceFor(fixture, 25_000, [1, 2, 3], async () => {
         setSyncMs(fixture, 3, syncMs)
         return Promise.resolve()

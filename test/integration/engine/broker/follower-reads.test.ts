@@ -370,18 +370,6 @@ test('the SDK reads from the leader if it cannot reach a healthy follower', asyn
   })
 })
 
-test('the leader does not redirect to a broker of an older release', async () => {
-  await withRacks(async (fixture) => {
-    await fixture.produce(1)
-    const image = fixture.on.cluster.partsOf(fixture.brokers.node(1))?.metadata.current()
-    const broker = [...(image?.brokers.values() ?? [])].find(({ id }) => id === 2)
-    Object.assign(present(broker, 'broker 2'), {
-      features: [{ name: 'metadata.version', min: 1, max: 4 }],
-    })
-    expect(offsetsOf(await fixture.fetch(1, 0))).toEqual([0])
-  })
-})
-
 test('a consumer that meets corruption on a follower loses nothing, and the follower repairs its log', async () => {
   await withRacks(
     async (fixture) => {

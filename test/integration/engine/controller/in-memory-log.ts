@@ -52,11 +52,6 @@ export class InMemoryLog implements ControllerLog {
     return Promise.resolve()
   }
 
-  /** The log start offset. */
-  start = offset(0)
-
-  readonly startOffset = (): Offset => this.start
-
   readonly endOffset = (): Offset => this.#end
 
   readonly replicas = (): undefined => undefined

@@ -161,21 +161,9 @@ test('the next transaction is appended behind an uncommitted marker, without a r
   })
 })
 
-test.each<[string, (scene: Scene) => Promise<unknown>]>([
-  [
-    'below metadata.version 7',
-    async ({ fixture, controller }) => {
-      const updates = [{ name: 'metadata.version', level: 6, mayLower: true }]
-      return fixture.request(controller, 'update-features', { updates, validateOnly: false })
-    },
-  ],
-  [
-    'after a transaction of two partitions',
-    async ({ fixture, leader, write }) => write(0, {}, await fixture.topic('u', [leader])),
-  ],
-])('%s, the next transaction waits for the marker', async (_, prepare) => {
+test('after a transaction of two partitions, the next transaction waits for the marker', async () => {
   await withStalledFollower(async (scene) => {
-    await prepare(scene)
+    await scene.write(0, {}, await scene.fixture.topic('u', [scene.leader]))
     await scene.fixture.sleep(100)
     await scene.commit(0)
     const written = scene.write(1)

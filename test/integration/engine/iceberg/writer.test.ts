@@ -39,7 +39,7 @@ test('a cluster without tables sends its warehouse no request', async () => {
   )
 })
 
-test('enabling a table is rejected without a warehouse, on an internal topic, and below metadata.version 6', async () => {
+test('enabling a table is rejected without a warehouse, and on an internal topic', async () => {
   await withTables(
     1,
     async (fixture) => {
@@ -51,16 +51,8 @@ test('enabling a table is rejected without a warehouse, on an internal topic, an
     { 'remote.log.storage.url': '' },
   )
   await withTables(1, async (fixture) => {
-    const level = async (to: number): Promise<unknown> =>
-      fixture.admin.updateFeatures({ 'metadata.version': to }, { mayLower: true })
     await fixture.createTable([[1]])
-    await expect(level(5)).rejects.toThrow('Unset sluice.iceberg.mode')
     await expect(fixture.createTable([[1]], {}, '__consumer_offsets')).rejects.toThrow('internal')
-    await fixture.alter({ 'sluice.iceberg.mode': undefined })
-    await level(5)
-    await expect(fixture.alter({ 'sluice.iceberg.mode': 'bytes' })).rejects.toThrow(
-      'metadata.version',
-    )
   })
 })
 

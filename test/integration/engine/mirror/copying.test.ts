@@ -269,13 +269,6 @@ test('an invalid start request is rejected and stores nothing', async () => {
     ] as const
     for (const [mirror, why] of wrong) await expect(fixture.start(mirror)).rejects.toThrow(why)
     expect(await fixture.mirrors.list()).toEqual([])
-    const lower = async (): Promise<unknown> =>
-      fixture.client.admin.updateFeatures({ 'metadata.version': 3 }, { mayLower: true })
-    await lower()
-    await expect(fixture.start({ topics: 'orders' })).rejects.toThrow(/needs metadata.version 4/)
-    await fixture.client.admin.updateFeatures({ 'metadata.version': 4 })
-    await fixture.eventually(async () => fixture.start({ topics: 'orders' }).catch(() => undefined))
-    await expect(lower()).rejects.toThrow(/do not support mirrors/)
   })
 })
 

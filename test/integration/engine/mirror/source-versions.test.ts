@@ -58,11 +58,8 @@ test('a partition says why it waits when the source sends no records or redirect
   })
 })
 
-test('SASL extensions reach the source from metadata.version 5, which they keep from being lowered', async () => {
+test('SASL extensions reach the source', async () => {
   await withKafkaSource(1, async (fixture) => {
-    const { admin } = fixture.client
-    const lower = async (): Promise<unknown> =>
-      admin.updateFeatures({ 'metadata.version': 4 }, { mayLower: true })
     const extensions = [{ name: 'logicalCluster', value: 'lkc-1' }]
     const login = { mechanism: 'OAUTHBEARER', username: 'a', password: 'b', extensions } as const
     const sent = (): string => textOf(fixture.kafka.lastAuthBytes)
@@ -73,23 +70,10 @@ test('SASL extensions reach the source from metadata.version 5, which they keep 
       )
     // oxlint-disable-next-line typescript/no-deprecated -- the subject of this check
     await expect(fixture.start({ credentials: login, login })).rejects.toThrow(/Remove login/)
-    await lower()
-    await fixture.eventually(async () =>
-      (await fixture.start({ credentials: login })).problems
-        .join()
-        .includes('needs metadata.version 5'),
-    )
-    expect(sent()).not.toContain('lkc-1')
-    await admin.updateFeatures({ 'metadata.version': 5 })
-    await fixture.eventually(
-      async () => (await fixture.start({ credentials: login })).problems.length === 0,
-    )
+    expect((await fixture.start({ credentials: login })).problems).toEqual([])
     // A status request connects with the stored settings.
     fixture.kafka.lastAuthBytes = new Uint8Array(0)
     await fixture.awaitState('caught-up')
     expect(sent()).toContain('\u0001logicalCluster=lkc-1\u0001')
-    await expect(lower()).rejects.toThrow(/SASL extensions/)
-    await fixture.mirrors.stop()
-    await lower()
   })
 })

@@ -162,8 +162,8 @@ test.each(['delayMs', 'deliverAtMs'])(
   },
 )
 
-test('invalid windows and maximum waits are rejected by name, and both need metadata.version 6', async () => {
-  const run: Parameters<typeof onSchedule>[1] = async ({ client: { admin }, producer, sleep }) => {
+test('invalid windows and maximum waits are rejected by name', async () => {
+  const run: Parameters<typeof onSchedule>[1] = async ({ producer }) => {
     const debounced = { deduplicationId: 'a', ifPending: 'replace', delayMs: 1 }
     const cases: readonly (readonly [object, RegExp, object?])[] = [
       [{ deduplicationWindowMs: 1 }, /^deduplicationWindowMs needs a deduplicationId/],
@@ -184,20 +184,9 @@ test('invalid windows and maximum waits are rejected by name, and both need meta
         code: 'INVALID_ARGUMENT',
         message: expect.stringMatching(message) as string,
       })
-    await admin.updateFeatures({ 'metadata.version': 5 }, { mayLower: true })
-    await sleep(100)
-    const config = { 'sluice.scheduled.receipt.ms': '1' }
-    await expect(admin.createTopic('t', { config })).rejects.toThrow('metadata.version 6')
-    for (const fields of [windowed, { ...debounced, debounceMsMax: 1 }])
-      await expect(send(fields)).rejects.toThrow('metadata.version 6')
-    await admin.updateFeatures({ 'metadata.version': 6 })
-    await sleep(100)
     await expect(send({ ...windowed, deduplicationWindowMs: 60_001 })).rejects.toThrow(
       'scheduled.delay.max.ms',
     )
-    await expect(
-      admin.updateFeatures({ 'metadata.version': 5 }, { mayLower: true }),
-    ).rejects.toThrow('cannot be lowered')
   }
   await onSchedule(1, run, { 'scheduled.delay.max.ms': '60000' })
 })

@@ -226,8 +226,8 @@ test('skipping needs describe on the group, and a manual run needs write and own
   )
 })
 
-test('invalid limits are rejected by name, and each needs metadata.version 6', async () => {
-  await onSchedule(1, async ({ client: { admin }, sleep }) => {
+test('invalid limits are rejected by name', async () => {
+  await onSchedule(1, async ({ client: { admin } }) => {
     const upsert = async (fields: object) =>
       admin.schedules.upsert('jobs', 'a', { ...everySecond, ...fields })
     const invalid = {
@@ -241,16 +241,5 @@ test('invalid limits are rejected by name, and each needs metadata.version 6', a
         await expect(upsert({ [name]: value })).rejects.toThrow(new RegExp(`^${name}`))
     await expect(upsert({ startAtMs: 2e12, endAtMs: 2e12 - 1 })).rejects.toThrow('before startAtMs')
     await expect(upsert({ limit: 3 })).rejects.toThrow('use countMax')
-    await admin.updateFeatures({ 'metadata.version': 5 }, { mayLower: true })
-    await sleep(100)
-    await upsert({})
-    await expect(admin.schedules.runNow('jobs', 'a')).rejects.toThrow('metadata.version 6')
-    for (const [name, value] of Object.entries({
-      startAtMs: 2e12,
-      endAtMs: 2e12,
-      countMax: 1,
-      skipIfUnfinishedIn: 'g',
-    }))
-      await expect(upsert({ [name]: value })).rejects.toThrow(`${name} needs metadata.version 6`)
   })
 })

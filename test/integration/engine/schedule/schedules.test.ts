@@ -320,29 +320,3 @@ test('the record of a schedule is serialized with the schema of its topic', asyn
     expect(first.value).toMatchObject({ value: 'tick' })
   })
 })
-
-test('schedules and deduplication IDs require metadata.version 5, which cannot be lowered afterwards', async () => {
-  await onSchedule(1, async ({ client: { admin }, producer, values, until, sleep }) => {
-    await admin.updateFeatures({ 'metadata.version': 4 }, { mayLower: true })
-    const needsLevel = {
-      code: 'UNSUPPORTED_VERSION',
-      message: expect.stringContaining('metadata.version 5') as string,
-    }
-    await expect(admin.schedules.upsert('jobs', 'a', everySecond)).rejects.toMatchObject(needsLevel)
-    const sends = [{ deduplicationId: 'a' }, {}].map(async (id) =>
-      producer.send('jobs', { value: 'plain', delayMs: 1, ...id }),
-    )
-    expect(await Promise.allSettled(sends)).toMatchObject([
-      { reason: needsLevel },
-      { status: 'fulfilled' },
-    ])
-    expect(await admin.schedules.list()).toEqual([])
-    await admin.updateFeatures({ 'metadata.version': 5 })
-    await sleep(100)
-    await admin.schedules.upsert('jobs', 'a', everySecond)
-    await until(() => values().join() === 'plain,tick')
-    await expect(
-      admin.updateFeatures({ 'metadata.version': 4 }, { mayLower: true }),
-    ).rejects.toThrow('may hold schedules')
-  })
-})

@@ -101,22 +101,6 @@ test('__scheduled accepts only scheduled records, and must stay compacted', asyn
   })
 })
 
-test('scheduling requires metadata.version 4, and prevents a downgrade once it has been used', async () => {
-  await onSchedule(1, async ({ client, producer, sleep }) => {
-    const { admin } = client
-    await admin.updateFeatures({ 'metadata.version': 3 }, { mayLower: true })
-    await sleep(100)
-    const sent = producer.send('jobs', { value: 'x', delayMs: 1 })
-    await expect(sent).rejects.toThrow('sluice features upgrade')
-    expect(await admin.scheduled.counts()).toEqual([])
-    await admin.updateFeatures({ 'metadata.version': 4 })
-    await sleep(1000)
-    await producer.send('jobs', { value: 'x', delayMs: 1 })
-    const lowered = admin.updateFeatures({ 'metadata.version': 3 }, { mayLower: true })
-    await expect(lowered).rejects.toThrow('__scheduled')
-  })
-})
-
 test('a record whose topic was deleted or recreated is dead-lettered with that reason, and can be retried', async () => {
   await onSchedule(1, async ({ client, producer, sleep }) => {
     const { admin } = client

@@ -140,23 +140,6 @@ test('_schemas must have one partition and stay compacted', async () => {
   ).rejects.toMatchObject(failing('INVALID_CONFIG'))
 })
 
-test('takeover and validation require metadata.version 4, and a takeover blocks a downgrade', async () => {
-  await using cluster = await startCluster(1)
-  await using client = cluster.client()
-  const { admin } = client
-  const lower = async (): Promise<unknown> =>
-    admin.updateFeatures({ 'metadata.version': 3 }, { mayLower: true })
-  await admin.schemas.takeOver()
-  await expect(lower()).rejects.toThrow('takeover --undo')
-  await admin.schemas.undoTakeOver()
-  await lower()
-  await expect(admin.schemas.takeOver()).rejects.toMatchObject(failing('UNSUPPORTED_VERSION'))
-  const config = { 'sluice.schema.validation': 'true' }
-  await expect(admin.createTopic('orders', { config })).rejects.toMatchObject(
-    failing('UNSUPPORTED_VERSION'),
-  )
-})
-
 test.each(Array.from({ length: Number(process.env['SCHEMA_SEEDS'] ?? 2) }, (_, seed) => seed))(
   'a registration is visible on every broker at once, and IDs are stable across failovers: seed %i',
   async (seed) => {

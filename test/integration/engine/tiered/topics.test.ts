@@ -66,12 +66,6 @@ test('conflicting configs are rejected for both new and existing topics', async 
         /remote\.log\.delete\.on\.disable/,
       )
     await expect(fixture.alter({ 'remote.restore.from': 'x' })).rejects.toThrow(/only a new topic/)
-    const lower = async () =>
-      fixture.admin.updateFeatures({ 'metadata.version': 3 }, { mayLower: true })
-    await expect(lower()).rejects.toThrow(/tiered storage/)
-    await fixture.admin.deleteTopic('t')
-    await lower()
-    await expect(fixture.create([1])).rejects.toThrow(/needs metadata\.version 4/)
   })
 })
 

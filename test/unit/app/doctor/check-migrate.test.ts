@@ -38,7 +38,6 @@ const source: SourceInfo = {
 }
 const target: TargetInfo = {
   clusterId: 'sluice',
-  level: 4,
   hasAuthorizer: false,
   brokerCount: 3,
   freeBytes: 4e9,
@@ -65,7 +64,6 @@ const cases: readonly (readonly [string, Partial<SourceInfo>, Partial<TargetInfo
   ['', {}, { topics: ['orders'], mirrorTopics: new Map([['orders', 'kafka']]) }],
   ['names', {}, { topics: ['orders'] }],
   ['source', { brokerErrors: ['kafka-2:9092 has no address'] }, {}],
-  ['level', {}, { level: 3 }],
   ['ids', { partitions: [{ ...partition, topicId: undefined }] }, {}],
   ['room', { bytes: 2e9 }, {}],
   ['room', {}, { brokerCount: 1 }],

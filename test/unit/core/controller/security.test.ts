@@ -18,11 +18,6 @@ const acl: Acl = {
 const bytes = Uint8Array.of(1)
 const credential = { salt: bytes, storedKey: bytes, serverKey: bytes, iterations: 4096 }
 
-function levelTo(harness: ControllerHarness, level: number): unknown {
-  const updates = [{ name: 'metadata.version', level, mayLower: true }]
-  return harness.request('update-features', { updates, validateOnly: false })
-}
-
 test('ACLs are stored once, and are described and deleted by filter', () => {
   const harness = new ControllerHarness(withAuthorizer)
   const write: Acl = { ...acl, operation: 'write' }
@@ -73,21 +68,5 @@ test('the credential changes of one user are atomic', () => {
   expect(harness.image().users.size).toBe(0)
   expect(alter(ann)).toMatchObject({
     value: { users: [{ error: { code: 'RESOURCE_NOT_FOUND' } }] },
-  })
-})
-
-test('users and ACLs require metadata.version 3 and block a downgrade', () => {
-  const harness = new ControllerHarness(withAuthorizer)
-  harness.startBrokers(1)
-  levelTo(harness, 2)
-  expect(harness.request('create-acls', { acls: [acl] })).toMatchObject({
-    code: 'UNSUPPORTED_VERSION',
-  })
-  const changes = [{ name: 'ann', mechanism: 'SCRAM-SHA-256', credential }] as const
-  expect(harness.request('alter-users', { changes })).toMatchObject({ code: 'UNSUPPORTED_VERSION' })
-  levelTo(harness, 3)
-  expect(harness.request('alter-users', { changes })).toMatchObject({ ok: true })
-  expect(levelTo(harness, 2)).toMatchObject({
-    message: expect.stringMatching(/^Older nodes do not support users/) as unknown,
   })
 })

@@ -1,10 +1,6 @@
 /** `sluice features …`: shows and changes the cluster's finalized feature levels (KIP-584). */
 import { type Command } from 'commander'
-import {
-  metadataVersionFeature,
-  pipeliningLevel,
-  supportedFeatures,
-} from '../../../../core/metadata/features.ts'
+import { supportedFeatures } from '../../../../core/metadata/features.ts'
 import { SluiceError } from '../../../../engine/client/errors.ts'
 import { type Client } from '../../../sdk/client.ts'
 import { withClientWarnIfStale } from '../../unavailable-nodes.ts'
@@ -17,7 +13,6 @@ import {
   levelsByBroker,
   newestOf,
 } from './feature-levels.ts'
-import { awaitPipelinedMarkers } from './pipelined-markers.ts'
 import { Shell } from '../../shell.ts'
 import { parseInteger } from '../../../operations/integers.ts'
 
@@ -130,15 +125,7 @@ function warnOfOldBrokers(shell: Shell, byBroker: ReadonlyMap<number, FeatureLev
 async function downgrade(words: readonly string[], _: object, command: Command): Promise<void> {
   const shell = Shell.of(command)
   const levels = levelsOf(words)
-  await withClient(shell, async (client) => {
-    await client.admin.updateFeatures(levels, { mayLower: true })
-    if ((levels[metadataVersionFeature] ?? pipeliningLevel) >= pipeliningLevel) return
-    const reason = await awaitPipelinedMarkers(client, fanOutOptions(shell).timeoutMs)
-    if (reason === undefined) return
-    const message = `Do not roll back a node yet: ${reason}. Run this command again until it prints no warning.`
-    // @warning advice: After a downgrade, some nodes are not yet ready for an older release.
-    shell.warn({ code: 'ROLLBACK_UNSAFE', message })
-  })
+  await withClient(shell, async (client) => client.admin.updateFeatures(levels, { mayLower: true }))
   printLevels(shell, levels)
 }
 

@@ -17,7 +17,6 @@ import { withClient } from '../../connect.ts'
 import { CommandError, describeFailure } from '../../../operations/failure.ts'
 import { Shell } from '../../shell.ts'
 import { topicOfSubject } from '../../../../core/access/guards/schemas.ts'
-import { extensionsLevel, metadataVersionFeature } from '../../../../core/metadata/features.ts'
 import { tasksTopic } from '../../../../core/ownership/names.ts'
 import { resetTargetOf } from '../../../operations/positions.ts'
 import { DeletionGuard, type GuardOptions, yesOption } from '../../deletion-guard.ts'
@@ -250,12 +249,6 @@ async function resetSubjects(
   topics: readonly string[],
   dryRun: boolean,
 ): Promise<readonly string[]> {
-  // Below this level there is no registry, and brokers may not support its requests.
-  const features = await admin.describeFeatures()
-  if (
-    !features.some(({ name, level }) => name === metadataVersionFeature && level >= extensionsLevel)
-  )
-    return []
   const all = await admin.schemas.list().catch((cause: unknown) => {
     if (describeFailure(cause).code === 'SCHEMA_REGISTRY_OFF') return []
     throw cause

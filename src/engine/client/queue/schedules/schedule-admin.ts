@@ -8,7 +8,6 @@ import { type Outcome } from '../../../../core/api/error-code.ts'
 import { scheduledTopic } from '../../../../core/api/internal-topics.ts'
 import { nameProblem } from '../../../../core/api/scheduled.ts'
 import {
-  newerOptionIn,
   timingIn,
   timingNames,
   timingProblem,
@@ -17,17 +16,12 @@ import {
   type ScheduleDescription,
 } from '../../../../core/api/schedules.ts'
 import { partitionOfName } from '../../../../core/client/scheduled-partition.ts'
-import {
-  jobOptionsLevel,
-  levelRejection,
-  metadataVersionFeature,
-} from '../../../../core/api/features.ts'
 import { type ClusterView } from '../../cluster/cluster-view.ts'
 import { remainingMs, type Deadline } from '../../cluster/deadline.ts'
-import { existingTopic, requestAnyBroker } from '../../cluster/request-any-broker.ts'
+import { existingTopic } from '../../cluster/request-any-broker.ts'
 import { requestLeaders, retryUntilDone } from '../../cluster/request-leaders.ts'
 import { awaitTopic } from '../../cluster/topic-lookup.ts'
-import { errorOfRejection, SluiceError, sluiceErrorOf } from '../../errors.ts'
+import { SluiceError, sluiceErrorOf } from '../../errors.ts'
 import { checkIsObject, checkNames, checkSelector } from '../../option-checks.ts'
 import { type CallOptions, type HeadersInput, type NotInferred } from '../../records.ts'
 import { allowsNewGroup, requireShareGroup } from '../admin/require-share-group.ts'
@@ -214,10 +208,6 @@ export class ScheduleAdmin {
     // The lookup below would wait for a missing topic.
     if (change.validateOnly && (await existingTopic(cluster, handle.name, deadline)) === undefined)
       throw new SluiceError('UNKNOWN_TOPIC_OR_PARTITION', `there is no topic ${handle.name}`)
-    await this.#requireLevel(
-      { ...change, definition: { ...timingIn(input), headers: [] } },
-      deadline,
-    )
     const { skipIfUnfinishedIn: group } = input
     if (group !== undefined) {
       const use = { option: 'skipIfUnfinishedIn', group }
@@ -341,7 +331,6 @@ export class ScheduleAdmin {
   ): Promise<ScheduleRun> {
     const runId = Math.floor(this.#cluster.ports.entropy.random() * 2 ** 52)
     const change = { ...changeOf('run', topic, name, options), runId }
-    await this.#requireLevel(change, this.#client.deadline(options))
     const { description, runAtMs } = await this.#changeExisting(change, options)
     if (description === undefined) throw notFound(change)
     return { ...scheduleOf(description), runAtMs: present(runAtMs, 'the time of a run') }
@@ -361,20 +350,6 @@ export class ScheduleAdmin {
       options,
     )
     return outcome === 'removed'
-  }
-
-  /** The leader checks this too, unless it is an older release, which would ignore the option. */
-  async #requireLevel(change: Change, deadline: Deadline): Promise<void> {
-    const option = newerOptionIn(change)
-    if (option === undefined) return
-    const { features } = await requestAnyBroker(
-      this.#cluster,
-      'describe-features',
-      {},
-      { deadline },
-    )
-    const level = features.find(({ name }) => name === metadataVersionFeature)?.level ?? 0
-    if (level < jobOptionsLevel) throw errorOfRejection(levelRejection(jobOptionsLevel, option))
   }
 
   /** Creates `__scheduled` if necessary. */

@@ -66,7 +66,7 @@ async function rowCountOf({ admin }: TieredFixture, name: string): Promise<numbe
   return (await admin.tables.describe(name)).contents?.rowCount
 }
 
-/** Below `metadata.version` 6, only an entry with the current topic ID keeps a dead-letter record handled. */
+/** The entry that keeps a dead-letter record handled names the current topic ID. */
 async function expectCurrentId(fixture: TieredFixture, name: string): Promise<void> {
   const { id } = await fixture.admin.describeTopic(name)
   expect((await fixture.values('committed', `${name}.settled`)).at(-1)).toContain(id)

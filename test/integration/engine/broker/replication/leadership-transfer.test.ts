@@ -62,19 +62,6 @@ test.each([0, 1] as const)(
   },
 )
 
-test('an isolated leader stays below metadata.version 9, where a node may not support demotion', async () => {
-  const work = async (fixture: BrokerFixture): Promise<void> => {
-    const updates = [{ name: 'metadata.version', level: 8, mayLower: true }]
-    const lowered = await fixture.request(1, 'update-features', { updates, validateOnly: false })
-    expect(lowered.ok).toBe(true)
-    const { id, leader } = await isolateLeader(fixture)
-    await fixture.produce(leader, id, { timeoutMs: 3 * lagMsMax })
-    await fixture.sleep(2 * lagMsMax)
-    expect(await fixture.describe('t')).toMatchObject({ leader, leaderEpoch: 0, isr: [leader] })
-  }
-  await withBrokers(4, work, settings)
-})
-
 test('a leader rejects acks=1 produces once it has requested a transfer', async () => {
   const work = async (fixture: BrokerFixture): Promise<void> => {
     const { id, leader } = await isolateLeader(fixture)

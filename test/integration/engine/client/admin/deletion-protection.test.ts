@@ -1,7 +1,6 @@
 /** Tests deletion protection with dedicated controllers, feature levels and restores. */
 import { expect, test } from 'vitest'
 import { protectionKey } from '../../../../../src/core/config/deletion-protection.ts'
-import { protectionLevel } from '../../../../../src/core/metadata/features.ts'
 import { startCluster } from '../start-cluster.ts'
 
 const config = { [protectionKey]: 'true' }
@@ -18,19 +17,6 @@ test('a dedicated controller assumes that a limit is shorter than the default in
   await expect(admin.alterConfig(orders, { 'retention.ms': undefined })).rejects.toThrow(
     'is protected',
   )
-})
-
-test('no topic is protected at a level whose nodes would ignore it', async () => {
-  await using cluster = await startCluster(1)
-  const { admin } = cluster.client()
-  const downgrade = async () =>
-    admin.updateFeatures({ 'metadata.version': protectionLevel - 1 }, { mayLower: true })
-  await admin.createTopic('orders', { config })
-  await expect(downgrade()).rejects.toThrow(protectionKey)
-  await admin.alterConfig(orders, { [protectionKey]: undefined })
-  await downgrade()
-  await expect(admin.alterConfig(orders, config)).rejects.toThrow('metadata.version')
-  await expect(admin.createTopic('other', { config })).rejects.toThrow('metadata.version')
 })
 
 test('a restore gives a protected topic the cleanup policy that it inherited, and keeps the protection', async () => {

@@ -73,40 +73,6 @@ test('a group ID belongs to either a share group or a consumer group, and the ot
   await expect(client.consumer(group).run(jobs, () => 0)).rejects.toThrow('is a share group')
 })
 
-test('share groups and their settings require metadata.version 4, and prevent a downgrade only from levels 4 and 6', async () => {
-  await using cluster = await startCluster(1)
-  await using client = cluster.client()
-  await fill(client, ['one'])
-  const setLevel = async (level: number): Promise<unknown> =>
-    client.admin.updateFeatures({ 'metadata.version': level }, { mayLower: true })
-  await setLevel(3)
-  await cluster.advance(100)
-  const queue = client.queue(jobs, group)
-  const tooEarly = { code: 'UNSUPPORTED_VERSION' }
-  await expect(queue.run(() => 0)).rejects.toMatchObject(tooEarly)
-  const change = { 'share.delivery.count.limit': '3' }
-  await expect(
-    client.admin.alterConfig({ type: 'group', name: 'g' }, change),
-  ).rejects.toMatchObject(tooEarly)
-  await setLevel(4)
-  await cluster.advance(100)
-  await expect(client.admin.queues.pause('g')).rejects.toMatchObject(tooEarly)
-  let purge: unknown
-  await queue.run(async () => {
-    purge = await client.admin.queues.purge(jobs, group).catch((cause: unknown) => cause)
-    await queue.close()
-  })
-  expect(purge).toMatchObject({ code: 'NON_EMPTY_GROUP' })
-  await expect(setLevel(3)).rejects.toThrow('do not support share groups')
-  await setLevel(5)
-  await setLevel(4)
-  await setLevel(6)
-  await cluster.advance(100)
-  await client.admin.queues.pause('g')
-  // Unsetting the config would not help, so the error does not suggest that.
-  await expect(setLevel(5)).rejects.toThrow('The level cannot be lowered')
-})
-
 test('an attempt to set or delete offsets that arrives after a later change has no effect', async () => {
   await using cluster = await startCluster(1)
   const delayed: Parameters<Interceptor>[1][] = []
