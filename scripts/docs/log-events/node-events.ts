@@ -262,6 +262,17 @@ export const quorumEvents: LogEvents = {
     'Run `sluice doctor`, which says what to check for that cause.',
   ),
   'broker-reinstated': info("A broker's demotion has ended."),
+  'broker-version-unsupported': warn(
+    'waits',
+    'The controller rejected a broker whose release does not support the cluster’s feature levels.',
+    'Start that broker with the release that the controller runs.',
+  ),
+  'migration-waiting': info(
+    'The cluster has the `metadata.version` of an old release. The node waits for `nodeIds`, which may still run that release.',
+  ),
+  'metadata-version-raised': info(
+    'The quorum leader raised the `metadata.version` of an old release to the lowest one that it supports.',
+  ),
   'broker-registered': info('This broker registered with the controller.'),
   'broker-changed': info('A broker was fenced or unfenced, or began a controlled shutdown.'),
   'leaders-changed': info('Partitions got new leaders.'),

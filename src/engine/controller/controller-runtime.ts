@@ -16,6 +16,7 @@ import { type Settings } from '../../core/config/settings.ts'
 import { isSameDisk } from '../../core/controller/cluster/register.ts'
 import { Controller, type ControllerApi } from '../../core/controller/controller.ts'
 import { type ControllerReplica } from '../../core/controller/soft-state.ts'
+import { metadataVersionFeature, metadataVersionMin } from '../../core/metadata/features.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { type Ports } from '../ports/ports.ts'
 import { type MetadataRecord } from '../../core/metadata/records/record.ts'
@@ -101,6 +102,10 @@ export class ControllerRuntime {
       await this.#awaitOtherBrokers(active)
     if ('isUnclean' in request) await this.#awaitLogReports(active, context.deadlineAtMs)
     const outcome = await active.term.handle(api, request)
+    if (!outcome.ok && outcome.code === 'UNSUPPORTED_VERSION' && 'incarnationId' in request) {
+      const fields = { brokerId: request.brokerId, reason: outcome.message }
+      this.#options.ports.telemetry.log('warn', 'broker-version-unsupported', fields)
+    }
     if (outcome.ok) updateSession(active, request, outcome.value, this.#nowMs())
     if (outcome.ok && 'isCaughtUp' in outcome.value && 'waitMsMax' in request) {
       await this.#delayHeartbeat(active, request, outcome.value, context)
@@ -178,7 +183,7 @@ export class ControllerRuntime {
         // The image must first include everything that earlier controllers committed.
         const isCaughtUp = (): boolean =>
           since === undefined ||
-          metadata.current().offset >= since.offset ||
+          (metadata.current().offset >= since.offset && !hasLevelBelowMin(metadata.current())) ||
           quorum.activeSince()?.epoch !== since.epoch
         const isReady = await metadata.published.until(isCaughtUp, { signal })
         if (isReady && since !== undefined && quorum.activeSince()?.epoch === since.epoch) {
@@ -318,6 +323,11 @@ interface ActiveTerm {
   readonly term: ControllerTerm
   readonly heartbeats: HeartbeatManager
   readonly startedAtMs: number
+}
+
+/** Any decision may produce records that such a level does not allow, so the controller waits until it is raised. */
+function hasLevelBelowMin({ features }: MetadataImage): boolean {
+  return (features.get(metadataVersionFeature) ?? metadataVersionMin) < metadataVersionMin
 }
 
 /** The voters, plus the observers that report a controller endpoint. Broker-only nodes do not report one. */

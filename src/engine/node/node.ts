@@ -10,6 +10,12 @@ import { type Endpoint } from '../../core/api/endpoint.ts'
 import { dynamicSetting } from '../../core/config/effective-config.ts'
 import { type Settings } from '../../core/config/settings.ts'
 import { metadataPartition, metadataTopicId } from '../../core/raft/metadata-topic.ts'
+import { explainOldLevel } from '../../migrate/core/old-level.ts'
+import {
+  explainRejectedLevels,
+  migrateLevel,
+  type MigrationDeps,
+} from '../../migrate/level-migration.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
 import { type Broker } from '../broker/broker.ts'
 import { ControllerRuntime } from '../controller/controller-runtime.ts'
@@ -189,6 +195,10 @@ export class Node {
       node.#background.spawn('metadata-version', async (signal) =>
         watchMetadataVersion(node.#images, { settings, isCaughtUp, signal }),
       )
+      node.#background.spawn('migration', async (signal) => {
+        const message = await migrateLevel(node.#migrationDeps(), signal)
+        if (message !== undefined) throw new StartFailure('INVALID_CONFIG', message)
+      })
       return node
     } catch (cause) {
       await node.close()
@@ -209,6 +219,10 @@ export class Node {
     if (quorumRejection !== undefined)
       throw new StartFailure(quorumRejection.code, quorumRejection.message)
     const rejected = signal.aborted ? undefined : await this.#broker?.ready(signal)
+    if (rejected?.code === 'UNSUPPORTED_VERSION') {
+      const message = await explainRejectedLevels(this.#migrationDeps(), signal)
+      throw new StartFailure('INVALID_CONFIG', message ?? rejected.message)
+    }
     if (rejected !== undefined) {
       const isDuplicate = rejected.code === 'DUPLICATE_BROKER_REGISTRATION'
       const isForeign = rejected.code === 'INCONSISTENT_CLUSTER_ID'
@@ -228,7 +242,7 @@ export class Node {
     const quorum = this.#requireQuorum()
     const { leaderId, isSilent } = quorum.leadership()
     if (leaderId === undefined || isSilent === true) return explainNoLeader(quorum)
-    const reason = this.#broker?.whyNotReady()
+    const reason = explainOldLevel(this.#images.current()) ?? this.#broker?.whyNotReady()
     if (reason !== undefined) return reason
     return `The quorum is led by node ${leaderId}, and the controller has not unfenced this broker yet.`
   }
@@ -241,7 +255,10 @@ export class Node {
     const [hung] = this.#io.hungOperations()
     if (hung !== undefined) return `A disk hangs: ${describeHang(hung)}.`
     const { broker, quorum } = this.status()
-    if (broker === undefined) return quorum.leaderId === undefined ? this.whyNotReady() : undefined
+    if (broker === undefined)
+      return quorum.leaderId === undefined
+        ? this.whyNotReady()
+        : explainOldLevel(this.#images.current())
     const unreached = this.#broker?.whyNotReady()
     if (broker.state === 'running')
       return this.#catchUp.whyNotCaughtUp(
@@ -406,7 +423,7 @@ export class Node {
     const { metadata: path } = pathsOf(settings)
     const { clock, files, telemetry } = ports
     const snapshots = await faultsAsFailures(path, async () => {
-      // A log created by an older release has larger segments, and only entire segments can be deleted.
+      // The segment size follows the settings, which may have changed. Only entire segments can be deleted.
       await log.configure(policy)
       return SnapshotFiles.open({ clock, files, telemetry }, path)
     })
@@ -492,6 +509,11 @@ export class Node {
           quorum.highWatermark() > 0 &&
           this.#images.current().offset >= quorum.highWatermark())
     return this.#wasCaughtUp
+  }
+
+  #migrationDeps(): MigrationDeps {
+    const { ports, nodeId } = this.#options
+    return { ports, nodeId, quorum: this.#requireQuorum(), metadata: this.#images }
   }
 
   #requireQuorum(): Quorum {

@@ -23,6 +23,7 @@ import { planChange } from '../replication/plan-change.ts'
 import { type SoftState } from '../soft-state.ts'
 import { fence, electForLeaderless, leaveIsrs } from './fencing.ts'
 import { peersNotReaching, type ReachabilityReports } from './reachability.ts'
+import { explainUnsupportedLevel } from './register.ts'
 
 /** Returns the records of the broker's next state transition, if any, and its state afterwards. */
 export function decideHeartbeat(
@@ -35,6 +36,9 @@ export function decideHeartbeat(
   if (broker === undefined || rejection !== undefined) {
     return rejection ?? reject('BROKER_ID_NOT_REGISTERED', 'No such broker.')
   }
+  // The level can be raised while a broker is unreachable. This error makes it register again, which tells it to stop.
+  const unsupported = explainUnsupportedLevel(view.image, broker.id, broker.features)
+  if (unsupported !== undefined) return reject('STALE_BROKER_EPOCH', unsupported)
   const draft = new Draft(view)
   const isCaughtUp = request.metadataOffset > broker.changeOffset
   recordMovedReplicas(draft, broker, request)

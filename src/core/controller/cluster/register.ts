@@ -9,6 +9,7 @@ import {
   type BrokerEpoch,
   type ClusterId,
   type DirectoryId,
+  type NodeId,
   partitionKey,
 } from '../../../base/id.ts'
 import {
@@ -46,7 +47,8 @@ export function decideRegister(
   context: RegisterContext,
 ): Decision<RegisterBrokerResponse> {
   const before = view.image.brokers.get(request.brokerId)
-  if (before?.incarnationId === request.incarnationId) {
+  const isRetry = before?.incarnationId === request.incarnationId
+  if (isRetry && explainUnsupportedLevel(view.image, before.id, before.features) === undefined) {
     const response = responseOf(before.epoch, context.predecessorOf?.(before))
     return { ok: true, records: [], reply: () => response }
   }
@@ -113,14 +115,8 @@ function validateRegistration(
       `${subject} cannot register without a log directory and a listener address.`,
     )
   }
-  for (const [name, level] of view.image.features.entries()) {
-    const range = request.features.find((feature) => feature.name === name) ?? firstLevel
-    if (range.min <= level && level <= range.max) continue
-    return reject(
-      'UNSUPPORTED_VERSION',
-      `${subject} does not support ${name} at level ${level}: install a version of Sluice that does.`,
-    )
-  }
+  const unsupported = explainUnsupportedLevel(view.image, request.brokerId, request.features)
+  if (unsupported !== undefined) return reject('UNSUPPORTED_VERSION', unsupported)
   const before = view.image.brokers.get(request.brokerId)
   if (before !== undefined && context.isAlive(before.id) && !isSameDisk(before, request)) {
     return reject(
@@ -134,6 +130,22 @@ function validateRegistration(
   if (before?.isFenced === false && context.wasRegistered(before.id, request.incarnationId))
     return reject('STALE_BROKER_EPOCH', `${subject} is already registered by a newer process.`)
   return validateHost(view.image, request)
+}
+
+/** Names a finalized level that a broker with these features does not support, and the step to take. */
+export function explainUnsupportedLevel(
+  image: MetadataImage,
+  brokerId: NodeId,
+  features: BrokerRegistration['features'],
+): string | undefined {
+  for (const [name, level] of image.features.entries()) {
+    const { min, max } = features.find((feature) => feature.name === name) ?? firstLevel
+    if (min <= level && level <= max) continue
+    const [age, limit] =
+      level > max ? ['an older', `${max} at most`] : ['a newer', `${min} at least`]
+    return `Broker ${brokerId} runs ${age} release: the cluster is at ${name} ${level}, and the broker supports ${limit}. Start it with the release that the controller runs.`
+  }
+  return undefined
 }
 
 // The IDs of a host's additional brokers are computed, so one may collide with the ID of a node that is currently down.

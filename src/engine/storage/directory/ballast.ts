@@ -21,7 +21,7 @@ export interface BallastDeps {
   readonly settings: StorageSettings
 }
 
-/** Creates the ballast unless it is complete. That of older releases is not: it has no inodes, and consists of zeros. */
+/** Creates the ballast unless it is complete. A crash or a full disk can interrupt its creation. */
 export async function ensureBallast({ files, path, settings }: BallastDeps): Promise<void> {
   const [bytesPath, inodesPath] = [`${path}/${bytesName}`, `${path}/${inodesName}`]
   if ((await files.exists(bytesPath)) && (await files.exists(`${inodesPath}/${ballastInodeCount}`)))

@@ -1,7 +1,7 @@
 /**
  * Finds the live extents of a shared file by reading only that file's rows. The result is complete if the extents add
- * up to the file's live bytes. Otherwise an older release wrote the file, or a row was lost, and one scan of the table
- * lists the contents of all such files.
+ * up to the file's live bytes. Otherwise rows are missing, and one scan of the table lists
+ * the contents of all such files.
  */
 import { mapBounded } from '../../runtime/semaphore.ts'
 import { decodeExtent, type Extent } from '../table/extent.ts'
