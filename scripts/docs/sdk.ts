@@ -222,13 +222,11 @@ function entryPointPage(entry: (typeof entryPoints)[number], module: Reflection)
 function summaryOf(target: Reflection): string {
   const signature = target instanceof DeclarationReflection ? target.signatures?.[0] : undefined
   const comment = target.comment ?? signature?.comment
-  const deprecation = comment?.getTag('@deprecated')?.content
-  const text = (deprecation ?? comment?.summary ?? [])
+  const text = (comment?.summary ?? [])
     .map((part) => (part.kind === 'text' ? part.text.replaceAll('<', '\\<') : part.text))
     .join('')
     .replaceAll(/\s+/g, ' ')
-  const sentence = /^(?:`[^`]*`|[^`])*?\.(?= |$)/.exec(text)?.[0] ?? text
-  return deprecation === undefined ? sentence : `Deprecated. ${sentence}`
+  return /^(?:`[^`]*`|[^`])*?\.(?= |$)/.exec(text)?.[0] ?? text
 }
 
 function indexPage(problems: readonly string[]): Page {

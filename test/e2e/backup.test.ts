@@ -179,7 +179,7 @@ test('list flags future timestamps, and old ones are no reason to warn of a rest
   expect(restored.stderr).not.toContain('retention.ms')
 })
 
-test('a corrupt backup does not block other topics, and the deprecated --skip-damaged completes its restore', async () => {
+test('a corrupt backup does not block other topics, and --skip-corrupt completes its restore', async () => {
   await using client = new Client({ bootstrap: running.bootstrap })
   const objectOf = async (name: string): Promise<string> => {
     await client.admin.createTopic(name, {
@@ -210,7 +210,7 @@ test('a corrupt backup does not block other topics, and the deprecated --skip-da
   expect(stopped.stderr).toMatch(
     /torn is only partly restored.*\n +offsets 0 to 0 .* shorter .*\n.*--skip-corrupt/,
   )
-  const finished = await cli(...restore, '--skip-damaged')
+  const finished = await cli(...restore, '--skip-corrupt')
   expect(finished.stderr).toContain('The backup of torn has lost offsets 0 to 0 of partition 0')
   expect(finished).toMatchObject({
     status: 0,

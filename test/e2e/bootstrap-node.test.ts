@@ -49,7 +49,7 @@ test('the script sets up a cluster with TLS and SASL from a settings file and ce
     sluice(['cert', ...args, '--dir', dir])
   expect((await cert('issue', 'first')).stderr).toContain('create them: sluice cert ca')
   await cert('ca')
-  expect((await cert('authority')).stderr).toContain('already exists')
+  expect((await cert('ca')).stderr).toContain('already exists')
   for (const name of ['first', 'second']) await cert('issue', name, '--host', '127.0.0.1')
   expect((await cert('issue', 'second')).stdout).toContain('It is valid for 127.0.0.1.')
   const shared = join(dir, 'shared.properties')

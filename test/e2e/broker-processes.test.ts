@@ -70,8 +70,8 @@ test('both brokers lead partitions, and count as one host', async () => {
   const listed = JSON.parse((await cli('broker', 'list', '--json')).stdout) as unknown
   const two = [expect.any(String), expect.any(String)] as unknown
   expect(listed).toMatchObject([
-    { id: 1, hostId: 1, machine: 1, leads: two, holds: two },
-    { id: 1001, hostId: 1, machine: 1, leads: two, holds: two },
+    { id: 1, hostId: 1, leads: two, holds: two },
+    { id: 1001, hostId: 1, leads: two, holds: two },
   ])
   const stop = await cli('broker', 'safe-to-stop', '1')
   expect(stop.stdout).toContain('orders-0, orders-1, orders-2, orders-3 would go offline')

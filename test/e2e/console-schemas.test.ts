@@ -184,11 +184,12 @@ test('dead letters, scheduled records, downloads and the CLI show each format as
     await producer.send(name, { key: bytes, value: bytes, delayMs: 3_600_000 })
   }
   const decoded = formats.map(() => ({ readableKey: { json }, readableValue: { json } }))
-  const queue = { waiting: { records: decoded }, dead: { records: decoded, letters: decoded } }
+  const queue = { waiting: { records: decoded }, dead: { records: decoded } }
   await expect
     .poll(async () => api.call('GET /topics/{topic}/queue', { name }), polling)
     .toMatchObject(queue)
-  expect((await cli(['queue', 'list', name])).split(json)).toHaveLength(13)
+  for (const command of ['scheduled', 'dlq'])
+    expect((await cli([command, 'list', name])).split(json)).toHaveLength(7)
 })
 
 test('a decimal is written, shown and searched as a number only with logicalTypes', async () => {

@@ -212,7 +212,6 @@ test('a trailing transaction marker does not make a group stuck, an open transac
   expect(await api.call('GET /groups/{group}', { name: 'careful' })).toMatchObject({
     lag: 2,
     stuck: { cause: 'no-members' },
-    standstill: { cause: 'no-members' },
   })
 
   const open = producer.transaction(async (tx) => {

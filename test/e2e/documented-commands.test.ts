@@ -74,7 +74,7 @@ test('the command suggested below a list of dead letters retries only those reco
     }
     await producer.send('jobs.dead', { value: reason, headers })
   }
-  await runSuggested('queue list jobs.dead --reason late')
+  await runSuggested('dlq list jobs.dead --reason late')
   expect(await runLines(['sluice consume jobs'])).toBe('late\n')
 })
 

@@ -26,7 +26,7 @@ interface BrokerLogDirs {
   readonly directories: readonly {
     readonly path: string
     readonly state: string
-    readonly scrub?: { readonly share: number; readonly damagedCount: number }
+    readonly scrub?: { readonly share: number; readonly corruptCount: number }
     readonly logs: readonly { readonly topic: string; readonly isFuture: boolean }[]
   }[]
 }
@@ -109,8 +109,7 @@ test('a log moves to another directory and back, and keeps its records', async (
     /^BROKER +PATH +STATE +FREE MB +TOTAL MB +SCRUBBED +LAST SCRUB +CORRUPT +LOG +MB +LAG\n/,
   )
   expect(table).toMatch(/ online +\d+\.\d +\d+\.\d +\d+ % +- +[-0]/)
-  for (const { scrub } of await describeLogDirs())
-    expect(scrub).toMatchObject({ corruptCount: 0, damagedCount: 0 })
+  for (const { scrub } of await describeLogDirs()) expect(scrub).toMatchObject({ corruptCount: 0 })
   expect(table).toMatch(/orders-0 +0\.\d +0 *\n/)
 }, 60_000)
 

@@ -108,7 +108,6 @@ test('a reassignment to a broker that is down is listed, and can be cancelled', 
       from: [1, 2, 3],
       to: [4, 2, 3],
       awaitedReplicas: [{ broker: 4 }],
-      copies: [{ broker: 4 }],
     },
   ])
   expect((await cli(['reassign', 'cancel', 'parcels-0'])).status).toBe(0)

@@ -28,14 +28,14 @@ test('scheduled records can be sent, listed, delivered early, deleted and retrie
 
   await admin.createTopic('calls', { partitions: 1 })
   expect(await cli('produce', 'calls', '--delay', '30d')).toMatchObject({ status: 0 })
-  const { stdout } = await cli('queue', 'list', 'calls')
+  const { stdout } = await cli('scheduled', 'list', 'calls')
   expect(stdout).toContain('calls has 2 scheduled records.')
   const [ann = '', bob = ''] = stdout.match(/^\d+-\d+(?= .* call )/gm) ?? []
-  expect((await cli('queue', 'retry', 'calls', ann)).stdout).toBe('1 record sent again.\n')
+  expect((await cli('scheduled', 'deliver', 'calls', ann)).stdout).toBe('1 record due now.\n')
   const first = await client.consumer({ from: 'earliest' }).subscribe('calls').next()
   expect(first.value).toMatchObject({ value: new TextEncoder().encode('call ann') })
-  const late = await cli('queue', 'delete', 'calls', ann, bob)
-  expect(late).toMatchObject({ status: 1, stdout: '1 record deleted.\n' })
+  const late = await cli('scheduled', 'cancel', 'calls', ann, bob)
+  expect(late).toMatchObject({ status: 1, stdout: '1 record cancelled.\n' })
   expect(late.stderr).toContain('1 of 2 IDs not found')
 
   // `dlq` does not affect scheduled records, but `scheduled` does.
@@ -56,21 +56,14 @@ test('scheduled records can be sent, listed, delivered early, deleted and retrie
   await vi.waitFor(async () => {
     expect(await admin.scheduled.counts()).toMatchObject([{ deadCount: 1 }])
   }, 60_000)
-  expect(JSON.parse((await cli('queue', 'list', 'calls', '--json')).stdout)).toMatchObject({
-    waiting: { count: 0 },
-    dead: {
-      reasons: [{ reason: 'the topic calls was deleted' }],
-      records: [{ value: 'too late' }],
-      letters: [{ value: 'too late' }],
-    },
-  })
+  expect((await cli('scheduled', 'list', 'calls')).stdout).toContain('has 0 scheduled records')
   expect(JSON.parse((await cli('dlq', 'list', 'calls', '--json')).stdout)).toMatchObject({
     count: 1,
     records: [{ value: 'too late' }],
-    letters: [{ value: 'too late' }],
+    reasons: [{ reason: 'the topic calls was deleted' }],
   })
-  const unconfirmed = await cli('queue', 'delete', 'calls', '--all')
+  const unconfirmed = await cli('dlq', 'delete', 'calls', '--all')
   expect(unconfirmed.stderr).toContain('This deletes 1 dead-letter record of calls: add --yes.')
   await admin.createTopic('calls')
-  expect((await cli('queue', 'retry', 'calls', '--all')).stdout).toBe('1 record sent again.\n')
+  expect((await cli('dlq', 'retry', 'calls', '--all')).stdout).toBe('1 record sent again.\n')
 })

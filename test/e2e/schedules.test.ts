@@ -201,7 +201,7 @@ test.runIf(hasBrowser)(
     const counts = async () => Object.values(await hooks.counts()).join(' ')
     await expect.poll(counts, { timeout: 60_000 }).toBe('0 1 0 1 0 2 0')
     const run = async (...args: string[]) => sluice([...args, '--bootstrap', running.bootstrap])
-    for (const command of ['queue list', 'job counts', 'job counts hooks'])
+    for (const command of ['job counts', 'job counts hooks'])
       expect((await run(...command.split(' '))).stdout.replaceAll(/ +/g, ' ')).toContain(
         'hooks hooks 0 1 0 1 0 2 0',
       )

@@ -69,7 +69,7 @@ const coordinatorCommands = Object.entries({
     'transaction describe tx',
     'why transaction tx',
   ],
-  __scheduled: ['queue list', 'queue list all', 'scheduled list', 'schedule list', 'dlq list all'],
+  __scheduled: ['scheduled list', 'scheduled list all', 'schedule list', 'dlq list all'],
   _schemas: [
     'schema list',
     'schema show s',
@@ -114,14 +114,7 @@ const withoutRow = Object.values({
   ],
   'they run on one leader or on the active controller, or they fail': [
     ...['bench', 'backup restore', 'topic delete-records', 'transaction abort', 'streams reset'],
-    ...[
-      'group reset-offsets',
-      'group delete',
-      'group delete-offsets',
-      'queue retry',
-      'queue delete',
-      'queue purge',
-    ],
+    ...['group reset-offsets', 'group delete', 'group delete-offsets', 'queue purge'],
     ...['queue pause', 'queue resume', 'queue limits', 'job get', 'job list', 'job cancel'],
     ...['job counts', 'job retry', 'broker demote', 'broker reinstate'],
     ...['scheduled cancel', 'scheduled deliver', 'dlq retry', 'dlq delete', 'elect unclean'],

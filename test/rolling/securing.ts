@@ -88,7 +88,7 @@ async function prepare({
   parent,
   client,
 }: Scenario): Promise<{ readonly open: Access; readonly locked: Access }> {
-  await commandOf(thisBuild, ['cert', 'authority', '--dir', parent])
+  await commandOf(thisBuild, ['cert', 'ca', '--dir', parent])
   await commandOf(thisBuild, ['cert', 'issue', 'node', '--host', '127.0.0.1', '--dir', parent])
   await client.admin.createTopic(loadTopic, { partitions: 3 })
   const [ca, passwordFile] = [join(parent, 'ca.pem'), join(parent, 'password')]

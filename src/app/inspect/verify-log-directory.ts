@@ -44,11 +44,9 @@ export interface VerifyResult {
   readonly findings: readonly Finding[]
   /** The verified directories of additional broker processes, such as `broker-1007`. The counts include them. */
   readonly additionalDirectories: readonly string[]
-  /** The deprecated JSON key of `additionalDirectories`. */
-  readonly furtherFolders: readonly string[]
 }
 
-type DirectoryResult = Omit<VerifyResult, 'additionalDirectories' | 'furtherFolders'>
+type DirectoryResult = Omit<VerifyResult, 'additionalDirectories'>
 type Progress = (doneBytes: number, allBytes: number) => void
 
 /**
@@ -75,7 +73,6 @@ export async function verifyLogDirectory(
     journalGroupCount: sum('journalGroupCount'),
     findings: all.flatMap(({ findings }) => findings),
     additionalDirectories,
-    furtherFolders: additionalDirectories,
   }
 }
 

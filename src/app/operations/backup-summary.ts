@@ -16,22 +16,16 @@ export interface BackupSummary {
   readonly bytes: number
   /** The time of the latest upload of any partition. It can be recent even if uploads lag by hours. */
   readonly uploadedAtMs: number | null
-  /** The deprecated JSON key of `uploadedAtMs`. */
-  readonly copiedAtMs: number | null
   /** The largest record timestamp in the store. */
   readonly newestRecordAtMs: number | null
   readonly deletedAtMs: number | null
   readonly hasSetAside: boolean
   /** Partitions without a manifest: their leaders never reached the store, or the manifest is lost or corrupt. */
   readonly missingPartitions: readonly number[]
-  /** The deprecated JSON key of `missingPartitions`. */
-  readonly partitionsWithoutCopy: readonly number[]
   readonly partitions: readonly {
     readonly start: number
     readonly end: number
     readonly uploadedAtMs: number | null
-    /** The deprecated JSON key of `uploadedAtMs`. */
-    readonly copiedAtMs: number | null
     readonly newestRecordAtMs: number | null
   }[]
 }
@@ -48,7 +42,7 @@ export function summarizeBackup(backup: TopicBackup): BackupSummary {
     const newestRecordAtMs = latestOf(
       some.flatMap(({ objects }) => objects.map(({ maxTimestampMs }) => maxTimestampMs)),
     )
-    return { uploadedAtMs, copiedAtMs: uploadedAtMs, newestRecordAtMs }
+    return { uploadedAtMs, newestRecordAtMs }
   }
   return {
     name: spec.name,
@@ -60,7 +54,6 @@ export function summarizeBackup(backup: TopicBackup): BackupSummary {
     deletedAtMs: deletedAtMs ?? null,
     hasSetAside: hasSetAside(backup),
     missingPartitions,
-    partitionsWithoutCopy: missingPartitions,
     partitions: indexes.map((partition) => {
       const manifest = manifests.get(partition)
       if (manifest === undefined) return { start: 0, end: 0, ...timesOf([]) }

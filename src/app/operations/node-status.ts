@@ -1,5 +1,5 @@
 /** The status of brokers and quorum replicas, as reported by both the CLI and the HTTP API. */
-import { type ScrubProgress } from '../../core/api/log-directories.ts'
+import { type ScrubDetail } from '../../engine/client/admin/cluster-details.ts'
 import { type BrokerDescription } from '../../core/api/metadata.ts'
 import { type DescribeQuorumResponse, type QuorumReplica } from '../../core/api/quorum.ts'
 
@@ -13,8 +13,8 @@ export function brokerStateOf(broker: BrokerDescription): BrokerState {
 }
 
 /** The number of known corrupt ranges in a log directory, or undefined if the scrubber has barely started. */
-export function corruptRangeCount(scrub: ScrubProgress): number | undefined {
-  const knownCount = Math.max(scrub.damagedCount, scrub.lastDamagedCount)
+export function corruptRangeCount(scrub: ScrubDetail): number | undefined {
+  const knownCount = Math.max(scrub.corruptCount, scrub.lastCorruptCount)
   const isUnknown = knownCount === 0 && scrub.share < 0.01 && scrub.lastEndedAtMs === undefined
   return isUnknown ? undefined : knownCount
 }

@@ -1,17 +1,5 @@
 /** The package's main entry point: every public export of the client SDK. */
 export { Client, type Logger, type SdkClientOptions as ClientOptions } from './client.ts'
-export {
-  type DeadLetterChoice,
-  type LaterRecord,
-  type MirrorChoice,
-  type MovedPartition,
-  type NamedPlace,
-  type OffsetQuestion,
-  type PartitionMove,
-  type RetriedLetters,
-  type SilentBroker,
-  type SluiceErrorFacts,
-} from './deprecated.ts'
 export { type TlsOptions } from './client-tls.ts'
 export { type RelatedTopic, type TopicDependents } from '../../core/ownership/topic-state.ts'
 export { type Admin } from '../../engine/client/admin/admin.ts'

@@ -1,5 +1,4 @@
 /** The `./streams` package entry point: the public API of the stream-processing library. */
-export { type ChosenKey, type MadeValue } from './deprecated.ts'
 export {
   type CogroupedKStream,
   type Emit,
@@ -85,7 +84,6 @@ export { type StoreRow } from '../../core/topology/stores/store.ts'
 export { type TaskMetrics } from '../../engine/streams/tasks/task-context.ts'
 export {
   type FailedRecord,
-  type FailureAnswer,
   type StreamsFailureAction,
   type StreamsEvent,
   type StreamsClient,

@@ -121,7 +121,6 @@ export class BackupLister {
       offsetCount: partitions.reduce((sum, { start, end }) => sum + end - start, 0),
       bytes,
       uploadedAtMs,
-      copiedAtMs: uploadedAtMs,
       newestRecordAtMs,
       deletedAtMs: row.deletedAtMs,
       remarks: remarksOf(row),

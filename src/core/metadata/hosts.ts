@@ -3,10 +3,13 @@
  * host is identified by the ID of its first broker; additional brokers store that ID in their `machine` field.
  */
 
-/** The fields that identify a broker's host, in both the image and client metadata. */
+/** The fields that identify a broker's host. Read them with `hostIdOf`. */
 export interface HostedBroker<Id extends number = number> {
   readonly id: Id
+  /** In the image and the protocol. */
   readonly machine?: Id
+  /** In the results of the SDK. */
+  readonly hostId?: Id
 }
 
 /** The additional broker processes of a node (`broker.processes`) have the IDs `node.id` + 1000, + 2000, and so on. */
@@ -19,8 +22,12 @@ export function processIndexOf(broker: HostedBroker): number {
 }
 
 /** The ID of the first broker on this broker's host. */
-export function hostIdOf<Id extends number>({ id, machine }: HostedBroker<Id>): Id {
-  return machine ?? id
+export function hostIdOf<Id extends number>({ id, machine, hostId }: HostedBroker<Id>): Id {
+  return hostId ?? machine ?? id
+}
+
+function isAdditional(broker: HostedBroker): boolean {
+  return hostIdOf(broker) !== broker.id
 }
 
 export function countHosts(brokers: Iterable<HostedBroker>): number {
@@ -32,7 +39,9 @@ export function countHosts(brokers: Iterable<HostedBroker>): number {
  * broker.
  */
 export function brokersSelectedBy(brokers: readonly HostedBroker[], id: number): readonly number[] {
-  const additional = brokers.filter(({ machine }) => machine === id).map((broker) => broker.id)
+  const additional = brokers
+    .filter((broker) => isAdditional(broker) && hostIdOf(broker) === id)
+    .map((broker) => broker.id)
   return [id, ...additional.toSorted((left, right) => left - right)]
 }
 
@@ -43,8 +52,8 @@ export function brokersSelectedBy(brokers: readonly HostedBroker[], id: number):
  */
 export function ranksOf(brokers: readonly HostedBroker[]): ReadonlyMap<number, string> {
   const ranks = new Map<number, string>()
-  for (const machine of new Set(brokers.flatMap((broker) => broker.machine ?? []))) {
-    const ids = brokersSelectedBy(brokers, machine)
+  for (const hostId of new Set(brokers.filter(isAdditional).map(hostIdOf))) {
+    const ids = brokersSelectedBy(brokers, hostId)
     for (const [index, id] of ids.entries()) ranks.set(id, `${index + 1} of ${ids.length}`)
   }
   return ranks

@@ -8,7 +8,6 @@ import { nearestWord } from '../../base/nearest.ts'
 interface SchemaForm {
   readonly type?: 'string' | 'integer' | 'number' | 'boolean' | 'null' | 'array' | 'object'
   readonly description?: string
-  readonly deprecated?: true
   readonly enum?: readonly string[]
   readonly minimum?: number
   readonly maximum?: number
@@ -82,11 +81,6 @@ export function object(required: Properties, optional: Properties = {}): Schema 
 /** Adds a description, which appears in the OpenAPI document. */
 export function described<T>(description: string, schema: Schema<T>): Schema<T> {
   return { ...schema, description }
-}
-
-/** Marks a released field that has the same value as the field `standardName`. */
-export function deprecated<T>(standardName: string, schema: Schema<T>): Schema<T> {
-  return { ...schema, description: `Deprecated. Use ${standardName}.`, deprecated: true }
 }
 
 /**

@@ -1,6 +1,5 @@
 /** The response schemas of the endpoints for one broker, mirrors, tiered storage and backups. Null is as in `views.ts`. */
 import {
-  deprecated,
   described,
   enumOf,
   flag,
@@ -125,7 +124,6 @@ export const backupsView = object({
       offsetCount: integer,
       bytes: integer,
       uploadedAtMs: described('The latest upload of any partition.', nullable(real)),
-      copiedAtMs: deprecated('uploadedAtMs', nullable(real)),
       newestRecordAtMs: nullable(real),
       deletedAtMs: nullable(real),
       remarks: list(text),

@@ -1,14 +1,5 @@
 /** The response schemas of the JSON API for the scheduled and dead-letter records of a topic. */
-import {
-  deprecated,
-  described,
-  integer,
-  type Json,
-  list,
-  nullable,
-  object,
-  text,
-} from './json-schema.ts'
+import { described, integer, type Json, list, nullable, object, text } from './json-schema.ts'
 import { jsonBytes, readableFields } from './views.ts'
 
 export const queueRow = object({
@@ -54,7 +45,6 @@ export const queueView = object({
     count: integer,
     reasons: list(object({ reason: text, count: integer })),
     records: deadRecords,
-    letters: deprecated('records', deadRecords),
   }),
 })
 export type QueueView = Json<typeof queueView>

@@ -14,7 +14,6 @@ import {
   nullable,
   object,
   real,
-  deprecated,
   described,
   text,
   integer,
@@ -31,7 +30,6 @@ export const nodeView = object({
   roles: list(text),
   principal: described('The caller.', text),
   requiresCredentials: described('Whether callers must authenticate.', flag),
-  hasLogins: deprecated('requiresCredentials', flag),
   showsRecords: described('The setting http.records.enable.', flag),
   allowsChanges: described('The setting http.changes.enable.', flag),
   hasController: described(
@@ -42,7 +40,6 @@ export const nodeView = object({
     'Brokers whose groups the last status poll missed. Those groups are missing from lists or have the state Unknown.',
     ids,
   ),
-  unheardBrokers: deprecated('unresponsiveBrokers', ids),
   brokerHosts: described('On a controller-only node: the hosts of the brokers.', list(text)),
   consoles: described(
     'The HTTP ports of the running nodes that are brokers, as of the last status poll.',
@@ -287,7 +284,6 @@ const groupFields = {
   state: text,
   ...lagFields,
   stuck: stuckView,
-  standstill: deprecated('stuck', stuckView),
 }
 
 export const groupRow = object({
@@ -324,7 +320,6 @@ export const groupView = object({
         'Minimum time for which the offset has not advanced despite lag.',
         integer,
       ),
-      stillMs: deprecated('stuckMs', integer),
     }),
   ),
   topology: described(

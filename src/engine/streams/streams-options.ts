@@ -41,9 +41,6 @@ export interface StreamsFailure {
  */
 export type StreamsFailureAction = 'fail' | 'skip' | { readonly deadLetter: NamedTopic }
 
-/** @deprecated Use `StreamsFailureAction`. */
-export type FailureAnswer = StreamsFailureAction
-
 /** A change in this process's task assignment. */
 export interface StreamsEvent {
   /** The event type. */
@@ -54,12 +51,6 @@ export interface StreamsEvent {
   readonly revoked: readonly string[]
   /** The reason for the rebalance, such as `worker-2 at 10.0.0.7 left`. */
   readonly reason: string
-  /** @deprecated Use `assigned`. */
-  readonly taken: readonly string[]
-  /** @deprecated Use `revoked`. */
-  readonly given: readonly string[]
-  /** @deprecated Use `reason`. */
-  readonly why: string
 }
 
 /** Options of a `StreamsApp`. */

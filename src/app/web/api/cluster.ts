@@ -53,12 +53,10 @@ export const clusterHandlers = {
       roles,
       principal: request.caller.principal,
       requiresCredentials,
-      hasLogins: requiresCredentials,
       showsRecords: settings['http.records.enable'],
       allowsChanges: settings['http.changes.enable'],
       hasController: quorum.leaderId !== undefined,
       unresponsiveBrokers,
-      unheardBrokers: unresponsiveBrokers,
       brokerHosts: [...new Set(hosts)],
       consoles: roles.includes('broker') ? shared.service(StatusPoller).consoles() : [],
     })

@@ -93,7 +93,6 @@ export const groupHandlers = {
     )
     if (unresponsive.length > 0) {
       setHeader('sluice-unresponsive-brokers', unresponsive.join())
-      setHeader('sluice-unheard-brokers', unresponsive.join()) // deprecated
     }
     const all = await mapBounded(16, found, async (listed): Promise<TransactionView> => {
       const { transactionalId, state, producerId, producerEpoch } = listed

@@ -8,6 +8,7 @@ import { ObjectStoreFault } from '../../../engine/ports/object-store.ts'
 import { checkObjectStore } from '../../doctor/check-object-store.ts'
 import { parseInteger } from '../../operations/integers.ts'
 import { mirrorNotes, mirrorProgress } from '../../operations/mirror-status.ts'
+import { logDirDetailOf } from '../../../engine/client/admin/cluster-details.ts'
 import { corruptRangeCount } from '../../operations/node-status.ts'
 import { pointStatusOf, type PointSummaries } from '../../operations/restore-point-status.ts'
 import { BackupLister } from '../backup-lister.ts'
@@ -157,7 +158,7 @@ function findBroker(brokers: readonly BrokerDescription[], name: string): Broker
 function directoryOf(
   directory: DescribedLogDir,
 ): NonNullable<BrokerDetailView['directories']>[number] {
-  const { path, state, logs, disk, scrub } = directory
+  const { path, state, logs, disk, scrub } = logDirDetailOf(directory)
   return {
     path,
     state,

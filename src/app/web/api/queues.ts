@@ -70,7 +70,6 @@ export const queueHandlers = {
         count: dead.count,
         reasons: dead.reasons,
         records: deadRecords,
-        letters: deadRecords,
       },
     }
   },
@@ -159,7 +158,7 @@ async function listDeadLetters(
       .admin.deadLetters.list(topic, { ...choice, countMax: listedCountMax, signal })
   } catch (cause) {
     if (!signal.aborted) throw cause
-    const command = commandLine('queue list', [topic])
+    const command = commandLine('dlq list', [topic])
     throw new SluiceError(
       'TIMED_OUT',
       `Counting the dead-letter records of ${topic} timed out after ${countTimeoutMs / 1000} s. Use the CLI instead: ${command}`,

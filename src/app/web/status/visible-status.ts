@@ -189,7 +189,7 @@ export class VisibleStatus {
     const partitions = this.#progressOf(group).map(
       ({ topic, partition, position, end = null, stuckMs }) => {
         const { committed = null, lag = null, memberId: member = null, shared = null } = position
-        return { topic, partition, committed, end, lag, member, stuckMs, stillMs: stuckMs, shared }
+        return { topic, partition, committed, end, lag, member, stuckMs, shared }
       },
     )
     const offsets = this.#progressOf(group).map(({ topic, partition, position }) => {
@@ -301,15 +301,7 @@ export class VisibleStatus {
     group: PolledGroup,
   ): Pick<
     GroupView,
-    | 'group'
-    | 'type'
-    | 'state'
-    | 'lag'
-    | 'isLagKnown'
-    | 'stuck'
-    | 'standstill'
-    | 'shared'
-    | 'scheduled'
+    'group' | 'type' | 'state' | 'lag' | 'isLagKnown' | 'stuck' | 'shared' | 'scheduled'
   > {
     const { groupId, type, state, members } = group.described
     const progress = this.#progressOf(group)
@@ -339,7 +331,6 @@ export class VisibleStatus {
       ...summary,
       state: group.isStale === true ? 'Unknown' : state,
       stuck,
-      standstill: stuck,
     }
   }
 

@@ -1,6 +1,6 @@
 /**
- * The results of `describeCluster` and `describeLogDirs`. They are the brokers' responses, with a standard name beside
- * each field whose name in the protocol is deprecated.
+ * The results of `describeCluster` and `describeLogDirs`. They are the brokers' responses, except that some fields
+ * have another name than in the protocol.
  */
 import { type NodeId } from '../../../base/id.ts'
 import { type DescribedLogDir, type ScrubProgress } from '../../../core/api/log-directories.ts'
@@ -10,8 +10,6 @@ import { type BrokerDescription, type MetadataResponse } from '../../../core/api
 export interface BrokerDetail extends Omit<BrokerDescription, 'machine'> {
   /** The ID of the first broker on the same host, which may be this broker. */
   readonly hostId: NodeId
-  /** @deprecated Use `hostId`. This field is absent for the first broker on a host. */
-  readonly machine?: NodeId
 }
 
 /** One broker's view of the cluster. */
@@ -26,10 +24,6 @@ export interface ScrubDetail extends Omit<ScrubProgress, 'damagedCount' | 'lastD
   readonly corruptCount: number
   /** Number of corrupt ranges found in the previous pass. */
   readonly lastCorruptCount: number
-  /** @deprecated Use `corruptCount`. */
-  readonly damagedCount: number
-  /** @deprecated Use `lastCorruptCount`. */
-  readonly lastDamagedCount: number
 }
 
 /** A log directory of a broker. */
@@ -39,15 +33,15 @@ export interface LogDirDetail extends Omit<DescribedLogDir, 'scrub'> {
 }
 
 export function clusterDetailOf(response: MetadataResponse): ClusterDetail {
-  const brokers = response.brokers.map((broker) => ({
+  const brokers = response.brokers.map(({ machine, ...broker }) => ({
     ...broker,
-    hostId: broker.machine ?? broker.id,
+    hostId: machine ?? broker.id,
   }))
   return { ...response, brokers }
 }
 
 export function logDirDetailOf({ scrub, ...directory }: DescribedLogDir): LogDirDetail {
   if (scrub === undefined) return directory
-  const { damagedCount: corruptCount, lastDamagedCount: lastCorruptCount } = scrub
-  return { ...directory, scrub: { ...scrub, corruptCount, lastCorruptCount } }
+  const { damagedCount: corruptCount, lastDamagedCount: lastCorruptCount, ...progress } = scrub
+  return { ...directory, scrub: { ...progress, corruptCount, lastCorruptCount } }
 }

@@ -15,9 +15,21 @@ import { requestAnyBroker } from '../cluster/request-any-broker.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
 import { SluiceError } from '../errors.ts'
 import { ignoreIfAlreadyApplied } from '../cluster/lost-response.ts'
-import { checkSelector } from '../option-checks.ts'
+import { checkFields, checkSelector } from '../option-checks.ts'
 import { type CallOptions } from '../records.ts'
 import { type Deadline, deadlineOf, remainingMs } from '../cluster/deadline.ts'
+
+const mirrorFields: readonly (keyof NewMirror)[] = [
+  'from',
+  'topics',
+  'except',
+  'groups',
+  'copiesAcls',
+  'bytesPerSecondMax',
+  'syncMs',
+  'credentials',
+  'tls',
+]
 
 /** Settings of a mirror. Patterns match whole names and may be comma-separated: `orders,audit\..*`. */
 export interface NewMirror {
@@ -41,8 +53,6 @@ export interface NewMirror {
    * OAUTHBEARER also takes `extensions`, a list of `{ name, value }`, and `tokenCa`, the PEM certificates of the CA of `tokenUrl`.
    */
   readonly credentials?: SourceCredentials
-  /** @deprecated Use `credentials`. */
-  readonly login?: SourceCredentials
   /**
    * TLS settings, as PEM strings. `{}` trusts the CAs that Node.js trusts. Each string can be a reference, as in
    * `credentials`. Default: plaintext connections.
@@ -93,13 +103,8 @@ export class MirrorAdmin {
    * await client.admin.mirrors.start({ from: 'kafka:9092', topics: 'orders.*' })
    */
   async start(mirror: NewMirror, options: CallOptions = {}): Promise<StartMirrorResponse> {
+    checkFields('mirrors.start', mirror, mirrorFields)
     const { credentials, tls, groups = '.*', copiesAcls = true, syncMs = 5000, ...rest } = mirror
-    // oxlint-disable-next-line typescript/no-deprecated -- released programs pass it
-    if (credentials !== undefined && mirror.login !== undefined)
-      throw new SluiceError(
-        'INVALID_ARGUMENT',
-        'mirrors.start was given both credentials and its deprecated name, login. Remove login.',
-      )
     const sasl = credentials !== undefined && { login: credentials }
     const encrypted = tls !== undefined && { tls: { checksHost: true, ...tls } }
     const settings = { ...rest, groups, copiesAcls, syncMs, ...sasl, ...encrypted }

@@ -36,8 +36,6 @@ export interface ListOptions extends CallOptions {
    * rejects with that broker's error.
    */
   readonly onUnresponsiveBroker?: (broker: UnresponsiveBroker) => void
-  /** @deprecated Use `onUnresponsiveBroker`, which takes precedence. */
-  readonly onSilentBroker?: (broker: UnresponsiveBroker) => void
 }
 
 /** APIs that each broker serves for the groups or transactions that it coordinates. */
@@ -75,8 +73,7 @@ export async function requestAllBrokers<A extends ListApi>(
     const [first] = unresponsive
     if (first === undefined) return responses
     if (clock.nowMs() + pauseMs >= untilMs) {
-      // oxlint-disable-next-line typescript/no-deprecated -- released programs pass it
-      const report = options.onUnresponsiveBroker ?? options.onSilentBroker
+      const report = options.onUnresponsiveBroker
       if (report === undefined || responses.length === 0) throw first.error
       for (const broker of unresponsive) report.call(options, broker)
       return responses

@@ -38,10 +38,6 @@ export interface SchemaRegistryDescription {
   readonly configured: SchemaSettings
   /** The effective settings, including inherited ones and defaults. */
   readonly effective: SchemaSettings
-  /** @deprecated Use `configured`. */
-  readonly own: SchemaSettings
-  /** @deprecated Use `effective`. */
-  readonly inForce: SchemaSettings
   /** Problems found in records written by another registry, such as one ID with two schemas. */
   readonly findings: readonly string[]
   /** Number of subjects that have a version which is not deleted. */
@@ -83,8 +79,12 @@ export class SchemaAdmin {
   ): Promise<SchemaRegistryDescription> {
     const { subject } = options
     const request = subject === undefined ? {} : { subject }
-    const response = await this.#request('describe-schema-registry', request, options)
-    return { ...response, configured: response.own, effective: response.inForce }
+    const { own, inForce, ...registry } = await this.#request(
+      'describe-schema-registry',
+      request,
+      options,
+    )
+    return { ...registry, configured: own, effective: inForce }
   }
 
   /**

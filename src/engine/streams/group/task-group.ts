@@ -65,11 +65,11 @@ export interface TaskGroupOptions extends Omit<ProcessOptions, 'rebalanceTimeout
   readonly memberIdSuffix: string
 }
 
-/** The tasks that were assigned (`taken`) and revoked (`given`), as indexes in the plan, and the reason. */
+/** The tasks that were assigned and revoked, as indexes in the plan, and the reason. */
 export interface TaskMove {
-  readonly taken: readonly number[]
-  readonly given: readonly number[]
-  readonly why: string
+  readonly assigned: readonly number[]
+  readonly revoked: readonly number[]
+  readonly reason: string
 }
 
 /** One member of the application's group. Tasks are identified by their index in the plan. */
@@ -176,7 +176,7 @@ export class TaskGroup implements AssignmentListener {
       | { readonly epoch: number; readonly assigned: ReadonlySet<number> | undefined }
       | undefined
     let before: readonly DescribedMember[] = []
-    let why = ''
+    let reason = ''
     for (;;) {
       // Tasks that another member releases late arrive without an epoch change.
       const isNew = (): boolean => {
@@ -196,10 +196,11 @@ export class TaskGroup implements AssignmentListener {
       if (!this.#isStreamsGroup) this.#standbys = this.#standbysOf(members, standbyCount)
       this.changed.notify()
       const assigned = this.#assigned
-      const taken = [...(assigned ?? [])].filter((task) => previous?.assigned?.has(task) !== true)
-      const given = [...(previous?.assigned ?? [])].filter((task) => assigned?.has(task) !== true)
-      why = rebalanceReason(before, members, this.memberId) ?? why
-      if (taken.length + given.length > 0) this.#listener.onTasksMoved({ taken, given, why })
+      const added = [...(assigned ?? [])].filter((task) => previous?.assigned?.has(task) !== true)
+      const revoked = [...(previous?.assigned ?? [])].filter((task) => assigned?.has(task) !== true)
+      reason = rebalanceReason(before, members, this.memberId) ?? reason
+      if (added.length + revoked.length > 0)
+        this.#listener.onTasksMoved({ assigned: added, revoked, reason })
       if (hasNoTasks(members, this.memberId)) this.#listener.onNoTasks()
       previous = { epoch, assigned }
       before = members

@@ -573,17 +573,15 @@ export class StreamThread {
     return StoreRestorer.open(present(planned, `task ${task}`), this.#taskContext(), signal)
   }
 
-  #reportMove({ taken, given, why }: TaskMove): void {
+  #reportMove({ assigned, revoked, reason }: TaskMove): void {
     const event = {
       type: 'tasks-moved' as const,
-      why,
-      taken: taken.map((task) => this.#nameOf(task)),
-      given: given.map((task) => this.#nameOf(task)),
+      reason,
+      assigned: assigned.map((task) => this.#nameOf(task)),
+      revoked: revoked.map((task) => this.#nameOf(task)),
     }
     this.#cluster.ports.telemetry.log('info', 'streams-tasks-moved', event)
-    this.#deps.options.onEvent(
-      copyOf({ ...event, assigned: event.taken, revoked: event.given, reason: why }),
-    )
+    this.#deps.options.onEvent(copyOf(event))
   }
 
   #nameOf(task: number): string {

@@ -64,12 +64,10 @@ test('SASL extensions reach the source', async () => {
     const login = { mechanism: 'OAUTHBEARER', username: 'a', password: 'b', extensions } as const
     const sent = (): string => textOf(fixture.kafka.lastAuthBytes)
     fixture.fill(fixture.log(), 1)
-    for (const option of ['credentials', 'login'])
-      await expect(fixture.start({ [option]: { ...login, mechanism: 'PLAIN' } })).rejects.toThrow(
-        /needs the mechanism OAUTHBEARER/,
-      )
-    // oxlint-disable-next-line typescript/no-deprecated -- the subject of this check
-    await expect(fixture.start({ credentials: login, login })).rejects.toThrow(/Remove login/)
+    await expect(fixture.start({ credentials: { ...login, mechanism: 'PLAIN' } })).rejects.toThrow(
+      /needs the mechanism OAUTHBEARER/,
+    )
+    await expect(fixture.start({ login } as object)).rejects.toThrow(/login.*credentials/)
     expect((await fixture.start({ credentials: login })).problems).toEqual([])
     // A status request connects with the stored settings.
     fixture.kafka.lastAuthBytes = new Uint8Array(0)

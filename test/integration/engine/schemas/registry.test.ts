@@ -72,7 +72,6 @@ test('after a takeover, another registry’s schemas are served and only the clu
   expect(await admin.schemas.takeOver()).toMatchObject({
     subjectCount: 4,
     effective: { compatibility: 'FULL' },
-    inForce: { compatibility: 'FULL' },
     findings: [
       expect.stringContaining('ID 8 is used by different schemas: version 1 of a, version 1 of b'),
       expect.stringContaining('unsupported schema contexts: 1, the first at offset 4'),

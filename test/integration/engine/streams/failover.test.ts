@@ -25,7 +25,7 @@ test('with standby replicas, the tasks of a killed process fail over in about a 
     applicationId: 'words',
     standbyReplicas: 1,
     commitIntervalMs: 100,
-    onEvent: ({ why }: { readonly why: string }) => moves.push(why),
+    onEvent: ({ reason }: { readonly reason: string }) => moves.push(reason),
   }
   const victim = cluster.client({ clientId: 'doomed' })
   const first = new StreamsApp(victim, wordCount(), options)

@@ -109,7 +109,7 @@ function addRestoreCommand(backup: Command): void {
         'restore only the users that the cluster lacks, as after --no-users',
       )
         .implies({ wholeCluster: true })
-        .conflicts(['users', 'acls', 'config', 'replicationFactor', 'skipCorrupt', 'skipDamaged']),
+        .conflicts(['users', 'acls', 'config', 'replicationFactor', 'skipCorrupt']),
     )
     .option('--no-acls', 'with --whole-cluster, do not restore ACLs')
     .option(
@@ -124,9 +124,6 @@ function addRestoreCommand(backup: Command): void {
     .option('--config <key=value>', 'override a topic setting (repeatable)', collect)
     .option('--set-aside', 'restore the log as it was before an unclean leader election')
     .option('--skip-corrupt', 'skip corrupt or missing objects, and report their offsets')
-    .addOption(
-      new Option('--skip-damaged', 'deprecated: use --skip-corrupt').implies({ skipCorrupt: true }),
-    )
     .option('--no-schemas', 'do not restore the schema registry')
     .action(restore)
 }

@@ -7,6 +7,7 @@ import { type MetadataResponse } from '../../../../core/api/metadata.ts'
 import {
   brokersSelectedBy,
   type HostedBroker,
+  hostIdOf,
   processIndexOf,
 } from '../../../../core/metadata/hosts.ts'
 import { type NewReassignment } from '../../../../engine/client/admin/reassignment-admin.ts'
@@ -130,19 +131,20 @@ async function requireQuorumWithout({ admin }: Client, id: number): Promise<void
 export function howToStop(brokers: readonly HostedBroker[], id: number): string {
   const broker = brokers.find((one) => one.id === id) ?? { id }
   const index = processIndexOf(broker)
-  if (broker.machine === undefined || index === 0) {
-    const separateNodes = brokers.filter((one) => one.machine === id && processIndexOf(one) === 0)
+  const hostId = hostIdOf(broker)
+  if (index === 0) {
+    const separateNodes = brokers.filter(
+      (one) => one.id !== id && hostIdOf(one) === id && processIndexOf(one) === 0,
+    )
     const ids = separateNodes.map((one) => one.id).join(', ')
     return ids === '' ? 'Stop its process now' : `Stop its process now, and that of node ${ids}`
   }
-  const processes = brokers.filter(
-    (one) => one.machine === broker.machine && processIndexOf(one) > 0,
-  )
+  const processes = brokers.filter((one) => hostIdOf(one) === hostId && processIndexOf(one) > 0)
   const last = Math.max(...processes.map((one) => one.id))
-  if (last === id) return `Restart node ${broker.machine} with broker.processes=${index} now`
+  if (last === id) return `Restart node ${hostId} with broker.processes=${index} now`
   throw new CommandError(
     'FAILED',
-    `Broker ${id} is not the last process of node ${broker.machine}, and lowering broker.processes stops the last one. Start with: sluice broker decommission ${last}`,
+    `Broker ${id} is not the last process of node ${hostId}, and lowering broker.processes stops the last one. Start with: sluice broker decommission ${last}`,
   )
 }
 

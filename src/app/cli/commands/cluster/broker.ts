@@ -123,8 +123,6 @@ interface PrintedBroker {
   readonly rack: string | null
   /** The ID of the first broker on the same host. */
   readonly hostId: number
-  /** The deprecated JSON key of `hostId`. */
-  readonly machine: number
   readonly endpoints: BrokerDescription['endpoints']
   readonly isController: boolean
   readonly leads: readonly string[]
@@ -142,7 +140,6 @@ function brokerJson(broker: BrokerDescription, cluster: MetadataResponse): Print
     epoch: broker.epoch,
     rack: broker.rack ?? null,
     hostId: hostIdOf(broker),
-    machine: hostIdOf(broker),
     endpoints: broker.endpoints,
     isController: cluster.controllerId === broker.id,
     leads: partitions.filter((one) => one.leader === broker.id).map((one) => one.name),

@@ -1,7 +1,10 @@
 /** `sluice logdirs …`: lists the log directories of brokers, and moves replicas between them. */
+import {
+  type ScrubDetail,
+  type LogDirDetail,
+} from '../../../../engine/client/admin/cluster-details.ts'
 import { type Command } from 'commander'
 import { isInternalTopic } from '../../../../core/api/internal-topics.ts'
-import { type DescribedLogDir, type ScrubProgress } from '../../../../core/api/log-directories.ts'
 import { withClientWarnIfStale } from '../../unavailable-nodes.ts'
 import { fanOutOptions, withClient } from '../../connect.ts'
 import {
@@ -120,7 +123,7 @@ async function list(options: ListOptions, command: Command): Promise<void> {
 }
 
 /** Returns the table row of a log directory, followed by a row for each of its logs. */
-function rowsOf(broker: number, directory: DescribedLogDir): readonly string[][] {
+function rowsOf(broker: number, directory: LogDirDetail): readonly string[][] {
   const { path, state, disk, logs, scrub } = directory
   const space = [megabytes(disk?.freeBytes), megabytes(disk?.totalBytes)]
   const indent = Array.from({ length: 8 }, () => '')
@@ -168,7 +171,7 @@ async function move(name: string, options: MoveOptions, command: Command): Promi
  * The three scrubber cells: the progress of the current pass, the end of the last pass, and the number of known corrupt
  * ranges.
  */
-function scrubCells(scrub: ScrubProgress | undefined): readonly string[] {
+function scrubCells(scrub: ScrubDetail | undefined): readonly string[] {
   if (scrub === undefined) return ['-', '-', '-']
   const { share, lastEndedAtMs } = scrub
   const ended = lastEndedAtMs === undefined ? '-' : new Date(lastEndedAtMs).toISOString()

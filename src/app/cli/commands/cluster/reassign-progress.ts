@@ -24,8 +24,6 @@ export interface ReassignmentProgress {
     readonly share: number | null
     readonly bytesPerSecondMax: number | null
   }[]
-  /** The deprecated JSON key of `awaitedReplicas`. */
-  readonly copies: ReassignmentProgress['awaitedReplicas']
 }
 
 const requestTimeoutMs = 5000
@@ -83,7 +81,6 @@ export async function reassignmentProgress(
       from: originalReplicas(move),
       to: targetReplicas(move),
       awaitedReplicas,
-      copies: awaitedReplicas,
     }
   })
 }

@@ -30,26 +30,12 @@ interface SelectionOptions {
 }
 
 /** The records that a command changes. */
-export interface Selection {
+interface Selection {
   readonly topic: string
   readonly ids: readonly string[] | undefined
   readonly reason: string | undefined
   readonly exactReason?: string | undefined
 }
-
-/** Applies the change to selected records that are not dead-letter records, and returns their number. */
-export type ChangeOthers = (
-  admin: Admin,
-  selection: Selection,
-  deadLetterCount: number,
-) => Promise<number>
-
-type Action = (
-  topic: string,
-  ids: readonly string[],
-  options: SelectionOptions,
-  command: Command,
-) => Promise<void>
 
 const help = `
 TOPIC is the dead-letter topic of a consumer or queue, or the target topic of scheduled records that could not be delivered.
@@ -71,22 +57,14 @@ export function addCommand(program: Command): void {
     .option('--exact-reason <text>', 'only records with exactly this reason')
     .option('--max <n>', 'maximum number of rows in each table', '20')
     .action(list)
-  addRetryCommand(dlq).description(
-    'Send dead-letter records back to the groups that failed on them',
-  )
-  addDeleteCommand(dlq).description('Delete dead-letter records')
-}
-
-export function addRetryCommand(parent: Command, changeOthers?: ChangeOthers): Command {
-  return withSelection(parent.command('retry <topic> [ids...]'))
+  withSelection(dlq.command('retry <topic> [ids...]'))
+    .description('Send dead-letter records back to the groups that failed on them')
     .option('--all-groups', 'retry even if groups that did not fail receive the records again')
-    .action(retryAction(changeOthers))
-}
-
-export function addDeleteCommand(parent: Command, changeOthers?: ChangeOthers): Command {
-  return withSelection(parent.command('delete <topic> [ids...]'))
+    .action(retry)
+  withSelection(dlq.command('delete <topic> [ids...]'))
+    .description('Delete dead-letter records')
     .option('--yes', 'do not ask for confirmation')
-    .action(deleteAction(changeOthers))
+    .action(remove)
 }
 
 function withSelection(command: Command): Command {
@@ -110,33 +88,26 @@ async function list(
     if (found.count === 0) await requireTopic(client, topic)
     return found
   })
-  if (shell.options.json) shell.printResult({ topic, ...deadLettersJson(dead) }, '')
+  if (shell.options.json)
+    shell.printResult({ topic, ...dead, records: dead.records.map(recordJson) }, '')
   else await printDeadLetters(shell, { topic, reason, exactReason, countMax }, dead)
 }
 
-type ListedDeadLetters = Omit<DeadLetterList, 'letters'>
-
 /** Lists dead-letter records, and decodes those that have a schema. */
-export async function readableDeadLetters(
+async function readableDeadLetters(
   client: Client,
   topic: string,
   choice: DeadLetterSelector,
-): Promise<ListedDeadLetters> {
+): Promise<DeadLetterList> {
   const dead = await client.admin.deadLetters.list(topic, choice)
   const records = await withReadableFields(client, dead.records, { logicalTypes: true })
   return { ...dead, records }
 }
 
-/** `letters` is the deprecated JSON key of `records`. */
-export function deadLettersJson(dead: ListedDeadLetters): object {
-  const records = dead.records.map(recordJson)
-  return { ...dead, records, letters: records }
-}
-
-export async function printDeadLetters(
+async function printDeadLetters(
   shell: Shell,
   { topic, reason, exactReason, countMax }: Omit<Selection, 'ids'> & { readonly countMax: number },
-  { count, reasons, records }: ListedDeadLetters,
+  { count, reasons, records }: DeadLetterList,
 ): Promise<void> {
   shell.printResult({}, `${topic} has ${counted(count, 'dead-letter record')}.`)
   if (records.length === 0) return
@@ -164,54 +135,52 @@ export async function printDeadLetters(
   shell.note(`To retry them: ${retrying}`)
 }
 
-function retryAction(changeOthers: ChangeOthers | undefined): Action {
-  return async (topic, ids, options, command) => {
-    const shell = Shell.of(command)
-    const selection = selectionOf(topic, ids, options)
-    const { count, incompleteCount } = await withTopicAdmin(shell, topic, async (admin) => {
-      const { ids, reason, exactReason } = selection
-      const retried = await admin.deadLetters.retry(topic, {
-        ids,
-        reason,
-        exactReason,
-        allGroups: options.allGroups,
-      })
-      const otherCount = (await changeOthers?.(admin, selection, retried.count)) ?? 0
-      return { ...retried, count: retried.count + otherCount }
+async function retry(
+  topic: string,
+  givenIds: readonly string[],
+  options: SelectionOptions,
+  command: Command,
+): Promise<void> {
+  const shell = Shell.of(command)
+  const selection = selectionOf(topic, givenIds, options)
+  const { count, incompleteCount } = await withTopicAdmin(shell, topic, async (admin) => {
+    const { ids, reason, exactReason } = selection
+    return admin.deadLetters.retry(topic, {
+      ids,
+      reason,
+      exactReason,
+      allGroups: options.allGroups,
     })
-    shell.printResult({ topic, count, incompleteCount }, `${counted(count, 'record')} sent again.`)
-    if (incompleteCount > 0) {
-      const message = `Could not retry ${counted(incompleteCount, 'dead-letter record')}: ${topic} has only the topic, partition and offset of the original, in the headers. The original was too large and cannot be read from its topic, or its share group does not set errors.deadletterqueue.copy.record.enable.`
-      throw new CommandError('FAILED', message)
-    }
-    requireAllFound(selection, count)
+  })
+  shell.printResult({ topic, count, incompleteCount }, `${counted(count, 'record')} sent again.`)
+  if (incompleteCount > 0) {
+    const message = `Could not retry ${counted(incompleteCount, 'dead-letter record')}: ${topic} has only the topic, partition and offset of the original, in the headers. The original was too large and cannot be read from its topic, or its share group does not set errors.deadletterqueue.copy.record.enable.`
+    throw new CommandError('FAILED', message)
   }
+  requireAllFound(selection, count)
 }
 
-function deleteAction(changeOthers: ChangeOthers | undefined): Action {
-  return async (topic, ids, options, command) => {
-    const shell = Shell.of(command)
-    const selection = selectionOf(topic, ids, options)
-    const count = await withTopicAdmin(shell, topic, async (admin) => {
-      const { ids, reason, exactReason } = selection
-      const isConfirmed = ids !== undefined || options.yes === true
-      const snapshot = isConfirmed ? undefined : await confirmDeletion(admin, selection)
-      const deletedCount = await admin.deadLetters.delete(topic, {
-        ids,
-        reason,
-        exactReason,
-        snapshot,
-      })
-      return deletedCount + ((await changeOthers?.(admin, selection, deletedCount)) ?? 0)
+async function remove(
+  topic: string,
+  givenIds: readonly string[],
+  options: SelectionOptions,
+  command: Command,
+): Promise<void> {
+  const shell = Shell.of(command)
+  const selection = selectionOf(topic, givenIds, options)
+  const count = await withTopicAdmin(shell, topic, async (admin) => {
+    const { ids, reason, exactReason } = selection
+    const isConfirmed = ids !== undefined || options.yes === true
+    const snapshot = isConfirmed ? undefined : await confirmDeletion(admin, selection)
+    return admin.deadLetters.delete(topic, {
+      ids,
+      reason,
+      exactReason,
+      snapshot,
     })
-    shell.printResult({ topic, count }, `${counted(count, 'record')} deleted.`)
-    // @warning input: `dlq delete --all` selects dead-letter records, but no waiting jobs.
-    if (count === 0 && options.all === true && changeOthers !== undefined)
-      shell.note(
-        `--all selects only dead-letter records. To discard waiting and delayed jobs: sluice queue purge ${topic} --group GROUP --scheduled`,
-      )
-    requireAllFound(selection, count)
-  }
+  })
+  shell.printResult({ topic, count }, `${counted(count, 'record')} deleted.`)
+  requireAllFound(selection, count)
 }
 
 /** Like `withClient`; an authorization error names the ACLs that `topic` needs. */
@@ -248,7 +217,7 @@ function selectionOf(
 export function checkedIds(topic: string, ids: readonly string[]): readonly string[] {
   const malformed = ids.find((id) => !/^\d+[-@]\d+$/.test(id) && !isJobId(id))
   if (malformed === undefined) return [...new Set(ids)]
-  const message = `'${malformed}' is not a record ID such as 2-1517 or 0@17. To list the IDs: sluice queue list ${topic}`
+  const message = `'${malformed}' is not a record ID such as 2-1517 or 0@17. To list the IDs: sluice dlq list ${topic}, or sluice scheduled list ${topic}`
   throw new CommandError('USAGE', message)
 }
 

@@ -1,4 +1,4 @@
-/** Prints the job counts of queues, for `sluice job counts`, `queue list` and `group describe`. */
+/** Prints the job counts of queues, for `sluice job counts` and `group describe`. */
 import { type QueueCountsView } from '../../../../core/web/job-views.ts'
 import { type GroupDetail } from '../../../../engine/client/admin/group-admin.ts'
 import {
@@ -10,10 +10,8 @@ import { topicsOf } from '../../../../engine/client/queue/admin/retry-ownership.
 import { countQueues } from '../../../operations/queue-counts.ts'
 import { type Client } from '../../../sdk/client.ts'
 import { type Shell } from '../../shell.ts'
-import { withClient } from '../../connect.ts'
-import { SluiceError } from '../../../../engine/client/errors.ts'
 
-/** The other commands add the counts to their own result, which an unavailable queue must not hold up for long. */
+/** `group describe` adds the counts to its own result, which an unavailable queue must not hold up for long. */
 const call = { timeoutMs: 5000 }
 
 export async function countsOfGroups(
@@ -33,18 +31,6 @@ export async function countsOfAllQueues(client: Client): Promise<readonly QueueC
   for (const { groupId, type } of await client.admin.groups.list(call))
     if (type === 'share') groups.push(await client.admin.groups.describe(groupId, call))
   return countsOfGroups(client, groups)
-}
-
-/** For a command that must succeed without the counts. */
-export async function printAvailableCounts(shell: Shell): Promise<void> {
-  const queues = await withClient(shell, async (client) =>
-    countsOfAllQueues(client).catch((cause: unknown) => {
-      if (!(cause instanceof SluiceError)) throw cause
-      shell.note(`The jobs cannot be counted: ${cause.message}`)
-      return []
-    }),
-  )
-  if (queues.length > 0) await printCounts(shell, queues)
 }
 
 export async function printCounts(shell: Shell, queues: readonly QueueCountsView[]): Promise<void> {

@@ -14,7 +14,7 @@ import { requireTopic } from '../../records/topic-rules.ts'
 import { parseInteger } from '../../../operations/integers.ts'
 
 /** The number of records scheduled for a topic, and those that are due first. */
-export interface PendingRecords {
+interface PendingRecords {
   readonly count: number
   readonly records: readonly ScheduledRecord[]
 }
@@ -104,7 +104,7 @@ function changeAction(
   }
 }
 
-export async function pendingRecords(
+async function pendingRecords(
   client: Client,
   topic: string,
   countMax: number,
@@ -120,7 +120,7 @@ export async function pendingRecords(
   }
 }
 
-export async function printScheduledCounts(shell: Shell): Promise<void> {
+async function printScheduledCounts(shell: Shell): Promise<void> {
   const counts = await withClientWarnIfStale(shell, async ({ admin }) => admin.scheduled.counts())
   await shell.printTable(counts, {
     head: ['TOPIC', 'SCHEDULED', 'UNDELIVERABLE'],
@@ -129,7 +129,7 @@ export async function printScheduledCounts(shell: Shell): Promise<void> {
   shell.note('To list undeliverable records: sluice dlq list TOPIC')
 }
 
-export async function printPending(
+async function printPending(
   shell: Shell,
   topic: string,
   { count, records }: PendingRecords,

@@ -269,7 +269,7 @@ async function configure(
   )
   const others = subject === undefined ? 'default' : 'all subjects'
   await shell.printTable(
-    { ...of, ...effective, configured, own: configured, findings },
+    { ...of, ...effective, configured, findings },
     {
       head: ['SETTING', 'VALUE', 'SOURCE'],
       rows: Object.entries(effective).map(([key, value]) => [

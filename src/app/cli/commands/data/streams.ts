@@ -113,7 +113,7 @@ async function describe(id: string, _: object, command: Command): Promise<void> 
       group.type === 'streams'
         ? taskIds.map((task) => activeTaskIds.indexOf(task))
         : assignment.map(({ partition }) => partition)
-    return { id: memberId, clientId, host, tasks, taskIds, standbyTaskIds, copies: standbyTaskIds }
+    return { id: memberId, clientId, host, tasks, taskIds, standbyTaskIds }
   })
   const partitions = group.partitions
     .filter(({ topic }) => topic !== tasksTopic(id))
@@ -230,7 +230,6 @@ async function reset(id: string, options: ResetOptions, command: Command): Promi
     deletedTopics: topics,
     ...(subjects.length > 0 && { deletedSubjects: subjects }),
     deletedDirectory,
-    deletedFolder: deletedDirectory,
   }
   await shell.printTable(json, { head: ['RESOURCE', 'ACTION'], rows })
   if (dryRun) shell.note('Nothing was changed. Omit --dry-run to apply the changes.')

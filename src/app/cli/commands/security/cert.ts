@@ -35,7 +35,6 @@ export function addCommand(program: Command): void {
     .addHelpText('after', help)
   cert
     .command('ca')
-    .alias('authority') // deprecated
     .description('Create a certificate authority (CA): certificate ca.pem and signing key ca.key')
     .option('--dir <dir>', 'output directory', 'certs')
     .option('--name <text>', 'common name of the CA', 'Sluice authority')

@@ -61,8 +61,6 @@ export interface DeadLetterList {
   readonly reasons: readonly { readonly reason: string; readonly count: number }[]
   /** The first `countMax` matching records. */
   readonly records: readonly DeadLetter[]
-  /** @deprecated Use `records`. */
-  readonly letters: readonly DeadLetter[]
   /**
    * An opaque string. Pass it to `retry` or `delete` with the same selection to change only the records that this list
    * counted, and none that were dead-lettered since.
@@ -160,8 +158,7 @@ export class DeadLetterAdmin {
     }
     const reasons = Array.from(counts, ([reason, each]) => ({ reason, count: each }))
     reasons.sort((left, right) => right.count - left.count)
-    // oxlint-disable-next-line typescript/no-deprecated -- released programs read it
-    return { count, reasons, records, letters: records, snapshot: snapshot.toString() }
+    return { count, reasons, records, snapshot: snapshot.toString() }
   }
 
   /**

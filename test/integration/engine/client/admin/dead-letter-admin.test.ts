@@ -79,7 +79,6 @@ test('dead letters are selected by reason or ID, and each is retried once as its
     [1, 3, 4].map((number) => ({ key: utf8('k'), value: utf8(`timeout ${number}`), headers })),
   )
   expect((await deadLetters.list('jobs.dead')).records.map(({ id }) => id)).toEqual(['0@4'])
-  expect(await deadLetters.list('jobs.dead')).toMatchObject({ letters: [{ id: '0@4' }] }) // the deprecated name
   expect(await deadLetters.list('jobs')).toMatchObject({ count: 0, reasons: [], records: [] })
 })
 

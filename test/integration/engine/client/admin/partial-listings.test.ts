@@ -24,26 +24,23 @@ test('the list of groups is complete again as soon as a dead broker is fenced', 
   expect(await client.admin.transactions.list()).toEqual([])
 })
 
-test.each(['onUnresponsiveBroker', 'onSilentBroker'])(
-  'with %s, a listing returns the groups of the other brokers and reports the unreachable one',
-  async (option) => {
-    await using cluster = await startCluster(3)
-    await using client = cluster.client()
-    await createGroups(client)
-    const dead = await cluster.leaderOf('__consumer_offsets')
-    await cluster.kill(dead)
-    const unresponsive: UnresponsiveBroker[] = []
-    const groups = await client.admin.groups.list({
-      timeoutMs: 300,
-      [option]: (broker: UnresponsiveBroker) => unresponsive.push(broker),
-    })
-    expect(groups.length).toBeLessThan(groupIds.length)
-    expect(unresponsive).toMatchObject([{ id: dead, error: { code: 'BROKER_UNREACHABLE' } }])
-    await expect(client.admin.groups.list({ timeoutMs: 100 })).rejects.toMatchObject({
-      isRetriable: true,
-    })
-  },
-)
+test('with onUnresponsiveBroker, a listing returns the groups of the other brokers and reports the unreachable one', async () => {
+  await using cluster = await startCluster(3)
+  await using client = cluster.client()
+  await createGroups(client)
+  const dead = await cluster.leaderOf('__consumer_offsets')
+  await cluster.kill(dead)
+  const unresponsive: UnresponsiveBroker[] = []
+  const groups = await client.admin.groups.list({
+    timeoutMs: 300,
+    onUnresponsiveBroker: (broker: UnresponsiveBroker) => unresponsive.push(broker),
+  })
+  expect(groups.length).toBeLessThan(groupIds.length)
+  expect(unresponsive).toMatchObject([{ id: dead, error: { code: 'BROKER_UNREACHABLE' } }])
+  await expect(client.admin.groups.list({ timeoutMs: 100 })).rejects.toMatchObject({
+    isRetriable: true,
+  })
+})
 
 test('the JSON API lists the remaining transactions while a transaction state partition is leaderless', async () => {
   const settings = {
@@ -67,8 +64,5 @@ test('the JSON API lists the remaining transactions while a transaction state pa
   const listed = await groupHandlers['GET /transactions'](call as never)
   expect(listed.length).toBeGreaterThan(0)
   expect(listed.length).toBeLessThan(groupIds.length)
-  expect([...headers]).toEqual([
-    ['sluice-unresponsive-brokers', String(dead)],
-    ['sluice-unheard-brokers', String(dead)],
-  ])
+  expect([...headers]).toEqual([['sluice-unresponsive-brokers', String(dead)]])
 })
