@@ -1,6 +1,6 @@
 /**
  * Tests the time zones and cron expressions that systems read differently. Each is used with its one meaning, or
- * gets an error with candidates that are accepted. A schedule that an earlier release stored keeps its meaning.
+ * gets an error that says what to write. A schedule that an earlier release stored keeps its meaning.
  */
 import { expect, test } from 'vitest'
 import { offset, partitionIndex } from '../../../../src/base/id.ts'
@@ -18,40 +18,43 @@ import { onSchedule } from './schedule-fixture.ts'
 /** A Thursday in northern summer. */
 const fromMs = Date.parse('2027-07-01T00:00Z')
 
-/** The UTC time of 09:00 on that day, or the candidates in the error. */
+const abbreviation = /is an abbreviation.*IANA name/
+const unknown = /is unknown: use an IANA name.*ISO 8601 offset/
+const invalid = /is invalid .*write minute, hour/
+
+/** The UTC time of 09:00 on that day, or the advice in the error. */
 // prettier-ignore
-const zones: Readonly<Record<string, string | readonly string[]>> = {
+const zones: Readonly<Record<string, string | RegExp>> = {
   UTC: '09:00', utc: '09:00', GMT: '09:00', 'Etc/UTC': '09:00', 'Etc/GMT+0': '09:00', UCT: '09:00',
   'Europe/London': '08:00', 'europe/london': '08:00', GB: '08:00', 'Asia/Kolkata': '03:30', 'Asia/Calcutta': '03:30',
   'US/Eastern': '13:00', EST5EDT: '13:00', Egypt: '06:00', '+02:00': '07:00', '-0530': '14:30',
   'Etc/GMT+5': '14:00', 'etc/gmt-3': '06:00',
-  BST: ['Europe/London', 'Asia/Dhaka'], bst: ['Europe/London'], IST: ['Asia/Kolkata', 'Europe/Dublin'],
-  CST: ['America/Chicago', 'Asia/Shanghai'], AST: ['America/Halifax'], PST: ['America/Los_Angeles'],
-  EST: ['America/New_York', 'America/Panama'], MST: ['America/Denver', 'America/Phoenix'], HST: '19:00',
-  CET: '07:00', EET: '06:00', WET: '08:00', JST: '00:00',
-  EDT: ['America/New_York'], CEST: ['Europe/Berlin'], PT: ['America/Los_Angeles'],
-  'Etc/UTC+5': ['+05:00', '-05:00'], 'GMT+1': ['+01:00', '-01:00'],
-  'UTC+5:30': ['+05:30', '-05:30'], 'GMT-0800': ['-08:00', '+08:00'],
-  'New York': ['America/New_York'], 'Europe/London ': ['Europe/London'], 'SystemV/EST5EDT': [], local: [],
+  HST: '19:00', CET: '07:00', EET: '06:00', WET: '08:00', JST: '00:00',
+  BST: abbreviation, bst: abbreviation, IST: abbreviation, CST: abbreviation, AST: abbreviation, PST: abbreviation,
+  EST: abbreviation, MST: abbreviation, EDT: unknown, CEST: unknown, PT: unknown,
+  'Etc/UTC+5': unknown, 'GMT+1': unknown, 'UTC+5:30': unknown, 'GMT-0800': unknown,
+  'New York': unknown, 'Europe/London ': unknown, 'SystemV/EST5EDT': unknown, local: unknown,
 }
 
-/** The next two occurrences in UTC, or the candidates in the error. */
+/** The next two occurrences in UTC, or the advice in the error. */
 // prettier-ignore
-const expressions: Readonly<Record<string, string | readonly string[]>> = {
+const expressions: Readonly<Record<string, string | RegExp>> = {
   '0 12 * * *': '01 12:00, 02 12:00', '0 12 * * * *': '01 00:12, 01 01:12', '0 0 12 * * ?': '01 12:00, 02 12:00',
   '0 12 ? * MON': '05 12:00, 12 12:00', '0 0 12 ? * mon': '05 12:00, 12 12:00', '0 0 12 ? * FRI#2': '09 12:00, 13 12:00',
   '0 0 * * 0': '04 00:00, 11 00:00', '0 0 * * 7': '04 00:00, 11 00:00', '0 0 * * 1': '05 00:00, 12 00:00',
   '0 0 0 * * 1': '05 00:00, 12 00:00', '0 0 * * SAT-SUN': '03 00:00, 04 00:00', '@weekly': '04 00:00, 11 00:00',
   '0 0 3 * MON': '03 00:00, 05 00:00', '0 0 1-7 * +MON': '05 00:00, 02 00:00', '0 0 */2 * *': '03 00:00, 05 00:00',
   '*/45 * * * *': '01 00:45, 01 01:00', '0 0 * * 5L': '30 00:00, 27 00:00',
-  '0 12 * * ? *': ['0 12 * * ?'], '0 9 ? * MON-FRI *': ['0 9 ? * MON-FRI'], '0 9 ? * 2-6 *': ['0 9 ? * MON-FRI'],
-  '0 12 1 1 * 2030': ['0 12 1 1 *'], '0 0 12 * * ? *': ['0 0 12 * * ?'], '0 0 12 ? * 2 2030': ['0 0 12 ? * MON'],
-  '0 0 12 ? * 2': ['0 0 12 ? * MON', '0 0 12 ? * TUE'], '0 0 12 ? * 6#3': ['0 0 12 ? * FRI#3', '0 0 12 ? * SAT#3'],
-  '0 0 12 ? * 6L': ['0 0 12 ? * FRIL', '0 0 12 ? * SATL'], '? ? * * *': ['* * * * *'],
-  '0/15 * * * *': ['*/15 * * * *'], '5/15 * * * *': ['5-59/15 * * * *'], '0 0 0 1/16 * ?': ['0 0 0 */16 * ?'],
-  '0 0 */2 * MON': ['0 0 1-31/2 * +MON', '0 0 1-31/2 * MON'], '0 0 1-7 * */7': ['0 0 1-7 * +0-6/7', '0 0 1-7 * 0-6/7'],
-  '0 0 *,5 * MON': ['0 0 1-31,5 * +MON'], 'CRON_TZ=Asia/Tokyo 0 9 * * *': [], '@every 5m': [], 'rate(5 minutes)': [],
-  'cron(0 12 * * ? *)': [], 'H * * * *': [], '0 22-2 * * *': [], '0 0 * * FRI-MON': [], '*/90 * * * *': [], '@reboot': [],
+  '0 12 * * ?': '01 12:00, 02 12:00', '5-59/15 * * * *': '01 00:05, 01 00:20',
+  '0 0 */2 * +MON': '05 00:00, 19 00:00', '0 0 1-31/2 * MON': '03 00:00, 05 00:00',
+  '0 12 * * ? *': /remove the year/, '0 9 ? * MON-FRI *': /remove the year/, '0 9 ? * 2-6 *': /remove the year/,
+  '0 12 1 1 * 2030': invalid, '0 0 12 * * ? *': invalid, '0 0 12 ? * 2 2030': invalid,
+  '0 0 12 ? * 2': /name the weekday/, '0 0 12 ? * 6#3': /name the weekday/, '0 0 12 ? * 6L': /name the weekday/,
+  '? ? * * *': /write \* or a number/, '0/15 * * * *': invalid, '5/15 * * * *': invalid, '0 0 0 1/16 * ?': invalid,
+  '0 0 */2 * MON': /put \+ before/, '0 0 1-7 * */7': /put \+ before/, '0 0 *,5 * MON': /put \+ before/,
+  'CRON_TZ=Asia/Tokyo 0 9 * * *': invalid, '@every 5m': invalid, 'rate(5 minutes)': invalid, '@reboot': invalid,
+  'cron(0 12 * * ? *)': /remove the year/, 'H * * * *': invalid, '0 22-2 * * *': invalid, '0 0 * * FRI-MON': invalid,
+  '*/90 * * * *': invalid,
 }
 
 function occurrences(cron: string, timeZone: string, count: number): readonly string[] {
@@ -63,7 +66,7 @@ function occurrences(cron: string, timeZone: string, count: number): readonly st
   })
 }
 
-test('each spelling has one meaning, or gets an error with candidates that are accepted', async () => {
+test('each spelling has one meaning, or gets an error that says what to write', async () => {
   await onSchedule(1, async ({ client: { admin } }) => {
     const problemOf = async (timing: object): Promise<string | undefined> =>
       admin.schedules
@@ -84,12 +87,7 @@ test('each spelling has one meaning, or gets an error with candidates that are a
           continue
         }
         expect.soft(problem ?? '', spelling).toMatch(new RegExp(`^INVALID_ARGUMENT ${option} `))
-        for (const candidate of expected) {
-          expect
-            .soft(problem ?? '', spelling)
-            .toContain(option === 'cron' ? `'${candidate}'` : candidate)
-          expect.soft(await problemOf({ [option]: candidate }), candidate).toBeUndefined()
-        }
+        expect.soft(problem ?? '', spelling).toMatch(expected)
       }
     // Every abbreviation that this ICU resolves, and every zone that it lists.
     const letters = Array.from({ length: 26 }, (_, at) => String.fromCharCode(65 + at))
