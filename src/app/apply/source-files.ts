@@ -3,7 +3,7 @@ import { createReadStream } from 'node:fs'
 import { readdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { type Readable } from 'node:stream'
-import { decodeText } from '../../base/encoding.ts'
+import { decodeText, notText } from '../../edge/system/text-file.ts'
 import { CommandError, describeFailure } from '../operations/failure.ts'
 import { type SourceFile } from './yaml-tree.ts'
 
@@ -31,9 +31,9 @@ export async function readSourceFiles(paths: readonly string[]): Promise<SourceF
     const bytes = await readable(name, readUpTo(stream, remainingBytes))
     remainingBytes -= bytes.length
     if (remainingBytes < 0) throw usage(`With ${name}, the input exceeds ${bytesMax} bytes.`)
-    const decoded = decodeText(bytes)
-    if (!decoded.ok) throw usage(`The input ${name} ${decoded.reason}.`)
-    files.push({ name, text: decoded.text })
+    const text = decodeText(bytes)
+    if (text === undefined) throw usage(`The input ${name} ${notText}.`)
+    files.push({ name, text })
   }
   return { files, skipped: finder.skipped }
 }

@@ -1,6 +1,6 @@
 /** Parses YAML into a tree with line numbers. Scalars stay strings, so `no`, `007` and large integers are not converted. */
 import type * as Yaml from 'yaml'
-import { noBreakSpaceHint } from '../../base/encoding.ts'
+import { noBreakSpaceHint } from '../../base/no-break-space.ts'
 import { CommandError } from '../operations/failure.ts'
 
 /** For all files together. Counts an alias as the size of its target. */

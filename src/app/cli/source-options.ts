@@ -23,7 +23,7 @@ import { systemClock } from '../../edge/system/system-clock.ts'
 import { Certificates, type CertificateSource } from '../../edge/tls/certificates.ts'
 import { readIssuerCa } from '../../edge/tls/issuer-truststore.ts'
 import { CertificateError } from '../../edge/tls/keystore.ts'
-import { decodeText } from '../../base/encoding.ts'
+import { decodeText, notText } from '../../edge/system/text-file.ts'
 import { CommandError } from '../operations/failure.ts'
 import { collect, type Shell } from './shell.ts'
 
@@ -288,9 +288,9 @@ function openedTlsOf(properties: Properties): SourceTls {
 }
 
 function readText(path: string): string {
-  const decoded = decodeText(readBytes(path))
-  if (decoded.ok) return decoded.text
-  throw usageError(`${path} ${decoded.reason}.`)
+  const text = decodeText(readBytes(path))
+  if (text === undefined) throw usageError(`${path} ${notText}.`)
+  return text
 }
 
 function readBytes(path: string): Uint8Array {

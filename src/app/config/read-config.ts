@@ -21,7 +21,8 @@ import { type Settings } from '../../core/config/settings.ts'
 import { isSettingKey } from '../../core/config/settings/topic-settings.ts'
 import { StartFailure } from '../../engine/node/start-failure.ts'
 import { repeated } from '../../base/repeated.ts'
-import { decodeText, noBreakSpaceHint } from '../../base/encoding.ts'
+import { noBreakSpaceHint } from '../../base/no-break-space.ts'
+import { decodeText, notText } from '../../edge/system/text-file.ts'
 import { advertisedListenerWarnings } from './advertised-listeners.ts'
 import { clientVariables } from './client-variables.ts'
 import { applyKafkaDefaults } from './kafka-defaults.ts'
@@ -112,9 +113,9 @@ export function parseKeyValue(text: string): readonly [string, string] {
 }
 
 async function textOf(path: string): Promise<string> {
-  const decoded = decodeText(await bytesOf(path))
-  if (!decoded.ok) throw invalid(`The file ${path} ${decoded.reason}.`)
-  return decoded.text.replaceAll(/\r\n?/g, '\n') // a lone CR would not end a YAML comment
+  const text = decodeText(await bytesOf(path))
+  if (text === undefined) throw invalid(`The file ${path} ${notText}.`)
+  return text.replaceAll(/\r\n?/g, '\n') // a lone CR would not end a YAML comment
 }
 
 async function fileLayer(

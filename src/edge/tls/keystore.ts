@@ -2,7 +2,6 @@
  * Parses a keystore or truststore file in PEM or PKCS12 format. Java's JKS and JCEKS formats are rejected with
  * instructions for converting them.
  */
-import { decodeLeniently } from '../../base/encoding.ts'
 import { isTruncated } from '../../core/certificate/der.ts'
 import { type PemParts, pemPartsOf } from '../../core/certificate/pem.ts'
 import { LegacyEncryptionError, readPkcs12 } from './pkcs12.ts'
@@ -23,10 +22,17 @@ export function parseKeystore(path: string, bytes: Buffer, password: string): Pe
       `${path} is a JKS keystore, which is not supported. Convert it and use the new file: keytool -importkeystore -srckeystore ${path} -destkeystore ${target} -deststoretype PKCS12`,
     )
   }
-  const parts =
-    bytes[0] === 0x30 ? parsePkcs12(path, bytes, password) : pemPartsOf(decodeLeniently(bytes))
+  const parts = bytes[0] === 0x30 ? parsePkcs12(path, bytes, password) : pemPartsOf(asciiOf(bytes))
   if (parts.certificates.length > 0 || parts.keys.length > 0) return parts
   throw new CertificateError(`${path} has neither a certificate nor a key in PEM or PKCS12.`)
+}
+
+/**
+ * PEM is ASCII, and text outside its markers is ignored (RFC 7468). Without its zero bytes, a file therefore reads the same
+ * in UTF-8, UTF-16 and Latin-1, and the SDK needs no decoder.
+ */
+function asciiOf(bytes: Buffer): string {
+  return bytes.toString('latin1').replaceAll('\0', '')
 }
 
 function parsePkcs12(path: string, bytes: Buffer, password: string): PemParts {

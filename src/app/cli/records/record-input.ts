@@ -13,8 +13,7 @@ import {
   type RecordToSend,
   recordOfJson,
 } from '../../operations/json-record.ts'
-import { LineInspector } from './input-warnings.ts'
-import { checkEncoding, lineBatches, readInputs, toUtf8 } from './record-lines.ts'
+import { checkEncoding, lineBatches, readInputs, requireLineFeeds, toUtf8 } from './record-lines.ts'
 import { unescaped } from '../shell.ts'
 import { parseInteger } from '../../operations/integers.ts'
 import { checkFormatOptions, rowFormats, type RowInputOptions } from './rows/row-options.ts'
@@ -48,7 +47,6 @@ export class RecordInput {
   readonly #keepCr: boolean
   readonly #headers: readonly RecordHeader[] | undefined
   readonly #partition: number | undefined
-  readonly #inspector = new LineInspector()
   #readBytes = 0
 
   /** Throws for conflicting options, before any input is read. */
@@ -145,18 +143,18 @@ export class RecordInput {
     return this.#readBytes
   }
 
-  /** Warnings about likely mistakes in the input. */
-  warnings(): readonly string[] {
-    return this.#inspector.warnings()
-  }
-
   #linesOf(
     chunks: AsyncIterable<Uint8Array>,
     name: string,
   ): AsyncIterable<readonly (Uint8Array | undefined)[]> {
     const isJson = this.#format === 'json'
     const bytesMax = isJson ? jsonBytesMax : recordBytesMax
-    return lineBatches(toUtf8(chunks, name, this.#encoding), { keepCr: this.#keepCr, bytesMax })
+    const keepCr = this.#keepCr
+    const bytes = toUtf8(chunks, name, this.#encoding)
+    return lineBatches(isJson || keepCr ? bytes : requireLineFeeds(bytes, name), {
+      keepCr,
+      bytesMax,
+    })
   }
 
   /** Returns undefined for a blank line in JSON input. */
@@ -199,7 +197,6 @@ export class RecordInput {
   #plain(bytes: Uint8Array): RecordToSend {
     if (this.#format === 'file') return { value: bytes }
     const { key, value } = splitLine(bytes, this.#keySeparator)
-    this.#inspector.inspect(value)
     if (this.#keySeparator !== undefined && key === undefined) {
       const separator = JSON.stringify(Buffer.from(this.#keySeparator).toString())
       const message = `the line has no key, because it lacks the --key-separator ${separator}`

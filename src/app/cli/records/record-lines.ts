@@ -6,7 +6,7 @@ import { createReadStream, fstatSync } from 'node:fs'
 import { access, constants, stat } from 'node:fs/promises'
 import { type Readable } from 'node:stream'
 import { concatBytes, utf8 } from '../../../base/bytes.ts'
-import { encodingOf, isBomPrefix } from '../../../base/encoding.ts'
+import { markedEncoding } from '../../../edge/system/text-file.ts'
 import { CommandError } from '../../operations/failure.ts'
 
 export interface SplitOptions {
@@ -20,6 +20,7 @@ type Decoder = InstanceType<typeof TextDecoder>
 
 const lineFeed = 0x0a
 const carriageReturn = 0x0d
+const markBytesMax = 3
 const stdin = '-'
 const empty = Buffer.alloc(0)
 
@@ -83,7 +84,7 @@ export function checkEncoding(label: string): string {
 
 /**
  * Transcodes the input to UTF-8. A byte-order mark is stripped, and overrides `encoding` as in the WHATWG Encoding
- * Standard. UTF-8 passes through unchanged, and the caller validates it line by line.
+ * Standard. UTF-8 passes through unchanged, and a format that needs text validates it line by line.
  */
 export async function* toUtf8(
   chunks: AsyncIterable<Uint8Array>,
@@ -105,14 +106,15 @@ export async function* toUtf8(
     let bytes = chunk
     if (start !== undefined) {
       start = start.length === 0 ? chunk : concatBytes([start, chunk])
-      if (isBomPrefix(start)) continue
-      ;({ bytes, decoder } = stripByteOrderMark(start, name, encoding))
+      // A short line that is typed at a terminal must not wait for more input.
+      if (start.length < markBytesMax && !start.includes(lineFeed)) continue
+      ;({ bytes, decoder } = stripByteOrderMark(start, encoding))
       start = undefined
     }
     yield transcoded(bytes, true)
   }
   let last: Uint8Array = empty
-  if (start !== undefined) ({ bytes: last, decoder } = stripByteOrderMark(start, name, encoding))
+  if (start !== undefined) ({ bytes: last, decoder } = stripByteOrderMark(start, encoding))
   yield transcoded(last, false)
 }
 
@@ -157,24 +159,36 @@ export async function* lineBatches(
 /** Returns the bytes after the byte-order mark, and their decoder unless they are UTF-8. */
 function stripByteOrderMark(
   start: Uint8Array,
-  name: string,
-  given: string | undefined,
+  given = 'utf-8',
 ): { readonly bytes: Uint8Array; readonly decoder: Decoder | undefined } {
-  const found = encodingOf(start)
-  if ('rejected' in found && (given === undefined || found.rejected === 'UTF-32'))
-    throw new CommandError(
-      'USAGE',
-      `The input ${name} is ${found.rejected}: convert it to UTF-8, name its --encoding, or send its raw bytes with --format file.`,
-    )
-  const mark = 'rejected' in found || found.bomBytes === 0 ? undefined : found
-  const encoding = mark?.name ?? given ?? 'utf-8'
-  return {
-    bytes: start.subarray(mark?.bomBytes),
-    decoder:
-      encoding === 'utf-8'
-        ? undefined
-        : new TextDecoder(encoding, { fatal: true, ignoreBOM: true }),
+  const marked = markedEncoding(start)
+  const encoding = marked ?? given
+  if (encoding === 'utf-8')
+    return {
+      bytes: marked === undefined ? start : start.subarray(markBytesMax),
+      decoder: undefined,
+    }
+  // A decoder strips the mark itself.
+  return { bytes: start, decoder: new TextDecoder(encoding, { fatal: true }) }
+}
+
+/** Throws at the end of an input whose lines end with carriage returns alone, before it is sent as one record. */
+export async function* requireLineFeeds(
+  chunks: AsyncIterable<Uint8Array>,
+  name: string,
+): AsyncGenerator<Uint8Array> {
+  let hasLineFeed = false
+  let hasCarriageReturn = false
+  for await (const chunk of chunks) {
+    hasLineFeed ||= chunk.includes(lineFeed)
+    hasCarriageReturn ||= !hasLineFeed && chunk.includes(carriageReturn)
+    yield chunk
   }
+  if (hasCarriageReturn && !hasLineFeed)
+    throw new CommandError(
+      'FAILED',
+      `The input ${name} has carriage returns, but only a line feed ends a line: save it with LF line endings, or add --keep-cr to send it as one record.`,
+    )
 }
 
 /** Whether any input is stdin. */

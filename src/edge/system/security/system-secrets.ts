@@ -6,7 +6,7 @@
 import { constants } from 'node:fs'
 import { open, realpath } from 'node:fs/promises'
 import path from 'node:path'
-import { decodeText } from '../../../base/encoding.ts'
+import { decodeText } from '../text-file.ts'
 import { ownEntry } from '../../../base/own-entry.ts'
 import { readProperties } from '../../../core/config/properties.ts'
 import { type Settings } from '../../../core/config/settings.ts'
@@ -75,8 +75,8 @@ async function readAllowedFile(file: string, allowedPaths: readonly string[]): P
       const found = await handle.stat()
       if (!found.isFile() || found.size > fileBytesMax)
         throw fault(`${file} is not a regular file of at most ${fileBytesMax} bytes`)
-      const decoded = decodeText(await handle.readFile())
-      if (decoded.ok) return decoded.text
+      const text = decodeText(await handle.readFile())
+      if (text !== undefined) return text
       throw fault(`the file ${file} is not text: keys and certificates must be in PEM format`)
     } finally {
       await handle.close()

@@ -5,6 +5,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { PassThrough } from 'node:stream'
 import { afterAll, expect, test } from 'vitest'
 import {
   type InputRecord,
@@ -63,14 +64,13 @@ test('a byte-order mark is stripped, wherever the chunk boundaries fall', async 
   expect(await linesOf(Uint8Array.of(0xef))).toEqual(['\xef'])
 })
 
-test('UTF-16 with a byte-order mark is decoded, and other wide encodings are rejected by name', async () => {
+test('UTF-16 with a byte-order mark is decoded, wherever the chunk boundaries fall', async () => {
   const wide = Buffer.from('\uFEFFann:tea\r\nbob:é\r\n', 'utf16le')
   const lines = ['ann:tea', 'bob:\xc3\xa9']
   expect(await linesOf(wide)).toEqual(lines)
   expect(await linesOf(wide.subarray(0, 5), wide.subarray(5))).toEqual(lines)
   expect(await linesOf(Buffer.from(wide).swap16())).toEqual(lines)
-  await expect(linesOf(wide.subarray(2))).rejects.toThrow('is UTF-16 without a byte-order mark')
-  await expect(linesOf(Uint8Array.of(0xff, 0xfe, 0, 0, 65, 0, 0, 0))).rejects.toThrow('is UTF-32')
+  expect(await linesOf(wide.subarray(0, 1), wide.subarray(1))).toEqual(lines)
 })
 
 test('bytes that are not UTF-8 pass through', async () => {
@@ -148,53 +148,20 @@ test('a missing file, a directory, or stdin given twice is rejected with the rea
   await expect(checkInputs(['-', '-'])).rejects.toThrow('only once')
 })
 
-test.each([
-  [
-    'classic Mac OS line endings',
-    'a\rb\rc',
-    ['carriage returns but no line feed, so it was sent as one record'],
-  ],
-  [
-    'Latin-1 text',
-    Buffer.from('caf\xe9\ntea\n', 'latin1'),
-    ['Not UTF-8, and stored byte for byte: line 1.'],
-  ],
-  ['trailing blank lines', 'tea\n\n  \n', ['Blank lines were sent as records: line 2 and 1 more.']],
-  [
-    'multi-line JSON',
-    '{\n  "a": 1,\n  "b": 2\n}\n',
-    ['JSON that continues on the next line: line 1'],
-  ],
-  [
-    'a JSON array',
-    '[\n  { "a": 1 },\n  { "a": 2 }\n]\n',
-    ['JSON that continues on the next line: line 1'],
-  ],
-  [
-    'a comment among JSON lines',
-    '// made today\n{"a":1}\n{"a":2}\n',
-    ['Not JSON objects, unlike the other lines: line 1.'],
-  ],
-  [
-    'a trailing comma',
-    '{"a":1}\n{"a":2,}\n',
-    ['Not JSON objects, unlike the other lines: line 2.'],
-  ],
-  [
-    'plain lines',
-    'tea\n{coffee}\r\n[milk]',
-    ['Not JSON objects, unlike the other lines: line 1 and 1 more.'],
-  ],
-  ['JSON lines', '{"a":[1,2]}\n {"a":"é"}\r\n', []],
-  ['text', 'ann\nbob, carl\n', []],
-])(
-  '%s: input is stored byte for byte, with a warning if it looks unintended',
-  async (_, text, remarks) => {
-    const file = join(scratch, 'looked-at')
-    writeFileSync(file, text)
-    const input = new RecordInput({ format: 'lines' })
-    for await (const { record } of input.read([file], new AbortController().signal))
-      expect(record).not.toBeInstanceOf(Error)
-    expect(input.warnings()).toEqual(remarks.map((part) => expect.stringContaining(part) as string))
-  },
-)
+test('input with carriage returns but no line feed is one record only with --keep-cr', async () => {
+  const file = join(scratch, 'carriage-returns')
+  writeFileSync(file, 'a\rb\rc')
+  await expect(recordsOf({ format: 'lines' }, [file])).rejects.toThrow('add --keep-cr')
+  expect(await recordsOf({ format: 'lines', keepCr: true }, [file])).toEqual([[1, 'a\rb\rc']])
+  writeFileSync(file, 'a\rb\nc')
+  expect(await recordsOf({ format: 'lines' }, [file])).toEqual([
+    [1, 'a\rb'],
+    [2, 'c'],
+  ])
+})
+
+test('a first line that is shorter than a byte-order mark does not wait for more input', async () => {
+  const terminal = new PassThrough()
+  terminal.write('a\n')
+  expect((await toUtf8(terminal, 'stdin').next()).value).toEqual(Buffer.from('a\n'))
+})

@@ -146,6 +146,7 @@ test.each<[string | Buffer, Options, (string | RegExp)[]]>([
   ['a,b\n1,"x\n2,"y"', { relaxQuotes: true }, [/^Line 2 .*never closed/]],
   ['a\tb\n1\t1.250', { type: ['b=number'] }, [/^line 2: .*--decimal-separator/]],
   [Buffer.from('a\n\x80', 'latin1'), { encoding: 'windows-1252' }, ['{"a":"€"}']],
+  [Buffer.from('a,b\n1,2', 'utf16le'), {}, [/^Line 1 .*--encoding/]],
   [Buffer.from('a\n\x82', 'latin1'), { encoding: 'shift_jis' }, [/not valid shift_jis/]],
 ])('%j with %j gives %j', async (file, options, results) => {
   expect(await read(file, options)).toEqual(

@@ -31,8 +31,8 @@ test('byte-order marks, line endings and quotes do not change the settings', asy
     Buffer.from(wide).swap16(),
   ])
     expect((await read(content)).settings).toMatchObject(expected)
-  await expect(read(wide.subarray(2))).rejects.toThrow('is UTF-16 without a byte-order mark')
-  await expect(read(Buffer.from(lines.join('\n'), 'latin1'))).rejects.toThrow('is not UTF-8')
+  await expect(read(wide.subarray(2))).rejects.toThrow('save it as UTF-8')
+  await expect(read(Buffer.from(lines.join('\n'), 'latin1'))).rejects.toThrow('save it as UTF-8')
 })
 
 test('an unusable advertised address causes a warning', async () => {

@@ -1,7 +1,7 @@
 /**
  * Shared by the `sluice backup` commands: opens the object store from this host and finds its backups.
  */
-import { decodeLeniently } from '../../../../base/encoding.ts'
+import { decodeLeniently } from '../../../../edge/system/text-file.ts'
 import { type CredentialsDocument } from '../../../../core/backup/restore-point.ts'
 import { openObjectStore, storeAddressOf } from '../../../../edge/object-store/open-store.ts'
 import { systemCipher } from '../../../../edge/system/security/system-cipher.ts'

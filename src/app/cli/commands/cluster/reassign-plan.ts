@@ -10,7 +10,7 @@ import {
 } from '../../../../core/controller/placement/balance.ts'
 import { countHosts } from '../../../../core/metadata/hosts.ts'
 import { type NewReassignment } from '../../../../engine/client/admin/reassignment-admin.ts'
-import { decodeLeniently, decodeText } from '../../../../base/encoding.ts'
+import { decodeLeniently, notText } from '../../../../edge/system/text-file.ts'
 import { type Client } from '../../../sdk/client.ts'
 import { areDown, brokersDown } from '../../unavailable-nodes.ts'
 import { CommandError, describeFailure } from '../../../operations/failure.ts'
@@ -158,14 +158,10 @@ export async function readPlan(
       throw new CommandError('FAILED', `Cannot read ${where}: ${describeFailure(cause).message}`)
     },
   )
-  const decoded = decodeText(bytes)
-  // Topic names are ASCII, so a comment in another encoding is harmless. UTF-16 without a byte-order mark cannot be
-  // parsed.
+  // Topic names are ASCII, so a comment in another encoding is harmless.
   const text = decodeLeniently(bytes)
-  if (!decoded.ok && text.includes('\0'))
-    throw new CommandError('USAGE', `${where} ${decoded.reason}.`)
+  if (text.includes('\0')) throw new CommandError('USAGE', `${where} ${notText}.`)
   const entries = entriesIn(text, where)
-  if (!decoded.ok) note(`${where} ${decoded.reason}.`)
   const moves = entries.map((entry, index) => moveOf(entry, index, where))
   // @warning input: The `log_dirs` of a reassignment plan have no effect.
   if (entries.some(hasLogDirs))

@@ -211,13 +211,11 @@ function sendingOf(options: ProduceOptions, files: readonly string[]): Sending {
 
 // @warning input: A delivery time in the past makes `produce` deliver the records immediately.
 /** Warns about records that were sent but are probably not what the user intended. */
-function printWarnings({ shell, input, due }: ProduceRun): void {
+function printWarnings({ shell, due }: ProduceRun): void {
   if (due.deliverAtMs !== undefined && due.deliverAtMs < Date.now())
     shell.note(
       `${new Date(due.deliverAtMs).toISOString()} is in the past: the records are delivered immediately.`,
     )
-  // @warning input: `produce` sent lines byte for byte that are blank, not UTF-8, or only part of a JSON document.
-  for (const note of input.warnings()) shell.note(note)
 }
 
 /** Prints the report in any case, then throws the most important failure, if there is one. */

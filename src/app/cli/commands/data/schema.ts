@@ -16,7 +16,7 @@ import {
 } from '../../../../core/api/schemas.ts'
 import { SluiceError } from '../../../../engine/client/errors.ts'
 import { type NewSchema } from '../../../../engine/client/schemas/schema-admin.ts'
-import { decodeText } from '../../../../base/encoding.ts'
+import { decodeText, notText } from '../../../../edge/system/text-file.ts'
 import { withClientWarnIfStale } from '../../unavailable-nodes.ts'
 import { confirm } from '../../confirm.ts'
 import { withClient } from '../../connect.ts'
@@ -291,9 +291,8 @@ function versionOf(text: string | undefined, what: string): number {
 
 async function readSchema(file: string, options: FileOptions): Promise<NewSchema> {
   await checkInputs([file])
-  const decoded = decodeText(file === '-' ? await buffer(process.stdin) : await readFile(file))
-  if (!decoded.ok) throw new CommandError('USAGE', `The file ${file} ${decoded.reason}.`)
-  const { text } = decoded
+  const text = decodeText(file === '-' ? await buffer(process.stdin) : await readFile(file))
+  if (text === undefined) throw new CommandError('USAGE', `The file ${file} ${notText}.`)
   return {
     type: typeOf(file, text, options.type),
     text,
