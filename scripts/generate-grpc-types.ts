@@ -1,5 +1,5 @@
 /**
- * Generates TypeScript types for the gRPC messages in use, in `src/edge/grpc/messages.ts` or the file given as an
+ * Generates TypeScript types for the gRPC messages in use, in `src/protocol/grpc/messages.ts` or the file given as an
  * argument. A message is in use if the code names it (as a member of `wire`) or another such message contains it. Also
  * generates `protos.ts` in the same directory, which embeds the .proto files so that programs need not read them at run
  * time.
@@ -10,7 +10,7 @@ import { loadProtosWithOptionsSync } from '@grpc/proto-loader/build/src/util.js'
 import { writeFormatted } from './write-formatted.ts'
 
 const root = new URL('..', import.meta.url).pathname
-const defaultOutput = join(root, 'src/edge/grpc/messages.ts')
+const defaultOutput = join(root, 'src/protocol/grpc/messages.ts')
 
 /** The subset of protobufjs's reflection API that this script reads. */
 interface Field {
@@ -124,7 +124,7 @@ function declaration(type: ReflectionNode | undefined): string {
 }
 
 /**
- * Must match the loader options in `src/edge/grpc/proto.ts`: longs are numbers, enums are names, and absent fields have
+ * Must match the loader options in `src/protocol/grpc/proto.ts`: longs are numbers, enums are names, and absent fields have
  * defaults.
  */
 function typeOf(field: Field): string {

@@ -24,7 +24,7 @@ const product = [
 ]
 
 /** Only `npm run sim` loads these scenarios. `lint/layers.cjs` keeps them out of the shipped code. */
-const withoutScenarios = unshipped.map((path) => `:!src/sim/${path}`)
+const withoutScenarios = unshipped.map((path) => `:!test/sim/scenarios/${path}`)
 
 /** `harness` has the campaign's own tests and checkers. */
 const campaign = (script: string, args: string, ...harness: readonly string[]): Check => ({

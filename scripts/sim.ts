@@ -8,10 +8,10 @@
  *     npm run sim -- --mutants [--scenario transactions] [--name "a marker"] [--first-seed 1000 --seeds 300]
  */
 import { parseArgs } from 'node:util'
-import { openSimHost } from '../src/edge/system/sim-host.ts'
-import { type SeedResult } from '../src/sim/seed-result.ts'
-import { type RunSeed, type SeedsVerdict } from '../src/sim/run-seeds.ts'
-import { type Scenario } from '../src/sim/scenarios.ts'
+import { openSimHost } from '../src/host/system/sim-host.ts'
+import { type SeedResult } from '../test/sim/scenarios/seed-result.ts'
+import { type RunSeed, type SeedsVerdict } from '../test/sim/scenarios/run-seeds.ts'
+import { type Scenario } from '../test/sim/scenarios/scenarios.ts'
 
 const logLinesShown = 60
 const freshMinutes = 5
@@ -46,7 +46,7 @@ async function main(): Promise<number> {
     return 2
   }
   if (options.mutants) return runMutants(options)
-  const { scenarios, scenarioNames } = await import('../src/sim/scenarios.ts')
+  const { scenarios, scenarioNames } = await import('../test/sim/scenarios/scenarios.ts')
   const names = scenarioNames.filter((name) => name === (options.scenario ?? name))
   if (names.length === 0) {
     console.error(
@@ -132,7 +132,7 @@ async function runScenario(
   runSeed: RunSeed,
   { firstSeed, seedCount, lineCount }: Options,
 ): Promise<{ readonly verdict: SeedsVerdict; readonly line: string }> {
-  const { runSeeds } = await import('../src/sim/run-seeds.ts')
+  const { runSeeds } = await import('../test/sim/scenarios/run-seeds.ts')
   const startedAtMs = performance.now()
   const verdict = await runSeeds(runSeed, { firstSeed, seedCount }, openSimHost())
   const seconds = (performance.now() - startedAtMs) / 1000

@@ -1,6 +1,6 @@
 /** Moves the host's date for the duration of a test, to show that the test does not depend on it. */
 import { onTestFinished } from 'vitest'
-import { host } from '../src/app/testkit/host-timers.ts'
+import { host } from '../src/testkit/host-timers.ts'
 
 export const tenYearsMs = 3653 * 86_400_000
 

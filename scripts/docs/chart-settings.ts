@@ -2,16 +2,16 @@
  * Writes the rules with which the Helm chart validates `config`, from the declarations of the settings. The chart
  * cannot run a format's `isValid`, so its upgrade check also runs the node's own parser.
  */
-import { type IntSetting, type Setting } from '../../src/core/config/define.ts'
+import { type IntSetting, type Setting } from '../../src/config/define.ts'
 import {
   kafkaAliases,
   kafkaKeyPrefixes,
   kafkaKeys,
   needlessKeys,
-} from '../../src/core/config/kafka-keys.ts'
-import { parseSettings } from '../../src/core/config/parse.ts'
-import { settings } from '../../src/core/config/settings.ts'
-import { parseSettingValue, parseStoredValue } from '../../src/core/config/value.ts'
+} from '../../src/config/kafka-keys.ts'
+import { parseSettings } from '../../src/config/parse.ts'
+import { settings } from '../../src/config/settings.ts'
+import { parseSettingValue, parseStoredValue } from '../../src/config/value.ts'
 import { type Page } from './page.ts'
 
 /** `templates/validate-config.yaml` interprets these fields. */

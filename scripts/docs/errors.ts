@@ -1,13 +1,17 @@
 /** Builds the error reference from the tables of error codes and the comments on their entries. */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { errorCodes, isRetriable, outcomeOf } from '../../src/core/api/error-code.ts'
-import { schemaErrorNumbers } from '../../src/core/api/schema-errors.ts'
-import { errorNumbers } from '../../src/core/wire/error-numbers.ts'
-import { clientCodes } from '../../src/engine/client/errors.ts'
+import { errorCodes, isRetriable, outcomeOf } from '../../src/protocol/core/api/error-code.ts'
+import { schemaErrorNumbers } from '../../src/features/schemas/core/api/schema-errors.ts'
+import { errorNumbers } from '../../src/protocol/kafka/core/error-numbers.ts'
+import { clientCodes } from '../../src/client/errors.ts'
 import { code, type Page, referencePage, root, table, undescribed } from './page.ts'
 
-const sources = ['core/api/error-code.ts', 'core/api/schema-errors.ts', 'engine/client/errors.ts']
+const sources = [
+  'protocol/core/api/error-code.ts',
+  'features/schemas/core/api/schema-errors.ts',
+  'client/errors.ts',
+]
 
 const introduction = `A failed SDK call rejects with a \`SluiceError\`, and \`sluice --json\` prints the same \`code\`. Match on the code, never on the message.
 [Error handling](../guides/error-handling.md) explains what the SDK retries automatically.

@@ -4,9 +4,9 @@
  */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { supportedFeatures } from '../../src/core/metadata/features.ts'
-import { fixedFeatures, toKafkaLevel } from '../../src/core/wire/apis/feature-levels.ts'
-import { controllerKafkaApis, kafkaApis } from '../../src/core/wire/apis/table.ts'
+import { supportedFeatures } from '../../src/cluster/metadata/core/features.ts'
+import { fixedFeatures, toKafkaLevel } from '../../src/protocol/kafka/core/apis/feature-levels.ts'
+import { controllerKafkaApis, kafkaApis } from '../../src/protocol/kafka/core/apis/table.ts'
 
 /** Reads a golden file and splits each line into words. */
 export function goldenRows(name: string): readonly (readonly string[])[] {

@@ -3,20 +3,20 @@
  * Kafka 4.3 in `test/golden/config`, and requires an explanation for every difference, in `kafka-differences.ts` or
  * `kafka-ignored-settings.ts`.
  */
-import { type Setting } from '../../src/core/config/define.ts'
-import { classifyKafkaKey, kafkaAliases } from '../../src/core/config/kafka-keys.ts'
-import { fromKafka } from '../../src/core/config/kafka-names.ts'
-import { missingProtection } from '../../src/core/config/kafka-security-keys.ts'
-import { parseSettings } from '../../src/core/config/parse.ts'
-import { settings } from '../../src/core/config/settings.ts'
-import { groupSettings } from '../../src/core/config/settings/group-settings.ts'
+import { type Setting } from '../../src/config/define.ts'
+import { classifyKafkaKey, kafkaAliases } from '../../src/config/kafka-keys.ts'
+import { fromKafka } from '../../src/config/kafka-names.ts'
+import { missingProtection } from '../../src/config/kafka-security-keys.ts'
+import { parseSettings } from '../../src/config/parse.ts'
+import { settings } from '../../src/config/settings.ts'
+import { groupSettings } from '../../src/config/settings/group-settings.ts'
 import {
   ignoredDoc,
   ignoredTopicSettings,
   isSettingKey,
-} from '../../src/core/config/settings/topic-settings.ts'
-import { printSettingValue } from '../../src/core/config/value.ts'
-import { settingOf } from '../../src/core/controller/config/check.ts'
+} from '../../src/config/settings/topic-settings.ts'
+import { printSettingValue } from '../../src/config/value.ts'
+import { settingOf } from '../../src/cluster/controller/core/config/check.ts'
 import { acceptedByGround } from './kafka-accepted-differences.ts'
 import { apiTable, featureTable, goldenRows } from './kafka-api-table.ts'
 import {

@@ -1,6 +1,6 @@
 /**
  * The consequence of each Kafka setting that Sluice ignores. The server decides which settings those are
- * (`core/config/kafka-keys.ts`). Each belongs to the first rule that matches it, and the page fails if none does.
+ * (`config/kafka-keys.ts`). Each belongs to the first rule that matches it, and the page fails if none does.
  */
 
 /** A pattern of setting names, and what a user gets instead. */

@@ -1,5 +1,5 @@
 /** Builds the metrics reference from the metric catalog. */
-import { metricCatalog } from '../../src/engine/ports/metric-catalog.ts'
+import { metricCatalog } from '../../src/ports/metric-catalog.ts'
 import { code, escaped, type Page, referencePage, table, undescribed } from './page.ts'
 
 /** A metric is listed in the first section that matches its name. */

@@ -32,8 +32,8 @@ async function compileLibrary() {
   }
   const files = [
     ...entries.map((entry) => `${entry.source}.ts`),
-    'app/streams/thread.ts',
-    'app/sdk/lock-thread.ts',
+    'features/streams/sdk/thread.ts',
+    'features/queues/sdk/lock-thread.ts',
   ]
   await compile(source, files, { rootDir: '.', outDir: '..' })
   rmSync(source, { recursive: true })

@@ -17,15 +17,15 @@ const bundledPackages = new Set(['@grpc/grpc-js', '@grpc/proto-loader'])
 
 /** The modules that differ in the client, by their path under src/. */
 const replacements = {
-  'app/sdk/streams-ports.ts': 'export const streamsPorts = () => ({})',
+  'features/streams/sdk/streams-ports.ts': 'export const streamsPorts = () => ({})',
   // Jest supports only `require`, and an ES module bundle supports only `import`.
-  'edge/system/optional-module.ts': `export async function optionalModule(name) {
+  'host/system/optional-module.ts': `export async function optionalModule(name) {
     try { return require(name) } catch { return import(name).catch(() => undefined) }
   }`,
 }
 
 /** The transport is a separate file that is loaded on first use, because merely parsing it would double the cost of the import. */
-const lazyInputs = { transport: join(source, 'edge/grpc/client/transport.ts') }
+const lazyInputs = { transport: join(source, 'protocol/grpc/client/transport.ts') }
 
 /** Stands for `lazyInputs.transport` in the modules that import it. */
 const lazyTransport = `export function GrpcTransport(options) {

@@ -7,9 +7,9 @@
 // src/. `sluice-client` has the entry points that are marked `isInClient`.
 export const entries = [
   { name: '.', file: 'index', source: 'app/sdk/index', isInClient: true },
-  { name: './streams', file: 'streams', source: 'app/streams/index' },
-  { name: './testkit', file: 'testkit', source: 'app/testkit/index' },
-  { name: './postgres', file: 'postgres', source: 'app/postgres/index' },
+  { name: './streams', file: 'streams', source: 'features/streams/sdk/index' },
+  { name: './testkit', file: 'testkit', source: 'testkit/index' },
+  { name: './postgres', file: 'postgres', source: 'features/postgres/sdk/index' },
   {
     name: './opentelemetry',
     file: 'opentelemetry',

@@ -5,7 +5,7 @@
  */
 import { type ChildProcess, fork } from 'node:child_process'
 import { availableParallelism } from 'node:os'
-import { type Scenario } from '../../src/sim/scenarios.ts'
+import { type Scenario } from '../../test/sim/scenarios/scenarios.ts'
 import { type SeedReport, type SeedTask } from './seed-worker.ts'
 
 export interface FreshOptions {

@@ -1,7 +1,7 @@
 /** Worker process of `npm run sim -- --fresh`. It runs one seed per IPC message and responds with the result. */
-import { openSimHost } from '../../src/edge/system/sim-host.ts'
-import { runSeeds } from '../../src/sim/run-seeds.ts'
-import { type Scenario, scenarios } from '../../src/sim/scenarios.ts'
+import { openSimHost } from '../../src/host/system/sim-host.ts'
+import { runSeeds } from '../../test/sim/scenarios/run-seeds.ts'
+import { type Scenario, scenarios } from '../../test/sim/scenarios/scenarios.ts'
 
 export interface SeedTask {
   readonly scenario: Scenario

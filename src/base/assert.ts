@@ -1,6 +1,6 @@
 /**
  * Assertions. A failed assertion throws a `Defect`, which no code catches: the process logs its state and exits.
- * Expected errors are returned as values instead (`core/api/error-code.ts`).
+ * Expected errors are returned as values instead (`protocol/core/api/error-code.ts`).
  */
 
 /** A bug in Sluice itself. Only the functions in this file throw it. */

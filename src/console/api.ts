@@ -3,8 +3,12 @@
  * path prefix of a proxy.
  */
 import { signal } from '@preact/signals'
-import type { EndpointName, EndpointResponse, EndpointRequest } from '../core/web/endpoints.ts'
-import type { NodeView } from '../core/web/views.ts'
+import type {
+  EndpointName,
+  EndpointResponse,
+  EndpointRequest,
+} from '../protocol/http/core/endpoints.ts'
+import type { NodeView } from '../protocol/http/core/views.ts'
 
 export class ApiError extends Error {
   readonly code: string

@@ -2,7 +2,7 @@
  * Decides which banners the overview shows. One cause gives one banner, and its consequences are listed inside it. A
  * group without members is inactive, so its lag is no alarm.
  */
-import type { BrokerView, DoctorView, GroupRow, NodeView } from '../core/web/views.ts'
+import type { BrokerView, DoctorView, GroupRow, NodeView } from '../protocol/http/core/views.ts'
 
 export interface Health {
   /** Undefined while they are loading, or if the caller may not see them. */

@@ -1,5 +1,5 @@
 /** Formats numbers, sizes and times for display. An unknown value is shown as a dash. */
-import type { GroupRow, TopicRow } from '../core/web/views.ts'
+import type { GroupRow, TopicRow } from '../protocol/http/core/views.ts'
 
 type MaybeNumber = number | null | undefined
 

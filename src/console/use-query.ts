@@ -1,7 +1,7 @@
 /** A hook that polls an API endpoint while its page is visible. */
 import { signal } from '@preact/signals'
 import { useEffect, useState } from 'preact/hooks'
-import type { EndpointName, EndpointResponse } from '../core/web/endpoints.ts'
+import type { EndpointName, EndpointResponse } from '../protocol/http/core/endpoints.ts'
 import { type ApiError, apiErrorOf, callApiPartial, type ApiRequest } from './api.ts'
 
 /** After a transient failure, `error` is set and `value` keeps the last successful response. */

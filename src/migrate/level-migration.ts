@@ -4,12 +4,12 @@
  * committed, so until then no broker registers and nothing else is written.
  */
 import { type Epoch, type NodeId } from '../base/id.ts'
-import { metadataVersionMin } from '../core/metadata/features.ts'
-import { encodeRecord } from '../core/metadata/record-codec.ts'
-import { type MetadataRecord } from '../core/metadata/records/record.ts'
-import { type Ports } from '../engine/ports/ports.ts'
-import { type MetadataPublisher } from '../engine/quorum/metadata-publisher.ts'
-import { type Quorum } from '../engine/quorum/raft-driver.ts'
+import { metadataVersionMin } from '../cluster/metadata/core/features.ts'
+import { encodeRecord } from '../cluster/metadata/core/record-codec.ts'
+import { type MetadataRecord } from '../cluster/metadata/core/records/record.ts'
+import { type Ports } from '../ports/ports.ts'
+import { type MetadataPublisher } from '../cluster/raft/metadata-publisher.ts'
+import { type Quorum } from '../cluster/raft/raft-driver.ts'
 import {
   decideAsFollower,
   decideAsLeader,

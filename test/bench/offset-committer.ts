@@ -1,8 +1,8 @@
 /** Commits offsets one at a time over the Kafka protocol, for a group without members. */
-import { findCoordinatorApi } from '../../src/core/wire/schemas/groups.ts'
-import { offsetCommitApi } from '../../src/core/wire/schemas/offsets.ts'
+import { findCoordinatorApi } from '../../src/protocol/kafka/core/schemas/groups.ts'
+import { offsetCommitApi } from '../../src/protocol/kafka/core/schemas/offsets.ts'
 import { until } from '../chaos/until.ts'
-import { TestKafkaClient } from '../unit/edge/kafka/test-kafka-client.ts'
+import { TestKafkaClient } from '../unit/protocol/kafka/test-kafka-client.ts'
 
 export interface OffsetCommitter extends AsyncDisposable {
   readonly commit: () => Promise<void>

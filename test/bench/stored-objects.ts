@@ -4,10 +4,10 @@
  */
 import { type Client } from '../../src/app/sdk/index.ts'
 import { nodeId, offset, partitionIndex, type TopicId } from '../../src/base/id.ts'
-import { type Outcome } from '../../src/core/api/error-code.ts'
-import { type Acl } from '../../src/core/security/acl.ts'
-import { CoordinatorClient } from '../../src/engine/client/cluster/coordinator-client.ts'
-import { keepAlive } from '../../src/engine/runtime/background.ts'
+import { type Outcome } from '../../src/protocol/core/api/error-code.ts'
+import { type Acl } from '../../src/protocol/core/security/acl.ts'
+import { CoordinatorClient } from '../../src/client/cluster/coordinator-client.ts'
+import { keepAlive } from '../../src/runtime/background.ts'
 
 /** Settings that enable ACLs without authentication. */
 export const aclSettings = {

@@ -4,10 +4,10 @@
  */
 import { utf8 } from '../../src/base/bytes.ts'
 import { epoch, offset } from '../../src/base/id.ts'
-import { encodeBatch } from '../../src/core/record/batch-writer.ts'
-import { createTopicsApi } from '../../src/core/wire/schemas/topics.ts'
-import { fetchApi, produceApi } from '../../src/core/wire/schemas/log.ts'
-import { TestKafkaClient } from '../unit/edge/kafka/test-kafka-client.ts'
+import { encodeBatch } from '../../src/protocol/core/record/batch-writer.ts'
+import { createTopicsApi } from '../../src/protocol/kafka/core/schemas/topics.ts'
+import { fetchApi, produceApi } from '../../src/protocol/kafka/core/schemas/log.ts'
+import { TestKafkaClient } from '../unit/protocol/kafka/test-kafka-client.ts'
 
 /** No malformed frame refers to this topic. */
 const name = 'kept'

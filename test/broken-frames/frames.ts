@@ -2,9 +2,9 @@
 import { concatBytes } from '../../src/base/bytes.ts'
 import { setInt16, setInt32 } from '../../src/base/big-endian.ts'
 import { type Random } from '../../src/base/random.ts'
-import { type KafkaApi } from '../../src/core/wire/apis/plan.ts'
-import { codecOf, isFlexible } from '../../src/core/wire/codecs.ts'
-import { WireWriter } from '../../src/core/wire/writer.ts'
+import { type KafkaApi } from '../../src/protocol/kafka/core/apis/plan.ts'
+import { codecOf, isFlexible } from '../../src/protocol/kafka/core/codecs.ts'
+import { WireWriter } from '../../src/protocol/kafka/core/writer.ts'
 import { type RequestGenerator } from './request-generator.ts'
 
 /** The API, version and correlation ID of a request. */

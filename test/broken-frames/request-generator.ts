@@ -1,12 +1,12 @@
 /**
- * Generates seeded random Kafka requests from the schemas in `core/wire/schemas`. Every request can be encoded in its
+ * Generates seeded random Kafka requests from the schemas in `protocol/kafka/core/schemas`. Every request can be encoded in its
  * version. Most values are plausible, so that the request gets past the broker's first validation.
  */
 import { utf8 } from '../../src/base/bytes.ts'
 import { epoch, offset } from '../../src/base/id.ts'
 import { type Random } from '../../src/base/random.ts'
-import { encodeBatch } from '../../src/core/record/batch-writer.ts'
-import { type Field, type Fields, type ScalarName } from '../../src/core/wire/schema.ts'
+import { encodeBatch } from '../../src/protocol/core/record/batch-writer.ts'
+import { type Field, type Fields, type ScalarName } from '../../src/protocol/kafka/core/schema.ts'
 import { bystanderTopic } from './bystander.ts'
 
 /** The topics that generated requests write to, alter and delete. */

@@ -1,6 +1,6 @@
 /** The interface between the capacity test and the bounded tables that it exercises. */
 import { present } from '../../src/base/assert.ts'
-import { type Clock } from '../../src/engine/ports/clock.ts'
+import { type Clock } from '../../src/ports/clock.ts'
 
 /** A bounded table of the product. `End` names the ways in which its entries end. */
 export interface Table<End extends string> {

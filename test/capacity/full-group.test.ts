@@ -1,8 +1,8 @@
 /** Tests which joins a classic group at `group.max.size` still accepts. */
 import { expect, test } from 'vitest'
-import { type JoinGroupRequest } from '../../src/core/api/classic-groups.ts'
-import { ClassicGroup } from '../../src/core/coordinator/group/classic/classic-group.ts'
-import { groupSettings } from '../unit/core/coordinator/coordinator-fixture.ts'
+import { type JoinGroupRequest } from '../../src/protocol/core/api/classic-groups.ts'
+import { ClassicGroup } from '../../src/log/coordinators/core/group/classic/classic-group.ts'
+import { groupSettings } from '../unit/log/coordinators/core/coordinator-fixture.ts'
 import { classicJoin } from './groups.ts'
 
 /** Returns a function that joins a group for one member, and returns the error code, if any. */

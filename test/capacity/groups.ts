@@ -1,8 +1,8 @@
 /** The capacities of groups. Members join a simulated broker, which also expires their sessions. */
-import { type Outcome } from '../../src/core/api/error-code.ts'
-import { ClassicGroup } from '../../src/core/coordinator/group/classic/classic-group.ts'
-import { type BrokerFixture, withBrokers } from '../integration/engine/broker/broker-fixture.ts'
-import { groupSettings } from '../unit/core/coordinator/coordinator-fixture.ts'
+import { type Outcome } from '../../src/protocol/core/api/error-code.ts'
+import { ClassicGroup } from '../../src/log/coordinators/core/group/classic/classic-group.ts'
+import { type BrokerFixture, withBrokers } from '../integration/log/broker/broker-fixture.ts'
+import { groupSettings } from '../unit/log/coordinators/core/coordinator-fixture.ts'
 import { capacity, countOf, times } from './capacity.ts'
 
 const groupId = 'g'
@@ -102,7 +102,7 @@ const members = ([protocol, send]: readonly [string, Send]) =>
   })
 
 const pendingMemberIds = capacity({
-  limits: ['core/coordinator/group/classic/classic-members.ts#pendingCountMax'],
+  limits: ['log/coordinators/core/group/classic/classic-members.ts#pendingCountMax'],
   title: 'member IDs that a classic group has issued',
   ends: ['expiry', 'abandonment'],
   run: async (_, use) => {

@@ -2,25 +2,22 @@
 import { FairShare } from '../../src/base/fair-share.ts'
 import { epoch, offset } from '../../src/base/id.ts'
 import { RecentMap } from '../../src/base/recent-map.ts'
-import { reject } from '../../src/core/api/error-code.ts'
-import { initialShare } from '../../src/core/replica/share/saved-share.ts'
-import { sizeOf } from '../../src/core/replica/share/open-ranges.ts'
-import { SharePartition } from '../../src/core/replica/share/share-partition.ts'
-import { decided } from '../../src/core/state-machine/state-machine.ts'
-import { DayHistory } from '../../src/core/web/day-history.ts'
-import { forward } from '../../src/engine/broker/handlers/forward.ts'
-import {
-  fetchWithReserve,
-  withReserve,
-} from '../../src/engine/broker/handlers/purgatory-reserve.ts'
-import { type HostedPartition } from '../../src/engine/partitions/hosted-partition.ts'
-import { Purgatory } from '../../src/engine/partitions/purgatory.ts'
-import { IncomingRequests } from '../../src/engine/quorum/incoming-requests.ts'
-import { Mailbox } from '../../src/engine/runtime/mailbox.ts'
-import { Semaphore } from '../../src/engine/runtime/semaphore.ts'
-import { TimerWheel } from '../../src/engine/runtime/timer-wheel.ts'
-import { LeaderTerm } from '../../src/engine/state-machine/leader-term.ts'
-import { ReadScheduler } from '../../src/engine/storage/files/read-scheduler.ts'
+import { reject } from '../../src/protocol/core/api/error-code.ts'
+import { initialShare } from '../../src/features/queues/core/partition/saved-share.ts'
+import { sizeOf } from '../../src/features/queues/core/partition/open-ranges.ts'
+import { SharePartition } from '../../src/features/queues/core/partition/share-partition.ts'
+import { decided } from '../../src/log/state-machine/core/state-machine.ts'
+import { DayHistory } from '../../src/protocol/http/core/day-history.ts'
+import { forward } from '../../src/log/broker/handlers/forward.ts'
+import { fetchWithReserve, withReserve } from '../../src/log/broker/handlers/purgatory-reserve.ts'
+import { type HostedPartition } from '../../src/log/partitions/hosted-partition.ts'
+import { Purgatory } from '../../src/log/partitions/purgatory.ts'
+import { IncomingRequests } from '../../src/cluster/raft/incoming-requests.ts'
+import { Mailbox } from '../../src/runtime/mailbox.ts'
+import { Semaphore } from '../../src/runtime/semaphore.ts'
+import { TimerWheel } from '../../src/runtime/timer-wheel.ts'
+import { LeaderTerm } from '../../src/log/state-machine/leader-term.ts'
+import { ReadScheduler } from '../../src/log/storage/files/read-scheduler.ts'
 import { capacity, countOf, deferred, manualClock, settle, times } from './capacity.ts'
 
 const dayMs = 86_400_000
@@ -87,7 +84,7 @@ const recentMap = capacity({
 })
 
 const mailbox = capacity({
-  limits: ['engine/quorum/raft-driver.ts#readyCountMax'],
+  limits: ['cluster/raft/raft-driver.ts#readyCountMax'],
   title: 'messages of a Mailbox',
   count: 50,
   ends: ['completion'],
@@ -101,7 +98,7 @@ const mailbox = capacity({
 })
 
 const coordinatorRequests = capacity({
-  limits: ['engine/state-machine/leader-term.ts#waitingCountMax'],
+  limits: ['log/state-machine/leader-term.ts#waitingCountMax'],
   title: 'requests that wait for a coordinator’s commit',
   count: 16_384,
   isFair: true,
@@ -146,7 +143,7 @@ const coordinatorRequests = capacity({
 })
 
 const quorumRequests = capacity({
-  limits: ['engine/quorum/incoming-requests.ts#waitingCountMax'],
+  limits: ['cluster/raft/incoming-requests.ts#waitingCountMax'],
   title: 'requests to a quorum node',
   ends: ['response', 'failure'],
   run: async (_, use) => {
@@ -171,7 +168,7 @@ const quorumRequests = capacity({
 })
 
 const segmentReads = capacity({
-  limits: ['engine/storage/files/read-scheduler.ts#waitingCountMax'],
+  limits: ['log/storage/files/read-scheduler.ts#waitingCountMax'],
   title: 'reads of segment files',
   ends: ['completion', 'failure'],
   run: async (_, use) => {
@@ -187,7 +184,7 @@ const segmentReads = capacity({
 
 const purgatory = (kind: 'append' | 'look') =>
   capacity({
-    limits: ['engine/broker/broker-deps.ts#purgatoryCountMax'],
+    limits: ['log/broker/broker-deps.ts#purgatoryCountMax'],
     title: kind === 'append' ? 'delayed produces' : 'delayed fetches',
     count: 50,
     ends: ['completion', 'timeout', kind === 'append' ? 'failure' : 'cancellation'],
@@ -280,7 +277,7 @@ const purgatoryReserve = (kind: 'append' | 'look') =>
   })
 
 const forwarded = capacity({
-  limits: ['engine/broker/broker-deps.ts#forwardedCountMax'],
+  limits: ['log/broker/broker-deps.ts#forwardedCountMax'],
   title: 'requests that wait for the controller',
   count: 50,
   isFair: true,
@@ -350,7 +347,7 @@ const recordLocks = capacity({
 })
 
 const historySeries = capacity({
-  limits: ['core/web/day-history.ts#seriesCountMax'],
+  limits: ['protocol/http/core/day-history.ts#seriesCountMax'],
   title: 'series of the console’s history',
   ends: ['expiry'],
   run: async (_, use) => {

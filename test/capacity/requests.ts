@@ -3,12 +3,12 @@ import { setMaxListeners } from 'node:events'
 import { createServer } from 'node:http'
 import { type Duplex, duplexPair } from 'node:stream'
 import { setTimeout as pause } from 'node:timers/promises'
-import { reject } from '../../src/core/api/error-code.ts'
-import { readPlain } from '../../src/core/security/plain.ts'
-import { type WebResponse } from '../../src/edge/http/routes.ts'
-import { WebAuthenticator } from '../../src/edge/http/web-authenticator.ts'
-import { WebServer } from '../../src/edge/http/web-server.ts'
-import { ItemBudget } from '../../src/edge/listener/item-budget.ts'
+import { reject } from '../../src/protocol/core/api/error-code.ts'
+import { readPlain } from '../../src/protocol/core/security/plain.ts'
+import { type WebResponse } from '../../src/protocol/http/routes.ts'
+import { WebAuthenticator } from '../../src/protocol/http/web-authenticator.ts'
+import { WebServer } from '../../src/protocol/http/web-server.ts'
+import { ItemBudget } from '../../src/protocol/listener/item-budget.ts'
 import {
   connect,
   faultCodeOf,
@@ -16,7 +16,7 @@ import {
   producedAt,
   produceOf,
   serve,
-} from '../unit/edge/grpc/fixture.ts'
+} from '../unit/protocol/grpc/fixture.ts'
 import { capacity, type Deferred, deferred, settle, times } from './capacity.ts'
 
 /** Work that waits until the test ends it. */
@@ -97,7 +97,7 @@ function webServer(stage: Stage, held: Held): WebServer<undefined> {
 /** Connections are in memory, because thousands of sockets would cost seconds. */
 const http = (stage: Stage, limit: string) =>
   capacity({
-    limits: [`edge/http/web-server.ts#${limit}`],
+    limits: [`protocol/http/web-server.ts#${limit}`],
     title: `HTTP ${stage}`,
     ends: stage === 'logins' ? ['completion', 'failure'] : ['completion', 'failure', 'disconnect'],
     ...(stage !== 'logins' && { isFair: true }),
@@ -149,7 +149,7 @@ const options = { timeoutMs: 600_000 }
 
 /** A stream at its limit is not read, so `add` sends no more than fit. */
 const grpcStream = capacity({
-  limits: ['edge/grpc/limits.ts#streamRequestCountMax'],
+  limits: ['protocol/grpc/limits.ts#streamRequestCountMax'],
   title: 'requests that a node runs for a gRPC stream',
   ends: ['completion', 'failure', 'cancellation', 'disconnect'],
   run: async (countMax, use) => {

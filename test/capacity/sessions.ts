@@ -2,14 +2,14 @@
 import { Metadata } from '@grpc/grpc-js'
 import { present } from '../../src/base/assert.ts'
 import { utf8 } from '../../src/base/bytes.ts'
-import { reject } from '../../src/core/api/error-code.ts'
-import { FetchSessions } from '../../src/core/wire/apis/fetch-sessions.ts'
-import { ShareSessions } from '../../src/core/wire/apis/share-sessions.ts'
-import { SaslSessions } from '../../src/edge/grpc/auth/sasl-sessions.ts'
-import { sessionKey } from '../../src/edge/grpc/metadata-keys.ts'
-import { WebAuthenticator } from '../../src/edge/http/web-authenticator.ts'
-import { PendingConnections } from '../../src/edge/listener/pending-connections.ts'
-import { type Authenticator } from '../../src/engine/ports/security/authenticator.ts'
+import { reject } from '../../src/protocol/core/api/error-code.ts'
+import { FetchSessions } from '../../src/protocol/kafka/core/apis/fetch-sessions.ts'
+import { ShareSessions } from '../../src/features/queues/core/kafka/share-sessions.ts'
+import { SaslSessions } from '../../src/protocol/grpc/auth/sasl-sessions.ts'
+import { sessionKey } from '../../src/protocol/grpc/metadata-keys.ts'
+import { WebAuthenticator } from '../../src/protocol/http/web-authenticator.ts'
+import { PendingConnections } from '../../src/protocol/listener/pending-connections.ts'
+import { type Authenticator } from '../../src/ports/security/authenticator.ts'
 import { capacity, countOf, manualClock, times } from './capacity.ts'
 
 const dayMs = 86_400_000
@@ -61,7 +61,7 @@ function proxiedConnection(lifetimeMs: number) {
 
 const saslSessions = (lifetimeMs: number) =>
   capacity({
-    limits: ['edge/grpc/auth/sasl-sessions.ts#sessionCountMax'],
+    limits: ['protocol/grpc/auth/sasl-sessions.ts#sessionCountMax'],
     title: `SASL sessions ${lifetimeMs === 0 ? 'without' : 'with'} a lifetime`,
     ends: ['idleness', 'disconnect'],
     isFair: true,
@@ -91,7 +91,7 @@ const saslSessions = (lifetimeMs: number) =>
   })
 
 const saslExchanges = capacity({
-  limits: ['edge/grpc/auth/sasl-sessions.ts#exchangeCountMax'],
+  limits: ['protocol/grpc/auth/sasl-sessions.ts#exchangeCountMax'],
   title: 'SASL exchanges',
   ends: ['success', 'failure', 'abandonment'],
   run: async (_, use) => {
@@ -119,7 +119,7 @@ const saslExchanges = capacity({
 })
 
 const consoleSessions = capacity({
-  limits: ['edge/http/web-authenticator.ts#sessionCountMax'],
+  limits: ['protocol/http/web-authenticator.ts#sessionCountMax'],
   title: 'console sessions',
   ends: ['logout', 'expiry'],
   isFair: true,
@@ -149,7 +149,7 @@ const consoleSessions = capacity({
 })
 
 const pendingConnections = capacity({
-  limits: ['edge/listener/limits.ts#pendingConnectionCountMax'],
+  limits: ['protocol/listener/limits.ts#pendingConnectionCountMax'],
   title: 'unauthenticated connections',
   ends: ['close', 'expiry'],
   isFair: true,
@@ -186,7 +186,7 @@ const pendingConnections = capacity({
 /** Each session has `partitionCount` partitions, and `add` counts sessions or, if they have any, partitions. */
 const shareSessions = (limit: string, partitionCount: number) =>
   capacity({
-    limits: [`core/wire/apis/share-sessions.ts#${limit}`],
+    limits: [`features/queues/core/kafka/share-sessions.ts#${limit}`],
     title: partitionCount === 0 ? 'share sessions' : 'partitions of share sessions',
     ends: ['close'],
     run: async (_, use) => {
@@ -210,7 +210,7 @@ const shareSessions = (limit: string, partitionCount: number) =>
   })
 
 const fetchSessions = capacity({
-  limits: ['core/wire/apis/fetch-sessions.ts#partitionCountMax'],
+  limits: ['protocol/kafka/core/apis/fetch-sessions.ts#partitionCountMax'],
   title: 'partitions of a fetch session',
   ends: ['forgetting', 'close'],
   run: async (countMax, use) => {

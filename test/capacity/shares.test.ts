@@ -5,9 +5,9 @@
 import { afterEach, expect, test, vi } from 'vitest'
 import { FairShare } from '../../src/base/fair-share.ts'
 import { offset, partitionIndex } from '../../src/base/id.ts'
-import { Purgatory } from '../../src/engine/partitions/purgatory.ts'
-import { batchOf, withBrokers } from '../integration/engine/broker/broker-fixture.ts'
-import { onCluster } from '../integration/engine/client/cluster-fixture.ts'
+import { Purgatory } from '../../src/log/partitions/purgatory.ts'
+import { batchOf, withBrokers } from '../integration/log/broker/broker-fixture.ts'
+import { onCluster } from '../integration/client/cluster-fixture.ts'
 
 afterEach(() => {
   vi.restoreAllMocks()

@@ -1,6 +1,6 @@
 /** Polls a condition until it holds or a deadline passes. Used by the tests that run real processes. */
 import { setTimeout as pause } from 'node:timers/promises'
-import { SluiceError } from '../../src/engine/client/errors.ts'
+import { SluiceError } from '../../src/client/errors.ts'
 
 const pollMs = 100
 const progressPollMs = 1000

@@ -4,16 +4,16 @@
  */
 import { seededRandom } from '../../src/base/random.ts'
 import { type Client, type ClientOptions, type ProducerOptions } from '../../src/app/sdk/index.ts'
-import { systemClock } from '../../src/edge/system/system-clock.ts'
-import { JobRunner } from '../../src/sim/cluster/job-runner.ts'
-import { TopicChurn } from '../../src/sim/cluster/topic-churn.ts'
+import { systemClock } from '../../src/host/system/system-clock.ts'
+import { JobRunner } from '../sim/scenarios/cluster/job-runner.ts'
+import { TopicChurn } from '../sim/scenarios/cluster/topic-churn.ts'
 import {
   WorkloadConsumer,
   WorkloadProducer,
   type WorkloadDeps,
-} from '../../src/sim/cluster/workload.ts'
-import { type HistoryEvent, type Violation } from '../../src/sim/checker/history.ts'
-import { HistoryChecker } from '../../src/sim/checker/history-checker.ts'
+} from '../sim/scenarios/cluster/workload.ts'
+import { type HistoryEvent, type Violation } from '../../src/testkit/sim/history.ts'
+import { HistoryChecker } from '../sim/scenarios/checker/history-checker.ts'
 import { AuxiliaryClients } from './clients/auxiliary-clients.ts'
 import { type ChaosPlan } from './plan.ts'
 import { workTopic } from './roles.ts'

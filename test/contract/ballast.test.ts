@@ -4,9 +4,9 @@ import { tmpdir } from 'node:os'
 import { gzipSync } from 'node:zlib'
 import { expect, onTestFinished, test } from 'vitest'
 import { storagePorts } from '../../src/app/server/storage-ports.ts'
-import { Notifier } from '../../src/engine/runtime/notifier.ts'
-import { DirectorySpace } from '../../src/engine/storage/directory/directory-space.ts'
-import { smallStorage } from '../../src/sim/storage/storage-fixture.ts'
+import { Notifier } from '../../src/runtime/notifier.ts'
+import { DirectorySpace } from '../../src/log/storage/directory/directory-space.ts'
+import { smallStorage } from '../sim/scenarios/storage/storage-fixture.ts'
 
 const ballastBytes = 200_000
 

@@ -3,12 +3,12 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os'
 import { expect, onTestFinished, test } from 'vitest'
 import { type TopicId } from '../../src/base/id.ts'
-import { type StoreSpec } from '../../src/core/topology/stores/store.ts'
-import { levelStores } from '../../src/edge/leveldb/level-stores.ts'
-import { systemClock } from '../../src/edge/system/system-clock.ts'
-import { openDiskState } from '../../src/engine/streams/state/disk-state.ts'
-import { lockStateDirectory } from '../../src/engine/streams/state/state-directory.ts'
-import { type TaskState } from '../../src/engine/streams/state/task-state.ts'
+import { type StoreSpec } from '../../src/features/streams/core/topology/stores/store.ts'
+import { levelStores } from '../../src/host/leveldb/level-stores.ts'
+import { systemClock } from '../../src/host/system/system-clock.ts'
+import { openDiskState } from '../../src/features/streams/client/state/disk-state.ts'
+import { lockStateDirectory } from '../../src/features/streams/client/state/state-directory.ts'
+import { type TaskState } from '../../src/features/streams/client/state/task-state.ts'
 import { bytes, storageImplementations, text } from './storage-implementations.ts'
 
 const store: StoreSpec = {

@@ -1,7 +1,7 @@
 /** The contract of the `FileStore` port, which both the host's file system and the simulated disk must satisfy. */
 import { describe, expect, test } from 'vitest'
 import { present } from '../../src/base/assert.ts'
-import { writeAt } from '../../src/engine/ports/file-store.ts'
+import { writeAt } from '../../src/ports/file-store.ts'
 import { bytes, storageImplementations, text } from './storage-implementations.ts'
 
 describe.each(storageImplementations)('file store on $name', ({ use }) => {

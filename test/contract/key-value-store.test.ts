@@ -1,6 +1,6 @@
 /** The contract of the `KeyValueStores` port, which both LevelDB and the simulated store must satisfy. */
 import { describe, expect, test } from 'vitest'
-import { type KeyValueOperation } from '../../src/engine/ports/key-value-store.ts'
+import { type KeyValueOperation } from '../../src/ports/key-value-store.ts'
 import { bytes, storageImplementations, text } from './storage-implementations.ts'
 
 function put(key: string, value: string): KeyValueOperation {

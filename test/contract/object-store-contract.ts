@@ -3,8 +3,8 @@
  * runs it on an S3-compatible server.
  */
 import { expect, test } from 'vitest'
-import { type ObjectStore } from '../../src/engine/ports/object-store.ts'
-import { mapBounded } from '../../src/engine/runtime/semaphore.ts'
+import { type ObjectStore } from '../../src/features/tiered-storage/ports/object-store.ts'
+import { mapBounded } from '../../src/runtime/semaphore.ts'
 import { bytes, text } from './storage-implementations.ts'
 
 /** Runs one test on an empty store. */

@@ -2,13 +2,13 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import os from 'node:os'
 import path from 'node:path'
-import { levelStores } from '../../src/edge/leveldb/level-stores.ts'
-import { openSimHost } from '../../src/edge/system/sim-host.ts'
-import { systemFileStore } from '../../src/edge/system/files/system-file-store.ts'
-import { type FileStore } from '../../src/engine/ports/file-store.ts'
-import { type KeyValueStores } from '../../src/engine/ports/key-value-store.ts'
-import { SimMachine } from '../../src/sim/runtime/sim-machine.ts'
-import { SimScheduler } from '../../src/sim/runtime/sim-scheduler.ts'
+import { levelStores } from '../../src/host/leveldb/level-stores.ts'
+import { openSimHost } from '../../src/host/system/sim-host.ts'
+import { systemFileStore } from '../../src/host/system/files/system-file-store.ts'
+import { type FileStore } from '../../src/ports/file-store.ts'
+import { type KeyValueStores } from '../../src/ports/key-value-store.ts'
+import { SimMachine } from '../../src/testkit/sim/runtime/sim-machine.ts'
+import { SimScheduler } from '../../src/testkit/sim/runtime/sim-scheduler.ts'
 
 /** Both storage ports, and an existing empty directory for the test. */
 export interface StorageFixture {

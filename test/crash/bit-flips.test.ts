@@ -17,16 +17,16 @@ import { expect, test } from 'vitest'
 import { storagePorts } from '../../src/app/server/storage-ports.ts'
 import { clusterId, directoryId, epoch, nodeId } from '../../src/base/id.ts'
 import { compareBytes, concatBytes } from '../../src/base/bytes.ts'
-import { StorageFault } from '../../src/engine/ports/fault.ts'
-import { ElectionStore } from '../../src/engine/storage/election-store.ts'
-import { LogDirectory } from '../../src/engine/storage/log-directory.ts'
-import { type PartitionLog } from '../../src/engine/storage/partition-log.ts'
+import { StorageFault } from '../../src/ports/fault.ts'
+import { ElectionStore } from '../../src/log/storage/election-store.ts'
+import { LogDirectory } from '../../src/log/storage/log-directory.ts'
+import { type PartitionLog } from '../../src/log/storage/partition-log.ts'
 import {
   createBatch,
   createLog,
   smallStorage,
   topicOf,
-} from '../../src/sim/storage/storage-fixture.ts'
+} from '../sim/scenarios/storage/storage-fixture.ts'
 
 const settings = { ...smallStorage, tailCacheBytes: 0 }
 const logCount = 3

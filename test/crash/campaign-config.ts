@@ -4,15 +4,15 @@
  */
 import { clusterId, nodeId } from '../../src/base/id.ts'
 import { type Random, seededRandom } from '../../src/base/random.ts'
-import { levelStores } from '../../src/edge/leveldb/level-stores.ts'
-import { systemClock } from '../../src/edge/system/system-clock.ts'
-import { systemEntropy } from '../../src/edge/system/system-entropy.ts'
-import { systemFileStore } from '../../src/edge/system/files/system-file-store.ts'
-import { type OpenDirectoryOptions } from '../../src/engine/storage/directory-options.ts'
-import { LogDirectory } from '../../src/engine/storage/log-directory.ts'
-import { type FlushMode } from '../../src/engine/storage/log-policy.ts'
-import { type StorageSettings } from '../../src/engine/storage/storage-settings.ts'
-import { drawSettings } from '../../src/sim/storage/storage-fixture.ts'
+import { levelStores } from '../../src/host/leveldb/level-stores.ts'
+import { systemClock } from '../../src/host/system/system-clock.ts'
+import { systemEntropy } from '../../src/host/system/system-entropy.ts'
+import { systemFileStore } from '../../src/host/system/files/system-file-store.ts'
+import { type OpenDirectoryOptions } from '../../src/log/storage/directory-options.ts'
+import { LogDirectory } from '../../src/log/storage/log-directory.ts'
+import { type FlushMode } from '../../src/log/storage/log-policy.ts'
+import { type StorageSettings } from '../../src/log/storage/storage-settings.ts'
+import { drawSettings } from '../sim/scenarios/storage/storage-fixture.ts'
 
 const kib = 1024
 

@@ -1,7 +1,7 @@
 /** Tests how the campaign's checker judges a hot copy, and the recoveries after it. */
 import { expect, test } from 'vitest'
-import { keyedBatch } from '../../src/sim/storage/keyed-log.ts'
-import { producersAfter } from '../../src/sim/storage/log-model.ts'
+import { keyedBatch } from '../sim/scenarios/storage/keyed-log.ts'
+import { producersAfter } from '../sim/scenarios/storage/log-model.ts'
 import { CampaignModel } from './campaign-model.ts'
 
 const first = keyedBatch(0, [['key', 'old']], 1)

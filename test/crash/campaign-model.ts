@@ -3,9 +3,9 @@
  * steps, so that it can return to an earlier state together with the directory.
  */
 import { isDeepStrictEqual } from 'node:util'
-import { CompactedLog } from '../../src/sim/storage/compacted-log.ts'
-import { LogModel } from '../../src/sim/storage/log-model.ts'
-import { topicOf } from '../../src/sim/storage/storage-fixture.ts'
+import { CompactedLog } from '../sim/scenarios/storage/compacted-log.ts'
+import { LogModel } from '../sim/scenarios/storage/log-model.ts'
+import { topicOf } from '../sim/scenarios/storage/storage-fixture.ts'
 import { type CampaignConfig } from './campaign-config.ts'
 import { AppendHistory } from './hot-copy.ts'
 import { type Message, type ModelEvent } from './protocol.ts'

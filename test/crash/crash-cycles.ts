@@ -5,8 +5,8 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
-import { mapBounded } from '../../src/engine/runtime/semaphore.ts'
-import { harnessCrashPoints, fileCrashPoints } from '../../src/sim/storage/crash-points.ts'
+import { mapBounded } from '../../src/runtime/semaphore.ts'
+import { harnessCrashPoints, fileCrashPoints } from '../sim/scenarios/storage/crash-points.ts'
 import { type CampaignOptions, type CampaignResult, runCampaign } from './campaign.ts'
 import { compile, compiler } from './power-loss/compile.ts'
 

@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { constants, tmpdir } from 'node:os'
 import path from 'node:path'
 import { afterAll, expect, test } from 'vitest'
-import { levelStores } from '../../src/edge/leveldb/level-stores.ts'
+import { levelStores } from '../../src/host/leveldb/level-stores.ts'
 import { compile, compiler } from './power-loss/compile.ts'
 
 const base = mkdtempSync(path.join(tmpdir(), 'sluice-calls-'))

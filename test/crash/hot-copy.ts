@@ -7,8 +7,8 @@ import path from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { concatBytes, equalBytes } from '../../src/base/bytes.ts'
 import { type Random } from '../../src/base/random.ts'
-import { firstMismatch, recordsFrom } from '../../src/sim/storage/compacted-log.ts'
-import { type RecoveredLog } from '../../src/sim/storage/log-model.ts'
+import { firstMismatch, recordsFrom } from '../sim/scenarios/storage/compacted-log.ts'
+import { type RecoveredLog } from '../sim/scenarios/storage/log-model.ts'
 import { type ModelEvent } from './protocol.ts'
 
 type Append = Extract<ModelEvent, { type: 'append' }>

@@ -1,11 +1,11 @@
 /** Inspects a log directory before recovery, to count which crash points of the crash matrix occurred. */
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { systemFileStore } from '../../src/edge/system/files/system-file-store.ts'
-import { type KeyValueEntry, type KeyValueStore } from '../../src/engine/ports/key-value-store.ts'
-import { type OpenDirectoryOptions } from '../../src/engine/storage/directory-options.ts'
-import { readMarker } from '../../src/engine/storage/directory/marker.ts'
-import { crashPointsOf, type CrashedDirectory } from '../../src/sim/storage/crash-points.ts'
+import { systemFileStore } from '../../src/host/system/files/system-file-store.ts'
+import { type KeyValueEntry, type KeyValueStore } from '../../src/ports/key-value-store.ts'
+import { type OpenDirectoryOptions } from '../../src/log/storage/directory-options.ts'
+import { readMarker } from '../../src/log/storage/directory/marker.ts'
+import { crashPointsOf, type CrashedDirectory } from '../sim/scenarios/storage/crash-points.ts'
 
 /** Wraps the options so that the directory is inspected as soon as its table is open, before recovery changes it. */
 export function withCrashInspection(

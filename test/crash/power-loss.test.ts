@@ -9,7 +9,7 @@ import path from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { textOf, utf8 } from '../../src/base/bytes.ts'
 import { seededRandom } from '../../src/base/random.ts'
-import { levelStores } from '../../src/edge/leveldb/level-stores.ts'
+import { levelStores } from '../../src/host/leveldb/level-stores.ts'
 import { compile, compiler } from './power-loss/compile.ts'
 import { keepPower, losePower, type PowerLoss } from './power-loss/lose-power.ts'
 

@@ -6,10 +6,10 @@
 import { writeSync } from 'node:fs'
 import { type Readable } from 'node:stream'
 import v8 from 'node:v8'
-import { type DirectoryReport } from '../../src/core/api/register-broker.ts'
-import { type FlushMode } from '../../src/engine/storage/log-policy.ts'
-import { type MarkedEnd } from '../../src/engine/storage/log-query.ts'
-import { type RecoveredLog, type LogModel } from '../../src/sim/storage/log-model.ts'
+import { type DirectoryReport } from '../../src/protocol/core/api/register-broker.ts'
+import { type FlushMode } from '../../src/log/storage/log-policy.ts'
+import { type MarkedEnd } from '../../src/log/storage/log-query.ts'
+import { type RecoveredLog, type LogModel } from '../sim/scenarios/storage/log-model.ts'
 
 /** An operation on a log, or its acknowledgement, as a call on the log's model. */
 export type ModelEvent =

@@ -2,10 +2,10 @@
  * Keeps the model of a log in both the worker and the driver. The worker reports each call over the pipe before it
  * applies the call. The driver replays it on its own model, which survives the worker.
  */
-import { type FlushMode } from '../../src/engine/storage/log-policy.ts'
-import { CompactedLog } from '../../src/sim/storage/compacted-log.ts'
-import { type RecoveredLog, LogModel } from '../../src/sim/storage/log-model.ts'
-import { type ActorModel } from '../../src/sim/storage/storage-actor.ts'
+import { type FlushMode } from '../../src/log/storage/log-policy.ts'
+import { CompactedLog } from '../sim/scenarios/storage/compacted-log.ts'
+import { type RecoveredLog, LogModel } from '../sim/scenarios/storage/log-model.ts'
+import { type ActorModel } from '../sim/scenarios/storage/storage-actor.ts'
 import { type ModelEvent } from './protocol.ts'
 
 /** The worker's model, which reports every change to the driver. */

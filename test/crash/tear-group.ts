@@ -2,7 +2,7 @@
  * Crashes a worker when a journal group is durable and one of its direct writes has not started. The two writes run
  * concurrently and the direct one is submitted first, so a kill at a random call rarely leaves this state.
  */
-import { type File, type FileStore } from '../../src/engine/ports/file-store.ts'
+import { type File, type FileStore } from '../../src/ports/file-store.ts'
 
 export interface GroupTear {
   /** Writes pass through until this returns true. */

@@ -1,6 +1,6 @@
 /**
  * The storage process that the crash driver starts and kills. It opens the directory on real files and LevelDB, and
- * reports its contents. On `go` it runs one of the simulator's actors (`src/sim/storage/storage-actor.ts`) per log.
+ * reports its contents. On `go` it runs one of the simulator's actors (`test/sim/scenarios/storage/storage-actor.ts`) per log.
  * Commands arrive on standard input, and reports go to file descriptor 3.
  */
 import { existsSync } from 'node:fs'
@@ -8,11 +8,11 @@ import { flushCompileCache } from 'node:module'
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { seededRandom } from '../../src/base/random.ts'
-import { StorageFault } from '../../src/engine/ports/fault.ts'
-import { LogDirectory } from '../../src/engine/storage/log-directory.ts'
-import { readRecovered } from '../../src/sim/storage/log-model.ts'
-import { StorageActor } from '../../src/sim/storage/storage-actor.ts'
-import { partition, topicOf } from '../../src/sim/storage/storage-fixture.ts'
+import { StorageFault } from '../../src/ports/fault.ts'
+import { LogDirectory } from '../../src/log/storage/log-directory.ts'
+import { readRecovered } from '../sim/scenarios/storage/log-model.ts'
+import { StorageActor } from '../sim/scenarios/storage/storage-actor.ts'
+import { partition, topicOf } from '../sim/scenarios/storage/storage-fixture.ts'
 import { withCrashInspection } from './inspect-crash.ts'
 import { type WorkerConfig, writeMessage } from './protocol.ts'
 import { openOptions, configOf } from './campaign-config.ts'

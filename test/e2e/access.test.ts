@@ -6,10 +6,13 @@ import { Kafka, logLevel } from 'kafkajs'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Client, serde, type SluiceError } from '../../src/app/sdk/index.ts'
 import { utf8 } from '../../src/base/bytes.ts'
-import { noTopicId } from '../../src/core/wire/apis/plan.ts'
-import { listOffsetsApi } from '../../src/core/wire/schemas/log.ts'
-import { saslAuthenticateApi, saslHandshakeApi } from '../../src/core/wire/schemas/security.ts'
-import { TestKafkaClient } from '../unit/edge/kafka/test-kafka-client.ts'
+import { noTopicId } from '../../src/protocol/kafka/core/apis/plan.ts'
+import { listOffsetsApi } from '../../src/protocol/kafka/core/schemas/log.ts'
+import {
+  saslAuthenticateApi,
+  saslHandshakeApi,
+} from '../../src/protocol/kafka/core/schemas/security.ts'
+import { TestKafkaClient } from '../unit/protocol/kafka/test-kafka-client.ts'
 import { waitForMetadata } from '../processes/wait-for-metadata.ts'
 import { hasBrowser, launchBrowser, waitForLogin } from '../processes/browser.ts'
 import { sluice } from '../processes/command.ts'

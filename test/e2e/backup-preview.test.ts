@@ -8,9 +8,9 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { RetryAfterError } from '../../src/app/sdk/index.ts'
-import { TestCluster } from '../../src/app/testkit/index.ts'
+import { TestCluster } from '../../src/testkit/index.ts'
 import { sluice } from '../processes/command.ts'
-import { DirectoryStore } from '../../src/edge/object-store/directory-store.ts'
+import { DirectoryStore } from '../../src/features/tiered-storage/host/directory-store.ts'
 
 let directory: string
 /** Newest first. */

@@ -12,8 +12,8 @@ import {
   compression,
   forEachBatch,
   nextOffset,
-} from '../../src/core/record/batch-header.ts'
-import { verifyBatch } from '../../src/core/record/verify-batch.ts'
+} from '../../src/protocol/core/record/batch-header.ts'
+import { verifyBatch } from '../../src/protocol/core/record/verify-batch.ts'
 import { waitForMetadata, waitForTopic } from '../processes/wait-for-metadata.ts'
 import { type CommandResult, sluice, sluiceProcess } from '../processes/command.ts'
 import {

@@ -7,8 +7,12 @@ import { type Browser, type Page } from 'playwright-core'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { Client } from '../../src/app/sdk/index.ts'
 import { csvOf, lineOf } from '../../src/console/records/record-text.ts'
-import { type EndpointRequest } from '../../src/core/web/endpoints.ts'
-import { type ChangeView, type RecordView, type StepView } from '../../src/core/web/views.ts'
+import { type EndpointRequest } from '../../src/protocol/http/core/endpoints.ts'
+import {
+  type ChangeView,
+  type RecordView,
+  type StepView,
+} from '../../src/protocol/http/core/views.ts'
 import { hasBrowser, launchBrowser, waitForLogin } from '../processes/browser.ts'
 import { sluice } from '../processes/command.ts'
 import {

@@ -1,6 +1,6 @@
 /** A valid request for each Kafka API of controller listeners, and a way to send it with SASL credentials. */
 import { utf8 } from '../../src/base/bytes.ts'
-import { controllerKafkaApis } from '../../src/core/wire/apis/table.ts'
+import { controllerKafkaApis } from '../../src/protocol/kafka/core/apis/table.ts'
 import { unknownId } from '../interop/differential/awkward.ts'
 import { Connection } from '../interop/differential/connection.ts'
 import { errorCodesOf, type Message, servedApi } from '../interop/differential/message.ts'

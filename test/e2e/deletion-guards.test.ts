@@ -7,11 +7,8 @@ import kafkajs from 'kafkajs'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { loadProgram } from '../../src/app/cli/program.ts'
 import { Client } from '../../src/app/sdk/index.ts'
-import { serde, StreamsApp, StreamsBuilder, topic } from '../../src/app/streams/index.ts'
-import {
-  ignoredTopicSettings,
-  topicSettings,
-} from '../../src/core/config/settings/topic-settings.ts'
+import { serde, StreamsApp, StreamsBuilder, topic } from '../../src/features/streams/sdk/index.ts'
+import { ignoredTopicSettings, topicSettings } from '../../src/config/settings/topic-settings.ts'
 import { hasBrowser, launchBrowser } from '../processes/browser.ts'
 import { sluice } from '../processes/command.ts'
 import {

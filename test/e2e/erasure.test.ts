@@ -4,7 +4,12 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { Client } from '../../src/app/sdk/index.ts'
-import { serde, StreamsApp, StreamsBuilder, topic as topicOf } from '../../src/app/streams/index.ts'
+import {
+  serde,
+  StreamsApp,
+  StreamsBuilder,
+  topic as topicOf,
+} from '../../src/features/streams/sdk/index.ts'
 import { until } from '../chaos/until.ts'
 import { sluice } from '../processes/command.ts'
 import { startTemporaryCluster } from '../processes/temporary-cluster.ts'

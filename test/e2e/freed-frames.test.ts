@@ -6,11 +6,11 @@ import { expect, test } from 'vitest'
 import { Client, serde } from '../../src/app/sdk/index.ts'
 import { utf8 } from '../../src/base/bytes.ts'
 import { epoch, offset } from '../../src/base/id.ts'
-import { encodeBatch } from '../../src/core/record/batch-writer.ts'
-import { produceApi } from '../../src/core/wire/schemas/log.ts'
+import { encodeBatch } from '../../src/protocol/core/record/batch-writer.ts'
+import { produceApi } from '../../src/protocol/kafka/core/schemas/log.ts'
 import { longFetchTimeout, startTemporaryCluster } from '../processes/temporary-cluster.ts'
 import { waitForTopic } from '../processes/wait-for-metadata.ts'
-import { TestKafkaClient } from '../unit/edge/kafka/test-kafka-client.ts'
+import { TestKafkaClient } from '../unit/protocol/kafka/test-kafka-client.ts'
 
 const recordCount = 600
 /** Batches that are copied out of their frame, that go through the journal, and that bypass it. */

@@ -5,12 +5,12 @@
 import { pbkdf2 } from 'node:crypto'
 import { lookup } from 'node:dns/promises'
 import { promisify } from 'node:util'
-import { systemFileStore } from '../../src/edge/system/files/system-file-store.ts'
-import { systemClock } from '../../src/edge/system/system-clock.ts'
-import { DirectoryIo } from '../../src/engine/node/io/directory-io.ts'
-import { scheduledPorts } from '../../src/engine/node/io/scheduled-ports.ts'
-import { writeAt } from '../../src/engine/ports/file-store.ts'
-import { type Ports } from '../../src/engine/ports/ports.ts'
+import { systemFileStore } from '../../src/host/system/files/system-file-store.ts'
+import { systemClock } from '../../src/host/system/system-clock.ts'
+import { DirectoryIo } from '../../src/node/io/directory-io.ts'
+import { scheduledPorts } from '../../src/node/io/scheduled-ports.ts'
+import { writeAt } from '../../src/ports/file-store.ts'
+import { type Ports } from '../../src/ports/ports.ts'
 
 const [healthy = '', ...hung] = process.argv.slice(2)
 const system = systemFileStore()

@@ -1,6 +1,6 @@
 /** Commands report settings that are accepted but ignored, and settings that weaken durability. */
 import { expect, test } from 'vitest'
-import { TestCluster } from '../../src/app/testkit/index.ts'
+import { TestCluster } from '../../src/testkit/index.ts'
 import { sluice } from '../processes/command.ts'
 
 test('every command that sets an ignored setting names it, and no other setting', async () => {

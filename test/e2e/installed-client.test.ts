@@ -16,7 +16,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import * as tracing from '../../src/app/opentelemetry/index.ts'
 import * as sdk from '../../src/app/sdk/index.ts'
-import { TestCluster } from '../../src/app/testkit/index.ts'
+import { TestCluster } from '../../src/testkit/index.ts'
 import { otherNode } from '../interop/other-node.ts'
 import { createProject, packClient, runIn } from '../processes/client-package.ts'
 
@@ -88,7 +88,7 @@ test('it takes less than 20 MB, and has no install script, broker, Streams, test
   const lock = readFileSync(join(project, 'package-lock.json'), 'utf8')
   expect(lock.match(/hasInstallScript|node_modules\/\S*(level|aws-sdk|opentelemetry)/g)).toBeNull()
   const sources = [...bundledCode().matchAll(/^\/\/ (src\/.*)/gm)].map(([, path = '']) => path)
-  expect(sources).toContain('src/engine/client/producer/producer.ts')
+  expect(sources).toContain('src/client/producer/producer.ts')
   const excluded =
     /(^|\/)(broker|storage|app\/server|streams|topology|testkit|sim|leveldb|object-store)\//
   expect([...sources, ...filesIn(installed)].filter((path) => excluded.test(path))).toEqual([])

@@ -5,7 +5,7 @@
 import { spawn, spawnSync } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { endpoints } from '../../src/core/web/endpoints.ts'
+import { endpoints } from '../../src/protocol/http/core/endpoints.ts'
 import { sluice } from '../processes/command.ts'
 import { startTemporaryCluster, type TemporaryCluster } from '../processes/temporary-cluster.ts'
 import { runShellLine } from '../processes/shell-line.ts'

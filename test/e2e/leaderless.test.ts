@@ -1,6 +1,6 @@
 /** When the only replica of a partition is down, commands read the other partitions and report what is missing. */
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { TestCluster } from '../../src/app/testkit/index.ts'
+import { TestCluster } from '../../src/testkit/index.ts'
 import { type CommandResult, sluice } from '../processes/command.ts'
 
 let running: TestCluster

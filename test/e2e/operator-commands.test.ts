@@ -1,7 +1,7 @@
 /** The CLI commands that operators use to inspect and repair consumer groups and transactions. */
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Client } from '../../src/app/sdk/index.ts'
-import { TestCluster } from '../../src/app/testkit/index.ts'
+import { TestCluster } from '../../src/testkit/index.ts'
 import { type CommandResult, sluice } from '../processes/command.ts'
 
 let running: TestCluster

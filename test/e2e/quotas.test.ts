@@ -4,11 +4,14 @@ import { Admin } from '@platformatic/kafka'
 import { Kafka, logLevel } from 'kafkajs'
 import { expect, test } from 'vitest'
 import { Client } from '../../src/app/sdk/index.ts'
-import { apiVersionsApi, describeClusterApi } from '../../src/core/wire/schemas/cluster.ts'
-import { incrementalAlterConfigsApi } from '../../src/core/wire/schemas/configs.ts'
+import {
+  apiVersionsApi,
+  describeClusterApi,
+} from '../../src/protocol/kafka/core/schemas/cluster.ts'
+import { incrementalAlterConfigsApi } from '../../src/protocol/kafka/core/schemas/configs.ts'
 import { sluice } from '../processes/command.ts'
 import { startTemporaryCluster } from '../processes/temporary-cluster.ts'
-import { TestKafkaClient } from '../unit/edge/kafka/test-kafka-client.ts'
+import { TestKafkaClient } from '../unit/protocol/kafka/test-kafka-client.ts'
 
 const bytesPerSecond = 200_000
 const value = Buffer.alloc(50_000, 'x')

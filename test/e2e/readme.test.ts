@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { text } from 'node:stream/consumers'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { TestCluster } from '../../src/app/testkit/index.ts'
+import { TestCluster } from '../../src/testkit/index.ts'
 import { freePort } from '../processes/free-port.ts'
 
 const root = new URL('../..', import.meta.url).pathname
@@ -34,7 +34,7 @@ function programFile(program: string, bootstrap = running.bootstrap): string {
   const file = join(mkdtempSync(join(directory, 'program-')), 'example.mts')
   const placed = program
     .replace("'sluice'", `'${root}/src/app/sdk/index.ts'`)
-    .replace("'sluice/streams'", `'${root}/src/app/streams/index.ts'`)
+    .replace("'sluice/streams'", `'${root}/src/features/streams/sdk/index.ts'`)
     .replace('127.0.0.1:7092', bootstrap)
   writeFileSync(file, placed)
   return file

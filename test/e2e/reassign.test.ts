@@ -2,7 +2,7 @@
 import kafkajs from 'kafkajs'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Client } from '../../src/app/sdk/index.ts'
-import { TestCluster } from '../../src/app/testkit/index.ts'
+import { TestCluster } from '../../src/testkit/index.ts'
 import { type CommandResult, sluice } from '../processes/command.ts'
 
 /** A broker may apply a change shortly after the controller has acknowledged it. */

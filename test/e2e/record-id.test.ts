@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { expect, test } from 'vitest'
 import { serde, topic } from '../../src/app/sdk/index.ts'
-import { TestCluster, type TestClusterOptions } from '../../src/app/testkit/index.ts'
+import { TestCluster, type TestClusterOptions } from '../../src/testkit/index.ts'
 import { sluice } from '../processes/command.ts'
 
 const jobs = topic('jobs', { value: serde.string })

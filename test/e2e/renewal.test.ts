@@ -3,7 +3,7 @@ import { copyFileSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { Client } from '../../src/app/sdk/index.ts'
-import { issueCertificate } from '../../src/edge/tls/issue.ts'
+import { issueCertificate } from '../../src/host/tls/issue.ts'
 import { TestCa } from '../processes/certificates.ts'
 import { sluice } from '../processes/command.ts'
 import {

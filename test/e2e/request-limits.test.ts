@@ -6,12 +6,12 @@ import { once } from 'node:events'
 import { gzipSync } from 'node:zlib'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Client } from '../../src/app/sdk/index.ts'
-import { errorNumbers } from '../../src/core/wire/error-numbers.ts'
-import { listGroupsApi } from '../../src/core/wire/schemas/groups.ts'
+import { errorNumbers } from '../../src/protocol/kafka/core/error-numbers.ts'
+import { listGroupsApi } from '../../src/protocol/kafka/core/schemas/groups.ts'
 import { grpcCall, kafkaFrame, varint } from '../limits/large-requests.ts'
 import { itemCountMax, sendHttp, type SmallNode, startSmallNode } from '../limits/small-node.ts'
 import { grpcCase } from '../limits/sweep.ts'
-import { TestKafkaClient } from '../unit/edge/kafka/test-kafka-client.ts'
+import { TestKafkaClient } from '../unit/protocol/kafka/test-kafka-client.ts'
 
 const tooMany = `more than ${itemCountMax}`
 

@@ -8,7 +8,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { configFileOf } from '../../src/app/local-cluster/node-process.ts'
 import { Client, serde } from '../../src/app/sdk/index.ts'
 import { families } from '../../src/app/web/route-families.ts'
-import { type EndpointName } from '../../src/core/web/endpoints.ts'
+import { type EndpointName } from '../../src/protocol/http/core/endpoints.ts'
 import { waitForMetadata } from '../processes/wait-for-metadata.ts'
 import { freePort } from '../processes/free-port.ts'
 import {

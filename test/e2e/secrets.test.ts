@@ -2,7 +2,7 @@
 import { inspect } from 'node:util'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Client, type SdkClientOptions } from '../../src/app/sdk/client.ts'
-import { TestCluster } from '../../src/app/testkit/index.ts'
+import { TestCluster } from '../../src/testkit/index.ts'
 import { sluice } from '../processes/command.ts'
 
 const secret = 'hUnTeR2x'

@@ -7,7 +7,7 @@ import { promisify } from 'node:util'
 import { expect, onTestFinished, test } from 'vitest'
 import { configFileOf } from '../../src/app/local-cluster/node-process.ts'
 import { Client } from '../../src/app/sdk/index.ts'
-import { securityExceptions } from '../../src/core/config/formats.ts'
+import { securityExceptions } from '../../src/config/formats.ts'
 import { sluice, sluiceProcess } from '../processes/command.ts'
 import { startTemporaryCluster, type TemporaryCluster } from '../processes/temporary-cluster.ts'
 
@@ -144,9 +144,9 @@ test('a node refuses a volume that belongs to another user, and accepts a direct
   chmodSync(volume, 0o2777) // As Kubernetes mounts it with fsGroup.
   const source = (path: string): string => new URL(`../../src/${path}`, import.meta.url).href
   const program = `
-    const { parseSettings } = await import('${source('core/config/parse.ts')}')
-    const { protectDirectories } = await import('${source('engine/node/directories.ts')}')
-    const { systemFileStore } = await import('${source('edge/system/files/system-file-store.ts')}')
+    const { parseSettings } = await import('${source('config/parse.ts')}')
+    const { protectDirectories } = await import('${source('node/directories.ts')}')
+    const { systemFileStore } = await import('${source('host/system/files/system-file-store.ts')}')
     const fs = await import('node:fs')
     const files = systemFileStore()
     process.setuid(65534)

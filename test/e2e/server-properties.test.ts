@@ -6,10 +6,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, expect, onTestFinished, test } from 'vitest'
 import { planNodes } from '../../src/app/local-cluster/plan.ts'
-import { metadataApi } from '../../src/core/wire/schemas/cluster.ts'
+import { metadataApi } from '../../src/protocol/kafka/core/schemas/cluster.ts'
 import { command } from '../processes/bundled.ts'
 import { sluice, sluiceProcess } from '../processes/command.ts'
-import { TestKafkaClient } from '../unit/edge/kafka/test-kafka-client.ts'
+import { TestKafkaClient } from '../unit/protocol/kafka/test-kafka-client.ts'
 
 const tempDir = mkdtempSync(join(tmpdir(), 'sluice-kafka-file-'))
 

@@ -5,8 +5,8 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { Client } from '../../src/app/sdk/index.ts'
-import { serde, StreamsApp, StreamsBuilder, topic } from '../../src/app/streams/index.ts'
-import { TestCluster } from '../../src/app/testkit/index.ts'
+import { serde, StreamsApp, StreamsBuilder, topic } from '../../src/features/streams/sdk/index.ts'
+import { TestCluster } from '../../src/testkit/index.ts'
 
 const recordMs = 20
 let computedCount = 0

@@ -6,7 +6,13 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { expect, test } from 'vitest'
 import { Client } from '../../src/app/sdk/index.ts'
-import { serde, StreamsApp, StreamsBuilder, topic, windows } from '../../src/app/streams/index.ts'
+import {
+  serde,
+  StreamsApp,
+  StreamsBuilder,
+  topic,
+  windows,
+} from '../../src/features/streams/sdk/index.ts'
 import { waitForTopic } from '../processes/wait-for-metadata.ts'
 import { sluice } from '../processes/command.ts'
 import { startTemporaryCluster } from '../processes/temporary-cluster.ts'

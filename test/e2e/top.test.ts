@@ -2,7 +2,7 @@
 import { Kafka, logLevel } from 'kafkajs'
 import { expect, test } from 'vitest'
 import { Client } from '../../src/app/sdk/index.ts'
-import { type ClientsView } from '../../src/core/web/client-views.ts'
+import { type ClientsView } from '../../src/protocol/http/core/client-views.ts'
 import { sluice } from '../processes/command.ts'
 import { startTemporaryCluster } from '../processes/temporary-cluster.ts'
 

@@ -8,12 +8,12 @@ import { Command } from 'commander'
 import { afterAll, expect, test } from 'vitest'
 import { commands } from '../../src/app/cli/command-table.ts'
 import { type Client } from '../../src/app/sdk/index.ts'
-import { TestCluster } from '../../src/app/testkit/index.ts'
-import { TransportFault } from '../../src/engine/ports/fault.ts'
-import { mapBounded } from '../../src/engine/runtime/semaphore.ts'
+import { TestCluster } from '../../src/testkit/index.ts'
+import { TransportFault } from '../../src/ports/fault.ts'
+import { mapBounded } from '../../src/runtime/semaphore.ts'
 import { waitForMetadata } from '../processes/wait-for-metadata.ts'
 import { type CommandResult, sluice } from '../processes/command.ts'
-import { interceptedClient, warningsTo } from '../integration/engine/client/start-cluster.ts'
+import { interceptedClient, warningsTo } from '../integration/client/start-cluster.ts'
 
 /**
  * The expected result of a command: it names broker 3, succeeds because the state does not affect it, or is not run
@@ -134,7 +134,7 @@ const withoutRow = Object.values({
     ...['mirror start', 'mirror promote', 'mirror restart', 'mirror stop'],
     ...['connector source', 'connector sink', 'connector resnapshot', 'connector remove'],
   ],
-  'the tests of core/controller/feature and core/raft/voter-change.ts cover them': [
+  'the tests of cluster/controller/core/feature and cluster/raft/core/voter-change.ts cover them': [
     'features upgrade',
     'features downgrade',
     'quorum add-voter',

@@ -18,14 +18,17 @@ import { join } from 'node:path'
 import { Client as GrpcClient, credentials, Metadata } from '@grpc/grpc-js'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { Client, serde, type SluiceError } from '../../src/app/sdk/index.ts'
-import { StreamsApp, StreamsBuilder } from '../../src/app/streams/index.ts'
+import { StreamsApp, StreamsBuilder } from '../../src/features/streams/sdk/index.ts'
 import { families } from '../../src/app/web/route-families.ts'
 import { utf8 } from '../../src/base/bytes.ts'
-import { controllerKafkaApis, kafkaApis } from '../../src/core/wire/apis/table.ts'
-import { fetchApi } from '../../src/core/wire/schemas/log.ts'
-import { saslAuthenticateApi, saslHandshakeApi } from '../../src/core/wire/schemas/security.ts'
-import { mappings } from '../../src/edge/grpc/mapping/table.ts'
-import { messageCodec } from '../../src/edge/grpc/mapping/message-codec.ts'
+import { controllerKafkaApis, kafkaApis } from '../../src/protocol/kafka/core/apis/table.ts'
+import { fetchApi } from '../../src/protocol/kafka/core/schemas/log.ts'
+import {
+  saslAuthenticateApi,
+  saslHandshakeApi,
+} from '../../src/protocol/kafka/core/schemas/security.ts'
+import { mappings } from '../../src/protocol/grpc/mapping/table.ts'
+import { messageCodec } from '../../src/protocol/grpc/mapping/message-codec.ts'
 import { sluice } from '../processes/command.ts'
 import {
   longFetchTimeout,
@@ -33,7 +36,7 @@ import {
   type TemporaryCluster,
 } from '../processes/temporary-cluster.ts'
 import { waitForMetadata } from '../processes/wait-for-metadata.ts'
-import { TestKafkaClient } from '../unit/edge/kafka/test-kafka-client.ts'
+import { TestKafkaClient } from '../unit/protocol/kafka/test-kafka-client.ts'
 
 const password = 'secret'
 const polling = { timeout: 60_000, interval: 100 }

@@ -4,18 +4,18 @@
  */
 import { ByteReader } from '../../src/base/bytes.ts'
 import { serde } from '../../src/app/sdk/serde.ts'
-import * as members from '../../src/core/coordinator/group/member-progress.ts'
-import * as jobs from '../../src/core/coordinator/share/job-records.ts'
-import * as transactions from '../../src/core/coordinator/transaction/transaction-codec.ts'
-import * as tables from '../../src/core/iceberg/schema.ts'
-import * as manifests from '../../src/core/iceberg/table/manifest.ts'
-import * as manifestLists from '../../src/core/iceberg/table/manifest-list.ts'
-import * as compression from '../../src/core/record/compression.ts'
-import * as shares from '../../src/core/replica/share/saved-share.ts'
-import * as entries from '../../src/core/schedule/entry.ts'
-import * as joins from '../../src/core/topology/operators/foreign-key-join.ts'
-import * as journal from '../../src/engine/storage/journal/journal-group.ts'
-import * as rows from '../../src/engine/storage/table/rows.ts'
+import * as members from '../../src/log/coordinators/core/group/member-progress.ts'
+import * as jobs from '../../src/features/queues/core/coordinator/job-records.ts'
+import * as transactions from '../../src/log/coordinators/core/transaction/transaction-codec.ts'
+import * as tables from '../../src/features/tables/core/schema.ts'
+import * as manifests from '../../src/features/tables/core/table/manifest.ts'
+import * as manifestLists from '../../src/features/tables/core/table/manifest-list.ts'
+import * as compression from '../../src/protocol/core/record/compression.ts'
+import * as shares from '../../src/features/queues/core/partition/saved-share.ts'
+import * as entries from '../../src/features/queues/core/schedule/entry.ts'
+import * as joins from '../../src/features/streams/core/topology/operators/foreign-key-join.ts'
+import * as journal from '../../src/log/storage/journal/journal-group.ts'
+import * as rows from '../../src/log/storage/table/rows.ts'
 
 interface Codec {
   /** The module, relative to `src`. */
@@ -45,7 +45,7 @@ const location = 's3://bucket/table'
 
 export const codecs: Readonly<Record<string, Codec>> = {
   'share states': {
-    file: 'core/replica/share/saved-share.ts',
+    file: 'features/queues/core/partition/saved-share.ts',
     samples: [{}, { startedCount: 5 }].map((version) => ({
       ...version,
       endOffset: 99,
@@ -64,7 +64,7 @@ export const codecs: Readonly<Record<string, Codec>> = {
     decode: shares.decodeShare,
   },
   'job statuses': {
-    file: 'core/coordinator/share/job-records.ts',
+    file: 'features/queues/core/coordinator/job-records.ts',
     samples: [
       ...['unfinished', 'completed', 'dead'].map((outcome) => ({
         outcome,
@@ -100,7 +100,7 @@ export const codecs: Readonly<Record<string, Codec>> = {
     },
   },
   'transaction states': {
-    file: 'core/coordinator/transaction/transaction-codec.ts',
+    file: 'log/coordinators/core/transaction/transaction-codec.ts',
     samples: [
       'empty',
       'ongoing',
@@ -127,14 +127,14 @@ export const codecs: Readonly<Record<string, Codec>> = {
     decode: (value, key) => transactions.transactionCodec.decode({ key, value }),
   },
   'member states': {
-    file: 'core/coordinator/group/member-progress.ts',
+    file: 'log/coordinators/core/group/member-progress.ts',
     samples: ['stable', 'unrevoked', 'unreleased'].map((state) => ({ state })),
     encode: (released: typeof members, { state }) =>
       Uint8Array.of(released.memberStateNumbers[state]),
     decode: ([code = -1]) => ({ state: members.memberStates[code] }),
   },
   'scheduled entries': {
-    file: 'core/schedule/entry.ts',
+    file: 'features/queues/core/schedule/entry.ts',
     samples: [
       ...['at', 'delay', 'dead'].map((kind) => ({ kind })),
       { kind: 'incoming', name: 'n', incoming: { kind: 'at', ifPending: 'replace' } },
@@ -164,14 +164,14 @@ export const codecs: Readonly<Record<string, Codec>> = {
     decode: entries.decodeEntry,
   },
   'compression codecs': {
-    file: 'core/record/compression.ts',
+    file: 'protocol/core/record/compression.ts',
     samples: ['none', 'gzip', 'snappy', 'lz4', 'zstd'].map((name) => ({ name })),
     encode: (released: typeof compression, { name }) =>
       Uint8Array.of(released.compressionNames.indexOf(name)),
     decode: ([code = -1]) => ({ name: compression.compressionNames[code] }),
   },
   'foreign-key subscriptions': {
-    file: 'core/topology/operators/foreign-key-join.ts',
+    file: 'features/streams/core/topology/operators/foreign-key-join.ts',
     samples: ['answer', 'answer-if-found', 'leave', 'leave-and-answer'].map((instruction) => ({
       instruction,
       key: 'k',
@@ -183,7 +183,7 @@ export const codecs: Readonly<Record<string, Codec>> = {
     decode: (value) => joins.subscriptionSerde(serde.string).deserialize(value),
   },
   'positions of Iceberg columns': {
-    file: 'core/iceberg/schema.ts',
+    file: 'features/tables/core/schema.ts',
     samples: [
       'partition',
       'offset',
@@ -199,7 +199,7 @@ export const codecs: Readonly<Record<string, Codec>> = {
     decode: ([code = -1]) => ({ name: tables.builtInColumns[code] }),
   },
   'Iceberg manifests': {
-    file: 'core/iceberg/table/manifest.ts',
+    file: 'features/tables/core/table/manifest.ts',
     samples: [
       ['existing', 'added', 'deleted'].map((status) => ({
         status,
@@ -231,7 +231,7 @@ export const codecs: Readonly<Record<string, Codec>> = {
     decode: (value) => manifests.decodeManifest(value, 'day'),
   },
   'Iceberg manifest lists': {
-    file: 'core/iceberg/table/manifest-list.ts',
+    file: 'features/tables/core/table/manifest-list.ts',
     samples: [
       ['none', 'hour', 'day', 'month'].map((partitioning) => ({
         partitioning,
@@ -249,7 +249,7 @@ export const codecs: Readonly<Record<string, Codec>> = {
     decode: manifestLists.decodeManifestList,
   },
   'journal entries': {
-    file: 'engine/storage/journal/journal-group.ts',
+    file: 'log/storage/journal/journal-group.ts',
     samples: [
       {
         generation: 2,
@@ -271,7 +271,7 @@ export const codecs: Readonly<Record<string, Codec>> = {
     decode: (value) => journal.decodeGroup(value, 0, 1),
   },
   'log rows': {
-    file: 'engine/storage/table/rows.ts',
+    file: 'log/storage/table/rows.ts',
     samples: [
       { flush: 'ack', role: 'current', unclean: undefined },
       { flush: 'interval', role: 'future', unclean: 'interval' },

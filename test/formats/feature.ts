@@ -1,6 +1,6 @@
 /** A feature that stores data: how a release writes that data, and what this version must find in it. */
 import type * as Sdk from '../../src/app/sdk/index.ts'
-import type * as Streams from '../../src/app/streams/index.ts'
+import type * as Streams from '../../src/features/streams/sdk/index.ts'
 import { until } from '../chaos/until.ts'
 
 /** A running node, and the SDK and the command of the same build. */

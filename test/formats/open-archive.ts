@@ -78,7 +78,7 @@ export async function openArchive(
   const warn = (_fields: unknown, event: string): number => warnings.push(event)
   const logger = { debug: () => undefined, info: () => undefined, warn, error: warn }
   const client = stack.use(new sdk.Client({ bootstrap, logger }))
-  const loadStreams = async () => import('../../src/app/streams/index.ts')
+  const loadStreams = async () => import('../../src/features/streams/sdk/index.ts')
   return {
     level,
     sdk,

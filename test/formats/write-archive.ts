@@ -32,7 +32,7 @@ export async function writeArchive(build: Build, level: number): Promise<void> {
     const context: Context = {
       level,
       sdk,
-      loadStreams: async () => importFrom(build, 'src/app/streams/index.ts'),
+      loadStreams: async () => importFrom(build, 'src/features/streams/sdk/index.ts'),
       client: new sdk.Client({ bootstrap }),
       reader: quietClient({ bootstrap }, 'reader'),
       command: async (...args) => commandOf(build, [...args, '--bootstrap', bootstrap]),

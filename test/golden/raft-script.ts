@@ -25,19 +25,19 @@
 import { assert, present } from '../../src/base/assert.ts'
 import { clusterId, directoryId, epoch, nodeId, offset } from '../../src/base/id.ts'
 import { type Random } from '../../src/base/random.ts'
-import { type Endpoint } from '../../src/core/api/endpoint.ts'
-import { type ErrorCode } from '../../src/core/api/error-code.ts'
-import { type ReplicaKey, type SnapshotId } from '../../src/core/api/quorum.ts'
-import { type RaftEvent } from '../../src/core/raft/event.ts'
-import { Raft } from '../../src/core/raft/raft.ts'
+import { type Endpoint } from '../../src/protocol/core/api/endpoint.ts'
+import { type ErrorCode } from '../../src/protocol/core/api/error-code.ts'
+import { type ReplicaKey, type SnapshotId } from '../../src/protocol/core/api/quorum.ts'
+import { type RaftEvent } from '../../src/cluster/raft/core/event.ts'
+import { Raft } from '../../src/cluster/raft/core/raft.ts'
 import {
   type VoterChangeResponse,
   type LogOperation,
   type OutboundResponse,
   type OutboundRequest,
   type Ready,
-} from '../../src/core/raft/ready.ts'
-import { VoterSet } from '../../src/core/raft/voter-set.ts'
+} from '../../src/cluster/raft/core/ready.ts'
+import { VoterSet } from '../../src/cluster/raft/core/voter-set.ts'
 
 const cluster = clusterId('goldengoldengoldengold')
 

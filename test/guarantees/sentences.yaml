@@ -7,13 +7,13 @@
     - file: integration/engine/client/group/offset-expiry
       title: 'by default, offsets outlast a stop of two months, also those of an empty or unsubscribed topic'
       mutant:
-        - 'core/coordinator/group/settings.ts'
+        - 'log/coordinators/core/group/settings.ts'
         - '=== -1 ? Infinity'
         - '=== -1 ? 604_800_000'
     - file: integration/engine/client/group/unread-tombstones
       title: 'a group that stops for a month gets its tombstones from any replica, and then they expire'
       mutant:
-        - 'engine/storage/maintenance/cleaner.ts'
+        - 'log/storage/maintenance/cleaner.ts'
         - 'if (nextOffset(batch, 0) <= this.#unreadFrom) return thinned'
         - 'return thinned'
 
@@ -22,7 +22,7 @@
     - file: integration/engine/partitions/append-times
       title: 'restored records stay for one retention period from the restore'
       mutant:
-        - 'engine/partitions/log-retention.ts'
+        - 'log/partitions/log-retention.ts'
         - 'hosted.appendTimes.segments()'
         - 'hosted.log.segments()'
 
@@ -31,7 +31,7 @@
     - file: integration/engine/client/group/unread-records
       title: '%s starts at the earliest record, stops at deleted records, and resumes after the reset that the error names'
       mutant:
-        - 'core/config/client-defaults.ts'
+        - 'config/client-defaults.ts'
         - "from: 'earliest',\n  group"
         - "from: 'latest',\n  group"
 
@@ -40,7 +40,7 @@
     - file: integration/engine/client/group/unread-records
       title: '%s starts at the earliest record, stops at deleted records, and resumes after the reset that the error names'
       mutant:
-        - 'core/client/offset-reset.ts'
+        - 'client/core/offset-reset.ts'
         - "isGone && policy === 'fail'"
         - 'false'
 
@@ -49,7 +49,7 @@
     - file: integration/engine/client/group/handler-writes
       title: '%s: a failed write is reported, and its record is read again'
       mutant:
-        - 'engine/client/handler/pending-writes.ts'
+        - 'client/handler/pending-writes.ts'
         - 'if (!this.isUnsettled) return undefined'
         - 'return undefined'
 
@@ -58,13 +58,13 @@
     - file: integration/engine/client/queue/kept-jobs
       title: 'those of %s outlast retention until they are deleted'
       mutant:
-        - 'engine/client/handler/retry-policy.ts'
+        - 'client/handler/retry-policy.ts'
         - "finalAction: 'dead-letter',"
         - "finalAction: 'skip',"
     - file: integration/engine/client/queue/kept-jobs
       title: 'those of %s outlast retention until they are deleted'
       mutant:
-        - 'engine/broker/share/dead-letter-retention.ts'
+        - 'features/queues/broker/share/dead-letter-retention.ts'
         - "return known.clearedTo\n"
         - "return Infinity\n"
 
@@ -74,13 +74,13 @@
       title: 'is reported: $name'
       case: near-size-limit
       mutant:
-        - engine/broker/share/job-retention.ts
+        - features/queues/broker/share/job-retention.ts
         - limitBytes >= 0 &&
         - false &&
     - file: integration/engine/client/queue/kept-jobs
       title: lowering the limit deletes no job, and other topics keep accepting writes
       mutant:
-        - core/replica/retention-plan.ts
+        - log/partitions/core/retention-plan.ts
         - ' || next > spareFrom'
         - ''
 
@@ -89,7 +89,7 @@
     - file: e2e/deletion-guards
       title: 'no path adds partitions to a compacted topic with records, unless it is forced'
       mutant:
-        - 'engine/broker/handlers/admin/keyed-state.ts'
+        - 'log/broker/handlers/admin/keyed-state.ts'
         - 'if (reasons.size === 0) return addPartitions(request)'
         - 'if (reasons.size >= 0) return addPartitions(request)'
 
@@ -98,7 +98,7 @@
     - file: integration/engine/client/json-keys
       title: 'separate clients write equal %s keys as the same bytes'
       mutant:
-        - 'engine/client/producer/json-keys.ts'
+        - 'client/producer/json-keys.ts'
         - 'if (sortsJsonKeys === true)'
         - 'if (false)'
 
@@ -107,7 +107,7 @@
     - file: integration/engine/streams/default-guarantee
       title: an exception in a backlog makes no record count twice
       mutant:
-        - core/config/client-defaults.ts
+        - config/client-defaults.ts
         - "guarantee: 'exactly-once',"
         - "guarantee: 'at-least-once',"
 
@@ -116,7 +116,7 @@
     - file: integration/engine/streams/dropped-records
       title: 'a dropped record is kept once, with its bytes, headers, origin and reason'
       mutant:
-        - 'core/config/client-defaults.ts'
+        - 'config/client-defaults.ts'
         - "droppedRecords: 'keep',"
         - "droppedRecords: 'discard',"
 
@@ -131,7 +131,7 @@
     - file: integration/engine/broker/produce
       title: below min.insync.replicas, acks=all is rejected and acks=1 is appended but not committed
       mutant:
-        - engine/broker/handlers/produce-append.ts
+        - log/broker/handlers/produce-append.ts
         - acks !== 'all' || leader.hasEnoughInSync()
         - 'true'
     - file: crash/crash-cycles
@@ -139,13 +139,13 @@
     - file: unit/edge/system/durable-writes
       title: on macOS, each durable write ends with a sync
       mutant:
-        - edge/system/files/system-file-store.ts
+        - host/system/files/system-file-store.ts
         - hasDurableOpen = process.platform === 'linux'
         - hasDurableOpen = true
     - file: unit/edge/leveldb/level-stores
       title: on %s, two synced batches add %d full syncs
       mutant:
-        - edge/leveldb/level-stores.ts
+        - host/leveldb/level-stores.ts
         - process.platform === 'darwin'
         - 'false'
 
@@ -154,7 +154,7 @@
     - file: integration/engine/node/durability
       title: by default, an acknowledged record is on every disk, although disk %i is slow
       mutant:
-        - core/config/client-defaults.ts
+        - config/client-defaults.ts
         - "acks: 'all'"
         - 'acks: 1'
     - file: integration/engine/broker/replication/replication
@@ -165,13 +165,13 @@
     - file: integration/engine/node/durability
       title: by default, an acknowledged record is on every disk, although disk %i is slow
       mutant:
-        - core/config/settings/log-settings.ts
+        - config/settings/log-settings.ts
         - "'ack',\n    ['ack'"
         - "'interval',\n    ['ack'"
     - file: integration/engine/node/durability
       title: with %j, a record is on every disk after a second
       mutant:
-        - engine/storage/journal/interval-flush.ts
+        - log/storage/journal/interval-flush.ts
         - 'ms: settings.flushIntervalMs'
         - 'ms: 2 * settings.flushIntervalMs'
 
@@ -180,7 +180,7 @@
     - file: integration/engine/node/durability
       title: with %j, an acknowledgement does not wait for a sync
       mutant:
-        - engine/partitions/hosted-partition.ts
+        - log/partitions/hosted-partition.ts
         - 'flush: config.flush,'
         - "flush: 'ack',"
 
@@ -189,7 +189,7 @@
     - file: integration/engine/node/durability
       title: with %j, an acknowledgement does not wait for a sync
       mutant:
-        - core/config/kafka-names.ts
+        - config/kafka-names.ts
         - Number(value) === 1 ?
         - Number(value) <= 2 ?
 
@@ -198,7 +198,7 @@
     - file: unit/core/controller/topics
       title: min ISR defaults to 2 for three or more replicas, otherwise 1, and never exceeds the replica count
       mutant:
-        - core/config/effective-config.ts
+        - config/effective-config.ts
         - 'topic.replicaCount >= 3 ? 2 : 1'
         - '1'
 
@@ -207,13 +207,13 @@
     - file: integration/engine/broker/storage/corrupt-ranges
       title: a replica that returns with the only intact copy repairs the leader, and the follower that was sent a hole
       mutant:
-        - 'engine/broker/repair/repair-attempt.ts'
+        - 'log/repair/repair-attempt.ts'
         - 'if (supplied.length === 0) continue'
         - 'if (supplied.length >= 0) continue'
     - file: integration/engine/node/disk-loss
       title: an unclean election by ${trigger} does not pick a replaced disk while the survivor is down
       mutant:
-        - 'core/controller/election/unclean.ts'
+        - 'cluster/controller/core/election/unclean.ts'
         - 'isBestWiped: best?.isWiped === true,'
         - 'isBestWiped: false,'
     - file: integration/engine/node/disk-rollback
@@ -226,7 +226,7 @@
     - file: integration/engine/node/disk-rollback
       title: waits after a crash, names the replica, and continues on request
       mutant:
-        - core/config/settings/replication-settings.ts
+        - config/settings/replication-settings.ts
         - "false,\n    'Whether a replica outside the ISR"
         - "true,\n    'Whether a replica outside the ISR"
     - file: integration/engine/node/disk-rollback
@@ -239,7 +239,7 @@
     - file: unit/core/controller/unclean-election
       title: the election at risk, if the log of a leader that resigned %s
       mutant:
-        - core/controller/election/unclean.ts
+        - cluster/controller/core/election/unclean.ts
         - "registered === undefined && report.doubt === 'stale' ? undefined : report"
         - 'registered === undefined ? undefined : report'
 
@@ -257,7 +257,7 @@
     - file: integration/engine/client/delivery
       title: a send whose %s is lost has an unknown outcome, and sending it again stores %j
       mutant:
-        - engine/client/producer/produce-failure.ts
+        - client/producer/produce-failure.ts
         - "batch.mayHaveHappened ? 'unknown' : lastOutcome"
         - "'refused'"
 
@@ -268,7 +268,7 @@
     - file: integration/engine/broker/storage/directories
       title: a failed directory takes only its own partitions offline, and their leadership moves
       mutant:
-        - engine/storage/log-directory.ts
+        - log/storage/log-directory.ts
         - "failure?.code === 'poisoned') return 'offline'"
         - "failure?.code === 'poisoned') return 'online'"
     - file: sim/storage-file-errors
@@ -277,7 +277,7 @@
     - file: sim/storage-file-errors
       title: what recovery keeps after a sync in $part/ failed with $code survives a power loss
       mutant:
-        - 'engine/storage/recovery/recovery.ts'
+        - 'log/storage/recovery/recovery.ts'
         - 'for (const group of unproven)'
         - 'for (const group of [])'
     - file: crash/kth-fault
@@ -288,7 +288,7 @@
     - file: sim/storage-file-errors
       title: if the pages of a sync that failed with %s are evicted, a flush=interval log reports its loss
       mutant:
-        - engine/storage/recovery/recovery.ts
+        - log/storage/recovery/recovery.ts
         - '(isOtherBoot || lacksIntervalGroups(context))'
         - 'isOtherBoot'
 
@@ -297,7 +297,7 @@
     - file: unit/app/corrupt-directory
       title: a copy of a closed directory has the records of that time, at another path
       mutant:
-        - engine/storage/log-directory.ts
+        - log/storage/log-directory.ts
         - await this.#shutdownWrite(async () => this.#incarnation.checkpointAll())
         - ''
     - file: crash/crash-cycles
@@ -307,7 +307,7 @@
     - file: unit/app/corrupt-directory
       title: swapped segment files are detected, and neither log serves the records of the other
       mutant:
-        - engine/storage/log/run.ts
+        - log/storage/log/run.ts
         - if (headersCrc !== run.headersCrc ||
         - return true; if (
     - file: unit/app/corrupt-journal
@@ -320,7 +320,7 @@
     - file: integration/engine/node/disk-rollback
       title: nothing is lost if the nodes start in the order %s
       mutant:
-        - 'core/controller/election/eligible.ts'
+        - 'cluster/controller/core/election/eligible.ts'
         - '.filter(election.isVerified)'
         - ''
 
@@ -330,7 +330,7 @@
       title: nothing is lost if the nodes start in the order %s
       case: '/metadata'
       mutant:
-        - 'core/raft/rollback-guard.ts'
+        - 'cluster/raft/core/rollback-guard.ts'
         - 'soundCount < majorityCount'
         - 'false'
     - file: integration/engine/node/disk-rollback
@@ -343,7 +343,7 @@
     - file: integration/engine/node/disk-rollback
       title: a follower keeps committed records that its leader lacks, also after a restart, until broker %i is chosen
       mutant:
-        - 'engine/broker/replication/diverged-replicas.ts'
+        - 'log/replication/diverged-replicas.ts'
         - 'from >= upTo'
         - 'true'
     - file: integration/engine/node/disk-rollback
@@ -355,7 +355,7 @@
       title: 'the $copy copy is caught up or replaced: $role, $guarantee'
       case: torn
       mutant:
-        - engine/streams/state/numbered-batches.ts
+        - features/streams/client/state/numbered-batches.ts
         - first === 0 && entries.length === 2
         - 'true'
 
@@ -369,7 +369,7 @@
     - file: unit/engine/quorum/cluster-clock
       title: 'a clock that swings adds at most 2 minutes to an age: %j'
       mutant:
-        - core/clock/clock-poll.ts
+        - cluster/clock/core/clock-poll.ts
         - skewMsMax = 60_000
         - skewMsMax = 65_000
 
@@ -382,14 +382,14 @@
       title: an %s store is reported by %s nodes, and nothing is lost when the real one returns
       case: series
       mutant:
-        - engine/backup/series-mark.ts
+        - features/tiered-storage/broker/backup/series-mark.ts
         - nextSequence(head.points) > taken
         - 'true'
     - file: integration/engine/node/missing-store
       title: an %s store is reported by %s nodes, and nothing is lost when the real one returns
       case: table
       mutant:
-        - engine/iceberg/owned-table.ts
+        - features/tables/broker/owned-table.ts
         - return this.#create(policy, mark)
         - return this.#create(policy, undefined)
     - file: integration/engine/tiered/leaders
@@ -400,7 +400,7 @@
     - file: integration/engine/node/missing-store
       title: an older table is filled again if the topic has its records, and keeps the files that had become garbage
       mutant:
-        - engine/iceberg/owned-table.ts
+        - features/tables/broker/owned-table.ts
         - found !== undefined && found === this.#owned
         - this.#owned !== undefined
     - file: integration/engine/node/missing-store
@@ -411,19 +411,19 @@
     - file: integration/engine/client/admin/deletion-protection
       title: a protected topic cannot be deleted, truncated or given a shorter retention
       mutant:
-        - core/controller/topics/delete-and-grow.ts
+        - cluster/controller/core/topics/delete-and-grow.ts
         - rejectIfProtected(name, view.image.configs.get(topicResource(name)))
         - undefined
     - file: integration/engine/client/admin/deletion-protection
       title: a protected topic cannot be deleted, truncated or given a shorter retention
       mutant:
-        - engine/broker/handlers/admin/delete-records.ts
+        - log/broker/handlers/admin/delete-records.ts
         - rejectIfProtected(hosted.topicName, overrides,
         - rejectIfProtected(hosted.topicName, {},
     - file: integration/engine/client/admin/deletion-protection
       title: a protected topic cannot be deleted, truncated or given a shorter retention
       mutant:
-        - core/controller/config/protection.ts
+        - cluster/controller/core/config/protection.ts
         - '!affectsRetention(edit)'
         - 'true'
     - file: e2e/deletion-guards
@@ -434,7 +434,7 @@
     - file: integration/engine/client/admin/reads-create-nothing
       title: no read or dry run of %s changes the metadata
       mutant:
-        - core/client/topic-uses.ts
+        - client/core/topic-uses.ts
         - return produce > 0 ||
         - return true ||
     - file: e2e/reads-create-nothing
@@ -445,14 +445,14 @@
     - file: integration/engine/broker/storage/erasure
       title: removed records leave every file of every replica within log.erasure.delay.ms
       mutant:
-        - engine/broker/erasure-manager.ts
+        - log/broker/erasure-manager.ts
         - '? startMs + intervalMs :'
         - '? startMs + 3 * intervalMs :'
     - file: integration/app/doctor/duties
       title: 'is reported: $name'
       case: erasure
       mutant:
-        - core/health/erasure-health.ts
+        - cluster/health/core/erasure-health.ts
         - ageMs > delayMs
         - 'false'
     - file: e2e/erasure
@@ -476,16 +476,16 @@
     - file: integration/engine/client/delivery
       title: each key keeps its partition and its order, without duplicates, through retries and the loss of node %i
       mutant:
-        - 'core/replica/producer-state.ts'
+        - 'log/partitions/core/producer-state.ts'
         - '?? outOfOrder(append, next)'
-        - '?? { type: ''accept'' }'
+        - "?? { type: 'accept' }"
 
 - sentence: Records with the same key go to the same partition while the partition count is unchanged.
   tests:
     - file: integration/engine/client/delivery
       title: each key keeps its partition and its order, without duplicates, through retries and the loss of node %i
       mutant:
-        - engine/client/producer/encode-record.ts
+        - client/producer/encode-record.ts
         - partitionOfKey(key, partitionCount)
         - undefined
 
@@ -497,7 +497,7 @@
     - file: integration/engine/client/delivery
       title: a send whose %s is lost has an unknown outcome, and sending it again stores %j
       mutant:
-        - engine/client/producer/produce-failure.ts
+        - client/producer/produce-failure.ts
         - "batch.mayHaveHappened ? 'unknown' : lastOutcome"
         - "'refused'"
 
@@ -506,7 +506,7 @@
     - file: integration/engine/broker/idempotence
       title: a new leader detects duplicates of the previous leader’s appends
       mutant:
-        - 'engine/partitions/hosted-partition.ts'
+        - 'log/partitions/hosted-partition.ts'
         - "    this.appendTimes.appended(endBefore, times)\n    this.producers.appended(batches)"
         - "    this.appendTimes.appended(endBefore, times)\n    const headers = batches.headers.map((header) => ({ ...header, producerId: -1 }))\n    this.producers.appended({ ...batches, headers })"
     - file: integration/engine/broker/idempotence
@@ -514,19 +514,19 @@
     - file: integration/engine/broker/idempotence
       title: a flood of producers is throttled, other clients keep writing, and every acknowledged batch is deduplicated after a failover
       mutant:
-        - core/replica/producer-admission.ts
+        - log/partitions/core/producer-admission.ts
         - if (usedCount < countMax / 2) continue
         - continue
     - file: integration/engine/tiered/leaders
       title: a new replica copies only local records, and knows the producers of remote records when it leads
       mutant:
-        - engine/tiered/tier-maintenance.ts
+        - features/tiered-storage/broker/tiered/tier-maintenance.ts
         - if (!producers.mayBeIncomplete()) return
         - return
     - file: integration/engine/tiered/leaders
       title: 'a new leader that cannot load its producers from the store does not append a retry again'
       mutant:
-        - 'engine/tiered/tiered-partition.ts'
+        - 'features/tiered-storage/broker/tiered/tiered-partition.ts'
         - 'if (!producers.awaitsMerge()) return false'
         - 'return false'
 
@@ -535,7 +535,7 @@
     - file: integration/engine/client/delivery
       title: no leader is elected without a controller majority, and writes resume with one
       mutant:
-        - core/controller/cluster/fence-unresponsive.ts
+        - cluster/controller/core/cluster/fence-unresponsive.ts
         - broker?.epoch === brokerEpoch && !broker.isFenced
         - 'false'
     - file: integration/engine/node/disk-rollback
@@ -548,7 +548,7 @@
     - file: integration/engine/client/delivery
       title: each key keeps its partition and its order, without duplicates, through retries and the loss of node %i
       mutant:
-        - core/config/effective-config.ts
+        - config/effective-config.ts
         - '>= 3 ? 2 : 1'
         - '>= 3 ? 3 : 1'
 
@@ -567,13 +567,13 @@
     - file: integration/engine/node/disk-rollback
       title: of three brokers whose sessions expire together, any two recover without broker %i
       mutant:
-        - core/controller/election/eligible.ts
+        - cluster/controller/core/election/eligible.ts
         - members.length > 1
         - members.length > 2
     - file: integration/engine/node/disk-rollback
       title: waits after a crash, names the replica, and continues on request
       mutant:
-        - core/controller/election/eligible.ts
+        - cluster/controller/core/election/eligible.ts
         - members.length > 1
         - members.length > 0
 
@@ -582,14 +582,14 @@
     - file: integration/engine/broker/demotion
       title: 'a slow follower delays each write unless it is above the threshold: %j'
       mutant:
-        - core/controller/demotion/policy.ts
+        - cluster/controller/core/demotion/policy.ts
         - countHosts(image.brokers.values()) > 1
         - 'false'
-    - file: sim/degraded
+    - file: test/sim/scenarios/degraded
       title: 'writes and commits keep their bounds with $degradation (controller: $isController)'
       case: low-disk
       mutant:
-        - core/controller/demotion/diagnosis.ts
+        - cluster/controller/core/demotion/diagnosis.ts
         - report.fullDirectory !== undefined && hasPeerWithSpace
         - 'false'
     - file: e2e/degraded-broker
@@ -597,14 +597,14 @@
 
 - sentence: Writes and offset commits then resume within 15 s, and their p99 is back under twice the healthy one within 30 s.
   tests:
-    - file: sim/degraded
+    - file: test/sim/scenarios/degraded
       title: 'writes and commits keep their bounds with $degradation (controller: $isController)'
       case: slow-disk
       mutant:
-        - core/controller/demotion/policy.ts
+        - cluster/controller/core/demotion/policy.ts
         - countHosts(image.brokers.values()) > 1
         - 'false'
-    - file: sim/degraded
+    - file: test/sim/scenarios/degraded
       title: without demotion, a hung disk violates the first bound, and a slow disk the second
 
 - sentence: 'A broker stays if it is below the thresholds, or if no healthier one can replace it.'
@@ -612,13 +612,13 @@
     - file: integration/engine/broker/demotion
       title: 'a slow follower delays each write unless it is above the threshold: %j'
       mutant:
-        - core/controller/demotion/policy.ts
+        - cluster/controller/core/demotion/policy.ts
         - dynamicSetting(image, nodeConfig, 'broker.demotion.latency.ms')
         - '10'
     - file: integration/engine/broker/demotion
       title: a demoted broker keeps only what no other replica can take, and rejoins when another broker fails
       mutant:
-        - core/controller/demotion/demote.ts
+        - cluster/controller/core/demotion/demote.ts
         - memberCount >= membersToReplace(severity, minIsr)
         - memberCount >= 1
     - file: integration/engine/broker/second-demotion
@@ -629,10 +629,10 @@
     - file: integration/engine/client/group/group-run
       title: commits do not pass a record that is still being handled
       mutant:
-        - 'engine/client/group/group-partition.ts'
+        - 'client/group/group-partition.ts'
         - 'return this.unfinished ?? this.reader.resumeOffset()'
         - 'return this.reader.resumeOffset()'
-    - file: sim/groups
+    - file: test/sim/scenarios/groups
       title: consumer groups read every record and never share a partition, despite member churn and faults
 
 - sentence: A delayed commit of an SDK consumer never undoes its later commit, also after a coordinator failover.
@@ -640,7 +640,7 @@
     - file: integration/engine/coordinator/late-requests
       title: after a coordinator failover, a late commit does not undo $what
       mutant:
-        - 'core/coordinator/group/offsets.ts'
+        - 'log/coordinators/core/group/offsets.ts'
         - 'commitNumber < source.commitNumber'
         - 'commitNumber < 0'
 
@@ -649,7 +649,7 @@
     - file: unit/core/coordinator/forward-only-commits
       title: a late forward-only commit succeeds without effect, while a plain commit may rewind
       mutant:
-        - core/coordinator/group/offsets.ts
+        - log/coordinators/core/group/offsets.ts
         - request.onlyForward === true && isBehind
         - isBehind
 
@@ -658,7 +658,7 @@
     - file: integration/engine/client/group/member-liveness
       title: a member that is cut off loses its partitions without revoking them
       mutant:
-        - engine/client/group/group-session.ts
+        - client/group/group-session.ts
         - this.#emit('lost',
         - this.#emit('revoked',
 
@@ -667,7 +667,7 @@
     - file: integration/engine/client/group/offset-expiry
       title: offsets expire some time after the last member leaves, and never while the group has members
       mutant:
-        - core/coordinator/group/offset-expiry.ts
+        - log/coordinators/core/group/offset-expiry.ts
         - if (group?.type === 'share') return decided([], { expiredCount
         - if (true) return decided([], { expiredCount
 
@@ -677,13 +677,13 @@
       title: '$steps, at $at'
       case: "[ 'operator abort' ]"
       mutant:
-        - 'core/coordinator/group/offsets.ts'
+        - 'log/coordinators/core/group/offsets.ts'
         - 'if (!isCommit || value === undefined) return [tombstone]'
         - 'if (value === undefined) return [tombstone]'
     - file: integration/engine/client/delivery
       title: the records and offsets of a transaction take effect together, and a consumer sees only committed records by default
       mutant: read_committed consumers receive records of aborted transactions
-    - file: sim/transactions
+    - file: test/sim/scenarios/transactions
       title: under faults, transactions are atomic and a group copies each record exactly once
 
 - sentence: 'Each input record affects the output once if:'
@@ -691,7 +691,7 @@
     - file: integration/engine/client/producer/transactions
       title: consume-transform-produce processes each record exactly once despite aborts
       mutant: a consumer does not rewind to the records of a failed transaction
-    - file: sim/transactions
+    - file: test/sim/scenarios/transactions
       title: under faults, transactions are atomic and a group copies each record exactly once
 
 - sentence: the output and the input offsets are in the same transaction;
@@ -700,7 +700,7 @@
       title: '$steps, at $at'
       case: "[ 'operator abort' ]"
       mutant:
-        - engine/client/group/transactional-offsets.ts
+        - client/group/transactional-offsets.ts
         - member, transaction, partitions
         - member, partitions
     - file: integration/engine/client/producer/transactions
@@ -711,7 +711,7 @@
     - file: integration/engine/client/delivery
       title: the records and offsets of a transaction take effect together, and a consumer sees only committed records by default
       mutant:
-        - core/config/client-defaults.ts
+        - config/client-defaults.ts
         - "isolation: 'committed',\n  outOfRange"
         - "isolation: 'uncommitted',\n  outOfRange"
 
@@ -721,17 +721,17 @@
       title: by default, an acknowledged $what is on every disk, although disk $slowId is slow
       case: offset commit
       mutant:
-        - engine/partitions/appender.ts
+        - log/partitions/appender.ts
         - "'committed',\n        deadlineAtMs: Infinity"
         - "'durable', deadlineAtMs: Infinity"
     - file: integration/engine/node/durability
       title: by default, an acknowledged $what is on every disk, although disk $slowId is slow
       case: transactional ID
       mutant:
-        - engine/partitions/appender.ts
+        - log/partitions/appender.ts
         - "'committed',\n        deadlineAtMs: Infinity"
         - "'durable', deadlineAtMs: Infinity"
-    - file: sim/transactions
+    - file: test/sim/scenarios/transactions
       title: under faults, transactions are atomic and a group copies each record exactly once
 
 - sentence: Side effects outside Sluice can repeat.
@@ -742,13 +742,13 @@
     - file: integration/engine/broker/storage/corrupt-markers
       title: a corrupt leader that $who serves the records after the corruption, but no aborted ones
       mutant:
-        - 'engine/broker/handlers/fetch-reads.ts'
+        - 'log/broker/handlers/fetch-reads.ts'
         - 'hosted.producers.firstUndecidedFrom(entry.fetchOffset)'
         - 'undefined'
     - file: integration/engine/broker/storage/corrupt-markers
       title: a transaction with a corrupt marker does not block read_committed consumers after it
       mutant:
-        - 'core/replica/transactions.ts'
+        - 'log/partitions/core/transactions.ts'
         - 'this.#open.clear()'
         - ''
 
@@ -757,13 +757,13 @@
     - file: integration/engine/streams/watermarks
       title: a record is late only by the time of its own partition
       mutant:
-        - engine/streams/time/thread-time.ts
+        - features/streams/client/time/thread-time.ts
         - "options.time === 'watermarks' ? app.plan.time : undefined"
         - 'undefined'
     - file: integration/engine/streams/watermarks
       title: a burst that reaches idle partitions one after another loses nothing
       mutant:
-        - 'core/topology/time/source-watermark.ts'
+        - 'features/streams/core/topology/time/source-watermark.ts'
         - 'if (readOffset <= this.#agedOffset) '
         - ''
 
@@ -772,15 +772,15 @@
     - file: property/streams/batch-equivalence
       title: query %i gives the result of a batch computation
       mutant:
-        - 'core/topology/time/time-plan.ts'
+        - 'features/streams/core/topology/time/time-plan.ts'
         - ' + (feeder.time.delayMs ?? 0)'
         - ''
-    - file: sim/streams
+    - file: test/sim/scenarios/streams
       title: under faults, windows and joins equal a batch computation over the same input
     - file: property/streams/batch-equivalence
       title: '$shape gives the result of a batch computation, without a warning: seed $seed'
       mutant:
-        - 'core/topology/time/time-plan.ts'
+        - 'features/streams/core/topology/time/time-plan.ts'
         - ' + (feeder.time.delayMs ?? 0)'
         - ''
 
@@ -789,7 +789,7 @@
     - file: integration/engine/streams/added-partitions
       title: the first records of an added partition are not late after %s
       mutant:
-        - 'engine/streams/time/partition-check.ts'
+        - 'features/streams/client/time/partition-check.ts'
         - 'number <= this.#passedNumber'
         - 'true'
 
@@ -798,7 +798,7 @@
     - file: unit/core/topology/async-operators
       title: '%s gives the same records when it awaits'
       mutant:
-        - core/topology/async/stage-queues.ts
+        - features/streams/core/topology/async/stage-queues.ts
         - else stage.last.next = entry
         - else { entry.next = stage.first; stage.first = entry; this.#size++; return entry }
     - file: integration/engine/streams/async-operators
@@ -810,13 +810,13 @@
     - file: integration/engine/streams/topology-changes
       title: a table that is %s is filled, and no output is repeated
       mutant:
-        - engine/streams/changes/task-starter.ts
+        - features/streams/client/changes/task-starter.ts
         - during.fill.step >= steps.length
         - 'true'
     - file: integration/engine/streams/topology-changes
       title: a count is not filled from a topic that is compacted or has lost records
       mutant:
-        - engine/streams/changes/offset-changes.ts
+        - features/streams/client/changes/offset-changes.ts
         - refused.length === 0
         - 'true'
     - file: property/streams/topology-edits
@@ -827,7 +827,7 @@
     - file: integration/engine/streams/topology-changes
       title: an edit inside a function is not detected, and applies to later records
       mutant:
-        - core/topology/builder/stream.ts
+        - features/streams/core/topology/builder/stream.ts
         - "['filter', options, test], this.#plan)"
         - '[`filter${String(test).length}`, options, test], this.#plan)'
 
@@ -846,7 +846,7 @@
       title: '$steps, at $at'
       case: timeout
       mutant:
-        - core/coordinator/transaction/transaction-state-machine.ts
+        - log/coordinators/core/transaction/transaction-state-machine.ts
         - '!isCurrentInstance(current, known)'
         - '!isSameProducer(current, known)'
 
@@ -856,33 +856,33 @@
       title: '$steps, at $at'
       case: expiry
       mutant:
-        - core/coordinator/transaction/transaction-state-machine.ts
+        - log/coordinators/core/transaction/transaction-state-machine.ts
         - records.length < expiredCountMax
         - 'false'
     - file: integration/engine/client/producer/producer-fencing
       title: '$steps, at $at'
       case: expiry
       mutant:
-        - engine/client/producer/transactional-identity.ts
+        - client/producer/transactional-identity.ts
         - this.#hadExpired(outcome.value)
         - 'false'
     - file: integration/engine/client/producer/producer-fencing
       title: 'a producer in its last epochs is fenced only if its ID has expired: %j'
       mutant:
-        - engine/client/producer/transactional-identity.ts
+        - client/producer/transactional-identity.ts
         - hadExpired === true
         - 'false'
     - file: integration/engine/client/producer/producer-fencing
       title: '$steps, at $at'
       case: Streams > [ 'expiry' ]
       mutant:
-        - engine/streams/producer/transactional-writer.ts
+        - features/streams/client/producer/transactional-writer.ts
         - isFencedByExpiry(failure)
         - 'false'
     - file: integration/engine/client/producer/producer-fencing
       title: with an expiry of $expiryMs ms, an idle producer keeps its ID, and the one that it replaced stays fenced
       mutant:
-        - engine/client/producer/transaction.ts
+        - client/producer/transaction.ts
         - if (!this.#isRunning) this.#renewal ??= this.#renew()
         - ''
 
@@ -891,7 +891,7 @@
     - file: integration/engine/client/queue/option-model
       title: 'every chosen option keeps its promise, seed %i: %s'
       mutant:
-        - 'engine/client/producer/key-sequencer.ts'
+        - 'client/producer/key-sequencer.ts'
         - 'if (step.inFlightCount > 0) return true'
         - ''
 
@@ -900,7 +900,7 @@
     - file: integration/engine/client/queue/combined-delivery
       title: 'deduplicated records whose order cannot be kept are rejected unless no ordered queue reads them: it %s'
       mutant:
-        - engine/client/producer/key-sequencer.ts
+        - client/producer/key-sequencer.ts
         - if (isOrdered) throw
         - if (false) throw
     - file: integration/engine/client/queue/combined-delivery
@@ -913,7 +913,7 @@
     - file: integration/engine/client/queue/job-lifecycle
       title: retention.ms spares the jobs of a queue that has had no worker and is %s
       mutant:
-        - 'core/replica/retention-plan.ts'
+        - 'log/partitions/core/retention-plan.ts'
         - ' && segment.next <= spareFrom'
         - ''
     - file: integration/engine/client/queue/job-lifecycle
@@ -923,13 +923,13 @@
     - file: integration/engine/client/queue/new-queue-retention
       title: retention.ms spares the jobs of a new queue whose share coordinator fails
       mutant:
-        - engine/broker/share/share-backlogs.ts
+        - features/queues/broker/share/share-backlogs.ts
         - responses.includes(undefined)
         - 'false'
     - file: integration/engine/client/queue/new-queue-retention
       title: retention.ms spares the jobs of a new queue on a tiered topic
       mutant:
-        - engine/tiered/tier-maintenance.ts
+        - features/tiered-storage/broker/tiered/tier-maintenance.ts
         - await this.#deps.prepareRetention()
         - void 0
 
@@ -938,7 +938,7 @@
     - file: integration/engine/broker/share/share-fetch
       title: an expired lock passes the record to the next member, and the first member’s acknowledgement is too late
       mutant: a record whose acquisition lock expires is treated as complete
-    - file: sim/queues
+    - file: test/sim/scenarios/queues
       title: a share group loses no record and redelivers no finished one, despite worker churn and faults
 
 - sentence: It can run again until its completion is confirmed, and a job that a worker returns uses no attempt.
@@ -946,7 +946,7 @@
     - file: integration/engine/client/queue/queue
       title: records that a worker releases unstarted use no attempt, however often it is redeployed
       mutant:
-        - core/replica/share/share-partition.ts
+        - features/queues/core/partition/share-partition.ts
         - "case 'return':\n        return this.#undoDelivery("
         - "case 'return': return this.#fail(inFlight, 0, rules) ?? this.#undoDelivery("
     - file: integration/engine/client/queue/queue
@@ -959,7 +959,7 @@
     - file: integration/engine/client/handler/every-runner
       title: a dead-letter record keeps the code, causes and stack, but drops the stack before its content
       mutant: a worker rejects a record without dead-lettering it
-    - file: sim/queues
+    - file: test/sim/scenarios/queues
       title: a cancelled job gets no further attempt, and every job reports what happened to it
 
 - sentence: A purge cancels it.
@@ -967,7 +967,7 @@
     - file: integration/engine/client/queue/job-lifecycle
       title: jobs that %s has purged are cancelled in lookups, lists and counts, through a restart and a second purge
       mutant:
-        - core/coordinator/share/purged-ranges.ts
+        - features/queues/core/coordinator/purged-ranges.ts
         - '{ first: before.endOffset, last: Infinity },'
         - ''
 
@@ -976,7 +976,7 @@
     - file: integration/engine/client/handler/every-runner
       title: a dead-letter record keeps the code, causes and stack, but drops the stack before its content
       mutant:
-        - engine/client/handler/failure-handler.ts
+        - client/handler/failure-handler.ts
         - isTooLarge && stack !== undefined
         - 'false'
     - file: integration/engine/client/queue/ownership
@@ -987,7 +987,7 @@
     - file: integration/engine/client/queue/limits
       title: concurrency %i is reached and not exceeded, and no partition starves
       mutant: 'limits: stored locks do not count toward the concurrency'
-    - file: sim/queues
+    - file: test/sim/scenarios/queues
       title: order per key and the limits of a group hold despite worker churn and faults
 
 - sentence: A cancellation prevents every attempt that has not been delivered yet.
@@ -995,7 +995,7 @@
     - file: integration/engine/client/queue/job-status
       title: a job that is cancelled in any unfinished state gets no further attempt, and a running one is aborted
       mutant: 'jobs: a job that was cancelled in a long backoff runs when its retry is due'
-    - file: sim/queues
+    - file: test/sim/scenarios/queues
       title: a cancelled job gets no further attempt, and every job reports what happened to it
 
 - sentence: A scheduled record is delivered once, unless it is cancelled, aborted, replaced or deduplicated.
@@ -1009,7 +1009,7 @@
       title: an ID keeps or replaces the pending record, cancels it, and is free again afterwards
     - file: integration/engine/schedule/delivery
       title: after a leader failover, the new leader delivers each record once, within 3 s
-    - file: sim/scheduled
+    - file: test/sim/scenarios/scheduled
       title: under faults, scheduled records are delivered once and not early, unless they were cancelled
 
 - sentence: Retrying its dead-letter record can repeat it.
@@ -1017,7 +1017,7 @@
     - file: integration/engine/schedule/in-doubt
       title: an in-doubt record cannot be cancelled or delivered now, and only the dead-letter calls change it
       mutant:
-        - core/schedule/round.ts
+        - features/queues/core/schedule/round.ts
         - 'skipsInDoubt === true && isInDoubt(entry)'
         - "(skipsInDoubt === true || action !== 'cancel') && isInDoubt(entry)"
 
@@ -1028,7 +1028,7 @@
     - file: integration/engine/schedule/delivery
       title: a forward clock jump triggers deliverAtMs only if the jump persists
       mutant:
-        - core/schedule/schedule-clock.ts
+        - features/queues/core/schedule/schedule-clock.ts
         - 'nowMs - (this.#jumpedAtMs ?? -Infinity) >= jumpConfirmMs'
         - 'this.#jumpedAtMs === undefined'
 
@@ -1037,7 +1037,7 @@
     - file: integration/engine/schedule/delivery
       title: sendMany accepts immediate and scheduled records together, and thousands with one due time arrive in order
       mutant:
-        - engine/schedule/deliver.ts
+        - features/queues/broker/schedule/deliver.ts
         - 'records: entries.map('
         - 'records: entries.toReversed().map('
     - file: integration/engine/schedule/delivery
@@ -1056,10 +1056,10 @@
     - file: integration/engine/backup/restore-points
       title: a restore point has every write that was acknowledged before the previous one was published
       mutant:
-        - engine/backup/broker-cut.ts
+        - features/tiered-storage/broker/backup/broker-cut.ts
         - each.end = each.leader.highWatermark()
         - each.end = Math.max(each.start, each.leader.highWatermark() - 1)
-    - file: sim/backup
+    - file: test/sim/scenarios/backup
       title: under faults, every restore point is consistent, and the applications resume from a restored one
 
 - sentence: A partial restore point lacks the topics that were unavailable, and names them.
@@ -1067,7 +1067,7 @@
     - file: integration/engine/backup/partial-points
       title: a partition without a leader leaves out only what would be inconsistent without it
       mutant:
-        - 'core/backup/partial-point.ts'
+        - 'features/tiered-storage/core/backup/partial-point.ts'
         - 'ownership.unitOf(name)'
         - '[name]'
 
@@ -1076,7 +1076,7 @@
     - file: integration/engine/backup/restore
       title: an empty cluster gets records, configs and committed offsets capped at the backup’s end, and treats no new record as a duplicate
       mutant:
-        - engine/restore/restore.ts
+        - features/tiered-storage/restore/restore.ts
         - 'finalStart: start,'
         - 'finalStart: offset(0),'
     - file: integration/engine/backup/restore
@@ -1089,7 +1089,7 @@
     - file: integration/engine/mirror/copying
       title: a source that %s stops the partition with that reason, also under a new leader, until it is restarted
       mutant: a mirror continues although the source has lost the end of its log
-    - file: sim/mirror
+    - file: test/sim/scenarios/mirror
       title: under source and cluster faults, a mirror has each record once or has stopped
 
 - sentence: Only an immediate promotion can lack the last changes.
@@ -1105,7 +1105,7 @@
     - file: unit/core/postgres/change-batcher
       title: a restart after any batch neither skips nor repeats a change, and only large transactions are split
       mutant:
-        - core/postgres/change-batcher.ts
+        - features/postgres/core/change-batcher.ts
         - 'skipCount: changeCount,'
         - 'skipCount: 0,'
     - file: e2e/postgres
@@ -1119,7 +1119,7 @@
       title: stops with "%s" instead of missing changes, and a new snapshot repairs the target
       case: is ahead
       mutant:
-        - app/postgres/source/slot.ts
+        - features/postgres/sdk/source/slot.ts
         - parseLsn(found.confirmedLsn) > confirmable
         - 'false'
     - file: interop/postgres/source
@@ -1130,7 +1130,7 @@
     - file: interop/postgres/sink
       title: keeps no row whose offset it could not store, and so inserts each record once
       mutant:
-        - app/postgres/sink/sink.ts
+        - features/postgres/sdk/sink/sink.ts
         - await target.write(records)
         - await target.write(records); await database.query('COMMIT; BEGIN')
     - file: interop/postgres/kills
@@ -1144,7 +1144,7 @@
     - file: unit/core/postgres/tombstone-guard
       title: a restart after %s
       mutant:
-        - core/postgres/tombstone-guard.ts
+        - features/postgres/core/tombstone-guard.ts
         - removedCount > state.removedCount
         - 'false'
     - file: interop/postgres/sink
@@ -1157,12 +1157,12 @@
     - file: interop/postgres/copy
       title: commits only states that the source had, through large transactions and compaction
       mutant:
-        - app/postgres/sink/copy-sink.ts
+        - features/postgres/sdk/sink/copy-sink.ts
         - this.#apply(point, changed)
         - this.#apply(point, changed.slice(0, 1))
     - file: interop/postgres/copy
       title: waits for a later point if compaction has removed a row in favor of a record beyond its own
       mutant:
-        - app/postgres/sink/topic-copy.ts
+        - features/postgres/sdk/sink/topic-copy.ts
         - this.required[at] ?? 0
         - '0'

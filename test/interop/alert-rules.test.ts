@@ -4,7 +4,7 @@
  */
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { metricCatalog } from '../../src/engine/ports/metric-catalog.ts'
+import { metricCatalog } from '../../src/ports/metric-catalog.ts'
 import { alertRules, dashboardQueries } from '../processes/monitoring-files.ts'
 import { hasPromtool, testRules } from './promtool.ts'
 

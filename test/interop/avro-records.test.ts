@@ -5,8 +5,8 @@
 import { inspect, isDeepStrictEqual } from 'node:util'
 import { expect, test } from 'vitest'
 import { Client } from '../../src/app/sdk/index.ts'
-import { branchName } from '../../src/core/schema/avro/types.ts'
-import { SchemaError } from '../../src/core/schema/limits.ts'
+import { branchName } from '../../src/features/schemas/core/avro/types.ts'
+import { SchemaError } from '../../src/features/schemas/core/limits.ts'
 import {
   type AvroCase,
   avroCases,

@@ -1,16 +1,16 @@
 /**
  * The disaster recovery drill against a real S3-compatible server. Runs in `npm run interop` if SeaweedFS is installed
- * (see `../processes/s3-server.ts`). `src/sim/backup` has the applications and the rules.
+ * (see `../processes/s3-server.ts`). `test/sim/scenarios/backup` has the applications and the rules.
  */
 import { randomUUID } from 'node:crypto'
 import { expect, test } from 'vitest'
 import { Client } from '../../src/app/sdk/index.ts'
 import { seededRandom } from '../../src/base/random.ts'
-import { openObjectStore } from '../../src/edge/object-store/open-store.ts'
-import { systemClock } from '../../src/edge/system/system-clock.ts'
-import { checkIncluded, checkResumed } from '../../src/sim/backup/drill-rules.ts'
-import { Drill, drillTopics, readDrillTopics, rowsConfig } from '../../src/sim/backup/drill.ts'
-import { checkPoint, openPoint } from '../../src/sim/backup/point-checker.ts'
+import { openObjectStore } from '../../src/features/tiered-storage/host/open-store.ts'
+import { systemClock } from '../../src/host/system/system-clock.ts'
+import { checkIncluded, checkResumed } from '../sim/scenarios/backup/drill-rules.ts'
+import { Drill, drillTopics, readDrillTopics, rowsConfig } from '../sim/scenarios/backup/drill.ts'
+import { checkPoint, openPoint } from '../sim/scenarios/backup/point-checker.ts'
 import { until } from '../chaos/until.ts'
 import { sluice } from '../processes/command.ts'
 import { hasS3Server, s3Credentials, startS3Server } from '../processes/s3-server.ts'

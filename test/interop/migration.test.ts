@@ -6,7 +6,7 @@ import { appendFileSync, existsSync, readFileSync, writeFileSync } from 'node:fs
 import { join } from 'node:path'
 import { Kafka, logLevel } from 'kafkajs'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { writeProperties } from '../../src/core/config/properties.ts'
+import { writeProperties } from '../../src/config/properties.ts'
 import { KafkaCluster } from '../bench/kafka/kafka-cluster.ts'
 import { type CommandResult, sluice } from '../processes/command.ts'
 import { freePort } from '../processes/free-port.ts'

@@ -7,8 +7,11 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest'
-import { openObjectStore } from '../../src/edge/object-store/open-store.ts'
-import { type ObjectStore, ObjectStoreFault } from '../../src/engine/ports/object-store.ts'
+import { openObjectStore } from '../../src/features/tiered-storage/host/open-store.ts'
+import {
+  type ObjectStore,
+  ObjectStoreFault,
+} from '../../src/features/tiered-storage/ports/object-store.ts'
 import { until } from '../chaos/until.ts'
 import { objectStoreContract } from '../contract/object-store-contract.ts'
 import { sluice, sluiceProcess } from '../processes/command.ts'

@@ -4,10 +4,15 @@
  */
 import { connect } from 'node:http2'
 import { concatBytes } from '../../src/base/bytes.ts'
-import { type Kind } from '../../src/core/api/shape.ts'
-import { writeRequest } from '../../src/core/wire/client-codec.ts'
-import { kafkaApis } from '../../src/core/wire/apis/table.ts'
-import { type Api, type Field, type Fields, hasVersion } from '../../src/core/wire/schema.ts'
+import { type Kind } from '../../src/protocol/core/api/shape.ts'
+import { writeRequest } from '../../src/protocol/kafka/core/client-codec.ts'
+import { kafkaApis } from '../../src/protocol/kafka/core/apis/table.ts'
+import {
+  type Api,
+  type Field,
+  type Fields,
+  hasVersion,
+} from '../../src/protocol/kafka/core/schema.ts'
 
 /** One list field in one version of a Kafka request. */
 export interface KafkaList {

@@ -3,10 +3,10 @@
  * outcome.
  */
 import { connect } from 'node:net'
-import { type ApiName } from '../../src/core/api/apis.ts'
-import { itemLimitsOf } from '../../src/core/config/memory-plan.ts'
-import { GrpcTransport } from '../../src/edge/grpc/client/transport.ts'
-import { systemClock } from '../../src/edge/system/system-clock.ts'
+import { type ApiName } from '../../src/protocol/core/api/apis.ts'
+import { itemLimitsOf } from '../../src/config/memory-plan.ts'
+import { GrpcTransport } from '../../src/protocol/grpc/client/transport.ts'
+import { systemClock } from '../../src/host/system/system-clock.ts'
 import { longFetchTimeout, startTemporaryCluster } from '../processes/temporary-cluster.ts'
 
 const heapMib = 256

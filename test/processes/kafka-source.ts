@@ -4,8 +4,8 @@
  */
 import { once } from 'node:events'
 import { type AddressInfo, createServer, type Socket } from 'node:net'
-import { handleFrame, type KafkaState } from '../../src/sim/mirror/kafka-handlers.ts'
-import { SourceLog } from '../../src/sim/mirror/source-log.ts'
+import { handleFrame, type KafkaState } from '../sim/scenarios/mirror/kafka-handlers.ts'
+import { SourceLog } from '../sim/scenarios/mirror/source-log.ts'
 
 interface KafkaSource extends AsyncDisposable {
   readonly address: string

@@ -1,7 +1,7 @@
 /** A local cluster with one broker in each of three racks, for tests and benchmarks of fetch from follower. */
 import { appendFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { rackAwareSelector } from '../../src/core/config/settings/replication-settings.ts'
+import { rackAwareSelector } from '../../src/config/settings/replication-settings.ts'
 import {
   longFetchTimeout,
   startTemporaryCluster,

@@ -15,7 +15,7 @@ import {
 import { type AddressInfo, isIPv4 } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { optionalModule } from '../../src/edge/system/optional-module.ts'
+import { optionalModule } from '../../src/host/system/optional-module.ts'
 import { until } from '../chaos/until.ts'
 import { freePort } from './free-port.ts'
 

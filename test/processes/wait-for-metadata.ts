@@ -4,8 +4,8 @@
  * any broker.
  */
 import { type Client } from '../../src/app/sdk/index.ts'
-import { requestAnyBroker } from '../../src/engine/client/cluster/request-any-broker.ts'
-import { deadlineOf } from '../../src/engine/client/cluster/deadline.ts'
+import { requestAnyBroker } from '../../src/client/cluster/request-any-broker.ts'
+import { deadlineOf } from '../../src/client/cluster/deadline.ts'
 import { until } from '../chaos/until.ts'
 
 const limitMs = 60_000

@@ -4,9 +4,9 @@ import {
   endpoints,
   type EndpointResponse,
   type EndpointRequest,
-} from '../../src/core/web/endpoints.ts'
-import { validate } from '../../src/core/web/json-schema.ts'
-import { errorView } from '../../src/core/web/views.ts'
+} from '../../src/protocol/http/core/endpoints.ts'
+import { validate } from '../../src/protocol/http/core/json-schema.ts'
+import { errorView } from '../../src/protocol/http/core/views.ts'
 
 interface CallOptions<E extends EndpointName> {
   readonly name?: string

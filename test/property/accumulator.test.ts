@@ -6,12 +6,12 @@ import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { present } from '../../src/base/assert.ts'
 import { nodeId, type NodeId } from '../../src/base/id.ts'
-import { Accumulator, type Frame } from '../../src/core/client/accumulator.ts'
-import { type RecordInput, type Run } from '../../src/core/client/partition-queue.ts'
-import { forEachBatch } from '../../src/core/record/batch-header.ts'
-import { verifyBatch } from '../../src/core/record/verify-batch.ts'
-import { readRecords } from '../../src/core/record/batch-reader.ts'
-import { recordBytesMax } from '../../src/core/record/batch-writer.ts'
+import { Accumulator, type Frame } from '../../src/client/core/accumulator.ts'
+import { type RecordInput, type Run } from '../../src/client/core/partition-queue.ts'
+import { forEachBatch } from '../../src/protocol/core/record/batch-header.ts'
+import { verifyBatch } from '../../src/protocol/core/record/verify-batch.ts'
+import { readRecords } from '../../src/protocol/core/record/batch-reader.ts'
+import { recordBytesMax } from '../../src/protocol/core/record/batch-writer.ts'
 
 const partitionCount = 3
 const brokers = [nodeId(1), nodeId(2)]

@@ -4,17 +4,17 @@
  */
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { validateAcl } from '../../src/core/controller/security/validate-acl.ts'
-import { validateTopicName } from '../../src/core/api/topic-name.ts'
-import { parseNames, rejectUnmatchable } from '../../src/core/mirror/names.ts'
+import { validateAcl } from '../../src/cluster/controller/core/security/validate-acl.ts'
+import { validateTopicName } from '../../src/protocol/core/api/topic-name.ts'
+import { parseNames, rejectUnmatchable } from '../../src/features/mirrors/core/names.ts'
 import {
   type Acl,
   operationNames,
   patternTypes,
   resourceTypes,
-} from '../../src/core/security/acl.ts'
-import { AclIndex } from '../../src/core/security/acl-index.ts'
-import { normalizeAddress } from '../../src/core/security/address.ts'
+} from '../../src/protocol/core/security/acl.ts'
+import { AclIndex } from '../../src/protocol/core/security/acl-index.ts'
+import { normalizeAddress } from '../../src/protocol/core/security/address.ts'
 
 const entry: Acl = {
   resourceType: 'topic',

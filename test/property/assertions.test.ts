@@ -5,12 +5,12 @@
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { PersistentMap } from '../../src/base/persistent-map.ts'
-import { transactionStates } from '../../src/core/api/transactions.ts'
-import { parseSettings } from '../../src/core/config/parse.ts'
-import { planChange } from '../../src/core/controller/replication/plan-change.ts'
-import { assertSafeStep, reconcile } from '../../src/core/coordinator/group/reconcile.ts'
-import { TransactionStateMachine } from '../../src/core/coordinator/transaction/transaction-state-machine.ts'
-import { emptyImage } from '../../src/core/metadata/image/empty.ts'
+import { transactionStates } from '../../src/protocol/core/api/transactions.ts'
+import { parseSettings } from '../../src/config/parse.ts'
+import { planChange } from '../../src/cluster/controller/core/replication/plan-change.ts'
+import { assertSafeStep, reconcile } from '../../src/log/coordinators/core/group/reconcile.ts'
+import { TransactionStateMachine } from '../../src/log/coordinators/core/transaction/transaction-state-machine.ts'
+import { emptyImage } from '../../src/cluster/metadata/core/image/empty.ts'
 
 const runs = { numRuns: 2000 }
 const maybe = <T>(value: fc.Arbitrary<T>) => fc.option(value, { nil: undefined, freq: 2 })

@@ -5,8 +5,8 @@
 import avsc from 'avsc'
 import { expect, test } from 'vitest'
 import { seededRandom } from '../../src/base/random.ts'
-import { checkSchema } from '../../src/core/schema/checker.ts'
-import { SchemaError } from '../../src/core/schema/limits.ts'
+import { checkSchema } from '../../src/features/schemas/core/checker.ts'
+import { SchemaError } from '../../src/features/schemas/core/limits.ts'
 import {
   avroCases,
   jsonCodec,

@@ -12,10 +12,10 @@ import {
   nextOffset,
   producerId,
   stampBatch,
-} from '../../src/core/record/batch-header.ts'
-import { verifyBatch } from '../../src/core/record/verify-batch.ts'
-import { readRecords } from '../../src/core/record/batch-reader.ts'
-import { BatchWriter } from '../../src/core/record/batch-writer.ts'
+} from '../../src/protocol/core/record/batch-header.ts'
+import { verifyBatch } from '../../src/protocol/core/record/verify-batch.ts'
+import { readRecords } from '../../src/protocol/core/record/batch-reader.ts'
+import { BatchWriter } from '../../src/protocol/core/record/batch-writer.ts'
 import {
   mustKeepHeader,
   mapKeys,
@@ -23,9 +23,9 @@ import {
   sealFiltered,
   filterBatch,
   type BatchEnds,
-} from '../../src/core/replica/compaction.ts'
-import { OffsetMap } from '../../src/core/replica/offset-map.ts'
-import { TransactionCleaning } from '../../src/core/replica/transaction-cleaning.ts'
+} from '../../src/log/partitions/core/compaction.ts'
+import { OffsetMap } from '../../src/log/partitions/core/offset-map.ts'
+import { TransactionCleaning } from '../../src/log/partitions/core/transaction-cleaning.ts'
 
 interface PlannedRecord {
   readonly key: number | undefined

@@ -5,13 +5,13 @@
  */
 import { expect, test } from 'vitest'
 import { type Random, seededRandom } from '../../src/base/random.ts'
-import { type TopicPartitions } from '../../src/core/coordinator/assignor/assignor.ts'
+import { type TopicPartitions } from '../../src/log/coordinators/core/assignor/assignor.ts'
 import {
   decideConsumerGroupHeartbeat,
   decideRemoveMember,
-} from '../../src/core/coordinator/group/consumer/consumer-decisions.ts'
-import { consumerGroupState } from '../../src/core/coordinator/group/consumer/consumer-group.ts'
-import { GroupStateMachine } from '../../src/core/coordinator/group/group-state-machine.ts'
+} from '../../src/log/coordinators/core/group/consumer/consumer-decisions.ts'
+import { consumerGroupState } from '../../src/log/coordinators/core/group/consumer/consumer-group.ts'
+import { GroupStateMachine } from '../../src/log/coordinators/core/group/group-state-machine.ts'
 import {
   fromList,
   keysOf,
@@ -19,8 +19,8 @@ import {
   noPartitions,
   toList,
   without,
-} from '../../src/core/coordinator/group/topic-partitions.ts'
-import { CoordinatorFixture } from '../unit/core/coordinator/coordinator-fixture.ts'
+} from '../../src/log/coordinators/core/group/topic-partitions.ts'
+import { CoordinatorFixture } from '../unit/log/coordinators/core/coordinator-fixture.ts'
 
 class Member {
   readonly id: string

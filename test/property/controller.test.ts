@@ -7,16 +7,16 @@
  */
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { minInsyncReplicas } from '../../src/core/config/effective-config.ts'
+import { minInsyncReplicas } from '../../src/config/effective-config.ts'
 import {
   type MetadataImage,
   type PartitionRegistration,
-} from '../../src/core/metadata/image/image.ts'
+} from '../../src/cluster/metadata/core/image/image.ts'
 import {
   isReassigning,
   originalReplicas,
   targetReplicas,
-} from '../../src/core/metadata/image/reassignment.ts'
+} from '../../src/cluster/metadata/core/image/reassignment.ts'
 import { ControllerHarness } from '../golden/controller/controller-harness.ts'
 import { anyAction, anyBroker, brokerIds } from './controller-actions.ts'
 

@@ -2,9 +2,16 @@
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { offset } from '../../src/base/id.ts'
-import { type Holder } from '../../src/core/replica/share/open-ranges.ts'
-import { decodeShare, encodeShare, initialShare } from '../../src/core/replica/share/saved-share.ts'
-import { SharePartition, type ShareRules } from '../../src/core/replica/share/share-partition.ts'
+import { type Holder } from '../../src/features/queues/core/partition/open-ranges.ts'
+import {
+  decodeShare,
+  encodeShare,
+  initialShare,
+} from '../../src/features/queues/core/partition/saved-share.ts'
+import {
+  SharePartition,
+  type ShareRules,
+} from '../../src/features/queues/core/partition/share-partition.ts'
 
 const [lockMs, logEndOffset] = [100, 24]
 

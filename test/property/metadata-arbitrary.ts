@@ -16,9 +16,9 @@ import {
   patternTypes,
   permissions,
   resourceTypes,
-} from '../../src/core/security/acl.ts'
-import { scramMechanisms } from '../../src/core/security/scram.ts'
-import { type MetadataRecord } from '../../src/core/metadata/records/record.ts'
+} from '../../src/protocol/core/security/acl.ts'
+import { scramMechanisms } from '../../src/protocol/core/security/scram.ts'
+import { type MetadataRecord } from '../../src/cluster/metadata/core/records/record.ts'
 
 const uuid = fc.uint8Array({ minLength: 16, maxLength: 16 }).map(uuidFromBytes)
 const nodeIds = fc.array(fc.nat(0x7fffffff).map(nodeId), { maxLength: 5 })

@@ -1,7 +1,7 @@
 /** Properties of the metadata record codec: every record survives a round trip, and malformed bytes are rejected. */
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { decodeRecord, encodeRecord } from '../../src/core/metadata/record-codec.ts'
+import { decodeRecord, encodeRecord } from '../../src/cluster/metadata/core/record-codec.ts'
 import { anyRecord } from './metadata-arbitrary.ts'
 
 test('every record survives encoding and decoding', async () => {

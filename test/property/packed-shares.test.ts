@@ -7,7 +7,7 @@ import {
   packAcquired,
   unpackAccepts,
   unpackAcquired,
-} from '../../src/core/api/packed-shares.ts'
+} from '../../src/features/queues/core/api/packed-shares.ts'
 
 const partition = { topicId: topicId('A'.repeat(21) + 'Q'), partition: partitionIndex(0) }
 

@@ -3,9 +3,9 @@ import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { int64At, viewInt64At } from '../../src/base/big-endian.ts'
 import { epoch, offset } from '../../src/base/id.ts'
-import * as fields from '../../src/core/record/batch-header.ts'
-import { encodeBatch } from '../../src/core/record/batch-writer.ts'
-import { parseBatches, stampBatches } from '../../src/core/record/parsed-batches.ts'
+import * as fields from '../../src/protocol/core/record/batch-header.ts'
+import { encodeBatch } from '../../src/protocol/core/record/batch-writer.ts'
+import { parseBatches, stampBatches } from '../../src/protocol/core/record/parsed-batches.ts'
 
 test('both readers of 64-bit integers are exact, also around the limits of 32 bits', async () => {
   const base = fc.constantFrom(0, 2 ** 31, -(2 ** 31), 2 ** 32, -(2 ** 32))

@@ -1,17 +1,17 @@
 /** Producer IDs, member IDs and schema IDs are never assigned twice, whatever ID a request claims to have. */
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { type Outcome } from '../../src/core/api/error-code.ts'
+import { type Outcome } from '../../src/protocol/core/api/error-code.ts'
 import {
   type InitProducerIdRequest,
   type ProducerIdentity,
-} from '../../src/core/api/producer-ids.ts'
-import { initProducerId } from '../../src/core/wire/apis/producer-ids.ts'
-import { consumerSubscription } from '../../src/core/wire/schemas/consumer-protocol.ts'
-import { encodeVersioned } from '../../src/core/wire/versioned.ts'
-import { runPlan } from '../unit/core/wire/run-plan.ts'
-import { type BrokerFixture, withBrokers } from '../integration/engine/broker/broker-fixture.ts'
-import { startCluster } from '../integration/engine/client/start-cluster.ts'
+} from '../../src/protocol/core/api/producer-ids.ts'
+import { initProducerId } from '../../src/protocol/kafka/core/apis/producer-ids.ts'
+import { consumerSubscription } from '../../src/protocol/kafka/core/schemas/consumer-protocol.ts'
+import { encodeVersioned } from '../../src/protocol/kafka/core/versioned.ts'
+import { runPlan } from '../unit/protocol/kafka/core/run-plan.ts'
+import { type BrokerFixture, withBrokers } from '../integration/log/broker/broker-fixture.ts'
+import { startCluster } from '../integration/client/start-cluster.ts'
 
 /** Any InitProducerId request. The numbers are small, so that claimed IDs collide with those of other producers. */
 const request = fc.record({
@@ -165,7 +165,7 @@ test('a member gets either a fresh ID or the one that it sent, even after a rest
   )
 })
 
-// The tests of `core/schema` cover IDs that a request chooses, compaction, and restored logs.
+// The tests of `features/schemas/core` cover IDs that a request chooses, compaction, and restored logs.
 test('no two schemas get the same ID, despite concurrent callers, deletions and a restart', async () => {
   await using cluster = await startCluster(1)
   const { schemas } = cluster.client().admin

@@ -5,8 +5,11 @@
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { offset } from '../../src/base/id.ts'
-import { decodeProducers, encodeProducers } from '../../src/core/replica/producer-snapshot.ts'
-import { ProducerState, type ProducerAppend } from '../../src/core/replica/producer-state.ts'
+import {
+  decodeProducers,
+  encodeProducers,
+} from '../../src/log/partitions/core/producer-snapshot.ts'
+import { ProducerState, type ProducerAppend } from '../../src/log/partitions/core/producer-state.ts'
 
 /** One record of the model's log. Undefined stands for a record without a producer ID. */
 type LogRecord =

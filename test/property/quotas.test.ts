@@ -6,7 +6,7 @@ import {
   quotaEntityOf,
   effectiveQuota,
   quotaResource,
-} from '../../src/core/config/client-quotas.ts'
+} from '../../src/config/client-quotas.ts'
 
 const names = ['', 'a', 'b', 'a/client/b', '50%2F'] as const
 const anyName = fc.constantFrom(...names)

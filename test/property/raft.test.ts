@@ -4,9 +4,9 @@
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { epoch, offset } from '../../src/base/id.ts'
-import { planHighWatermark } from '../../src/core/raft/high-watermark.ts'
-import { EpochHistory } from '../../src/core/record/epoch-history.ts'
-import { votersUpTo } from '../unit/core/raft/raft-fixture.ts'
+import { planHighWatermark } from '../../src/cluster/raft/core/high-watermark.ts'
+import { EpochHistory } from '../../src/protocol/core/record/epoch-history.ts'
+import { votersUpTo } from '../unit/cluster/raft/core/raft-fixture.ts'
 
 const offsets = fc.nat({ max: 30 }).map(offset)
 

@@ -1,7 +1,7 @@
 /** Compares the cache of committed offsets with an array, under budgets so small that it evicts all the time. */
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { IndexBudget, RecordIndex } from '../../src/core/replica/share/record-index.ts'
+import { IndexBudget, RecordIndex } from '../../src/features/queues/core/partition/record-index.ts'
 
 const query = fc.record({
   from: fc.nat(79),

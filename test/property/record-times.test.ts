@@ -11,16 +11,16 @@ import {
   batchHeaderBytes,
   crcFrom,
   withCompressedRecords,
-} from '../../src/core/record/batch-header.ts'
-import { encodeBatch } from '../../src/core/record/batch-writer.ts'
-import { openSimHost } from '../../src/edge/system/sim-host.ts'
+} from '../../src/protocol/core/record/batch-header.ts'
+import { encodeBatch } from '../../src/protocol/core/record/batch-writer.ts'
+import { openSimHost } from '../../src/host/system/sim-host.ts'
 import {
   TimestampLookup,
   type TimestampAndOffset,
-} from '../../src/engine/partitions/timestamp-lookup.ts'
-import { type PartitionLog } from '../../src/engine/storage/partition-log.ts'
-import { simCompressor } from '../../src/sim/runtime/sim-compressor.ts'
-import { createLog, StorageFixture } from '../../src/sim/storage/storage-fixture.ts'
+} from '../../src/log/partitions/timestamp-lookup.ts'
+import { type PartitionLog } from '../../src/log/storage/partition-log.ts'
+import { simCompressor } from '../../src/testkit/sim/runtime/sim-compressor.ts'
+import { createLog, StorageFixture } from '../sim/scenarios/storage/storage-fixture.ts'
 
 const host = openSimHost()
 const compressor = simCompressor()

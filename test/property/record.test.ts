@@ -11,12 +11,12 @@ import {
   batchHeaderBytes,
   crcFrom,
   writeBatchHeader,
-} from '../../src/core/record/batch-header.ts'
-import { verifyBatch, verifyHeader } from '../../src/core/record/verify-batch.ts'
-import { readRecords } from '../../src/core/record/batch-reader.ts'
-import { encodeBatch, type RecordToEncode } from '../../src/core/record/batch-writer.ts'
-import { decodeControlRecord } from '../../src/core/record/control-record.ts'
-import { parseProduced, validateBatches } from '../../src/core/record/batch-validator.ts'
+} from '../../src/protocol/core/record/batch-header.ts'
+import { verifyBatch, verifyHeader } from '../../src/protocol/core/record/verify-batch.ts'
+import { readRecords } from '../../src/protocol/core/record/batch-reader.ts'
+import { encodeBatch, type RecordToEncode } from '../../src/protocol/core/record/batch-writer.ts'
+import { decodeControlRecord } from '../../src/protocol/core/record/control-record.ts'
+import { parseProduced, validateBatches } from '../../src/protocol/core/record/batch-validator.ts'
 
 const bytes = fc.uint8Array({ maxLength: 300 })
 const optional = fc.option(bytes, { nil: undefined })

@@ -1,7 +1,7 @@
 /** Runs random sequences of replication steps and faults on three replicas. No sequence may lose a committed record. */
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { ReplicaSet } from '../unit/core/replica/replica-set.ts'
+import { ReplicaSet } from '../unit/log/partitions/core/replica-set.ts'
 
 type Step = (replicaSet: ReplicaSet) => void
 

@@ -5,10 +5,10 @@ import { concatBytes } from '../../src/base/bytes.ts'
 import {
   correctHeader,
   salvageAroundHeader,
-} from '../../src/core/replica/repair/corrupt-headers.ts'
-import { matchesRun, runOf, type RunSummary } from '../../src/engine/storage/log/run.ts'
+} from '../../src/log/partitions/core/repair/corrupt-headers.ts'
+import { matchesRun, runOf, type RunSummary } from '../../src/log/storage/log/run.ts'
 import { offset } from '../../src/base/id.ts'
-import { createBatch } from '../../src/sim/storage/storage-fixture.ts'
+import { createBatch } from '../sim/scenarios/storage/storage-fixture.ts'
 
 const runs = fc.array(fc.record({ gap: fc.nat(2), count: fc.integer({ min: 1, max: 3 }) }), {
   minLength: 1,

@@ -4,7 +4,7 @@
  */
 import { expect, test } from 'vitest'
 import { type Serde, serde, topic } from '../../src/app/sdk/index.ts'
-import { recordOf } from '../../src/app/testkit/index.ts'
+import { recordOf } from '../../src/testkit/index.ts'
 
 const values: readonly unknown[] = [
   ...['text', true, 7, 1.5, 2 ** 60, 7n, Symbol('x'), () => 1, Buffer.of(1), [7], { x: 7 }],

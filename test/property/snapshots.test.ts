@@ -6,16 +6,16 @@ import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { concatBytes, MalformedBytesError } from '../../src/base/bytes.ts'
 import { directoryId, epoch, nodeId, offset } from '../../src/base/id.ts'
-import { applyRecords } from '../../src/core/metadata/delta/apply.ts'
-import { type MetadataImage } from '../../src/core/metadata/image/image.ts'
-import { type MetadataRecord } from '../../src/core/metadata/records/record.ts'
+import { applyRecords } from '../../src/cluster/metadata/core/delta/apply.ts'
+import { type MetadataImage } from '../../src/cluster/metadata/core/image/image.ts'
+import { type MetadataRecord } from '../../src/cluster/metadata/core/records/record.ts'
 import {
   encodeSnapshot,
   SnapshotReader,
   type SnapshotContents,
-} from '../../src/core/metadata/snapshot/snapshot-codec.ts'
-import { VoterSet } from '../../src/core/raft/voter-set.ts'
-import { imageText } from '../../src/sim/checker/image-text.ts'
+} from '../../src/cluster/metadata/core/snapshot/snapshot-codec.ts'
+import { VoterSet } from '../../src/cluster/raft/core/voter-set.ts'
+import { imageText } from '../sim/scenarios/checker/image-text.ts'
 import { ControllerHarness, idOf } from '../golden/controller/controller-harness.ts'
 import { anyAction } from './controller-actions.ts'
 

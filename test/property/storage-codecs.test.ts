@@ -5,13 +5,13 @@
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { epoch, offset, partitionIndex, topicId } from '../../src/base/id.ts'
-import { decodeExtent, extentRow, type Extent } from '../../src/engine/storage/table/extent.ts'
+import { decodeExtent, extentRow, type Extent } from '../../src/log/storage/table/extent.ts'
 import {
   decodeGroup,
   encodeGroup,
   type GroupHeader,
   type JournalEntry,
-} from '../../src/engine/storage/journal/journal-group.ts'
+} from '../../src/log/storage/journal/journal-group.ts'
 import {
   decodeLogRow,
   decodeSegmentRow,
@@ -20,7 +20,7 @@ import {
   logRow,
   segmentRow,
   tailRow,
-} from '../../src/engine/storage/table/rows.ts'
+} from '../../src/log/storage/table/rows.ts'
 
 const count = fc.nat({ max: Number.MAX_SAFE_INTEGER - 1 })
 const word = fc.nat({ max: 0xffffffff })

@@ -6,24 +6,27 @@
 import { expect, test } from 'vitest'
 import { partitionIndex } from '../../src/base/id.ts'
 import { type Random, seededRandom } from '../../src/base/random.ts'
-import { type SubtopologySpec, type TopologySpec } from '../../src/core/api/streams-groups.ts'
-import { type TopicPartitions } from '../../src/core/coordinator/assignor/assignor.ts'
-import { decideRemoveMember } from '../../src/core/coordinator/group/consumer/consumer-decisions.ts'
-import { GroupStateMachine } from '../../src/core/coordinator/group/group-state-machine.ts'
-import { groupRecordCodec } from '../../src/core/coordinator/group/record-codec.ts'
+import {
+  type SubtopologySpec,
+  type TopologySpec,
+} from '../../src/features/streams/core/api/streams-groups.ts'
+import { type TopicPartitions } from '../../src/log/coordinators/core/assignor/assignor.ts'
+import { decideRemoveMember } from '../../src/log/coordinators/core/group/consumer/consumer-decisions.ts'
+import { GroupStateMachine } from '../../src/log/coordinators/core/group/group-state-machine.ts'
+import { groupRecordCodec } from '../../src/log/coordinators/core/group/record-codec.ts'
 import {
   areSamePartitions,
   noPartitions,
-} from '../../src/core/coordinator/group/topic-partitions.ts'
-import { decideStreamsGroupHeartbeat } from '../../src/core/coordinator/streams/streams-decisions.ts'
-import { streamsGroupState } from '../../src/core/coordinator/streams/streams-group.ts'
+} from '../../src/log/coordinators/core/group/topic-partitions.ts'
+import { decideStreamsGroupHeartbeat } from '../../src/features/streams/core/coordinator/streams-decisions.ts'
+import { streamsGroupState } from '../../src/features/streams/core/coordinator/streams-group.ts'
 import {
   fromTaskSets,
   taskName,
   tasksIn,
   toTaskSets,
-} from '../../src/core/coordinator/streams/tasks.ts'
-import { CoordinatorFixture } from '../unit/core/coordinator/coordinator-fixture.ts'
+} from '../../src/features/streams/core/coordinator/tasks.ts'
+import { CoordinatorFixture } from '../unit/log/coordinators/core/coordinator-fixture.ts'
 
 const blank = {
   sourcePatterns: [],

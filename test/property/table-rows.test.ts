@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest'
-import { schemaFromJson, schemaToJson } from '../../src/core/iceberg/schema-json.ts'
+import { schemaFromJson, schemaToJson } from '../../src/features/tables/core/schema-json.ts'
 import { concatBytes, utf8 } from '../../src/base/bytes.ts'
-import { partitionValueOf } from '../../src/core/iceberg/rows/partitioning.ts'
-import { childrenOf, type Field, initialSchema } from '../../src/core/iceberg/schema.ts'
-import { simCompressor } from '../../src/sim/runtime/sim-compressor.ts'
-import { simTableEncoder } from '../../src/sim/sim-table-encoder.ts'
+import { partitionValueOf } from '../../src/features/tables/core/rows/partitioning.ts'
+import { childrenOf, type Field, initialSchema } from '../../src/features/tables/core/schema.ts'
+import { simCompressor } from '../../src/testkit/sim/runtime/sim-compressor.ts'
+import { simTableEncoder } from '../../src/features/tables/sim/sim-table-encoder.ts'
 import {
   batchOf,
   encodeAll,

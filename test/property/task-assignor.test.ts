@@ -4,14 +4,18 @@
  */
 import { expect, test } from 'vitest'
 import { type Random, seededRandom } from '../../src/base/random.ts'
-import { type Assignment } from '../../src/core/coordinator/assignor/assignor.ts'
+import { type Assignment } from '../../src/log/coordinators/core/assignor/assignor.ts'
 import {
   assignTasks,
   type TaskAssignorInput,
   type TaskMember,
   type TaskSource,
-} from '../../src/core/coordinator/streams/task-assignor.ts'
-import { taskName, type TaskRole, tasksIn } from '../../src/core/coordinator/streams/tasks.ts'
+} from '../../src/features/streams/core/coordinator/task-assignor.ts'
+import {
+  taskName,
+  type TaskRole,
+  tasksIn,
+} from '../../src/features/streams/core/coordinator/tasks.ts'
 
 const recoveryLagMax = 10
 

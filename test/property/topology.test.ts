@@ -8,11 +8,14 @@ import {
   topic,
   TopologyTestDriver,
   windows,
-} from '../../src/app/streams/index.ts'
-import { ByteMap } from '../../src/core/topology/stores/byte-map.ts'
-import { OrderedRows } from '../../src/core/topology/stores/ordered-rows.ts'
-import { MemoryRows, RowSerializationError } from '../../src/core/topology/stores/rows.ts'
-import { TableStore } from '../../src/core/topology/stores/table-store.ts'
+} from '../../src/features/streams/sdk/index.ts'
+import { ByteMap } from '../../src/features/streams/core/topology/stores/byte-map.ts'
+import { OrderedRows } from '../../src/features/streams/core/topology/stores/ordered-rows.ts'
+import {
+  MemoryRows,
+  RowSerializationError,
+} from '../../src/features/streams/core/topology/stores/rows.ts'
+import { TableStore } from '../../src/features/streams/core/topology/stores/table-store.ts'
 
 const clicks = topic('clicks', { key: serde.string, value: serde.int64 })
 const seeds = Array.from({ length: 10 }, (_, seed) => seed)

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import type * as Sdk from '../../src/app/sdk/index.ts'
-import type * as Streams from '../../src/app/streams/index.ts'
+import type * as Streams from '../../src/features/streams/sdk/index.ts'
 import { type Job, type ProgramCommand, type ProgramStart, type Progress } from './load.ts'
 
 const start = JSON.parse(process.argv[2] ?? '') as ProgramStart

@@ -10,7 +10,7 @@ import { text } from 'node:stream/consumers'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
 import { present } from '../../src/base/assert.ts'
-import { metadataVersionMax } from '../../src/core/metadata/features.ts'
+import { metadataVersionMax } from '../../src/cluster/metadata/core/features.ts'
 import { command as bundledCommand } from '../processes/bundled.ts'
 
 const run = promisify(execFile)

@@ -5,8 +5,8 @@
  */
 import assert from 'node:assert/strict'
 import { type Client } from '../../src/app/sdk/client.ts'
-import { metadataVersionMax } from '../../src/core/metadata/features.ts'
-import { SluiceError } from '../../src/engine/client/errors.ts'
+import { metadataVersionMax } from '../../src/cluster/metadata/core/features.ts'
+import { SluiceError } from '../../src/client/errors.ts'
 import { until } from '../chaos/until.ts'
 import { allJobs, loadTopic } from './load.ts'
 import { nextNode } from './orders.ts'

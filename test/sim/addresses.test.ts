@@ -1,6 +1,6 @@
 /** Runs fixed seeds of the `addresses` scenario. */
 import { test } from 'vitest'
-import { runAddressesSeed } from '../../src/sim/network/run-addresses-seed.ts'
+import { runAddressesSeed } from './scenarios/network/run-addresses-seed.ts'
 import { expectSeeds } from './expect-seeds.ts'
 
 test('a cluster whose nodes change their addresses loses no record and converges', async () => {

@@ -1,8 +1,8 @@
 /** Runs a fixed seed of the `backup` scenario. */
 import { expect, test } from 'vitest'
-import { openSimHost } from '../../src/edge/system/sim-host.ts'
-import { runBackupSeed } from '../../src/sim/backup/run-backup-seed.ts'
-import { runSeeds } from '../../src/sim/run-seeds.ts'
+import { openSimHost } from '../../src/host/system/sim-host.ts'
+import { runBackupSeed } from './scenarios/backup/run-backup-seed.ts'
+import { runSeeds } from './scenarios/run-seeds.ts'
 
 test('under faults, every restore point is consistent, and the applications resume from a restored one', async () => {
   const verdict = await runSeeds(runBackupSeed, { firstSeed: 1, seedCount: 1 }, openSimHost())

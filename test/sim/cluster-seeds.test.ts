@@ -1,8 +1,8 @@
 /** Runs a fixed sample of `cluster` seeds, and checks that they exercise every major fault and are deterministic. */
 import { expect, test } from 'vitest'
-import { openSimHost } from '../../src/edge/system/sim-host.ts'
-import { runClusterSeed } from '../../src/sim/cluster/run-cluster-seed.ts'
-import { runSeeds } from '../../src/sim/run-seeds.ts'
+import { openSimHost } from '../../src/host/system/sim-host.ts'
+import { runClusterSeed } from './scenarios/cluster/run-cluster-seed.ts'
+import { runSeeds } from './scenarios/run-seeds.ts'
 import { expectSeeds } from './expect-seeds.ts'
 
 test('cluster seeds lose no record, preserve order and converge after healing', async () => {

@@ -1,10 +1,10 @@
 /** Truncates a log, or advances its start, while a slow compaction is reading extents whose files are being deleted. */
 import { expect, test } from 'vitest'
 import { offset } from '../../src/base/id.ts'
-import { Throttle } from '../../src/engine/runtime/throttle.ts'
-import { type PartitionLog } from '../../src/engine/storage/partition-log.ts'
-import { compactionTask, keyedBatch, readKeyed } from '../../src/sim/storage/keyed-log.ts'
-import { createLog } from '../../src/sim/storage/storage-fixture.ts'
+import { Throttle } from '../../src/runtime/throttle.ts'
+import { type PartitionLog } from '../../src/log/storage/partition-log.ts'
+import { compactionTask, keyedBatch, readKeyed } from './scenarios/storage/keyed-log.ts'
+import { createLog } from './scenarios/storage/storage-fixture.ts'
 import { withFixture } from './crash-matrix.ts'
 
 const kib = 1024

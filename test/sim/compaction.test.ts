@@ -1,10 +1,10 @@
 /** Compacts logs on the simulated disk, with concurrent readers and with a crash or a fault at every write and sync. */
 import { expect, test } from 'vitest'
 import { offset } from '../../src/base/id.ts'
-import { StorageFault } from '../../src/engine/ports/fault.ts'
-import { type CompactionTask } from '../../src/engine/storage/maintenance/compaction-task.ts'
-import { type LogDirectory } from '../../src/engine/storage/log-directory.ts'
-import { type PartitionLog } from '../../src/engine/storage/partition-log.ts'
+import { StorageFault } from '../../src/ports/fault.ts'
+import { type CompactionTask } from '../../src/log/storage/maintenance/compaction-task.ts'
+import { type LogDirectory } from '../../src/log/storage/log-directory.ts'
+import { type PartitionLog } from '../../src/log/storage/partition-log.ts'
 import {
   compactionTask,
   keyedBatch,
@@ -12,13 +12,13 @@ import {
   readKeyed,
   valuesByKey,
   type KeyedRecord,
-} from '../../src/sim/storage/keyed-log.ts'
+} from './scenarios/storage/keyed-log.ts'
 import {
   createLog,
   partition,
   topicOf,
   type StorageFixture,
-} from '../../src/sim/storage/storage-fixture.ts'
+} from './scenarios/storage/storage-fixture.ts'
 import { withFixture, sleepOutside, segmentBytes } from './crash-matrix.ts'
 
 const kib = 1024

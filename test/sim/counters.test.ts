@@ -1,7 +1,7 @@
 /** Runs fixed seeds of the `counters` scenario, which checks that a replicated state machine is linearizable. */
 import { expect, test } from 'vitest'
-import { openSimHost } from '../../src/edge/system/sim-host.ts'
-import { runCountersSeed } from '../../src/sim/counters/run-counters-seed.ts'
+import { openSimHost } from '../../src/host/system/sim-host.ts'
+import { runCountersSeed } from './scenarios/counters/run-counters-seed.ts'
 import { expectSeeds } from './expect-seeds.ts'
 
 test('a state machine on a compacted partition stays linearizable under faults', async () => {

@@ -1,16 +1,16 @@
 /** Helpers for the crash matrix tests: a formatted fixture, writers that remember their batches, and comparisons. */
 import { expect } from 'vitest'
 import { concatBytes } from '../../src/base/bytes.ts'
-import { openSimHost } from '../../src/edge/system/sim-host.ts'
-import { type LogDirectory } from '../../src/engine/storage/log-directory.ts'
-import { type PartitionLog } from '../../src/engine/storage/partition-log.ts'
-import { type StorageSettings } from '../../src/engine/storage/storage-settings.ts'
+import { openSimHost } from '../../src/host/system/sim-host.ts'
+import { type LogDirectory } from '../../src/log/storage/log-directory.ts'
+import { type PartitionLog } from '../../src/log/storage/partition-log.ts'
+import { type StorageSettings } from '../../src/log/storage/storage-settings.ts'
 import {
   createBatch,
   createLog,
   readAll,
   StorageFixture,
-} from '../../src/sim/storage/storage-fixture.ts'
+} from './scenarios/storage/storage-fixture.ts'
 
 const host = openSimHost()
 /** Settings that disable checkpoints. */

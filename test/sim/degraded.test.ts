@@ -1,9 +1,9 @@
 /** Runs every degradation of the `degraded` scenario once, and fixed seeds of the `demotions` scenario. */
 import { expect, test } from 'vitest'
-import { openSimHost } from '../../src/edge/system/sim-host.ts'
-import { type Degradation, degradations } from '../../src/sim/degraded/degradations.ts'
-import { degradedScenario, runDegradedSeed } from '../../src/sim/degraded/run-degraded-seed.ts'
-import { runDemotionsSeed } from '../../src/sim/degraded/run-demotions-seed.ts'
+import { openSimHost } from '../../src/host/system/sim-host.ts'
+import { type Degradation, degradations } from './scenarios/degraded/degradations.ts'
+import { degradedScenario, runDegradedSeed } from './scenarios/degraded/run-degraded-seed.ts'
+import { runDemotionsSeed } from './scenarios/degraded/run-demotions-seed.ts'
 import { expectSeeds } from './expect-seeds.ts'
 
 const nodes = [1, 2, 3].map((id) => ({ id, roles: ['broker', 'controller'] as const }))

@@ -1,7 +1,7 @@
 /** Runs a fixed sample of a scenario's seeds, and checks that it has exercised what the test is about. */
 import { expect } from 'vitest'
-import { openSimHost } from '../../src/edge/system/sim-host.ts'
-import { type RunSeed, runSeeds, type SeedRange } from '../../src/sim/run-seeds.ts'
+import { openSimHost } from '../../src/host/system/sim-host.ts'
+import { type RunSeed, runSeeds, type SeedRange } from './scenarios/run-seeds.ts'
 
 /**
  * Expects no violation, and each count to exceed its value in `floors`. Any change to the product shifts the histories

@@ -9,7 +9,7 @@ const root = new URL('../../', import.meta.url).pathname
 /** Odd seeds report a violation, and every fourth seed exits its process. */
 const failingSeeds: Mutant = {
   name: 'odd seeds report a violation',
-  file: 'src/sim/raft/run-raft-seed.ts',
+  file: 'test/sim/scenarios/raft/run-raft-seed.ts',
   find: 'return Promise.resolve(world.run())',
   replacement: `if (options.seed % 4 === 2) globalThis.process.exit(9)
     const violations = options.seed % 2 === 1 ? [{ rule: 'ODD', message: 'it is odd' }] : []

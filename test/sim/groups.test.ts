@@ -1,7 +1,7 @@
 /** Runs fixed seeds of the `groups` scenario. */
 import { expect, test } from 'vitest'
-import { openSimHost } from '../../src/edge/system/sim-host.ts'
-import { runGroupsSeed } from '../../src/sim/groups/run-groups-seed.ts'
+import { openSimHost } from '../../src/host/system/sim-host.ts'
+import { runGroupsSeed } from './scenarios/groups/run-groups-seed.ts'
 import { expectSeeds } from './expect-seeds.ts'
 
 test('consumer groups read every record and never share a partition, despite member churn and faults', async () => {

@@ -1,8 +1,8 @@
 /** Runs fixed seeds of the `mirror` scenario, and tests its model of the source log. */
 import { expect, test } from 'vitest'
-import { openSimHost } from '../../src/edge/system/sim-host.ts'
-import { runMirrorSeed } from '../../src/sim/mirror/run-mirror-seed.ts'
-import { SourceLog } from '../../src/sim/mirror/source-log.ts'
+import { openSimHost } from '../../src/host/system/sim-host.ts'
+import { runMirrorSeed } from './scenarios/mirror/run-mirror-seed.ts'
+import { SourceLog } from './scenarios/mirror/source-log.ts'
 import { expectSeeds } from './expect-seeds.ts'
 
 test('under source and cluster faults, a mirror has each record once or has stopped', async () => {

@@ -9,7 +9,7 @@ import { type Mutant } from './mutants/mutant.ts'
 
 const harmless: Mutant = {
   name: 'a comment changes',
-  file: 'src/sim/raft/run-raft-seed.ts',
+  file: 'test/sim/scenarios/raft/run-raft-seed.ts',
   find: 'export async function runRaftSeed',
   replacement: '/* nothing */ export async function runRaftSeed',
   scenario: 'raft',
@@ -29,7 +29,7 @@ test('a mutant that does not match, or that edits an unused module, is reported 
     harmless,
     { ...harmless, find: 'text that stands nowhere' },
     { ...harmless, find: 'import' },
-    { ...harmless, file: 'src/edge/system/system-clock.ts' },
+    { ...harmless, file: 'src/host/system/system-clock.ts' },
   ])
   expect(findings.map(({ verdict }) => verdict)).toEqual(['missed', 'stale', 'stale', 'stale'])
 })

@@ -1,6 +1,6 @@
 /** Runs fixed seeds of the `ordinary-year` scenario. */
 import { test } from 'vitest'
-import { runOrdinaryYearSeed } from '../../src/sim/ordinary-year/run-ordinary-year-seed.ts'
+import { runOrdinaryYearSeed } from './scenarios/ordinary-year/run-ordinary-year-seed.ts'
 import { expectSeeds } from './expect-seeds.ts'
 
 test('in a year without hardware faults, the default settings lose no record and no job', async () => {

@@ -1,6 +1,6 @@
 /** Runs fixed seeds of the `pairs` scenario, and a few of each pair that once cost records or writes. */
 import { test } from 'vitest'
-import { pairsScenario, runPairsSeed } from '../../src/sim/pairs/run-pairs-seed.ts'
+import { pairsScenario, runPairsSeed } from './scenarios/pairs/run-pairs-seed.ts'
 import { expectSeeds } from './expect-seeds.ts'
 
 const outlasting = 'partitions that outlast a pair'

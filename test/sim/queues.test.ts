@@ -1,11 +1,11 @@
 /** Runs fixed seeds of the `queues` scenario. */
 import { expect, test } from 'vitest'
-import { openSimHost } from '../../src/edge/system/sim-host.ts'
-import { runLimitsSeed } from '../../src/sim/queues/run-limits-seed.ts'
-import { runJobsSeed } from '../../src/sim/queues/run-jobs-seed.ts'
-import { runQueuesSeed } from '../../src/sim/queues/run-queues-seed.ts'
-import { runRetriesSeed } from '../../src/sim/queues/run-retries-seed.ts'
-import { runSeeds } from '../../src/sim/run-seeds.ts'
+import { openSimHost } from '../../src/host/system/sim-host.ts'
+import { runLimitsSeed } from './scenarios/queues/run-limits-seed.ts'
+import { runJobsSeed } from './scenarios/queues/run-jobs-seed.ts'
+import { runQueuesSeed } from './scenarios/queues/run-queues-seed.ts'
+import { runRetriesSeed } from './scenarios/queues/run-retries-seed.ts'
+import { runSeeds } from './scenarios/run-seeds.ts'
 
 test('a share group loses no record and redelivers no finished one, despite worker churn and faults', async () => {
   const verdict = await runSeeds(runQueuesSeed, { firstSeed: 1, seedCount: 3 }, openSimHost())

@@ -1,8 +1,8 @@
 /** Runs fixed seeds of the `raft` scenario: a general sample, and regression seeds for specific histories. */
 import { expect, test } from 'vitest'
-import { openSimHost } from '../../src/edge/system/sim-host.ts'
-import { runRaftSeed } from '../../src/sim/raft/run-raft-seed.ts'
-import { runSeeds } from '../../src/sim/run-seeds.ts'
+import { openSimHost } from '../../src/host/system/sim-host.ts'
+import { runRaftSeed } from './scenarios/raft/run-raft-seed.ts'
+import { runSeeds } from './scenarios/run-seeds.ts'
 
 test('60 seeds of the Raft core violate no quorum invariant', async () => {
   const verdict = await runSeeds(runRaftSeed, { firstSeed: 1, seedCount: 60 }, openSimHost())

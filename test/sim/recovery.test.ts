@@ -1,8 +1,8 @@
 /** Runs fixed seeds of the `recovery` scenario. */
 import { expect, test } from 'vitest'
-import { openSimHost } from '../../src/edge/system/sim-host.ts'
-import { runRecoverySeed } from '../../src/sim/recovery/run-recovery-seed.ts'
-import { runSeeds } from '../../src/sim/run-seeds.ts'
+import { openSimHost } from '../../src/host/system/sim-host.ts'
+import { runRecoverySeed } from './scenarios/recovery/run-recovery-seed.ts'
+import { runSeeds } from './scenarios/run-seeds.ts'
 import { expectSeeds } from './expect-seeds.ts'
 
 test('after disk loss and the documented recovery, every record on a surviving disk is readable', async () => {

@@ -1,8 +1,8 @@
 /** Runs fixed seeds of the `later` scenario, which tests scheduled records. */
 import { expect, test } from 'vitest'
-import { openSimHost } from '../../src/edge/system/sim-host.ts'
-import { runScheduledSeed } from '../../src/sim/scheduled/run-scheduled-seed.ts'
-import { runSeeds } from '../../src/sim/run-seeds.ts'
+import { openSimHost } from '../../src/host/system/sim-host.ts'
+import { runScheduledSeed } from './scenarios/scheduled/run-scheduled-seed.ts'
+import { runSeeds } from './scenarios/run-seeds.ts'
 
 test('under faults, scheduled records are delivered once and not early, unless they were cancelled', async () => {
   const verdict = await runSeeds(runScheduledSeed, { firstSeed: 1, seedCount: 4 }, openSimHost())

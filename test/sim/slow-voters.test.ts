@@ -5,11 +5,11 @@ import { expect, test } from 'vitest'
 import { clusterId, directoryId, nodeId } from '../../src/base/id.ts'
 import { Heap } from '../../src/base/heap.ts'
 import { seededRandom } from '../../src/base/random.ts'
-import { VoterSet } from '../../src/core/raft/voter-set.ts'
-import { RaftChecker } from '../../src/sim/raft/raft-checker.ts'
-import { RaftDisk } from '../../src/sim/raft/raft-disk.ts'
-import { SimRaftNode, type NodeEnvironment } from '../../src/sim/raft/raft-node.ts'
-import { bootstrapBatch } from '../../src/sim/raft/sim-batch.ts'
+import { VoterSet } from '../../src/cluster/raft/core/voter-set.ts'
+import { RaftChecker } from './scenarios/raft/raft-checker.ts'
+import { RaftDisk } from './scenarios/raft/raft-disk.ts'
+import { SimRaftNode, type NodeEnvironment } from './scenarios/raft/raft-node.ts'
+import { bootstrapBatch } from './scenarios/raft/sim-batch.ts'
 
 interface Event {
   readonly atMs: number

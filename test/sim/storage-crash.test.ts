@@ -10,7 +10,7 @@ import {
   partition,
   readAll,
   topicOf,
-} from '../../src/sim/storage/storage-fixture.ts'
+} from './scenarios/storage/storage-fixture.ts'
 import {
   expectIntact,
   withFixture,

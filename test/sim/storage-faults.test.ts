@@ -4,11 +4,11 @@
  */
 import { expect, test } from 'vitest'
 import { directoryId, epoch, nodeId, offset } from '../../src/base/id.ts'
-import { openSimHost } from '../../src/edge/system/sim-host.ts'
-import { ElectionStore } from '../../src/engine/storage/election-store.ts'
-import { extentKey, idKey } from '../../src/engine/storage/table/keys.ts'
-import { type LogRead } from '../../src/engine/storage/log-query.ts'
-import { createLog, StorageFixture, topicOf } from '../../src/sim/storage/storage-fixture.ts'
+import { openSimHost } from '../../src/host/system/sim-host.ts'
+import { ElectionStore } from '../../src/log/storage/election-store.ts'
+import { extentKey, idKey } from '../../src/log/storage/table/keys.ts'
+import { type LogRead } from '../../src/log/storage/log-query.ts'
+import { createLog, StorageFixture, topicOf } from './scenarios/storage/storage-fixture.ts'
 import { expectIntact, withFixture, noCheckpoint, expectPrefix, Writer } from './crash-matrix.ts'
 
 const faults = [

@@ -4,15 +4,15 @@
  */
 import { expect, test } from 'vitest'
 import { epoch, offset } from '../../src/base/id.ts'
-import { CheckpointFile } from '../../src/engine/storage/checkpoint-file.ts'
-import { ElectionStore } from '../../src/engine/storage/election-store.ts'
-import { type LogDirectory } from '../../src/engine/storage/log-directory.ts'
+import { CheckpointFile } from '../../src/log/storage/checkpoint-file.ts'
+import { ElectionStore } from '../../src/log/storage/election-store.ts'
+import { type LogDirectory } from '../../src/log/storage/log-directory.ts'
 import {
   type DiskFault,
   diskFaultCodes,
   type DiskOperation,
-} from '../../src/sim/disk/sim-disk-faults.ts'
-import { createLog, readAll, type StorageFixture } from '../../src/sim/storage/storage-fixture.ts'
+} from '../../src/testkit/sim/disk/sim-disk-faults.ts'
+import { createLog, readAll, type StorageFixture } from './scenarios/storage/storage-fixture.ts'
 import { expectIntact, expectPrefix, withFixture, Writer } from './crash-matrix.ts'
 
 const step = process.env['KTH_FAULTS'] === 'all' ? 1 : 7

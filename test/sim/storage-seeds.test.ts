@@ -1,7 +1,7 @@
 /** Runs fixed seeds of the `storage` scenario, and checks that they hit every crash point. */
 import { test } from 'vitest'
-import { harnessCrashPoints, fileCrashPoints } from '../../src/sim/storage/crash-points.ts'
-import { runStorageSeed } from '../../src/sim/storage/run-storage-seed.ts'
+import { harnessCrashPoints, fileCrashPoints } from './scenarios/storage/crash-points.ts'
+import { runStorageSeed } from './scenarios/storage/run-storage-seed.ts'
 import { expectSeeds } from './expect-seeds.ts'
 
 test('at least 15 storage seeds lose no acknowledged record and return no wrong byte', async () => {

@@ -1,6 +1,6 @@
 /** Runs fixed seeds of the `tables` scenario. */
 import { test } from 'vitest'
-import { runTablesSeed } from '../../src/sim/tables/run-tables-seed.ts'
+import { runTablesSeed } from './scenarios/tables/run-tables-seed.ts'
 import { expectSeeds } from './expect-seeds.ts'
 
 test('under store and cluster faults, a table has each committed record once and no orphaned file', async () => {

@@ -1,7 +1,7 @@
 /** Runs fixed seeds of the `tiered` scenario. */
 import { test } from 'vitest'
 import { expectSeeds } from './expect-seeds.ts'
-import { runTieredSeed } from '../../src/sim/tiered/run-tiered-seed.ts'
+import { runTieredSeed } from './scenarios/tiered/run-tiered-seed.ts'
 
 test('under store and cluster faults, tiered storage keeps every record and no orphaned object', async () => {
   await expectSeeds(

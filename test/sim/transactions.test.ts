@@ -1,8 +1,8 @@
 /** Runs fixed seeds of the `transactions` scenario. */
 import { expect, test } from 'vitest'
-import { openSimHost } from '../../src/edge/system/sim-host.ts'
+import { openSimHost } from '../../src/host/system/sim-host.ts'
 import { expectSeeds } from './expect-seeds.ts'
-import { runTransactionsSeed } from '../../src/sim/transactions/run-transactions-seed.ts'
+import { runTransactionsSeed } from './scenarios/transactions/run-transactions-seed.ts'
 
 test('under faults, transactions are atomic and a group copies each record exactly once', async () => {
   await expectSeeds(

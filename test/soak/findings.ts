@@ -1,5 +1,5 @@
 /** Collects what a soak run observes: violations, the progress of each activity, faults and tolerated errors. */
-import { type Violation } from '../../src/sim/checker/history.ts'
+import { type Violation } from '../../src/testkit/sim/history.ts'
 import { type Violate } from './checkers/ledger.ts'
 
 /** No fault may stop an activity or delay a record for this long, even on a saturated host. */

@@ -1,9 +1,9 @@
 /** The object store of a soak run: SeaweedFS over S3, or a directory. */
 import { mkdir } from 'node:fs/promises'
 import { pathToFileURL } from 'node:url'
-import { openObjectStore } from '../../src/edge/object-store/open-store.ts'
-import { optionalModule } from '../../src/edge/system/optional-module.ts'
-import { type ObjectStore } from '../../src/engine/ports/object-store.ts'
+import { openObjectStore } from '../../src/features/tiered-storage/host/open-store.ts'
+import { optionalModule } from '../../src/host/system/optional-module.ts'
+import { type ObjectStore } from '../../src/features/tiered-storage/ports/object-store.ts'
 import { startS3Server } from '../processes/s3-server.ts'
 import { fileSizes } from './resources/disk-use.ts'
 

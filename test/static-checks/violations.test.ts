@@ -114,12 +114,9 @@ test('shipped code cannot import a scenario whose changes the release check igno
   expect(outputs.get('layers')).toMatch(/shipped code imports no scenario.*injected-scenario\.ts/)
 })
 
-test.each(['src/engine/broker', 'src/console', 'scripts'])(
-  'types are checked in %s',
-  (directory) => {
-    expect(linted(`${directory}/injected-type.ts`)).toContain('TS2322')
-  },
-)
+test.each(['src/log/broker', 'src/console', 'scripts'])('types are checked in %s', (directory) => {
+  expect(linted(`${directory}/injected-type.ts`)).toContain('TS2322')
+})
 
 test('tests are linted, but not type-checked', () => {
   expect(outputs.get('tests')).toContain('no-floating-promises')

@@ -15,7 +15,7 @@ const files = spawnSync('git', ['ls-files', '-co', '--exclude-standard'], { cwd:
 const textFiles = files.filter((file) =>
   /\.(tsx?|js|cjs|sh|md|proto|properties|yaml|json)$/.test(file),
 )
-const generated = 'src/edge/grpc/messages.ts'
+const generated = 'src/protocol/grpc/messages.ts'
 const sources = textFiles.filter((file) => /\.tsx?$/.test(file) && file !== generated)
 
 function textOf(file: string): string {
@@ -50,7 +50,7 @@ test('every directory of core, engine and edge has a README of at most 90 lines,
       .filter((path) => statSync(join(root, path)).isDirectory())
       .filter((path) => sources.some((file) => file.startsWith(`${path}/`))),
   )
-  const readmes = [...directories, 'src', 'src/base', 'src/sim', 'cluster', 'test']
+  const readmes = [...directories, 'src', 'src/base', 'test/sim/scenarios', 'cluster', 'test']
   expect(readmes.filter((directory) => !existsSync(join(root, directory, 'README.md')))).toEqual([])
   const long = directories.filter(
     (directory) => textOf(`${directory}/README.md`).split('\n').length > 90,
@@ -132,7 +132,7 @@ test('every script that package.json names exists', () => {
 test('unit and integration test directories mirror the directories that they test', () => {
   const units = sources.filter((file) => /^test\/(unit|integration)\//.test(file) && file !== self)
   const orphans = units.filter((file) => {
-    // Integration tests span a component, such as `engine/broker`, and are grouped by feature below it.
+    // Integration tests span a component, such as `log/broker`, and are grouped by feature below it.
     const depth = file.startsWith('test/integration/') ? 2 : Infinity
     const directory = dirname(file)
       .split('/')

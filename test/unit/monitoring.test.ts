@@ -1,7 +1,7 @@
 /** Checks the alerting rules and the dashboard against the metric catalog and the manual. */
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { metricCatalog } from '../../src/engine/ports/metric-catalog.ts'
+import { metricCatalog } from '../../src/ports/metric-catalog.ts'
 import { alertRules, dashboardQueries } from '../processes/monitoring-files.ts'
 
 test('the alerts and the dashboard query only metrics in the catalog', () => {

@@ -1,5 +1,5 @@
 /** The entries of the log event catalog. Descriptions are Markdown, with links relative to `docs/reference`. */
-import { type LogLevel } from '../../../src/engine/ports/telemetry.ts'
+import { type LogLevel } from '../../../src/ports/telemetry.ts'
 import { type WarningKind } from '../warnings/kinds.ts'
 
 /** An event with `various` reasons leaves the kind to each place that gives a reason: see `../warnings/source-warnings.ts`. */

@@ -2,7 +2,7 @@
  * Finds the events that source code logs. Most calls of `telemetry.log` name their event. One that passes on a variable
  * must be listed here with the pattern of its callers, so that no event can bypass the catalog.
  */
-import { type LogLevel } from '../../../src/engine/ports/telemetry.ts'
+import { type LogLevel } from '../../../src/ports/telemetry.ts'
 
 export interface LoggedEvent {
   readonly name: string
@@ -14,15 +14,15 @@ export interface LoggedEvent {
 /** The places that pass an event name on in a variable, each with the names that it contributes or a pattern for them. */
 const indirectCalls: Readonly<Record<string, RegExp | readonly string[]>> = {
   'src/app/server/': /exitWithError\(\s*running,\s*'([a-z-]+)'/g,
-  'src/core/schedule/': /\bevent: '([a-z-]+)'/g,
-  'src/engine/broker/replication/': /(?:#|owner\.)log\(\s*'([a-z-]+)'/g,
-  'src/engine/client/group/group-session.ts': ['assigned', 'revoked', 'lost'].map(
+  'src/features/queues/core/schedule/': /\bevent: '([a-z-]+)'/g,
+  'src/log/replication/': /(?:#|owner\.)log\(\s*'([a-z-]+)'/g,
+  'src/client/group/group-session.ts': ['assigned', 'revoked', 'lost'].map(
     (type) => `group-partitions-${type}`,
   ),
-  'src/engine/client/queue/worker/': /#warn\(\s*'([a-z-]+)'/g,
-  'src/engine/node/node-counters.ts': [],
-  'src/engine/schedule/dispatcher.ts': [],
-  'src/engine/state-machine/': /#reportChange\(\s*'([a-z-]+)'/g,
+  'src/features/queues/client/worker/': /#warn\(\s*'([a-z-]+)'/g,
+  'src/node/node-counters.ts': [],
+  'src/features/queues/broker/schedule/dispatcher.ts': [],
+  'src/log/state-machine/': /#reportChange\(\s*'([a-z-]+)'/g,
 }
 
 /** Returns the events of a source file, and a problem for each call whose event cannot be determined. */

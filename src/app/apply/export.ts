@@ -1,6 +1,6 @@
 /** Writes a cluster's state as the file of `sluice apply`. The output is sorted, so that exports can be compared. */
-import { aclKey, clusterName } from '../../core/security/acl.ts'
-import { jsonKeyOrderKey, sortsJsonKeys } from '../../core/config/json-key-order.ts'
+import { aclKey, clusterName } from '../../protocol/core/security/acl.ts'
+import { jsonKeyOrderKey, sortsJsonKeys } from '../../config/json-key-order.ts'
 import { isOperationalKey, ownershipOf, type State } from './plan.ts'
 import { aclFields, formatVersionMax, labelOf } from './spec.ts'
 

@@ -1,14 +1,14 @@
 /** Describes planned changes for people and for programs, with one entry per difference. */
 import { present, unreachable } from '../../base/assert.ts'
-import { type ConfigResource } from '../../core/api/cluster-admin.ts'
-import { type Acl } from '../../core/security/acl.ts'
+import { type ConfigResource } from '../../protocol/core/api/cluster-admin.ts'
+import { type Acl } from '../../protocol/core/security/acl.ts'
 import { type Change, type State } from './plan.ts'
 import { labelOf } from './spec.ts'
 import {
   type RetentionCut,
   retentionCuts,
   type StoredConfigs,
-} from '../../core/config/retention-cuts.ts'
+} from '../../config/retention-cuts.ts'
 import { storedConfigsOf } from '../operations/config-preview.ts'
 
 /** An item of `plan` in the output of `--json`. */

@@ -1,21 +1,24 @@
 /** Computes the changes that make a cluster match a `Spec`. Pure: it reads neither files nor the cluster. */
-import { isBackupStateKey } from '../../core/config/settings/backup-settings.ts'
-import { type ConfigResource } from '../../core/api/cluster-admin.ts'
-import { type DescribeResourcesResponse } from '../../core/api/describe-resources.ts'
-import { jsonKeyOrderKey } from '../../core/config/json-key-order.ts'
-import { originsKey } from '../../core/config/record-origins.ts'
-import { restoreKey, topicMarkerSetting } from '../../core/config/settings/remote-settings.ts'
-import { validateAcl } from '../../core/controller/security/validate-acl.ts'
-import { type GroupFacts } from '../../core/ownership/evidence.ts'
-import { deadLetterKey } from '../../core/ownership/names.ts'
-import { TopicOwnership } from '../../core/ownership/topic-ownership.ts'
-import { AclIndex } from '../../core/security/acl-index.ts'
-import { type Acl, aclKey, formatAcl, requestOperations } from '../../core/security/acl.ts'
+import { isBackupStateKey } from '../../features/tiered-storage/core/settings/backup-settings.ts'
+import { type ConfigResource } from '../../protocol/core/api/cluster-admin.ts'
+import { type DescribeResourcesResponse } from '../../protocol/core/api/describe-resources.ts'
+import { jsonKeyOrderKey } from '../../config/json-key-order.ts'
+import { originsKey } from '../../config/record-origins.ts'
+import {
+  restoreKey,
+  topicMarkerSetting,
+} from '../../features/tiered-storage/core/settings/remote-settings.ts'
+import { validateAcl } from '../../cluster/controller/core/security/validate-acl.ts'
+import { type GroupFacts } from '../../cluster/ownership/core/evidence.ts'
+import { deadLetterKey } from '../../cluster/ownership/core/names.ts'
+import { TopicOwnership } from '../../cluster/ownership/core/topic-ownership.ts'
+import { AclIndex } from '../../protocol/core/security/acl-index.ts'
+import { type Acl, aclKey, formatAcl, requestOperations } from '../../protocol/core/security/acl.ts'
 import { Scope } from './scope.ts'
 import { type ConfigSpec, labelOf, sectionOf, type Spec, formatVersionMax } from './spec.ts'
 import { type Line, lineError } from './yaml-tree.ts'
 import { topicsKeptBySuffix } from './suffix-rule.ts'
-import { protectionKey } from '../../core/config/deletion-protection.ts'
+import { protectionKey } from '../../config/deletion-protection.ts'
 
 export interface State extends DescribeResourcesResponse {
   /** `isCurrent`: the user has the password that the file refers to. */

@@ -1,6 +1,6 @@
 /** `--scope`: limits `sluice apply` to the resources whose names start with one of some prefixes. */
-import { type ConfigResource } from '../../core/api/cluster-admin.ts'
-import { type Acl, formatAcl } from '../../core/security/acl.ts'
+import { type ConfigResource } from '../../protocol/core/api/cluster-admin.ts'
+import { type Acl, formatAcl } from '../../protocol/core/security/acl.ts'
 import { CommandError } from '../operations/failure.ts'
 import { labelOf, type Spec } from './spec.ts'
 import { lineError } from './yaml-tree.ts'

@@ -3,7 +3,7 @@ import { createReadStream } from 'node:fs'
 import { readdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { type Readable } from 'node:stream'
-import { decodeText, notText } from '../../edge/system/text-file.ts'
+import { decodeText, notText } from '../../host/system/text-file.ts'
 import { CommandError, describeFailure } from '../operations/failure.ts'
 import { type SourceFile } from './yaml-tree.ts'
 

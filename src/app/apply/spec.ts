@@ -1,12 +1,15 @@
 /** Reads the files of `sluice apply` into a `Spec`, with config values in the form that the controller stores. */
 import { present } from '../../base/assert.ts'
-import { type ConfigResource } from '../../core/api/cluster-admin.ts'
-import { isInternalTopic } from '../../core/api/internal-topics.ts'
-import { fitsKafkaString } from '../../core/api/request-limits.ts'
-import { topicConfigOf } from '../../core/config/kafka-names.ts'
-import { checkConfig, settingOf } from '../../core/controller/config/check.ts'
-import { type Acl, clusterName, operationNames } from '../../core/security/acl.ts'
-import { parseSecretReference, type SecretReference } from '../../core/security/secret-reference.ts'
+import { type ConfigResource } from '../../protocol/core/api/cluster-admin.ts'
+import { isInternalTopic } from '../../protocol/core/api/internal-topics.ts'
+import { fitsKafkaString } from '../../protocol/core/api/request-limits.ts'
+import { topicConfigOf } from '../../config/kafka-names.ts'
+import { checkConfig, settingOf } from '../../cluster/controller/core/config/check.ts'
+import { type Acl, clusterName, operationNames } from '../../protocol/core/security/acl.ts'
+import {
+  parseSecretReference,
+  type SecretReference,
+} from '../../protocol/core/security/secret-reference.ts'
 import {
   type Line,
   lineError,

@@ -1,6 +1,6 @@
 /**
  * The names that releases up to 0.3.3 took for a feature's topics, and neither exported nor pruned. A file of
- * `formatVersion` 1 may omit such a topic without meaning to delete it. This rule is frozen: `core/ownership` has today's.
+ * `formatVersion` 1 may omit such a topic without meaning to delete it. This rule is frozen: `cluster/ownership/core` has today's.
  */
 
 const suffixPattern =

@@ -64,35 +64,35 @@ export const commands: Readonly<Record<string, CommandEntry>> = {
   },
   schedule: {
     summary: 'Manage schedules (repeating jobs)',
-    load: async () => import('./commands/data/schedule.ts'),
+    load: async () => import('../../features/queues/cli/schedule.ts'),
   },
   scheduled: {
     summary: 'List, cancel or deliver scheduled (delayed) records',
-    load: async () => import('./commands/data/scheduled.ts'),
+    load: async () => import('../../features/queues/cli/scheduled.ts'),
   },
   dlq: {
     summary: 'List, retry or delete dead-letter records',
-    load: async () => import('./commands/data/dlq.ts'),
+    load: async () => import('../../features/queues/cli/dlq.ts'),
   },
   queue: {
     summary: 'Purge a job queue, or manage scheduled and dead-letter records',
-    load: async () => import('./commands/data/queue.ts'),
+    load: async () => import('../../features/queues/cli/queue.ts'),
   },
   job: {
     summary: 'Find, list or cancel the jobs of a queue',
-    load: async () => import('./commands/data/job.ts'),
+    load: async () => import('../../features/queues/cli/job.ts'),
   },
   schema: {
     summary: 'Manage the schema registry',
-    load: async () => import('./commands/data/schema.ts'),
+    load: async () => import('../../features/schemas/cli/schema.ts'),
   },
   table: {
     summary: 'Inspect and manage the Iceberg tables of topics',
-    load: async () => import('./commands/data/table.ts'),
+    load: async () => import('../../features/tables/cli/table.ts'),
   },
   connector: {
     summary: 'Move data between PostgreSQL tables and topics',
-    load: async () => import('./commands/data/connector.ts'),
+    load: async () => import('../../features/postgres/cli/connector.ts'),
   },
   user: {
     summary: 'Manage SASL/SCRAM users',
@@ -132,7 +132,7 @@ export const commands: Readonly<Record<string, CommandEntry>> = {
   },
   streams: {
     summary: 'Describe, reset or replay stream-processing applications',
-    load: async () => import('./commands/data/streams.ts'),
+    load: async () => import('../../features/streams/cli/streams.ts'),
   },
   elect: {
     summary: 'Elect partition leaders',
@@ -144,7 +144,7 @@ export const commands: Readonly<Record<string, CommandEntry>> = {
   },
   mirror: {
     summary: 'Mirror topics from a Kafka cluster, preserving offsets',
-    load: async () => import('./commands/migration/mirror.ts'),
+    load: async () => import('../../features/mirrors/cli/mirror.ts'),
   },
   logdirs: {
     summary: 'List log directories, move replicas, erase deleted records',
@@ -152,7 +152,7 @@ export const commands: Readonly<Record<string, CommandEntry>> = {
   },
   backup: {
     summary: 'Check and restore the backups in an object store',
-    load: async () => import('./commands/backup/backup.ts'),
+    load: async () => import('../../features/tiered-storage/cli/backup.ts'),
   },
   top: {
     summary: 'Rank clients by the load that they cause',

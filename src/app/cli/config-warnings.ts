@@ -1,8 +1,8 @@
 /** Warns when a setting that was just changed is ignored, is stored in another form, or weakens durability. */
 import { ownEntry } from '../../base/own-entry.ts'
-import { isIgnoredDynamicKey } from '../../core/config/kafka-keys.ts'
-import { topicConfigOf } from '../../core/config/kafka-names.ts'
-import { ignoredDoc, ignoredTopicSettings } from '../../core/config/settings/topic-settings.ts'
+import { isIgnoredDynamicKey } from '../../config/kafka-keys.ts'
+import { topicConfigOf } from '../../config/kafka-names.ts'
+import { ignoredDoc, ignoredTopicSettings } from '../../config/settings/topic-settings.ts'
 import { type Shell } from './shell.ts'
 
 // @warning input: A topic setting is stored under its Sluice name.

@@ -2,13 +2,13 @@
  * Creates the SDK client of a command and always closes it afterwards. The SDK is imported lazily, so that commands
  * that need no cluster do not load it.
  */
-import { type UnresponsiveBroker } from '../../engine/client/cluster/request-all-brokers.ts'
-import type { UsedResources } from '../../engine/client/cluster/permissions.ts'
+import { type UnresponsiveBroker } from '../../client/cluster/request-all-brokers.ts'
+import type { UsedResources } from '../../client/cluster/permissions.ts'
 import { type Client, type Logger } from '../sdk/client.ts'
 import { CommandError } from '../operations/failure.ts'
 import { type Shell } from './shell.ts'
 import { clientTls } from './tls.ts'
-import { diagnosticClientId } from '../../core/api/clients.ts'
+import { diagnosticClientId } from '../../protocol/core/api/clients.ts'
 
 /** Connect and request timeout without --timeout. */
 const defaultTimeoutMs = 15_000
@@ -87,7 +87,7 @@ export async function withMissingAcls<T>(
   try {
     return await work()
   } catch (cause) {
-    const { withMissingPermissions } = await import('../../engine/client/cluster/permissions.ts')
+    const { withMissingPermissions } = await import('../../client/cluster/permissions.ts')
     throw await withMissingPermissions(client.connection(), cause, used)
   }
 }

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { createInterface } from 'node:readline/promises'
 import { Writable } from 'node:stream'
-import { decodeLeniently } from '../../edge/system/text-file.ts'
+import { decodeLeniently } from '../../host/system/text-file.ts'
 import { clientVariables } from '../config/client-variables.ts'
 import { CommandError } from '../operations/failure.ts'
 

@@ -2,8 +2,8 @@
  * The guard of the commands that delete records. It asks on a terminal. In a script, a command that names the
  * deletion proceeds, and a config change that would cause one needs `--yes`.
  */
-import { type ConfigResource } from '../../core/api/cluster-admin.ts'
-import { configChanges } from '../../engine/client/admin/admin-types.ts'
+import { type ConfigResource } from '../../protocol/core/api/cluster-admin.ts'
+import { configChanges } from '../../client/admin/admin-types.ts'
 import { CommandError } from '../operations/failure.ts'
 import type { Client } from '../sdk/client.ts'
 import { confirm } from './confirm.ts'

@@ -4,7 +4,7 @@
  */
 import { type Command, type Option } from 'commander'
 import { repeated } from '../../base/repeated.ts'
-import { topicConfigOf } from '../../core/config/kafka-names.ts'
+import { topicConfigOf } from '../../config/kafka-names.ts'
 import { CommandError } from '../operations/failure.ts'
 import { fullNameOf } from './program.ts'
 import { warn } from './warning.ts'

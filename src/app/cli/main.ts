@@ -3,7 +3,7 @@
  * fast. The errors of all commands are handled here: one sentence on stderr (JSON with --json) and an exit status.
  */
 import { CommanderError } from 'commander'
-import { packageVersion } from '../../edge/system/package-version.ts'
+import { packageVersion } from '../../host/system/package-version.ts'
 import { commands as described } from './command-table.ts'
 import { clientVariables, optionVariables } from '../config/client-variables.ts'
 import { CommandError, describeFailure, exitStatus } from '../operations/failure.ts'

@@ -1,5 +1,5 @@
 /** Turns the global options `--tls`, `--tls-ca`, `--tls-cert` and `--tls-key` into the TLS options of a client. */
-import { decodeLeniently } from '../../edge/system/text-file.ts'
+import { decodeLeniently } from '../../host/system/text-file.ts'
 import { type TlsOptions } from '../sdk/client-tls.ts'
 import { clientVariables } from '../config/client-variables.ts'
 import { CommandError } from '../operations/failure.ts'

@@ -2,8 +2,8 @@
  * Notes and warnings about unavailable nodes: brokers that are down and affect a command, and a missing active
  * controller, without which metadata may be stale.
  */
-import { type MetadataResponse } from '../../core/api/metadata.ts'
-import { type NewReassignment } from '../../engine/client/admin/reassignment-admin.ts'
+import { type MetadataResponse } from '../../protocol/core/api/metadata.ts'
+import { type NewReassignment } from '../../client/admin/reassignment-admin.ts'
 import { abbreviatedList } from '../doctor/check-cluster.ts'
 import { standbyIds } from '../doctor/check-demotions.ts'
 import { adviseLeaderless, type BrokerHealth, isFaulty } from '../doctor/leaderless-advice.ts'

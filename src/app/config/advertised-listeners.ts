@@ -3,7 +3,7 @@
  * still starts, because clients on the same host may be able to reach it.
  */
 import { isWildcardHost, listenerNameOf, parseListener } from '../../base/listener-name.ts'
-import { type Settings } from '../../core/config/settings.ts'
+import { type Settings } from '../../config/settings.ts'
 
 // @warning advice: Clients may be unable to use an address of `advertised.listeners`.
 export function advertisedListenerWarnings(

@@ -5,9 +5,9 @@
 import { randomBytes } from 'node:crypto'
 import { existsSync, linkSync, rmSync, writeFileSync } from 'node:fs'
 import { listenerNameOf } from '../../base/listener-name.ts'
-import { protocolNamed } from '../../core/config/security-protocol.ts'
-import { type Settings } from '../../core/config/settings.ts'
-import { StartFailure } from '../../engine/node/start-failure.ts'
+import { protocolNamed } from '../../config/security-protocol.ts'
+import { type Settings } from '../../config/settings.ts'
+import { StartFailure } from '../../node/start-failure.ts'
 
 /** Whether the settings say nothing about authentication. */
 export function leavesSecurityOpen(settings: Settings): boolean {

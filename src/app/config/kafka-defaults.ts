@@ -3,9 +3,9 @@
  * controller's advertised address. It also validates `listener.security.protocol.map`.
  */
 import { listenerNameOf } from '../../base/listener-name.ts'
-import { type SettingLayer, type SourcedSetting } from '../../core/config/parse.ts'
-import { validateProtocolMap } from '../../core/config/security-protocol.ts'
-import { type Settings } from '../../core/config/settings.ts'
+import { type SettingLayer, type SourcedSetting } from '../../config/parse.ts'
+import { validateProtocolMap } from '../../config/security-protocol.ts'
+import { type Settings } from '../../config/settings.ts'
 
 interface Parsed {
   readonly settings: Settings

@@ -9,20 +9,20 @@ import {
   parseSettings,
   type SettingLayer,
   type SourcedSetting,
-} from '../../core/config/parse.ts'
+} from '../../config/parse.ts'
 import {
   droppedEscapes,
   overrideWarnings,
   propertiesWarnings,
   readProperties,
   repeatedKeyWarnings,
-} from '../../core/config/properties.ts'
-import { type Settings } from '../../core/config/settings.ts'
-import { isSettingKey } from '../../core/config/settings/topic-settings.ts'
-import { StartFailure } from '../../engine/node/start-failure.ts'
+} from '../../config/properties.ts'
+import { type Settings } from '../../config/settings.ts'
+import { isSettingKey } from '../../config/settings/topic-settings.ts'
+import { StartFailure } from '../../node/start-failure.ts'
 import { repeated } from '../../base/repeated.ts'
 import { noBreakSpaceHint } from '../../base/no-break-space.ts'
-import { decodeText, notText } from '../../edge/system/text-file.ts'
+import { decodeText, notText } from '../../host/system/text-file.ts'
 import { advertisedListenerWarnings } from './advertised-listeners.ts'
 import { clientVariables } from './client-variables.ts'
 import { applyKafkaDefaults } from './kafka-defaults.ts'

@@ -2,7 +2,7 @@
  * Reports certificates that expire or were rejected, and failing handshakes between nodes. Open connections keep
  * working, so nothing else shows these.
  */
-import { type HandshakeProblem } from '../../core/api/health.ts'
+import { type HandshakeProblem } from '../../protocol/core/api/health.ts'
 import { type HealthReports } from './check-duties.ts'
 import { bad, type Finding, ok } from './finding.ts'
 import { formatDuration } from './format-units.ts'

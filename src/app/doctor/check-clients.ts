@@ -3,9 +3,9 @@
  * rules look for behavior that a correct client does not show. Like quotas, they apply to each broker.
  */
 import { commandLine } from '../../base/command-line.ts'
-import { churnProducerIdCount, clientIdPattern } from '../../core/access/client-usage.ts'
-import { type BrokerClients, type ClientLoad } from '../../core/api/clients.ts'
-import { type ClientsView } from '../../core/web/client-views.ts'
+import { churnProducerIdCount, clientIdPattern } from '../../cluster/access/core/client-usage.ts'
+import { type BrokerClients, type ClientLoad } from '../../protocol/core/api/clients.ts'
+import { type ClientsView } from '../../protocol/http/core/client-views.ts'
 import {
   type ClientReports,
   LoadGroup,

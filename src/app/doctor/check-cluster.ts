@@ -2,14 +2,14 @@
  * The checks of `sluice doctor` for a whole cluster: brokers, the metadata quorum, partitions, disks, hanging
  * transactions, background duties and security settings.
  */
-import { isInternalTopic } from '../../core/api/internal-topics.ts'
-import { type DescribedLogDir } from '../../core/api/log-directories.ts'
-import { type MetadataResponse } from '../../core/api/metadata.ts'
-import { type DescribeQuorumResponse } from '../../core/api/quorum.ts'
-import { superUserWarnings } from '../../core/controller/security/validate-acl.ts'
-import { countHosts, hostIdOf } from '../../core/metadata/hosts.ts'
-import { exceptionRisks } from '../../core/config/security-policy.ts'
-import { type DoctorView } from '../../core/web/views.ts'
+import { isInternalTopic } from '../../protocol/core/api/internal-topics.ts'
+import { type DescribedLogDir } from '../../protocol/core/api/log-directories.ts'
+import { type MetadataResponse } from '../../protocol/core/api/metadata.ts'
+import { type DescribeQuorumResponse } from '../../protocol/core/api/quorum.ts'
+import { superUserWarnings } from '../../cluster/controller/core/security/validate-acl.ts'
+import { countHosts, hostIdOf } from '../../cluster/metadata/core/hosts.ts'
+import { exceptionRisks } from '../../config/security-policy.ts'
+import { type DoctorView } from '../../protocol/http/core/views.ts'
 import { commandLine } from '../../base/command-line.ts'
 import {
   checkDuties,
@@ -17,7 +17,7 @@ import {
   type HealthReports,
   hungDiskAdvice,
 } from './check-duties.ts'
-import { type StoreDirectory } from './check-object-store.ts'
+import { type StoreDirectory } from '../../features/tiered-storage/cli/check-object-store.ts'
 import { note, bad, type Finding, ok } from './finding.ts'
 import { adviseLeaderless, isFaulty } from './leaderless-advice.ts'
 import { checkDemotions, describeStandbys, standbyIds } from './check-demotions.ts'

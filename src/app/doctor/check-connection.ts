@@ -4,8 +4,8 @@
  * must be reachable from the client's host.
  */
 import { isLoopbackHost } from '../../base/listener-name.ts'
-import { type Address, addressText } from '../../core/client/address.ts'
-import { mapBounded } from '../../engine/runtime/semaphore.ts'
+import { type Address, addressText } from '../../client/core/address.ts'
+import { mapBounded } from '../../runtime/semaphore.ts'
 import {
   type AdvertisedBroker,
   probePort,

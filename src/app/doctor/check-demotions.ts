@@ -1,6 +1,6 @@
 /** The `sluice doctor` findings for demoted brokers: the cause, the controller's measurement and what to check. */
-import { type DemotionCause, isStandby } from '../../core/api/demotion.ts'
-import { type BrokerDescription } from '../../core/api/metadata.ts'
+import { type DemotionCause, isStandby } from '../../protocol/core/api/demotion.ts'
+import { type BrokerDescription } from '../../protocol/core/api/metadata.ts'
 import { bad, type Finding, note } from './finding.ts'
 
 const advice: Readonly<Record<string, string>> = {

@@ -1,5 +1,5 @@
 /**
- * The checks of `sluice doctor` for background duties. The brokers decide each condition (`core/health`). This module
+ * The checks of `sluice doctor` for background duties. The brokers decide each condition (`cluster/health/core`). This module
  * merges their reports, and words each condition with its remedy.
  */
 import {
@@ -8,9 +8,12 @@ import {
   type DutyCondition,
   dutyConditions,
   type HealthProblem,
-} from '../../core/api/health.ts'
-import { summarizeNames } from '../../core/mirror/names.ts'
-import { checkObjectStore, type StoreDirectory } from './check-object-store.ts'
+} from '../../protocol/core/api/health.ts'
+import { summarizeNames } from '../../features/mirrors/core/names.ts'
+import {
+  checkObjectStore,
+  type StoreDirectory,
+} from '../../features/tiered-storage/cli/check-object-store.ts'
 import { bad, type Finding, note, ok } from './finding.ts'
 import { formatDuration } from './format-units.ts'
 

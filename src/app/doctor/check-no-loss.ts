@@ -3,7 +3,7 @@
  * must have enough in-sync replicas, be flushed before they are acknowledged, and be retained until the group has read
  * them.
  */
-import { isUnlimitedRetention } from '../../core/config/value.ts'
+import { isUnlimitedRetention } from '../../config/value.ts'
 import { describeStandbys } from './check-demotions.ts'
 import { bad, type Finding, ok } from './finding.ts'
 

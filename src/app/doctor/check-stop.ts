@@ -2,11 +2,11 @@
  * The checks of `sluice broker safe-to-stop`: what would become unavailable if a broker, or all brokers of a host,
  * stopped now. Operators run it before a restart, an upgrade or host maintenance.
  */
-import { canCommit, severityOf } from '../../core/api/demotion.ts'
-import { type BrokerDescription, type MetadataResponse } from '../../core/api/metadata.ts'
-import { type DescribeQuorumResponse } from '../../core/api/quorum.ts'
-import { minInsyncReplicas, topicResource } from '../../core/config/effective-config.ts'
-import { brokersSelectedBy, type HostedBroker } from '../../core/metadata/hosts.ts'
+import { canCommit, severityOf } from '../../protocol/core/api/demotion.ts'
+import { type BrokerDescription, type MetadataResponse } from '../../protocol/core/api/metadata.ts'
+import { type DescribeQuorumResponse } from '../../protocol/core/api/quorum.ts'
+import { minInsyncReplicas, topicResource } from '../../config/effective-config.ts'
+import { brokersSelectedBy, type HostedBroker } from '../../cluster/metadata/core/hosts.ts'
 import { brokersOutOfSync, abbreviatedList, partitionNamesWhere } from './check-cluster.ts'
 import { bad, type Finding, ok } from './finding.ts'
 

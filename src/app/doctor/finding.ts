@@ -8,7 +8,7 @@ export interface Finding {
   readonly message: string
   /** The check does not fail, but its subject is not known to be healthy: it is off, or cannot be checked. */
   readonly isNote?: true
-  /** For a background duty: how it fails (`core/api/health.ts`). */
+  /** For a background duty: how it fails (`protocol/core/api/health.ts`). */
   readonly condition?: string
 }
 

@@ -2,9 +2,9 @@
  * Collects the input of `check-cluster.ts` from a cluster. Nodes that do not respond are recorded instead of causing an
  * error.
  */
-import { connectorOfTopic } from '../../core/ownership/names.ts'
-import { type Admin } from '../../engine/client/admin/admin.ts'
-import { SluiceError } from '../../engine/client/errors.ts'
+import { connectorOfTopic } from '../../cluster/ownership/core/names.ts'
+import { type Admin } from '../../client/admin/admin.ts'
+import { SluiceError } from '../../client/errors.ts'
 import { type ClusterInfo } from './check-cluster.ts'
 
 /** The timeout of each diagnostic request. */

@@ -1,6 +1,6 @@
 /** Collects the input of `check-no-loss.ts` from a cluster. */
-import { offsetsTopic } from '../../core/api/internal-topics.ts'
-import { type Admin } from '../../engine/client/admin/admin.ts'
+import { offsetsTopic } from '../../protocol/core/api/internal-topics.ts'
+import { type Admin } from '../../client/admin/admin.ts'
 import { brokersOutOfSync } from './check-cluster.ts'
 import { standbyIds } from './check-demotions.ts'
 import { type NoLossInfo, type PartitionProgress } from './check-no-loss.ts'

@@ -2,12 +2,12 @@
  * Collects the input of `check-stop.ts`. The metadata lists a hung node as in sync until a timeout expires, so each
  * node that would take over must prove that it is alive now: a broker by responding, a voter by fetching.
  */
-import { type MetadataResponse } from '../../core/api/metadata.ts'
-import { brokersSelectedBy } from '../../core/metadata/hosts.ts'
-import { requestAnyBroker } from '../../engine/client/cluster/request-any-broker.ts'
-import { SluiceError } from '../../engine/client/errors.ts'
-import { mapBounded } from '../../engine/runtime/semaphore.ts'
-import { sleep } from '../../engine/runtime/sleep.ts'
+import { type MetadataResponse } from '../../protocol/core/api/metadata.ts'
+import { brokersSelectedBy } from '../../cluster/metadata/core/hosts.ts'
+import { requestAnyBroker } from '../../client/cluster/request-any-broker.ts'
+import { SluiceError } from '../../client/errors.ts'
+import { mapBounded } from '../../runtime/semaphore.ts'
+import { sleep } from '../../runtime/sleep.ts'
 import { type Client } from '../sdk/client.ts'
 import { standbyIds } from './check-demotions.ts'
 import { type StopInfo } from './check-stop.ts'

@@ -3,9 +3,9 @@
  * advised only when every replica is online, so that no replica that could still return has more records. Where an
  * election waits to compare logs, it is also named as the way to end the wait.
  */
-import { isRecovering } from '../../core/controller/cluster/recovery.ts'
+import { isRecovering } from '../../cluster/controller/core/cluster/recovery.ts'
 import { commandLine } from '../../base/command-line.ts'
-import { type DescribedLogDir } from '../../core/api/log-directories.ts'
+import { type DescribedLogDir } from '../../protocol/core/api/log-directories.ts'
 
 /** The replication state that the advice depends on. */
 interface LeaderlessPartition {

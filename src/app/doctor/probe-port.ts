@@ -5,14 +5,14 @@
 import { lookup } from 'node:dns/promises'
 import { connect, type Socket } from 'node:net'
 import { connect as connectTls } from 'node:tls'
-import { type ClientTls, encrypt } from '../../edge/tls/client-handshake.ts'
+import { type ClientTls, encrypt } from '../../host/tls/client-handshake.ts'
 import { MalformedBytesError } from '../../base/bytes.ts'
 import { int32At } from '../../base/big-endian.ts'
-import { type Address } from '../../core/client/address.ts'
-import { codecOf } from '../../core/wire/codecs.ts'
-import { WireReader } from '../../core/wire/reader.ts'
-import { apiVersionsApi, metadataApi } from '../../core/wire/schemas/cluster.ts'
-import { WireWriter } from '../../core/wire/writer.ts'
+import { type Address } from '../../client/core/address.ts'
+import { codecOf } from '../../protocol/kafka/core/codecs.ts'
+import { WireReader } from '../../protocol/kafka/core/reader.ts'
+import { apiVersionsApi, metadataApi } from '../../protocol/kafka/core/schemas/cluster.ts'
+import { WireWriter } from '../../protocol/kafka/core/writer.ts'
 
 /** A broker and its advertised address. */
 export interface AdvertisedBroker extends Address {

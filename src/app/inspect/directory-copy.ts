@@ -6,23 +6,19 @@ import { existsSync } from 'node:fs'
 import { copyFile, cp, mkdir, mkdtemp, readdir, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
-import { settings, type Settings } from '../../core/config/settings.ts'
-import { StorageFault } from '../../engine/ports/fault.ts'
-import { markName } from '../../engine/storage/directory/commit-mark.ts'
-import { snapshotDirectoryName } from '../../engine/quorum/snapshot-files.ts'
-import { withAdvice } from '../../engine/storage/directory/open-advice.ts'
-import { LogDirectory } from '../../engine/storage/log-directory.ts'
-import {
-  type DirectoryMarker,
-  markerName,
-  readMarker,
-} from '../../engine/storage/directory/marker.ts'
+import { settings, type Settings } from '../../config/settings.ts'
+import { StorageFault } from '../../ports/fault.ts'
+import { markName } from '../../log/storage/directory/commit-mark.ts'
+import { snapshotDirectoryName } from '../../cluster/raft/snapshot-files.ts'
+import { withAdvice } from '../../log/storage/directory/open-advice.ts'
+import { LogDirectory } from '../../log/storage/log-directory.ts'
+import { type DirectoryMarker, markerName, readMarker } from '../../log/storage/directory/marker.ts'
 import {
   dataStorageSettings,
   metadataStorageSettings,
   type StorageSettings,
-} from '../../engine/storage/storage-settings.ts'
-import { systemCodeOf } from '../../edge/system/files/file-fault.ts'
+} from '../../log/storage/storage-settings.ts'
+import { systemCodeOf } from '../../host/system/files/file-fault.ts'
 import { storagePorts } from '../server/storage-ports.ts'
 
 /** The subdirectory that holds the segment table. */

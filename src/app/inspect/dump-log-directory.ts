@@ -6,20 +6,20 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { type DirectoryId } from '../../base/id.ts'
-import { StorageFault } from '../../engine/ports/fault.ts'
-import { type KeyValueEntry, type KeyValueStore } from '../../engine/ports/key-value-store.ts'
-import { decodeExtent, type Extent } from '../../engine/storage/table/extent.ts'
-import { withAdvice } from '../../engine/storage/directory/open-advice.ts'
-import { rangeOfKind, type RowKind } from '../../engine/storage/table/keys.ts'
-import { readMark } from '../../engine/storage/directory/commit-mark.ts'
-import { readTable } from '../../engine/storage/recovery/read-table.ts'
+import { StorageFault } from '../../ports/fault.ts'
+import { type KeyValueEntry, type KeyValueStore } from '../../ports/key-value-store.ts'
+import { decodeExtent, type Extent } from '../../log/storage/table/extent.ts'
+import { withAdvice } from '../../log/storage/directory/open-advice.ts'
+import { rangeOfKind, type RowKind } from '../../log/storage/table/keys.ts'
+import { readMark } from '../../log/storage/directory/commit-mark.ts'
+import { readTable } from '../../log/storage/recovery/read-table.ts'
 import {
   decodeLogRow,
   decodeSegmentRow,
   decodeSharedRow,
   decodeTailRow,
-} from '../../engine/storage/table/rows.ts'
-import { type SegmentOwner } from '../../engine/storage/files/segment-files.ts'
+} from '../../log/storage/table/rows.ts'
+import { type SegmentOwner } from '../../log/storage/files/segment-files.ts'
 import { storagePorts } from '../server/storage-ports.ts'
 import { copyTable, markerAt, tableDirectory } from './directory-copy.ts'
 

@@ -3,11 +3,11 @@
  * from the newest snapshot, including uncommitted records.
  */
 import { partitionIndex } from '../../base/id.ts'
-import { type MetadataImage } from '../../core/metadata/image/image.ts'
-import { metadataTopicId } from '../../core/raft/metadata-topic.ts'
-import { loadMetadata } from '../../engine/quorum/metadata-loader.ts'
-import { MetadataPublisher } from '../../engine/quorum/metadata-publisher.ts'
-import { type PartitionLog } from '../../engine/storage/partition-log.ts'
+import { type MetadataImage } from '../../cluster/metadata/core/image/image.ts'
+import { metadataTopicId } from '../../cluster/raft/core/metadata-topic.ts'
+import { loadMetadata } from '../../cluster/raft/metadata-loader.ts'
+import { MetadataPublisher } from '../../cluster/raft/metadata-publisher.ts'
+import { type PartitionLog } from '../../log/storage/partition-log.ts'
 import { withDirectoryCopy } from './directory-copy.ts'
 import { readNewestSnapshot, readSnapshotFile } from './read-snapshots.ts'
 

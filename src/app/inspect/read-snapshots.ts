@@ -1,13 +1,13 @@
 /** Reads and verifies metadata snapshots without a running node. */
 import { existsSync } from 'node:fs'
 import { basename, dirname, resolve } from 'node:path'
-import { type MetadataImage } from '../../core/metadata/image/image.ts'
-import { StorageFault } from '../../engine/ports/fault.ts'
+import { type MetadataImage } from '../../cluster/metadata/core/image/image.ts'
+import { StorageFault } from '../../ports/fault.ts'
 import {
   SnapshotFiles,
   snapshotDirectoryName,
   snapshotIdOf,
-} from '../../engine/quorum/snapshot-files.ts'
+} from '../../cluster/raft/snapshot-files.ts'
 import { storagePorts } from '../server/storage-ports.ts'
 import { type Finding } from './finding.ts'
 

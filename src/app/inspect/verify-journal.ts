@@ -4,11 +4,11 @@
  * reported, because the directory cannot be opened without it.
  */
 import { type DirectoryId } from '../../base/id.ts'
-import { StorageFault } from '../../engine/ports/fault.ts'
-import { type FileStore } from '../../engine/ports/file-store.ts'
-import { readMark, type MarkState } from '../../engine/storage/directory/commit-mark.ts'
-import { readMarker } from '../../engine/storage/directory/marker.ts'
-import { groupBodiesAreValid, readRing } from '../../engine/storage/recovery/read-journal.ts'
+import { StorageFault } from '../../ports/fault.ts'
+import { type FileStore } from '../../ports/file-store.ts'
+import { readMark, type MarkState } from '../../log/storage/directory/commit-mark.ts'
+import { readMarker } from '../../log/storage/directory/marker.ts'
+import { groupBodiesAreValid, readRing } from '../../log/storage/recovery/read-journal.ts'
 import { type Finding } from './finding.ts'
 
 const modes = ['ack', 'interval'] as const

@@ -15,17 +15,17 @@ import { readdir } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { Defect } from '../../base/assert.ts'
 import { equalBytes } from '../../base/bytes.ts'
-import { StorageFault } from '../../engine/ports/fault.ts'
-import { type FileStore } from '../../engine/ports/file-store.ts'
-import { isShared } from '../../engine/storage/table/extent.ts'
-import { bodiesAreValid, describeRun } from '../../engine/storage/log/run.ts'
+import { StorageFault } from '../../ports/fault.ts'
+import { type FileStore } from '../../ports/file-store.ts'
+import { isShared } from '../../log/storage/table/extent.ts'
+import { bodiesAreValid, describeRun } from '../../log/storage/log/run.ts'
 import {
   segmentFileName,
   segmentHeader,
   segmentHeaderBytes,
   sharedOwner,
   type SegmentOwner,
-} from '../../engine/storage/files/segment-files.ts'
+} from '../../log/storage/files/segment-files.ts'
 import { storagePorts } from '../server/storage-ports.ts'
 import { tableDirectory } from './directory-copy.ts'
 import { type DumpedExtent, lostRows, type LogTables, readLogTables } from './dump-log-directory.ts'

@@ -1,8 +1,8 @@
 /** Finds running nodes that reject writes because a log directory has less free space than its reserve. */
 import { readFile } from 'node:fs/promises'
-import { readProperties } from '../../core/config/properties.ts'
-import { systemFileStore } from '../../edge/system/files/system-file-store.ts'
-import { reserveBytesOf } from '../../engine/storage/directory/directory-space.ts'
+import { readProperties } from '../../config/properties.ts'
+import { systemFileStore } from '../../host/system/files/system-file-store.ts'
+import { reserveBytesOf } from '../../log/storage/directory/directory-space.ts'
 import { configFileOf } from './node-process.ts'
 
 /** Returns one message for each such directory. The settings come from the node's generated configuration file. */

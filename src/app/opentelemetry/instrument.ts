@@ -1,6 +1,6 @@
 /** Turns tracing on and off, by subscribing to the channel on which clients request a tracer. */
 import { trace, type TracerProvider } from '@opentelemetry/api'
-import { tracerChannel, type TracerMessage } from '../../edge/system/node-diagnostics.ts'
+import { tracerChannel, type TracerMessage } from '../../host/system/node-diagnostics.ts'
 import { startSpan } from './spans.ts'
 
 /** The options of `instrument`. */

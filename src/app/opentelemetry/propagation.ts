@@ -1,7 +1,7 @@
 /** Reads and writes a trace context in record headers, with the application's global propagator. */
 import { type Context, propagation, ROOT_CONTEXT, type TextMapGetter } from '@opentelemetry/api'
-import { type RecordHeader } from '../../core/record/batch-writer.ts'
-import { headerText } from '../../engine/client/header-text.ts'
+import { type RecordHeader } from '../../protocol/core/record/batch-writer.ts'
+import { headerText } from '../../client/header-text.ts'
 
 const encoder = new TextEncoder()
 

@@ -15,8 +15,8 @@ import {
   type Tracer,
 } from '@opentelemetry/api'
 import { isError } from '../../base/builtin-types.ts'
-import { reasonOf } from '../../engine/client/handler/dead-letter.ts'
-import { type Operation, type OperationTarget, type Span } from '../../engine/ports/tracer.ts'
+import { reasonOf } from '../../client/handler/dead-letter.ts'
+import { type Operation, type OperationTarget, type Span } from '../../ports/tracer.ts'
 import { contextOf, headersOf } from './propagation.ts'
 
 /** The position of a span in its trace. */

@@ -1,13 +1,13 @@
 /** Collects the load of clients from all brokers and ranks it, for `sluice top`, the console and `sluice doctor`. */
-import { type BrokerClients, type ClientLoad } from '../../core/api/clients.ts'
+import { type BrokerClients, type ClientLoad } from '../../protocol/core/api/clients.ts'
 import {
   type ClientGrouping,
   type ClientMeasure,
   type ClientRow,
-} from '../../core/web/client-views.ts'
-import { deadlineOf } from '../../engine/client/cluster/deadline.ts'
-import { requestAnyBroker } from '../../engine/client/cluster/request-any-broker.ts'
-import { SluiceError } from '../../engine/client/errors.ts'
+} from '../../protocol/http/core/client-views.ts'
+import { deadlineOf } from '../../client/cluster/deadline.ts'
+import { requestAnyBroker } from '../../client/cluster/request-any-broker.ts'
+import { SluiceError } from '../../client/errors.ts'
 import { type Client } from '../sdk/client.ts'
 
 export interface ClientReports {

@@ -1,16 +1,16 @@
 /** Reads the stored configs that decide whether a change shortens retention, and previews the change of one resource. */
-import { type ConfigEntry, type ConfigResource } from '../../core/api/cluster-admin.ts'
-import { type DescribeResourcesResponse } from '../../core/api/describe-resources.ts'
+import { type ConfigEntry, type ConfigResource } from '../../protocol/core/api/cluster-admin.ts'
+import { type DescribeResourcesResponse } from '../../protocol/core/api/describe-resources.ts'
 import {
   affectsRetention,
   type ConfigEdit,
   retentionCuts,
   type StoredConfigs,
-} from '../../core/config/retention-cuts.ts'
-import { checkConfig } from '../../core/controller/config/check.ts'
-import { type Deadline, deadlineOf } from '../../engine/client/cluster/deadline.ts'
-import { throwItemError } from '../../engine/client/cluster/lost-response.ts'
-import { requestAnyBroker } from '../../engine/client/cluster/request-any-broker.ts'
+} from '../../config/retention-cuts.ts'
+import { checkConfig } from '../../cluster/controller/core/config/check.ts'
+import { type Deadline, deadlineOf } from '../../client/cluster/deadline.ts'
+import { throwItemError } from '../../client/cluster/lost-response.ts'
+import { requestAnyBroker } from '../../client/cluster/request-any-broker.ts'
 import {
   type AdminClient,
   describeRecordLosses,

@@ -3,11 +3,11 @@ import {
   deletionEffects,
   groupDeletionEffects,
   type TopicDependents,
-} from '../../core/ownership/topic-state.ts'
-import { groupDependents } from '../../engine/client/admin/dependents.ts'
-import { isCancelledOrClosed, SluiceError } from '../../engine/client/errors.ts'
-import { rejectIfProtected } from '../../core/config/deletion-protection.ts'
-import { throwItemError } from '../../engine/client/cluster/lost-response.ts'
+} from '../../cluster/ownership/core/topic-state.ts'
+import { groupDependents } from '../../client/admin/dependents.ts'
+import { isCancelledOrClosed, SluiceError } from '../../client/errors.ts'
+import { rejectIfProtected } from '../../config/deletion-protection.ts'
+import { throwItemError } from '../../client/cluster/lost-response.ts'
 import { type AdminClient, unknownIfFailed } from './record-loss.ts'
 
 /** Each topic takes several requests to every broker. */

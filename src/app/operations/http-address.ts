@@ -1,5 +1,5 @@
 /** Finds the address of a broker's HTTP port. It is not in the metadata, so it comes from the broker's configuration. */
-import { addressText } from '../../core/client/address.ts'
+import { addressText } from '../../client/core/address.ts'
 
 export const defaultHttpPort = 7080
 

@@ -7,8 +7,8 @@
  */
 import { utf8 } from '../../base/bytes.ts'
 import { nearestWord } from '../../base/nearest.ts'
-import { SluiceError } from '../../engine/client/errors.ts'
-import { type ProducerRecord } from '../../engine/client/records.ts'
+import { SluiceError } from '../../client/errors.ts'
+import { type ProducerRecord } from '../../client/records.ts'
 
 /** A consumed record. */
 export interface PrintableRecord {

@@ -1,16 +1,16 @@
 /**
  * Builds the metadata tree of a running cluster from admin requests. It has the same paths as the tree of a metadata
- * image (`core/metadata/describe`), plus the quorum.
+ * image (`cluster/metadata/core/describe`), plus the quorum.
  */
-import { type ConfigEntry } from '../../core/api/cluster-admin.ts'
-import { type FeatureDescription } from '../../core/api/features.ts'
-import { type MetadataResponse, type TopicDescription } from '../../core/api/metadata.ts'
-import { type DescribeQuorumResponse } from '../../core/api/quorum.ts'
-import { type MetadataNode } from '../../core/metadata/describe.ts'
-import { type Admin } from '../../engine/client/admin/admin.ts'
-import { mapBounded } from '../../engine/runtime/semaphore.ts'
-import { quotaResource } from '../../core/config/client-quotas.ts'
-import { entityOf } from '../../engine/client/admin/quota-admin.ts'
+import { type ConfigEntry } from '../../protocol/core/api/cluster-admin.ts'
+import { type FeatureDescription } from '../../protocol/core/api/features.ts'
+import { type MetadataResponse, type TopicDescription } from '../../protocol/core/api/metadata.ts'
+import { type DescribeQuorumResponse } from '../../protocol/core/api/quorum.ts'
+import { type MetadataNode } from '../../cluster/metadata/core/describe.ts'
+import { type Admin } from '../../client/admin/admin.ts'
+import { mapBounded } from '../../runtime/semaphore.ts'
+import { quotaResource } from '../../config/client-quotas.ts'
+import { entityOf } from '../../client/admin/quota-admin.ts'
 import { isUnreachable } from './failure.ts'
 
 /** Maximum number of concurrent configuration requests. */

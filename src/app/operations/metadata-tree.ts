@@ -1,5 +1,5 @@
 /** Formats the metadata tree like a file system: a directory listing, a single value, or the whole tree. */
-import { type MetadataNode } from '../../core/metadata/describe.ts'
+import { type MetadataNode } from '../../cluster/metadata/core/describe.ts'
 
 /** The names of a node's children, with a trailing slash for those that have children. */
 export function listNames(node: MetadataNode): readonly string[] {

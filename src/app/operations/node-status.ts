@@ -1,7 +1,7 @@
 /** The status of brokers and quorum replicas, as reported by both the CLI and the HTTP API. */
-import { type ScrubDetail } from '../../engine/client/admin/cluster-details.ts'
-import { type BrokerDescription } from '../../core/api/metadata.ts'
-import { type DescribeQuorumResponse, type QuorumReplica } from '../../core/api/quorum.ts'
+import { type ScrubDetail } from '../../client/admin/cluster-details.ts'
+import { type BrokerDescription } from '../../protocol/core/api/metadata.ts'
+import { type DescribeQuorumResponse, type QuorumReplica } from '../../protocol/core/api/quorum.ts'
 
 export type BrokerState = 'running' | 'draining' | 'demoted' | 'fenced' | 'stopping'
 

@@ -1,6 +1,6 @@
 /** Parses positions in a topic. Each function takes the caller's name for the input, so that errors use that name. */
-import { type StartFrom } from '../../engine/client/consumer/consumer.ts'
-import { type GroupOffsetTarget } from '../../engine/client/admin/group-admin.ts'
+import { type StartFrom } from '../../client/consumer/consumer.ts'
+import { type GroupOffsetTarget } from '../../client/admin/group-admin.ts'
 import { parseInteger } from './integers.ts'
 import { CommandError } from './failure.ts'
 import { parseTime } from './times.ts'

@@ -3,14 +3,14 @@
  * upper bounds, because brokers delete whole segments. What cannot be counted is reported as a possible loss.
  */
 import { counted } from '../../base/counted.ts'
-import { type OffsetSpec } from '../../core/api/list-offsets.ts'
-import { type TopicDescription } from '../../core/api/metadata.ts'
-import { type CutReach, type RetentionCut } from '../../core/config/retention-cuts.ts'
-import { type ClusterClient } from '../../engine/client/client.ts'
-import { type Deadline, remainingMs } from '../../engine/client/cluster/deadline.ts'
-import { existingTopic } from '../../engine/client/cluster/request-any-broker.ts'
-import { isCancelledOrClosed, SluiceError } from '../../engine/client/errors.ts'
-import { mapBounded } from '../../engine/runtime/semaphore.ts'
+import { type OffsetSpec } from '../../protocol/core/api/list-offsets.ts'
+import { type TopicDescription } from '../../protocol/core/api/metadata.ts'
+import { type CutReach, type RetentionCut } from '../../config/retention-cuts.ts'
+import { type ClusterClient } from '../../client/client.ts'
+import { type Deadline, remainingMs } from '../../client/cluster/deadline.ts'
+import { existingTopic } from '../../client/cluster/request-any-broker.ts'
+import { isCancelledOrClosed, SluiceError } from '../../client/errors.ts'
+import { mapBounded } from '../../runtime/semaphore.ts'
 
 export type AdminClient = Pick<ClusterClient, 'admin' | 'connection'>
 

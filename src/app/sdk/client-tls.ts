@@ -1,11 +1,11 @@
 /** The `tls` option of the SDK client, and its conversion to the transport's TLS settings. */
-import type { ClientTls } from '../../edge/tls/client-handshake.ts'
-import { Certificates, type CertificateSource } from '../../edge/tls/certificates.ts'
-import { CertificateError } from '../../edge/tls/keystore.ts'
-import { withDefaults } from '../../engine/client/client.ts'
-import { SluiceError } from '../../engine/client/errors.ts'
-import { type Clock } from '../../engine/ports/clock.ts'
-import { type Telemetry } from '../../engine/ports/telemetry.ts'
+import type { ClientTls } from '../../host/tls/client-handshake.ts'
+import { Certificates, type CertificateSource } from '../../host/tls/certificates.ts'
+import { CertificateError } from '../../host/tls/keystore.ts'
+import { withDefaults } from '../../client/client.ts'
+import { SluiceError } from '../../client/errors.ts'
+import { type Clock } from '../../ports/clock.ts'
+import { type Telemetry } from '../../ports/telemetry.ts'
 
 /** TLS options. Certificates and keys are the contents of PEM files: `readFileSync('ca.pem')`. */
 export interface TlsOptions {

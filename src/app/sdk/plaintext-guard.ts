@@ -1,12 +1,12 @@
 /** Keeps a client without TLS from sending an access token or a mirror's secrets to another host. */
 import { isLoopbackHost } from '../../base/listener-name.ts'
-import { type Apis } from '../../core/api/apis.ts'
-import { reject, type Rejection } from '../../core/api/error-code.ts'
-import { parseAddresses } from '../../core/client/address.ts'
-import { literalSecretsOf } from '../../core/mirror/secret-references.ts'
-import { type ClientOptions } from '../../engine/client/client.ts'
-import { SluiceError } from '../../engine/client/errors.ts'
-import { Channel, type Transport } from '../../engine/ports/transport.ts'
+import { type Apis } from '../../protocol/core/api/apis.ts'
+import { reject, type Rejection } from '../../protocol/core/api/error-code.ts'
+import { parseAddresses } from '../../client/core/address.ts'
+import { literalSecretsOf } from '../../features/mirrors/core/secret-references.ts'
+import { type ClientOptions } from '../../client/client.ts'
+import { SluiceError } from '../../client/errors.ts'
+import { Channel, type Transport } from '../../ports/transport.ts'
 
 const optOut = 'allowPlaintextCredentials: true (--allow-plaintext-credentials in the CLI)'
 

@@ -1,15 +1,15 @@
 /** Converts keys and values between their schema registry encoding and JSON, for the CLI and the console. */
 import { RecentMap } from '../../base/recent-map.ts'
-import { type StepBudget } from '../../core/schema/limits.ts'
-import { schemaIdAt } from '../../core/schema/wire-format.ts'
+import { type StepBudget } from '../../features/schemas/core/limits.ts'
+import { schemaIdAt } from '../../features/schemas/core/wire-format.ts'
 import {
   recordJson,
   type RecordJson,
   type RecordJsonOptions,
-} from '../../edge/schema/record-json.ts'
-import { type ClusterView } from '../../engine/client/cluster/cluster-view.ts'
-import { SluiceError, sluiceErrorOf } from '../../engine/client/errors.ts'
-import { schemaCacheOf } from '../../engine/client/schemas/schema-cache.ts'
+} from '../../features/schemas/host/record-json.ts'
+import { type ClusterView } from '../../client/cluster/cluster-view.ts'
+import { SluiceError, sluiceErrorOf } from '../../client/errors.ts'
+import { schemaCacheOf } from '../../features/schemas/client/schema-cache.ts'
 
 /** A key or value as JSON. */
 export interface ReadableValue {

@@ -1,19 +1,23 @@
 /**
- * The public `serde` object: the basic serdes of `engine/client`, plus the schema registry serdes, which need the
+ * The public `serde` object: the basic serdes of `client`, plus the schema registry serdes, which need the
  * host's Avro, Protobuf and JSON Schema libraries.
  */
 import { markReadOnly, type Serde } from '../../base/serde.ts'
-import { avroCodec } from '../../edge/schema/avro-codec.ts'
-import { jsonSchemaCodec, validatorCodec } from '../../edge/schema/json-schema-codec.ts'
-import { generatedCodec, textCodec } from '../../edge/schema/protobuf-codec.ts'
-import { SluiceError } from '../../engine/client/errors.ts'
-import { checkedJson } from '../../engine/client/json-text.ts'
-import { type RegistryOptions, schemaSerde } from '../../engine/client/schemas/schema-serde.ts'
-import { serde as plain } from '../../engine/client/serde.ts'
-import { type StandardSchema, validatedJsonWriter } from '../../engine/client/validated-json.ts'
-import { type SchemaCodec } from '../../engine/ports/schema-codec.ts'
-import { type AvroValue, type JsonOf, type JsonSchemaValue } from './schema-types.ts'
-import { jsonCodec } from '../../edge/schema/json-codec.ts'
+import { avroCodec } from '../../features/schemas/host/avro-codec.ts'
+import { jsonSchemaCodec, validatorCodec } from '../../features/schemas/host/json-schema-codec.ts'
+import { generatedCodec, textCodec } from '../../features/schemas/host/protobuf-codec.ts'
+import { SluiceError } from '../../client/errors.ts'
+import { checkedJson } from '../../client/json-text.ts'
+import { type RegistryOptions, schemaSerde } from '../../features/schemas/client/schema-serde.ts'
+import { serde as plain } from '../../client/serde.ts'
+import { type StandardSchema, validatedJsonWriter } from '../../client/validated-json.ts'
+import { type SchemaCodec } from '../../features/schemas/ports/schema-codec.ts'
+import {
+  type AvroValue,
+  type JsonOf,
+  type JsonSchemaValue,
+} from '../../features/schemas/sdk/schema-types.ts'
+import { jsonCodec } from '../../features/schemas/host/json-codec.ts'
 
 /** Options common to all schema-based serdes. */
 export interface SchemaOptions {

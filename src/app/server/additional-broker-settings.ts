@@ -2,10 +2,10 @@
  * Derives the settings of a node's additional brokers (`broker.processes`) from its own: IDs, ports and directories.
  */
 import { listenerNameOf } from '../../base/listener-name.ts'
-import { type Settings } from '../../core/config/settings.ts'
-import { processIdStep } from '../../core/metadata/hosts.ts'
-import { pathsOf } from '../../engine/node/directories.ts'
-import { StartFailure } from '../../engine/node/start-failure.ts'
+import { type Settings } from '../../config/settings.ts'
+import { processIdStep } from '../../cluster/metadata/core/hosts.ts'
+import { pathsOf } from '../../node/directories.ts'
+import { StartFailure } from '../../node/start-failure.ts'
 
 const idMax = 0x7fffffff
 const portMax = 65_535

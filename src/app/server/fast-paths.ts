@@ -1,9 +1,9 @@
 /** Logs at startup which of the optional fast paths a node uses. Each has a slower fallback. */
-import { type Settings } from '../../core/config/settings.ts'
-import { usesFastPath } from '../../edge/grpc/fast-path/grpc-version.ts'
-import { hasDirectIo } from '../../edge/system/files/direct-io.ts'
-import { isTestedNode, testedNodeMajor } from '../../edge/system/node-version.ts'
-import { type Telemetry } from '../../engine/ports/telemetry.ts'
+import { type Settings } from '../../config/settings.ts'
+import { usesFastPath } from '../../protocol/grpc/fast-path/grpc-version.ts'
+import { hasDirectIo } from '../../host/system/files/direct-io.ts'
+import { isTestedNode, testedNodeMajor } from '../../host/system/node-version.ts'
+import { type Telemetry } from '../../ports/telemetry.ts'
 
 export function logFastPaths(settings: Settings, telemetry: Telemetry): void {
   const installed = process.versions.node

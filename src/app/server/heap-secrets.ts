@@ -4,11 +4,11 @@
  * collected.
  */
 import { listenerNameOf } from '../../base/listener-name.ts'
-import { type ApiName } from '../../core/api/apis.ts'
-import { protocolOf } from '../../core/config/security-protocol.ts'
-import { type Settings, settings as settingTable } from '../../core/config/settings.ts'
-import { isSecret } from '../../core/config/value.ts'
-import { type MetadataImage } from '../../core/metadata/image/image.ts'
+import { type ApiName } from '../../protocol/core/api/apis.ts'
+import { protocolOf } from '../../config/security-protocol.ts'
+import { type Settings, settings as settingTable } from '../../config/settings.ts'
+import { isSecret } from '../../config/value.ts'
+import { type MetadataImage } from '../../cluster/metadata/core/image/image.ts'
 import { type SystemNode } from './system-node.ts'
 
 const mirrorCredentials = 'the credentials of a mirror'

@@ -1,9 +1,9 @@
 /** The metrics that a real node's ports record: sync latency by directory, and event-loop delay. */
-import { type Settings } from '../../core/config/settings.ts'
-import { packageVersion } from '../../edge/system/package-version.ts'
-import { pathsOf } from '../../engine/node/directories.ts'
-import { type Metric, metric } from '../../engine/ports/telemetry.ts'
-import { Histogram } from '../../engine/runtime/histogram.ts'
+import { type Settings } from '../../config/settings.ts'
+import { packageVersion } from '../../host/system/package-version.ts'
+import { pathsOf } from '../../node/directories.ts'
+import { type Metric, metric } from '../../ports/telemetry.ts'
+import { Histogram } from '../../runtime/histogram.ts'
 
 const syncBoundsMs = [0.25, 0.5, 1, 2, 5, 10, 20, 50, 100, 200, 500, 1000, 2000, 5000, 10_000]
 

@@ -3,10 +3,10 @@
  * mutual TLS. A controller-only node uses its controller listeners instead.
  */
 import { hostname } from 'node:os'
-import { hasException } from '../../core/config/security-policy.ts'
-import { type AdmissionRules } from '../../core/web/admission.ts'
-import { type ServerTls } from '../../edge/tls/tls-acceptor.ts'
-import { type Authenticator } from '../../engine/ports/security/authenticator.ts'
+import { hasException } from '../../config/security-policy.ts'
+import { type AdmissionRules } from '../../protocol/http/core/admission.ts'
+import { type ServerTls } from '../../host/tls/tls-acceptor.ts'
+import { type Authenticator } from '../../ports/security/authenticator.ts'
 import { type OpenedListener } from './system-ports.ts'
 import { type SystemNode } from './system-node.ts'
 

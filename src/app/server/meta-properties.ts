@@ -4,10 +4,10 @@
  * needs no sync, and a failure to write it does not stop the node.
  */
 import { readFile, writeFile } from 'node:fs/promises'
-import { type Settings } from '../../core/config/settings.ts'
-import { pathsOf } from '../../engine/node/directories.ts'
-import { type Ports } from '../../engine/ports/ports.ts'
-import { readMarker } from '../../engine/storage/directory/marker.ts'
+import { type Settings } from '../../config/settings.ts'
+import { pathsOf } from '../../node/directories.ts'
+import { type Ports } from '../../ports/ports.ts'
+import { readMarker } from '../../log/storage/directory/marker.ts'
 
 /** Call only while the node holds the lock of its metadata directory. */
 export async function writeMetaProperties(

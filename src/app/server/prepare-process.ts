@@ -2,7 +2,7 @@
 import { enableCompileCache } from 'node:module'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
-import { isTestedNode } from '../../edge/system/node-version.ts'
+import { isTestedNode } from '../../host/system/node-version.ts'
 
 const delayMsMax = 2 ** 31 - 1
 

@@ -1,11 +1,11 @@
 /** The engine ports with which a node that has not started yet sends requests to controllers. */
-import { type Settings } from '../../core/config/settings.ts'
-import { nodeAuthenticator } from '../../edge/grpc/auth/node-authenticator.ts'
-import { GrpcTransport } from '../../edge/grpc/client/transport.ts'
-import { systemClock } from '../../edge/system/system-clock.ts'
-import { CertificateError } from '../../edge/tls/keystore.ts'
-import { openNodeTls } from '../../edge/tls/node-tls.ts'
-import { type Ports } from '../../engine/ports/ports.ts'
+import { type Settings } from '../../config/settings.ts'
+import { nodeAuthenticator } from '../../protocol/grpc/auth/node-authenticator.ts'
+import { GrpcTransport } from '../../protocol/grpc/client/transport.ts'
+import { systemClock } from '../../host/system/system-clock.ts'
+import { CertificateError } from '../../host/tls/keystore.ts'
+import { openNodeTls } from '../../host/tls/node-tls.ts'
+import { type Ports } from '../../ports/ports.ts'
 
 /** Returns undefined if the node's certificates are not installed yet. */
 export function quorumPorts(settings: Settings): Pick<Ports, 'clock' | 'transport'> | undefined {

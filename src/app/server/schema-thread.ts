@@ -1,11 +1,11 @@
 /**
- * The entry point of the worker thread that parses and checks schemas. `edge/system/threads/schema-thread.ts` starts it and
+ * The entry point of the worker thread that parses and checks schemas. `features/schemas/host/schema-thread.ts` starts it and
  * sends it requests.
  */
 import { parentPort } from 'node:worker_threads'
-import { checkSchema } from '../../core/schema/checker.ts'
-import { type CheckRequest } from '../../core/schema/check-request.ts'
-import { type CheckerMessage } from '../../edge/system/threads/schema-thread.ts'
+import { checkSchema } from '../../features/schemas/core/checker.ts'
+import { type CheckRequest } from '../../features/schemas/core/check-request.ts'
+import { type CheckerMessage } from '../../features/schemas/host/schema-thread.ts'
 
 function post(message: CheckerMessage): void {
   parentPort?.postMessage(message)

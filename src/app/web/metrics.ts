@@ -1,6 +1,6 @@
 /** `/metrics` for the callers that must authenticate. The HTTP listener serves all others without loading any route. */
-import { prometheusContentType } from '../../edge/http/prometheus.ts'
-import { type RouteFamily } from '../../edge/http/routes.ts'
+import { prometheusContentType } from '../../protocol/http/prometheus.ts'
+import { type RouteFamily } from '../../protocol/http/routes.ts'
 import { type ClusterAccess } from './cluster-access.ts'
 
 export const metricsRoutes: RouteFamily<ClusterAccess> = {

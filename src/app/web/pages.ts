@@ -6,7 +6,7 @@ import { readdir, readFile, stat } from 'node:fs/promises'
 import { extname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { HttpError, type RouteFamily, type WebResponse } from '../../edge/http/routes.ts'
+import { HttpError, type RouteFamily, type WebResponse } from '../../protocol/http/routes.ts'
 import { type ClusterAccess } from './cluster-access.ts'
 
 /** The source file and its bundle are at the same depth. */

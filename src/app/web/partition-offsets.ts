@@ -3,9 +3,9 @@
  * delays the result by one timeout at most.
  */
 import { type NodeId, type PartitionIndex, type TopicId } from '../../base/id.ts'
-import { type Outcome, reject } from '../../core/api/error-code.ts'
-import { type Isolation } from '../../core/api/fetch.ts'
-import { type ListOffsetsResponse, type OffsetSpec } from '../../core/api/list-offsets.ts'
+import { type Outcome, reject } from '../../protocol/core/api/error-code.ts'
+import { type Isolation } from '../../protocol/core/api/fetch.ts'
+import { type ListOffsetsResponse, type OffsetSpec } from '../../protocol/core/api/list-offsets.ts'
 import { type ClusterAccess } from './cluster-access.ts'
 
 /** The timeout of a request to one broker. */

@@ -1,7 +1,7 @@
 /**
  * The top-level routing table of the HTTP port. Each route family is loaded by the first request for one of its paths.
  */
-import { type RouteFamily } from '../../edge/http/routes.ts'
+import { type RouteFamily } from '../../protocol/http/routes.ts'
 import { type ClusterAccess } from './cluster-access.ts'
 
 interface FamilyRow {
@@ -12,9 +12,15 @@ interface FamilyRow {
 
 export const families: readonly FamilyRow[] = [
   { roots: ['api'], load: async () => (await import('./api/api.ts')).api },
-  { roots: ['iceberg'], load: async () => (await import('./iceberg/routes.ts')).catalog },
+  {
+    roots: ['iceberg'],
+    load: async () => (await import('../../features/tables/web/iceberg/routes.ts')).catalog,
+  },
   { roots: ['metrics'], load: async () => (await import('./metrics.ts')).metricsRoutes },
-  { roots: ['debug'], load: async () => (await import('../../edge/http/debug.ts')).debugRoutes },
+  {
+    roots: ['debug'],
+    load: async () => (await import('../../protocol/http/debug.ts')).debugRoutes,
+  },
   {
     roots: [
       'subjects',
@@ -26,7 +32,7 @@ export const families: readonly FamilyRow[] = [
       'exporters',
       'dek-registry',
     ],
-    load: async () => (await import('./registry/routes.ts')).registry,
+    load: async () => (await import('../../features/schemas/web/registry/routes.ts')).registry,
   },
 ]
 

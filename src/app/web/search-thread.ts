@@ -1,9 +1,9 @@
 /** The entry point of the worker thread that scans and encodes records for the HTTP API. It responds to each message. */
 import { parentPort } from 'node:worker_threads'
-import { nativeCompressor } from '../../edge/compression/codecs.ts'
-import { useNativeCrc32c } from '../../edge/system/native-crc32c.ts'
+import { nativeCompressor } from '../../host/compression/codecs.ts'
+import { useNativeCrc32c } from '../../host/system/native-crc32c.ts'
 import { scan, type ScanRequest } from './records/scan.ts'
-import { type EncodeRequest, ThreadCodecs } from './records/thread-codecs.ts'
+import { type EncodeRequest, ThreadCodecs } from '../../features/schemas/web/thread-codecs.ts'
 
 useNativeCrc32c()
 const compressor = nativeCompressor()

@@ -2,9 +2,9 @@
  * Looks up topics in this node's current metadata, filtered by the caller's ACLs. A lookup never auto-creates a topic.
  */
 import { type TopicId } from '../../base/id.ts'
-import { type Outcome } from '../../core/api/error-code.ts'
-import { type MetadataResponse, type TopicDescription } from '../../core/api/metadata.ts'
-import { errorOfRejection, SluiceError } from '../../engine/client/errors.ts'
+import { type Outcome } from '../../protocol/core/api/error-code.ts'
+import { type MetadataResponse, type TopicDescription } from '../../protocol/core/api/metadata.ts'
+import { errorOfRejection, SluiceError } from '../../client/errors.ts'
 import { type PartitionWithLeader } from './partition-offsets.ts'
 import { type ClusterAccess } from './cluster-access.ts'
 

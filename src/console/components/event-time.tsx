@@ -1,6 +1,6 @@
 /** The watermarks of a Streams application, and the records that its operators have discarded. */
 import type { VNode } from 'preact'
-import type { GroupView } from '../../core/web/views.ts'
+import type { GroupView } from '../../protocol/http/core/views.ts'
 import { count, dateTime, escapeControls } from '../format.ts'
 import { Note, ResourceLink } from './basics.tsx'
 import { Table } from './table.tsx'

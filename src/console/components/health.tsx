@@ -1,6 +1,6 @@
 /** Renders the overview's banners. `banners.ts` decides which there are. */
 import type { VNode } from 'preact'
-import type { GroupRow } from '../../core/web/views.ts'
+import type { GroupRow } from '../../protocol/http/core/views.ts'
 import { type Banner, bannersOf, type Health } from '../banners.ts'
 import { counted } from '../format.ts'
 import { StuckNote } from '../pages/groups.tsx'

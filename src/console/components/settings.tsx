@@ -1,6 +1,6 @@
 /** The configuration of a topic or broker, in sections. Each section is in alphabetical order. */
 import type { ComponentChildren, VNode } from 'preact'
-import type { SettingView } from '../../core/web/views.ts'
+import type { SettingView } from '../../protocol/http/core/views.ts'
 import { duration, escapeControls, size } from '../format.ts'
 import type { QueryResult } from '../use-query.ts'
 import { Badge, FilterInput, Loaded, matchesFilter, Section } from './basics.tsx'

@@ -1,6 +1,6 @@
 /** The Access page: users, ACLs and quotas. */
 import type { VNode } from 'preact'
-import type { EndpointRequest } from '../../core/web/endpoints.ts'
+import type { EndpointRequest } from '../../protocol/http/core/endpoints.ts'
 import { Badge, PageHeader, Loaded, Section } from '../components/basics.tsx'
 import { ChangeButton } from '../components/change.tsx'
 import { type Column, Table } from '../components/table.tsx'

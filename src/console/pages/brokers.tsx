@@ -1,6 +1,6 @@
 /** The Brokers page: all brokers, with their state, partition counts and disks. */
 import type { VNode } from 'preact'
-import type { BrokerView } from '../../core/web/views.ts'
+import type { BrokerView } from '../../protocol/http/core/views.ts'
 import { Badge, PageHeader, Loaded, Meter } from '../components/basics.tsx'
 import { type Column, Table } from '../components/table.tsx'
 import { link } from '../route.ts'

@@ -1,7 +1,11 @@
 /** The Clients page: the clients that cause the most load, as in `sluice top`. */
 import { useSignal } from '@preact/signals'
 import type { VNode } from 'preact'
-import type { ClientGrouping, ClientMeasure, ClientRow } from '../../core/web/client-views.ts'
+import type {
+  ClientGrouping,
+  ClientMeasure,
+  ClientRow,
+} from '../../protocol/http/core/client-views.ts'
 import { Choice, Loaded, Message, Note, PageHeader } from '../components/basics.tsx'
 import { type Column, Table } from '../components/table.tsx'
 import { count, escapeControls, rate, size } from '../format.ts'

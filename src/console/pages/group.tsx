@@ -1,6 +1,6 @@
 /** The page of one group: why it is stuck, if it is, its lag by partition, its members, and offset resets. */
 import type { VNode } from 'preact'
-import type { GroupView } from '../../core/web/views.ts'
+import type { GroupView } from '../../protocol/http/core/views.ts'
 import {
   Badge,
   PageHeader,
@@ -14,7 +14,7 @@ import { ChangeButton, numberField } from '../components/change.tsx'
 import { History } from '../components/charts.tsx'
 import { type Column, Table } from '../components/table.tsx'
 import { EventTime } from '../components/event-time.tsx'
-import { Topology } from '../components/topology.tsx'
+import { Topology } from '../../features/streams/console/topology.tsx'
 import { link, recordLink } from '../route.ts'
 import { useQuery } from '../use-query.ts'
 import {
@@ -28,8 +28,8 @@ import {
   positionOf,
 } from '../format.ts'
 import { StuckNote, State } from './groups.tsx'
-import { QueueLimits } from './queue-limits.tsx'
-import { JobLinks } from './queues.tsx'
+import { QueueLimits } from '../../features/queues/console/queue-limits.tsx'
+import { JobLinks } from '../../features/queues/console/queues.tsx'
 import { Timeline } from './why.tsx'
 
 /** These count records in one partition, in KIP-932's terms. The queue's page counts jobs. */

@@ -1,6 +1,6 @@
 /** The Groups page: all groups, with their state and lag. */
 import type { ComponentChildren, VNode } from 'preact'
-import type { GroupRow, StuckDiagnosis } from '../../core/web/views.ts'
+import type { GroupRow, StuckDiagnosis } from '../../protocol/http/core/views.ts'
 import { node } from '../api.ts'
 import {
   Badge,

@@ -1,6 +1,6 @@
 /** The Overview page: current problems, key figures, the history of write rate and lag, and the brokers. */
 import type { VNode } from 'preact'
-import type { BrokerView, GroupRow, TopicRow } from '../../core/web/views.ts'
+import type { BrokerView, GroupRow, TopicRow } from '../../protocol/http/core/views.ts'
 import { node } from '../api.ts'
 import { PageHeader, Loaded, Note, Section } from '../components/basics.tsx'
 import { History } from '../components/charts.tsx'

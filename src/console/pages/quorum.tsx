@@ -1,7 +1,7 @@
 /** The Quorum page: the leader, the lag of each replica, past elections, and a metadata browser. */
 import { useSignal } from '@preact/signals'
 import type { VNode } from 'preact'
-import type { QuorumView } from '../../core/web/views.ts'
+import type { QuorumView } from '../../protocol/http/core/views.ts'
 import { node } from '../api.ts'
 import { Badge, PageHeader, Loaded, Note, Section } from '../components/basics.tsx'
 import { Table } from '../components/table.tsx'

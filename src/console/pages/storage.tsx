@@ -4,7 +4,7 @@ import type {
   BackupsView,
   RestorePointView,
   TieredStorageView,
-} from '../../core/web/operator-views.ts'
+} from '../../protocol/http/core/operator-views.ts'
 import { node } from '../api.ts'
 import {
   Badge,

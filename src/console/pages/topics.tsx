@@ -1,6 +1,6 @@
 /** The Topics page: all topics, with their size, write rate, consumer groups and lag. */
 import type { VNode } from 'preact'
-import type { TopicRow } from '../../core/web/views.ts'
+import type { TopicRow } from '../../protocol/http/core/views.ts'
 import {
   Badge,
   FilterInput,

@@ -1,6 +1,6 @@
 /** The Transactions page: transactional IDs with their open transactions, and an abort action. */
 import type { VNode } from 'preact'
-import type { TransactionView } from '../../core/web/views.ts'
+import type { TransactionView } from '../../protocol/http/core/views.ts'
 import {
   Badge,
   FilterInput,

@@ -1,8 +1,8 @@
 /** The Events page: a timeline of recent events and their causes, for the cluster or for one resource. */
 import { useSignal } from '@preact/signals'
 import type { VNode } from 'preact'
-import type { EndpointRequest } from '../../core/web/endpoints.ts'
-import type { EventView } from '../../core/web/views.ts'
+import type { EndpointRequest } from '../../protocol/http/core/endpoints.ts'
+import type { EventView } from '../../protocol/http/core/views.ts'
 import {
   FilterInput,
   PageHeader,

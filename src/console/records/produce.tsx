@@ -3,8 +3,8 @@
  * is written with that schema, unless the user selects another format.
  */
 import type { VNode } from 'preact'
-import type { EndpointRequest } from '../../core/web/endpoints.ts'
-import type { RecordView } from '../../core/web/views.ts'
+import type { EndpointRequest } from '../../protocol/http/core/endpoints.ts'
+import type { RecordView } from '../../protocol/http/core/views.ts'
 import { ChangeButton, type Field, numberField } from '../components/change.tsx'
 import { useQuery } from '../use-query.ts'
 import {

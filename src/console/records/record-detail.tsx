@@ -2,12 +2,12 @@
 import { useSignal } from '@preact/signals'
 import type { ComponentChildren, VNode } from 'preact'
 import { useMemo } from 'preact/hooks'
-import type { JsonBytes, RecordView } from '../../core/web/views.ts'
+import type { JsonBytes, RecordView } from '../../protocol/http/core/views.ts'
 import { Choice, Copy, Note } from '../components/basics.tsx'
 import { Code } from '../components/code.tsx'
 import { recordLink } from '../route.ts'
 import { size, escapeControls } from '../format.ts'
-import { SchemaBadge } from '../schemas/version-table.tsx'
+import { SchemaBadge } from '../../features/schemas/console/version-table.tsx'
 import { ResendButton } from './produce.tsx'
 import {
   bytesOf,

@@ -2,11 +2,11 @@
  * The form fields for the key, value and headers of a record, which the dialogs for records and schedules share. What the
  * user does not edit is sent as its original bytes.
  */
-import type { EndpointRequest } from '../../core/web/endpoints.ts'
-import type { VersionRow } from '../../core/web/schema-views.ts'
-import type { JsonBytes, RecordView } from '../../core/web/views.ts'
+import type { EndpointRequest } from '../../protocol/http/core/endpoints.ts'
+import type { VersionRow } from '../../features/schemas/core/views/schema-views.ts'
+import type { JsonBytes, RecordView } from '../../protocol/http/core/views.ts'
 import { type Field, parsePairs } from '../components/change.tsx'
-import { typeNames } from '../schemas/schema-text.ts'
+import { typeNames } from '../../features/schemas/console/schema-text.ts'
 import { headersOf, indentJson, previewOf } from './record-text.ts'
 
 export type Side = 'key' | 'value'

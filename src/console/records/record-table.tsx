@@ -1,10 +1,10 @@
 /** The table of records. With columns, each field of the JSON values has its own column. */
 import { useSignal } from '@preact/signals'
 import type { VNode } from 'preact'
-import type { RecordView } from '../../core/web/views.ts'
+import type { RecordView } from '../../protocol/http/core/views.ts'
 import { Badge } from '../components/basics.tsx'
 import { escapeControls, time } from '../format.ts'
-import { SchemaBadge } from '../schemas/version-table.tsx'
+import { SchemaBadge } from '../../features/schemas/console/version-table.tsx'
 import { FieldPreview, RecordDetail } from './record-detail.tsx'
 import { jsonFields, whyNotJson } from './record-text.ts'
 

@@ -2,7 +2,7 @@
  * Pure functions that format keys and values as indented JSON, fields, hex dumps, JSON lines and CSV. None of them touches the
  * DOM.
  */
-import type { JsonBytes, RecordView } from '../../core/web/views.ts'
+import type { JsonBytes, RecordView } from '../../protocol/http/core/views.ts'
 
 export function bytesOf(field: JsonBytes): Uint8Array {
   if (field === null || typeof field === 'string') return new TextEncoder().encode(field ?? '')

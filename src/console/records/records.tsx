@@ -1,6 +1,6 @@
 /** The Records tab of a topic: browsing, searching and live tailing. All query parameters are kept in the URL. */
 import type { VNode } from 'preact'
-import type { RecordView, TopicView } from '../../core/web/views.ts'
+import type { RecordView, TopicView } from '../../protocol/http/core/views.ts'
 import { Meter, Note, Message, Toggle } from '../components/basics.tsx'
 import { updateQuery, route, type Route } from '../route.ts'
 import { count, counted, escapeControls, plainOffset, zone } from '../format.ts'

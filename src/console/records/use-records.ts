@@ -4,8 +4,8 @@
  */
 import { type Signal, useSignal } from '@preact/signals'
 import { useEffect, useRef } from 'preact/hooks'
-import type { EndpointRequest } from '../../core/web/endpoints.ts'
-import type { RecordView, StepView } from '../../core/web/views.ts'
+import type { EndpointRequest } from '../../protocol/http/core/endpoints.ts'
+import type { RecordView, StepView } from '../../protocol/http/core/views.ts'
 import { apiErrorOf, callApi, streamEvents } from '../api.ts'
 import { changeCount } from '../use-query.ts'
 

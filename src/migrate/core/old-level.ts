@@ -4,11 +4,11 @@
  * log, and states its highest level in each fetch, so the leader learns that from the quorum alone.
  */
 import { type NodeId } from '../../base/id.ts'
-import { type DescribeQuorumResponse, type QuorumReplica } from '../../core/api/quorum.ts'
-import { metadataVersionFeature, metadataVersionMin } from '../../core/metadata/features.ts'
-import { hostIdOf } from '../../core/metadata/hosts.ts'
-import { type MetadataImage } from '../../core/metadata/image/image.ts'
-import { type MetadataRecord } from '../../core/metadata/records/record.ts'
+import { type DescribeQuorumResponse, type QuorumReplica } from '../../protocol/core/api/quorum.ts'
+import { metadataVersionFeature, metadataVersionMin } from '../../cluster/metadata/core/features.ts'
+import { hostIdOf } from '../../cluster/metadata/core/hosts.ts'
+import { type MetadataImage } from '../../cluster/metadata/core/image/image.ts'
+import { type MetadataRecord } from '../../cluster/metadata/core/records/record.ts'
 
 /** The oldest release that supports `metadataVersionMin`. */
 const oldestRollingRelease = '0.5.0'

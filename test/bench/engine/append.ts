@@ -2,7 +2,7 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { type FlushMode } from '../../../src/engine/storage/log-policy.ts'
+import { type FlushMode } from '../../../src/log/storage/log-policy.ts'
 import { run } from '../child.ts'
 import { registerCleanup } from '../cleanup.ts'
 import { type Percentiles } from '../load/histogram.ts'

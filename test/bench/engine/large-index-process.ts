@@ -6,24 +6,24 @@ import { closeSync, existsSync, ftruncateSync, openSync, writeSync } from 'node:
 import { storagePorts } from '../../../src/app/server/storage-ports.ts'
 import { assert } from '../../../src/base/assert.ts'
 import { clusterId, nodeId, offset } from '../../../src/base/id.ts'
-import { type KeyValueEntry } from '../../../src/engine/ports/key-value-store.ts'
+import { type KeyValueEntry } from '../../../src/ports/key-value-store.ts'
 import {
   segmentFileName,
   segmentHeaderBytes,
-} from '../../../src/engine/storage/files/segment-files.ts'
-import { LogDirectory } from '../../../src/engine/storage/log-directory.ts'
-import { runOf } from '../../../src/engine/storage/log/run.ts'
-import { extentRow } from '../../../src/engine/storage/table/extent.ts'
-import { contentsRow } from '../../../src/engine/storage/table/file-contents.ts'
-import { idKey, rangeOfKind } from '../../../src/engine/storage/table/keys.ts'
-import { LogTable, put, remove } from '../../../src/engine/storage/table/log-table.ts'
-import { logRow, newLogRow, sharedRow } from '../../../src/engine/storage/table/rows.ts'
+} from '../../../src/log/storage/files/segment-files.ts'
+import { LogDirectory } from '../../../src/log/storage/log-directory.ts'
+import { runOf } from '../../../src/log/storage/log/run.ts'
+import { extentRow } from '../../../src/log/storage/table/extent.ts'
+import { contentsRow } from '../../../src/log/storage/table/file-contents.ts'
+import { idKey, rangeOfKind } from '../../../src/log/storage/table/keys.ts'
+import { LogTable, put, remove } from '../../../src/log/storage/table/log-table.ts'
+import { logRow, newLogRow, sharedRow } from '../../../src/log/storage/table/rows.ts'
 import {
   createBatch,
   partition,
   smallStorage,
   topicOf,
-} from '../../../src/sim/storage/storage-fixture.ts'
+} from '../../sim/scenarios/storage/storage-fixture.ts'
 import { until } from '../../chaos/until.ts'
 import { anonymousMiB } from '../proc.ts'
 

@@ -3,13 +3,13 @@
  * It shares only the HTTP/2 flow-control windows with Sluice's transport.
  */
 import grpc from '@grpc/grpc-js'
-import { windowBytesMax } from '../../../src/edge/grpc/server/flow-control.ts'
+import { windowBytesMax } from '../../../src/protocol/grpc/server/flow-control.ts'
 import {
   clientWindowOptions,
   http2ServersOf,
   raiseWindow,
   windowAnnouncer,
-} from '../../../src/edge/grpc/http2-internals.ts'
+} from '../../../src/protocol/grpc/http2-internals.ts'
 
 /** A bidirectional stream of frames. */
 export type ByteStream = Pick<grpc.ClientDuplexStream<Buffer, Buffer>, 'on' | 'write' | 'end'>

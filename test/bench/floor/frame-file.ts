@@ -1,6 +1,6 @@
 /**
  * The file that the floor measurement writes. Each frame is a separate write, because larger writes can cost ten times
- * the CPU time (see `edge/system/files/system-file.ts`). Without O_DSYNC, it syncs in the background as a broker does.
+ * the CPU time (see `host/system/files/system-file.ts`). Without O_DSYNC, it syncs in the background as a broker does.
  */
 import { constants } from 'node:fs'
 import { open, type FileHandle } from 'node:fs/promises'

@@ -13,7 +13,7 @@ import {
   offsetFetchV9,
   produceV11,
 } from '@platformatic/kafka/apis'
-import { mapBounded } from '../../../src/engine/runtime/semaphore.ts'
+import { mapBounded } from '../../../src/runtime/semaphore.ts'
 import { topicSettings } from './topics.ts'
 
 /** Every topic has 100 partitions with three replicas each. */

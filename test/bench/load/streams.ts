@@ -14,7 +14,7 @@ import {
   StreamsBuilder,
   topic,
   windows,
-} from '../../../src/app/streams/index.ts'
+} from '../../../src/features/streams/sdk/index.ts'
 
 type Lines = KStream<string | undefined, string>
 

@@ -1,15 +1,15 @@
 /**
- * Benchmarks the schema-driven codecs of `core/wire` against the hand-written code of @platformatic/kafka, on a
+ * Benchmarks the schema-driven codecs of `protocol/kafka/core` against the hand-written code of @platformatic/kafka, on a
  * Metadata response with 1,000 partitions. It measures CPU time, because other load on the host inflates wall time.
  */
 import { Reader } from '@platformatic/kafka'
 import { metadataV12 } from '@platformatic/kafka/apis'
 import { concatBytes } from '../../../src/base/bytes.ts'
-import { codecOf } from '../../../src/core/wire/codecs.ts'
-import { WireReader } from '../../../src/core/wire/reader.ts'
-import { type Written } from '../../../src/core/wire/schema.ts'
-import { metadataApi } from '../../../src/core/wire/schemas/cluster.ts'
-import { WireWriter } from '../../../src/core/wire/writer.ts'
+import { codecOf } from '../../../src/protocol/kafka/core/codecs.ts'
+import { WireReader } from '../../../src/protocol/kafka/core/reader.ts'
+import { type Written } from '../../../src/protocol/kafka/core/schema.ts'
+import { metadataApi } from '../../../src/protocol/kafka/core/schemas/cluster.ts'
+import { WireWriter } from '../../../src/protocol/kafka/core/writer.ts'
 import { median, type Row, rounded, type Suite } from '../row.ts'
 
 const version = 12

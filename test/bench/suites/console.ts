@@ -1,6 +1,6 @@
 /** Benchmarks the web console on a large cluster: the time to first render of its main pages, and search throughput. */
 import { Client } from '../../../src/app/sdk/index.ts'
-import { mapBounded } from '../../../src/engine/runtime/semaphore.ts'
+import { mapBounded } from '../../../src/runtime/semaphore.ts'
 import { launchBrowser } from '../../processes/browser.ts'
 import { startTemporaryCluster } from '../../processes/temporary-cluster.ts'
 import { WebApi } from '../../processes/web-api.ts'

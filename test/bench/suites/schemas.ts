@@ -6,13 +6,13 @@ import { Ajv } from 'ajv'
 import avsc from 'avsc'
 import { type Serde, serde } from '../../../src/app/sdk/index.ts'
 import { present } from '../../../src/base/assert.ts'
-import { descriptorOf } from '../../../src/core/schema/protobuf/write-descriptor.ts'
+import { descriptorOf } from '../../../src/features/schemas/core/protobuf/write-descriptor.ts'
 import {
   linkedFile,
   messageIn,
   protobufLibrary,
-} from '../../../src/edge/schema/protobuf-library.ts'
-import { bindingOf } from '../../../src/engine/client/schemas/schema-serde.ts'
+} from '../../../src/features/schemas/host/protobuf-library.ts'
+import { bindingOf } from '../../../src/features/schemas/client/schema-serde.ts'
 import { type Row, type Suite } from '../row.ts'
 import { rowOf } from '../alternate.ts'
 

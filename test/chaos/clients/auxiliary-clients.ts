@@ -4,8 +4,8 @@
  */
 import { type Client, type ClientOptions } from '../../../src/app/sdk/index.ts'
 import { type Random } from '../../../src/base/random.ts'
-import { type Clock } from '../../../src/engine/ports/clock.ts'
-import { type Violation } from '../../../src/sim/checker/history.ts'
+import { type Clock } from '../../../src/ports/clock.ts'
+import { type Violation } from '../../../src/testkit/sim/history.ts'
 import { type ChaosPlan } from '../plan.ts'
 import { workTopic } from '../roles.ts'
 import { type Until, untilDone } from '../until.ts'

@@ -1,5 +1,5 @@
 /** Checks the events reported by the members of one consumer group for skipped and reprocessed records. */
-import { type Violation } from '../../../src/sim/checker/history.ts'
+import { type Violation } from '../../../src/testkit/sim/history.ts'
 
 /** An event reported by a member. All times come from the same clock. */
 export type MemberEvent =

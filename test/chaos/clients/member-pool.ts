@@ -4,8 +4,8 @@ import { join } from 'node:path'
 import { Worker } from 'node:worker_threads'
 import { type ClientOptions } from '../../../src/app/sdk/index.ts'
 import { type Random } from '../../../src/base/random.ts'
-import { type Clock } from '../../../src/engine/ports/clock.ts'
-import { sleep } from '../../../src/engine/runtime/sleep.ts'
+import { type Clock } from '../../../src/ports/clock.ts'
+import { sleep } from '../../../src/runtime/sleep.ts'
 import { type MemberEvent } from './group-checker.ts'
 
 const defaultProgram = new URL('member.ts', import.meta.url)

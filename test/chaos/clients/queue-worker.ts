@@ -4,7 +4,7 @@
  */
 import { parentPort, workerData } from 'node:worker_threads'
 import { setTimeout as pause } from 'node:timers/promises'
-import { SluiceError } from '../../../src/engine/client/errors.ts'
+import { SluiceError } from '../../../src/client/errors.ts'
 import { type MemberEvent } from './group-checker.ts'
 import { type MemberConfig } from './member-pool.ts'
 import { quietClient } from './quiet-client.ts'

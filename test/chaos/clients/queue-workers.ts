@@ -1,8 +1,8 @@
 /** Runs queue workers on the work topic, kills them at random, and checks that the queue loses no record. */
 import { type Client } from '../../../src/app/sdk/client.ts'
-import { SluiceError } from '../../../src/engine/client/errors.ts'
-import { sleep } from '../../../src/engine/runtime/sleep.ts'
-import { type Violation } from '../../../src/sim/checker/history.ts'
+import { SluiceError } from '../../../src/client/errors.ts'
+import { sleep } from '../../../src/runtime/sleep.ts'
+import { type Violation } from '../../../src/testkit/sim/history.ts'
 import { type Until, untilDone } from '../until.ts'
 import { type MemberEvent } from './group-checker.ts'
 import { MemberPool, type MemberPoolOptions } from './member-pool.ts'

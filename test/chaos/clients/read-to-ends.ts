@@ -1,7 +1,7 @@
 /** Reads a topic from its beginning up to known end offsets. */
 import { type Client } from '../../../src/app/sdk/client.ts'
-import { type SeenRecord } from '../../../src/sim/checker/history.ts'
-import { sentValueOf } from '../../../src/sim/cluster/keyed-values.ts'
+import { type SeenRecord } from '../../../src/testkit/sim/history.ts'
+import { sentValueOf } from '../../sim/scenarios/cluster/keyed-values.ts'
 
 const readMsMax = 90_000
 

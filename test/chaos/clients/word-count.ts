@@ -3,7 +3,7 @@
  * every update, so the committed counts of a word must be 1, 2, 3 and so on, up to its number of occurrences.
  */
 import { type Client } from '../../../src/app/sdk/client.ts'
-import { type Violation } from '../../../src/sim/checker/history.ts'
+import { type Violation } from '../../../src/testkit/sim/history.ts'
 import { workTopic } from '../roles.ts'
 import { DeadlineError, type Until, untilDone } from '../until.ts'
 import { readCommitted, type TextTopic } from './read-committed.ts'

@@ -3,8 +3,13 @@
  */
 import { workerData } from 'node:worker_threads'
 import { setTimeout as pause } from 'node:timers/promises'
-import { serde, StreamsApp, StreamsBuilder, topic } from '../../../src/app/streams/index.ts'
-import { SluiceError } from '../../../src/engine/client/errors.ts'
+import {
+  serde,
+  StreamsApp,
+  StreamsBuilder,
+  topic,
+} from '../../../src/features/streams/sdk/index.ts'
+import { SluiceError } from '../../../src/client/errors.ts'
 import { type MemberConfig } from './member-pool.ts'
 import { quietClient } from './quiet-client.ts'
 import { wordCounts, wordsOf } from './word-count.ts'

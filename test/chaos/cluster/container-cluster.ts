@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { GenericContainer, getContainerRuntimeClient, Wait } from 'testcontainers'
-import { systemEntropy } from '../../../src/edge/system/system-entropy.ts'
+import { systemEntropy } from '../../../src/host/system/system-entropy.ts'
 import { type NodePorts, planNodes } from '../../../src/app/local-cluster/plan.ts'
 import { type FaultKind, faultKinds } from '../plan.ts'
 import {

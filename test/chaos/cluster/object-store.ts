@@ -4,7 +4,7 @@
  * reads of a run come from the store.
  */
 import { seededRandom } from '../../../src/base/random.ts'
-import { type Violation } from '../../../src/sim/checker/history.ts'
+import { type Violation } from '../../../src/testkit/sim/history.ts'
 import { type S3Fault, s3Credentials, startS3Server } from '../../processes/s3-server.ts'
 
 export interface ChaosStore extends AsyncDisposable {

@@ -20,7 +20,7 @@ import {
 } from '../../../src/app/local-cluster/process-identity.ts'
 import { type LocalClusterState, writeState } from '../../../src/app/local-cluster/state-file.ts'
 import { present } from '../../../src/base/assert.ts'
-import { readProperties, writeProperties } from '../../../src/core/config/properties.ts'
+import { readProperties, writeProperties } from '../../../src/config/properties.ts'
 import { type FaultKind, faultKinds } from '../plan.ts'
 import {
   canMount,

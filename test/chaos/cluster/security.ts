@@ -6,7 +6,7 @@ import { mkdir, rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { type ClientOptions } from '../../../src/app/sdk/index.ts'
 import { present } from '../../../src/base/assert.ts'
-import { createCa, issueCertificate } from '../../../src/edge/tls/issue.ts'
+import { createCa, issueCertificate } from '../../../src/host/tls/issue.ts'
 import { type FaultKind } from '../plan.ts'
 
 /** The password of every user. */

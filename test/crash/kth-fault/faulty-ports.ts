@@ -3,12 +3,9 @@
  * with both the real ports and the simulator's.
  */
 import { concatBytes } from '../../../src/base/bytes.ts'
-import { StorageFault } from '../../../src/engine/ports/fault.ts'
-import { type File, type FileStore, writeAt } from '../../../src/engine/ports/file-store.ts'
-import {
-  type KeyValueStore,
-  type KeyValueStores,
-} from '../../../src/engine/ports/key-value-store.ts'
+import { StorageFault } from '../../../src/ports/fault.ts'
+import { type File, type FileStore, writeAt } from '../../../src/ports/file-store.ts'
+import { type KeyValueStore, type KeyValueStores } from '../../../src/ports/key-value-store.ts'
 
 /** With `torn`, a write stores only part of its bytes. With `sync`, the bytes are written but may not be durable. */
 export type FaultKind = 'no-space' | 'io' | 'sync' | 'torn'

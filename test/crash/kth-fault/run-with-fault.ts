@@ -5,15 +5,15 @@
  */
 import { compareBytes, concatBytes } from '../../../src/base/bytes.ts'
 import { offset } from '../../../src/base/id.ts'
-import { StorageFault } from '../../../src/engine/ports/fault.ts'
-import { type LogDirectory } from '../../../src/engine/storage/log-directory.ts'
-import { type PartitionLog } from '../../../src/engine/storage/partition-log.ts'
+import { StorageFault } from '../../../src/ports/fault.ts'
+import { type LogDirectory } from '../../../src/log/storage/log-directory.ts'
+import { type PartitionLog } from '../../../src/log/storage/partition-log.ts'
 import {
   createBatch,
   createLog,
   readAll,
   topicOf,
-} from '../../../src/sim/storage/storage-fixture.ts'
+} from '../../sim/scenarios/storage/storage-fixture.ts'
 
 /** The environment of a run: the simulator or real files. */
 export interface FaultEnvironment {

@@ -5,9 +5,9 @@
 import { writeFileSync } from 'node:fs'
 import path from 'node:path'
 import { utf8 } from '../../../src/base/bytes.ts'
-import { levelStores } from '../../../src/edge/leveldb/level-stores.ts'
-import { systemFileStore } from '../../../src/edge/system/files/system-file-store.ts'
-import { writeAt } from '../../../src/engine/ports/file-store.ts'
+import { levelStores } from '../../../src/host/leveldb/level-stores.ts'
+import { systemFileStore } from '../../../src/host/system/files/system-file-store.ts'
+import { writeAt } from '../../../src/ports/file-store.ts'
 
 const [root = ''] = process.argv.slice(2)
 const files = systemFileStore()

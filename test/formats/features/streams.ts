@@ -1,7 +1,7 @@
 /** Streams stores. One application resumes from its state directory, and the other from its changelogs. */
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
-import type * as Streams from '../../../src/app/streams/index.ts'
+import type * as Streams from '../../../src/features/streams/sdk/index.ts'
 import {
   type Context,
   type Feature,

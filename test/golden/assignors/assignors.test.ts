@@ -8,15 +8,15 @@ import { expect, test } from 'vitest'
 import {
   type AssignorInput,
   type Assignment,
-} from '../../../src/core/coordinator/assignor/assignor.ts'
-import { assignRange } from '../../../src/core/coordinator/assignor/range.ts'
-import { assignRoundRobin } from '../../../src/core/coordinator/assignor/round-robin.ts'
+} from '../../../src/log/coordinators/core/assignor/assignor.ts'
+import { assignRange } from '../../../src/log/coordinators/core/assignor/range.ts'
+import { assignRoundRobin } from '../../../src/log/coordinators/core/assignor/round-robin.ts'
 import {
   assignCooperativeSticky,
   assignSticky,
-} from '../../../src/core/coordinator/assignor/sticky.ts'
-import { coordinatorPartition } from '../../../src/core/coordinator/coordinator-partition.ts'
-import { murmur2, partitionOfKey } from '../../../src/core/client/murmur2.ts'
+} from '../../../src/log/coordinators/core/assignor/sticky.ts'
+import { coordinatorPartition } from '../../../src/log/coordinators/core/coordinator-partition.ts'
+import { murmur2, partitionOfKey } from '../../../src/client/core/murmur2.ts'
 
 type MemberAssignment = Readonly<Record<string, readonly number[]>>
 

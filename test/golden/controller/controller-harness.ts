@@ -15,23 +15,23 @@ import {
   type NodeId,
   type Offset,
 } from '../../../src/base/id.ts'
-import { type MovedReplica } from '../../../src/core/api/broker-heartbeat.ts'
-import { type ControllerReplica } from '../../../src/core/controller/soft-state.ts'
-import { type UncleanLog } from '../../../src/core/api/register-broker.ts'
-import { type Apis } from '../../../src/core/api/apis.ts'
-import { type Outcome } from '../../../src/core/api/error-code.ts'
-import { settings, type Settings } from '../../../src/core/config/settings.ts'
-import { Controller, type ControllerApi } from '../../../src/core/controller/controller.ts'
-import { type Decision } from '../../../src/core/controller/decision.ts'
-import { type LogReports } from '../../../src/core/controller/election/log-reports.ts'
-import { emptyImage } from '../../../src/core/metadata/image/empty.ts'
+import { type MovedReplica } from '../../../src/protocol/core/api/broker-heartbeat.ts'
+import { type ControllerReplica } from '../../../src/cluster/controller/core/soft-state.ts'
+import { type UncleanLog } from '../../../src/protocol/core/api/register-broker.ts'
+import { type Apis } from '../../../src/protocol/core/api/apis.ts'
+import { type Outcome } from '../../../src/protocol/core/api/error-code.ts'
+import { settings, type Settings } from '../../../src/config/settings.ts'
+import { Controller, type ControllerApi } from '../../../src/cluster/controller/core/controller.ts'
+import { type Decision } from '../../../src/cluster/controller/core/decision.ts'
+import { type LogReports } from '../../../src/cluster/controller/core/election/log-reports.ts'
+import { emptyImage } from '../../../src/cluster/metadata/core/image/empty.ts'
 import {
   type FeatureLevels,
   type MetadataImage,
   type PartitionRegistration,
-} from '../../../src/core/metadata/image/image.ts'
-import { type MetadataRecord } from '../../../src/core/metadata/records/record.ts'
-import { supportedFeatures } from '../../../src/core/metadata/features.ts'
+} from '../../../src/cluster/metadata/core/image/image.ts'
+import { type MetadataRecord } from '../../../src/cluster/metadata/core/records/record.ts'
+import { supportedFeatures } from '../../../src/cluster/metadata/core/features.ts'
 
 /** The default settings, with overrides. */
 export function settingsWith(changes: Partial<Settings> = {}): Settings {

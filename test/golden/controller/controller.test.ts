@@ -5,8 +5,8 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { epoch, offset, partitionIndex, topicId } from '../../../src/base/id.ts'
-import { type UncleanLog } from '../../../src/core/api/register-broker.ts'
-import { type Outcome } from '../../../src/core/api/error-code.ts'
+import { type UncleanLog } from '../../../src/protocol/core/api/register-broker.ts'
+import { type Outcome } from '../../../src/protocol/core/api/error-code.ts'
 import { ControllerHarness } from './controller-harness.ts'
 import { printPartition, printRecord } from './print.ts'
 

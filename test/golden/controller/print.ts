@@ -2,8 +2,8 @@
 import {
   type MetadataImage,
   type PartitionRegistration,
-} from '../../../src/core/metadata/image/image.ts'
-import { type MetadataRecord } from '../../../src/core/metadata/records/record.ts'
+} from '../../../src/cluster/metadata/core/image/image.ts'
+import { type MetadataRecord } from '../../../src/cluster/metadata/core/records/record.ts'
 
 /** Formats a partition as `leader 1 epoch 2/3 | replicas 1,2,3 | isr 1,2 | elr -`. */
 export function printPartition(partition: PartitionRegistration): string {

@@ -14,8 +14,14 @@
  */
 import { present } from '../../../src/base/assert.ts'
 import { nodeId, offset } from '../../../src/base/id.ts'
-import { decodeProducers, encodeProducers } from '../../../src/core/replica/producer-snapshot.ts'
-import { ProducerState, type ProducerBatch } from '../../../src/core/replica/producer-state.ts'
+import {
+  decodeProducers,
+  encodeProducers,
+} from '../../../src/log/partitions/core/producer-snapshot.ts'
+import {
+  ProducerState,
+  type ProducerBatch,
+} from '../../../src/log/partitions/core/producer-state.ts'
 import { ControllerHarness } from '../controller/controller-harness.ts'
 
 interface Replica {

@@ -5,12 +5,15 @@
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { present } from '../../../src/base/assert.ts'
-import * as header from '../../../src/core/record/batch-header.ts'
-import { readRecords } from '../../../src/core/record/batch-reader.ts'
-import { compressionNames, type CompressionName } from '../../../src/core/record/compression.ts'
-import { verifyBatch } from '../../../src/core/record/verify-batch.ts'
-import { simCompressor } from '../../../src/sim/runtime/sim-compressor.ts'
-import { withBrokers } from '../../integration/engine/broker/broker-fixture.ts'
+import * as header from '../../../src/protocol/core/record/batch-header.ts'
+import { readRecords } from '../../../src/protocol/core/record/batch-reader.ts'
+import {
+  compressionNames,
+  type CompressionName,
+} from '../../../src/protocol/core/record/compression.ts'
+import { verifyBatch } from '../../../src/protocol/core/record/verify-batch.ts'
+import { simCompressor } from '../../../src/testkit/sim/runtime/sim-compressor.ts'
+import { withBrokers } from '../../integration/log/broker/broker-fixture.ts'
 import { defectiveBatch, defects, describeStored, topics } from './batch-defects.ts'
 
 /** By defect and topic: one result, or one for each codec. */

@@ -6,10 +6,10 @@ import { setInt32, setInt64 } from '../../../src/base/big-endian.ts'
 import { concatBytes, utf8 } from '../../../src/base/bytes.ts'
 import { crc32c } from '../../../src/base/crc32c.ts'
 import { epoch, offset } from '../../../src/base/id.ts'
-import * as header from '../../../src/core/record/batch-header.ts'
-import { encodeBatch } from '../../../src/core/record/batch-writer.ts'
-import { type CompressionName } from '../../../src/core/record/compression.ts'
-import { type Compressor } from '../../../src/engine/ports/compressor.ts'
+import * as header from '../../../src/protocol/core/record/batch-header.ts'
+import { encodeBatch } from '../../../src/protocol/core/record/batch-writer.ts'
+import { type CompressionName } from '../../../src/protocol/core/record/compression.ts'
+import { type Compressor } from '../../../src/ports/compressor.ts'
 
 const dayMs = 86_400_000
 

@@ -7,15 +7,15 @@ import { expect, test } from 'vitest'
 import { utf8 } from '../../../src/base/bytes.ts'
 import { directoryId, epoch, nodeId, offset } from '../../../src/base/id.ts'
 import { uuidFromBytes } from '../../../src/base/uuid.ts'
-import * as header from '../../../src/core/record/batch-header.ts'
-import { readRecords, RecordCursor } from '../../../src/core/record/batch-reader.ts'
-import { encodeBatch, type RecordToEncode } from '../../../src/core/record/batch-writer.ts'
+import * as header from '../../../src/protocol/core/record/batch-header.ts'
+import { readRecords, RecordCursor } from '../../../src/protocol/core/record/batch-reader.ts'
+import { encodeBatch, type RecordToEncode } from '../../../src/protocol/core/record/batch-writer.ts'
 import {
   decodeControlRecord,
   encodeControlRecord,
-} from '../../../src/core/record/control-record.ts'
-import { verifyBatch } from '../../../src/core/record/verify-batch.ts'
-import { nativeCompressor } from '../../../src/edge/compression/codecs.ts'
+} from '../../../src/protocol/core/record/control-record.ts'
+import { verifyBatch } from '../../../src/protocol/core/record/verify-batch.ts'
+import { nativeCompressor } from '../../../src/host/compression/codecs.ts'
 
 const file = new URL('kafka-batches.json', import.meta.url)
 const golden = JSON.parse(readFileSync(file, 'utf8')) as Readonly<Record<string, string>>

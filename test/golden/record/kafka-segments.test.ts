@@ -6,19 +6,19 @@
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { epoch, offset } from '../../../src/base/id.ts'
-import * as header from '../../../src/core/record/batch-header.ts'
+import * as header from '../../../src/protocol/core/record/batch-header.ts'
 import {
   readRecords,
   RecordCursor,
   type RecordView,
-} from '../../../src/core/record/batch-reader.ts'
-import { BatchWriter, recordBytesMax } from '../../../src/core/record/batch-writer.ts'
-import { decodeControlRecord } from '../../../src/core/record/control-record.ts'
-import { parseBatches } from '../../../src/core/record/parsed-batches.ts'
-import { RecordValidator } from '../../../src/core/record/record-validator.ts'
-import { verifyBatch } from '../../../src/core/record/verify-batch.ts'
-import { stampAppendTime } from '../../../src/core/replica/append-time.ts'
-import { nativeCompressor } from '../../../src/edge/compression/codecs.ts'
+} from '../../../src/protocol/core/record/batch-reader.ts'
+import { BatchWriter, recordBytesMax } from '../../../src/protocol/core/record/batch-writer.ts'
+import { decodeControlRecord } from '../../../src/protocol/core/record/control-record.ts'
+import { parseBatches } from '../../../src/protocol/core/record/parsed-batches.ts'
+import { RecordValidator } from '../../../src/protocol/core/record/record-validator.ts'
+import { verifyBatch } from '../../../src/protocol/core/record/verify-batch.ts'
+import { stampAppendTime } from '../../../src/log/partitions/core/append-time.ts'
+import { nativeCompressor } from '../../../src/host/compression/codecs.ts'
 
 interface KafkaBatch {
   readonly baseOffset: number

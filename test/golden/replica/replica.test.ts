@@ -4,7 +4,7 @@
  */
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { ReplicaSet, type Replica } from '../../unit/core/replica/replica-set.ts'
+import { ReplicaSet, type Replica } from '../../unit/log/partitions/core/replica-set.ts'
 
 const directory = new URL('.', import.meta.url)
 

@@ -6,11 +6,15 @@
  * `[BRANCH, value]`.
  */
 import { type Random, seededRandom } from '../../../src/base/random.ts'
-import { parseAvro } from '../../../src/core/schema/avro/parse.ts'
-import { type AvroType, branchName, type LogicalType } from '../../../src/core/schema/avro/types.ts'
-import { StepBudget } from '../../../src/core/schema/limits.ts'
-import { avroCodec } from '../../../src/edge/schema/avro-codec.ts'
-import { recordJson, type RecordJson } from '../../../src/edge/schema/record-json.ts'
+import { parseAvro } from '../../../src/features/schemas/core/avro/parse.ts'
+import {
+  type AvroType,
+  branchName,
+  type LogicalType,
+} from '../../../src/features/schemas/core/avro/types.ts'
+import { StepBudget } from '../../../src/features/schemas/core/limits.ts'
+import { avroCodec } from '../../../src/features/schemas/host/avro-codec.ts'
+import { recordJson, type RecordJson } from '../../../src/features/schemas/host/record-json.ts'
 import { avroPairs, ourVerdict } from './avro-pairs.ts'
 
 export interface AvroCase {

@@ -1,9 +1,9 @@
 /** Generates pairs of Avro schemas from a seed: a random schema, and a copy with a few typical changes. */
 import { present } from '../../../src/base/assert.ts'
 import { type Random, seededRandom } from '../../../src/base/random.ts'
-import { avroIncompatibilities } from '../../../src/core/schema/avro/compatibility.ts'
-import { parseAvro } from '../../../src/core/schema/avro/parse.ts'
-import { StepBudget, SchemaError } from '../../../src/core/schema/limits.ts'
+import { avroIncompatibilities } from '../../../src/features/schemas/core/avro/compatibility.ts'
+import { parseAvro } from '../../../src/features/schemas/core/avro/parse.ts'
+import { StepBudget, SchemaError } from '../../../src/features/schemas/core/limits.ts'
 
 export interface AvroPair {
   readonly reader: string

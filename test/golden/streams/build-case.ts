@@ -11,12 +11,12 @@ import {
   type Stored,
   type WindowedCogroup,
   type WindowedKStream,
-} from '../../../src/core/topology/builder/dsl.ts'
-import { StreamsBuilder } from '../../../src/core/topology/builder/streams-builder.ts'
-import { windows } from '../../../src/core/topology/builder/windows.ts'
-import { type StoreHandle } from '../../../src/core/topology/operators/processor.ts'
-import { type Topic } from '../../../src/core/topology/operators/source-sink.ts'
-import { type Topology } from '../../../src/core/topology/topology.ts'
+} from '../../../src/features/streams/core/topology/builder/dsl.ts'
+import { StreamsBuilder } from '../../../src/features/streams/core/topology/builder/streams-builder.ts'
+import { windows } from '../../../src/features/streams/core/topology/builder/windows.ts'
+import { type StoreHandle } from '../../../src/features/streams/core/topology/operators/processor.ts'
+import { type Topic } from '../../../src/features/streams/core/topology/operators/source-sink.ts'
+import { type Topology } from '../../../src/features/streams/core/topology/topology.ts'
 import {
   flatMappers,
   functionNamed,

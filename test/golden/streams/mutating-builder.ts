@@ -4,8 +4,8 @@
  * Strings and numbers are immutable, so each key and value is wrapped in a box.
  */
 import { type Serde } from '../../../src/base/serde.ts'
-import { markExact } from '../../../src/core/topology/builder/store-serdes.ts'
-import { StreamsBuilder } from '../../../src/core/topology/builder/streams-builder.ts'
+import { markExact } from '../../../src/features/streams/core/topology/builder/store-serdes.ts'
+import { StreamsBuilder } from '../../../src/features/streams/core/topology/builder/streams-builder.ts'
 
 interface Box {
   is: unknown

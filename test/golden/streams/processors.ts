@@ -1,5 +1,8 @@
 /** The Processor API processors that golden cases refer to by name. */
-import { type Processor, type StoreHandle } from '../../../src/core/topology/operators/processor.ts'
+import {
+  type Processor,
+  type StoreHandle,
+} from '../../../src/features/streams/core/topology/operators/processor.ts'
 import { utf8 } from '../../../src/base/bytes.ts'
 import { textOf, type Item } from './functions.ts'
 

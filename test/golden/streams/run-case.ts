@@ -1,8 +1,8 @@
 /** Runs a golden case through the test driver and compares the results with the expected ones. */
 import { textOf as decodeText, utf8 } from '../../../src/base/bytes.ts'
-import { type RecordHeader } from '../../../src/core/topology/record.ts'
-import { TopologyTestDriver } from '../../../src/engine/streams/test-driver.ts'
-import { type StreamsBuilder } from '../../../src/core/topology/builder/streams-builder.ts'
+import { type RecordHeader } from '../../../src/features/streams/core/topology/record.ts'
+import { TopologyTestDriver } from '../../../src/features/streams/client/test-driver.ts'
+import { type StreamsBuilder } from '../../../src/features/streams/core/topology/builder/streams-builder.ts'
 import { buildCase, topicOf, type CaseOperator } from './build-case.ts'
 import { unboxed } from './mutating-builder.ts'
 import { type Item } from './functions.ts'

@@ -8,7 +8,7 @@ import { afterAll, expect, test } from 'vitest'
 import { mutatingBuilder } from './mutating-builder.ts'
 import { differenceOf, runCase, type StreamsCase } from './run-case.ts'
 
-/** The Kafka Streams quirks that Sluice does not reproduce. `src/core/topology/README.md` explains each one. */
+/** The Kafka Streams quirks that Sluice does not reproduce. `src/features/streams/core/topology/README.md` explains each one. */
 const intendedDifferences = [
   'emit-interval',
   'stream-join',

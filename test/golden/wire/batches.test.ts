@@ -1,12 +1,12 @@
 /** Golden tests of the record batch reader against record sets that Kafka wrote with every compression codec. */
 import { expect, test } from 'vitest'
-import * as header from '../../../src/core/record/batch-header.ts'
-import { RecordCursor } from '../../../src/core/record/batch-reader.ts'
-import { sequencePlus } from '../../../src/core/record/sequence.ts'
-import { verifyBatch } from '../../../src/core/record/verify-batch.ts'
-import { endTransactionMarker } from '../../../src/core/wire/schemas/transaction-records.ts'
-import { decodeVersioned } from '../../../src/core/wire/versioned.ts'
-import { nativeCompressor } from '../../../src/edge/compression/codecs.ts'
+import * as header from '../../../src/protocol/core/record/batch-header.ts'
+import { RecordCursor } from '../../../src/protocol/core/record/batch-reader.ts'
+import { sequencePlus } from '../../../src/protocol/core/record/sequence.ts'
+import { verifyBatch } from '../../../src/protocol/core/record/verify-batch.ts'
+import { endTransactionMarker } from '../../../src/protocol/kafka/core/schemas/transaction-records.ts'
+import { decodeVersioned } from '../../../src/protocol/kafka/core/versioned.ts'
+import { nativeCompressor } from '../../../src/host/compression/codecs.ts'
 import { casesIn, fromHex, toHex } from './cases.ts'
 
 interface Repeated {

@@ -6,12 +6,12 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect } from 'vitest'
 import { concatBytes } from '../../../src/base/bytes.ts'
-import { compile } from '../../../src/core/wire/compile.ts'
-import { codecOf, isFlexible } from '../../../src/core/wire/codecs.ts'
-import { WireReader } from '../../../src/core/wire/reader.ts'
-import { type Codec, scalarCodecs } from '../../../src/core/wire/scalars.ts'
-import { type Field, type Fields } from '../../../src/core/wire/schema.ts'
-import { WireWriter } from '../../../src/core/wire/writer.ts'
+import { compile } from '../../../src/protocol/kafka/core/compile.ts'
+import { codecOf, isFlexible } from '../../../src/protocol/kafka/core/codecs.ts'
+import { WireReader } from '../../../src/protocol/kafka/core/reader.ts'
+import { type Codec, scalarCodecs } from '../../../src/protocol/kafka/core/scalars.ts'
+import { type Field, type Fields } from '../../../src/protocol/kafka/core/schema.ts'
+import { WireWriter } from '../../../src/protocol/kafka/core/writer.ts'
 
 const directory = process.env['WIRE_CASES'] ?? join(import.meta.dirname, 'kafka')
 

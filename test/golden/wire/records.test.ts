@@ -1,15 +1,15 @@
 /** Golden tests of coordinator records and the classic consumer protocol, against bytes that Kafka wrote. */
 import { expect, test } from 'vitest'
-import { type RecordSchemas, type Schema } from '../../../src/core/wire/schema.ts'
-import { decodeRecord, encodeRecord } from '../../../src/core/wire/records.ts'
+import { type RecordSchemas, type Schema } from '../../../src/protocol/kafka/core/schema.ts'
+import { decodeRecord, encodeRecord } from '../../../src/protocol/kafka/core/records.ts'
 import {
   consumerAssignment,
   consumerSubscription,
-} from '../../../src/core/wire/schemas/consumer-protocol.ts'
-import { groupRecords } from '../../../src/core/wire/schemas/group-records.ts'
-import { shareGroupRecords } from '../../../src/core/wire/schemas/share-group-records.ts'
-import { streamsGroupRecords } from '../../../src/core/wire/schemas/streams-group-records.ts'
-import { transactionRecords } from '../../../src/core/wire/schemas/transaction-records.ts'
+} from '../../../src/protocol/kafka/core/schemas/consumer-protocol.ts'
+import { groupRecords } from '../../../src/protocol/kafka/core/schemas/group-records.ts'
+import { shareGroupRecords } from '../../../src/features/queues/core/kafka/share-group-records.ts'
+import { streamsGroupRecords } from '../../../src/features/streams/core/kafka/streams-group-records.ts'
+import { transactionRecords } from '../../../src/protocol/kafka/core/schemas/transaction-records.ts'
 import { type Case, casesIn, checkCase, fromHex, toHex } from './cases.ts'
 
 interface RecordCase {

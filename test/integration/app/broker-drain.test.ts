@@ -4,7 +4,7 @@ import { drainBroker } from '../../../src/app/cli/commands/cluster/broker-drain.
 import { changeReplicationFactor } from '../../../src/app/cli/commands/data/topic-replicas.ts'
 import { type Shell } from '../../../src/app/cli/shell.ts'
 import { type Client } from '../../../src/app/sdk/index.ts'
-import { TestCluster } from '../../../src/app/testkit/index.ts'
+import { TestCluster } from '../../../src/testkit/index.ts'
 
 const ignore = (): void => undefined
 const quietShell = {

@@ -1,9 +1,9 @@
 /** A Kafka producer whose first batch in a partition has a sequence number above 0. */
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { TestCluster } from '../../../src/app/testkit/index.ts'
-import { BatchWriter } from '../../../src/core/record/batch-writer.ts'
-import { produceApi } from '../../../src/core/wire/schemas/log.ts'
-import { TestKafkaClient } from '../../unit/edge/kafka/test-kafka-client.ts'
+import { TestCluster } from '../../../src/testkit/index.ts'
+import { BatchWriter } from '../../../src/protocol/core/record/batch-writer.ts'
+import { produceApi } from '../../../src/protocol/kafka/core/schemas/log.ts'
+import { TestKafkaClient } from '../../unit/protocol/kafka/test-kafka-client.ts'
 
 const errors: Partial<Record<number, string>> = { 2: 'corrupt', 19: 'retry', 45: 'gap' }
 let cluster: TestCluster

@@ -6,7 +6,7 @@ import { chmod, chown, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/p
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { createCa, issueCertificate } from '../../../src/edge/tls/issue.ts'
+import { createCa, issueCertificate } from '../../../src/host/tls/issue.ts'
 import { until } from '../../chaos/until.ts'
 import { freePort } from '../../processes/free-port.ts'
 import { publicCache } from '../download-cache.ts'

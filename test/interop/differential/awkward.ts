@@ -3,7 +3,7 @@
  * field is covered without a change here. One change per request keeps each difference attributable to its cause.
  */
 import { type Random } from '../../../src/base/random.ts'
-import { type Fields } from '../../../src/core/wire/schema.ts'
+import { type Fields } from '../../../src/protocol/kafka/core/schema.ts'
 import { type Member, membersOf, type Message, servedApi } from './message.ts'
 
 export const zeroId = 'A'.repeat(22)

@@ -1,5 +1,5 @@
 /** Starts Kafka or Sluice with the same settings. Sluice mostly runs in this process, on in-memory disks and real sockets. */
-import { TestCluster } from '../../../src/app/testkit/index.ts'
+import { TestCluster } from '../../../src/testkit/index.ts'
 import { registerCleanup } from '../../bench/cleanup.ts'
 import { KafkaCluster } from '../../bench/kafka/kafka-cluster.ts'
 import { startTemporaryCluster } from '../../processes/temporary-cluster.ts'

@@ -1,8 +1,8 @@
 /** A connection that sends one raw Kafka request at a time, and reconnects after the broker has closed it. */
 import { connect, type Socket } from 'node:net'
 import { concatBytes } from '../../../src/base/bytes.ts'
-import { readResponse, writeRequest } from '../../../src/core/wire/client-codec.ts'
-import { FrameDecoder } from '../../../src/edge/kafka/frame-decoder.ts'
+import { readResponse, writeRequest } from '../../../src/protocol/kafka/core/client-codec.ts'
+import { FrameDecoder } from '../../../src/protocol/kafka/frame-decoder.ts'
 import { type Message, servedApi } from './message.ts'
 
 const responseTimeoutMs = 20_000

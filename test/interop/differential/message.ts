@@ -1,6 +1,6 @@
 /** Untyped Kafka messages, and the parts of their schemas that one version has. */
-import { kafkaApis } from '../../../src/core/wire/apis/table.ts'
-import { type Api, type Fields, hasVersion } from '../../../src/core/wire/schema.ts'
+import { kafkaApis } from '../../../src/protocol/kafka/core/apis/table.ts'
+import { type Api, type Fields, hasVersion } from '../../../src/protocol/kafka/core/schema.ts'
 
 export type Message = Record<string, unknown>
 

@@ -4,8 +4,8 @@
  * becomes an alias, so that a wrong ID is still a difference.
  */
 import { crc32c } from '../../../src/base/crc32c.ts'
-import * as header from '../../../src/core/record/batch-header.ts'
-import { type Fields } from '../../../src/core/wire/schema.ts'
+import * as header from '../../../src/protocol/core/record/batch-header.ts'
+import { type Fields } from '../../../src/protocol/kafka/core/schema.ts'
 import { unknownId, unknownProducerId, zeroId } from './awkward.ts'
 import { type Member, membersOf, type Message } from './message.ts'
 

@@ -1,6 +1,6 @@
 /** Connects readers to a table with the lines that `sluice table describe` prints, with their placeholders filled in. */
 import { expect } from 'vitest'
-import { type QueryEngine } from '../../../src/app/operations/table-snippets.ts'
+import { type QueryEngine } from '../../../src/features/tables/admin/table-snippets.ts'
 import { sluice } from '../../processes/command.ts'
 import { s3Credentials } from '../../processes/s3-server.ts'
 

@@ -10,7 +10,7 @@ import {
   type Field,
   type IcebergType,
   primitiveKinds,
-} from '../../../src/core/iceberg/schema.ts'
+} from '../../../src/features/tables/core/schema.ts'
 import {
   batchOf,
   encodeAll,

@@ -4,16 +4,20 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { utf8 } from '../../../src/base/bytes.ts'
 import { offset, type TopicId } from '../../../src/base/id.ts'
-import { type FileKind, filePath } from '../../../src/core/iceberg/table/layout.ts'
+import { type FileKind, filePath } from '../../../src/features/tables/core/table/layout.ts'
 import {
   encodeManifestList,
   type ManifestSummary,
   summarizeManifest,
-} from '../../../src/core/iceberg/table/manifest-list.ts'
-import { encodeManifest, sumFiles } from '../../../src/core/iceberg/table/manifest.ts'
-import { formatMetadata } from '../../../src/core/iceberg/table/metadata-json.ts'
-import { committed, emptyTable, noFiles } from '../../../src/core/iceberg/table/table-metadata.ts'
-import { type TablePolicy } from '../../../src/core/iceberg/table/table-policy.ts'
+} from '../../../src/features/tables/core/table/manifest-list.ts'
+import { encodeManifest, sumFiles } from '../../../src/features/tables/core/table/manifest.ts'
+import { formatMetadata } from '../../../src/features/tables/core/table/metadata-json.ts'
+import {
+  committed,
+  emptyTable,
+  noFiles,
+} from '../../../src/features/tables/core/table/table-metadata.ts'
+import { type TablePolicy } from '../../../src/features/tables/core/table/table-policy.ts'
 import { type EncodedTable, someTimeMs } from '../../property/tables/encoded-table.ts'
 
 const partitioning = 'day'

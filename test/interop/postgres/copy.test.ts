@@ -1,8 +1,11 @@
 /** A sink of a whole source, whose target has the source's schema. PostgreSQL renders the rows that are compared. */
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import { type PostgresCopyOptions, resnapshotSource } from '../../../src/app/postgres/index.ts'
-import { PointReader } from '../../../src/app/postgres/point-reader.ts'
+import {
+  type PostgresCopyOptions,
+  resnapshotSource,
+} from '../../../src/features/postgres/sdk/index.ts'
+import { PointReader } from '../../../src/features/postgres/sdk/point-reader.ts'
 import { outputOf } from '../external-programs.ts'
 import { type Instance, isInterop, type Pipeline, polling, usePipelines } from './pipeline.ts'
 

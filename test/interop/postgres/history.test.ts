@@ -1,7 +1,7 @@
 /** A source through restores and failovers: it continues in the same history, and stops in any other. */
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { resnapshotSource } from '../../../src/app/postgres/index.ts'
-import { SourceLog } from '../../../src/app/postgres/source/source-log.ts'
+import { resnapshotSource } from '../../../src/features/postgres/sdk/index.ts'
+import { SourceLog } from '../../../src/features/postgres/sdk/source/source-log.ts'
 import { hasNewestPostgres, type Standby, startTemporaryPostgres } from '../apps/postgres.ts'
 import { isInterop, type Pipeline, polling, usePipelines } from './pipeline.ts'
 import { expectTopic, problemOf } from './topic-table.ts'

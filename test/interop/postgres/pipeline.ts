@@ -11,7 +11,7 @@ import {
   type PostgresSourceOptions,
   runPostgresSink,
   runPostgresSource,
-} from '../../../src/app/postgres/index.ts'
+} from '../../../src/features/postgres/sdk/index.ts'
 import { Client, serde, topic } from '../../../src/app/sdk/index.ts'
 import { command } from '../../processes/bundled.ts'
 import {

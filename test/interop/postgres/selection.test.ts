@@ -1,6 +1,6 @@
 /** A source leaves out what its options or an administrator name, and never makes a statement of the application fail. */
 import { describe, expect, test } from 'vitest'
-import { removeConnector, resnapshotSource } from '../../../src/app/postgres/index.ts'
+import { removeConnector, resnapshotSource } from '../../../src/features/postgres/sdk/index.ts'
 import { hasNewestPostgres } from '../apps/postgres.ts'
 import { isInterop, type Pipeline, polling, usePipelines } from './pipeline.ts'
 import { expectTopic, problemOf } from './topic-table.ts'

@@ -3,7 +3,7 @@
  * bootstrap address, and `queries` or `upgrade`. It prints a line once it runs, and closes on SIGTERM.
  */
 import type * as Sdk from '../../../src/app/sdk/index.ts'
-import type * as Streams from '../../../src/app/streams/index.ts'
+import type * as Streams from '../../../src/features/streams/sdk/index.ts'
 
 interface Flight {
   readonly id: number
@@ -15,7 +15,7 @@ interface Flight {
 const [root = '', bootstrap = '', work] = process.argv.slice(2)
 const { Client } = (await import(`${root}/src/app/sdk/index.ts`)) as typeof Sdk
 const { serde, StreamsApp, StreamsBuilder, topic, windows } = (await import(
-  `${root}/src/app/streams/index.ts`
+  `${root}/src/features/streams/sdk/index.ts`
 )) as typeof Streams
 
 const hourMs = 3_600_000

@@ -4,8 +4,8 @@ import { FileDescriptorProtoSchema } from '@bufbuild/protobuf/wkt'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { type Client, serde, topic } from '../../../src/app/sdk/index.ts'
 import { ReadableRecords } from '../../../src/app/sdk/readable-records.ts'
-import { type TestCluster } from '../../../src/app/testkit/index.ts'
-import { startCluster } from '../../integration/engine/client/start-cluster.ts'
+import { type TestCluster } from '../../../src/testkit/index.ts'
+import { startCluster } from '../../integration/client/start-cluster.ts'
 import { readWith, writerOf } from './registered-serde.ts'
 
 let cluster: TestCluster

@@ -1,9 +1,9 @@
 /** Uses a serde with a cluster's registry as a producer and a consumer do, but without a topic. */
 import { type Client, type Serde } from '../../../src/app/sdk/index.ts'
 import { present } from '../../../src/base/assert.ts'
-import { schemaIdAt } from '../../../src/core/schema/wire-format.ts'
-import { schemaCacheOf } from '../../../src/engine/client/schemas/schema-cache.ts'
-import { bindingOf } from '../../../src/engine/client/schemas/schema-serde.ts'
+import { schemaIdAt } from '../../../src/features/schemas/core/wire-format.ts'
+import { schemaCacheOf } from '../../../src/features/schemas/client/schema-cache.ts'
+import { bindingOf } from '../../../src/features/schemas/client/schema-serde.ts'
 
 const deadlineOf = (client: Client) => ({ atMs: client.connection().ports.clock.nowMs() + 60_000 })
 

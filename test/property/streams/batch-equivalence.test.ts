@@ -4,10 +4,10 @@
  */
 import { expect, test } from 'vitest'
 import { type Random, seededRandom } from '../../../src/base/random.ts'
-import { TopologyTestDriver } from '../../../src/engine/streams/test-driver.ts'
-import { sleep } from '../../../src/engine/runtime/sleep.ts'
-import { startCluster } from '../../integration/engine/client/start-cluster.ts'
-import { collect, startInstance } from '../../integration/engine/streams/instances.ts'
+import { TopologyTestDriver } from '../../../src/features/streams/client/test-driver.ts'
+import { sleep } from '../../../src/runtime/sleep.ts'
+import { startCluster } from '../../integration/client/start-cluster.ts'
+import { collect, startInstance } from '../../integration/features/streams/instances.ts'
 import { batchResult, linesOf } from './batch-oracle.ts'
 import { textTopic, topologyOf } from './query-topology.ts'
 import {

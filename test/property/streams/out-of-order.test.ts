@@ -1,11 +1,11 @@
 /** An ordered aggregate gives the result of a batch over its sorted input, in whatever order the records arrive. */
 import { expect, test } from 'vitest'
 import { seededRandom } from '../../../src/base/random.ts'
-import { type KGroupedStream } from '../../../src/core/topology/builder/dsl.ts'
-import { StreamsBuilder } from '../../../src/core/topology/builder/streams-builder.ts'
-import { windows } from '../../../src/core/topology/builder/windows.ts'
-import { TopologyTestDriver } from '../../../src/engine/streams/test-driver.ts'
-import { scenario, type Texts, times } from '../../integration/engine/streams/scenario.ts'
+import { type KGroupedStream } from '../../../src/features/streams/core/topology/builder/dsl.ts'
+import { StreamsBuilder } from '../../../src/features/streams/core/topology/builder/streams-builder.ts'
+import { windows } from '../../../src/features/streams/core/topology/builder/windows.ts'
+import { TopologyTestDriver } from '../../../src/features/streams/client/test-driver.ts'
+import { scenario, type Texts, times } from '../../integration/features/streams/scenario.ts'
 import { textTopic } from './query-topology.ts'
 
 interface Sent {

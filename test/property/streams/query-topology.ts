@@ -1,10 +1,13 @@
 /** Builds a random query with the library. Its result goes to the topic `out`. */
-import { type KStream, type KTable } from '../../../src/core/topology/builder/dsl.ts'
-import { StreamsBuilder } from '../../../src/core/topology/builder/streams-builder.ts'
-import { windows } from '../../../src/core/topology/builder/windows.ts'
-import { type Topology } from '../../../src/core/topology/topology.ts'
-import { serde } from '../../../src/engine/client/serde.ts'
-import { topic, type TopicHandle } from '../../../src/engine/client/topic-handle.ts'
+import {
+  type KStream,
+  type KTable,
+} from '../../../src/features/streams/core/topology/builder/dsl.ts'
+import { StreamsBuilder } from '../../../src/features/streams/core/topology/builder/streams-builder.ts'
+import { windows } from '../../../src/features/streams/core/topology/builder/windows.ts'
+import { type Topology } from '../../../src/features/streams/core/topology/topology.ts'
+import { serde } from '../../../src/client/serde.ts'
+import { topic, type TopicHandle } from '../../../src/client/topic-handle.ts'
 import {
   digest,
   eventTimes,

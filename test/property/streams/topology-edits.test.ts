@@ -9,7 +9,7 @@ import {
   type KTable,
   TopologyError,
   windows,
-} from '../../../src/app/streams/index.ts'
+} from '../../../src/features/streams/sdk/index.ts'
 import { seededRandom } from '../../../src/base/random.ts'
 import {
   appFixture,
@@ -18,7 +18,7 @@ import {
   type Pair,
   serdes,
   topologyOf,
-} from '../../integration/engine/streams/app-fixture.ts'
+} from '../../integration/features/streams/app-fixture.ts'
 
 /** An edit draws one field of one branch again. An empty name omits the operator. */
 const choices = {

@@ -1,23 +1,23 @@
 /** Encodes records as a table's writer does, and shows rows in a form that tests can compare and print. */
 import { concatBytes } from '../../../src/base/bytes.ts'
 import { epoch, offset } from '../../../src/base/id.ts'
-import { cellsOf } from '../../../src/core/iceberg/rows/record-reader.ts'
+import { cellsOf } from '../../../src/features/tables/core/rows/record-reader.ts'
 import {
   type Cell,
   type EncodedFile,
   type EncodeRequest,
-} from '../../../src/core/iceberg/rows/requests.ts'
+} from '../../../src/features/tables/core/rows/requests.ts'
 import {
   type IcebergType,
   initialSchema,
   type TableSchema,
-} from '../../../src/core/iceberg/schema.ts'
-import { batchHeaderBytes } from '../../../src/core/record/batch-header.ts'
-import { encodeBatch, type RecordToEncode } from '../../../src/core/record/batch-writer.ts'
-import { type TypedSource } from '../../../src/core/schema/check-request.ts'
-import { nativeCompressor } from '../../../src/edge/compression/codecs.ts'
-import { inlineTableEncoder } from '../../../src/edge/parquet/inline-encoder.ts'
-import { type TableEncoder } from '../../../src/engine/ports/table-encoder.ts'
+} from '../../../src/features/tables/core/schema.ts'
+import { batchHeaderBytes } from '../../../src/protocol/core/record/batch-header.ts'
+import { encodeBatch, type RecordToEncode } from '../../../src/protocol/core/record/batch-writer.ts'
+import { type TypedSource } from '../../../src/features/schemas/core/check-request.ts'
+import { nativeCompressor } from '../../../src/host/compression/codecs.ts'
+import { inlineTableEncoder } from '../../../src/features/tables/host/inline-encoder.ts'
+import { type TableEncoder } from '../../../src/features/tables/ports/table-encoder.ts'
 
 export const parquetEncoder = inlineTableEncoder(nativeCompressor())
 export const someTimeMs = 1_800_000_000_000

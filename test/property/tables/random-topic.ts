@@ -5,8 +5,8 @@
 import { BinaryWriter } from '@bufbuild/protobuf/wire'
 import { concatBytes, utf8 } from '../../../src/base/bytes.ts'
 import { type Random, seededRandom } from '../../../src/base/random.ts'
-import { type SchemaType } from '../../../src/core/api/schemas.ts'
-import { type EncodeRequest } from '../../../src/core/iceberg/rows/requests.ts'
+import { type SchemaType } from '../../../src/features/schemas/core/api/schemas.ts'
+import { type EncodeRequest } from '../../../src/features/tables/core/rows/requests.ts'
 import { batchOf, framed, requestOf, type ShownRow, someTimeMs } from './encoded-table.ts'
 import { avroBytes, type Sample, type Scalar, scalars } from './scalars.ts'
 

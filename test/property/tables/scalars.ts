@@ -1,8 +1,8 @@
 /** The scalar types of each schema format, with boundary values: how each is written, and what its column must show. */
 import { BinaryWriter } from '@bufbuild/protobuf/wire'
 import { utf8 } from '../../../src/base/bytes.ts'
-import { type SchemaType } from '../../../src/core/api/schemas.ts'
-import { AvroOutput } from '../../../src/core/schema/avro/binary.ts'
+import { type SchemaType } from '../../../src/features/schemas/core/api/schemas.ts'
+import { AvroOutput } from '../../../src/features/schemas/core/avro/binary.ts'
 import { shownNumber } from './encoded-table.ts'
 
 export interface Sample {

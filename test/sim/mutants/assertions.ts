@@ -4,7 +4,7 @@ import { type Mutant } from './mutant.ts'
 export const assertionMutants: readonly Mutant[] = [
   {
     name: 'assertion: the ELR keeps the members of the ISR',
-    file: 'src/core/controller/replication/plan-change.ts',
+    file: 'src/cluster/controller/core/replication/plan-change.ts',
     find: 'id !== intent.unclean && !withIsr.includes(id)',
     replacement: 'id !== intent.unclean',
     scenario: 'recovery',
@@ -12,7 +12,7 @@ export const assertionMutants: readonly Mutant[] = [
   },
   {
     name: 'assertion: a member acquires its whole target at once',
-    file: 'src/core/coordinator/group/reconcile.ts',
+    file: 'src/log/coordinators/core/group/reconcile.ts',
     find: 'const free = filterPartitions(missing, isFree)',
     replacement: 'const free = missing',
     scenario: 'groups',
@@ -20,7 +20,7 @@ export const assertionMutants: readonly Mutant[] = [
   },
   {
     name: 'assertion: every transaction completes as committed',
-    file: 'src/core/coordinator/transaction/transaction-state-machine.ts',
+    file: 'src/log/coordinators/core/transaction/transaction-state-machine.ts',
     find: "known.state === 'prepare-commit' ? 'complete-commit' : 'complete-abort'",
     replacement: "'complete-commit'",
     scenario: 'transactions',
@@ -28,7 +28,7 @@ export const assertionMutants: readonly Mutant[] = [
   },
   {
     name: 'assertion: a broker keeps applying images to a replica that was reassigned away',
-    file: 'src/engine/broker/replica-manager.ts',
+    file: 'src/log/broker/replica-manager.ts',
     find: 'if (hosted !== undefined) this.#handleReassigned(hosted)',
     replacement: 'if (hosted !== undefined) this.#replayPartition(image, topic, hosted)',
     scenario: 'cluster',
@@ -37,7 +37,7 @@ export const assertionMutants: readonly Mutant[] = [
   },
   {
     name: 'assertion: Streams commits offsets without flushing its stores',
-    file: 'src/engine/streams/runtime/stream-thread.ts',
+    file: 'src/features/streams/client/runtime/stream-thread.ts',
     find: 'for (const [, task] of active) task.commit()',
     replacement: '',
     scenario: 'streams',
@@ -45,7 +45,7 @@ export const assertionMutants: readonly Mutant[] = [
   },
   {
     name: 'assertion: a sweep spares no restore point of the head',
-    file: 'src/engine/backup/sweep-series.ts',
+    file: 'src/features/tiered-storage/broker/backup/sweep-series.ts',
     find: '[name, ...document.groups]',
     replacement: 'document.groups',
     scenario: 'backup',

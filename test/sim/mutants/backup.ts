@@ -7,14 +7,14 @@ export const backupMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'restore point: commits continue during the cut',
-    file: 'src/engine/coordinator/transaction-coordinator.ts',
+    file: 'src/log/coordinators/transaction-coordinator.ts',
     find: 'request.isCommit && this.#pause?.isActive() === true',
     replacement: 'false',
   },
   {
     ...defaults,
     name: 'partial restore point: expiry drops the last restore point of a missing topic',
-    file: 'src/core/backup/series.ts',
+    file: 'src/features/tiered-storage/core/backup/series.ts',
     find: 'one === complete || lastPoints.has(one.name)',
     replacement: 'false',
   },

@@ -5,7 +5,7 @@ import { type Mutant } from './mutant.ts'
 export const clockMutants: readonly Mutant[] = [
   {
     name: 'a node that starts with a wrong clock uses it',
-    file: 'src/core/clock/node-time.ts',
+    file: 'src/cluster/clock/core/node-time.ts',
     find: 'this.#isCorrected ? Math.floor(clusterMs) : hostMs',
     replacement: 'hostMs',
     scenario: 'cluster',

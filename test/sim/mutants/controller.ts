@@ -4,7 +4,7 @@ import { type Mutant } from './mutant.ts'
 export const controllerMutants: readonly Mutant[] = [
   {
     name: 'a fenced broker stays in the ISR and keeps its leaderships',
-    file: 'src/core/controller/replication/eligibility.ts',
+    file: 'src/cluster/controller/core/replication/eligibility.ts',
     find: 'return broker !== undefined && !broker.isFenced && !broker.inControlledShutdown',
     replacement: 'return broker !== undefined && !broker.inControlledShutdown',
     scenario: 'cluster',
@@ -12,7 +12,7 @@ export const controllerMutants: readonly Mutant[] = [
   },
   {
     name: 'a leader change does not increment the leader epoch',
-    file: 'src/core/metadata/delta/apply.ts',
+    file: 'src/cluster/metadata/core/delta/apply.ts',
     find: 'leaderEpoch: record.leader === undefined ? leaderEpoch : epochOf(leaderEpoch + 1),',
     replacement: 'leaderEpoch: epochOf(leaderEpoch),',
     scenario: 'cluster',
@@ -20,7 +20,7 @@ export const controllerMutants: readonly Mutant[] = [
   },
   {
     name: 'an unclean election happens although it is disabled',
-    file: 'src/core/controller/election/unclean.ts',
+    file: 'src/cluster/controller/core/election/unclean.ts',
     find: 'if (!election.allowsUnclean()) return undefined',
     replacement: '',
     scenario: 'cluster',
@@ -29,7 +29,7 @@ export const controllerMutants: readonly Mutant[] = [
   },
   {
     name: 'the ELR is not cleared when the ISR reaches min.insync.replicas',
-    file: 'src/core/controller/replication/plan-change.ts',
+    file: 'src/cluster/controller/core/replication/plan-change.ts',
     find: 'withIsr.length >= minIsr',
     replacement: 'withIsr.length < 0',
     scenario: 'cluster',
@@ -37,7 +37,7 @@ export const controllerMutants: readonly Mutant[] = [
   },
   {
     name: 'a live replica outside the ELR is treated as eligible',
-    file: 'src/core/controller/election/eligible.ts',
+    file: 'src/cluster/controller/core/election/eligible.ts',
     find: 'elr.includes(replica) && isEligible(replica)',
     replacement: 'isEligible(replica)',
     scenario: 'cluster',
@@ -45,7 +45,7 @@ export const controllerMutants: readonly Mutant[] = [
   },
   {
     name: 'a restarted broker keeps its leaderships and ISR memberships',
-    file: 'src/core/controller/cluster/register.ts',
+    file: 'src/cluster/controller/core/cluster/register.ts',
     find: `  endPreviousIncarnation(draft, request, uncleanLogs)
 `,
     replacement: '',
@@ -54,7 +54,7 @@ export const controllerMutants: readonly Mutant[] = [
   },
   {
     name: 'a reassignment completes as soon as the first new replica is in sync',
-    file: 'src/core/controller/reassignment/completion.ts',
+    file: 'src/cluster/controller/core/reassignment/completion.ts',
     find: 'const isReady = missing.length === 0 && (keepsAll || isVerified)',
     replacement: 'const isReady = missing.length < target.length',
     scenario: 'cluster',
@@ -63,7 +63,7 @@ export const controllerMutants: readonly Mutant[] = [
   },
   {
     name: 'the leader epoch is kept when a replica is removed, so its stale progress counts if it returns',
-    file: 'src/core/controller/replication/plan-change.ts',
+    file: 'src/cluster/controller/core/replication/plan-change.ts',
     find: '(leader !== before.leader || isReplicaRemoved)',
     replacement: '(leader !== before.leader)',
     scenario: 'cluster',

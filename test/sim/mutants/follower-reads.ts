@@ -1,7 +1,7 @@
 /** Mutants of fetch from follower (KIP-392). */
 import { type Mutant } from './mutant.ts'
 
-const fetch = 'src/engine/broker/handlers/fetch-reads.ts'
+const fetch = 'src/log/broker/handlers/fetch-reads.ts'
 const followerPlan = 'const plan = planRead(deps, request, hosted, entry)'
 
 export const followerReadMutants: readonly Mutant[] = [

@@ -1,9 +1,9 @@
 /** Mutants of consumer groups. Membership changes must never lose a record or give a partition two owners. */
 import { type Mutant } from './mutant.ts'
 
-const group = 'src/core/coordinator/group'
-const shardService = 'src/engine/coordinator/group-shard-service.ts'
-const memberTracker = 'src/engine/coordinator/member-tracker.ts'
+const group = 'src/log/coordinators/core/group'
+const shardService = 'src/log/coordinators/group-shard-service.ts'
+const memberTracker = 'src/log/coordinators/member-tracker.ts'
 const defaults = { scenario: 'groups', seedCountMax: 40 } as const
 
 export const groupMutants: readonly Mutant[] = [
@@ -19,7 +19,7 @@ export const groupMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'partitions can be added to the offsets topic',
-    file: 'src/core/controller/topics/delete-and-grow.ts',
+    file: 'src/cluster/controller/core/topics/delete-and-grow.ts',
     find: 'const topic = isInternalTopic(growth.name)',
     replacement: `const topic = growth.name === ''`,
   },
@@ -33,7 +33,7 @@ export const groupMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'a new coordinator serves offsets before it has replayed its entire log',
-    file: 'src/engine/state-machine/state-machine-replica.ts',
+    file: 'src/log/state-machine/state-machine-replica.ts',
     find: '      if (this.#end >= upTo) {',
     replacement: `      if (leaderLog !== undefined) this.#end = log.endOffset()
       if (this.#end >= upTo) {`,

@@ -1,8 +1,8 @@
 /** Mutants of idempotent producers. The cluster simulation must detect a duplicated, lost or reordered record. */
 import { type Mutant } from './mutant.ts'
 
-const state = 'src/core/replica/producer-state.ts'
-const producers = 'src/engine/partitions/producer-state-manager.ts'
+const state = 'src/log/partitions/core/producer-state.ts'
+const producers = 'src/log/partitions/producer-state-manager.ts'
 const defaults = { scenario: 'cluster', seedCountMax: 60 } as const
 
 export const idempotenceMutants: readonly Mutant[] = [
@@ -10,7 +10,7 @@ export const idempotenceMutants: readonly Mutant[] = [
     ...defaults,
     name: 'a duplicate batch is appended again',
     firstSeed: 8,
-    file: 'src/engine/broker/handlers/produce-append.ts',
+    file: 'src/log/broker/handlers/produce-append.ts',
     find: `if (verdict.type === 'accept') return 'new'`,
     replacement: "if (verdict.type !== 'refuse') return 'new'",
   },

@@ -4,7 +4,7 @@ import { type Mutant } from './mutant.ts'
 export const leakMutants: readonly Mutant[] = [
   {
     name: 'leak: a broker remembers every deleted tiered topic',
-    file: 'src/engine/tiered/deleted-topic-cleaner.ts',
+    file: 'src/features/tiered-storage/broker/tiered/deleted-topic-cleaner.ts',
     find: 'this.#deletedAtMs.delete(topicId)',
     replacement: 'continue',
     scenario: 'year',
@@ -12,7 +12,7 @@ export const leakMutants: readonly Mutant[] = [
   },
   {
     name: 'leak: a log directory keeps the journal that it scanned during recovery',
-    file: 'src/engine/storage/recovery/recovery.ts',
+    file: 'src/log/storage/recovery/recovery.ts',
     find: 'lifecycleOf(options, guard)',
     replacement: 'new Lifecycle(ports.telemetry, (_, cause) => guard.fail(cause))',
     scenario: 'year',
@@ -20,7 +20,7 @@ export const leakMutants: readonly Mutant[] = [
   },
   {
     name: 'leak: a broker keeps the fetchers, sessions and connection of every removed broker',
-    file: 'src/engine/broker/replica-manager.ts',
+    file: 'src/log/broker/replica-manager.ts',
     find: 'this.#deps.onBrokerRemoved(id)',
     replacement: 'continue',
     scenario: 'year',
@@ -28,7 +28,7 @@ export const leakMutants: readonly Mutant[] = [
   },
   {
     name: 'leak: the segment table keeps the list of contents of a deleted file',
-    file: 'src/engine/storage/files/segment-removal.ts',
+    file: 'src/log/storage/files/segment-removal.ts',
     find: '(row) => rows.push(remove(row))',
     replacement: '() => undefined',
     scenario: 'year',

@@ -1,6 +1,6 @@
 /** The type of a mutant: a bug injected into one source file, which the simulator or a test must detect. */
 // This import is erased entirely. No simulator module may be loaded before the mutant is injected.
-import type { Scenario } from '../../../src/sim/scenarios.ts'
+import type { Scenario } from '../scenarios/scenarios.ts'
 
 /** One edit of a source file, applied while the module loads. */
 export interface Mutant {

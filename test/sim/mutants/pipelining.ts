@@ -1,7 +1,7 @@
 /** Mutants of pipelined transactions. */
 import { type Mutant } from './mutant.ts'
 
-const completer = 'src/engine/coordinator/transaction-completer.ts'
+const completer = 'src/log/coordinators/transaction-completer.ts'
 
 export const pipeliningMutants: readonly Mutant[] = [
   {

@@ -1,8 +1,8 @@
 /** Mutants of order per key, and of the pause, the concurrency, the rate limit and the purge of a share group. */
 import { type Mutant } from './mutant.ts'
 
-const share = 'src/core/replica/share'
-const dispenser = 'src/core/coordinator/share/permit-dispenser.ts'
+const share = 'src/features/queues/core/partition'
+const dispenser = 'src/features/queues/core/coordinator/permit-dispenser.ts'
 const defaults = { scenario: 'limits', seedCountMax: 30 } as const
 
 export const queueLimitMutants: readonly Mutant[] = [
@@ -45,7 +45,7 @@ export const queueLimitMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'limits: a paused group delivers',
-    file: 'src/engine/broker/share/leader-share-partition.ts',
+    file: 'src/features/queues/broker/share/leader-share-partition.ts',
     find: ` && !this.#claimed.config()['sluice.share.paused']`,
     replacement: '',
   },

@@ -1,10 +1,10 @@
 /** Mutants of share groups. A record must never be lost, redelivered after completion, or acquired by two members. */
 import { type Mutant } from './mutant.ts'
 
-const partition = 'src/core/replica/share/share-partition.ts'
-const states = 'src/core/coordinator/share/share-state-machine.ts'
-const leader = 'src/engine/broker/share'
-const worker = 'src/engine/client/queue/worker'
+const partition = 'src/features/queues/core/partition/share-partition.ts'
+const states = 'src/features/queues/core/coordinator/share-state-machine.ts'
+const leader = 'src/features/queues/broker/share'
+const worker = 'src/features/queues/client/worker'
 const defaults = { scenario: 'queues', seedCountMax: 20 } as const
 const jobs = { scenario: 'jobs', seedCountMax: 10 } as const
 const retries = { scenario: 'retries', seedCountMax: 10 } as const
@@ -64,7 +64,7 @@ export const queueMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'a new leader resets the delivery counts',
-    file: 'src/core/replica/share/saved-ranges.ts',
+    file: 'src/features/queues/core/partition/saved-ranges.ts',
     find: 'range.deliveryCount = deliveryCount',
     replacement: `range.deliveryCount = phase === 'held' ? 1 : 0`,
   },

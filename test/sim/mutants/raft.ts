@@ -1,7 +1,7 @@
 /** Mutants of the Raft core: the classic mistakes in elections, replication and commitment. */
 import { type Mutant } from './mutant.ts'
 
-const core = 'src/core/raft'
+const core = 'src/cluster/raft/core'
 const defaults = { scenario: 'raft', seedCountMax: 200 } as const
 
 export const raftMutants: readonly Mutant[] = [

@@ -4,7 +4,7 @@ import { type Mutant } from './mutant.ts'
 export const recoveryMutants: readonly Mutant[] = [
   {
     name: 'recovery: the lost brokers keep their leaderships and ISR memberships',
-    file: 'src/engine/node/recover-quorum.ts',
+    file: 'src/node/recover-quorum.ts',
     find: 'recoveredImage(known, areLossesKnown ? lostBrokers : [])',
     replacement: 'known',
     scenario: 'recovery',

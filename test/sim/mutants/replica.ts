@@ -1,16 +1,16 @@
 /** Mutants of partition replication: acknowledgement, truncation, ISR changes and leadership transfer. */
 import { type Mutant } from './mutant.ts'
 
-const leader = 'src/core/replica/leader.ts'
-const isrChange = 'src/core/replica/isr-change.ts'
-const fetchCheck = 'src/core/replica/fetch-check.ts'
+const leader = 'src/log/partitions/core/leader.ts'
+const isrChange = 'src/log/partitions/core/isr-change.ts'
+const fetchCheck = 'src/log/partitions/core/fetch-check.ts'
 
 export const replicaMutants: readonly Mutant[] = [
   {
     // With one fetch in flight, a follower's fetch offset is already durable when it is sent, so a leader that trusts
     // it is correct by accident. This mutant instead counts the records that the leader has sent.
     name: 'the leader counts records sent to a follower as durable there',
-    file: 'src/engine/broker/replication/replica-fetch-sessions.ts',
+    file: 'src/log/replication/replica-fetch-sessions.ts',
     find: 'updates.push(update)',
     replacement: `updates.push(update)
       hosted?.state.leader()?.followerFetched({
@@ -26,7 +26,7 @@ export const replicaMutants: readonly Mutant[] = [
   },
   {
     name: 'acks=all is acknowledged before the high watermark has passed the append',
-    file: 'src/core/replica/delayed-operations.ts',
+    file: 'src/log/partitions/core/delayed-operations.ts',
     find: 'const isDone = partition.highWatermark() >= append.endOffset',
     replacement: 'const isDone = partition.highWatermark() >= 0',
     scenario: 'cluster',
@@ -42,7 +42,7 @@ export const replicaMutants: readonly Mutant[] = [
   },
   {
     name: 'a follower truncates to its high watermark instead of the diverging epoch',
-    file: 'src/engine/broker/replication/follower-writer.ts',
+    file: 'src/log/replication/follower-writer.ts',
     find: 'const end = planTruncation(hosted.log, diverging)',
     replacement: 'const end = hosted.state.highWatermark()',
     scenario: 'cluster',
@@ -81,7 +81,7 @@ export const replicaMutants: readonly Mutant[] = [
   {
     name: 'clients read up to the log end offset instead of the high watermark',
     inGate: true,
-    file: 'src/engine/partitions/hosted-partition.ts',
+    file: 'src/log/partitions/hosted-partition.ts',
     find: 'return this.producers.lastStableOffset(this.state.highWatermark())',
     replacement: 'return this.producers.lastStableOffset(this.log.endOffset())',
     scenario: 'cluster',

@@ -1,7 +1,7 @@
 /** Mutants of Raft snapshots: deleting the log's prefix, and replicas that start from a snapshot. */
 import { type Mutant } from './mutant.ts'
 
-const core = 'src/core/raft'
+const core = 'src/cluster/raft/core'
 const defaults = { scenario: 'raft', seedCountMax: 200 } as const
 
 export const snapshotMutants: readonly Mutant[] = [

@@ -1,7 +1,7 @@
 /** Mutants of the storage engine. Each breaks one rule that prevents lost or spurious bytes. */
 import { type Mutant } from './mutant.ts'
 
-const storage = 'src/engine/storage'
+const storage = 'src/log/storage'
 const defaults = { scenario: 'storage', seedCountMax: 60 } as const
 
 export const storageMutants: readonly Mutant[] = [
@@ -126,21 +126,21 @@ export const storageMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'compaction drops a tombstone too early',
-    file: 'src/core/replica/compaction.ts',
+    file: 'src/log/partitions/core/compaction.ts',
     find: 'horizonMs !== undefined && rules.nowMs >= horizonMs &&',
     replacement: 'horizonMs !== undefined &&',
   },
   {
     ...defaults,
     name: 'compaction drops the newest record of a key',
-    file: 'src/core/replica/compaction.ts',
+    file: 'src/log/partitions/core/compaction.ts',
     find: 'return cursor.offset >= rules.keys.find(',
     replacement: 'return cursor.offset > rules.keys.find(',
   },
   {
     ...defaults,
     name: 'table rows reference relocated bytes before those bytes are synced',
-    file: 'src/engine/storage/maintenance/extent-rewriter.ts',
+    file: 'src/log/storage/maintenance/extent-rewriter.ts',
     find: 'for (const { file } of this.#handles) await this.#deps.guard.run(async () => file.sync())',
     replacement: '',
   },

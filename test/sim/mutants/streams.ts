@@ -1,7 +1,7 @@
 /** Mutants of stream processing. The results must equal those of a batch computation over the same input. */
 import { type Mutant } from './mutant.ts'
 
-const worker = 'src/engine/streams/runtime/stream-thread.ts'
+const worker = 'src/features/streams/client/runtime/stream-thread.ts'
 const defaults = { scenario: 'streams', seedCountMax: 20 } as const
 
 export const streamsMutants: readonly Mutant[] = [
@@ -16,14 +16,14 @@ export const streamsMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'a task starts before its stores are restored',
-    file: 'src/engine/streams/state/store-restorer.ts',
+    file: 'src/features/streams/client/state/store-restorer.ts',
     find: 'return (reader.position ?? -1) < (ends.get(store) ?? 0)',
     replacement: 'return (reader.position ?? 0) < (ends.get(store) ?? 0) * 0',
   },
   {
     ...defaults,
     name: 'a transaction omits the offsets of the records that it processed',
-    file: 'src/engine/streams/producer/transactional-writer.ts',
+    file: 'src/features/streams/client/producer/transactional-writer.ts',
     find: 'open.transaction.commitOffsets(offsets)',
     replacement: '',
   },

@@ -7,7 +7,7 @@ export const tableMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: "a table's new writer skips the fencing write",
-    file: 'src/engine/iceberg/owned-table.ts',
+    file: 'src/features/tables/broker/owned-table.ts',
     find: 'await this.#write(found, takenOver(this.#baseOf(found, policy), this.#term.epoch))',
     replacement:
       'this.#owned = { ...found, metadata: { ...found.metadata, epoch: this.#term.epoch } }',
@@ -16,21 +16,21 @@ export const tableMutants: readonly Mutant[] = [
     ...defaults,
     name: "retention and compaction pass a table's offsets",
     inGate: true,
-    file: 'src/engine/iceberg/table-holds.ts',
+    file: 'src/features/tables/broker/table-holds.ts',
     find: 'const { table } = this.#holdOf(hosted.topicId)',
     replacement: 'let table; return limit',
   },
   {
     ...defaults,
     name: 'a table reads the records of aborted transactions',
-    file: 'src/engine/iceberg/topic-reader.ts',
+    file: 'src/features/tables/broker/topic-reader.ts',
     find: "isolation: 'committed' as const,",
     replacement: "isolation: 'uncommitted' as const,",
   },
   {
     ...defaults,
     name: "a table's sweep ignores all snapshots but the current one",
-    file: 'src/engine/iceberg/manifest-files.ts',
+    file: 'src/features/tables/broker/manifest-files.ts',
     find: 'for (const snapshot of snapshots) {',
     replacement: 'for (const snapshot of snapshots.slice(-1)) {',
   },

@@ -9,7 +9,7 @@ export const termMutants: readonly Mutant[] = [
     name: 'a read returns before the state that it saw is committed',
     inGate: true,
     firstSeed: 17,
-    file: 'src/engine/state-machine/leader-term.ts',
+    file: 'src/log/state-machine/leader-term.ts',
     find: 'if (this.#newest === undefined) request.respond(',
     replacement: 'if (this.#newest === undefined || this.#newest.bytes >= 0) request.respond(',
     scenario: 'counters',
@@ -17,7 +17,7 @@ export const termMutants: readonly Mutant[] = [
   },
   {
     name: 'a write is acknowledged before it is replicated',
-    file: 'src/engine/state-machine/leader-term.ts',
+    file: 'src/log/state-machine/leader-term.ts',
     find: 'committed.then(complete, () => {',
     replacement: 'Promise.resolve(true).then(complete); committed.catch(() => {',
     scenario: 'counters',
@@ -26,7 +26,7 @@ export const termMutants: readonly Mutant[] = [
   },
   {
     name: 'a state machine keeps its state after a truncation below its replayed offset',
-    file: 'src/engine/state-machine/state-machine-replica.ts',
+    file: 'src/log/state-machine/state-machine-replica.ts',
     find: 'if (!log.canResumeFrom(this.#end, this.#epoch)) this.#reset()',
     replacement: 'if (!log.canResumeFrom(this.#end, this.#epoch)) this.#end = log.endOffset()',
     scenario: 'counters',

@@ -3,8 +3,8 @@
  */
 import { type Mutant } from './mutant.ts'
 
-const stateMachine = 'src/core/coordinator/transaction/transaction-state-machine.ts'
-const partitionTransactions = 'src/core/replica/transactions.ts'
+const stateMachine = 'src/log/coordinators/core/transaction/transaction-state-machine.ts'
+const partitionTransactions = 'src/log/partitions/core/transactions.ts'
 const defaults = { scenario: 'transactions', seedCountMax: 20 } as const
 
 export const transactionMutants: readonly Mutant[] = [
@@ -13,7 +13,7 @@ export const transactionMutants: readonly Mutant[] = [
     seedCountMax: 3,
     name: 'read_committed consumers receive records of aborted transactions',
     inGate: true,
-    file: 'src/core/replica/hide-aborted.ts',
+    file: 'src/log/partitions/core/hide-aborted.ts',
     find: 'return aborted.length === 0 ? slices',
     replacement: 'return aborted.length >= 0 ? slices',
   },
@@ -34,14 +34,14 @@ export const transactionMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'a partition accepts records of a transaction that the coordinator has not verified',
-    file: 'src/engine/partitions/transaction-verifier.ts',
+    file: 'src/log/partitions/transaction-verifier.ts',
     find: 'return outcome.ok ? undefined : outcome',
     replacement: 'return outcome === undefined ? outcome : undefined',
   },
   {
     ...defaults,
     name: 'a new coordinator does not complete the commits and aborts that its predecessor prepared',
-    file: 'src/engine/coordinator/transaction-completer.ts',
+    file: 'src/log/coordinators/transaction-completer.ts',
     find: 'for (const each of ending.ok ? ending.value : []) this.start(shard, each)',
     replacement: '',
   },
@@ -62,7 +62,7 @@ export const transactionMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'a fenced producer takes its transactional ID back',
-    file: 'src/core/coordinator/transaction/transaction-state-machine.ts',
+    file: 'src/log/coordinators/core/transaction/transaction-state-machine.ts',
     find: 'if (current !== undefined && !isCurrentInstance(current, known))',
     replacement: 'if (current !== undefined && current.producerId !== known.producerId)',
   },
@@ -71,7 +71,7 @@ export const transactionMutants: readonly Mutant[] = [
     firstSeed: 22,
     seedCountMax: 5,
     name: 'a consumer does not rewind to the records of a failed transaction',
-    file: 'src/engine/client/group/transactional-offsets.ts',
+    file: 'src/client/group/transactional-offsets.ts',
     find: 'this.#deps.restartFromCommitted(this.#ranges.map(({ partition }) => partition))',
     replacement: '',
   },

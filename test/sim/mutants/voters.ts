@@ -1,7 +1,7 @@
 /** Mutants of Raft membership changes: the known pitfalls of adding or removing one voter at a time (KIP-853). */
 import { type Mutant } from './mutant.ts'
 
-const core = 'src/core/raft'
+const core = 'src/cluster/raft/core'
 const defaults = { scenario: 'raft', seedCountMax: 200 } as const
 
 export const voterMutants: readonly Mutant[] = [

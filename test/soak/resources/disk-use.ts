@@ -2,16 +2,16 @@
 import { cp, readdir, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { Level } from 'level'
-import { batchHeaderBytes } from '../../../src/core/record/batch-header.ts'
-import { type KeyValueEntry } from '../../../src/engine/ports/key-value-store.ts'
-import { decodeExtent } from '../../../src/engine/storage/table/extent.ts'
-import { decodeContentsRow } from '../../../src/engine/storage/table/file-contents.ts'
+import { batchHeaderBytes } from '../../../src/protocol/core/record/batch-header.ts'
+import { type KeyValueEntry } from '../../../src/ports/key-value-store.ts'
+import { decodeExtent } from '../../../src/log/storage/table/extent.ts'
+import { decodeContentsRow } from '../../../src/log/storage/table/file-contents.ts'
 import {
   idOf,
   lastOffsetOf,
   rangeOfKind,
   type RowKind,
-} from '../../../src/engine/storage/table/keys.ts'
+} from '../../../src/log/storage/table/keys.ts'
 
 /** The segment table keeps a row for each of its last 16,384 batches, which a soak run takes hours to write. */
 const batchRowPrefix = 'b'.charCodeAt(0)

@@ -7,7 +7,7 @@ import {
   SluiceError,
   topic,
 } from '../../../src/app/sdk/index.ts'
-import { type TopicHandle } from '../../../src/engine/client/topic-handle.ts'
+import { type TopicHandle } from '../../../src/client/topic-handle.ts'
 import {
   Cursor,
   type CursorOptions,

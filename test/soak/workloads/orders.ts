@@ -2,7 +2,7 @@
  * The topic `orders`, and the three kinds of groups that process it: a consumer group, an exactly-once copier and an
  * exactly-once Streams application. Their members are replaced all the time, each with new connections.
  */
-import { serde, StreamsApp, StreamsBuilder } from '../../../src/app/streams/index.ts'
+import { serde, StreamsApp, StreamsBuilder } from '../../../src/features/streams/sdk/index.ts'
 import { Progression } from '../checkers/progression.ts'
 import { newClient, sleep, type Soak, type Workload } from '../soak.ts'
 import { follow, LedgerTopic, readerOptions, textTopic, writerOptions } from './ledger-topic.ts'

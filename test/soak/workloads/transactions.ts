@@ -6,13 +6,13 @@ import {
   pointerPath,
   tableDirectories,
   tablePrefix,
-} from '../../../src/core/iceberg/table/layout.ts'
-import { currentSchema } from '../../../src/core/iceberg/table/table-metadata.ts'
+} from '../../../src/features/tables/core/table/layout.ts'
+import { currentSchema } from '../../../src/features/tables/core/table/table-metadata.ts'
 import { present } from '../../../src/base/assert.ts'
-import { nativeCompressor } from '../../../src/edge/compression/codecs.ts'
-import { inlineTableEncoder } from '../../../src/edge/parquet/inline-encoder.ts'
-import { type ObjectStore } from '../../../src/engine/ports/object-store.ts'
-import { MissingFileError, StoredTableView } from '../../../src/sim/tables/stored-table.ts'
+import { nativeCompressor } from '../../../src/host/compression/codecs.ts'
+import { inlineTableEncoder } from '../../../src/features/tables/host/inline-encoder.ts'
+import { type ObjectStore } from '../../../src/features/tiered-storage/ports/object-store.ts'
+import { MissingFileError, StoredTableView } from '../../sim/scenarios/tables/stored-table.ts'
 import { Cursor, type ReadRecord } from '../checkers/ledger.ts'
 import { stallMsMax } from '../findings.ts'
 import { type Workload } from '../soak.ts'

@@ -24,9 +24,9 @@ import {
   type VerifyResult,
 } from '../../../src/app/inspect/verify-log-directory.ts'
 import { storagePorts } from '../../../src/app/server/storage-ports.ts'
-import { LogDirectory } from '../../../src/engine/storage/log-directory.ts'
-import { sizeOnlyPolicy } from '../../../src/engine/storage/log-policy.ts'
-import { createBatch, smallStorage } from '../../../src/sim/storage/storage-fixture.ts'
+import { LogDirectory } from '../../../src/log/storage/log-directory.ts'
+import { sizeOnlyPolicy } from '../../../src/log/storage/log-policy.ts'
+import { createBatch, smallStorage } from '../../sim/scenarios/storage/storage-fixture.ts'
 
 const owner = { clusterId: clusterId('C'.repeat(22)), nodeId: nodeId(1) }
 const ports = storagePorts()

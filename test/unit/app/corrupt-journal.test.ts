@@ -17,10 +17,10 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { clusterId, nodeId, offset, partitionIndex, topicId } from '../../../src/base/id.ts'
 import { verifyLogDirectory } from '../../../src/app/inspect/verify-log-directory.ts'
 import { storagePorts } from '../../../src/app/server/storage-ports.ts'
-import { readMark } from '../../../src/engine/storage/directory/commit-mark.ts'
-import { LogDirectory } from '../../../src/engine/storage/log-directory.ts'
-import { sizeOnlyPolicy } from '../../../src/engine/storage/log-policy.ts'
-import { createBatch, smallStorage } from '../../../src/sim/storage/storage-fixture.ts'
+import { readMark } from '../../../src/log/storage/directory/commit-mark.ts'
+import { LogDirectory } from '../../../src/log/storage/log-directory.ts'
+import { sizeOnlyPolicy } from '../../../src/log/storage/log-policy.ts'
+import { createBatch, smallStorage } from '../../sim/scenarios/storage/storage-fixture.ts'
 
 const ports = storagePorts()
 const owner = { clusterId: clusterId('C'.repeat(22)), nodeId: nodeId(1) }

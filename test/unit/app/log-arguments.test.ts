@@ -7,9 +7,9 @@ import { clusterId, nodeId, partitionIndex, topicId } from '../../../src/base/id
 import { verifyLogDirectory } from '../../../src/app/inspect/verify-log-directory.ts'
 import { writeKafkaSegment } from '../../../src/app/inspect/write-kafka-segment.ts'
 import { storagePorts } from '../../../src/app/server/storage-ports.ts'
-import { LogDirectory } from '../../../src/engine/storage/log-directory.ts'
-import { sizeOnlyPolicy } from '../../../src/engine/storage/log-policy.ts'
-import { smallStorage } from '../../../src/sim/storage/storage-fixture.ts'
+import { LogDirectory } from '../../../src/log/storage/log-directory.ts'
+import { sizeOnlyPolicy } from '../../../src/log/storage/log-policy.ts'
+import { smallStorage } from '../../sim/scenarios/storage/storage-fixture.ts'
 
 let scratch = ''
 

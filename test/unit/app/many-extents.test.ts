@@ -5,16 +5,16 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { storagePorts } from '../../../src/app/server/storage-ports.ts'
 import { clusterId, epoch, nodeId, offset } from '../../../src/base/id.ts'
-import { type Extent, extentRow } from '../../../src/engine/storage/table/extent.ts'
-import { LogDirectory } from '../../../src/engine/storage/log-directory.ts'
-import { LogTable, put } from '../../../src/engine/storage/table/log-table.ts'
-import { SharedTally } from '../../../src/engine/storage/files/shared-tally.ts'
+import { type Extent, extentRow } from '../../../src/log/storage/table/extent.ts'
+import { LogDirectory } from '../../../src/log/storage/log-directory.ts'
+import { LogTable, put } from '../../../src/log/storage/table/log-table.ts'
+import { SharedTally } from '../../../src/log/storage/files/shared-tally.ts'
 import {
   createLog,
   partition,
   smallStorage,
   topicOf,
-} from '../../../src/sim/storage/storage-fixture.ts'
+} from '../../sim/scenarios/storage/storage-fixture.ts'
 
 /** More than the maximum number of arguments of one function call. */
 const extentCount = 140_000

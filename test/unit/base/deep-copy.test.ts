@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { copyOf, copyWith, defensiveSerde } from '../../../src/base/deep-copy.ts'
 import { type Serde } from '../../../src/base/serde.ts'
-import { serde } from '../../../src/engine/client/serde.ts'
+import { serde } from '../../../src/client/serde.ts'
 
 class Money {
   readonly cents: number

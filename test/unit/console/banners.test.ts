@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { type ClusterInfo, doctorViewOf } from '../../../src/app/doctor/check-cluster.ts'
 import { bannersOf, type Health } from '../../../src/console/banners.ts'
-import { type StuckDiagnosis } from '../../../src/core/web/views.ts'
+import { type StuckDiagnosis } from '../../../src/protocol/http/core/views.ts'
 
 interface State {
   readonly down?: readonly number[]

@@ -3,7 +3,7 @@ import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { plainOffset } from '../../../src/console/format.ts'
 import { csvOf, indentJson, jsonFields } from '../../../src/console/records/record-text.ts'
-import { diffLines } from '../../../src/console/schemas/line-diff.ts'
+import { diffLines } from '../../../src/features/schemas/console/line-diff.ts'
 
 test.each([
   ['-12.5', '-12.5'],

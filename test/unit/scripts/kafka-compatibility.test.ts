@@ -1,10 +1,10 @@
 /** Compares the compatibility page with Kafka's own lists: whatever Sluice lacks must be listed with a consequence. */
 import { expect, test } from 'vitest'
 import { compatibilityPage } from '../../../scripts/docs/kafka-compatibility.ts'
-import { fromKafka } from '../../../src/core/config/kafka-names.ts'
-import { ignoredDoc, isSettingKey } from '../../../src/core/config/settings/topic-settings.ts'
-import { settingOf } from '../../../src/core/controller/config/check.ts'
-import { kafkaApis } from '../../../src/core/wire/apis/table.ts'
+import { fromKafka } from '../../../src/config/kafka-names.ts'
+import { ignoredDoc, isSettingKey } from '../../../src/config/settings/topic-settings.ts'
+import { settingOf } from '../../../src/cluster/controller/core/config/check.ts'
+import { kafkaApis } from '../../../src/protocol/kafka/core/apis/table.ts'
 import { kafkaList } from '../../golden/config/kafka-lists.ts'
 
 const { text, problems } = compatibilityPage()

@@ -1,6 +1,6 @@
 /** A topic may vanish from a series of restore points only if the simulator can have deleted it. */
 import { expect, test } from 'vitest'
-import { SeriesChecker } from '../../../src/sim/backup/series-checker.ts'
+import { SeriesChecker } from '../../sim/scenarios/backup/series-checker.ts'
 
 test.each([
   ['debits', 1],

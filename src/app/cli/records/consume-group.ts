@@ -1,6 +1,6 @@
 /** `sluice consume --group`: prints the records of a topic as a member of a consumer group. */
 import { once } from 'node:events'
-import { type Isolation } from '../../../core/api/fetch.ts'
+import { type Isolation } from '../../../protocol/core/api/fetch.ts'
 import { type PrintableRecord } from '../../operations/json-record.ts'
 import { withClientInRack } from '../connect.ts'
 import { CommandError } from '../../operations/failure.ts'
@@ -12,7 +12,7 @@ import { requireTopic } from './topic-rules.ts'
 import { escapeControlBytes } from '../terminal-escape.ts'
 import { parseInteger } from '../../operations/integers.ts'
 import { parsePosition } from '../../operations/positions.ts'
-import { type SchemaLinesDeps } from './schema-lines.ts'
+import { type SchemaLinesDeps } from '../../../features/schemas/cli/schema-lines.ts'
 
 /** The options of `sluice consume --group`. `until` and `partition` are listed only so that they can be rejected. */
 export interface MemberOptions extends CsvOptions {

@@ -1,6 +1,6 @@
 /** Turns the options of `sluice consume` into a plan: the start and end offset of each partition. */
-import { type Isolation } from '../../../core/api/fetch.ts'
-import { type SubscribeOptions } from '../../../engine/client/consumer/consumer.ts'
+import { type Isolation } from '../../../protocol/core/api/fetch.ts'
+import { type SubscribeOptions } from '../../../client/consumer/consumer.ts'
 import { type Client } from '../../sdk/client.ts'
 import { CommandError } from '../../operations/failure.ts'
 import { partitionsToRead, retryOnLeaderChange } from './leaderless-partitions.ts'

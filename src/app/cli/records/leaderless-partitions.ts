@@ -1,6 +1,6 @@
 /** Detects leaderless partitions while a topic is read, so that the command can report them and read the others. */
 import { setTimeout as pause } from 'node:timers/promises'
-import { SluiceError } from '../../../engine/client/errors.ts'
+import { SluiceError } from '../../../client/errors.ts'
 import { type Client } from '../../sdk/client.ts'
 import { describeFailure } from '../../operations/failure.ts'
 import { partitionsOf } from './offsets.ts'

@@ -1,5 +1,5 @@
 /** Resolves the partitions and positions given on the command line to offsets. */
-import { type Isolation } from '../../../core/api/fetch.ts'
+import { type Isolation } from '../../../protocol/core/api/fetch.ts'
 import { type Client } from '../../sdk/client.ts'
 import { CommandError } from '../../operations/failure.ts'
 import { type Shell } from '../shell.ts'

@@ -1,12 +1,9 @@
 /** The transaction of `sluice produce`: its ID, its timeout, its ACLs and its outcome. */
 import { setTimeout as pause } from 'node:timers/promises'
-import {
-  missingPermissions,
-  requirePermissions,
-} from '../../../engine/client/cluster/permissions.ts'
-import { SluiceError } from '../../../engine/client/errors.ts'
-import { type Producer } from '../../../engine/client/producer/producer.ts'
-import { type Transaction } from '../../../engine/client/producer/transaction.ts'
+import { missingPermissions, requirePermissions } from '../../../client/cluster/permissions.ts'
+import { SluiceError } from '../../../client/errors.ts'
+import { type Producer } from '../../../client/producer/producer.ts'
+import { type Transaction } from '../../../client/producer/transaction.ts'
 import { type Client } from '../../sdk/client.ts'
 import { type SpoolContent } from './record-spool.ts'
 

@@ -9,7 +9,10 @@ import { jsonOf, type PrintableRecord } from '../../operations/json-record.ts'
 import { unescaped } from '../shell.ts'
 import { checkFormatOptions, type CsvOptions, rowFormats } from './rows/row-options.ts'
 import { csvPrinter, type OutputPrinter, printJsonLine } from './rows/row-output.ts'
-import { type SchemaLines, type SchemaLinesDeps } from './schema-lines.ts'
+import {
+  type SchemaLines,
+  type SchemaLinesDeps,
+} from '../../../features/schemas/cli/schema-lines.ts'
 
 /** Formats one record, without a line ending. */
 type RecordPrinter = (record: PrintableRecord) => Uint8Array
@@ -56,7 +59,7 @@ export async function schemaLines(
   deps: SchemaLinesDeps,
 ): Promise<SchemaLines | undefined> {
   if (!formatsWithSchemas.includes(format)) return undefined
-  const { SchemaLines: Lines } = await import('./schema-lines.ts')
+  const { SchemaLines: Lines } = await import('../../../features/schemas/cli/schema-lines.ts')
   return new Lines(format === 'csv' ? { ...deps, logicalTypes: true } : deps)
 }
 

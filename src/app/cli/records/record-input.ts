@@ -3,9 +3,9 @@
  * CSV row or a file.
  */
 import { equalBytes, utf8 } from '../../../base/bytes.ts'
-import { settings } from '../../../core/config/settings.ts'
-import { type RecordHeader } from '../../../core/record/batch-writer.ts'
-import { SluiceError } from '../../../engine/client/errors.ts'
+import { settings } from '../../../config/settings.ts'
+import { type RecordHeader } from '../../../protocol/core/record/batch-writer.ts'
+import { SluiceError } from '../../../client/errors.ts'
 import { parseKeyValue } from '../../config/read-config.ts'
 import { CommandError } from '../../operations/failure.ts'
 import {
@@ -18,7 +18,7 @@ import { unescaped } from '../shell.ts'
 import { parseInteger } from '../../operations/integers.ts'
 import { checkFormatOptions, rowFormats, type RowInputOptions } from './rows/row-options.ts'
 import type { RowInput } from './rows/row-input.ts'
-import { type SchemaLines } from './schema-lines.ts'
+import { type SchemaLines } from '../../../features/schemas/cli/schema-lines.ts'
 
 /** The options that control how input is converted into records. */
 export interface RecordOptions extends RowInputOptions {

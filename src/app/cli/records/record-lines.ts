@@ -6,7 +6,7 @@ import { createReadStream, fstatSync } from 'node:fs'
 import { access, constants, stat } from 'node:fs/promises'
 import { type Readable } from 'node:stream'
 import { concatBytes, utf8 } from '../../../base/bytes.ts'
-import { markedEncoding } from '../../../edge/system/text-file.ts'
+import { markedEncoding } from '../../../host/system/text-file.ts'
 import { CommandError } from '../../operations/failure.ts'
 
 export interface SplitOptions {

@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { assert } from '../../../base/assert.ts'
 import { ByteReader, ByteWriter } from '../../../base/bytes.ts'
-import { type RecordHeader } from '../../../core/record/batch-writer.ts'
+import { type RecordHeader } from '../../../protocol/core/record/batch-writer.ts'
 import { CommandError } from '../../operations/failure.ts'
 import { type RecordToSend } from '../../operations/json-record.ts'
 

@@ -1,8 +1,8 @@
 /** Checks that a topic exists and reads its cleanup settings, before a command produces or consumes. */
 import { type Client } from '../../sdk/client.ts'
 import { describeFailure } from '../../operations/failure.ts'
-import { awaitTopic } from '../../../engine/client/cluster/topic-lookup.ts'
-import { type TopicPurpose } from '../../../core/client/topic-uses.ts'
+import { awaitTopic } from '../../../client/cluster/topic-lookup.ts'
+import { type TopicPurpose } from '../../../client/core/topic-uses.ts'
 
 /** The topic settings that determine which records are accepted. */
 export interface TopicRules {

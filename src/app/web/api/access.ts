@@ -1,9 +1,9 @@
 /** The endpoints for users, ACLs and quotas. */
 import { counted } from '../../../base/counted.ts'
-import { aclKey, type Acl } from '../../../core/security/acl.ts'
+import { aclKey, type Acl } from '../../../protocol/core/security/acl.ts'
 import { commandLine } from '../../../base/command-line.ts'
-import { SluiceError } from '../../../engine/client/errors.ts'
-import { entityOf } from '../../../engine/client/admin/quota-admin.ts'
+import { SluiceError } from '../../../client/errors.ts'
+import { entityOf } from '../../../client/admin/quota-admin.ts'
 import { requirePermission } from '../status/visible-status.ts'
 import { withoutResult, type Handlers } from './handlers.ts'
 import { settingChanges } from './topics.ts'

@@ -2,30 +2,40 @@
  * The JSON API under `/api/v1`, with one route per entry in the endpoint table. Readiness, input validation,
  * `http.records.enable` and `http.changes.enable` are enforced here, so that no handler can forget them.
  */
-import { schemaBytesMax } from '../../../core/schema/limits.ts'
-import { type Endpoint, type EndpointName, endpoints } from '../../../core/web/endpoints.ts'
-import { flag, object, queryObject, type Schema, validate } from '../../../core/web/json-schema.ts'
+import { schemaBytesMax } from '../../../features/schemas/core/limits.ts'
+import {
+  type Endpoint,
+  type EndpointName,
+  endpoints,
+} from '../../../protocol/http/core/endpoints.ts'
+import {
+  flag,
+  object,
+  queryObject,
+  type Schema,
+  validate,
+} from '../../../protocol/http/core/json-schema.ts'
 import {
   HttpError,
   type Method,
   type RouteFamily,
   type WebResponse,
   type WebRequest,
-} from '../../../edge/http/routes.ts'
+} from '../../../protocol/http/routes.ts'
 import { type ClusterAccess } from '../cluster-access.ts'
 import { followRecords } from '../records/topic-tail.ts'
 import { StatusPoller } from '../status/status-poller.ts'
 import { accessHandlers } from './access.ts'
 import { clusterHandlers } from './cluster.ts'
-import { connectorHandlers } from './connectors.ts'
+import { connectorHandlers } from '../../../features/postgres/web/connectors.ts'
 import { groupHandlers } from './groups.ts'
 import { type EndpointCall, type Handlers, type PlannedChange } from './handlers.ts'
 import { operatorHandlers } from './operator.ts'
-import { queueHandlers } from './queues.ts'
-import { jobHandlers } from './jobs.ts'
-import { scheduleHandlers } from './schedules.ts'
-import { schemaHandlers } from './schemas.ts'
-import { tableHandlers } from './tables.ts'
+import { queueHandlers } from '../../../features/queues/web/queues.ts'
+import { jobHandlers } from '../../../features/queues/web/jobs.ts'
+import { scheduleHandlers } from '../../../features/queues/web/schedules.ts'
+import { schemaHandlers } from '../../../features/schemas/web/schemas.ts'
+import { tableHandlers } from '../../../features/tables/web/tables.ts'
 import { topicHandlers } from './topics.ts'
 
 const handlers: Handlers = {

@@ -1,5 +1,5 @@
 /**
- * The handler types for the endpoints in `core/web/endpoints.ts`. The compiler checks each handler against its
+ * The handler types for the endpoints in `protocol/http/core/endpoints.ts`. The compiler checks each handler against its
  * endpoint's declaration.
  */
 import {
@@ -7,9 +7,9 @@ import {
   type EndpointName,
   type EndpointResponse,
   type EndpointRequest,
-} from '../../../core/web/endpoints.ts'
-import { type ChangeView } from '../../../core/web/views.ts'
-import { type WebRequest } from '../../../edge/http/routes.ts'
+} from '../../../protocol/http/core/endpoints.ts'
+import { type ChangeView } from '../../../protocol/http/core/views.ts'
+import { type WebRequest } from '../../../protocol/http/routes.ts'
 import { type ClusterAccess } from '../cluster-access.ts'
 
 export interface EndpointCall<E extends EndpointName> {

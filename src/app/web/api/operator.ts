@@ -1,17 +1,23 @@
 /** The endpoints for clients, one broker, mirrors, tiered storage and backups. They need permissions on the cluster. */
-import { isInternalTopic } from '../../../core/api/internal-topics.ts'
-import { type DescribedLogDir } from '../../../core/api/log-directories.ts'
-import { type BrokerDescription } from '../../../core/api/metadata.ts'
-import { type BackupsView, type BrokerDetailView } from '../../../core/web/operator-views.ts'
-import { SluiceError } from '../../../engine/client/errors.ts'
-import { ObjectStoreFault } from '../../../engine/ports/object-store.ts'
-import { checkObjectStore } from '../../doctor/check-object-store.ts'
+import { isInternalTopic } from '../../../protocol/core/api/internal-topics.ts'
+import { type DescribedLogDir } from '../../../protocol/core/api/log-directories.ts'
+import { type BrokerDescription } from '../../../protocol/core/api/metadata.ts'
+import {
+  type BackupsView,
+  type BrokerDetailView,
+} from '../../../protocol/http/core/operator-views.ts'
+import { SluiceError } from '../../../client/errors.ts'
+import { ObjectStoreFault } from '../../../features/tiered-storage/ports/object-store.ts'
+import { checkObjectStore } from '../../../features/tiered-storage/cli/check-object-store.ts'
 import { parseInteger } from '../../operations/integers.ts'
-import { mirrorNotes, mirrorProgress } from '../../operations/mirror-status.ts'
-import { logDirDetailOf } from '../../../engine/client/admin/cluster-details.ts'
+import { mirrorNotes, mirrorProgress } from '../../../features/mirrors/admin/mirror-status.ts'
+import { logDirDetailOf } from '../../../client/admin/cluster-details.ts'
 import { corruptRangeCount } from '../../operations/node-status.ts'
-import { pointStatusOf, type PointSummaries } from '../../operations/restore-point-status.ts'
-import { BackupLister } from '../backup-lister.ts'
+import {
+  pointStatusOf,
+  type PointSummaries,
+} from '../../../features/tiered-storage/admin/restore-point-status.ts'
+import { BackupLister } from '../../../features/tiered-storage/web/backup-lister.ts'
 import { type ClusterAccess } from '../cluster-access.ts'
 import { brokerTimeoutMs } from '../partition-offsets.ts'
 import { requirePermission, VisibleStatus } from '../status/visible-status.ts'

@@ -1,8 +1,8 @@
 /** The endpoints for topics, their configuration and their records. */
 import { counted } from '../../../base/counted.ts'
 import { commandLine } from '../../../base/command-line.ts'
-import { SluiceError } from '../../../engine/client/errors.ts'
-import { sleep } from '../../../engine/runtime/sleep.ts'
+import { SluiceError } from '../../../client/errors.ts'
+import { sleep } from '../../../runtime/sleep.ts'
 import { explainTopicDeletion, requireUnprotected } from '../../operations/deletion.ts'
 import { topicOf, unwrap } from '../visible-topics.ts'
 import { type ClusterAccess } from '../cluster-access.ts'
@@ -11,7 +11,7 @@ import { requirePermission, VisibleStatus } from '../status/visible-status.ts'
 import { withoutResult, type Handlers } from './handlers.ts'
 import { planProduce } from './produce.ts'
 import { previewRecordLosses } from '../../operations/config-preview.ts'
-import { protectionKey, protectionSetting } from '../../../core/config/deletion-protection.ts'
+import { protectionKey, protectionSetting } from '../../../config/deletion-protection.ts'
 
 const unprotected = {
   key: protectionKey,

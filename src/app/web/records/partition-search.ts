@@ -4,10 +4,15 @@
  * them, up to about a megabyte each.
  */
 import { offset } from '../../../base/id.ts'
-import { isRetriable, outcomeOf, reject, type Rejection } from '../../../core/api/error-code.ts'
-import { type Isolation } from '../../../core/api/fetch.ts'
-import { type OffsetRange } from '../../../core/web/offset-ranges.ts'
-import { errorOfRejection } from '../../../engine/client/errors.ts'
+import {
+  isRetriable,
+  outcomeOf,
+  reject,
+  type Rejection,
+} from '../../../protocol/core/api/error-code.ts'
+import { type Isolation } from '../../../protocol/core/api/fetch.ts'
+import { type OffsetRange } from '../../../protocol/http/core/offset-ranges.ts'
+import { errorOfRejection } from '../../../client/errors.ts'
 import { brokerTimeoutMs, type PartitionWithLeader, noLeader } from '../partition-offsets.ts'
 import { type ClusterAccess } from '../cluster-access.ts'
 import { type RecordMatcher } from './record-matcher.ts'

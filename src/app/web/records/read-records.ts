@@ -2,17 +2,17 @@
  * Reads and searches a topic for the HTTP API. It resolves the request to offset ranges, and runs one search step over
  * them.
  */
-import { type Outcome } from '../../../core/api/error-code.ts'
-import { type EndpointRequest } from '../../../core/web/endpoints.ts'
+import { type Outcome } from '../../../protocol/core/api/error-code.ts'
+import { type EndpointRequest } from '../../../protocol/http/core/endpoints.ts'
 import {
   encodeCursor,
   offsetCountOf,
   type OffsetRange,
   decodeCursor,
-} from '../../../core/web/offset-ranges.ts'
-import { parseFilter } from '../../../core/web/record-filter.ts'
-import { type StepView } from '../../../core/web/views.ts'
-import { HttpError } from '../../../edge/http/routes.ts'
+} from '../../../protocol/http/core/offset-ranges.ts'
+import { parseFilter } from '../../../protocol/http/core/record-filter.ts'
+import { type StepView } from '../../../protocol/http/core/views.ts'
+import { HttpError } from '../../../protocol/http/routes.ts'
 import { partitionLeadersOf, type VisibleTopic, topicOf, unwrap } from '../visible-topics.ts'
 import { type PartitionWithLeader, offsetsAt } from '../partition-offsets.ts'
 import { type ClusterAccess } from '../cluster-access.ts'
@@ -20,7 +20,7 @@ import { requirePermission } from '../status/visible-status.ts'
 import { parsePosition, type StartPosition } from '../../operations/positions.ts'
 import { transientErrorMessage, type Search } from './partition-search.ts'
 import { RecordMatcher } from './record-matcher.ts'
-import { schemaDecoderFor } from './schema-decoder.ts'
+import { schemaDecoderFor } from '../../../features/schemas/web/schema-decoder.ts'
 import { runStep } from './search-step.ts'
 
 type RecordsQuery = EndpointRequest<'GET /topics/{topic}/records'>

@@ -3,10 +3,10 @@
  * caller's permissions, and collects the evidence for hints.
  */
 import { concatBytes } from '../../../base/bytes.ts'
-import { schemasTopic } from '../../../core/api/schemas.ts'
-import { type FilterHint, hintsOf, noEvidence } from '../../../core/web/filter-hints.ts'
-import { type Term } from '../../../core/web/record-filter.ts'
-import { type WriterSchema } from '../../../engine/ports/schema-codec.ts'
+import { schemasTopic } from '../../../features/schemas/core/api/schemas.ts'
+import { type FilterHint, hintsOf, noEvidence } from '../../../protocol/http/core/filter-hints.ts'
+import { type Term } from '../../../protocol/http/core/record-filter.ts'
+import { type WriterSchema } from '../../../features/schemas/ports/schema-codec.ts'
 import { type ClusterAccess } from '../cluster-access.ts'
 import { Scanner } from '../scanner.ts'
 import { type ScanRequest, type ScanResult } from './scan.ts'

@@ -1,15 +1,23 @@
 /** Scans the batches of one fetch for records in an offset range that match a search. Runs in the search thread. */
 import { MalformedBytesError } from '../../../base/bytes.ts'
-import { baseOffset, batchBytes, isControl, nextOffset } from '../../../core/record/batch-header.ts'
-import { verifyBatch } from '../../../core/record/verify-batch.ts'
-import { type RecordCursor, type RecordView as Read } from '../../../core/record/batch-reader.ts'
-import { type FilterEvidence } from '../../../core/web/filter-hints.ts'
-import { type OffsetRange } from '../../../core/web/offset-ranges.ts'
-import { matches, type Term } from '../../../core/web/record-filter.ts'
-import { type Compressor, openBatch } from '../../../engine/ports/compressor.ts'
-import { StorageFault } from '../../../engine/ports/fault.ts'
+import {
+  baseOffset,
+  batchBytes,
+  isControl,
+  nextOffset,
+} from '../../../protocol/core/record/batch-header.ts'
+import { verifyBatch } from '../../../protocol/core/record/verify-batch.ts'
+import {
+  type RecordCursor,
+  type RecordView as Read,
+} from '../../../protocol/core/record/batch-reader.ts'
+import { type FilterEvidence } from '../../../protocol/http/core/filter-hints.ts'
+import { type OffsetRange } from '../../../protocol/http/core/offset-ranges.ts'
+import { matches, type Term } from '../../../protocol/http/core/record-filter.ts'
+import { type Compressor, openBatch } from '../../../ports/compressor.ts'
+import { StorageFault } from '../../../ports/fault.ts'
 import { type FoundRecord, pageBytesMax, shownHeaderCountMax, shownRecord } from './shown-record.ts'
-import { ThreadCodecs, type ThreadSchemas } from './thread-codecs.ts'
+import { ThreadCodecs, type ThreadSchemas } from '../../../features/schemas/web/thread-codecs.ts'
 
 export interface ScanRequest {
   readonly topic: string

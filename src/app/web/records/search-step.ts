@@ -4,9 +4,9 @@
  * are merged by timestamp.
  */
 import { Heap } from '../../../base/heap.ts'
-import { type OffsetRange } from '../../../core/web/offset-ranges.ts'
-import { type RecordView, type StepView } from '../../../core/web/views.ts'
-import { mapBounded } from '../../../engine/runtime/semaphore.ts'
+import { type OffsetRange } from '../../../protocol/http/core/offset-ranges.ts'
+import { type RecordView, type StepView } from '../../../protocol/http/core/views.ts'
+import { mapBounded } from '../../../runtime/semaphore.ts'
 import { partitionLeadersOf, type VisibleTopic } from '../visible-topics.ts'
 import { Scanner } from '../scanner.ts'
 import { PartitionSearch, type Search } from './partition-search.ts'

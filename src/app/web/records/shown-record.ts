@@ -2,9 +2,9 @@
  * Turns a record into its JSON view, within a size limit. A small compressed batch can hold a record of 128 MiB, so a larger record
  * is truncated, and its view says so.
  */
-import { type RecordView as Read } from '../../../core/record/batch-reader.ts'
-import { type RecordHeader } from '../../../core/record/batch-writer.ts'
-import { type RecordView } from '../../../core/web/views.ts'
+import { type RecordView as Read } from '../../../protocol/core/record/batch-reader.ts'
+import { type RecordHeader } from '../../../protocol/core/record/batch-writer.ts'
+import { type RecordView } from '../../../protocol/http/core/views.ts'
 import { jsonOf } from '../../operations/json-record.ts'
 
 /** The most bytes of key, value and headers that are shown per record: twice the default `max.message.bytes`. */

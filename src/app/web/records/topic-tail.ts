@@ -3,16 +3,20 @@
  * In sample mode it sends the newest records and counts the skipped offsets. Otherwise the excess waits for the next
  * poll.
  */
-import { type EndpointRequest } from '../../../core/web/endpoints.ts'
-import { encodeCursor, offsetCountOf, type OffsetRange } from '../../../core/web/offset-ranges.ts'
-import { type RecordView, type StepView } from '../../../core/web/views.ts'
-import { HttpError, type WebResponse, type WebRequest } from '../../../edge/http/routes.ts'
-import { sleep } from '../../../engine/runtime/sleep.ts'
+import { type EndpointRequest } from '../../../protocol/http/core/endpoints.ts'
+import {
+  encodeCursor,
+  offsetCountOf,
+  type OffsetRange,
+} from '../../../protocol/http/core/offset-ranges.ts'
+import { type RecordView, type StepView } from '../../../protocol/http/core/views.ts'
+import { HttpError, type WebResponse, type WebRequest } from '../../../protocol/http/routes.ts'
+import { sleep } from '../../../runtime/sleep.ts'
 import { type VisibleTopic, topicOf } from '../visible-topics.ts'
 import { type ClusterAccess } from '../cluster-access.ts'
 import { parsePosition } from '../../operations/positions.ts'
 import { type Search } from './partition-search.ts'
-import { schemaDecoderFor } from './schema-decoder.ts'
+import { schemaDecoderFor } from '../../../features/schemas/web/schema-decoder.ts'
 import { selectPartitions, parseCursor, invalid, rangesOf, searchOf } from './read-records.ts'
 import { runStep } from './search-step.ts'
 

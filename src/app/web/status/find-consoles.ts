@@ -2,8 +2,8 @@
  * Finds the HTTP address of each broker, so that a console whose node is down can link to another. The address is not in
  * the metadata, so it is read from the configuration of each broker.
  */
-import { type BrokerDescription } from '../../../core/api/metadata.ts'
-import { hostIdOf } from '../../../core/metadata/hosts.ts'
+import { type BrokerDescription } from '../../../protocol/core/api/metadata.ts'
+import { hostIdOf } from '../../../cluster/metadata/core/hosts.ts'
 import { httpAddressOf } from '../../operations/http-address.ts'
 import { type ClusterAccess } from '../cluster-access.ts'
 import { brokerTimeoutMs } from '../partition-offsets.ts'

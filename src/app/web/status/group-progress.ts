@@ -3,9 +3,9 @@
  * without mistaking an unknown one for zero.
  */
 import { type TopicId } from '../../../base/id.ts'
-import { type DescribedGroup } from '../../../core/api/consumer-groups.ts'
-import { consumerLag } from '../../../core/coordinator/lag.ts'
-import { nextStuckMs } from '../../../core/web/stuck-group.ts'
+import { type DescribedGroup } from '../../../protocol/core/api/consumer-groups.ts'
+import { consumerLag } from '../../../log/coordinators/core/lag.ts'
+import { nextStuckMs } from '../../../protocol/http/core/stuck-group.ts'
 import { type ClusterStatus, type GroupPosition, type PolledGroup } from './cluster-status.ts'
 
 export type FetchedOffset = Pick<GroupPosition, 'topicId' | 'partition' | 'committed' | 'shared'> &

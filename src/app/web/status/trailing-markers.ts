@@ -9,8 +9,8 @@ import {
   isControl,
   nextOffset,
   recordCount,
-} from '../../../core/record/batch-header.ts'
-import { mapBounded } from '../../../engine/runtime/semaphore.ts'
+} from '../../../protocol/core/record/batch-header.ts'
+import { mapBounded } from '../../../runtime/semaphore.ts'
 import { type VisibleTopic } from '../visible-topics.ts'
 import { brokerTimeoutMs } from '../partition-offsets.ts'
 import { type ClusterAccess } from '../cluster-access.ts'

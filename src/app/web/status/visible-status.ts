@@ -4,33 +4,36 @@
  * it may describe, and disk usage only if it may describe the cluster.
  */
 import { type TopicId } from '../../../base/id.ts'
-import { isInternalTopic } from '../../../core/api/internal-topics.ts'
-import { type BrokerDescription } from '../../../core/api/metadata.ts'
-import { outputTopicsOf } from '../../../core/api/output-topics-tag.ts'
-import { topicResource, topicSetting } from '../../../core/config/effective-config.ts'
-import { groupResourcePrefix } from '../../../core/config/settings/group-settings.ts'
-import { deadLetterKey } from '../../../core/ownership/names.ts'
-import { TopicOwnership } from '../../../core/ownership/topic-ownership.ts'
+import { isInternalTopic } from '../../../protocol/core/api/internal-topics.ts'
+import { type BrokerDescription } from '../../../protocol/core/api/metadata.ts'
+import { outputTopicsOf } from '../../../features/streams/core/api/output-topics-tag.ts'
+import { topicResource, topicSetting } from '../../../config/effective-config.ts'
+import { groupResourcePrefix } from '../../../config/settings/group-settings.ts'
+import { deadLetterKey } from '../../../cluster/ownership/core/names.ts'
+import { TopicOwnership } from '../../../cluster/ownership/core/topic-ownership.ts'
 import {
   type RequestOperation,
   clusterName,
   type ResourceType,
-} from '../../../core/security/acl.ts'
-import { isRemoteStorageEnabled } from '../../../core/tiered/policy.ts'
-import { applicationStatus } from '../../../core/topology/application-status.ts'
-import { decodeReport } from '../../../core/topology/time/input-report.ts'
-import { type DayHistory } from '../../../core/web/day-history.ts'
-import { type PartitionProgress, diagnoseStuckGroup } from '../../../core/web/stuck-group.ts'
+} from '../../../protocol/core/security/acl.ts'
+import { isRemoteStorageEnabled } from '../../../features/tiered-storage/core/tiered/policy.ts'
+import { applicationStatus } from '../../../features/streams/core/topology/application-status.ts'
+import { decodeReport } from '../../../features/streams/core/topology/time/input-report.ts'
+import { type DayHistory } from '../../../protocol/http/core/day-history.ts'
+import {
+  type PartitionProgress,
+  diagnoseStuckGroup,
+} from '../../../protocol/http/core/stuck-group.ts'
 import {
   type BrokerView,
   type GroupRow,
   type GroupView,
   type TopicRow,
   type TopicView,
-} from '../../../core/web/views.ts'
-import { tasksOf } from '../../../engine/client/admin/group-admin.ts'
+} from '../../../protocol/http/core/views.ts'
+import { tasksOf } from '../../../client/admin/group-admin.ts'
 import { standbyIds } from '../../doctor/check-demotions.ts'
-import { type StoreDirectory } from '../../doctor/check-object-store.ts'
+import { type StoreDirectory } from '../../../features/tiered-storage/cli/check-object-store.ts'
 import { clusterOf, type VisibleTopic, unwrap } from '../visible-topics.ts'
 import { type ClusterAccess } from '../cluster-access.ts'
 import { brokerStateOf } from '../../operations/node-status.ts'

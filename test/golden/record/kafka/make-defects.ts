@@ -5,13 +5,13 @@
 import { writeFileSync } from 'node:fs'
 import { setTimeout as pause } from 'node:timers/promises'
 import { concatBytes } from '../../../../src/base/bytes.ts'
-import { compressionNames } from '../../../../src/core/record/compression.ts'
-import { fetchApi, produceApi } from '../../../../src/core/wire/schemas/log.ts'
-import { createTopicsApi } from '../../../../src/core/wire/schemas/topics.ts'
-import { nativeCompressor } from '../../../../src/edge/compression/codecs.ts'
+import { compressionNames } from '../../../../src/protocol/core/record/compression.ts'
+import { fetchApi, produceApi } from '../../../../src/protocol/kafka/core/schemas/log.ts'
+import { createTopicsApi } from '../../../../src/protocol/kafka/core/schemas/topics.ts'
+import { nativeCompressor } from '../../../../src/host/compression/codecs.ts'
 import { cleanUpOnSignals } from '../../../bench/cleanup.ts'
 import { KafkaCluster } from '../../../bench/kafka/kafka-cluster.ts'
-import { TestKafkaClient } from '../../../unit/edge/kafka/test-kafka-client.ts'
+import { TestKafkaClient } from '../../../unit/protocol/kafka/test-kafka-client.ts'
 import { defectiveBatch, defects, describeStored, topics, type Defect } from '../batch-defects.ts'
 
 /** NOT_LEADER_OR_FOLLOWER and UNKNOWN_TOPIC_OR_PARTITION, which a new topic gets briefly. */

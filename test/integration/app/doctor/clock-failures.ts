@@ -1,5 +1,5 @@
 /** The cases of `duty-failures.ts` for wrong clocks. */
-import { type DutyCondition } from '../../../../src/core/api/health.ts'
+import { type DutyCondition } from '../../../../src/protocol/core/api/health.ts'
 import { type Failure } from './failure.ts'
 
 /** Sets the clock of node 2, and restarts these nodes. */

@@ -1,6 +1,6 @@
 /** The cases of `duty-failures.ts` for hung disks. */
-import { type DutyCondition } from '../../../../src/core/api/health.ts'
-import { hangDirectory } from '../../engine/broker/hang-directory.ts'
+import { type DutyCondition } from '../../../../src/protocol/core/api/health.ts'
+import { hangDirectory } from '../../log/broker/hang-directory.ts'
 import { type Failure } from './failure.ts'
 
 export const diskFailures: Readonly<Record<DutyCondition<'disk-io'>, readonly Failure[]>> = {

@@ -1,5 +1,5 @@
 /** A way to make a background duty fail on a simulated cluster, and the steps that several of them share. */
-import { type MirrorFixture } from '../../engine/mirror/mirror-fixture.ts'
+import { type MirrorFixture } from '../../features/mirrors/mirror-fixture.ts'
 
 export interface Failure {
   readonly name: string

@@ -1,7 +1,7 @@
 /** Ways to make replicas diverge or lose records to corruption. */
-import { corruptRecord } from '../../engine/broker/corrupt-segments.ts'
-import { type MirrorFixture } from '../../engine/mirror/mirror-fixture.ts'
-import { divergeThird } from '../../engine/node/rollback-fixture.ts'
+import { corruptRecord } from '../../log/broker/corrupt-segments.ts'
+import { type MirrorFixture } from '../../features/mirrors/mirror-fixture.ts'
+import { divergeThird } from '../../node/rollback-fixture.ts'
 import { type Failure } from './failure.ts'
 
 export const scrubbing = { 'log.tail.cache.bytes': '0', 'log.scrub.interval.ms': '3000' }

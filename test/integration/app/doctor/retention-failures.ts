@@ -1,5 +1,5 @@
 /** Ways in which retention meets the unfinished jobs of a queue. */
-import { type MirrorFixture } from '../../engine/mirror/mirror-fixture.ts'
+import { type MirrorFixture } from '../../features/mirrors/mirror-fixture.ts'
 import { type Failure, killLeaderOf, orders } from './failure.ts'
 
 const settings = {

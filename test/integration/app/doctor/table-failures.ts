@@ -1,6 +1,6 @@
 /** The cases of `duty-failures.ts` for Iceberg tables. */
-import { type DutyCondition } from '../../../../src/core/api/health.ts'
-import { type MirrorFixture } from '../../engine/mirror/mirror-fixture.ts'
+import { type DutyCondition } from '../../../../src/protocol/core/api/health.ts'
+import { type MirrorFixture } from '../../features/mirrors/mirror-fixture.ts'
 import { type Failure, healStore, killLeaderOf, orders, send, setStore } from './failure.ts'
 
 /** Gives `orders` a table with one row. */

@@ -13,10 +13,10 @@ import {
   type Instrumentation,
 } from '../../../../src/app/opentelemetry/index.ts'
 import { type Client, type ConsumedRecord, serde, topic } from '../../../../src/app/sdk/index.ts'
-import { StreamsApp, StreamsBuilder } from '../../../../src/app/streams/index.ts'
-import { type TestCluster } from '../../../../src/app/testkit/index.ts'
+import { StreamsApp, StreamsBuilder } from '../../../../src/features/streams/sdk/index.ts'
+import { type TestCluster } from '../../../../src/testkit/index.ts'
 import { present } from '../../../../src/base/assert.ts'
-import { startCluster, warningsTo } from '../../engine/client/start-cluster.ts'
+import { startCluster, warningsTo } from '../../client/start-cluster.ts'
 
 const exporter = new InMemorySpanExporter()
 let cluster: TestCluster

@@ -6,10 +6,10 @@ import { NodeTracerProvider, type ReadableSpan } from '@opentelemetry/sdk-trace-
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { instrument, type Instrumentation } from '../../../../src/app/opentelemetry/index.ts'
 import { type Client, serde, SluiceError, topic } from '../../../../src/app/sdk/index.ts'
-import { StreamsApp, StreamsBuilder } from '../../../../src/app/streams/index.ts'
-import { type TestCluster } from '../../../../src/app/testkit/index.ts'
-import { type Transaction } from '../../../../src/engine/client/producer/transaction.ts'
-import { startCluster, warningsTo } from '../../engine/client/start-cluster.ts'
+import { StreamsApp, StreamsBuilder } from '../../../../src/features/streams/sdk/index.ts'
+import { type TestCluster } from '../../../../src/testkit/index.ts'
+import { type Transaction } from '../../../../src/client/producer/transaction.ts'
+import { startCluster, warningsTo } from '../../client/start-cluster.ts'
 
 const started: ReadableSpan[] = []
 let cluster: TestCluster

@@ -3,7 +3,7 @@ import { constants, PerformanceObserver } from 'node:perf_hooks'
 import { expect, test } from 'vitest'
 import { Client } from '../../../../src/app/sdk/client.ts'
 import { offset, partitionIndex } from '../../../../src/base/id.ts'
-import { serve, topic } from '../../../unit/edge/grpc/fixture.ts'
+import { serve, topic } from '../../../unit/protocol/grpc/fixture.ts'
 
 test.each([
   [{}, true],

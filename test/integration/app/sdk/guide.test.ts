@@ -11,7 +11,7 @@ import { context, propagation, trace } from '@opentelemetry/api'
 import { Kafka, logLevel } from 'kafkajs'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { Client } from '../../../../src/app/sdk/index.ts'
-import { TestCluster } from '../../../../src/app/testkit/index.ts'
+import { TestCluster } from '../../../../src/testkit/index.ts'
 import { programPages, typeCheckedPages, vitestPages } from '../../../doc-pages.ts'
 import { shiftHostDate, tenYearsMs } from '../../../host-date.ts'
 import { asFiles, snippetsOf } from '../../../snippets.ts'
@@ -100,8 +100,8 @@ describe.each(programPages)('%s', (page) => {
 
 /** Tests are not type-checked, so their `expectTypeOf` assertions about the SDK only run here. */
 const typeAssertionFiles = [
-  'test/integration/app/sdk/schema-serdes.test.ts',
-  'test/unit/core/topology/test-driver.test.ts',
+  'test/integration/features/schemas/sdk/schema-serdes.test.ts',
+  'test/unit/features/streams/core/topology/test-driver.test.ts',
 ]
 
 test('the TypeScript examples of the manual and the assertions about SDK types compile', async () => {

@@ -4,9 +4,9 @@ import { runInNewContext, runInThisContext } from 'node:vm'
 import { describe, expect, test } from 'vitest'
 import { z } from 'zod'
 import { type Serde, serde, SluiceError, topic } from '../../../../src/app/sdk/index.ts'
-import { recordOf } from '../../../../src/app/testkit/index.ts'
+import { recordOf } from '../../../../src/testkit/index.ts'
 import { copyOf } from '../../../../src/base/deep-copy.ts'
-import { classifyError } from '../../../../src/engine/client/handler/error-classification.ts'
+import { classifyError } from '../../../../src/client/handler/error-classification.ts'
 
 const avro = (type: unknown, logicalTypes = true) =>
   serde.avro<unknown>(
@@ -101,7 +101,7 @@ describe('from another realm', () => {
 test('code that handles an application’s values does not test built-in types with instanceof', () => {
   const cwd = new URL('../../../../src/', import.meta.url).pathname
   const files = globSync(
-    '{app/sdk,edge/schema,engine/client,engine/streams,core/topology}/**/*.ts',
+    '{app/sdk,features/schemas/host,client,features/streams/client,features/streams/core/topology}/**/*.ts',
     { cwd },
   )
   const pattern = /instanceof (Date|Uint8Array|ArrayBuffer|Array|Map|Set|RegExp|Promise)\b/

@@ -11,10 +11,10 @@ import {
   StreamsApp,
   StreamsBuilder,
   TopologyTestDriver,
-} from '../../../../src/app/streams/index.ts'
-import { recordOf, type TestCluster } from '../../../../src/app/testkit/index.ts'
+} from '../../../../src/features/streams/sdk/index.ts'
+import { recordOf, type TestCluster } from '../../../../src/testkit/index.ts'
 import { textOf, utf8 } from '../../../../src/base/bytes.ts'
-import { startCluster } from '../../engine/client/start-cluster.ts'
+import { startCluster } from '../../client/start-cluster.ts'
 
 class Point {
   readonly x: number

@@ -3,8 +3,8 @@
  * rebalance that it starts, because JoinGroup and SyncGroup block until the other member has sent its request.
  */
 import { utf8 } from '../../../../src/base/bytes.ts'
-import { consumerSubscription } from '../../../../src/core/wire/schemas/consumer-protocol.ts'
-import { encodeVersioned } from '../../../../src/core/wire/versioned.ts'
+import { consumerSubscription } from '../../../../src/protocol/kafka/core/schemas/consumer-protocol.ts'
+import { encodeVersioned } from '../../../../src/protocol/kafka/core/versioned.ts'
 import { isSuccess, type Message, numberAt, valuesAt } from '../message.ts'
 import { type Script } from '../sequence.ts'
 import { type Session } from '../session.ts'

@@ -2,11 +2,11 @@
  * Consumer groups (KIP-848) whose members share topics. They use the `range` assignor, whose result is specified, so that
  * every step of a reconciliation can be compared.
  */
-import { decodeVersioned, encodeVersioned } from '../../../../src/core/wire/versioned.ts'
+import { decodeVersioned, encodeVersioned } from '../../../../src/protocol/kafka/core/versioned.ts'
 import {
   consumerAssignment,
   consumerSubscription,
-} from '../../../../src/core/wire/schemas/consumer-protocol.ts'
+} from '../../../../src/protocol/kafka/core/schemas/consumer-protocol.ts'
 import { isSuccess, type Message, numberAt, range, valuesAt } from '../message.ts'
 import { type Action, type Script } from '../sequence.ts'
 import { type Session } from '../session.ts'

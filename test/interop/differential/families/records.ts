@@ -1,7 +1,7 @@
 /** The requests on a partition's log that several families send. */
 import { utf8 } from '../../../../src/base/bytes.ts'
 import { epoch, offset } from '../../../../src/base/id.ts'
-import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
+import { encodeBatch } from '../../../../src/protocol/core/record/batch-writer.ts'
 import { type Message, range } from '../message.ts'
 import { type SendOptions, type Session } from '../session.ts'
 

@@ -2,9 +2,9 @@
  * Fixed sequences for the states and values that the other families avoid, mostly because the two products are known to
  * differ there. Each is a separate sequence, so that no difference ends the comparison of another.
  */
-import { nativeCompressor } from '../../../../src/edge/compression/codecs.ts'
-import { encodeVersioned } from '../../../../src/core/wire/versioned.ts'
-import { consumerSubscription } from '../../../../src/core/wire/schemas/consumer-protocol.ts'
+import { nativeCompressor } from '../../../../src/host/compression/codecs.ts'
+import { encodeVersioned } from '../../../../src/protocol/kafka/core/versioned.ts'
+import { consumerSubscription } from '../../../../src/protocol/kafka/core/schemas/consumer-protocol.ts'
 import { defectiveBatch, defects } from '../../../golden/record/batch-defects.ts'
 import { type Message, numberAt } from '../message.ts'
 import { type Script } from '../sequence.ts'

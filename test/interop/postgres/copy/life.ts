@@ -3,7 +3,7 @@
  * statements and the faults, but not how far the connectors have got when one happens.
  */
 import { setTimeout as pause } from 'node:timers/promises'
-import { listConnectors, resnapshotSource } from '../../../../src/app/postgres/index.ts'
+import { listConnectors, resnapshotSource } from '../../../../src/features/postgres/sdk/index.ts'
 import { type Random } from '../../../../src/base/random.ts'
 import { type Postgres } from '../../apps/postgres.ts'
 import { Application } from './application.ts'

@@ -7,8 +7,8 @@ import {
   topic,
   type Topology,
   windows,
-} from '../../../../src/app/streams/index.ts'
-import { type TopicHandle } from '../../../../src/engine/client/topic-handle.ts'
+} from '../../../../src/features/streams/sdk/index.ts'
+import { type TopicHandle } from '../../../../src/client/topic-handle.ts'
 import { type Plan, type Query } from './history.ts'
 
 const event = z.object({ id: z.number(), user: z.string(), at: z.coerce.date() })

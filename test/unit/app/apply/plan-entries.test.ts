@@ -8,8 +8,8 @@ import {
 import { planChanges, type State } from '../../../../src/app/apply/plan.ts'
 import { Scope } from '../../../../src/app/apply/scope.ts'
 import { parseSpec } from '../../../../src/app/apply/spec.ts'
-import { settings } from '../../../../src/core/config/settings.ts'
-import { seriesKey } from '../../../../src/core/config/settings/backup-settings.ts'
+import { settings } from '../../../../src/config/settings.ts'
+import { seriesKey } from '../../../../src/features/tiered-storage/core/settings/backup-settings.ts'
 
 const staticValues = Object.fromEntries(
   Object.entries(settings).map(([key, setting]) => [key, String(setting.default)]),

@@ -8,7 +8,7 @@ import {
   retryTopicConfigs,
   settledTopicConfigs,
   tasksTopicConfigs,
-} from '../../../../src/core/ownership/names.ts'
+} from '../../../../src/cluster/ownership/core/names.ts'
 
 function stateOf(names: readonly string[], more: object = {}): State {
   const topics = names.map((name) => ({ name, id: name, partitionCount: 1, replicationFactor: 1 }))

@@ -7,7 +7,7 @@ import { globSync, readFileSync } from 'node:fs'
 import { Command } from 'commander'
 import ts from 'typescript'
 import { expect, test } from 'vitest'
-import { parseSettings } from '../../../../src/core/config/parse.ts'
+import { parseSettings } from '../../../../src/config/parse.ts'
 import { commands } from '../../../../src/app/cli/command-table.ts'
 
 const program = new Command('sluice')
@@ -81,7 +81,7 @@ function usageErrorsIn(text: string): readonly string[] {
 }
 
 test('every command in a message extends to the end of its line and is valid', () => {
-  const exclude = ['src/**/*settings.ts', 'src/edge/grpc/protos.ts']
+  const exclude = ['src/**/*settings.ts', 'src/protocol/grpc/protos.ts']
   const problems = globSync('src/**/*.ts', { exclude }).flatMap((path) =>
     messagesIn(path).flatMap((text) => usageErrorsIn(text).map((what) => `${path}: ${what}`)),
   )

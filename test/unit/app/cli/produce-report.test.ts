@@ -1,7 +1,7 @@
 /** Tests how `sluice produce` reports failed records. */
 import { expect, test } from 'vitest'
 import { ProduceReport } from '../../../../src/app/cli/records/produce-report.ts'
-import { SluiceError } from '../../../../src/engine/client/errors.ts'
+import { SluiceError } from '../../../../src/client/errors.ts'
 
 test('each error code gets a separate sentence', () => {
   const report = new ProduceReport()

@@ -1,6 +1,6 @@
 /** Valid and invalid values of every setting, for the tests that compare the sources of settings. */
-import { type Setting } from '../../../../src/core/config/define.ts'
-import { settings } from '../../../../src/core/config/settings.ts'
+import { type Setting } from '../../../../src/config/define.ts'
+import { settings } from '../../../../src/config/settings.ts'
 
 export interface Samples {
   readonly valid: readonly string[]

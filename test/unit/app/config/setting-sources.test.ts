@@ -5,9 +5,9 @@ import { join } from 'node:path'
 import { afterAll, expect, test, vi } from 'vitest'
 import { parseSpec } from '../../../../src/app/apply/spec.ts'
 import { readConfig } from '../../../../src/app/config/read-config.ts'
-import { dynamicSetting } from '../../../../src/core/config/effective-config.ts'
-import { writeProperties } from '../../../../src/core/config/properties.ts'
-import { checkConfig } from '../../../../src/core/controller/config/check.ts'
+import { dynamicSetting } from '../../../../src/config/effective-config.ts'
+import { writeProperties } from '../../../../src/config/properties.ts'
+import { checkConfig } from '../../../../src/cluster/controller/core/config/check.ts'
 import { roundsOf, settingSamples } from './setting-samples.ts'
 
 type Values = Readonly<Record<string, string>>

@@ -1,7 +1,7 @@
 /** From a broker's counts to the finding that names the client. */
 import { expect, test } from 'vitest'
 import { checkClients } from '../../../../src/app/doctor/check-clients.ts'
-import { ClientUsage } from '../../../../src/core/access/client-usage.ts'
+import { ClientUsage } from '../../../../src/cluster/access/core/client-usage.ts'
 
 type Caller = Parameters<ClientUsage['sent']>[0]
 type Behavior = (usage: ClientUsage, caller: Caller) => void

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { type AdvertisedBroker, type ProbeResult } from '../../../../src/app/doctor/probe-port.ts'
 import { checkConnection } from '../../../../src/app/doctor/check-connection.ts'
 import { type Finding } from '../../../../src/app/doctor/finding.ts'
-import { addressText } from '../../../../src/core/client/address.ts'
+import { addressText } from '../../../../src/client/core/address.ts'
 
 const clusterId = 'N5Xdxw6DklsApQ0xCnzXUA'
 

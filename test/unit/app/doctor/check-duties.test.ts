@@ -1,7 +1,7 @@
 /** Tests how the brokers' reports of their background duties are merged when some are missing or disagree. */
 import { expect, test } from 'vitest'
 import { checkDuties, type HealthReports } from '../../../../src/app/doctor/check-duties.ts'
-import { type BrokerHealth } from '../../../../src/core/api/health.ts'
+import { type BrokerHealth } from '../../../../src/protocol/core/api/health.ts'
 
 function report(duty: string, ...conditions: readonly string[]): BrokerHealth {
   return {

@@ -4,7 +4,7 @@ import {
   type GroupEvent,
   GroupChecker,
   type GroupTimeouts,
-} from '../../../../src/sim/checker/group-checker.ts'
+} from '../../../sim/scenarios/checker/group-checker.ts'
 
 const partition = 'p-0'
 const timeouts: GroupTimeouts = {

@@ -1,7 +1,7 @@
 /** Tests the history checker on hand-written histories, including deletions and compacted partitions. */
 import { describe, expect, test } from 'vitest'
-import { type HistoryEvent } from '../../../../src/sim/checker/history.ts'
-import { HistoryChecker } from '../../../../src/sim/checker/history-checker.ts'
+import { type HistoryEvent } from '../../../../src/testkit/sim/history.ts'
+import { HistoryChecker } from '../../../sim/scenarios/checker/history-checker.ts'
 
 const partition = 'p-0'
 let sent = 0

@@ -1,6 +1,6 @@
 /** Tests that nothing that the cluster reports later excuses an attempt of a cancelled job. */
 import { expect, test } from 'vitest'
-import { JobChecker } from '../../../../src/sim/checker/job-checker.ts'
+import { JobChecker } from '../../../sim/scenarios/checker/job-checker.ts'
 
 test('a higher attempt count in a later lookup does not excuse a further attempt', () => {
   const checker = new JobChecker()

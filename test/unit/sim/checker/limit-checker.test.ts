@@ -1,6 +1,6 @@
 /** The checker of order per key must distinguish a return from that of an earlier delivery with the same delivery count. */
 import { expect, test } from 'vitest'
-import { LimitChecker } from '../../../../src/sim/checker/limit-checker.ts'
+import { LimitChecker } from '../../../sim/scenarios/checker/limit-checker.ts'
 
 test.each([
   { startedAtMs: 40, rules: ['L2'] },

@@ -1,6 +1,6 @@
 /** A schedule that resumes on a clock that was set back may produce times that an earlier pause had skipped. */
 import { expect, test } from 'vitest'
-import { OccurrenceChecker } from '../../../../src/sim/checker/occurrence-checker.ts'
+import { OccurrenceChecker } from '../../../sim/scenarios/checker/occurrence-checker.ts'
 
 const paused = ['later: occurrence paused']
 

@@ -1,8 +1,8 @@
 /** Shows that each rule of the `pairs` checker can fail, and that only the injected faults excuse anything. */
 import { expect, test } from 'vitest'
-import { type Violation } from '../../../../src/sim/checker/history.ts'
-import { type Injection, Injections } from '../../../../src/sim/pairs/injections.ts'
-import { PairChecker, type SentRecord } from '../../../../src/sim/pairs/pair-checker.ts'
+import { type Violation } from '../../../../src/testkit/sim/history.ts'
+import { type Injection, Injections } from '../../../sim/scenarios/pairs/injections.ts'
+import { PairChecker, type SentRecord } from '../../../sim/scenarios/pairs/pair-checker.ts'
 
 /** Nodes 1 to 3 are the controllers. */
 const on = (...nodes: number[]) => ({

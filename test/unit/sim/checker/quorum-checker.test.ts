@@ -3,8 +3,8 @@
  */
 import { expect, test } from 'vitest'
 import { epoch, offset } from '../../../../src/base/id.ts'
-import { emptyImage } from '../../../../src/core/metadata/image/empty.ts'
-import { QuorumChecker, type QuorumView } from '../../../../src/sim/checker/quorum-checker.ts'
+import { emptyImage } from '../../../../src/cluster/metadata/core/image/empty.ts'
+import { QuorumChecker, type QuorumView } from '../../../sim/scenarios/checker/quorum-checker.ts'
 
 type Entries = readonly (readonly [epoch: number, startOffset: number])[]
 

@@ -10,16 +10,16 @@ import {
   partitionEpoch,
   topicId,
 } from '../../../../src/base/id.ts'
-import { emptyImage } from '../../../../src/core/metadata/image/empty.ts'
+import { emptyImage } from '../../../../src/cluster/metadata/core/image/empty.ts'
 import {
   type BrokerRegistration,
   type MetadataImage,
   type PartitionRegistration,
-} from '../../../../src/core/metadata/image/image.ts'
+} from '../../../../src/cluster/metadata/core/image/image.ts'
 import {
   ReplicationChecker,
   type ReplicaView,
-} from '../../../../src/sim/checker/replication-checker.ts'
+} from '../../../sim/scenarios/checker/replication-checker.ts'
 
 const id = 'AAAAAAAAAAAAAAAAAAAAAg'
 const ids = (...values: number[]): readonly ReturnType<typeof nodeId>[] => values.map(nodeId)

@@ -6,7 +6,7 @@ import { describe, expect, test } from 'vitest'
 import {
   type TransactionEvent,
   TransactionChecker,
-} from '../../../../src/sim/checker/transaction-checker.ts'
+} from '../../../sim/scenarios/checker/transaction-checker.ts'
 
 /** The events of a transaction, from its writes to the point at which its commit may be requested. */
 function written(transaction: string, ...values: string[]): readonly TransactionEvent[] {

@@ -1,7 +1,7 @@
 /** Tests when the fault schedule considers injected bit rot to have been found. */
 import { expect, test } from 'vitest'
 import { seededRandom } from '../../../../src/base/random.ts'
-import { FaultSchedule } from '../../../../src/sim/cluster/fault-schedule.ts'
+import { FaultSchedule } from '../../../sim/scenarios/cluster/fault-schedule.ts'
 
 test('a node’s downtime does not count toward the time that its scrubber needs', async () => {
   let nowMs = 0

@@ -1,8 +1,8 @@
 /** Tests that the simulator's reassignment job leaves a cluster that can converge after the faults. */
 import { expect, test } from 'vitest'
-import { Reassignments } from '../../../../src/sim/cluster/reassignments.ts'
-import { JobRunner } from '../../../../src/sim/cluster/job-runner.ts'
-import { onCluster } from '../../../integration/engine/client/cluster-fixture.ts'
+import { Reassignments } from '../../../sim/scenarios/cluster/reassignments.ts'
+import { JobRunner } from '../../../sim/scenarios/cluster/job-runner.ts'
+import { onCluster } from '../../../integration/client/cluster-fixture.ts'
 
 /** Static node settings, as a seed sets them. */
 const settings = {

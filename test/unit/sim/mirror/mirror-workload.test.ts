@@ -1,9 +1,9 @@
 /** Tests when the `mirror` scenario may read the logs of a mirror. */
 import { expect, test } from 'vitest'
-import { openSimHost } from '../../../../src/edge/system/sim-host.ts'
-import { shapeWithoutDeletion } from '../../../../src/sim/cluster/cluster-shape.ts'
-import { clusterScenario } from '../../../../src/sim/cluster/run-cluster-seed.ts'
-import { MirrorWorkload } from '../../../../src/sim/mirror/mirror-workload.ts'
+import { openSimHost } from '../../../../src/host/system/sim-host.ts'
+import { shapeWithoutDeletion } from '../../../../src/testkit/sim/cluster-shape.ts'
+import { clusterScenario } from '../../../sim/scenarios/cluster/run-cluster-seed.ts'
+import { MirrorWorkload } from '../../../sim/scenarios/mirror/mirror-workload.ts'
 
 const plan = {
   isOld: false,

@@ -1,14 +1,14 @@
 /** Each rule of the `ordinary-year` scenario's checkers fails on a history that breaks it, and accepts its neighbour. */
 import { describe, expect, test } from 'vitest'
-import { checkCompacted } from '../../../../src/sim/ordinary-year/compacted-checker.ts'
+import { checkCompacted } from '../../../sim/scenarios/ordinary-year/compacted-checker.ts'
 import {
   DeliveryChecker,
   lateMs,
   type Reader,
   retentionMs,
   type Write,
-} from '../../../../src/sim/ordinary-year/delivery-checker.ts'
-import { Digests } from '../../../../src/sim/ordinary-year/digests.ts'
+} from '../../../sim/scenarios/ordinary-year/delivery-checker.ts'
+import { Digests } from '../../../sim/scenarios/ordinary-year/digests.ts'
 
 const backoffMs = 3_600_000
 const deleted = 'Offsets 3 to 5 of orders-1 were deleted before they were read'

@@ -1,11 +1,15 @@
 /** The storage checker's comparison of producer snapshots, which the crash tests take from a recovered log. */
 import { expect, test } from 'vitest'
 import { epoch, offset } from '../../../../src/base/id.ts'
-import { openSimHost } from '../../../../src/edge/system/sim-host.ts'
-import { CompactedLog } from '../../../../src/sim/storage/compacted-log.ts'
-import { keyedBatch } from '../../../../src/sim/storage/keyed-log.ts'
-import { LogModel, producersAfter, readRecovered } from '../../../../src/sim/storage/log-model.ts'
-import { createLog, StorageFixture } from '../../../../src/sim/storage/storage-fixture.ts'
+import { openSimHost } from '../../../../src/host/system/sim-host.ts'
+import { CompactedLog } from '../../../sim/scenarios/storage/compacted-log.ts'
+import { keyedBatch } from '../../../sim/scenarios/storage/keyed-log.ts'
+import {
+  LogModel,
+  producersAfter,
+  readRecovered,
+} from '../../../sim/scenarios/storage/log-model.ts'
+import { createLog, StorageFixture } from '../../../sim/scenarios/storage/storage-fixture.ts'
 
 /** A batch of two records with the same key, of which compaction removes the first. */
 function batchAt(base: number, leaderEpoch = 0, fill = 'x'): Uint8Array {

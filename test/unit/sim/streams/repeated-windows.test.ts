@@ -1,16 +1,20 @@
 /** Tests how the `streams` oracle checks sliding and session windows when records are reprocessed. */
 import { expect, test } from 'vitest'
 import { seededRandom } from '../../../../src/base/random.ts'
-import { TopologyTestDriver } from '../../../../src/engine/streams/test-driver.ts'
-import { addResult, batchResults, differenceOf } from '../../../../src/sim/streams/batch-result.ts'
-import { type TextRecord } from '../../../../src/sim/streams/results.ts'
+import { TopologyTestDriver } from '../../../../src/features/streams/client/test-driver.ts'
+import {
+  addResult,
+  batchResults,
+  differenceOf,
+} from '../../../sim/scenarios/streams/batch-result.ts'
+import { type TextRecord } from '../../../sim/scenarios/streams/results.ts'
 import {
   lefts,
   type OperatorPlan,
   type ResultTopic,
   resultTopics,
   topologyOf,
-} from '../../../../src/sim/streams/planned-topology.ts'
+} from '../../../sim/scenarios/streams/planned-topology.ts'
 
 const sliding: OperatorPlan = {
   window: 'sliding',

@@ -1,15 +1,18 @@
 /** Tests the end of a `streams` seed: when the workload may stop the application. */
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
-import { sleep } from '../../../../src/engine/runtime/sleep.ts'
-import { HistoryChecker } from '../../../../src/sim/checker/history-checker.ts'
-import { shapeWithoutDeletion } from '../../../../src/sim/cluster/cluster-shape.ts'
-import { ClusterMonitor } from '../../../../src/sim/cluster/cluster-monitor.ts'
-import { type SimCluster } from '../../../../src/sim/sim-cluster.ts'
-import { lefts } from '../../../../src/sim/streams/planned-topology.ts'
-import { type StreamsPlan, StreamsWorkload } from '../../../../src/sim/streams/streams-workload.ts'
-import { wrapRequests } from '../../../../src/sim/network/wrap-requests.ts'
-import { onCluster } from '../../../integration/engine/client/cluster-fixture.ts'
+import { sleep } from '../../../../src/runtime/sleep.ts'
+import { HistoryChecker } from '../../../sim/scenarios/checker/history-checker.ts'
+import { shapeWithoutDeletion } from '../../../../src/testkit/sim/cluster-shape.ts'
+import { ClusterMonitor } from '../../../sim/scenarios/cluster/cluster-monitor.ts'
+import { type SimCluster } from '../../../../src/testkit/sim/sim-cluster.ts'
+import { lefts } from '../../../sim/scenarios/streams/planned-topology.ts'
+import {
+  type StreamsPlan,
+  StreamsWorkload,
+} from '../../../sim/scenarios/streams/streams-workload.ts'
+import { wrapRequests } from '../../../sim/scenarios/network/wrap-requests.ts'
+import { onCluster } from '../../../integration/client/cluster-fixture.ts'
 
 const plan: StreamsPlan = {
   operators: {

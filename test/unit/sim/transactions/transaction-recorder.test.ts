@@ -1,16 +1,16 @@
 /** Tests the transaction recorder and checker together, on a scripted history of a real simulated cluster. */
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
-import { type Outcome } from '../../../../src/core/api/error-code.ts'
-import { type ProduceResponse } from '../../../../src/core/api/produce.ts'
+import { type Outcome } from '../../../../src/protocol/core/api/error-code.ts'
+import { type ProduceResponse } from '../../../../src/protocol/core/api/produce.ts'
 import {
   TransactionChecker,
   type TransactionEvent,
-} from '../../../../src/sim/checker/transaction-checker.ts'
-import { ClusterMonitor } from '../../../../src/sim/cluster/cluster-monitor.ts'
-import { withTransactionRecorder } from '../../../../src/sim/transactions/transaction-recorder.ts'
-import { wrapRequests } from '../../../../src/sim/network/wrap-requests.ts'
-import { onCluster } from '../../../integration/engine/client/cluster-fixture.ts'
+} from '../../../sim/scenarios/checker/transaction-checker.ts'
+import { ClusterMonitor } from '../../../sim/scenarios/cluster/cluster-monitor.ts'
+import { withTransactionRecorder } from '../../../sim/scenarios/transactions/transaction-recorder.ts'
+import { wrapRequests } from '../../../sim/scenarios/network/wrap-requests.ts'
+import { onCluster } from '../../../integration/client/cluster-fixture.ts'
 
 // Seed 179828510852236 of the scenario `transactions`.
 test("a deposed leader may answer a fenced producer's retry with the original offset", async () => {

@@ -1,7 +1,7 @@
 /** `sluice broker demote|reinstate`: orders and ends the state that the controller gives a degraded broker. */
 import { type Command } from 'commander'
-import { severityOf } from '../../../../core/api/demotion.ts'
-import { type MetadataResponse } from '../../../../core/api/metadata.ts'
+import { severityOf } from '../../../../protocol/core/api/demotion.ts'
+import { type MetadataResponse } from '../../../../protocol/core/api/metadata.ts'
 import { abbreviatedList, partitionNamesWhere } from '../../../doctor/check-cluster.ts'
 import { parseInteger } from '../../../operations/integers.ts'
 import { withClient } from '../../connect.ts'

@@ -3,14 +3,14 @@
  * `decommission` then unregisters the brokers.
  */
 import { type Command } from 'commander'
-import { type MetadataResponse } from '../../../../core/api/metadata.ts'
+import { type MetadataResponse } from '../../../../protocol/core/api/metadata.ts'
 import {
   brokersSelectedBy,
   type HostedBroker,
   hostIdOf,
   processIndexOf,
-} from '../../../../core/metadata/hosts.ts'
-import { type NewReassignment } from '../../../../engine/client/admin/reassignment-admin.ts'
+} from '../../../../cluster/metadata/core/hosts.ts'
+import { type NewReassignment } from '../../../../client/admin/reassignment-admin.ts'
 import { type Client } from '../../../sdk/client.ts'
 import { noteBlockingBrokers } from '../../unavailable-nodes.ts'
 import { withClient } from '../../connect.ts'

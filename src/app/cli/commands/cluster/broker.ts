@@ -3,9 +3,12 @@
  * in `broker-demote.ts` and `broker-drain.ts`.
  */
 import { type Command } from 'commander'
-import { type BrokerDescription, type MetadataResponse } from '../../../../core/api/metadata.ts'
-import { addressText } from '../../../../core/client/address.ts'
-import { hostIdOf } from '../../../../core/metadata/hosts.ts'
+import {
+  type BrokerDescription,
+  type MetadataResponse,
+} from '../../../../protocol/core/api/metadata.ts'
+import { addressText } from '../../../../client/core/address.ts'
+import { hostIdOf } from '../../../../cluster/metadata/core/hosts.ts'
 import { checkStop } from '../../../doctor/check-stop.ts'
 import { gatherStop } from '../../../doctor/gather-stop.ts'
 import { addDrainCommands } from './broker-drain.ts'

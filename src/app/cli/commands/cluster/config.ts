@@ -3,10 +3,10 @@
  * configuration of a running cluster.
  */
 import { type Command } from 'commander'
-import { type ConfigResource } from '../../../../core/api/cluster-admin.ts'
-import { declarationOf } from '../../../../core/config/parse.ts'
-import { hidden, isSecret, displaySettingValue } from '../../../../core/config/value.ts'
-import { superUserWarnings } from '../../../../core/controller/security/validate-acl.ts'
+import { type ConfigResource } from '../../../../protocol/core/api/cluster-admin.ts'
+import { declarationOf } from '../../../../config/parse.ts'
+import { hidden, isSecret, displaySettingValue } from '../../../../config/value.ts'
+import { superUserWarnings } from '../../../../cluster/controller/core/security/validate-acl.ts'
 import { parseKeyValue } from '../../../config/read-config.ts'
 import { areDown, brokersDown, withClientWarnIfStale } from '../../unavailable-nodes.ts'
 import { withClient } from '../../connect.ts'

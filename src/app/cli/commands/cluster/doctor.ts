@@ -3,14 +3,14 @@
  * check fails.
  */
 import { type Command } from 'commander'
-import { parseAddresses } from '../../../../core/client/address.ts'
-import { systemClock } from '../../../../edge/system/system-clock.ts'
+import { parseAddresses } from '../../../../client/core/address.ts'
+import { systemClock } from '../../../../host/system/system-clock.ts'
 import { probeTimeoutMs, gatherCluster } from '../../../doctor/gather-cluster.ts'
 import { withClient } from '../../connect.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import { printFindings } from '../../findings.ts'
 import { collect, Shell } from '../../shell.ts'
-import type { SourceOptions } from '../../source-options.ts'
+import type { SourceOptions } from '../../../../features/mirrors/cli/source-options.ts'
 import { clientTls } from '../../tls.ts'
 
 const help = `
@@ -61,9 +61,10 @@ async function diagnose(
   const { checkCluster } = await import('../../../doctor/check-cluster.ts')
   const { checkClients } = await import('../../../doctor/check-clients.ts')
   const { gatherClients } = await import('../../../operations/client-load.ts')
-  const { checkTables, withTableFindings } = await import('../../../doctor/check-tables.ts')
-  const { checkStreams } = await import('../../../doctor/check-streams.ts')
-  const { checkConnectors } = await import('../../../doctor/check-connectors.ts')
+  const { checkTables, withTableFindings } =
+    await import('../../../../features/tables/cli/check-tables.ts')
+  const { checkStreams } = await import('../../../../features/streams/cli/check-streams.ts')
+  const { checkConnectors } = await import('../../../../features/postgres/cli/check-connectors.ts')
   const [cluster, clients, tables, streams, connectors] = await withClient(shell, async (client) =>
     Promise.all([
       gatherCluster(client.admin),
@@ -110,10 +111,12 @@ async function migrate(
   command: Command,
 ): Promise<void> {
   const shell = Shell.of(command)
-  const { sourceAccessOf } = await import('../../source-options.ts')
-  const { parseSelection, rejectUnmatchable } = await import('../../../../core/mirror/names.ts')
-  const { checkMigrate } = await import('../../../doctor/check-migrate.ts')
-  const { gatherSource, gatherTarget } = await import('../../../doctor/gather-migrate.ts')
+  const { sourceAccessOf } = await import('../../../../features/mirrors/cli/source-options.ts')
+  const { parseSelection, rejectUnmatchable } =
+    await import('../../../../features/mirrors/core/names.ts')
+  const { checkMigrate } = await import('../../../../features/mirrors/cli/check-migrate.ts')
+  const { gatherSource, gatherTarget } =
+    await import('../../../../features/mirrors/cli/gather-migrate.ts')
   const chosen = rejectUnmatchable(options) ?? parseSelection({ ...options, groups: '.*' })
   if (!chosen.ok) throw new CommandError('USAGE', chosen.message)
   const source = await gatherSource(

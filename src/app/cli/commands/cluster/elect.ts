@@ -1,6 +1,6 @@
 /** `sluice elect …`: returns leadership to the preferred replicas, or elects leaders outside the ISR. */
 import { type Command } from 'commander'
-import { mapBounded } from '../../../../engine/runtime/semaphore.ts'
+import { mapBounded } from '../../../../runtime/semaphore.ts'
 import { abbreviatedList } from '../../../doctor/check-cluster.ts'
 import { type Client } from '../../../sdk/client.ts'
 import { brokersDown } from '../../unavailable-nodes.ts'

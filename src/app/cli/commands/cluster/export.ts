@@ -1,6 +1,6 @@
 /** `sluice export`: prints the file that `sluice apply` reads. */
 import { type Command } from 'commander'
-import { isInternalTopic } from '../../../../core/api/internal-topics.ts'
+import { isInternalTopic } from '../../../../protocol/core/api/internal-topics.ts'
 import { exportState } from '../../../apply/export.ts'
 import { ownershipOf } from '../../../apply/plan.ts'
 import { Reconciler } from '../../../apply/reconciler.ts'

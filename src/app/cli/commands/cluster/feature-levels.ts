@@ -2,9 +2,9 @@
  * Finds the target levels of `sluice features upgrade`. Every broker is queried, because a broker that still runs an
  * older version does not know that a newer level exists.
  */
-import { type FeatureDescription } from '../../../../core/api/features.ts'
-import { requestAnyBroker } from '../../../../engine/client/cluster/request-any-broker.ts'
-import { SluiceError } from '../../../../engine/client/errors.ts'
+import { type FeatureDescription } from '../../../../protocol/core/api/features.ts'
+import { requestAnyBroker } from '../../../../client/cluster/request-any-broker.ts'
+import { SluiceError } from '../../../../client/errors.ts'
 import { type Client } from '../../../sdk/client.ts'
 
 /** Levels by feature name. */

@@ -1,7 +1,7 @@
 /** `sluice features …`: shows and changes the cluster's finalized feature levels (KIP-584). */
 import { type Command } from 'commander'
-import { supportedFeatures } from '../../../../core/metadata/features.ts'
-import { SluiceError } from '../../../../engine/client/errors.ts'
+import { supportedFeatures } from '../../../../cluster/metadata/core/features.ts'
+import { SluiceError } from '../../../../client/errors.ts'
 import { type Client } from '../../../sdk/client.ts'
 import { withClientWarnIfStale } from '../../unavailable-nodes.ts'
 import { fanOutOptions, withClient } from '../../connect.ts'

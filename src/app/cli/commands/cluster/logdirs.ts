@@ -1,10 +1,7 @@
 /** `sluice logdirs …`: lists the log directories of brokers, and moves replicas between them. */
-import {
-  type ScrubDetail,
-  type LogDirDetail,
-} from '../../../../engine/client/admin/cluster-details.ts'
+import { type ScrubDetail, type LogDirDetail } from '../../../../client/admin/cluster-details.ts'
 import { type Command } from 'commander'
-import { isInternalTopic } from '../../../../core/api/internal-topics.ts'
+import { isInternalTopic } from '../../../../protocol/core/api/internal-topics.ts'
 import { withClientWarnIfStale } from '../../unavailable-nodes.ts'
 import { fanOutOptions, withClient } from '../../connect.ts'
 import {

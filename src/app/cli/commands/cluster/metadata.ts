@@ -3,7 +3,7 @@
  * `kafka-metadata-shell.sh`.
  */
 import { type Command } from 'commander'
-import { findNode, type MetadataNode } from '../../../../core/metadata/describe.ts'
+import { findNode, type MetadataNode } from '../../../../cluster/metadata/core/describe.ts'
 import { fanOutOptions, withClient } from '../../connect.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import { readLiveTree } from '../../../operations/live-metadata-tree.ts'
@@ -97,6 +97,6 @@ async function readLive(shell: Shell): Promise<MetadataNode> {
 
 async function readOffline(directory: string): Promise<MetadataNode> {
   const { readMetadataLog } = await import('../../../inspect/read-metadata-log.ts')
-  const { describeImage } = await import('../../../../core/metadata/describe.ts')
+  const { describeImage } = await import('../../../../cluster/metadata/core/describe.ts')
   return describeImage(await readMetadataLog(directory))
 }

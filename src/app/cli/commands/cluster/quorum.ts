@@ -7,8 +7,8 @@ import {
   type DescribeQuorumResponse,
   type QuorumReplica,
   type ReplicaKey,
-} from '../../../../core/api/quorum.ts'
-import { type SurvivingLog } from '../../../../engine/node/recover-quorum.ts'
+} from '../../../../protocol/core/api/quorum.ts'
+import { type SurvivingLog } from '../../../../node/recover-quorum.ts'
 import { readNodeConfig } from '../../node-config.ts'
 import { type Client } from '../../../sdk/client.ts'
 import { confirm } from '../../confirm.ts'
@@ -117,7 +117,7 @@ interface RecoverOptions {
 async function recover(options: RecoverOptions, command: Command): Promise<void> {
   const shell = Shell.of(command)
   const [{ recoverQuorum }, { storagePorts }] = await Promise.all([
-    import('../../../../engine/node/recover-quorum.ts'),
+    import('../../../../node/recover-quorum.ts'),
     import('../../../server/storage-ports.ts'),
   ])
   const { settings } = await readNodeConfig(shell, { file: options.config, set: options.set ?? [] })

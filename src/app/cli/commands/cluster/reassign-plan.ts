@@ -1,16 +1,16 @@
 /** Builds the plans of `sluice reassign`, either from the current assignment or from a file. */
 import { readFile } from 'node:fs/promises'
 import { buffer } from 'node:stream/consumers'
-import { type MetadataResponse } from '../../../../core/api/metadata.ts'
+import { type MetadataResponse } from '../../../../protocol/core/api/metadata.ts'
 import {
   planBalanceMoves,
   planDrainMoves,
   planFactorMoves,
   type PlacedReplicas,
-} from '../../../../core/controller/placement/balance.ts'
-import { countHosts } from '../../../../core/metadata/hosts.ts'
-import { type NewReassignment } from '../../../../engine/client/admin/reassignment-admin.ts'
-import { decodeLeniently, notText } from '../../../../edge/system/text-file.ts'
+} from '../../../../cluster/controller/core/placement/balance.ts'
+import { countHosts } from '../../../../cluster/metadata/core/hosts.ts'
+import { type NewReassignment } from '../../../../client/admin/reassignment-admin.ts'
+import { decodeLeniently, notText } from '../../../../host/system/text-file.ts'
 import { type Client } from '../../../sdk/client.ts'
 import { areDown, brokersDown } from '../../unavailable-nodes.ts'
 import { CommandError, describeFailure } from '../../../operations/failure.ts'

@@ -1,6 +1,9 @@
 /** Computes the progress of ongoing partition reassignments for `sluice reassign status`. */
-import { type MetadataResponse } from '../../../../core/api/metadata.ts'
-import { originalReplicas, targetReplicas } from '../../../../core/metadata/image/reassignment.ts'
+import { type MetadataResponse } from '../../../../protocol/core/api/metadata.ts'
+import {
+  originalReplicas,
+  targetReplicas,
+} from '../../../../cluster/metadata/core/image/reassignment.ts'
 import { standbyIds } from '../../../doctor/check-demotions.ts'
 import { type Client } from '../../../sdk/client.ts'
 import { isUnreachable } from '../../../operations/failure.ts'

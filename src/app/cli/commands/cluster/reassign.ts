@@ -5,7 +5,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Command } from 'commander'
 import { commandLine } from '../../../../base/command-line.ts'
-import { type NewReassignment } from '../../../../engine/client/admin/reassignment-admin.ts'
+import { type NewReassignment } from '../../../../client/admin/reassignment-admin.ts'
 import { type Client } from '../../../sdk/client.ts'
 import {
   areDown,

@@ -2,7 +2,7 @@
 import { resolve } from 'node:path'
 import { type Command } from 'commander'
 import { assert } from '../../../../base/assert.ts'
-import { requestAnyBroker } from '../../../../engine/client/cluster/request-any-broker.ts'
+import { requestAnyBroker } from '../../../../client/cluster/request-any-broker.ts'
 import { exitStatus } from '../../../operations/failure.ts'
 import { confirm } from '../../confirm.ts'
 import { withClient } from '../../connect.ts'
@@ -38,9 +38,9 @@ async function restore(
 ): Promise<void> {
   const shell = Shell.of(command)
   const [{ restoreMetadata }, { storagePorts }, { parseSettings }] = await Promise.all([
-    import('../../../../engine/node/restore-metadata.ts'),
+    import('../../../../node/restore-metadata.ts'),
     import('../../../server/storage-ports.ts'),
-    import('../../../../core/config/parse.ts'),
+    import('../../../../config/parse.ts'),
   ])
   const defaults = parseSettings([])
   assert(defaults.ok, 'the default settings are valid')

@@ -4,7 +4,7 @@ import {
   clientGroupings,
   clientMeasures,
   type ClientRow,
-} from '../../../../core/web/client-views.ts'
+} from '../../../../protocol/http/core/client-views.ts'
 import { formatBytes } from '../../../doctor/format-units.ts'
 import type { Ranking } from '../../../operations/client-load.ts'
 import { CommandError } from '../../../operations/failure.ts'

@@ -3,7 +3,7 @@
  * their reasons.
  */
 import { type Command } from 'commander'
-import { type ExplainRequest } from '../../../../core/api/explain.ts'
+import { type ExplainRequest } from '../../../../protocol/core/api/explain.ts'
 import { adviseLeaderless } from '../../../doctor/leaderless-advice.ts'
 import { type Client } from '../../../sdk/client.ts'
 import { gatherBrokerHealth, withClientWarnIfStale } from '../../unavailable-nodes.ts'

@@ -1,6 +1,9 @@
 /** `sluice bench …`: measures produce throughput, consume throughput and produce latency on an existing topic. */
 import { type Command, Option } from 'commander'
-import { compressionNames, type CompressionName } from '../../../../core/record/compression.ts'
+import {
+  compressionNames,
+  type CompressionName,
+} from '../../../../protocol/core/record/compression.ts'
 import { seededRandom } from '../../../../base/random.ts'
 import { withClient } from '../../connect.ts'
 import { ProduceReport } from '../../records/produce-report.ts'

@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { setImmediate as nextTurn, setTimeout as pause } from 'node:timers/promises'
 import { type Command, Option } from 'commander'
 import { type Client } from '../../../sdk/client.ts'
-import { type RecordBatch } from '../../../../engine/client/consumer/consumed-record.ts'
+import { type RecordBatch } from '../../../../client/consumer/consumed-record.ts'
 import { withMissingAcls, withClientInRack } from '../../connect.ts'
 import { consumeAsMember } from '../../records/consume-group.ts'
 import {
@@ -13,7 +13,7 @@ import {
   type ConsumeRange,
   parseRange,
 } from '../../records/consume-plan.ts'
-import { consumeAsShareMember } from '../../records/consume-share.ts'
+import { consumeAsShareMember } from '../../../../features/queues/cli/consume-share.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import { checkLogicalTypes, outputPrinter, schemaLines } from '../../records/record-format.ts'
 import { leaderlessError, watchLeaders } from '../../records/leaderless-partitions.ts'
@@ -22,7 +22,7 @@ import { type OutputPrinter } from '../../records/rows/row-output.ts'
 import { Shell } from '../../shell.ts'
 import { requireTopic } from '../../records/topic-rules.ts'
 import { escapeControlBytes } from '../../terminal-escape.ts'
-import { type SchemaLines } from '../../records/schema-lines.ts'
+import { type SchemaLines } from '../../../../features/schemas/cli/schema-lines.ts'
 import { parseInteger } from '../../../operations/integers.ts'
 
 interface ConsumeOptions extends RangeOptions, CsvOptions {

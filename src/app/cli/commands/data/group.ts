@@ -1,9 +1,6 @@
 /** `sluice group …`: shows the members and lag of groups, and resets or deletes their committed offsets. */
 import { type Command } from 'commander'
-import {
-  type GroupDetail,
-  type GroupProgress,
-} from '../../../../engine/client/admin/group-admin.ts'
+import { type GroupDetail, type GroupProgress } from '../../../../client/admin/group-admin.ts'
 import { explainGroupDeletion } from '../../../operations/deletion.ts'
 import { withClientWarnIfStale } from '../../unavailable-nodes.ts'
 import { UnresponsiveBrokers, withClient } from '../../connect.ts'
@@ -11,7 +8,7 @@ import { CommandError } from '../../../operations/failure.ts'
 import { Shell, type Table } from '../../shell.ts'
 import { resetTargetOf } from '../../../operations/positions.ts'
 import { parseInteger } from '../../../operations/integers.ts'
-import { countsOfGroups, noteCounts } from './job-counts.ts'
+import { countsOfGroups, noteCounts } from '../../../../features/queues/cli/job-counts.ts'
 
 const help = `
 Examples:

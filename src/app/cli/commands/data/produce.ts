@@ -3,9 +3,12 @@
  * and why.
  */
 import { type Command, Option } from 'commander'
-import { type Acks } from '../../../../core/api/produce.ts'
-import { compressionNames, type CompressionName } from '../../../../core/record/compression.ts'
-import { serde } from '../../../../engine/client/serde.ts'
+import { type Acks } from '../../../../protocol/core/api/produce.ts'
+import {
+  compressionNames,
+  type CompressionName,
+} from '../../../../protocol/core/record/compression.ts'
+import { serde } from '../../../../client/serde.ts'
 import { AckedLog } from '../../records/acked-log.ts'
 import { withClient } from '../../connect.ts'
 import { CommandError, describeFailure } from '../../../operations/failure.ts'

@@ -1,12 +1,9 @@
 /** `sluice topic …`: creates, lists, describes, alters and deletes topics, and deletes records. */
 import { type Command } from 'commander'
-import {
-  type PartitionDetail,
-  type TopicDetail,
-} from '../../../../engine/client/admin/admin-types.ts'
-import { deleteLostRecords } from '../../../../engine/client/admin/delete-records.ts'
-import { deadlineOf } from '../../../../engine/client/cluster/deadline.ts'
-import { mapBounded } from '../../../../engine/runtime/semaphore.ts'
+import { type PartitionDetail, type TopicDetail } from '../../../../client/admin/admin-types.ts'
+import { deleteLostRecords } from '../../../../client/admin/delete-records.ts'
+import { deadlineOf } from '../../../../client/cluster/deadline.ts'
+import { mapBounded } from '../../../../runtime/semaphore.ts'
 import { parseKeyValue } from '../../../config/read-config.ts'
 import { awaitStandbys } from '../../../doctor/gather-stop.ts'
 import { adviseLeaderless } from '../../../doctor/leaderless-advice.ts'

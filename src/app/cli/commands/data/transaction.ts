@@ -6,7 +6,7 @@ import { type Command } from 'commander'
 import {
   type ListTransactionsRequest,
   transactionStates,
-} from '../../../../core/api/transactions.ts'
+} from '../../../../protocol/core/api/transactions.ts'
 import { commandLine } from '../../../../base/command-line.ts'
 import { withClientWarnIfStale } from '../../unavailable-nodes.ts'
 import { UnresponsiveBrokers, withClient } from '../../connect.ts'

@@ -1,8 +1,12 @@
 /** Parses the `--add-scram` option of `sluice format`, which has the syntax of kafka-storage.sh. */
 import { repeated } from '../../../../base/repeated.ts'
-import { type UserScramCredentialRecord } from '../../../../core/metadata/records/security.ts'
-import { iterationsMax, iterationsMin, scramMechanisms } from '../../../../core/security/scram.ts'
-import { newCredential } from '../../../../engine/client/admin/security-admin.ts'
+import { type UserScramCredentialRecord } from '../../../../cluster/metadata/core/records/security.ts'
+import {
+  iterationsMax,
+  iterationsMin,
+  scramMechanisms,
+} from '../../../../protocol/core/security/scram.ts'
+import { newCredential } from '../../../../client/admin/security-admin.ts'
 import { CommandError } from '../../../operations/failure.ts'
 
 /**
@@ -13,7 +17,7 @@ export async function initialUsers(
   texts: readonly string[],
   note: (text: string) => void,
 ): Promise<readonly UserScramCredentialRecord[]> {
-  const { systemPasswords } = await import('../../../../edge/system/security/system-passwords.ts')
+  const { systemPasswords } = await import('../../../../host/system/security/system-passwords.ts')
   const users = texts.map((text) => parseScramUser(text, note))
   // @warning input: `--add-scram` names a user twice, and the last password applies.
   for (const user of repeated(users.map(({ name, mechanism }) => `${name} for ${mechanism}`)))

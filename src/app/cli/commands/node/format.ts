@@ -5,8 +5,8 @@
 import { type Command } from 'commander'
 import { parseListener } from '../../../../base/listener-name.ts'
 import { clusterId, directoryId, isUuid, nodeId } from '../../../../base/id.ts'
-import { type Settings } from '../../../../core/config/settings.ts'
-import { type FormattedNode, type InitialController } from '../../../../engine/node/format-node.ts'
+import { type Settings } from '../../../../config/settings.ts'
+import { type FormattedNode, type InitialController } from '../../../../node/format-node.ts'
 import { initialUsers } from './add-scram.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import { configOption, readNodeConfig } from '../../node-config.ts'
@@ -109,7 +109,7 @@ async function formatWith(
   options: BootstrapOptions & Pick<FormatOptions, 'ignoreFormatted'> & { readonly waitMs?: number },
   shell: Shell,
 ): Promise<{ readonly cluster: string; readonly formatted: FormattedNode }> {
-  const { systemEntropy } = await import('../../../../edge/system/system-entropy.ts')
+  const { systemEntropy } = await import('../../../../host/system/system-entropy.ts')
   const entropy = systemEntropy()
   const isAdding = options.ignoreFormatted === true
   const known = isAdding ? await formattedClusterId(settings) : undefined
@@ -179,7 +179,7 @@ async function replacesVoter(
   const others = initialControllers.filter((one) => one !== self)
   if (self === undefined || others.length === 0) return false
   const [{ hasBeenVoter }, { quorumPorts }] = await Promise.all([
-    import('../../../../engine/node/used-directory-id.ts'),
+    import('../../../../node/used-directory-id.ts'),
     import('../../../server/quorum-ports.ts'),
   ])
   const ports = quorumPorts(settings)
@@ -197,7 +197,7 @@ function replacementNote(id: number): string {
 /** Undefined if the node's metadata directory is not formatted. */
 export async function formattedClusterId(settings: Settings): Promise<string | undefined> {
   const [{ readClusterId, pathsOf }, { storagePorts }] = await Promise.all([
-    import('../../../../engine/node/directories.ts'),
+    import('../../../../node/directories.ts'),
     import('../../../server/storage-ports.ts'),
   ])
   return readClusterId(storagePorts().files, pathsOf(settings).metadata)
@@ -214,7 +214,7 @@ async function formatDirectories(
   },
 ): Promise<FormattedNode> {
   const [{ formatNode }, { storagePorts }] = await Promise.all([
-    import('../../../../engine/node/format-node.ts'),
+    import('../../../../node/format-node.ts'),
     import('../../../server/storage-ports.ts'),
   ])
   return formatNode({

@@ -1,6 +1,6 @@
 /** `sluice random-uuid`: prints a random cluster ID or directory ID. */
 import { type Command } from 'commander'
-import { systemEntropy } from '../../../../edge/system/system-entropy.ts'
+import { systemEntropy } from '../../../../host/system/system-entropy.ts'
 import { Shell } from '../../shell.ts'
 
 export function addCommand(program: Command): void {

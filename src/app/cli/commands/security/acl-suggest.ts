@@ -4,8 +4,8 @@
  */
 import { type Command } from 'commander'
 import { textOf } from '../../../../base/bytes.ts'
-import { Suggestions } from '../../../../core/access/suggestions.ts'
-import { auditTopicOf } from '../../../../engine/client/admin/audit-topic-name.ts'
+import { Suggestions } from '../../../../cluster/access/core/suggestions.ts'
+import { auditTopicOf } from '../../../../client/admin/audit-topic-name.ts'
 import { type Client } from '../../../sdk/client.ts'
 import { withClient } from '../../connect.ts'
 import { CommandError, describeFailure } from '../../../operations/failure.ts'

@@ -7,7 +7,7 @@ import {
   clusterName,
   operationNames,
   type ResourceType,
-} from '../../../../core/security/acl.ts'
+} from '../../../../protocol/core/security/acl.ts'
 import { suggest } from './acl-suggest.ts'
 import { withClient } from '../../connect.ts'
 import { CommandError } from '../../../operations/failure.ts'

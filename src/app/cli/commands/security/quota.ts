@@ -1,6 +1,6 @@
 /** `sluice quota …`: manages the per-broker quotas of users, client IDs and IP addresses, using Kafka's quota names. */
 import { type Command } from 'commander'
-import { type OwnedQuotas, type QuotaOwner } from '../../../../engine/client/admin/quota-admin.ts'
+import { type OwnedQuotas, type QuotaOwner } from '../../../../client/admin/quota-admin.ts'
 import { parseKeyValue } from '../../../config/read-config.ts'
 import { withClientWarnIfStale } from '../../unavailable-nodes.ts'
 import { withClient } from '../../connect.ts'

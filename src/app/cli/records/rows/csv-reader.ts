@@ -1,7 +1,7 @@
 /** Reads one CSV file as rows of named cells, in constant memory. A row that does not fit the header is an error of its line. */
 import { isUtf8 } from 'node:buffer'
 import { counted } from '../../../../base/counted.ts'
-import { type SluiceError } from '../../../../engine/client/errors.ts'
+import { type SluiceError } from '../../../../client/errors.ts'
 import { isEscapedFormula } from './csv-formulas.ts'
 import {
   csvError,

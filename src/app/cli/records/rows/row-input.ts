@@ -10,16 +10,16 @@ import {
   type JsonObject,
   parseJson,
   printJson,
-} from '../../../../core/schema/json-value.ts'
-import { quoted, SchemaError } from '../../../../core/schema/limits.ts'
-import { existingTopic } from '../../../../engine/client/cluster/request-any-broker.ts'
-import { SluiceError } from '../../../../engine/client/errors.ts'
+} from '../../../../features/schemas/core/json-value.ts'
+import { quoted, SchemaError } from '../../../../features/schemas/core/limits.ts'
+import { existingTopic } from '../../../../client/cluster/request-any-broker.ts'
+import { SluiceError } from '../../../../client/errors.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import { parseInteger } from '../../../operations/integers.ts'
 import { type RecordToSend, whyNotJson } from '../../../operations/json-record.ts'
 import { unescaped } from '../../shell.ts'
 import { lineBatches } from '../record-lines.ts'
-import { type SchemaLinesDeps } from '../schema-lines.ts'
+import { type SchemaLinesDeps } from '../../../../features/schemas/cli/schema-lines.ts'
 import { csvError, type CsvSettings, notUtf8 } from './csv-layout.ts'
 import { type Cells, type NamedRow, openCsv } from './csv-reader.ts'
 import {
@@ -32,7 +32,7 @@ import {
   typedCell,
 } from './row-fields.ts'
 import { columnsOf, delimiterOf, type RowInputOptions } from './row-options.ts'
-import { type RowSchema, rowSchemaOf } from './row-schema.ts'
+import { type RowSchema, rowSchemaOf } from '../../../../features/schemas/cli/row-schema.ts'
 
 interface LineRecord {
   readonly line: number

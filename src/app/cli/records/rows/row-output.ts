@@ -4,11 +4,11 @@ import {
   type Json,
   type JsonObject,
   printJson,
-} from '../../../../core/schema/json-value.ts'
-import { quoted } from '../../../../core/schema/limits.ts'
+} from '../../../../features/schemas/core/json-value.ts'
+import { quoted } from '../../../../features/schemas/core/limits.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import { jsonBytes, jsonHeaders, type PrintableRecord } from '../../../operations/json-record.ts'
-import { type SchemaLines } from '../schema-lines.ts'
+import { type SchemaLines } from '../../../../features/schemas/cli/schema-lines.ts'
 import { escapeFormula } from './csv-formulas.ts'
 import { fieldOf, jsonOrUndefined, plainTextOf } from './row-fields.ts'
 import { columnsOf, type CsvOptions, delimiterOf } from './row-options.ts'

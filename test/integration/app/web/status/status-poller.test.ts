@@ -4,10 +4,10 @@ import { WebContext } from '../../../../../src/app/web/cluster-access.ts'
 import { StatusPoller } from '../../../../../src/app/web/status/status-poller.ts'
 import { present } from '../../../../../src/base/assert.ts'
 import { nodeId } from '../../../../../src/base/id.ts'
-import { type Ports } from '../../../../../src/engine/ports/ports.ts'
-import { type ListenOptions } from '../../../../../src/engine/ports/transport.ts'
-import { type PortsHook } from '../../../../../src/sim/sim-cluster.ts'
-import { withBrokers } from '../../../engine/broker/broker-fixture.ts'
+import { type Ports } from '../../../../../src/ports/ports.ts'
+import { type ListenOptions } from '../../../../../src/ports/transport.ts'
+import { type PortsHook } from '../../../../../src/testkit/sim/sim-cluster.ts'
+import { withBrokers } from '../../../log/broker/broker-fixture.ts'
 
 test('once a broker has returned, no request gets the status from its outage', async () => {
   // The ports and listeners of node 1, which serves the console.

@@ -4,7 +4,7 @@ import { type PolledGroup } from '../../../../../src/app/web/status/cluster-stat
 import { positionsOf, totalLag } from '../../../../../src/app/web/status/group-progress.ts'
 import { topicId } from '../../../../../src/base/id.ts'
 import { progress } from '../../../../../src/console/format.ts'
-import { type DescribedGroup } from '../../../../../src/core/api/consumer-groups.ts'
+import { type DescribedGroup } from '../../../../../src/protocol/core/api/consumer-groups.ts'
 
 const id = topicId('B'.repeat(21) + 'A')
 const described = { groupId: 'billing', type: 'consumer', members: [] } as unknown as DescribedGroup

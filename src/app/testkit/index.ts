@@ -1,6 +1,0 @@
-/** The `sluice/testkit` entry point: an in-process cluster for tests, and records for testing handlers. */
-
-export { type TestClusterOptions } from './cluster-plan.ts'
-export { recordOf, type RecordToRead } from './record-of.ts'
-export { type TestBackup } from './test-backup.ts'
-export { TestCluster } from './test-cluster.ts'

@@ -1,0 +1,54 @@
+/** Resolves the promises that `send` returned, for one run of batches at a time. */
+import { type PartitionIndex } from '../../base/id.ts'
+import { type PartitionProduced } from '../../protocol/core/api/produce.ts'
+import { type Run } from '../core/partition-queue.ts'
+import { type SluiceError } from '../errors.ts'
+import { type SendResult } from '../records.ts'
+import { withJobId } from './send-result.ts'
+
+/** The resolve and reject functions of a `send` promise. */
+export interface Delivery {
+  readonly resolve: (result: SendResult) => void
+  readonly reject: (error: SluiceError) => void
+  /** Called once `__scheduled` has a record whose outcome is still to come. */
+  readonly stored?: () => void
+  /** Set if all records of a `sendMany` share this delivery. With `failsFlush`, the producer reports their failure too. */
+  readonly shared?: { readonly failsFlush: boolean; readonly onStored: () => void }
+}
+
+/** Whether the record has its own promise, unlike one of `sendMany`. */
+export function isAwaited(
+  delivery: Delivery | undefined,
+): delivery is Delivery & { readonly shared?: undefined } {
+  return delivery !== undefined && delivery.shared === undefined
+}
+
+/**
+ * Resolves each record of an acknowledged run with its partition and offset. Without a response (`acks: 0`), the offset
+ * is -1.
+ */
+export function resolveRun(run: Run<Delivery>, response: PartitionProduced | undefined): void {
+  const { partition } = run.queue
+  let offset: number | undefined = response?.baseOffset
+  for (const batch of run.batches) {
+    if (batch.tokens !== undefined) resolveBatch(batch.tokens, partition, response, offset)
+    if (offset !== undefined) offset += batch.writer.recordCount
+  }
+}
+
+function resolveBatch(
+  tokens: readonly (Delivery | undefined)[],
+  partition: PartitionIndex,
+  response: PartitionProduced | undefined,
+  baseOffset: number | undefined,
+): void {
+  const { topicId = '', logAppendTimeMs } = response ?? {}
+  for (let index = 0; index < tokens.length; index++) {
+    // The base offset was validated when the response was decoded, and the sum stays below the next batch's base
+    // offset.
+    const offset = (baseOffset === undefined ? -1 : baseOffset + index) as SendResult['offset']
+    const fields =
+      logAppendTimeMs === undefined ? { partition, offset } : { partition, offset, logAppendTimeMs }
+    tokens[index]?.resolve(withJobId(fields, topicId))
+  }
+}

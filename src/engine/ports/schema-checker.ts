@@ -1,9 +1,0 @@
-/**
- * The port that parses schemas and checks their compatibility. A node runs it in a worker thread, and the simulator
- * runs it inline.
- */
-import { type Outcome } from '../../core/api/error-code.ts'
-import { type CheckRequest, type CheckResult } from '../../core/schema/check-request.ts'
-
-/** Runs the checks of `core/schema/checker.ts`, one query at a time. A query that takes too long is rejected. */
-export type SchemaChecker = (query: CheckRequest) => Promise<Outcome<CheckResult>>

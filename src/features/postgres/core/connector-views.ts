@@ -1,0 +1,30 @@
+/** The response schema of the endpoint for PostgreSQL connectors. Null means unknown, as in `views.ts`. */
+import {
+  described,
+  flag,
+  integer,
+  type Json,
+  list,
+  nullable,
+  object,
+  text,
+} from '../../../protocol/http/core/json-schema.ts'
+
+export const connectorRow = object({
+  name: text,
+  kind: described('source or sink.', text),
+  state: described('snapshot, running, retrying, failed, stopped, offline or unknown.', text),
+  lag: described('Bytes of WAL for a source, and offsets for a sink.', nullable(integer)),
+  lagMs: described('How long the oldest unprocessed input has been waiting.', nullable(integer)),
+  recordCount: described('Records written since the instance started.', integer),
+  rejectedCount: described('Records dead-lettered or skipped since the instance started.', integer),
+  error: nullable(text),
+  failedTables: described(
+    'The tables that a source is not capturing.',
+    list(object({ table: text, error: text })),
+  ),
+  reportedAtMs: nullable(integer),
+  ok: described('Whether the connector passes its health check.', flag),
+  note: described('A condition that needs attention.', nullable(text)),
+})
+export type ConnectorRow = Json<typeof connectorRow>

@@ -1,0 +1,41 @@
+/** Explains why a job is still waiting, for the CLI and the console. */
+import { lenientTextOf } from '../../../base/bytes.ts'
+import { type Admin } from '../../../client/admin/admin.ts'
+import { SluiceError } from '../../../client/errors.ts'
+import { type JobInfo } from '../client/admin/job-types.ts'
+
+/** Returns a sentence, or undefined unless the job is waiting. `topic` is the queue's own. */
+export async function blockerOf(
+  admin: Admin,
+  { topic, group }: { readonly topic: string; readonly group: string },
+  job: JobInfo,
+): Promise<string | undefined> {
+  if (job.state !== 'waiting') return undefined
+  const { queues, groups } = admin
+  try {
+    const { isPaused, keyConcurrency, concurrency, rateLimit } = await queues.limits(group)
+    if (isPaused) return 'The queue is paused.'
+    if (keyConcurrency !== undefined && job.key !== undefined) {
+      const key = lenientTextOf(job.key)
+      const lists = (['running', 'retrying'] as const).map(async (state) =>
+        queues.listJobs(topic, { group, state, key, countMax: 1000 }),
+      )
+      const holder = (await Promise.all(lists)).flat()[keyConcurrency - 1]
+      if (holder !== undefined) return `Job ${holder.id} has the same key, and is ${holder.state}.`
+    }
+    if ((await groups.describe(group)).members.length === 0) return 'The queue has no workers.'
+    if (
+      concurrency !== undefined &&
+      (await queues.countJobs(topic, { group, exact: ['running'] })).running >= concurrency
+    )
+      return `The queue has reached its concurrency of ${concurrency}.`
+    const limit =
+      rateLimit &&
+      `, or the rate limit of ${rateLimit.max} per ${rateLimit.intervalMs} ms is reached`
+    return `The workers are busy with other jobs${limit ?? ''}.`
+  } catch (cause) {
+    // The caller may be allowed to see the job, but not the limits.
+    if (cause instanceof SluiceError) return undefined
+    throw cause
+  }
+}

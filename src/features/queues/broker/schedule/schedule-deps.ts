@@ -1,0 +1,68 @@
+/** The broker components on which scheduled delivery depends. `log/broker` provides them. */
+import { type TopicId } from '../../../../base/id.ts'
+import { type Authorizer } from '../../../../cluster/access/core/authorizer.ts'
+import { type Outcome } from '../../../../protocol/core/api/error-code.ts'
+import { type SubjectVersion } from '../../../schemas/core/api/schemas.ts'
+import { type NodeConfigContext } from '../../../../config/effective-config.ts'
+import { type MetadataImage } from '../../../../cluster/metadata/core/image/image.ts'
+import { EntryValidator, type ValidationContext } from '../../core/schedule/entry-validator.ts'
+import { type MayBeUnfinished } from '../../core/schedule/receipt-expiry.ts'
+import { type JobLocation } from '../../core/schedule/repeating.ts'
+import { type Ports } from '../../../../ports/ports.ts'
+import { type Notifier } from '../../../../runtime/notifier.ts'
+import { type Lifecycle } from '../../../../runtime/lifecycle.ts'
+import { type LeaderCalls } from '../../../../log/state-machine/leader-calls.ts'
+import { type ReplicaLog } from '../../../../log/state-machine/replica-log.ts'
+
+export interface ScheduleDeps {
+  readonly ports: Pick<Ports, 'clock' | 'entropy' | 'files' | 'stores' | 'telemetry'>
+  readonly background: Lifecycle
+  readonly nodeConfig: NodeConfigContext
+  /** Undefined if authorization is disabled. */
+  readonly authorizer: Authorizer | undefined
+  readonly metadata: { readonly current: () => MetadataImage; readonly published: Notifier }
+  readonly deletions: NonNullable<ValidationContext['deletions']>
+  readonly newProducerId: (signal: AbortSignal) => Promise<Outcome<number>>
+  readonly leaderCalls: LeaderCalls
+  /** Queries a share group's coordinator. It fails if the group does not exist. */
+  readonly isJobFinished: (job: JobLocation, deadlineAtMs: number) => Promise<Outcome<boolean>>
+  readonly mayBeUnfinished: MayBeUnfinished
+  /** Queries the share coordinators for the groups that read a topic. */
+  readonly shareGroupsOf: (topicId: TopicId) => Promise<readonly string[]>
+  /** Like `isJobFinished`, for jobs of one topic and group. A group that does not exist has finished none. */
+  readonly areJobsUnfinished: (
+    jobs: readonly JobLocation[],
+    deadlineAtMs: number,
+  ) => Promise<Outcome<readonly boolean[]>>
+  /** Queries the schema registry for the versions of a subject that are not deleted. */
+  readonly listVersions: (
+    subject: string,
+    deadlineAtMs: number,
+  ) => Promise<Outcome<{ readonly versions: readonly SubjectVersion[] }>>
+}
+
+/** One replica of a partition of `__scheduled`. */
+export interface ScheduleLog extends ReplicaLog {
+  /** Returns the path of the replica's current log directory. */
+  readonly directory: () => string
+  /** Whether the replica is in the ISR, as far as this broker knows. */
+  readonly isInSync: () => boolean
+  /** Increases with each change of the partition's leader, replicas or ISR. */
+  readonly partitionEpoch: () => number
+}
+
+/** Creates a validator for the latest metadata image. */
+export function newEntryValidator(
+  { metadata, nodeConfig, authorizer, deletions }: ScheduleDeps,
+  schemaIds?: ValidationContext['schemaIds'],
+): EntryValidator {
+  return new EntryValidator({
+    image: metadata.current(),
+    nodeConfig,
+    authorizer,
+    deletions,
+    schemaIds,
+  })
+}
+
+export type JobLookups = Pick<ScheduleDeps, 'isJobFinished' | 'areJobsUnfinished'>

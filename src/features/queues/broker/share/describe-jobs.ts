@@ -1,0 +1,86 @@
+/** Handles `describe-jobs` on any broker, by forwarding it to the group's share coordinator and, for a listing, to the partition leaders. */
+import { type Outcome, reject } from '../../../../protocol/core/api/error-code.ts'
+import {
+  type DescribeJobsRequest,
+  type DescribeJobsResponse,
+  listedByLeaders,
+} from '../../core/api/jobs.ts'
+import { type RequestContext } from '../../../../protocol/core/api/request-context.ts'
+import { type BrokerDeps } from '../../../../log/broker/broker-deps.ts'
+import { verifyCounts, verifyList } from './counts/verify-jobs.ts'
+import { originIdOf } from './origin-cache.ts'
+import { callShareCoordinator } from './share-storage.ts'
+import { JobReader } from '../../core/coordinator/job-reader.ts'
+import { ShareStateMachine } from '../../core/coordinator/share-state-machine.ts'
+import { isCoordinatorAbsent } from '../../../../log/broker/handlers/find-coordinator.ts'
+
+export async function describeJobs(
+  deps: BrokerDeps,
+  request: DescribeJobsRequest,
+  context: RequestContext,
+): Promise<Outcome<DescribeJobsResponse>> {
+  const { groupId, topicId } = request
+  const image = deps.metadata.current()
+  if (groupId === '') return reject('INVALID_GROUP_ID', 'The state of a job depends on a group ID.')
+  if (!image.topics.has(topicId))
+    return reject('UNKNOWN_TOPIC_ID', `There is no topic with the ID ${topicId}.`)
+  const outcome = await readVerified(deps, request, context)
+  if (!outcome.ok) return outcome
+  const jobs = outcome.value.jobs.map((job) => ({
+    ...job,
+    originId: originIdOf(image, { topicId, ...job }) ?? '',
+  }))
+  return { ok: true, value: { ...outcome.value, jobs } }
+}
+
+async function readVerified(
+  deps: BrokerDeps,
+  request: DescribeJobsRequest,
+  context: RequestContext,
+): Promise<Outcome<DescribeJobsResponse>> {
+  if (request.listing?.exactStates === undefined) return readJobs(deps, request, context)
+  const { topicId } = request
+  const image = deps.metadata.current()
+  const { exactStates, ...plain } = request.listing
+  const { wantsCounts = false, state, countMax, partitions = [] } = plain
+  const unverified = { ...request, listing: plain }
+  if (!(wantsCounts || (countMax > 0 && listedByLeaders.includes(state))))
+    return readJobs(deps, unverified, context)
+  const missing = partitions.find(
+    ({ partition }) => image.topics.get(topicId)?.partitions[partition] === undefined,
+  )
+  if (missing !== undefined)
+    return reject(
+      'UNKNOWN_TOPIC_OR_PARTITION',
+      `The topic with the ID ${topicId} has no partition ${missing.partition}.`,
+    )
+  const listing = { ...plain, exactStates: wantsCounts ? [...new Set(exactStates)] : [state] }
+  const outcome = await readJobs(deps, { ...request, listing }, context)
+  // An older share coordinator ignores `exactStates`.
+  if (!outcome.ok || outcome.value.inferred === undefined) return outcome
+  const { inferred, counts, jobs, ...rest } = outcome.value
+  const call = { topicId, listing, inferred: inferred.entries, deadlineAtMs: context.deadlineAtMs }
+  const verified = await (counts ? verifyCounts(deps, call, counts) : verifyList(deps, call, jobs))
+  const hasFailed = !wantsCounts && (verified.exactStates ?? verified.isPending) === undefined
+  return hasFailed
+    ? readJobs(deps, unverified, context)
+    : { ok: true, value: { ...rest, ...verified } }
+}
+
+/** A cluster that has had no share group has no state, and a read must not create the topic for it. */
+async function readJobs(
+  deps: BrokerDeps,
+  request: DescribeJobsRequest,
+  context: RequestContext,
+): Promise<Outcome<DescribeJobsResponse>> {
+  if (await isCoordinatorAbsent(deps, 'share group', context)) {
+    const reader = new JobReader(
+      new ShareStateMachine(),
+      request.groupId,
+      deps.ports.clock.wallMs(),
+    )
+    return { ok: true, value: reader.respond(request) }
+  }
+  const call = { api: 'read-jobs', request } as const
+  return callShareCoordinator(deps, request.groupId, () => call, context.deadlineAtMs)
+}

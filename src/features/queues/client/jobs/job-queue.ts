@@ -1,0 +1,430 @@
+/** Implements `client.jobs`. It holds no job state: each method calls the producer, a worker or the admin client. */
+import { queueDefaults } from '../../../../config/client-defaults.ts'
+import { deadJobsTopic, queueOf } from '../../../../cluster/ownership/core/names.ts'
+import { type Telemetry } from '../../../../ports/telemetry.ts'
+import { mapBounded } from '../../../../runtime/semaphore.ts'
+import { type Admin } from '../../../../client/admin/admin.ts'
+import { SluiceError } from '../../../../client/errors.ts'
+import { isCancelledOrClosed } from '../../../../client/errors.ts'
+import { rejectOption } from '../../../../client/handler/options.ts'
+import { checkIsObject, checkNames, checkSelector } from '../../../../client/option-checks.ts'
+import { type Producer } from '../../../../client/producer/producer.ts'
+import { type TransactionWriter } from '../../../../client/producer/transaction.ts'
+import {
+  type CallOptions,
+  type ProducerRecord,
+  type SendResult,
+} from '../../../../client/records.ts'
+import { type TopicHandle } from '../../../../client/topic-handle.ts'
+import {
+  type CancelledJob,
+  type JobCountOptions,
+  type JobCounts,
+  type JobListOptions,
+  type JobOptions,
+  type JobState,
+  type RetriedJob,
+} from '../admin/job-types.ts'
+import { type ChangedSchedule, type Schedule } from '../schedules/schedule-admin.ts'
+import { type QueueOptions, type ResultContext } from '../worker/queue-options.ts'
+import { workerVersion } from '../worker/newer-jobs.ts'
+import { allowsLinger, type Queue } from '../worker/queue.ts'
+import { AddedJob } from './added-job.ts'
+import { JobCodec } from './job-codec.ts'
+import {
+  type AddJobOptions,
+  type JobDetails,
+  type JobQueueOptions,
+  type JobSchedule,
+  type JobWorker,
+  type RetryOptions,
+  type RunningJob,
+  type WorkOptions,
+} from './job-queue-types.ts'
+import { type DeclaredQueue, type QueueDeclarer } from './queue-declarer.ts'
+import { runOptionsOf } from './queue-definition.ts'
+
+interface JobQueueDeps {
+  readonly admin: Admin
+  readonly declarer: (call: CallOptions) => QueueDeclarer
+  readonly telemetry: Pick<Telemetry, 'log'>
+  /** The producer that all job queues of a client share. */
+  readonly producer: () => Producer
+  readonly queue: <V>(topic: TopicHandle<string, V>, options: QueueOptions) => Queue<string, V>
+}
+
+const workNames = [
+  'signal',
+  'concurrency',
+  'rateLimit',
+  'handlerTimeoutMs',
+  'onAttemptFailed',
+  'lockMs',
+  'stopTimeoutMs',
+  'stuckAfterMs',
+]
+const workHints = Object.fromEntries(
+  ['retry', 'results', 'ttlMs', 'priorities', 'orderBy'].map((name) => [
+    name,
+    `use client.jobs(name, { ${name} })`,
+  ]),
+)
+/** `addMany` has this many jobs in flight, so that a long list does not fill the producer's buffer. */
+const addConcurrency = 1000
+const lookupConcurrency = 8
+
+/**
+ * A job queue with values of type `T` and results of type `R`, both stored as JSON. Each job runs at least once, on one
+ * worker at a time. Create it with `client.jobs`. Closing the client stops its workers.
+ *
+ * @example
+ * const mails = await client.jobs<Mail>('mails', { retry: { attempts: 8 } })
+ * mails.work(async ({ value }) => send(value), { concurrency: 20 })
+ * const { id } = await mails.add(mail)
+ */
+export class JobQueue<T = unknown, R = unknown> {
+  /** The name of the queue, which is also that of its topic and its share group. */
+  readonly name: string
+  readonly #deps: JobQueueDeps
+  readonly #options: JobQueueOptions<T>
+  /** Undefined until the queue is known to exist. */
+  #codec: JobCodec<T> | undefined
+  /** The lookup or creation in progress. Calls share it, so that jobs keep their order. */
+  #opening: Promise<JobCodec<T>> | undefined
+
+  constructor(
+    deps: JobQueueDeps,
+    { name, declared }: { readonly name: string; readonly declared: DeclaredQueue | undefined },
+    options: JobQueueOptions<T>,
+  ) {
+    this.name = name
+    this.#deps = deps
+    this.#options = options
+    this.#codec = declared && new JobCodec(declared, options)
+  }
+
+  /** Adds a job, and resolves once the cluster has stored it. */
+  async add(value: T, options: AddJobOptions = {}): Promise<AddedJob<R>> {
+    const codec = this.#codec ?? (await this.#open(options))
+    return new AddedJob(this, await this.#send(codec, codec.recordOf(value, options), options))
+  }
+
+  /**
+   * Adds jobs in this order, with the same options or with those that a function returns for each. Invalid options add
+   * no job. After any other error some jobs may have been added, unless they are in a `transaction`.
+   */
+  async addMany(
+    values: Iterable<T>,
+    options: AddJobOptions | ((value: T, index: number) => AddJobOptions) = {},
+  ): Promise<readonly AddedJob<R>[]> {
+    if (typeof values !== 'object' || !(Symbol.iterator in Object(values)))
+      rejectOption('addMany takes an array of values')
+    const codec = this.#codec ?? (await this.#open({}))
+    const jobs = Array.from(values, (value, index) => {
+      const own = typeof options === 'function' ? options(value, index) : options
+      const record = codec.recordOf(value, own)
+      codec.topicOf(own.priority)
+      if (own === options && record.deduplicationId !== undefined)
+        rejectOption(
+          'addMany would discard all jobs but one, because they have the same ID: pass a function, such as (value) => ({ uniqueId: value.id })',
+        )
+      return { record, own }
+    })
+    const added: AddedJob<R>[] = []
+    while (added.length < jobs.length) {
+      const sends = jobs
+        .slice(added.length, added.length + addConcurrency)
+        .map(async ({ record, own }) => this.#send(codec, record, own))
+      await Promise.allSettled(sends) // No job may still be on its way when the call rejects.
+      for (const result of await Promise.all(sends)) added.push(new AddedJob(this, result))
+    }
+    return added
+  }
+
+  /**
+   * Starts a worker. A job is completed when `handler` returns, is retried if it throws, and is dead after its last
+   * attempt. Unless the program handles `done`, an error that stops the worker is an unhandled rejection.
+   */
+  work(
+    handler: (job: RunningJob<T>, context: ResultContext) => R | Promise<R>,
+    options: WorkOptions<T> = {},
+  ): JobWorker {
+    if (typeof (handler as unknown) !== 'function')
+      rejectOption('work requires a handler function: work(async (job) => …)')
+    checkIsObject(options, '{ concurrency: 20 }')
+    checkNames('work', options, workNames, workHints)
+    return this.#codec === undefined
+      ? deferredWorker(this.#create({}), (codec) => this.#startWorker(codec, handler, options))
+      : this.#startWorker(this.#codec, handler, options)
+  }
+
+  #startWorker(
+    codec: JobCodec<T>,
+    handler: (job: RunningJob<T>, context: ResultContext) => R | Promise<R>,
+    options: WorkOptions<T>,
+  ): JobWorker {
+    const { name: group, definition, weights: priorities } = codec.queue
+    const {
+      lockMs = queueDefaults.lockMs,
+      stopTimeoutMs = queueDefaults.stopTimeoutMs,
+      stuckAfterMs = queueDefaults.stuckAfterMs,
+      onAttemptFailed,
+      ...own
+    } = options
+    const queue = this.#deps.queue(codec.topicOf(), {
+      group,
+      priorities,
+      lockMs,
+      stopTimeoutMs,
+      stuckAfterMs,
+    })
+    const internal = { [allowsLinger]: true, [workerVersion]: codec.workerVersion }
+    // Without `results`, `reportProgress` logs a warning that names the option.
+    const done = queue.run(
+      (record, context): unknown => handler(codec.runningJobOf(record), context as ResultContext),
+      {
+        ...own,
+        ...internal,
+        ...runOptionsOf(definition),
+        deadLetter: deadJobsTopic(group),
+        ...(onAttemptFailed && {
+          onAttemptFailed: (error, record, info) =>
+            onAttemptFailed(error, codec.runningJobOf(record), info),
+        }),
+      },
+    )
+    const close = async (): Promise<void> => queue.close()
+    return {
+      done,
+      pause: queue.pause.bind(queue),
+      resume: queue.resume.bind(queue),
+      close,
+      [Symbol.asyncDispose]: close,
+    }
+  }
+
+  /** Creates or changes a repeating job. Every process may call it at its start. A paused schedule stays paused. */
+  async schedule(
+    name: string,
+    schedule: JobSchedule<T>,
+    options: CallOptions = {},
+  ): Promise<ChangedSchedule> {
+    checkIsObject(schedule, "{ cron: '0 3 * * *', value }")
+    checkSelector('schedule', options)
+    const codec = this.#codec ?? (await this.#create(options))
+    const { schedules } = this.#deps.admin
+    const { priority, skipIfUnfinished = false, ...given } = schedule
+    const topic = codec.topicOf(priority)
+    const input = {
+      ...given,
+      key: codec.keyOf(given.value),
+      ...(codec.headers && { headers: codec.headers }),
+      ...(skipIfUnfinished && { skipIfUnfinishedIn: this.name }),
+    }
+    let changed = await schedules.upsert<string, T>(topic, name, input, {
+      ...options,
+      allowNewGroup: true,
+    })
+    // A schedule belongs to the topic of one level, so a change of its priority leaves the old one behind.
+    for (const old of await this.schedules(options)) {
+      if (old.name !== name || old.topic === topic.name) continue
+      if (old.isPaused) changed = await schedules.pause(topic, name, options)
+      await schedules.remove(old.topic, name, options)
+    }
+    return changed
+  }
+
+  /** Removes a repeating job, and resolves with whether it existed. The jobs that it has added still run. */
+  async unschedule(name: string, options: CallOptions = {}): Promise<boolean> {
+    const found = (await this.schedules(options)).filter((one) => one.name === name)
+    for (const { topic } of found) await this.#deps.admin.schedules.remove(topic, name, options)
+    return found.length > 0
+  }
+
+  /** Lists the repeating jobs. */
+  async schedules(options: CallOptions = {}): Promise<readonly Schedule[]> {
+    return (await this.#deps.admin.schedules.list(options)).filter(({ topic }) =>
+      this.#isLevel(topic),
+    )
+  }
+
+  /** Returns a job, or undefined if the queue has no such job or its status has expired. Rejects with `JOB_STATUS_EVICTED` after an eviction. */
+  async get(id: string, options: CallOptions = {}): Promise<JobDetails<T, R> | undefined> {
+    const codec = await this.#open(options)
+    const job = await this.#deps.admin.queues.getJob(this.name, id, {
+      ...this.#inGroup('get', options),
+      wholeRecord: true,
+    })
+    return job && codec.detailsOf(job)
+  }
+
+  /** Lists the jobs in one state: the oldest unfinished ones, or the newest finished ones. */
+  async list(
+    state: JobState,
+    options: Omit<JobListOptions, 'group' | 'state'> = {},
+  ): Promise<readonly JobDetails<T, R>[]> {
+    checkSelector('list', options, ['countMax', 'key'])
+    const codec = await this.#open(options)
+    const { queues } = this.#deps.admin
+    const { countMax, key, ...call } = { ...options, group: this.name }
+    const jobs = await queues.listJobs(this.name, { ...call, state, countMax, key })
+    return mapBounded(lookupConcurrency, jobs, async (job) => {
+      if ((job.value?.length ?? 0) === (job.valueBytes ?? 0)) return codec.detailsOf<R>(job)
+      const whole = await queues
+        .getJob(this.name, job.id, { ...call, wholeRecord: true })
+        .catch((cause: unknown) => {
+          if (cause instanceof SluiceError && cause.code === 'JOB_STATUS_EVICTED') return undefined
+          throw cause
+        })
+      return codec.detailsOf<R>({ ...job, key: whole?.key, value: whole?.value })
+    })
+  }
+
+  /** Counts the jobs in each state. */
+  async counts(options: JobCountOptions = {}): Promise<JobCounts> {
+    checkSelector('counts', options, ['exact', 'quick'])
+    await this.#open(options)
+    return this.#deps.admin.queues.countJobs(this.name, { ...options, group: this.name })
+  }
+
+  /**
+   * Waits until a job is completed, and resolves with what its handler returned. The queue needs `results`. Rejects with
+   * `JOB_FAILED`, `JOB_CANCELLED`, `JOB_STATUS_EVICTED` or `JOB_NOT_FOUND`, and with `TIMED_OUT` after `timeoutMs`, which leaves the job as it is.
+   * With a `signal` and no `timeoutMs`, it waits until the signal aborts.
+   */
+  async result(id: string, options: CallOptions = {}): Promise<R> {
+    if ((await this.#open(options)).queue.definition.results === undefined)
+      rejectOption(`queue ${this.name} stores no results: declare it with results: true`)
+    // decoder: the caller vouches for the type, as with JSON.parse
+    return (await this.#deps.admin.queues.waitForResult(
+      this.name,
+      id,
+      this.#inGroup('result', options),
+    )) as R
+  }
+
+  /** Runs a scheduled or retrying job now, or gives a dead job its attempts again. The job keeps its ID. */
+  async retry(id: string, options: RetryOptions = {}): Promise<RetriedJob> {
+    checkSelector('retry', options, ['allGroups'])
+    await this.#open(options)
+    return this.#deps.admin.queues.retryJob(this.name, id, { ...options, group: this.name })
+  }
+
+  /** Cancels an unfinished job. If it is running, its handler's `signal` aborts. */
+  async cancel(id: string, options: CallOptions = {}): Promise<CancelledJob> {
+    await this.#open(options)
+    return this.#deps.admin.queues.cancelJob(this.name, id, {
+      ...this.#inGroup('cancel', options),
+      allowNewGroup: true,
+    })
+  }
+
+  /** Stops all workers, in every process, from receiving jobs until `resume`. A deployment does not end the pause. */
+  async pause(options: CallOptions = {}): Promise<void> {
+    await this.#deps.admin.queues.pause(this.name, options)
+  }
+
+  /** Undoes `pause`. */
+  async resume(options: CallOptions = {}): Promise<void> {
+    await this.#deps.admin.queues.resume(this.name, options)
+  }
+
+  /** Returns whether the queue is paused. */
+  async isPaused(options: CallOptions = {}): Promise<boolean> {
+    return (await this.#deps.admin.queues.limits(this.name, options)).isPaused
+  }
+
+  /** Discards all unfinished jobs, including delayed ones, and resolves with their number. Dead jobs and schedules stay. */
+  async purge(options: CallOptions = {}): Promise<number> {
+    const { admin } = this.#deps
+    await this.#open(options)
+    const selection = { ...this.#inGroup('purge', options), scheduled: true, keepFinished: true }
+    const exact = ['waiting', 'running', 'retrying'] as const
+    const {
+      scheduled,
+      waiting,
+      running,
+      retrying,
+      approximate = [],
+    } = await this.counts({ ...options, exact })
+    for (const { name } of await admin.listTopics(options))
+      if (this.#isLevel(name)) await admin.queues.purge(name, selection)
+    const count = scheduled + waiting + running + retrying
+    if (exact.some((state) => approximate.includes(state)))
+      this.#deps.telemetry.log('warn', 'purge-count-approximate', { group: this.name, count })
+    return count
+  }
+
+  /** Rejects unless the queue exists by now. */
+  async #open(call: CallOptions): Promise<JobCodec<T>> {
+    return this.#codec ?? (this.#opening ??= this.#load('require', call))
+  }
+
+  async #create(call: CallOptions): Promise<JobCodec<T>> {
+    return (this.#opening = this.#load('declare', call))
+  }
+
+  async #load(how: 'require' | 'declare', call: CallOptions): Promise<JobCodec<T>> {
+    try {
+      const declared = await this.#deps.declarer(call)[how]()
+      return (this.#codec ??= new JobCodec(declared, this.#options))
+    } finally {
+      this.#opening = undefined
+    }
+  }
+
+  // oxlint-disable-next-line typescript/promise-function-async -- `async` would add promises to every job
+  #send(
+    codec: JobCodec<T>,
+    record: ProducerRecord<string, T>,
+    { priority, transaction, signal, timeoutMs }: AddJobOptions,
+  ): Promise<SendResult> {
+    const call =
+      (signal ?? timeoutMs) === undefined
+        ? undefined
+        : { ...(signal && { signal }), ...(timeoutMs !== undefined && { timeoutMs }) }
+    const sender: Pick<TransactionWriter, 'send'> = transaction ?? this.#deps.producer()
+    return sender.send<string, T>(codec.topicOf(priority), record, call)
+  }
+
+  #isLevel(topic: string): boolean {
+    return queueOf(topic) === this.name
+  }
+
+  #inGroup(method: string, options: CallOptions): JobOptions {
+    checkSelector(method, options)
+    return { ...options, group: this.name }
+  }
+}
+
+/** A worker that starts once its queue is created. */
+function deferredWorker<Q>(created: Promise<Q>, start: (queue: Q) => JobWorker): JobWorker {
+  const state: { worker?: JobWorker; isPaused?: boolean; isClosed?: true } = {}
+  const started = created.then(
+    (queue) => {
+      if (state.isClosed) return
+      state.worker = start(queue)
+      if (state.isPaused === true) state.worker.pause()
+    },
+    (cause: unknown) => {
+      if (!isCancelledOrClosed(cause)) throw cause
+    },
+  )
+  const close = async (): Promise<void> => {
+    state.isClosed = true
+    await (state.worker?.close() ?? Promise.allSettled([started]))
+  }
+  return {
+    done: started.then(async () => state.worker?.done),
+    pause: () => {
+      state.isPaused = true
+      state.worker?.pause()
+    },
+    resume: () => {
+      state.isPaused = false
+      state.worker?.resume()
+    },
+    close,
+    [Symbol.asyncDispose]: close,
+  }
+}

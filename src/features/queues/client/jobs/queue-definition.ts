@@ -1,0 +1,161 @@
+/** Validates the options of `client.jobs`, and reduces them to the definition that all processes of a queue share. */
+import { durationProblem } from '../../core/api/scheduled.ts'
+import { priorityParentOf } from '../../../../cluster/ownership/core/names.ts'
+import { checkCount, rejectOption, retryNames } from '../../../../client/handler/options.ts'
+import { callOptionNames } from '../../../../client/ignored-arguments.ts'
+import { checkIsObject, checkNames } from '../../../../client/option-checks.ts'
+import { configsOf, type QueueLimitChanges } from '../admin/queue-limit-configs.ts'
+import { checkPriorities } from '../worker/priorities.ts'
+import { checkQueueRun, type QueueRunOptions } from '../worker/queue-options.ts'
+import { type JobQueueOptions } from './job-queue-types.ts'
+
+const sharedNames = [
+  'orderBy',
+  'priorities',
+  'concurrency',
+  'rateLimit',
+  'retry',
+  'results',
+  'deduplicationWindowMs',
+  'ttlMs',
+] as const
+
+/** Stored as JSON, so its field names must not change. */
+export interface QueueDefinition extends Pick<
+  JobQueueOptions,
+  Exclude<(typeof sharedNames)[number], 'orderBy'>
+> {
+  readonly version: number
+  readonly orderBy?: true | undefined
+}
+
+/** Leaves space for the longest derived name, `NAME.priority.LEVEL.NAME.retry`. */
+const namePattern = /^[a-zA-Z\d][\w.-]{0,99}$/
+
+/** Hints for the option names of BullMQ and of `client.queue`. */
+const hints = {
+  limiter: 'use rateLimit: { max, intervalMs }',
+  attempts: 'use retry: { attempts }',
+  backoff: 'use retry: { backoff: { initialMs, maxMs } }',
+  defaultJobOptions: 'use retry, results and ttlMs',
+  connection: 'use new Client({ bootstrap })',
+  keyConcurrency: 'use orderBy',
+  group: 'use orderBy for order per key, or client.queue for another share group',
+  deadLetter: 'dead jobs are always kept',
+}
+
+/** Throws `INVALID_ARGUMENT`. */
+export function checkQueueName(name: unknown): void {
+  if (typeof name !== 'string' || !namePattern.test(name))
+    rejectOption(
+      `${String(name).slice(0, 120)} is not a queue name: use up to 100 letters, digits, dots, hyphens and underscores, starting with a letter or digit`,
+    )
+  if (priorityParentOf(name) !== undefined || /\.(dead|retry|settled)$/.test(name))
+    rejectOption(
+      `${name} is reserved for a part of another queue: use a name that does not end in .dead, .retry, .settled or .priority.LEVEL`,
+    )
+}
+
+/** Returns undefined if the options declare nothing. Throws `INVALID_ARGUMENT`. */
+export function definitionOf<T>(options: JobQueueOptions<T>): QueueDefinition | undefined {
+  checkIsObject(options, '{ retry: { attempts: 8 } }')
+  checkNames(
+    'client.jobs',
+    options,
+    [...sharedNames, 'version', 'schema', 'partitions', 'adopt', ...callOptionNames],
+    hints,
+  )
+  const {
+    version,
+    orderBy,
+    priorities,
+    concurrency,
+    rateLimit,
+    retry,
+    results,
+    deduplicationWindowMs,
+    ttlMs,
+  } = options
+  checkCount('version', version)
+  if (typeof ((options.adopt as unknown) ?? false) !== 'boolean')
+    rejectOption('adopt must be true or false')
+  checkCount('partitions', options.partitions)
+  if (orderBy !== undefined && typeof (orderBy as unknown) !== 'function')
+    rejectOption(
+      'orderBy must be a function that returns the key of a job, such as (order) => order.customer',
+    )
+  if (priorities !== undefined) checkPriorities(priorities)
+  configsOf({ concurrency, rateLimit })
+  checkQueueRun(() => undefined, runOptionsOf(options))
+  checkNames('retry', retry ?? {}, retryNames)
+  const problem = durationProblem('deduplicationWindowMs', deduplicationWindowMs, 1)
+  if (problem !== undefined) rejectOption(problem)
+  if (version === undefined && sharedNames.every((name) => options[name] === undefined))
+    return undefined
+  return {
+    version: version ?? 1,
+    orderBy: orderBy && true,
+    priorities,
+    concurrency,
+    rateLimit,
+    retry,
+    results: results === false ? undefined : results,
+    deduplicationWindowMs,
+    ttlMs,
+  }
+}
+
+/** The part of a definition that workers apply. */
+export function runOptionsOf({
+  retry,
+  results,
+  ttlMs,
+}: Pick<QueueDefinition, 'retry' | 'results' | 'ttlMs'>): Pick<
+  QueueRunOptions,
+  'retry' | 'results' | 'ttlMs'
+> {
+  return {
+    ...(retry !== undefined && { retry }),
+    ...(results !== undefined && { results }),
+    ...(ttlMs !== undefined && { ttlMs }),
+  }
+}
+
+/** The part of a definition that brokers enforce. */
+export function limitsOf(definition: QueueDefinition | undefined): QueueLimitChanges {
+  const { concurrency = null, rateLimit = null, orderBy } = definition ?? {}
+  return { concurrency, rateLimit, keyConcurrency: orderBy === true ? 1 : null }
+}
+
+/** JSON with sorted keys and without functions, so that equal options have equal text. */
+export function canonicalText(value: unknown): string {
+  if (value === undefined || value === null) return 'not set'
+  return JSON.stringify(value, (_name, field: unknown) =>
+    typeof field === 'object' && field !== null
+      ? Object.fromEntries(Object.entries(field).sort(([left], [right]) => (left < right ? -1 : 1)))
+      : field,
+  )
+}
+
+/** The fields of `declared` that have another value in `actual`. */
+export function differingNames<T extends object>(
+  declared: T,
+  actual: T,
+): readonly (keyof T & string)[] {
+  const names = Object.keys(declared) as (keyof T & string)[] // a definition lists every field
+  return names.filter((name) => canonicalText(declared[name]) !== canonicalText(actual[name]))
+}
+
+/** Describes those fields. Empty if there are none. */
+export function differencesOf<T extends object>(
+  declared: T,
+  actual: T,
+  names = differingNames(declared, actual),
+): string {
+  return names
+    .map(
+      (name) =>
+        `${name} is ${canonicalText(declared[name])} here and ${canonicalText(actual[name])} in the cluster`,
+    )
+    .join('; ')
+}

@@ -1,0 +1,214 @@
+/**
+ * Routes a producer's scheduled records. Such a record waits for its target topic's metadata and is assigned a
+ * partition like any other. It is then appended to `__scheduled` instead, with a header that holds its destination and
+ * due time. Batching, retries, `flush` and transactions therefore need no special cases.
+ */
+import { offset as offsetOf, partitionIndex } from '../../../../base/id.ts'
+import { scheduledTopic } from '../../../../protocol/core/api/internal-topics.ts'
+import {
+  scheduleIdOf,
+  encodeScheduleHeader,
+  deduplicationProblem,
+  epochMsMin,
+  shownNumber,
+  type Due,
+  type Deduplication,
+} from '../../core/api/scheduled.ts'
+import { utf8 } from '../../../../base/bytes.ts'
+import { type TopicQueues } from '../../../../client/core/accumulator.ts'
+import { partitionOfKey } from '../../../../client/core/murmur2.ts'
+import { type RecordInput } from '../../../../client/core/partition-queue.ts'
+import { partitionOfName } from '../../core/schedule/scheduled-partition.ts'
+import { recordBytesMax } from '../../../../protocol/core/record/batch-writer.ts'
+import { type ClusterView } from '../../../../client/cluster/cluster-view.ts'
+import { type Delivery, isAwaited } from '../../../../client/producer/deliveries.ts'
+import { SluiceError } from '../../../../client/errors.ts'
+import { type FullProducerOptions, type ProducerRecord } from '../../../../client/records.ts'
+import {
+  type ProducerTopic,
+  type ProducerTopics,
+} from '../../../../client/producer/producer-topics.ts'
+import { type SendOutcomes } from '../../../../client/producer/send-outcomes.ts'
+import { withJobId } from '../../../../client/producer/send-result.ts'
+import { queueOf } from '../../../../cluster/ownership/core/names.ts'
+
+/** The field of a record in which `client.jobs` passes the scope of its ID. It is no part of the public API. */
+export const jobScope = Symbol('job scope')
+export type JobRecord<K, V> = ProducerRecord<K, V> & {
+  readonly [jobScope]?: Deduplication['scope']
+}
+
+/** The fields of a unique job. The shortest window makes the broker report whether it was a duplicate. */
+export function uniqueFields(id: string): Omit<JobRecord<never, never>, 'key' | 'value'> {
+  return { deduplicationId: id, deduplicationWindowMs: 1, [jobScope]: 'unique' }
+}
+
+/** A record and the queue to which it is appended. */
+export interface RoutedRecord {
+  readonly topic: TopicQueues<Delivery>
+  readonly partition: number | undefined
+  readonly input: RecordInput
+  readonly delivery: Delivery | undefined
+}
+
+/** After a failed lookup of `__scheduled`, scheduled records fail for this long without another lookup. */
+const failureMs = 1000
+
+/** The due time of a record that has `deliverAtMs`, `delayMs` or a `deduplicationId`. Throws `INVALID_ARGUMENT`. */
+export function dueOf(record: JobRecord<unknown, unknown>): Due {
+  const { deduplicationId: id, deduplicationWindowMs: windowMs, debounceMsMax } = record
+  const { ifPending = 'keep' } = record
+  const due = dueTimeOf(record)
+  if (id === undefined) return due
+  const deduplication = { id, ifPending, windowMs, debounceMsMax, scope: record[jobScope] }
+  const problem = deduplicationProblem(deduplication) ?? missingWindowProblem(record)
+  if (problem !== undefined) throw new SluiceError('INVALID_ARGUMENT', problem)
+  return { ...due, deduplication }
+}
+
+/** Without a window, an ID applies only while its record is pending. */
+function missingWindowProblem(record: ProducerRecord<unknown, unknown>): string | undefined {
+  const { deduplicationWindowMs, ifPending, delayMs, deliverAtMs } = record
+  if ((deduplicationWindowMs ?? deliverAtMs ?? delayMs) !== undefined) return undefined
+  return ifPending === 'replace'
+    ? "ifPending: 'replace' needs delayMs or deliverAtMs"
+    : 'deduplicationId needs a window or a delay: add deduplicationWindowMs, the time in which duplicates can arrive, or add delayMs or deliverAtMs'
+}
+
+function dueTimeOf(record: ProducerRecord<unknown, unknown>): Due {
+  const { deliverAtMs, delayMs } = record
+  if (deliverAtMs !== undefined && delayMs !== undefined)
+    throw new SluiceError('INVALID_ARGUMENT', 'a record can have deliverAtMs or delayMs, not both')
+  const keepsTimestamp = record.timestampMs !== undefined
+  const given: unknown =
+    deliverAtMs === undefined && delayMs === undefined ? 0 : (deliverAtMs ?? delayMs) // untyped callers may pass anything
+  const ms = typeof given === 'number' ? Math.ceil(given) : NaN
+  const shown = shownNumber(given)
+  if (deliverAtMs === undefined) {
+    // A computed delay, such as `end - Date.now()`, may be slightly negative.
+    if (Number.isSafeInteger(ms)) return { kind: 'delay', ms: Math.max(0, ms), keepsTimestamp }
+    throw new SluiceError(
+      'INVALID_ARGUMENT',
+      `delayMs must be a number of milliseconds, not ${shown}`,
+    )
+  }
+  if (Number.isSafeInteger(ms) && ms >= epochMsMin) return { kind: 'at', ms, keepsTimestamp }
+  const message = `deliverAtMs must be a time in milliseconds since 1970, such as date.getTime(), not ${shown}: for a relative delay, use delayMs`
+  throw new SluiceError('INVALID_ARGUMENT', message)
+}
+
+export class ScheduledRouter {
+  readonly #cluster: ClusterView
+  readonly #topics: ProducerTopics
+  readonly #options: FullProducerOptions
+  readonly #outcomes: SendOutcomes
+  #scheduledTopic: ProducerTopic | undefined
+  /** Round-robin counter that spreads keyless records over the partitions of their target topic. */
+  #roundRobin: number | undefined
+
+  constructor(
+    cluster: ClusterView,
+    producerTopics: ProducerTopics,
+    options: FullProducerOptions,
+    outcomes: SendOutcomes,
+  ) {
+    this.#outcomes = outcomes
+    this.#cluster = cluster
+    this.#topics = producerTopics
+    this.#options = options
+  }
+
+  /**
+   * Returns the record to append to `__scheduled`, or undefined while that topic is being looked up. Throws
+   * `SluiceError`.
+   */
+  route(record: RoutedRecord, due: Due): RoutedRecord | undefined {
+    const scheduled = this.#queues()
+    if (scheduled === undefined) return undefined
+    if (due.kind === 'at') this.#cluster.ports.clock.virtual?.observeDueTime(due.ms)
+    const { name: topic, partitionCount } = record.topic
+    const { key, value, headers: recordHeaders, timestampMs } = record.input
+    const partition = record.partition ?? this.#nextRoundRobin() % partitionCount
+    const metadataOffset = this.#cluster.cache.offsetOf(topic)
+    const headers = [
+      encodeScheduleHeader({ ...due, topic, partition, metadataOffset }),
+      ...recordHeaders,
+    ]
+    // All records for one target partition go to the same partition of `__scheduled`, so they are delivered in order of
+    // due time. Records with one deduplication ID must meet in one partition instead, whatever their targets.
+    const scheduledPartitionCount = scheduled.partitionCount
+    return {
+      topic: scheduled,
+      partition:
+        due.deduplication === undefined
+          ? (partitionOfKey(utf8(topic), scheduledPartitionCount) + partition) %
+            scheduledPartitionCount
+          : partitionOfName(
+              due.deduplication.scope === undefined ? topic : queueOf(topic),
+              due.deduplication.id,
+              scheduledPartitionCount,
+            ),
+      input: { key, value, headers, timestampMs, bytesMax: recordBytesMax(key, value, headers) },
+      delivery: isAwaited(record.delivery)
+        ? this.#withScheduleId(record.delivery, { topic, partition }, due)
+        : record.delivery,
+    }
+  }
+
+  /** Returns false while `__scheduled` is being looked up. Throws `SluiceError`. */
+  isReady(): boolean {
+    return this.#queues() !== undefined
+  }
+
+  #queues(): TopicQueues<Delivery> | undefined {
+    const { acks } = this.#options
+    if (acks !== 'all') {
+      const message = `a scheduled record needs a producer with acks: 'all', not ${acks}`
+      throw new SluiceError('INVALID_ARGUMENT', message)
+    }
+    if (this.#scheduledTopic?.queues !== undefined) return this.#scheduledTopic.queues
+    const failure = this.#scheduledTopic?.failure
+    if (failure !== undefined && this.#cluster.ports.clock.nowMs() - failure.atMs < failureMs)
+      throw failure.error
+    this.#scheduledTopic = this.#topics.of(scheduledTopic)
+    return this.#scheduledTopic.queues
+  }
+
+  #nextRoundRobin(): number {
+    this.#roundRobin =
+      (this.#roundRobin ?? Math.floor(this.#cluster.ports.entropy.random() * 1e6)) + 1
+    return this.#roundRobin
+  }
+
+  #withScheduleId(
+    delivery: Delivery,
+    target: { readonly topic: string; readonly partition: number },
+    { deduplication }: Due,
+  ): Delivery {
+    const { resolve, reject } = delivery
+    const { transactionalId, deliveryTimeoutMs } = this.#options
+    const partition = partitionIndex(target.partition)
+    // The record of a transaction is deduplicated only after the commit.
+    const deadlineAtMs =
+      deduplication?.windowMs === undefined || transactionalId !== undefined
+        ? undefined
+        : this.#cluster.ports.clock.nowMs() + deliveryTimeoutMs
+    return {
+      resolve: ({ partition: scheduledPartition, offset }) => {
+        if (deadlineAtMs === undefined) {
+          const scheduleId = scheduleIdOf(scheduledPartition, offset)
+          resolve(withJobId({ partition, offset: -1, scheduleId }, ''))
+          return
+        }
+        delivery.stored?.()
+        const stored = { scheduledPartition, id: offsetOf(offset), deadlineAtMs, delivery }
+        this.#outcomes.add({ topic: target.topic, partition, ...stored })
+      },
+      reject: (error) => {
+        // The target topic may have been recreated with a different partition count.
+        this.#cluster.refreshSoon()
+        reject(error)
+      },
+    }
+  }
+}

@@ -1,0 +1,155 @@
+/** The page of one job: its state in a share group, its last error, progress and result, and its record. */
+import type { VNode } from 'preact'
+import type { JobView } from '../core/views/job-views.ts'
+import {
+  Badge,
+  Loaded,
+  Note,
+  PageHeader,
+  Section,
+  type Tone,
+} from '../../../console/components/basics.tsx'
+import { ChangeButton, retryAudience } from '../../../console/components/change.tsx'
+import { Code } from '../../../console/components/code.tsx'
+import { Facts } from '../../../console/components/facts.tsx'
+import { count, dateTime, escapeControls, size } from '../../../console/format.ts'
+import { RecordContent } from '../../../console/records/record-detail.tsx'
+import { link, recordLink } from '../../../console/route.ts'
+import { useQuery } from '../../../console/use-query.ts'
+
+export interface QueueName {
+  readonly topic: string
+  readonly group: string
+}
+
+const tones: Readonly<Record<JobView['state'], Tone>> = {
+  scheduled: 'plain',
+  waiting: 'plain',
+  running: 'good',
+  retrying: 'warn',
+  completed: 'good',
+  dead: 'bad',
+  cancelled: 'plain',
+}
+/** The API truncates a value to this size. */
+const previewBytesMax = 1024
+
+export function Job({ queue, id }: { readonly queue: QueueName; readonly id: string }): VNode {
+  const { topic, group } = queue
+  const result = useQuery('GET /topics/{topic}/jobs/status', { name: topic, input: { group, id } })
+  const known = result.value
+  const back = (
+    <a class="name" href={link(['queues', topic, group], { state: known?.state })}>
+      {escapeControls(`Jobs in ${topic} for group ${group}`)}
+    </a>
+  )
+  const details = [
+    ...(known === undefined ? [] : [<Badge tone={tones[known.state]}>{known.state}</Badge>]),
+    back,
+  ]
+  return (
+    <>
+      <PageHeader above="Queues" title={`Job ${id}`} details={details}>
+        {known !== undefined && <JobActions queue={queue} job={known} />}
+      </PageHeader>
+      <Loaded result={result}>
+        {(job) => (
+          <>
+            <Section title="State">
+              <State job={job} />
+            </Section>
+            <Json title="Progress" value={job.progress} />
+            <Json title="Result" value={job.result} />
+            <Section title="Record">
+              <Payload job={job} />
+            </Section>
+          </>
+        )}
+      </Loaded>
+    </>
+  )
+}
+
+/** The buttons that apply in the job's state. */
+export function JobActions({
+  queue,
+  job: { id, state },
+}: {
+  readonly queue: QueueName
+  readonly job: JobView
+}): VNode | null {
+  if (state === 'completed' || state === 'cancelled') return null
+  const request = { name: queue.topic, input: { group: queue.group, id } }
+  return (
+    <>
+      {state !== 'waiting' && state !== 'running' && (
+        <ChangeButton
+          title={state === 'scheduled' ? 'Run now' : 'Retry job'}
+          endpoint="POST /topics/{topic}/jobs/retry"
+          fields={{ audience: { ...retryAudience, isShown: () => state === 'dead' } }}
+          request={({ audience }) => ({
+            ...request,
+            input: { ...request.input, allGroups: audience === 'all' },
+          })}
+        />
+      )}
+      {state !== 'dead' && (
+        <ChangeButton
+          isDangerous
+          title="Cancel job"
+          endpoint="POST /topics/{topic}/jobs/cancel"
+          request={() => request}
+        />
+      )}
+    </>
+  )
+}
+
+function State({ job }: { readonly job: JobView }): VNode {
+  const { topic, partition, offset, lastError, resultError } = job
+  const timeOf = (atMs: number | null): string | false => atMs !== null && dateTime(atMs)
+  const place = partition !== null && offset !== null && (
+    <a
+      href={recordLink({ topic, partition, offset })}
+    >{`${topic}-${partition}, offset ${offset}`}</a>
+  )
+  return (
+    <Facts
+      rows={[
+        ['Blocked by', job.blockedBy ?? false],
+        ['Attempts', count(job.attempts)],
+        ['Sent', timeOf(job.timestampMs)],
+        ['Next attempt', timeOf(job.nextAttemptAtMs)],
+        ['Ended', timeOf(job.finishedAtMs)],
+        ['Last error', lastError !== null && escapeControls(lastError)],
+        ['No result', resultError !== null && escapeControls(resultError)],
+        ['Record', place],
+      ]}
+    />
+  )
+}
+
+function Json({ title, value }: { readonly title: string; readonly value: unknown }): VNode | null {
+  if (value === null) return null
+  return (
+    <Section title={title}>
+      <div class="sheet">
+        <Code text={JSON.stringify(value, undefined, 2)} language="json" />
+      </div>
+    </Section>
+  )
+}
+
+function Payload({ job }: { readonly job: JobView }): VNode {
+  if (job.valueBytes === null) return <p class="empty">The record is no longer stored.</p>
+  return (
+    <>
+      {job.valueBytes > previewBytesMax && (
+        <Note tone="plain">This is the start of a value of {size(job.valueBytes)}.</Note>
+      )}
+      <div class="sheet">
+        <RecordContent record={{ ...job, headers: {} }} />
+      </div>
+    </>
+  )
+}

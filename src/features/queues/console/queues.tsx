@@ -1,0 +1,395 @@
+/**
+ * The Queues page: share groups, scheduled records, and dead-letter records by reason, with retry and delete actions.
+ */
+import type { VNode } from 'preact'
+import type { EndpointRequest } from '../../../protocol/http/core/endpoints.ts'
+import type { QueueView } from '../core/views/queue-views.ts'
+import type { GroupRow } from '../../../protocol/http/core/views.ts'
+import {
+  PageHeader,
+  Loaded,
+  Meter,
+  ResourceLink,
+  Section,
+} from '../../../console/components/basics.tsx'
+import { ChangeButton, retryAudience } from '../../../console/components/change.tsx'
+import { type Column, Table } from '../../../console/components/table.tsx'
+import {
+  EmptyText,
+  UnresponsiveBrokers,
+} from '../../../console/components/unresponsive-brokers.tsx'
+import { link, recordLink } from '../../../console/route.ts'
+import { FieldPreview } from '../../../console/records/record-detail.tsx'
+import { useQuery } from '../../../console/use-query.ts'
+import {
+  count,
+  counted,
+  dateTime,
+  duration,
+  escapeControls,
+  time,
+} from '../../../console/format.ts'
+
+/** The states that the page of all queues counts. Narrow screens omit those that are `extra`. */
+const countedStates = [
+  ['scheduled', 'Scheduled', 'number extra'],
+  ['waiting', 'Waiting', 'number'],
+  ['running', 'Running', 'number'],
+  ['retrying', 'Retrying', 'number extra'],
+  ['dead', 'Dead', 'number'],
+] as const
+
+/** Dead-letter topics have no marker in the metadata, so they are recognized by naming convention. */
+const deadLetterPattern = /(^|[._-])(dead|dlq|dlt)/i
+
+/** With a name, shows the queue of that topic. Its dead-letter records may outlive the topic itself. */
+export function Queues({ name }: { readonly name: string | undefined }): VNode {
+  if (name === undefined) return <AllQueues />
+  return (
+    <>
+      <PageHeader
+        above="Queues"
+        title={name}
+        details={[
+          <>
+            Scheduled and dead-letter records in <ResourceLink to="topics" name={name} />
+          </>,
+        ]}
+      />
+      <Queue name={name} />
+    </>
+  )
+}
+
+function AllQueues(): VNode {
+  const [scheduled, topics] = [useQuery('GET /queues'), useQuery('GET /topics')]
+  const named = (name: string): VNode => (
+    <a class="name" href={link(['queues', name])}>
+      {name}
+    </a>
+  )
+  return (
+    <>
+      <PageHeader
+        title="Queues"
+        details={['Share groups, scheduled records and dead-letter topics']}
+      />
+      <Section title="Share groups">
+        <UnresponsiveBrokers />
+        <ShareGroups />
+      </Section>
+      <Section title="Scheduled records">
+        <Loaded result={scheduled}>
+          {(rows) => (
+            <Table
+              label="Scheduled records"
+              rows={rows}
+              empty={
+                <>
+                  No scheduled records. To schedule one:{' '}
+                  <code>echo call | sluice produce reminders --delay 10m</code>
+                </>
+              }
+              columns={[
+                { head: 'Topic', cell: ({ topic }) => named(topic) },
+                {
+                  head: 'Scheduled',
+                  is: 'number',
+                  cell: ({ waitingCount }) => count(waitingCount),
+                },
+                { head: 'Undeliverable', is: 'number', cell: ({ deadCount }) => count(deadCount) },
+              ]}
+            />
+          )}
+        </Loaded>
+      </Section>
+      <Section title="Dead-letter topics">
+        <Loaded result={topics}>
+          {(rows) => (
+            <Table
+              label="Dead-letter topics"
+              rows={rows.filter(({ name }) => deadLetterPattern.test(name))}
+              empty="No topic name contains dead, dlq or dlt. For any other topic, open its “Queue” tab."
+              columns={[
+                { head: 'Topic', cell: ({ name }) => named(name) },
+                { head: 'Records', is: 'number', cell: ({ recordCount }) => count(recordCount) },
+              ]}
+            />
+          )}
+        </Loaded>
+      </Section>
+    </>
+  )
+}
+
+/** Links to the jobs of a share group in each of its queues. */
+export function JobLinks({ group, topics }: Pick<GroupRow, 'group' | 'topics'>): VNode {
+  const own = topics.filter(
+    (name) =>
+      !topics.some(
+        (other) => name === `${other}.${group}.retry` || name.startsWith(`${other}.priority.`),
+      ),
+  )
+  return (
+    <span class="readers">
+      {own.map((name) => (
+        <a class="name" href={link(['queues', name, group])}>
+          {name}
+        </a>
+      ))}
+    </span>
+  )
+}
+
+function ShareGroups(): VNode {
+  const queues = useQuery('GET /jobs/counts', {}, 5000).value ?? []
+  const countOf = (group: string, state: (typeof countedStates)[number][0]): VNode | string => {
+    const own = queues.filter((one) => one.group === group)
+    const failed = own.find(({ counts }) => counts === null)
+    if (own.length === 0 || failed !== undefined)
+      return <span title={failed?.problem ?? ''}>–</span>
+    const total = count(own.reduce((sum, { counts }) => sum + (counts?.[state] ?? 0), 0))
+    return own.some(({ counts }) => counts?.approximate?.includes(state) === true)
+      ? `${own.some(({ counts }) => counts?.hasEvicted === true) ? '~' : '≤'}${total}`
+      : total
+  }
+  return (
+    <Loaded result={useQuery('GET /groups')}>
+      {(groups) => (
+        <Table
+          label="Share groups"
+          rows={groups.filter(({ shared }) => shared !== null)}
+          empty={
+            <EmptyText>
+              No share groups yet. To start a worker:{' '}
+              <code>sluice consume jobs --share --group resize</code>
+            </EmptyText>
+          }
+          columns={[
+            {
+              head: 'Group',
+              cell: ({ group, topics }) => (
+                <>
+                  <ResourceLink to="groups" name={group} />
+                  {topics.length > 0 && (
+                    <div class="narrow">
+                      Jobs in <JobLinks group={group} topics={topics} />
+                    </div>
+                  )}
+                </>
+              ),
+            },
+            {
+              head: 'Jobs in',
+              is: 'extra',
+              cell: ({ group, topics }) => <JobLinks group={group} topics={topics} />,
+            },
+            { head: 'Workers', is: 'number extra', cell: ({ memberCount }) => count(memberCount) },
+            ...countedStates.map(([state, head, is]) => ({
+              head,
+              is,
+              cell: ({ group }: GroupRow) => countOf(group, state),
+            })),
+          ]}
+        />
+      )}
+    </Loaded>
+  )
+}
+
+export function Queue({ name }: { readonly name: string }): VNode {
+  const result = useQuery('GET /topics/{topic}/queue', { name, input: { logicalTypes: true } }, 0)
+  return (
+    <Loaded result={result}>
+      {({ waiting, dead }) => (
+        <>
+          {dead.count > 0 && <DeadLetters name={name} dead={dead} />}
+          {waiting.count > 0 && (
+            <Section title={counted(waiting.count, 'scheduled record')}>
+              <Table
+                label="Scheduled records"
+                rows={waiting.records}
+                empty=""
+                columns={[
+                  {
+                    head: 'Due',
+                    cell: ({ deliverAtMs }) => (
+                      <span title={time(deliverAtMs)}>
+                        in {duration(Math.max(0, deliverAtMs - Date.now()))}
+                      </span>
+                    ),
+                  },
+                  {
+                    head: 'Key',
+                    is: 'extra',
+                    cell: ({ key, readableKey }) => (
+                      <span class="mono">
+                        <FieldPreview field={readableKey?.json ?? key} lengthMax={40} />
+                      </span>
+                    ),
+                  },
+                  {
+                    head: 'Value',
+                    is: 'wide',
+                    cell: ({ value, readableValue }) => (
+                      <span class="mono">
+                        <FieldPreview field={readableValue?.json ?? value} />
+                      </span>
+                    ),
+                  },
+                  {
+                    head: '',
+                    is: 'buttons',
+                    cell: ({ scheduleId: id }) => (
+                      <RecordActions
+                        name={name}
+                        input={{ id }}
+                        labels={['Deliver now', 'Cancel delivery']}
+                      />
+                    ),
+                  },
+                ]}
+              />
+            </Section>
+          )}
+          {dead.count + waiting.count === 0 && (
+            <p class="empty">No scheduled or dead-letter records.</p>
+          )}
+        </>
+      )}
+    </Loaded>
+  )
+}
+
+function DeadLetters({
+  name,
+  dead,
+}: {
+  readonly name: string
+  readonly dead: QueueView['dead']
+}): VNode {
+  return (
+    <>
+      <Section
+        title={`${counted(dead.count, 'dead-letter record')}, by reason`}
+        aside={
+          <span class="actions">
+            <RecordActions name={name} input={{ all: true }} labels={['Retry all', 'Delete all']} />
+          </span>
+        }
+      >
+        <Table label="Reasons" rows={dead.reasons} empty="" columns={reasonColumns(name, dead)} />
+      </Section>
+      <Section
+        title={
+          dead.count > dead.records.length ? `First ${dead.records.length} records` : 'Records'
+        }
+      >
+        <Table
+          label="Dead-letter records"
+          rows={dead.records}
+          empty=""
+          columns={[
+            { head: 'Time', is: 'extra', cell: ({ atMs }) => dateTime(atMs) },
+            {
+              head: 'Source',
+              is: 'extra',
+              cell: ({ topic, group }) => (
+                <>
+                  <ResourceLink to="topics" name={topic} />
+                  <div class="dim small">{escapeControls(group ?? '')}</div>
+                </>
+              ),
+            },
+            {
+              head: 'Value and reason',
+              is: 'wide',
+              cell: ({ id, jobId, topic, group, value, readableValue, reason }) => (
+                <>
+                  <span class="mono">
+                    <FieldPreview field={readableValue?.json ?? value} />
+                  </span>
+                  <div class="dim small">
+                    {escapeControls(reason)} <RecordLink topic={name} id={id} />{' '}
+                    {jobId !== undefined && group !== null && (
+                      <a href={link(['queues', topic, group], { job: jobId })}>View job</a>
+                    )}
+                  </div>
+                </>
+              ),
+            },
+            {
+              head: '',
+              is: 'buttons',
+              cell: ({ id }) => <RecordActions name={name} input={{ id }} />,
+            },
+          ]}
+        />
+      </Section>
+    </>
+  )
+}
+
+/** Links to the entire record, because the list has only its first kilobyte. A scheduled record has no offset. */
+function RecordLink({ topic, id }: { readonly topic: string; readonly id: string }): VNode | null {
+  const [partition = 0, offset] = id.split('@').map(Number)
+  return offset === undefined ? null : (
+    <a href={recordLink({ topic, partition, offset })}>View record</a>
+  )
+}
+
+function reasonColumns(
+  name: string,
+  dead: QueueView['dead'],
+): readonly Column<QueueView['dead']['reasons'][number]>[] {
+  return [
+    { head: 'Reason', is: 'wide', cell: ({ reason }) => escapeControls(reason) },
+    {
+      head: 'Records',
+      cell: (row) => (
+        <div class="measure">
+          <Meter share={row.count / dead.count} tone="warn" />
+          {count(row.count)}
+        </div>
+      ),
+    },
+    {
+      head: '',
+      is: 'buttons',
+      // This row aggregates all reasons beyond the first 1000, so its records cannot be selected by reason.
+      cell: ({ reason }) =>
+        reason === '(other reasons)' ? (
+          ''
+        ) : (
+          <RecordActions name={name} input={{ exactReason: reason }} />
+        ),
+    },
+  ]
+}
+
+function RecordActions(props: {
+  readonly name: string
+  readonly input: EndpointRequest<'POST /topics/{topic}/queue/delete'>
+  readonly labels?: readonly [string, string]
+}): VNode {
+  const { name, input: requested, labels: [retryLabel, deleteLabel] = ['Retry', 'Delete'] } = props
+  return (
+    <>
+      <ChangeButton
+        title={retryLabel}
+        endpoint="POST /topics/{topic}/queue/retry"
+        fields={{ audience: retryAudience }}
+        request={({ audience }) => ({
+          name,
+          input: { ...requested, allGroups: audience === 'all' },
+        })}
+      />
+      <ChangeButton
+        isDangerous
+        title={deleteLabel}
+        endpoint="POST /topics/{topic}/queue/delete"
+        request={() => ({ name, input: requested })}
+      />
+    </>
+  )
+}

@@ -1,0 +1,292 @@
+/**
+ * Scheduled records (delayed messages): the header that specifies where and when a record is delivered, and the
+ * operations that list, cancel and retry such records. A producer writes a scheduled record to `__scheduled` like any
+ * other record, with this header first. The partition leaders of that topic handle the operations.
+ */
+import { ByteReader, ByteWriter } from '../../../../base/bytes.ts'
+import { type RecordHeader } from '../../../../protocol/core/record/batch-writer.ts'
+import { jobRange } from './jobs.ts'
+import { truncateUtf8 } from '../../../../protocol/core/api/request-limits.ts'
+import {
+  count,
+  error,
+  flag,
+  list,
+  offset,
+  optional,
+  copiedBytes,
+  partition,
+  shape,
+  text,
+  enumOf,
+  type Value,
+  nonEmptyList,
+} from '../../../../protocol/core/api/shape.ts'
+
+/** When a record is due: `ms` since the Unix epoch (`at`), or `ms` after the broker received it (`delay`). */
+export interface Due {
+  readonly kind: 'at' | 'delay'
+  readonly ms: number
+  /** The record has an explicit timestamp. Otherwise it is stamped with its delivery time. */
+  readonly keepsTimestamp: boolean
+  readonly deduplication?: Deduplication
+}
+
+/** An ID chosen by the sender, and what happens to a pending record of the same topic that has it. */
+export interface Deduplication {
+  readonly id: string
+  readonly ifPending: 'keep' | 'replace'
+  /** With `keep`: the ID stays taken for this long after the send, even once the record is delivered. */
+  readonly windowMs?: number | undefined
+  /** With `replace`: the record is due at most this long after the first of those that it replaces. */
+  readonly debounceMsMax?: number | undefined
+  /** The ID applies to all priority levels of a job queue. With `unique`, it is taken until its job has finished. */
+  readonly scope?: 'queue' | 'unique' | undefined
+}
+
+/** The destination and due time of a scheduled record. */
+export interface ScheduleSpec extends Due {
+  readonly topic: string
+  readonly partition: number
+  /**
+   * The metadata offset at which the producer saw the topic. A broker whose metadata is older returns a retriable
+   * error.
+   */
+  readonly metadataOffset: number
+}
+
+const scheduleHeaderName = 'later'
+/** A record with a deduplication ID has another header name, so that an older broker rejects it instead of ignoring the ID. */
+const deduplicationHeaderName = 'later-id'
+/** Likewise for a record with a deduplication window or a maximum wait. */
+const timedHeaderName = 'later-id-timed'
+/** Likewise for a record with a `scope`. */
+const jobHeaderName = 'later-id-job'
+
+/** Encodes the header that must come first in a scheduled record. */
+export function encodeScheduleHeader(spec: ScheduleSpec): RecordHeader {
+  const { deduplication } = spec
+  const flags =
+    (spec.kind === 'delay' ? 1 : 0) |
+    (spec.keepsTimestamp ? 2 : 0) |
+    (deduplication?.ifPending === 'replace' ? 4 : 0) |
+    (deduplication?.scope === 'unique' ? 8 : 0)
+  const writer = new ByteWriter(64).uint8(flags).int64(spec.ms).text(spec.topic)
+  writer.varint(spec.partition).varint(spec.metadataOffset)
+  if (deduplication === undefined) return { name: scheduleHeaderName, value: writer.finish() }
+  writer.text(deduplication.id)
+  const durationMs = deduplication.windowMs ?? deduplication.debounceMsMax
+  if (deduplication.scope !== undefined)
+    return { name: jobHeaderName, value: writer.int64(durationMs ?? 0).finish() }
+  if (durationMs === undefined) return { name: deduplicationHeaderName, value: writer.finish() }
+  return { name: timedHeaderName, value: writer.int64(durationMs).finish() }
+}
+
+/**
+ * Decodes a record's first header. Returns undefined if it is not a schedule header, and throws `MalformedBytesError`
+ * if it is malformed.
+ */
+export function decodeScheduleHeader(header: RecordHeader | undefined): ScheduleSpec | undefined {
+  if (header?.value === undefined) return undefined
+  const isJob = header.name === jobHeaderName
+  const isTimed = isJob || header.name === timedHeaderName
+  const hasId = isTimed || header.name === deduplicationHeaderName
+  if (!hasId && header.name !== scheduleHeaderName) return undefined
+  const reader = new ByteReader(header.value)
+  const flags = reader.uint8()
+  const readDeduplication = (): Deduplication => {
+    const [id, ms] = [reader.text(), isTimed ? reader.int64() : undefined]
+    const durationMs = isJob && ms === 0 ? undefined : ms
+    const scoped = isJob && ({ scope: (flags & 8) === 0 ? 'queue' : 'unique' } as const)
+    return (flags & 4) === 0
+      ? { id, ifPending: 'keep', windowMs: durationMs, ...scoped }
+      : { id, ifPending: 'replace', debounceMsMax: durationMs, ...scoped }
+  }
+  return {
+    kind: (flags & 1) === 0 ? 'at' : 'delay',
+    keepsTimestamp: (flags & 2) !== 0,
+    ms: reader.int64(),
+    topic: reader.text(),
+    partition: reader.varint(),
+    metadataOffset: reader.varint(),
+    ...(hasId && { deduplication: readDeduplication() }),
+  }
+}
+
+const nameBytesMax = 255
+
+/** Returns why `name` is not a valid deduplication ID or schedule name. `what` names the option. */
+export function nameProblem(what: string, name: unknown): string | undefined {
+  if (typeof name !== 'string')
+    return `${what} must be a string, not a value of type ${typeof name}`
+  if (name === '' || truncateUtf8(name, nameBytesMax) !== name)
+    return `${what} must have 1 to ${nameBytesMax} bytes of UTF-8`
+  return /[\p{Cc}\p{Surrogate}]/u.test(name)
+    ? `${what} must not contain a control character or a lone surrogate`
+    : undefined
+}
+
+/** A time below this (September 2001) was most likely given in seconds, or as a delay. */
+export const epochMsMin = 1e12
+const yearMs = 366 * 86_400_000
+
+/** Returns why an optional duration is not from `min` ms to a year. `name` names the option. */
+export function durationProblem(name: string, ms: unknown, min: number): string | undefined {
+  if (ms === undefined) return undefined
+  if (typeof ms === 'number' && Number.isInteger(ms) && ms >= min && ms <= yearMs) return undefined
+  return `${name} must be an integer from ${min} to ${yearMs} (366 days), not ${shownNumber(ms)}`
+}
+
+/** Describes what was given in place of a valid number. */
+export function shownNumber(given: unknown): string {
+  return typeof given === 'number' ? String(given) : `a value of type ${typeof given}`
+}
+
+/** Returns why the deduplication options of a record are invalid. */
+export function deduplicationProblem(deduplication: Deduplication): string | undefined {
+  const { id, ifPending, windowMs, debounceMsMax } = deduplication
+  const given: unknown = ifPending // untyped callers may pass anything
+  if (given !== 'keep' && given !== 'replace')
+    return `ifPending must be 'keep' or 'replace', not ${String(given)}`
+  if (windowMs !== undefined && ifPending === 'replace')
+    return "deduplicationWindowMs keeps the first record, so it cannot be combined with ifPending: 'replace'"
+  if (deduplication.scope === 'unique' && windowMs === undefined)
+    return 'a unique job needs a deduplication window'
+  if (debounceMsMax !== undefined && ifPending === 'keep')
+    return "debounceMsMax needs ifPending: 'replace'"
+  return (
+    nameProblem('deduplicationId', id) ??
+    durationProblem('deduplicationWindowMs', windowMs, 1) ??
+    durationProblem('debounceMsMax', debounceMsMax, 1)
+  )
+}
+
+/** Returns the user-facing ID of a scheduled record: its `__scheduled` partition and offset, such as `2-1517`. */
+export function scheduleIdOf(schedulePartition: number, id: number): string {
+  return `${schedulePartition}-${id}`
+}
+
+/** Maximum records that one request lists or changes. */
+export const scheduledCountMax = 1000
+
+const scheduledTopicCounts = shape({
+  topic: text,
+  waitingCount: count,
+  deadCount: count,
+})
+export type ScheduledTopicCounts = Value<typeof scheduledTopicCounts>
+
+const scheduledEntry = shape({
+  id: offset,
+  /** The destination partition. */
+  partition,
+  /** When the record is due, or when it was dead-lettered, in ms since the Unix epoch. */
+  atMs: count,
+  principal: text,
+  /** Why the record was dead-lettered. */
+  reason: optional(text),
+  /** The key and value are truncated to 1024 bytes. */
+  key: optional(copiedBytes),
+  value: optional(copiedBytes),
+  valueBytes: count,
+  deduplicationId: optional(text),
+  /** The result of `retryQueueOf` for the record. Older releases omit it. */
+  retryQueue: optional(text),
+})
+export type ScheduledEntry = Value<typeof scheduledEntry>
+
+export const listScheduled = {
+  request: shape({
+    /** The partition of `__scheduled`. */
+    partition,
+    /** The destination topic whose records to list. If absent, only the counts are returned. */
+    topic: optional(text),
+    isDead: flag,
+    countMax: count,
+    /** Pagination cursor: the list resumes after this dead-letter record. */
+    after: optional(shape({ atMs: count, id: offset })),
+  }),
+  response: shape({ topics: list(scheduledTopicCounts), entries: list(scheduledEntry) }),
+}
+export type ListScheduledRequest = Value<typeof listScheduled.request>
+export type ListScheduledResponse = Value<typeof listScheduled.response>
+
+const scheduledOutcome = shape({
+  /**
+   * `due` is a pending record whose time has come. Only a record that leaves a receipt is ever `delivered` or
+   * `cancelled`. Any other is then `unknown`.
+   */
+  state: enumOf(['pending', 'due', 'dead', 'delivered', 'cancelled', 'unknown']),
+  /** Set if the record was discarded as a duplicate. The other fields then describe the record with this ID. */
+  originalId: optional(offset),
+  /** For a `cancelled` record that debouncing has replaced: a later one of the records that replaced each other. */
+  replacedBy: optional(offset),
+  /** The destination partition. */
+  partition: optional(partition),
+  /** Where the record was delivered. */
+  offset: optional(offset),
+  /** Why the record was dead-lettered. */
+  reason: optional(text),
+  /** The pending or dead-letter record, if one ID was requested and the caller may read the topic. */
+  record: optional(scheduledEntry),
+})
+export type ScheduledOutcome = Value<typeof scheduledOutcome>
+
+export const describeScheduled = {
+  request: shape({
+    partition,
+    /** Records for other topics are `unknown`. */
+    topic: text,
+    ids: list(offset),
+    /** Describes the record that has this deduplication ID instead, and returns its ID as `originalId`. */
+    deduplicationId: optional(text),
+    /** How long the leader may wait while the first record is `due`. */
+    waitMsMax: count,
+    /** Does not truncate the key and the value of `record`. */
+    isWhole: optional(flag),
+    /** Requests only `isOrdered`. */
+    wantsOrder: optional(flag),
+  }),
+  /** Results for the first `scheduledCountMax` of `ids`. */
+  response: shape({
+    outcomes: list(scheduledOutcome),
+    /** Whether a share group that is ordered by key reads the topic, or may. */
+    isOrdered: optional(flag),
+  }),
+}
+export type DescribeScheduledRequest = Value<typeof describeScheduled.request>
+export type DescribeScheduledResponse = Value<typeof describeScheduled.response>
+
+const scheduledChange = shape({
+  /** False if the record no longer exists or is already being delivered. */
+  isDone: flag,
+  /** Why the record was not changed. */
+  error: optional(error),
+})
+export type ScheduledChange = Value<typeof scheduledChange>
+
+export const changeScheduled = {
+  /** `cancel` deletes records, and `retry` makes them due now. Both apply to pending and dead-letter records. */
+  request: shape({
+    partition,
+    action: enumOf(['cancel', 'retry']),
+    ids: list(offset),
+    /** Records for other topics are treated as not found. */
+    topic: optional(text),
+    /** Skips records that may already have been delivered. `cancel` returns UNKNOWN_OUTCOME for them. */
+    skipsInDoubt: optional(flag),
+    /** Selects the pending record of `topic` with this deduplication ID, instead of `ids`. The response has one result. */
+    deduplicationId: optional(text),
+    /**
+     * Instead, ends the deduplication windows of the records that were delivered to these offsets of `topic`. The
+     * response has a result for some of those windows, and the caller repeats the request until it has none.
+     */
+    releases: nonEmptyList(jobRange),
+    /** With `releases`: nothing is released if a share group other than this one reads the topic. */
+    soleGroupId: optional(text),
+  }),
+  /** Results for a non-empty prefix of `ids`. The caller sends another request for the rest. */
+  response: shape({ changes: list(scheduledChange) }),
+}
+export type ChangeScheduledRequest = Value<typeof changeScheduled.request>
+export type ChangeScheduledResponse = Value<typeof changeScheduled.response>

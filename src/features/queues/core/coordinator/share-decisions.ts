@@ -1,0 +1,180 @@
+/**
+ * Decides the membership of share groups (KIP-932). A group ID belongs either to a share group or to another type of
+ * group until it is deleted. The two store their progress in different places, so a conversion would silently reset it.
+ */
+import { partitionIndex } from '../../../../base/id.ts'
+import {
+  type DescribedGroup,
+  joiningEpoch,
+  leavingEpoch,
+  type ListedGroup,
+  type TopicPartitionList,
+} from '../../../../protocol/core/api/consumer-groups.ts'
+import { reject, type Rejection } from '../../../../protocol/core/api/error-code.ts'
+import {
+  type ShareGroupHeartbeatRequest,
+  type ShareGroupHeartbeatResponse,
+} from '../api/share-groups.ts'
+import { decided } from '../../../../log/state-machine/core/state-machine.ts'
+import {
+  type Caller,
+  unknownMember,
+} from '../../../../log/coordinators/core/group/consumer/consumer-heartbeat.ts'
+import { nextGroupEpoch } from '../../../../log/coordinators/core/group/member-progress.ts'
+import { type SubscriptionResolver } from '../../../../log/coordinators/core/group/subscription-resolver.ts'
+import {
+  type GroupDecision,
+  type GroupsView,
+  hasGroup,
+} from '../../../../log/coordinators/core/group/view.ts'
+import {
+  newShareGroup,
+  replayShare,
+  type ShareGroup,
+  type ShareMember,
+  type ShareRecord,
+} from './share-group.ts'
+
+/** Handles ShareGroupHeartbeat. The first heartbeat creates the group. */
+export function decideShareGroupHeartbeat(
+  view: GroupsView,
+  request: ShareGroupHeartbeatRequest,
+  caller: Caller & { readonly heartbeatIntervalMs: number },
+): GroupDecision<ShareGroupHeartbeatResponse> {
+  const { groupId, memberEpoch } = request
+  const { clientId, host, heartbeatIntervalMs } = caller
+  const group = shareGroupOf(view, groupId)
+  if ('code' in group) return group
+  const memberId = request.memberId === '' ? caller.newMemberId : request.memberId
+  const before = group.members.get(memberId)
+  const rejection = validateHeartbeat(view, request, { group, before })
+  if (rejection !== undefined) return rejection
+  if (memberEpoch === leavingEpoch) {
+    const records = shareMemberRemovalRecords(view, group, memberId)
+    return decided(records, { memberId, memberEpoch, heartbeatIntervalMs })
+  }
+  const { rackId = before?.rackId } = request
+  const topicNames = [...new Set(request.topicNames ?? before?.topicNames)]
+  const isUnchanged =
+    before?.topicNames.join('\n') === topicNames.join('\n') && before.rackId === rackId
+  const value = { rackId, clientId, host, topicNames }
+  const change = isUnchanged
+    ? undefined
+    : ({ type: 'share-member', groupId, memberId, value } as const)
+  const records = withEpochBump(view, group, change)
+  const epoch = records.length > 0 ? nextGroupEpoch(group.epoch) : group.epoch
+  // A member that resends its subscription has missed a response.
+  const sendsAssignment = memberEpoch !== epoch || request.topicNames !== undefined
+  const assignment = sendsAssignment && { assignment: assignmentOf(view.topics, topicNames) }
+  return decided(records, { memberId, memberEpoch: epoch, heartbeatIntervalMs, ...assignment })
+}
+
+function validateHeartbeat(
+  { settings }: GroupsView,
+  { groupId, memberId, memberEpoch, topicNames }: ShareGroupHeartbeatRequest,
+  { group, before }: { readonly group: ShareGroup; readonly before: ShareMember | undefined },
+): Rejection | undefined {
+  if (memberEpoch < leavingEpoch)
+    return reject('INVALID_REQUEST', `Member epoch ${memberEpoch} is invalid.`)
+  if (memberEpoch !== joiningEpoch) {
+    if (before === undefined) return unknownMember(groupId, memberId)
+    if (memberEpoch <= group.epoch) return undefined
+    return reject('FENCED_MEMBER_EPOCH', `Group ${groupId} never had epoch ${memberEpoch}.`)
+  }
+  if (topicNames === undefined || topicNames.length === 0)
+    return reject('INVALID_REQUEST', 'A joining member must subscribe to topics.')
+  if (before !== undefined || group.members.size < settings.memberCountMax) return undefined
+  return reject('GROUP_MAX_SIZE_REACHED', `Group ${groupId} has reached its maximum size.`)
+}
+
+export function shareMemberRemovalRecords(
+  view: GroupsView,
+  group: ShareGroup,
+  memberId: string,
+): readonly ShareRecord[] {
+  return withEpochBump(view, group, { type: 'share-member', groupId: group.id, memberId })
+}
+
+/**
+ * Returns the member change followed by a group epoch bump. Without a change, returns only the bump if the topics
+ * changed, and otherwise nothing.
+ */
+function withEpochBump(
+  { topics }: GroupsView,
+  group: ShareGroup,
+  change: ShareRecord | undefined,
+): readonly ShareRecord[] {
+  const topicsHash = topics.hashOf((change && replayShare(group, change)) ?? group)
+  if (change === undefined && topicsHash === group.topicsHash) return []
+  const value = { epoch: nextGroupEpoch(group.epoch), topicsHash }
+  return [...(change ? [change] : []), { type: 'share-group', groupId: group.id, value }]
+}
+
+/**
+ * Checks that a share group is empty, so that its offsets may be altered. With `createIfMissing`, a group that does not
+ * exist is created.
+ */
+export function decideShareGroupIsEmpty(
+  view: GroupsView,
+  groupId: string,
+  { createIfMissing }: { readonly createIfMissing: boolean },
+): GroupDecision<undefined> {
+  const group = shareGroupOf(view, groupId)
+  if ('code' in group) return group
+  if (group.members.size > 0)
+    return reject('NON_EMPTY_GROUP', `Group ${groupId} has members: stop them first.`)
+  if (hasGroup(view, groupId)) return decided([], undefined)
+  if (!createIfMissing) return reject('GROUP_ID_NOT_FOUND', `There is no group ${groupId}.`)
+  return decided([{ type: 'share-group', groupId, value: { epoch: 1, topicsHash: 0 } }], undefined)
+}
+
+/**
+ * Returns the share group with this ID, a new one if the ID is unused, or a rejection if a group of another type has
+ * it.
+ */
+function shareGroupOf(view: GroupsView, groupId: string): ShareGroup | Rejection {
+  const group = view.groups.group(groupId)
+  if (group?.type === 'share') return group
+  if (!hasGroup(view, groupId)) return newShareGroup(groupId)
+  const message = `Group ${groupId} exists and is not a share group. Use another group ID, or run: sluice group delete ${groupId}`
+  return reject('GROUP_ID_NOT_FOUND', message)
+}
+
+/** Rejects a consumer, a Streams application or an offset commit that uses the ID of a share group. */
+export function rejectShareGroupId(
+  { groups }: Pick<GroupsView, 'groups'>,
+  groupId: string,
+): Rejection | undefined {
+  if (groups.group(groupId)?.type !== 'share') return undefined
+  const message = `Group ${groupId} is a share group, which only queue workers can use. Use another group ID, or run: sluice group delete ${groupId}`
+  return reject('INCONSISTENT_GROUP_PROTOCOL', message)
+}
+
+function assignmentOf(
+  topics: SubscriptionResolver,
+  names: readonly string[],
+): readonly TopicPartitionList[] {
+  return [...new Set(names)].flatMap((name) => {
+    const topic = topics.byName(name)
+    if (topic === undefined) return []
+    return { topicId: topic.id, partitions: topic.partitions.map((_, at) => partitionIndex(at)) }
+  })
+}
+
+export function listedShareGroup({ id, members }: ShareGroup): ListedGroup {
+  const state = members.size === 0 ? 'Empty' : 'Stable'
+  return { groupId: id, type: 'share', state, protocolType: 'share' }
+}
+
+export function describeShareGroup(
+  topics: SubscriptionResolver,
+  group: ShareGroup,
+): DescribedGroup {
+  const { epoch } = group
+  const members = Array.from(group.members.values(), ({ id, rackId, ...member }) => {
+    const assignment = assignmentOf(topics, member.topicNames)
+    const identity = { memberId: id, memberEpoch: epoch, ...(rackId !== undefined && { rackId }) }
+    return { ...member, ...identity, isClassic: false, assignment, target: assignment }
+  })
+  return { ...listedShareGroup(group), epoch, assignmentEpoch: epoch, assignor: 'simple', members }
+}

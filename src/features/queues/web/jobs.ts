@@ -1,0 +1,198 @@
+/** The endpoints for the individual jobs of a queue, and for pausing and limiting its share group. */
+import { present } from '../../../base/assert.ts'
+import { commandLine } from '../../../base/command-line.ts'
+import { type JobView } from '../core/views/job-views.ts'
+import { configChanges } from '../../../client/admin/admin-types.ts'
+import { type JobInfo } from '../client/admin/job-types.ts'
+import { configsOf } from '../client/admin/queue-limit-configs.ts'
+import { throwItemError } from '../../../client/cluster/lost-response.ts'
+import { SluiceError } from '../../../client/errors.ts'
+import { jobJson } from '../admin/job-json.ts'
+import { withReadableFields } from '../../../app/operations/readable-previews.ts'
+import { type ClusterAccess } from '../../../app/web/cluster-access.ts'
+import { requirePermission, VisibleStatus } from '../../../app/web/status/visible-status.ts'
+import { unwrap } from '../../../app/web/visible-topics.ts'
+import { type Handlers, type PlannedChange, withoutResult } from '../../../app/web/api/handlers.ts'
+import { blockerOf } from '../admin/job-blocker.ts'
+import { countQueues } from '../admin/queue-counts.ts'
+
+/** One unavailable queue must not keep the page of all queues waiting. */
+const countTimeoutMs = 5000
+
+export const jobHandlers = {
+  'GET /jobs/counts': async ({ access }) => {
+    const status = await VisibleStatus.of(access)
+    const groups = status.groups
+      .map((group) => status.groupRow(group))
+      .filter(({ shared }) => shared !== null)
+    return countQueues(access.client(), groups, {
+      signal: AbortSignal.timeout(countTimeoutMs),
+      timeoutMs: countTimeoutMs / 2,
+      quick: true,
+    })
+  },
+
+  'GET /topics/{topic}/jobs/counts': async ({ access, name: topic, input: { group } }) => {
+    await requireQueue(access, topic, group)
+    return access
+      .client()
+      .admin.queues.countJobs(topic, { group, timeoutMs: countTimeoutMs, quick: true })
+  },
+
+  'GET /topics/{topic}/jobs': async ({
+    access,
+    name: topic,
+    input: { group, state, max, key },
+  }) => {
+    await requireQueue(access, topic, group)
+    return viewsOf(
+      access,
+      await access.client().admin.queues.listJobs(topic, { group, state, countMax: max, key }),
+    )
+  },
+
+  'GET /topics/{topic}/jobs/status': async ({ access, name: topic, input }) => {
+    const job = await jobOf(access, topic, input)
+    const [view] = await viewsOf(access, [job])
+    const blockedBy = await blockerOf(access.client().admin, { topic, group: input.group }, job)
+    return { ...present(view, 'the view of a job'), ...(blockedBy !== undefined && { blockedBy }) }
+  },
+
+  'POST /topics/{topic}/jobs/retry': async ({ access, name: topic, input }) => {
+    const { group, id, allGroups = false } = input
+    await requirePermission(access, 'read', 'group', [group])
+    const { state, topic: level } = await jobOf(access, topic, input)
+    const notRetried = (current = 'gone'): SluiceError =>
+      new SluiceError(
+        'INVALID_ARGUMENT',
+        `Job ${id} cannot be retried: ${current === 'dead' ? 'an unfinished job has its uniqueId' : `it is ${current}`}.`,
+      )
+    if (state !== 'scheduled' && state !== 'retrying' && state !== 'dead') throw notRetried(state)
+    if (state === 'dead') await requirePermission(access, 'write', 'topic', [level])
+    return {
+      summary:
+        state === 'dead'
+          ? `Adds the dead job ${id} to ${level} again, with the same ID. ${allGroups ? 'Every group that reads that topic receives it.' : 'It is rejected if another group would receive it.'}`
+          : `Ends the wait of job ${id}, which is ${state}.`,
+      command: commandLine('job retry', [topic, id], { group, 'all-groups': allGroups }),
+      run: withoutResult(async () => {
+        const done = await access.client().admin.queues.retryJob(topic, id, { group, allGroups })
+        if (!done.isRetried) throw notRetried(done.state)
+      }),
+    }
+  },
+
+  'POST /topics/{topic}/jobs/cancel': async ({ access, name: topic, input }) => {
+    const { group, id } = input
+    await requirePermission(access, 'read', 'group', [group])
+    const { state } = await jobOf(access, topic, input)
+    const ended = (final = 'gone'): SluiceError =>
+      new SluiceError('INVALID_ARGUMENT', `Job ${id} cannot be cancelled: it is already ${final}.`)
+    if (state === 'completed' || state === 'dead') throw ended(state)
+    const effects: Partial<Record<typeof state, string>> = {
+      scheduled: ' No group will receive it.',
+      running: ' Its handler is signaled to stop, and may still finish.',
+    }
+    return {
+      summary: `Cancels job ${id}, which is ${state} in group ${group}.${effects[state] ?? ''}`,
+      command: commandLine('job cancel', [topic, id], { group }),
+      run: withoutResult(async () => {
+        const done = await access.client().admin.queues.cancelJob(topic, id, { group })
+        if (!done.isCancelled) throw ended(done.state)
+      }),
+    }
+  },
+
+  'GET /groups/{group}/limits': async ({ access, name }) => {
+    const limits = await access.client().admin.queues.limits(name)
+    const { isPaused, concurrency = null, rateLimit = null, keyConcurrency = null } = limits
+    return { isPaused, concurrency, rateLimit, keyConcurrency }
+  },
+
+  'PATCH /groups/{group}/limits': async ({ access, name: group, input }) => {
+    const { concurrency, rateLimit, keyConcurrency } = input
+    await validateConfigs(access, group, configsOf(input))
+    const flags = {
+      concurrency: concurrency === null ? 'off' : concurrency,
+      rate: rateLimit === null ? 'off' : rateLimit && `${rateLimit.max}/${rateLimit.intervalMs}ms`,
+      'key-concurrency': keyConcurrency === null ? 'off' : keyConcurrency,
+    }
+    return {
+      summary: `Sets the limits of group ${group}. They apply to all its workers together.`,
+      command: commandLine('queue limits', [group], flags),
+      run: withoutResult(async () => access.client().admin.queues.setLimits(group, input)),
+    }
+  },
+
+  'POST /groups/{group}/pause': async ({ access, name }) => planPause(access, 'pause', name),
+  'POST /groups/{group}/resume': async ({ access, name }) => planPause(access, 'resume', name),
+} satisfies Partial<Handlers>
+
+async function planPause(
+  access: ClusterAccess,
+  verb: 'pause' | 'resume',
+  group: string,
+): Promise<PlannedChange> {
+  await validateConfigs(access, group, {
+    'sluice.share.paused': verb === 'pause' ? 'true' : undefined,
+  })
+  return {
+    summary:
+      verb === 'pause'
+        ? `Stops delivering jobs to the workers of group ${group}. Running jobs finish.`
+        : `Delivers jobs to the workers of group ${group} again.`,
+    command: commandLine(`queue ${verb}`, [group]),
+    run: withoutResult(async () => access.client().admin.queues[verb](group)),
+  }
+}
+
+async function validateConfigs(
+  access: ClusterAccess,
+  name: string,
+  configs: Readonly<Record<string, string | undefined>>,
+): Promise<void> {
+  const resources = [
+    { resource: { type: 'group', name } as const, changes: configChanges(configs) },
+  ]
+  const response = unwrap(await access.request('alter-configs', { resources, validateOnly: true }))
+  throwItemError(response.resources[0]?.error)
+}
+
+/** Every job is waiting for a group that does not exist, so a mistyped name must not get that far. */
+async function requireQueue(access: ClusterAccess, topic: string, group: string): Promise<void> {
+  await requirePermission(access, 'read', 'topic', [topic])
+  if ((await access.client().admin.groups.describe(group)).type !== 'share')
+    throw new SluiceError('GROUP_ID_NOT_FOUND', `${group} is not a share group.`)
+}
+
+async function jobOf(
+  access: ClusterAccess,
+  topic: string,
+  { group, id }: { readonly group: string; readonly id: string },
+): Promise<JobInfo> {
+  await requireQueue(access, topic, group)
+  const job = await access.client().admin.queues.getJob(topic, id, { group })
+  if (job !== undefined) return job
+  throw new SluiceError(
+    'RESOURCE_NOT_FOUND',
+    `${topic} has no job ${id}, or its status is no longer kept.`,
+  )
+}
+
+async function viewsOf(
+  access: ClusterAccess,
+  jobs: readonly JobInfo[],
+): Promise<readonly JobView[]> {
+  const previews = jobs.map((job) => ({
+    job,
+    key: job.key,
+    value: job.value,
+    valueBytes: job.valueBytes ?? 0,
+  }))
+  const decoded = await withReadableFields(access.client(), previews, { logicalTypes: true })
+  return decoded.map(({ job, readableKey, readableValue }) => ({
+    ...jobJson(job),
+    ...(readableKey && { readableKey }),
+    ...(readableValue && { readableValue }),
+  }))
+}

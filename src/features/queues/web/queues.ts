@@ -1,0 +1,169 @@
+/** The endpoints for scheduled records and dead-letter records. */
+import { counted } from '../../../base/counted.ts'
+import { commandLine } from '../../../base/command-line.ts'
+import { type DeadLetterSelector, type DeadLetterList } from '../client/admin/dead-letter-admin.ts'
+import { SluiceError } from '../../../client/errors.ts'
+import { jsonBytes } from '../../../app/operations/json-record.ts'
+import { withReadableFields } from '../../../app/operations/readable-previews.ts'
+import { type ClusterAccess } from '../../../app/web/cluster-access.ts'
+import {
+  type EndpointCall,
+  type Handlers,
+  type PlannedChange,
+} from '../../../app/web/api/handlers.ts'
+
+/** Dead-letter records are counted by reading them on the broker's event loop, so the count has a time limit. */
+const countTimeoutMs = 5000
+const listedCountMax = 100
+
+export const queueHandlers = {
+  // The guard of `list-scheduled` omits topics that the caller may not describe.
+  'GET /queues': async ({ access }) => access.client().admin.scheduled.counts(),
+
+  'GET /topics/{topic}/queue': async ({
+    access,
+    name,
+    input: { reason, logicalTypes = false },
+  }) => {
+    const { scheduled } = access.client().admin
+    const [counts, waiting, dead] = await Promise.all([
+      scheduled.counts(),
+      scheduled.list(name, { countMax: listedCountMax }),
+      listDeadLetters(access, name, { reason }),
+    ])
+    const [waitingRecords, deadLetters] = await Promise.all([
+      withReadableFields(access.client(), waiting, { logicalTypes }),
+      withReadableFields(access.client(), dead.records, { logicalTypes }),
+    ])
+    const records = waitingRecords.map(
+      ({
+        scheduleId,
+        deliverAtMs,
+        partition,
+        key,
+        value,
+        valueBytes,
+        readableKey,
+        readableValue,
+      }) => {
+        return {
+          scheduleId,
+          deliverAtMs,
+          partition,
+          key: jsonBytes(key),
+          value: jsonBytes(value),
+          valueBytes,
+          ...(readableKey && { readableKey }),
+          ...(readableValue && { readableValue }),
+        }
+      },
+    )
+    const deadRecords = deadLetters.map(
+      ({ group = null, code = null, stack = null, key, value, ...deadLetter }) => {
+        return { ...deadLetter, group, code, stack, key: jsonBytes(key), value: jsonBytes(value) }
+      },
+    )
+    const count = counts.find(({ topic }) => topic === name)?.waitingCount ?? 0
+    return {
+      topic: name,
+      waiting: { count, records },
+      dead: {
+        count: dead.count,
+        reasons: dead.reasons,
+        records: deadRecords,
+      },
+    }
+  },
+
+  'POST /topics/{topic}/queue/retry': async (call) => planDeadLetterChange('retry', call),
+  'POST /topics/{topic}/queue/delete': async (call) => planDeadLetterChange('delete', call),
+} satisfies Partial<Handlers>
+
+async function planDeadLetterChange(
+  verb: 'retry' | 'delete',
+  {
+    access,
+    name,
+    input: requested,
+  }: Omit<EndpointCall<'POST /topics/{topic}/queue/retry'>, 'request'>,
+): Promise<PlannedChange> {
+  const { id, reason, exactReason, all = false, allGroups = false } = requested
+  const given = [id, reason, exactReason].filter((each) => each !== undefined)
+  if (given.length + Number(all) !== 1 || reason === '') {
+    const message = 'Select the records in exactly one way: by id, reason, exactReason or all.'
+    throw new SluiceError('INVALID_ARGUMENT', message)
+  }
+  const { deadLetters, scheduled } = access.client().admin
+  const selection = { reason, exactReason, ids: id === undefined ? undefined : [id] }
+  const { count, records, snapshot } = await listDeadLetters(access, name, {
+    ...selection,
+    snapshot: requested.snapshot,
+  })
+  const choice = { ...selection, snapshot }
+  const flags = { reason, 'exact-reason': exactReason, all, 'all-groups': allGroups }
+  const command = commandLine(`queue ${verb}`, [name, ...(choice.ids ?? [])], flags)
+  if (count === 0 && id?.includes('-') === true) {
+    const run = async (): Promise<undefined> => {
+      if (await scheduled[verb === 'retry' ? 'deliverNow' : 'cancel'](id, { topic: name }))
+        return undefined
+      throw new SluiceError(
+        'RESOURCE_NOT_FOUND',
+        `Record ${id} is no longer scheduled: it was already delivered or deleted.`,
+      )
+    }
+    return {
+      summary:
+        verb === 'retry'
+          ? `Delivers the record ${id} now.`
+          : `Cancels the delivery of record ${id}.`,
+      command,
+      run,
+    }
+  }
+  if (count === 0)
+    throw new SluiceError('RESOURCE_NOT_FOUND', `${name} has no matching dead-letter record.`)
+  const origins = [...new Set(records.map(({ topic }) => topic))].join(', ')
+  const which = counted(count, 'dead-letter record')
+  return {
+    summary:
+      verb === 'retry'
+        ? `Resends ${which} to ${origins}${count > records.length ? ' and any other source topics' : ''}. ${allGroups ? 'Every group that consumes those topics receives them.' : 'Nothing is sent if a group that did not fail would receive one.'}`
+        : `Deletes ${which}.`,
+    command,
+    snapshot,
+    run: async () => {
+      if (verb === 'delete')
+        return {
+          summary: `Deleted ${counted(await deadLetters.delete(name, choice), 'dead-letter record')}.`,
+        }
+      const done = await deadLetters.retry(name, { ...choice, allGroups })
+      const summary = `Retried ${counted(done.count, 'dead-letter record')}.`
+      if (done.incompleteCount === 0) return { summary }
+      throw new SluiceError(
+        'MESSAGE_TOO_LARGE',
+        `${summary} ${done.incompleteCount} not retried: they hold only the location of the original record, which was too large for ${name} or was not copied by its share group.`,
+      )
+    },
+  }
+}
+
+async function listDeadLetters(
+  access: ClusterAccess,
+  topic: string,
+  choice: DeadLetterSelector,
+): Promise<DeadLetterList> {
+  const signal = AbortSignal.timeout(countTimeoutMs)
+  try {
+    return await access
+      .client()
+      .admin.deadLetters.list(topic, { ...choice, countMax: listedCountMax, signal })
+  } catch (cause) {
+    if (!signal.aborted) throw cause
+    const command = commandLine('dlq list', [topic])
+    throw new SluiceError(
+      'TIMED_OUT',
+      `Counting the dead-letter records of ${topic} timed out after ${countTimeoutMs / 1000} s. Use the CLI instead: ${command}`,
+      { cause },
+    )
+  }
+}

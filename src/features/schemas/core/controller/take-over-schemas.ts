@@ -1,0 +1,45 @@
+/** Enables and disables the schema registry by taking over the `_schemas` topic. */
+import { type Apis } from '../../../../protocol/core/api/apis.ts'
+import { reject } from '../../../../protocol/core/api/error-code.ts'
+import { schemasTopic } from '../api/schemas.ts'
+import { topicResource } from '../../../../config/effective-config.ts'
+import { type ConfigRecord } from '../../../../cluster/metadata/core/records/config.ts'
+import { schemasTopicOf, takeoverKey, takeoverOf } from '../schemas-topic.ts'
+import { decided } from '../../../../log/state-machine/core/state-machine.ts'
+import { type ClusterView, type Decision } from '../../../../cluster/controller/core/decision.ts'
+import { type SoftState } from '../../../../cluster/controller/core/soft-state.ts'
+import { decideCreateTopics } from '../../../../cluster/controller/core/topics/create.ts'
+import { compacted } from './schema-rules.ts'
+import { countHosts } from '../../../../cluster/metadata/core/hosts.ts'
+
+const resource = topicResource(schemasTopic)
+
+/** Creates `_schemas` if it does not exist. Repeating a takeover changes nothing. */
+export function decideTakeOverSchemas(
+  view: ClusterView,
+  { isUndone }: Apis['take-over-schemas']['request'],
+  context: Pick<SoftState, 'newTopicId'>,
+): Decision<Apis['take-over-schemas']['response']> {
+  const { image } = view
+  const reply = { isOn: !isUndone }
+  if ((takeoverOf(image) === undefined) === isUndone) return decided([], reply)
+  if (isUndone) return decided([{ type: 'config', resource, key: takeoverKey }], reply)
+  const marks: readonly ConfigRecord[] = [
+    { type: 'config', resource, ...compacted },
+    { type: 'config', resource, key: takeoverKey, value: String(image.offset) },
+  ]
+  const partitionCount = schemasTopicOf(image)?.partitions.length
+  if (partitionCount === 1) return decided(marks, reply)
+  if (partitionCount !== undefined) {
+    const message = `Topic ${schemasTopic} has ${partitionCount} partitions, but the schema registry requires exactly one. Copy its records to a topic with one partition.`
+    return reject('INVALID_PARTITIONS', message)
+  }
+  const configured = view.nodeConfig.settings['offsets.topic.replication.factor']
+  const replicationFactor = Math.min(configured, countHosts(image.brokers.values()))
+  const topic = { name: schemasTopic, partitionCount: 1, replicationFactor, configs: {} }
+  const creation = decideCreateTopics(view, { topics: [topic], validateOnly: false }, context)
+  if (!creation.ok) return creation
+  const error = creation.reply(image.offset).topics[0]?.error
+  if (error === undefined) return decided([...creation.records, ...marks], reply)
+  return reject(error.code, `The topic ${schemasTopic} cannot be created: ${error.message}`)
+}

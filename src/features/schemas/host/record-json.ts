@@ -1,0 +1,110 @@
+/**
+ * Converts records of any registered schema to and from JSON text, for the CLI and the console. Reading generates no
+ * code from the schema, so it is safe inside a node. Protobuf uses its canonical JSON mapping, with the field names of
+ * the .proto file.
+ */
+import { concatBytes, textOf, utf8 } from '../../../base/bytes.ts'
+import { setInt32 } from '../../../base/big-endian.ts'
+import { parseAvro } from '../core/avro/parse.ts'
+import { avroJson } from '../core/avro/values.ts'
+import { StepBudget } from '../core/limits.ts'
+import { schemaHeaderBytes } from '../core/wire-format.ts'
+import { parseJson, printJson } from '../core/json-value.ts'
+import { type WriterSchema } from '../ports/schema-codec.ts'
+import { jsonValidator } from './json-codec.ts'
+import { formatMismatch } from './mismatch.ts'
+import { chargeProtobufCost } from './protobuf-cost.ts'
+import { indexWriter, messageOfRecord } from './protobuf-indexes.ts'
+import { checkPropertyNames, protobufFromJson, protobufToJson } from './protobuf-json.ts'
+import { messageIn, writerFile } from './protobuf-library.ts'
+import { wireMismatch } from './protobuf-wire-check.ts'
+
+/** Both functions throw an error that describes the mismatch. */
+export interface RecordJson {
+  /**
+   * Decodes a key or value, including its header, to one line of JSON. `message` is set for a Protobuf message that is
+   * not the first in its file. `budget` limits the number of values that are built.
+   */
+  readonly read: (
+    bytes: Uint8Array,
+    budget?: StepBudget,
+  ) => { readonly json: string; readonly message?: string; readonly rawDecimals?: boolean }
+  /** Takes what `read` returned. `rawDecimals` allows the bytes of an Avro decimal to look like a number. */
+  readonly write: (
+    json: string,
+    message: string | undefined,
+    rawDecimals?: boolean,
+    isKey?: boolean,
+  ) => Uint8Array
+}
+
+export interface RecordJsonOptions {
+  /** Decimals are numbers, and dates, times, timestamps and UUIDs are strings. Default false. */
+  readonly logicalTypes?: boolean | undefined
+}
+
+/** Throws if the schema is invalid. */
+export function recordJson(
+  id: number,
+  writer: WriterSchema,
+  options: RecordJsonOptions = {},
+): RecordJson {
+  const { read, write } = { AVRO: avroRecordJson, JSON: plainJson, PROTOBUF: protobufJson }[
+    writer.schema.type
+  ](writer, options)
+  const header = new Uint8Array(schemaHeaderBytes)
+  setInt32(header, 1, id)
+  return { read, write: (...given) => concatBytes([header, write(...given)]) }
+}
+
+function avroRecordJson({ schema, imports }: WriterSchema, options: RecordJsonOptions): RecordJson {
+  const type = parseAvro({ text: schema.text, imports }, { budget: new StepBudget(), isNew: false })
+  const { read, write } = avroJson(type, options.logicalTypes === true)
+  return {
+    read: (bytes, budget) => {
+      const { json, rawDecimals } = read(bytes.subarray(schemaHeaderBytes), budget)
+      return { json: printJson(json), ...(rawDecimals && { rawDecimals }) }
+    },
+    write: (json, _, rawDecimals) => write(parseJson(json), rawDecimals),
+  }
+}
+
+function plainJson({ schema, imports }: WriterSchema): RecordJson {
+  let check: ReturnType<typeof jsonValidator> | undefined
+  return {
+    read: (bytes, budget) => ({
+      json: printJson(parseJson(textOf(bytes.subarray(schemaHeaderBytes)), budget)),
+    }),
+    write: (json) => {
+      check ??= jsonValidator(schema.text, { imports })
+      const mismatch = check(JSON.parse(json))
+      if (mismatch !== undefined) throw new Error(mismatch)
+      return utf8(json)
+    },
+  }
+}
+
+function protobufJson(writer: WriterSchema, options: RecordJsonOptions): RecordJson {
+  const linked = writerFile(writer)
+  const { file, types: registry } = linked
+  checkPropertyNames(registry)
+  return {
+    read: (bytes, budget) => {
+      const { message, at } = messageOfRecord(file, bytes)
+      const body = bytes.subarray(at)
+      if (budget !== undefined) chargeProtobufCost(message, body, { registry, budget })
+      const mismatch = wireMismatch({ reader: message, writer: message }, body)
+      if (mismatch !== undefined) throw new Error(formatMismatch(mismatch))
+      const json = protobufToJson(message, body, {
+        registry,
+        showsLogicalTypes: options.logicalTypes === true,
+      })
+      return message === file.messages[0] ? { json } : { json, message: message.typeName }
+    },
+    write: (json, name, _, isKey = false) => {
+      const message = messageIn(linked, name)
+      const body = protobufFromJson(message, json, registry)
+      return concatBytes([indexWriter(message)(body, !isKey), body])
+    },
+  }
+}

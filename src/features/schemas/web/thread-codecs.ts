@@ -1,0 +1,127 @@
+/**
+ * Decodes and encodes keys and values with registered schemas, in the search thread. Each request carries the schemas
+ * that its caller may read. Only the parsed forms are kept between requests.
+ */
+import { setInt32 } from '../../../base/big-endian.ts'
+import { utf8 } from '../../../base/bytes.ts'
+import { RecentMap } from '../../../base/recent-map.ts'
+import { parseJson, printJson } from '../core/json-value.ts'
+import { StepBudget } from '../core/limits.ts'
+import { schemaHeaderBytes, schemaIdAt } from '../core/wire-format.ts'
+import { interpretedValidator } from '../host/json-interpreter.ts'
+import { recordJson, type RecordJson } from '../host/record-json.ts'
+import { type WriterSchema } from '../ports/schema-codec.ts'
+import { type ReadableValue } from '../../../app/sdk/readable-records.ts'
+import { decodedValueCountMax } from '../../../app/web/records/shown-record.ts'
+
+export interface ThreadSchemas {
+  /** Null for an ID that was looked up and is not registered. */
+  readonly byId: ReadonlyMap<number, WriterSchema | null>
+  /** Whether the caller will look up further IDs. */
+  readonly mayLookUp: boolean
+  readonly logicalTypes: boolean
+}
+
+type RecordField = ReadableValue & { readonly side: 'key' | 'value' }
+
+export interface EncodeRequest {
+  readonly schemas: ThreadSchemas
+  readonly values: readonly RecordField[]
+}
+
+/** The bytes of each value, up to the first that does not match its schema. */
+export interface EncodeResult {
+  readonly encoded: readonly Uint8Array[]
+  readonly mismatch?: string
+}
+
+const parsed = new RecentMap<string, { readonly source: string; readonly codec: RecordJson }>(100)
+
+export class ThreadCodecs {
+  /** The IDs in decoded bytes that the caller has not looked up yet. */
+  readonly missingIds = new Set<number>()
+  /** How many keys and values had a registered schema. */
+  decodedCount = 0
+  readonly #schemas: ThreadSchemas
+  /** The codec of each schema, or the reason why there is none. */
+  readonly #codecs = new Map<number, RecordJson | string>()
+
+  constructor(schemas: ThreadSchemas) {
+    this.#schemas = schemas
+  }
+
+  readonly decode = (bytes: Uint8Array): string | undefined => {
+    const id = schemaIdAt(bytes) ?? 0
+    if (id === 0) return undefined
+    const { byId, mayLookUp } = this.#schemas
+    if (mayLookUp && !byId.has(id)) this.missingIds.add(id)
+    if ((byId.get(id) ?? null) === null) return undefined
+    const codec = this.#codecOf(id)
+    this.decodedCount += 1
+    try {
+      return typeof codec === 'string'
+        ? undefined
+        : codec.read(bytes, new StepBudget(decodedValueCountMax)).json
+    } catch {
+      return undefined // the bytes only happen to start with a schema ID
+    }
+  }
+
+  encode(values: readonly RecordField[]): EncodeResult {
+    const encoded: Uint8Array[] = []
+    for (const { schemaId, json, message, side } of values) {
+      const codec = this.#codecOf(schemaId)
+      if (typeof codec === 'string') return { encoded, mismatch: codec }
+      try {
+        // The copy keeps a shared buffer from being cloned for every value.
+        encoded.push(
+          new Uint8Array(codec.write(printJson(parseJson(json)), message, false, side === 'key')),
+        )
+      } catch (cause) {
+        return { encoded, mismatch: `does not match schema ${schemaId}: ${messageOf(cause)}` }
+      }
+    }
+    return { encoded }
+  }
+
+  #codecOf(id: number): RecordJson | string {
+    const codec = this.#codecs.get(id) ?? this.#parse(id)
+    this.#codecs.set(id, codec)
+    return codec
+  }
+
+  #parse(id: number): RecordJson | string {
+    const { byId, logicalTypes } = this.#schemas
+    const writer = byId.get(id) ?? null
+    if (writer === null) return `names schema ${id}, which is not registered`
+    const [key, source] = [`${id} ${String(logicalTypes)}`, JSON.stringify(writer)]
+    const known = parsed.get(key)
+    if (known?.source === source) return known.codec
+    try {
+      const plain = recordJson(id, writer, { logicalTypes })
+      const codec =
+        writer.schema.type === 'JSON' ? { ...plain, write: jsonWriter(id, writer) } : plain
+      parsed.set(key, { source, codec })
+      return codec
+    } catch (cause) {
+      return `names schema ${id}, which cannot be used: ${messageOf(cause)}`
+    }
+  }
+}
+
+/** Replaces the writer of `recordJson`, which generates code from the schema and so must not run in a node. */
+function jsonWriter(id: number, writer: WriterSchema): RecordJson['write'] {
+  let mismatchOf: ReturnType<typeof interpretedValidator> | undefined
+  return (json) => {
+    mismatchOf ??= interpretedValidator(writer)
+    const mismatch = mismatchOf(JSON.parse(json))
+    if (mismatch !== undefined) throw new Error(mismatch)
+    const bytes = utf8('\0'.repeat(schemaHeaderBytes) + json)
+    setInt32(bytes, 1, id)
+    return bytes
+  }
+}
+
+function messageOf(cause: unknown): string {
+  return cause instanceof Error ? cause.message : String(cause)
+}

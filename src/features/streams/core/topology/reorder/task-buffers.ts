@@ -1,0 +1,104 @@
+/** The reorder buffers of one task. `Task` connects them to its operators and stores, and its clock releases their entries. */
+import { present } from '../../../../../base/assert.ts'
+import { type GraphNode } from '../graph.ts'
+import { type OperatorContext, type RecordHandler } from '../operator.ts'
+import { type StoreSpec } from '../stores/store.ts'
+import { type PastRows } from '../stores/undo-log.ts'
+import { type TaskClock } from '../time/task-clock.ts'
+import { type Lane } from './lane.ts'
+import { ReorderBuffer } from './reorder-buffer.ts'
+import { type BufferPlan } from './reorder-plan.ts'
+
+type Handler = RecordHandler<unknown, unknown>
+
+interface BufferHost extends Pick<
+  OperatorContext<never, never>,
+  'open' | 'missesOf' | 'isTooFarAhead'
+> {
+  readonly clockOf: (node: GraphNode) => TaskClock
+  readonly hasCapacity: () => boolean
+}
+
+export class TaskBuffers {
+  readonly #host: BufferHost
+  readonly #buffers: readonly ReorderBuffer[]
+  readonly #lanes: readonly Lane[]
+
+  constructor(plans: readonly BufferPlan[], host: BufferHost) {
+    this.#host = host
+    this.#buffers = plans.map((plan) => {
+      const node = present(plan.nodes[0], 'the node of a reorder buffer')
+      const clock = host.clockOf(node)
+      const buffer = new ReorderBuffer(plan, host.open(plan.store), {
+        clock,
+        hasCapacity: host.hasCapacity,
+        onUnstorable: () => {
+          host.missesOf?.(node.name).explain('unstorable-record')
+        },
+      })
+      clock.addBuffer(buffer)
+      return buffer
+    })
+    this.#lanes = this.#buffers.flatMap(({ lanes }) => lanes)
+    for (const lane of this.#lanes)
+      for (const store of lane.plan.reader?.stores() ?? []) this.#delayStore(lane, store)
+  }
+
+  /** The number of waiting records. */
+  get recordCount(): number {
+    return this.#lanes.reduce((sum, { queue }) => sum + queue.recordCount, 0)
+  }
+
+  /** Returns the stamp of the oldest entry if the entries take more than `bytesMax`, and otherwise Infinity. */
+  fullSinceMs(bytesMax: number): number {
+    const bytes = this.#lanes.reduce((sum, { queue }) => sum + queue.bytes, 0)
+    return bytes > bytesMax ? Math.min(...this.#lanes.map(({ headMs }) => headMs)) : Infinity
+  }
+
+  /** Returns the names of the stores in which records wait. */
+  holdingStores(): readonly string[] {
+    return this.#buffers
+      .filter(({ lanes }) => lanes.some(({ queue }) => queue.recordCount > 0))
+      .map(({ plan }) => plan.store.name)
+  }
+
+  /** Call it when a commit has completed. */
+  purge(): void {
+    for (const { queue } of this.#lanes) queue.purge()
+  }
+
+  /** Returns the handler with which `parent` forwards to `child`. */
+  connect(parent: GraphNode, child: GraphNode, handler: Handler): Handler {
+    return (
+      this.#lanes.find(({ plan }) => plan.from === parent && plan.to === child)?.connect(handler) ??
+      handler
+    )
+  }
+
+  /** Returns the handler with which a node forwards to all of its children. */
+  sorting(node: GraphNode, forward: Handler): Handler {
+    const lane = this.#lanes.find(({ plan }) => plan.from === node && plan.sorting !== undefined)
+    return (
+      lane?.connect(forward, ({ timestampMs }) =>
+        this.#host.isTooFarAhead(timestampMs) ? -1 : timestampMs,
+      ) ?? forward
+    )
+  }
+
+  pastOf(reader: GraphNode, { name }: StoreSpec): PastRows | undefined {
+    return this.#lanes.find(({ plan }) => plan.reader === reader)?.stores.get(name)?.past
+  }
+
+  isDelayed({ name }: StoreSpec): boolean {
+    return this.#lanes.some(({ stores }) => stores.has(name))
+  }
+
+  #delayStore(lane: Lane, spec: StoreSpec): void {
+    const { undoLog } = this.#host.open(spec)
+    if (undoLog === undefined || lane.stores.has(spec.name)) return
+    const [source = { undoLog }] = lane.plan.earlier.flatMap(
+      (earlier) => this.#lanes.find(({ plan }) => plan === earlier)?.stores.get(spec.name) ?? [],
+    )
+    undoLog.readers.push(lane.delayStore(spec.name, source, this.#host.clockOf(lane.plan.from)))
+  }
+}

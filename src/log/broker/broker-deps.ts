@@ -1,0 +1,482 @@
+/**
+ * Constructs the components of a broker in dependency order. `broker.ts` runs them, and the request handlers use them.
+ */
+import { FairShare } from '../../base/fair-share.ts'
+import { type Offset } from '../../base/id.ts'
+import { type Hello } from '../../protocol/core/api/hello.ts'
+import { dynamicSetting, type NodeConfigContext } from '../../config/effective-config.ts'
+import { type Authorizer } from '../../cluster/access/core/authorizer.ts'
+import { type Endpoint } from '../../protocol/core/api/endpoint.ts'
+import { type Settings } from '../../config/settings.ts'
+import { hasFollowerReads } from '../../config/settings/replication-settings.ts'
+import { TableHolds } from '../../features/tables/broker/table-holds.ts'
+import { Warehouse } from '../../features/tables/broker/warehouse.ts'
+import { Announcer } from '../partitions/announcer.ts'
+import { Appender } from '../partitions/appender.ts'
+import { LogMoveManager } from '../partitions/log-move-manager.ts'
+import { LogValidator } from '../partitions/log-validator.ts'
+import { Partitions } from '../partitions/partitions.ts'
+import { ProducerMaintenance } from '../partitions/producer-maintenance.ts'
+import { Purgatory } from '../partitions/purgatory.ts'
+import { StorageFailureHandler } from '../partitions/storage-failure-handler.ts'
+import { TransactionVerifier } from '../partitions/transaction-verifier.ts'
+import { TimestampLookup } from '../partitions/timestamp-lookup.ts'
+import { WritePolicies } from '../partitions/write-policies.ts'
+import { type Ports } from '../../ports/ports.ts'
+import { type ClusterClock } from '../../cluster/clock/cluster-clock.ts'
+import { type MetadataPublisher } from '../../cluster/raft/metadata-publisher.ts'
+import { type Quorum } from '../../cluster/raft/raft-driver.ts'
+import { Lifecycle } from '../../runtime/lifecycle.ts'
+import { SteadyTime } from '../../runtime/steady-time.ts'
+import { TimerWheel } from '../../runtime/timer-wheel.ts'
+import { type ScheduledRecordManager } from '../../features/queues/broker/schedule/scheduled-record-manager.ts'
+import { type HungOperation } from '../../runtime/disk-hang.ts'
+import { type LogDirectories } from '../storage/log-directories.ts'
+import { type AddPartitionsToTransaction } from '../state-machine/add-partitions-to-transaction.ts'
+import { LeaderCalls } from '../state-machine/leader-calls.ts'
+import { type StoreCheck } from '../../features/tiered-storage/broker/tiered/store-check.ts'
+import { StoreMarks } from '../../features/tiered-storage/broker/tiered/store-marks.ts'
+import { MissingStore } from '../../features/tiered-storage/broker/tiered/missing-store.ts'
+import { type RemoteLogManager } from '../../features/tiered-storage/broker/tiered/remote-log-manager.ts'
+import { brokerHello, type BrokerIdentity } from './broker-identity.ts'
+import { currentSetting } from './current-setting.ts'
+import { type PurgatoryReserve } from './handlers/purgatory-reserve.ts'
+import { PendingDeletions } from './pending-deletions.ts'
+import { FollowedRequests } from './followed-requests.ts'
+import { NewLeaders } from './new-leaders.ts'
+import { ConfigFreshness } from './config-freshness.ts'
+import { type ForwardDeps } from './handlers/forward.ts'
+import { NodeConnection } from './node-connection.ts'
+import { ReplicationQuotaManager } from '../replication/replication-quota-manager.ts'
+import { AlterPartitionManager } from '../replication/alter-partition-manager.ts'
+import { addPartitionsToTransaction } from './add-partitions.ts'
+import { PeerConnections } from './peer-connections.ts'
+import { Peers } from './peers.ts'
+import { ProducerIdManager } from './producer-id-manager.ts'
+import { ReplicaFetcherManager } from '../replication/replica-fetcher-manager.ts'
+import { ReplicaFetchSessions } from '../replication/replica-fetch-sessions.ts'
+import { ReplicaManager } from './replica-manager.ts'
+import { RegistrationState } from './registration-state.ts'
+import { type SchemaRegistry } from '../../features/schemas/broker/schema-registry.ts'
+import { RecordCounter } from '../../features/queues/broker/share/counts/record-counter.ts'
+import { JobRetention } from '../../features/queues/broker/share/job-retention.ts'
+import { alterCluster, createSchedules, createSchemaRegistry, createTiers } from './wiring.ts'
+import { featureWritePolicies } from './write-policy-wiring.ts'
+import { type ReplicaCheckpoints } from './replica-checkpoints.ts'
+import { LogRepairer, type LogRepairerDeps } from '../repair/log-repairer.ts'
+import { RemovalVerifier } from '../repair/removal-verifier.ts'
+import { DivergedReplicas } from '../replication/diverged-replicas.ts'
+import { type DiskSample } from '../../protocol/core/api/demotion.ts'
+import { type ProbedDirectory } from './health/disk-prober.ts'
+import { type ClientUsage } from '../../cluster/access/core/client-usage.ts'
+import { type JobLookups } from '../../features/queues/broker/schedule/schedule-deps.ts'
+
+export interface BrokerOptions {
+  readonly ports: Ports
+  readonly settings: Settings
+  readonly identity: BrokerIdentity
+  /** The advertised listeners. */
+  readonly endpoints: readonly Endpoint[]
+  readonly directories: LogDirectories
+  readonly checkpoints: ReplicaCheckpoints
+  readonly metadataDirectory: ProbedDirectory
+  /** Times the calls on the node's directories. */
+  readonly io: {
+    readonly takeSample: () => DiskSample | undefined
+    readonly pendingMs: (path: string) => number
+    readonly hungOperations: () => readonly HungOperation[]
+  }
+  readonly metadata: MetadataPublisher
+  readonly quorum: Pick<Quorum, 'checkpointer' | 'leadership' | 'leadershipChanged' | 'committed'>
+  readonly clocks: Pick<ClusterClock, 'status'>
+  readonly clients: ClientUsage
+  /** Undefined if authorization is disabled. */
+  readonly authorizer?: Authorizer | undefined
+  /** Undefined if no object store is configured. */
+  readonly storeCheck?: StoreCheck | undefined
+  /** Called when a background task fails with an unhandled error. */
+  readonly onFailure: (name: string, cause: unknown) => void
+}
+
+/** The components that request handlers use. */
+export interface BrokerDeps extends BaseDeps, LeaderDeps, ReplicationDeps {
+  readonly addPartitions: AddPartitionsToTransaction
+  readonly verifier: TransactionVerifier
+  readonly logValidator: LogValidator
+  readonly clocks: BrokerOptions['clocks']
+  readonly io: BrokerOptions['io']
+  readonly clients: ClientUsage
+  readonly deletions: PendingDeletions
+  readonly newLeaders: NewLeaders
+  readonly followedRequests: FollowedRequests
+  readonly schemas: SchemaRegistry
+  readonly timestampLookup: TimestampLookup
+  readonly producerIds: ProducerIdManager
+  readonly schedules: ScheduledRecordManager
+  readonly purgatoryReserve: PurgatoryReserve
+  /** The reads of consumer fetches that wait for a disk. */
+  readonly diskReads: FairShare
+  /** Reads a chunk of committed batches from the metadata log. Waits if `from` is the end of the log. */
+  readonly readMetadataLog: (from: Offset) => Promise<readonly Uint8Array[]>
+}
+
+/** The components that all others are built on. */
+interface BaseDeps extends ForwardDeps {
+  /** The wall clock that retention and expiry use. */
+  readonly time: SteadyTime
+  readonly identity: BrokerIdentity
+  readonly nodeConfig: NodeConfigContext
+  readonly fetchBytesMax: () => number
+  readonly directories: LogDirectories
+  readonly metadata: MetadataPublisher
+  readonly background: Lifecycle
+  readonly wheel: TimerWheel
+  readonly registrationState: RegistrationState
+  readonly peers: Peers
+  readonly partitions: Partitions
+  readonly writePolicies: WritePolicies
+  readonly warehouse: Warehouse
+  readonly marks: StoreMarks
+  readonly tableHolds: TableHolds
+  readonly purgatory: Purgatory
+  readonly announcer: Announcer
+  readonly throttle: ReplicationQuotaManager
+  readonly peerConnections: PeerConnections
+  /** Sends requests to partition leaders over `peerConnections`. */
+  readonly leaderCalls: LeaderCalls
+  /** The controller connection for AlterPartition only. */
+  readonly isrConnection: NodeConnection
+  /** The controller connection for registration and heartbeats only. */
+  readonly heartbeatConnection: NodeConnection
+}
+
+/** The components that serve the partitions that this broker leads. */
+interface LeaderDeps {
+  readonly freshness: ConfigFreshness
+  readonly jobRetention: JobRetention
+  readonly recordCounter: RecordCounter
+  readonly isr: AlterPartitionManager
+  readonly storage: StorageFailureHandler
+  readonly repairer: LogRepairer
+  readonly producerMaintenance: ProducerMaintenance
+  readonly appender: Appender
+  readonly sessions: ReplicaFetchSessions
+}
+
+/** The components that apply metadata images and replicate from other leaders. */
+interface ReplicationDeps {
+  readonly diverged: DivergedReplicas
+  readonly fetchers: ReplicaFetcherManager
+  readonly moves: LogMoveManager
+  readonly replicas: ReplicaManager
+  /** Undefined if no object store is configured. */
+  readonly tiers: RemoteLogManager | undefined
+}
+
+/** The capacity of the purgatory, and of its reserve. */
+const purgatoryCountMax = 100_000
+/** As many as a log directory queues, so that one principal leaves half of that queue to replication and other users. */
+const diskReadCountMax = 10_000
+/** As many as the controller connection holds. */
+const forwardedCountMax = 4096
+const wheelSlotMs = 10
+
+/** Constructs the components without starting them. */
+export function createBrokerDeps(
+  options: BrokerOptions,
+  jobLookupsOf: (deps: () => BrokerDeps) => JobLookups,
+): BrokerDeps {
+  const { ports, identity, quorum } = options
+  const base = createBaseDeps(options)
+  const leaderDeps = createLeaderDeps(options, base)
+  const { adminConnection, registrationState, controllerChanged } = base
+  const schemas = createSchemaRegistry({ ...base, ...leaderDeps })
+  const addPartitions: AddPartitionsToTransaction = addPartitionsToTransaction.bind(undefined, base)
+  const replicationDeps = createReplicationDeps(options, base, leaderDeps)
+  const deps: Omit<BrokerDeps, 'schedules'> = {
+    ...base,
+    ...leaderDeps,
+    ...replicationDeps,
+    addPartitions,
+    verifier: new TransactionVerifier(addPartitions, {
+      clock: ports.clock,
+      isAuthorizationEnabled: options.authorizer !== undefined,
+    }),
+    schemas,
+    logValidator: new LogValidator({ ...ports, time: base.time }),
+    clocks: options.clocks,
+    io: options.io,
+    clients: options.clients,
+    deletions: new PendingDeletions(() => replicationDeps.replicas.appliedOffset()),
+    newLeaders: new NewLeaders({ ...base, ...leaderDeps, ...replicationDeps }),
+    followedRequests: new FollowedRequests(base),
+    timestampLookup: new TimestampLookup(ports),
+    purgatoryReserve: {
+      append: new FairShare(purgatoryCountMax),
+      look: new FairShare(purgatoryCountMax),
+    },
+    diskReads: new FairShare(diskReadCountMax),
+    producerIds: new ProducerIdManager({
+      clock: ports.clock,
+      telemetry: ports.telemetry,
+      connection: adminConnection,
+      registrationState,
+      brokerId: identity.nodeId,
+      controllerChanged,
+    }),
+    readMetadataLog: async (from) => quorum.committed.read(from),
+  }
+  const schedules = createSchedules(
+    deps,
+    options.authorizer,
+    jobLookupsOf(() => all),
+  )
+  const all: BrokerDeps = { ...deps, schedules }
+  base.writePolicies.add(featureWritePolicies(all))
+  return all
+}
+
+function createBaseDeps(options: BrokerOptions): BaseDeps {
+  const { ports, settings, identity, directories, metadata, quorum } = options
+  const { clock, telemetry, transport } = ports
+  const registrationState = new RegistrationState()
+  const wheel = new TimerWheel({ clock, slotMs: wheelSlotMs })
+  const purgatory = new Purgatory({ clock, wheel, countMax: purgatoryCountMax })
+  const newConnection = (): NodeConnection =>
+    new NodeConnection({
+      transport,
+      target: () => quorum.leadership().leaderEndpoint,
+      hello: currentHello({ identity, registrationState, directories }),
+    })
+  const peers = new Peers({
+    metadata,
+    localId: identity.nodeId,
+    listener: settings['inter.broker.listener.name'],
+  })
+  const peerConnections = new PeerConnections({
+    transport,
+    peers,
+    clock,
+    localId: identity.nodeId,
+    hello: currentHello({ identity, registrationState, directories }),
+  })
+  const background = new Lifecycle(telemetry, options.onFailure)
+  const nodeConfig = { nodeId: identity.nodeId, settings }
+  const adminConnection = newConnection()
+  const alter = alterCluster.bind(undefined, adminConnection)
+  const marks = new StoreMarks({ clock, metadata, background, alterCluster: alter })
+  const warehouseDeps = { ports, identity, nodeConfig, metadata, background, marks }
+  const warehouse = new Warehouse(warehouseDeps, options.storeCheck)
+  return {
+    ...warehouseDeps,
+    directories,
+    wheel,
+    registrationState,
+    purgatory,
+    peers,
+    fetchBytesMax: currentSetting(metadata, nodeConfig, 'fetch.max.bytes'),
+    time: new SteadyTime(clock),
+    throttle: new ReplicationQuotaManager({
+      clock,
+      nodeConfig,
+      metadata,
+      localId: identity.nodeId,
+      closing: background.signal,
+    }),
+    peerConnections,
+    leaderCalls: new LeaderCalls({
+      ports,
+      published: metadata.published,
+      closing: background.signal,
+      send: peerConnections.request.bind(peerConnections),
+    }),
+    partitions: new Partitions(),
+    writePolicies: new WritePolicies(() => metadata.current()),
+    warehouse,
+    tableHolds: new TableHolds(warehouseDeps, warehouse),
+    announcer: new Announcer(purgatory),
+    adminConnection,
+    forwarded: new FairShare(forwardedCountMax),
+    leadership: () => quorum.leadership(),
+    controllerChanged: quorum.leadershipChanged,
+    isrConnection: newConnection(),
+    heartbeatConnection: newConnection(),
+  }
+}
+
+function createLeaderDeps({ settings }: BrokerOptions, base: BaseDeps): LeaderDeps {
+  const {
+    ports,
+    identity,
+    partitions,
+    peers,
+    announcer,
+    purgatory,
+    registrationState,
+    background,
+  } = base
+  const { clock, entropy, telemetry } = ports
+  const isr = new AlterPartitionManager({
+    clock,
+    entropy,
+    telemetry,
+    registrationState,
+    announcer,
+    connection: base.isrConnection,
+    localId: identity.nodeId,
+    lagMsMax: settings['replica.lag.time.max.ms'],
+    brokers: (id) => peers.info(id),
+  })
+  const { storage, repairer } = createFailureDeps(base, isr, (hosted) => {
+    producerMaintenance.load(hosted)
+  })
+  const retention = createRetentionDeps(base, storage)
+  const producerMaintenance = new ProducerMaintenance({
+    ports,
+    background,
+    hosted: () => partitions.all(),
+    bytesMax: settings['producer.state.max.bytes'],
+    expirationMs: () =>
+      dynamicSetting(base.metadata.current(), base.nodeConfig, 'producer.id.expiration.ms'),
+    confirmConfigs: async () => retention.freshness.confirm(),
+    directoryChanged: base.directories.stateChanged,
+  })
+  const appender = new Appender({
+    clock,
+    background,
+    announcer,
+    purgatory,
+    storage,
+    producerMaintenance,
+    registrationState,
+    localId: identity.nodeId,
+    writePolicies: base.writePolicies,
+  })
+  const sessions = new ReplicaFetchSessions({
+    clock,
+    wheel: base.wheel,
+    purgatory,
+    background,
+    partitions,
+    isr,
+    storage,
+    repairer,
+    throttle: base.throttle,
+    hasFollowerReads: hasFollowerReads(base.nodeConfig.settings),
+  })
+  announcer.setFollowers(sessions)
+  return { isr, storage, repairer, producerMaintenance, appender, sessions, ...retention }
+}
+
+function createFailureDeps(
+  base: BaseDeps,
+  isr: AlterPartitionManager,
+  loadProducers: LogRepairerDeps['loadProducers'],
+): Pick<LeaderDeps, 'storage' | 'repairer'> {
+  const { ports, purgatory, announcer } = base
+  const repairer: LogRepairer = new LogRepairer({
+    ...base,
+    localId: base.identity.nodeId,
+    loadProducers,
+    resign: (hosted) => {
+      storage.resign(hosted)
+    },
+  })
+  const { telemetry } = ports
+  const storage = new StorageFailureHandler({
+    telemetry,
+    purgatory,
+    announcer,
+    isr,
+    repairs: repairer,
+  })
+  return { storage, repairer }
+}
+
+function createRetentionDeps(
+  base: BaseDeps,
+  storage: StorageFailureHandler,
+): Pick<LeaderDeps, 'freshness' | 'jobRetention' | 'recordCounter'> {
+  const recordCounter = new RecordCounter({ ...base, storage })
+  const freshness = new ConfigFreshness(base)
+  const jobRetention = new JobRetention({ ...base, storage, freshness })
+  return { freshness, jobRetention, recordCounter }
+}
+
+function createReplicationDeps(
+  { settings, storeCheck, checkpoints }: BrokerOptions,
+  base: BaseDeps,
+  { isr, storage, repairer, producerMaintenance, sessions, freshness, jobRetention }: LeaderDeps,
+): ReplicationDeps {
+  const { ports, identity, partitions, peers, announcer, registrationState } = base
+  const { directories, nodeConfig } = base
+  const diverged = new DivergedReplicas(ports.telemetry)
+  const fetchers = new ReplicaFetcherManager({
+    diverged,
+    repairer,
+    ports,
+    registrationState,
+    peers,
+    announcer,
+    storage,
+    maintenance: producerMaintenance,
+    background: base.background,
+    wheel: base.wheel,
+    purgatory: base.purgatory,
+    throttle: base.throttle,
+    localId: identity.nodeId,
+    hello: currentHello(base),
+    waitMsMax: settings['replica.fetch.wait.max.ms'],
+    bytesMax: settings['replica.fetch.response.max.bytes'],
+  })
+  announcer.setLeaders(fetchers)
+  const tiers = storeCheck && createTiers({ ...base, storage, freshness, jobRetention }, storeCheck)
+  const remote = tiers ?? new MissingStore(() => base.metadata.current(), nodeConfig)
+  const replicas = new ReplicaManager({
+    removals: new RemovalVerifier({ ...base, localId: identity.nodeId, storage, isr }),
+    ...base,
+    checkpoints,
+    isr,
+    fetchers,
+    producerMaintenance,
+    tiers: remote,
+    onBrokerRemoved: (id) => {
+      fetchers.forgetLeader(id)
+      sessions.forgetFollower(id)
+      base.background.spawn('close-peer', async () => base.peerConnections.forget(id))
+    },
+  })
+  const moves = new LogMoveManager({
+    clock: ports.clock,
+    telemetry: ports.telemetry,
+    directories,
+    find: (id) => partitions.find(id),
+    bytesPerSecondMax: () =>
+      dynamicSetting(
+        base.metadata.current(),
+        nodeConfig,
+        'replica.alter.log.dirs.io.max.bytes.per.second',
+      ),
+    awaitDirectoryAssignment: async (hosted, signal) =>
+      replicas.awaitDirectoryAssignment(hosted, signal),
+    moved: (hosted) => {
+      fetchers.refresh(hosted)
+      directories.stateChanged.notify()
+    },
+  })
+  return { diverged, fetchers, moves, tiers, replicas }
+}
+
+/** Every request to another node needs the Hello, so it is rebuilt only when the broker epoch changes. */
+export function currentHello(
+  from: Pick<BaseDeps, 'identity' | 'registrationState' | 'directories'>,
+): () => Hello {
+  const { identity, registrationState, directories } = from
+  const ids = directories.all().map(({ directoryId }) => directoryId)
+  let hello = brokerHello(identity, registrationState, ids)
+  return () => {
+    if (hello.broker?.brokerEpoch !== registrationState.brokerEpoch())
+      hello = brokerHello(identity, registrationState, ids)
+    return hello
+  }
+}

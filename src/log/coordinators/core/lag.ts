@@ -1,0 +1,52 @@
+/**
+ * The definitions of a consumer group's lag and of a share group's scheduled records, shared by the admin client, the
+ * JSON API and the metrics. The monitoring and queues guides state them for users.
+ */
+import { type SavedShare } from '../../../features/queues/core/partition/saved-share.ts'
+
+/**
+ * The number of offsets that a group has yet to consume in one partition. As in Kafka's tools, transaction markers and
+ * compacted records count, because excluding them would require reading the log. Offsets below the log start do not.
+ */
+export function consumerLag(offsets: {
+  /** Undefined if the group has not committed an offset. */
+  readonly committed: number | undefined
+  readonly logStart: number
+  readonly highWatermark: number
+}): number {
+  const { committed = 0, logStart, highWatermark } = offsets
+  return Math.max(0, highWatermark - Math.max(committed, logStart))
+}
+
+/** The number of offsets that were deleted before a group consumed them, which the lag omits. */
+export function missedOffsets(committed: number, logStart: number): number {
+  return Math.max(0, logStart - committed)
+}
+
+/** The number of offsets that a share group has not finished in one partition, including those in flight. */
+export function shareLag(
+  { endOffset, open }: SavedShare,
+  log: { readonly start: number; readonly end: number },
+): number {
+  let lag = consumerLag({ committed: endOffset, logStart: log.start, highWatermark: log.end })
+  for (const { first, last, phase } of open)
+    if (phase === 'held' || phase === 'free')
+      lag += Math.max(0, last + 1 - Math.max(first, log.start))
+  return lag
+}
+
+/**
+ * The scheduled records that a share group's topics will receive, such as jobs in a long backoff. They are in no
+ * partition yet, so the lag omits them. `counts` may have one entry per topic and partition of `__scheduled`.
+ */
+export function scheduledBacklog(
+  counts: readonly { readonly topic: string; readonly waitingCount: number }[],
+  topics: readonly string[],
+): readonly { readonly topic: string; readonly count: number }[] {
+  const sums = new Map(topics.toSorted().map((topic) => [topic, 0]))
+  for (const { topic, waitingCount } of counts) {
+    const sum = sums.get(topic)
+    if (sum !== undefined) sums.set(topic, sum + waitingCount)
+  }
+  return [...sums].flatMap(([topic, count]) => (count > 0 ? { topic, count } : []))
+}

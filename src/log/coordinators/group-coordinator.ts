@@ -1,0 +1,493 @@
+/**
+ * A broker's group coordinator, the counterpart of Kafka's `GroupCoordinatorService`. It handles requests for the
+ * groups whose `__consumer_offsets` partition this broker leads. Each such partition has a `GroupShardService` from the
+ * time its log is loaded until the leadership ends.
+ */
+import { type PartitionIndex } from '../../base/id.ts'
+import { type Apis } from '../../protocol/core/api/apis.ts'
+import { type DescribedGroup, type ListedGroup } from '../../protocol/core/api/consumer-groups.ts'
+import { type ItemError, type Outcome, reject } from '../../protocol/core/api/error-code.ts'
+import {
+  type CommitOffsetsRequest,
+  type CommitOffsetsResponse,
+} from '../../protocol/core/api/group-offsets.ts'
+import { type ExplainResponse } from '../../protocol/core/api/explain.ts'
+import { offsetsTopic } from '../../protocol/core/api/internal-topics.ts'
+import { type OffsetShard } from '../../features/mirrors/core/api/mirrors.ts'
+import { type HandledBy } from '../../protocol/core/api/operations.ts'
+import { type CoordinatorMarker } from '../../features/streams/core/api/stale-marker.ts'
+import { type AddPartitionsToTransactionResponse } from '../../protocol/core/api/transactions.ts'
+import { type RequestContext } from '../../protocol/core/api/request-context.ts'
+import { type Settings } from '../../config/settings.ts'
+import { coordinatorPartition } from './core/coordinator-partition.ts'
+import {
+  decideDeleteGroups,
+  decideDescribeGroups,
+  decideListGroups,
+} from './core/group/group-admin.ts'
+import { GroupStateMachine, type RevisedState } from './core/group/group-state-machine.ts'
+import {
+  committedPositions,
+  type CommittedPosition,
+  decideFetchOffsets,
+  type TransactionEnd,
+} from './core/group/offsets.ts'
+import { isAbandoned } from './core/group/offset-expiry.ts'
+import { groupRecordCodec } from './core/group/record-codec.ts'
+import { type GroupRecord } from './core/group/records.ts'
+import { groupSettingsOf } from './core/group/settings.ts'
+import { SubscriptionResolver } from './core/group/subscription-resolver.ts'
+import { type GroupDecision, type GroupsView } from './core/group/view.ts'
+import { decided } from '../state-machine/core/state-machine.ts'
+import { type MetadataImage } from '../../cluster/metadata/core/image/image.ts'
+import { type AddPartitionsToTransaction } from '../state-machine/add-partitions-to-transaction.ts'
+import { type Ports } from '../../ports/ports.ts'
+import { longTermOf } from '../../runtime/skipped-time.ts'
+import { sleep } from '../../runtime/sleep.ts'
+import { type TimerWheel } from '../../runtime/timer-wheel.ts'
+import { mapBounded } from '../../runtime/semaphore.ts'
+import { type StateMachineSpec } from '../state-machine/coordinator-shard.ts'
+import { type Authorizer } from '../../cluster/access/core/authorizer.ts'
+import { mayDescribe } from '../../cluster/access/core/guards/guard.ts'
+import { type GroupServiceDeps } from './group-service-deps.ts'
+import { type GroupShardService } from './group-shard-service.ts'
+import { CommitsInFlight } from './commits-in-flight.ts'
+import { GroupHistory } from './group-history.ts'
+import { OpenShards, type ServiceLookup } from './open-shards.ts'
+import { ShardWaits, type ShardWaitsDeps } from './shard-waits.ts'
+import { ShareOffsets, type ShareStorage } from '../../features/queues/broker/share-offsets.ts'
+import { StateBudget } from './core/state-budget.ts'
+import { groupGrowthOf, type GrowthLookups } from './core/group/group-growth.ts'
+
+/** The state machine that runs on each partition of `__consumer_offsets`. */
+export const groupPlan: StateMachineSpec<GroupStateMachine, GroupRecord> = {
+  topic: offsetsTopic,
+  createStateMachine: () => new GroupStateMachine(),
+  codec: groupRecordCodec,
+}
+
+/** How long ListGroups waits for shards that are still loading. */
+export const loadMsMax = 1000
+/** The most shards that are queried concurrently. Each read waits for a round trip to the followers. */
+const shardConcurrencyMax = 64
+
+/** The APIs that the group coordinator handles. */
+export type GroupApi = HandledBy<'group-coordinator'>
+
+type Handler<A extends GroupApi> = (
+  request: Apis[A]['request'],
+  context: RequestContext,
+) => PromiseLike<Outcome<Apis[A]['response']>>
+
+export interface GroupCoordinatorOptions extends ShardWaitsDeps {
+  readonly ports: Pick<Ports, 'clock' | 'entropy' | 'telemetry'>
+  readonly time: GroupServiceDeps['time']
+  readonly wheel: TimerWheel
+  readonly settings: Settings
+  readonly authorizer: Authorizer | undefined
+  /** Adds a partition to a producer's transaction. */
+  readonly addToTransaction: AddPartitionsToTransaction
+  /** Creates the internal topics of a streams group. */
+  readonly createTopics: GroupServiceDeps['createTopics']
+  readonly configOf: GroupServiceDeps['configOf']
+  readonly shareStorage: ShareStorage
+}
+
+interface WithGroups<G> {
+  readonly groups: readonly G[]
+}
+
+export class GroupCoordinator {
+  readonly budget: StateBudget
+  readonly #options: GroupCoordinatorOptions
+  readonly #shards: OpenShards
+  readonly #waits: ShardWaits
+  readonly #history: GroupHistory
+  readonly #shares: ShareOffsets
+  #topics: { readonly image: MetadataImage; readonly topics: SubscriptionResolver } | undefined
+
+  readonly #handlers: { readonly [A in GroupApi]: Handler<A> } = {
+    'consumer-group-heartbeat': (request, context) =>
+      this.#withService(request, async (service) =>
+        service.consumerGroupHeartbeat(request, context),
+      ),
+    'streams-group-heartbeat': (request, context) =>
+      this.#withService(request, async (service) =>
+        service.streamsGroupHeartbeat(request, context),
+      ),
+    'share-group-heartbeat': async (request, context) =>
+      (await this.#shares.refuseJoin(request, context)) ??
+      this.#withService(
+        request,
+        async (service) =>
+          this.#shares.refuseBusy(request.groupId) ?? service.shareGroupHeartbeat(request, context),
+      ),
+    'describe-share-offsets': async (request, context) => this.#shares.describe(request, context),
+    'alter-share-offsets': async (request, context) => this.#shares.alter(request, context),
+    'join-group': (request, context) =>
+      this.#withService(request, async (service) => service.join(request, context)),
+    'sync-group': (request, context) =>
+      this.#withService(request, async (service) => service.sync(request, context)),
+    heartbeat: (request, context) =>
+      this.#withService(request, async (service) => service.heartbeat(request, context)),
+    'leave-group': (request, context) =>
+      this.#withService(request, async (service) => service.leave(request, context)),
+    'commit-offsets': async (request, context) => {
+      const { groupId, member, transaction } = request
+      if (transaction !== undefined) return this.#commitInTransaction(request, context)
+      const outcome = await this.#withService(request, (service) =>
+        service.commitOffsets(request, context, undefined),
+      )
+      if (!outcome.ok || member !== undefined) return outcome
+      const event = `offsets were set by ${context.clientId}, which is not a member`
+      this.#history.recordEvent(groupId, event)
+      return outcome
+    },
+    'fetch-offsets': (request, context) => {
+      const fetch = (): ReturnType<Handler<'fetch-offsets'>> =>
+        this.#decide(request, context, (view) => decideFetchOffsets(view, request))
+      const held =
+        request.awaitsCoordinator && this.#waits.hold(request.groupId, context.deadlineAtMs)
+      return held?.then(fetch) ?? fetch()
+    },
+    'delete-offsets': (request, context) =>
+      this.#withService(request, async (service) => service.deleteOffsets(request, context)),
+    'describe-groups': async ({ groupIds }, context) =>
+      this.#decideEach(groupIds, context, decideDescribeGroups, unknownGroup),
+    'delete-groups': async ({ groupIds }, context) =>
+      this.#shares.delete(groupIds, context, async (ids) =>
+        this.#decideEach(ids, context, decideDeleteGroups, (groupId) => ({ groupId })),
+      ),
+    'list-groups': async (request, context) => this.#list(request, context),
+  }
+
+  readonly #lookups: GrowthLookups = {
+    stateOf: (id) => this.#options.coordinator.peek(this.#partitionOf(id)),
+    reportsOf: (id) => {
+      const found = this.#serviceForPartition(this.#partitionOf(id))
+      return 'value' in found ? found.value.storeReports : undefined
+    },
+    familyBytesOf: (id) => this.#options.coordinator.sum((groups) => groups.familyBytes(id)),
+    nameOf: (id) => this.#options.image().topics.get(id)?.name,
+  }
+
+  readonly #committing = new CommitsInFlight()
+
+  constructor(options: GroupCoordinatorOptions) {
+    this.#options = options
+    this.#waits = new ShardWaits(options)
+    const topics = (): SubscriptionResolver => this.#currentTopics()
+    this.#history = new GroupHistory({ clock: options.ports.clock, topics })
+    const settings = groupSettingsOf(options.settings)
+    this.#shards = new OpenShards({ ...options, settings, topics, history: this.#history })
+    const used = (): number => options.coordinator.sum((one) => one.bytes()) + this.#shards.bytes()
+    this.budget = new StateBudget('groups', options.settings['coordinator.state.max.bytes'], used)
+    this.#shares = new ShareOffsets({
+      topics,
+      history: this.#history,
+      storage: options.shareStorage,
+      decide: async (groupId, context, decide) => this.#decide({ groupId }, context, decide),
+    })
+  }
+
+  /** Handles a request, provided that this broker is the group's coordinator. */
+  handle<A extends GroupApi>(
+    api: A,
+    request: Apis[A]['request'],
+    context: RequestContext,
+  ): PromiseLike<Outcome<Apis[A]['response']>> {
+    const growth = groupGrowthOf(api, request, this.#lookups)
+    const rejection = growth && this.budget.admit(context, growth)
+    if (rejection !== undefined) return Promise.resolve(rejection)
+    return this.#handlers[api](request, context)
+  }
+
+  /** Returns up to `countMax` committed offsets of this coordinator's groups. Those of abandoned groups come last. */
+  async positions(countMax: number, timeoutMs: number): Promise<readonly CommittedPosition[]> {
+    const read = async (count: number, isSelected?: typeof isAbandoned) =>
+      [...(await this.positionsByShard(count, timeoutMs, isSelected)).values()].flat()
+    const all = await read(countMax)
+    if (all.length < countMax) return all
+    const used = await read(countMax, (view, groupId) => !isAbandoned(view, groupId))
+    const usedGroups = new Set(used.map(({ group }) => group))
+    return [...used, ...all.filter(({ group }) => !usedGroups.has(group))].slice(0, countMax)
+  }
+
+  /** Returns, for each shard that responds, a value that changes with this part of its state and with its epoch. */
+  async revisions(state: RevisedState, timeoutMs: number): Promise<Map<PartitionIndex, string>> {
+    const { coordinator, ports } = this.#options
+    const revisions = new Map<PartitionIndex, string>()
+    const options = { deadlineAtMs: ports.clock.nowMs() + timeoutMs, allowsStale: true }
+    for (const shard of coordinator.loadedShards()) {
+      const read = await shard.execute((groups) => decided([], groups.revisionOf(state)), options)
+      if (read.ok) revisions.set(shard.partition, `${shard.epoch}/${read.value}`)
+    }
+    return revisions
+  }
+
+  /** Like `positions`, but grouped by `__consumer_offsets` partition. A shard that does not respond is omitted. */
+  async positionsByShard(
+    countMax: number,
+    timeoutMs: number,
+    isSelected?: typeof isAbandoned,
+  ): Promise<ReadonlyMap<PartitionIndex, readonly CommittedPosition[]>> {
+    const found = new Map<PartitionIndex, readonly CommittedPosition[]>()
+    let foundCount = 0
+    for (const shard of this.#options.coordinator.loadedShards()) {
+      const deadlineAtMs = this.#options.ports.clock.nowMs() + timeoutMs
+      const service = await this.#shards.serviceOf(shard)
+      if (!service.ok) continue
+      const remainingCount = countMax - foundCount
+      const positions = await service.value.executeUnconfirmed(
+        (view) => decided([], committedPositions(view, remainingCount, isSelected)),
+        deadlineAtMs,
+      )
+      if (!positions.ok) continue
+      found.set(shard.partition, positions.value)
+      foundCount += positions.value.length
+      if (foundCount >= countMax) break
+    }
+    return found
+  }
+
+  /** Returns all committed offsets of one shard, without confirming the leadership. */
+  async shardPositions(
+    partition: PartitionIndex,
+    deadlineAtMs: number,
+  ): Promise<Outcome<readonly CommittedPosition[]>> {
+    const service = await this.#serviceForPartition(partition)
+    if (!service.ok) return service
+    return service.value.executeUnconfirmed(
+      (view) => decided([], committedPositions(view, Infinity)),
+      deadlineAtMs,
+    )
+  }
+
+  /**
+   * Calls `GroupShardService.fenceMirror` on each shard of this broker. A shard that does not respond in time is
+   * omitted.
+   */
+  async fenceMirror(sourceId: string, deadlineAtMs: number): Promise<readonly OffsetShard[]> {
+    const { coordinator } = this.#options
+    await coordinator.loaded(loadMsMax)
+    const shards: OffsetShard[] = []
+    await mapBounded(shardConcurrencyMax, [...coordinator.loadedShards()], async (shard) => {
+      const service = await this.#shards.serviceOf(shard)
+      const read = service.ok ? await service.value.fenceMirror(sourceId, deadlineAtMs) : service
+      if (read.ok) shards.push({ partition: shard.partition, ...read.value })
+    })
+    return shards
+  }
+
+  /** Returns the events of a group since this broker became its coordinator. */
+  async explain(groupId: string, context: RequestContext): Promise<Outcome<ExplainResponse>> {
+    const described = await this.handle('describe-groups', { groupIds: [groupId] }, context)
+    const access = this.#options.authorizer?.accessOf(context.principal, context.peer)
+    const events = this.#history.of(
+      groupId,
+      (topic) => access === undefined || mayDescribe(access, 'topic', topic),
+    )
+    if (!described.ok) return described
+    const error = described.value.groups[0]?.error
+    if (error !== undefined && events.length === 0) return reject(error.code, error.message)
+    return { ok: true, value: { events } }
+  }
+
+  /**
+   * Applies a transaction marker to a shard, which commits or discards the transaction's pending offsets. `hasNext` is
+   * true if the producer's next transaction has added offsets or is about to.
+   */
+  async endTransaction(
+    partition: PartitionIndex,
+    end: TransactionEnd & CoordinatorMarker,
+    deadlineAtMs: number,
+  ): Promise<Outcome<{ readonly hasNext: boolean }>> {
+    const service = await this.#serviceForPartition(partition)
+    if (!service.ok) return service
+    const isCommitting = this.#committing.onMarker(end)
+    const ended = await service.value.endTransaction(end, deadlineAtMs)
+    return ended.ok && isCommitting ? { ok: true, value: { hasNext: true } } : ended
+  }
+
+  async #commitInTransaction(
+    request: CommitOffsetsRequest,
+    context: RequestContext,
+  ): Promise<Outcome<CommitOffsetsResponse>> {
+    this.#committing.add(request)
+    try {
+      if (request.transaction?.addsGroup)
+        await this.#waits.hold(request.groupId, context.deadlineAtMs)
+      // A request to the wrong broker must not open a transaction.
+      const known = await this.#serviceForPartition(this.#partitionOf(request.groupId))
+      if (!known.ok && request.groupId !== '') return known
+      const added = await this.#addToTransaction(request, context)
+      if (!added.ok) return added
+      return await this.#withService(request, (service) => {
+        const rejection = this.#committing.rejectOvertaken(request)
+        if (rejection !== undefined) return Promise.resolve(rejection)
+        return service.commitOffsets(request, context, added.value.coordinatorEpoch)
+      })
+    } finally {
+      this.#committing.delete(request)
+    }
+  }
+
+  /**
+   * Adds the group's partition to the transaction, or verifies that the producer has done so, before any offset is
+   * stored. This ensures that the partition receives the transaction's marker.
+   */
+  async #addToTransaction(
+    { groupId, transaction }: CommitOffsetsRequest,
+    { deadlineAtMs }: RequestContext,
+  ): Promise<Outcome<AddPartitionsToTransactionResponse>> {
+    const partition = this.#partitionOf(groupId)
+    if (transaction === undefined || partition === undefined) return { ok: true, value: {} }
+    const { addsGroup, ...producer } = transaction
+    const topics = [{ topic: offsetsTopic, partitions: [partition] }]
+    const request = { ...producer, topics, ...(addsGroup && { verifyOnly: addsGroup }) }
+    return this.#options.addToTransaction(request, deadlineAtMs)
+  }
+
+  /** Opens a service for each shard as soon as it is loaded, and expires offsets periodically. */
+  async run(signal: AbortSignal): Promise<void> {
+    const { coordinator, background } = this.#options
+    background.spawn('expire-offsets', async () => this.#expireOffsets(signal))
+    while (!signal.aborted) {
+      for (const shard of coordinator.loadedShards())
+        background.spawn('open-shard', async () => {
+          await this.#shards.serviceOf(shard)
+        })
+      await coordinator.changed.wait({ signal })
+    }
+  }
+
+  async #expireOffsets(signal: AbortSignal): Promise<void> {
+    const { settings, ports } = this.#options
+    for (;;) {
+      await sleep(longTermOf(ports.clock), settings['offsets.retention.check.interval.ms'], signal)
+      if (signal.aborted) return
+      for (const opening of this.#shards.all()) {
+        const service = await opening
+        if (service.ok) await service.value.expireOffsets(this.budget.isShort())
+      }
+    }
+  }
+
+  #currentTopics(): SubscriptionResolver {
+    const image = this.#options.image()
+    if (this.#topics?.image !== image)
+      this.#topics = { image, topics: new SubscriptionResolver(image, this.#options.authorizer) }
+    return this.#topics.topics
+  }
+
+  #partitionOf(groupId: string): PartitionIndex | undefined {
+    const topic = this.#currentTopics().byName(offsetsTopic)
+    return topic && coordinatorPartition(groupId, topic.partitions.length)
+  }
+
+  #serviceForPartition(partition: PartitionIndex | undefined): ServiceLookup {
+    if (partition === undefined) {
+      return reject(
+        'NOT_COORDINATOR',
+        `This broker does not know ${offsetsTopic} yet: try again shortly.`,
+      )
+    }
+    const shard = this.#options.coordinator.shardFor(partition)
+    return shard.ok ? this.#shards.serviceOf(shard.value) : shard
+  }
+
+  /** Calls `serve` in this turn, unless the group's shard is being opened. */
+  #withService<T>(
+    { groupId }: { readonly groupId: string },
+    serve: (service: GroupShardService) => PromiseLike<Outcome<T>>,
+  ): PromiseLike<Outcome<T>> {
+    const onFound = (service: Outcome<GroupShardService>): PromiseLike<Outcome<T>> =>
+      service.ok ? serve(service.value) : Promise.resolve(service)
+    const found =
+      groupId === ''
+        ? reject('INVALID_GROUP_ID', 'The group ID must not be empty.')
+        : this.#serviceForPartition(this.#partitionOf(groupId))
+    return found instanceof Promise ? found.then(onFound) : onFound(found)
+  }
+
+  #decide<T>(
+    request: { readonly groupId: string },
+    { deadlineAtMs, principal }: RequestContext,
+    decide: (view: GroupsView) => GroupDecision<T>,
+  ): PromiseLike<Outcome<T>> {
+    return this.#withService(request, (service) => service.execute(decide, deadlineAtMs, principal))
+  }
+
+  /**
+   * Runs a decision on the shard of each group. If a shard fails, the result for each of its groups carries the error.
+   */
+  async #decideEach<G extends { readonly groupId: string; readonly error?: ItemError }>(
+    groupIds: readonly string[],
+    { deadlineAtMs, principal }: RequestContext,
+    decide: (
+      view: GroupsView,
+      query: { readonly groupIds: readonly string[] },
+    ) => GroupDecision<WithGroups<G>>,
+    emptyResult: (groupId: string) => G,
+  ): Promise<Outcome<WithGroups<G>>> {
+    const found = new Map<string, G>()
+    await mapBounded(
+      shardConcurrencyMax,
+      [...this.#byPartition(groupIds)],
+      async ([partition, ids]) => {
+        // Awaiting an open service would let a later request of the connection run first.
+        const lookup = this.#serviceForPartition(partition)
+        const service = lookup instanceof Promise ? await lookup : lookup
+        const query = { groupIds: ids }
+        if (service.ok) service.value.expireDueSessions(ids)
+        const outcome = service.ok
+          ? await service.value.execute((view) => decide(view, query), deadlineAtMs, principal)
+          : service
+        if (outcome.ok) for (const group of outcome.value.groups) found.set(group.groupId, group)
+        else {
+          const error = { code: outcome.code, message: outcome.message }
+          for (const groupId of ids) found.set(groupId, { ...emptyResult(groupId), error })
+        }
+      },
+    )
+    const groups = groupIds.map((groupId) => found.get(groupId) ?? emptyResult(groupId))
+    return { ok: true, value: { groups } }
+  }
+
+  #byPartition(groupIds: readonly string[]): Map<PartitionIndex | undefined, string[]> {
+    const byPartition = new Map<PartitionIndex | undefined, string[]>()
+    for (const groupId of groupIds) {
+      const partition = this.#partitionOf(groupId)
+      byPartition.getOrInsert(partition, []).push(groupId)
+    }
+    return byPartition
+  }
+
+  /** Lists the groups of all partitions that this broker leads. */
+  async #list(
+    request: Apis['list-groups']['request'],
+    { deadlineAtMs, principal }: RequestContext,
+  ): Promise<Outcome<Apis['list-groups']['response']>> {
+    const rejection = await this.#options.coordinator.loaded(loadMsMax)
+    if (rejection !== undefined) return rejection
+    const groups: ListedGroup[] = []
+    for (const shard of [...this.#options.coordinator.loadedShards()]) {
+      const service = await this.#shards.serviceOf(shard)
+      if (!service.ok) return service
+      const listed = await service.value.executeUnconfirmed(
+        (view) => decideListGroups(view, request),
+        deadlineAtMs,
+        principal,
+      )
+      if (!listed.ok) return listed
+      groups.push(...listed.value.groups)
+    }
+    groups.sort((left, right) => (left.groupId < right.groupId ? -1 : 1))
+    return { ok: true, value: { groups } }
+  }
+}
+
+function unknownGroup(groupId: string): DescribedGroup {
+  const listed = { groupId, type: 'classic', state: 'Dead', protocolType: '' } as const
+  return { ...listed, epoch: 0, assignmentEpoch: 0, assignor: '', members: [] }
+}

@@ -1,0 +1,39 @@
+/** The dependencies that the group services of all coordinator shards on a broker share. */
+import { type ItemError } from '../../protocol/core/api/error-code.ts'
+import { type RequestContext } from '../../protocol/core/api/request-context.ts'
+import { type GroupConfig } from '../../config/settings/group-settings.ts'
+import { type GroupSettings } from './core/group/settings.ts'
+import {
+  type MemberAuthorizer,
+  type SubscriptionResolver,
+} from './core/group/subscription-resolver.ts'
+import { type MissingTopic } from '../../features/streams/core/coordinator/plan-topology.ts'
+import { type Ports } from '../../ports/ports.ts'
+import { type Lifecycle } from '../../runtime/lifecycle.ts'
+import { type SteadyTime } from '../../runtime/steady-time.ts'
+import { type TimerWheel } from '../../runtime/timer-wheel.ts'
+import { type GroupHistory } from './group-history.ts'
+
+/** The commit timeout for writes that have no request deadline, like Kafka's `offsets.commit.timeout.ms`. */
+export const commitTimeoutMs = 5000
+
+export interface GroupServiceDeps {
+  readonly ports: Pick<Ports, 'clock' | 'entropy' | 'telemetry'>
+  /** Clock used to expire committed offsets. */
+  readonly time: SteadyTime
+  readonly wheel: TimerWheel
+  readonly background: Lifecycle
+  readonly settings: GroupSettings
+  /** Returns a group's effective configuration. */
+  readonly configOf: (groupId: string) => GroupConfig
+  /** Returns the topics of the latest metadata image. */
+  readonly topics: () => SubscriptionResolver
+  /** Undefined if authorization is disabled. */
+  readonly authorizer: MemberAuthorizer | undefined
+  readonly history: GroupHistory
+  /** Creates the internal topics of a streams group. A topic that already exists is not an error. */
+  readonly createTopics: (
+    topics: readonly MissingTopic[],
+    context: RequestContext,
+  ) => Promise<ItemError | undefined>
+}

@@ -1,0 +1,51 @@
+/** Stops a node that does not fit the cluster's `metadata.version`, which it learns only after it has started. */
+import { explainUpgradeChoice, type SecurityGap } from '../config/security-policy.ts'
+import { type Settings } from '../config/settings.ts'
+import {
+  metadataVersionFeature,
+  metadataVersionMax,
+  safeDefaultsLevel,
+} from '../cluster/metadata/core/features.ts'
+import { plaintextCredentialsOf } from '../features/mirrors/core/plaintext-credentials.ts'
+import { type MetadataPublisher } from '../cluster/raft/metadata-publisher.ts'
+import { StartFailure } from './start-failure.ts'
+
+interface VersionWatch {
+  readonly settings: Settings
+  readonly isCaughtUp: () => boolean
+  readonly signal: AbortSignal
+}
+
+/**
+ * Throws `StartFailure` if the node must stop. Images from before the node has caught up are ignored, because the level
+ * may have changed since.
+ */
+export async function watchMetadataVersion(
+  images: MetadataPublisher,
+  { settings, isCaughtUp, signal }: VersionWatch,
+): Promise<void> {
+  const level = (): number => images.current().features.get(metadataVersionFeature) ?? 0
+  const isKnown = (): boolean => (level() > 0 || images.current().brokers.size > 0) && isCaughtUp()
+  if (!(await images.published.until(isKnown, { signal }))) return
+  // A broker has caught up before it is unfenced, so it has not served a client yet.
+  const choice =
+    level() < safeDefaultsLevel ? explainUpgradeChoice(settings, mirrorGaps(images)) : undefined
+  if (choice !== undefined) throw new StartFailure('INVALID_CONFIG', choice)
+  // A broker is rejected when it registers. A controller does not register, and could be elected to process records
+  // that it does not understand.
+  if (!settings['process.roles'].includes('controller')) return
+  if (!(await images.published.until(() => level() > metadataVersionMax, { signal }))) return
+  throw new StartFailure(
+    'INVALID_CONFIG',
+    `The cluster is at ${metadataVersionFeature} ${level()}, but this release supports at most ${metadataVersionMax}: start the release that the other nodes run.`,
+  )
+}
+
+function mirrorGaps(images: MetadataPublisher): readonly SecurityGap[] {
+  return [...images.current().mirrors.sources.values()].flatMap(({ settings }) => {
+    const what = plaintextCredentialsOf(settings)
+    if (what === undefined) return []
+    const message = `The mirror of ${settings.from} sends ${what}, and would stop.`
+    return [{ exception: 'plaintext-credentials', message }]
+  })
+}

@@ -1,0 +1,250 @@
+/** Computes a node's metrics at scrape time. `ports/metric-catalog.ts` describes them. */
+import { dutyConditions } from '../protocol/core/api/health.ts'
+import { type DescribedLogDir } from '../protocol/core/api/log-directories.ts'
+import { firstLevel, metadataVersionFeature } from '../cluster/metadata/core/features.ts'
+import { type MetadataImage } from '../cluster/metadata/core/image/image.ts'
+import { type Broker } from '../log/broker/broker.ts'
+import { type GroupPosition } from '../log/broker/group-positions.ts'
+import { type Clock } from '../ports/clock.ts'
+import { StorageFault } from '../ports/fault.ts'
+import { type FileStore } from '../ports/file-store.ts'
+import { type Quorum } from '../cluster/raft/raft-driver.ts'
+import { type TakenSnapshot } from '../cluster/raft/snapshot-generator.ts'
+import { type Metric, metric, type Sample } from '../ports/telemetry.ts'
+import { type DirectoryIo } from './io/directory-io.ts'
+import { replicaMetrics } from './replica-metrics.ts'
+import { overdueBytesOf } from '../cluster/health/core/erasure-health.ts'
+
+/** Metrics of the active controller. Other nodes report only that they are not active. */
+export function controllerMetrics(image: MetadataImage, isActive: boolean): readonly Metric[] {
+  const active = metric('kafka_controller_kafkacontroller_activecontrollercount', Number(isActive))
+  if (!isActive) return [active]
+  let partitionCount = 0
+  let offlineCount = 0
+  for (const { partitions } of image.topics.values()) {
+    partitionCount += partitions.length
+    for (const { leader } of partitions) if (leader === undefined) offlineCount += 1
+  }
+  const brokers = [...image.brokers.values()]
+  const fenced = brokers.filter(({ isFenced }) => isFenced)
+  return [
+    active,
+    metric('kafka_controller_kafkacontroller_offlinepartitionscount', offlineCount),
+    metric('kafka_controller_kafkacontroller_globalpartitioncount', partitionCount),
+    metric('kafka_controller_kafkacontroller_globaltopiccount', image.topics.size),
+    metric(
+      'kafka_topic_partitions',
+      [...image.topics.values()].map(({ name, partitions }) => ({
+        labels: { topic: name },
+        value: partitions.length,
+      })),
+    ),
+    metric('kafka_controller_kafkacontroller_activebrokercount', brokers.length - fenced.length),
+    metric('kafka_controller_kafkacontroller_fencedbrokercount', fenced.length),
+    metric(
+      'sluice_broker_demoted',
+      brokers.flatMap(({ id, demotion }) =>
+        demotion === undefined ? [] : { labels: { node_id: String(id), ...demotion }, value: 1 },
+      ),
+    ),
+  ]
+}
+
+/** Metrics of the metadata log and its snapshots on this node. */
+export function quorumMetrics(
+  quorum: Pick<Quorum, 'leadership' | 'highWatermark' | 'startOffset' | 'endOffset'>,
+  snapshot: TakenSnapshot | undefined,
+  nowMs: number,
+): readonly Metric[] {
+  const { leaderId = -1, isSilent } = quorum.leadership()
+  const snapshotMetrics = snapshot && [
+    metric('kafka_server_snapshotemitter_latestsnapshotgeneratedbytes', snapshot.bytes),
+    metric(
+      'kafka_server_snapshotemitter_latestsnapshotgeneratedagems',
+      Math.round(nowMs - snapshot.atMs),
+    ),
+  ]
+  return [
+    metric('kafka_server_raftmetrics_current_epoch', quorum.leadership().epoch),
+    metric('kafka_server_raftmetrics_high_watermark', quorum.highWatermark()),
+    metric('kafka_server_raftmetrics_current_leader', isSilent === true ? -1 : leaderId),
+    metric('kafka_server_raftmetrics_log_end_offset', quorum.endOffset()),
+    metric('sluice_metadata_log_start_offset', quorum.startOffset()),
+    ...(snapshotMetrics ?? []),
+  ]
+}
+
+/** The metadata version, and the disk of the metadata directory, which is the only disk of a dedicated controller. */
+export async function metadataMetrics(
+  image: MetadataImage,
+  files: FileStore,
+  directory: string,
+): Promise<readonly Metric[]> {
+  const level = image.features.get(metadataVersionFeature) ?? firstLevel.min
+  const version = metric('sluice_metadata_version', level)
+  try {
+    const { freeBytes, totalBytes } = await files.space(directory)
+    const labels = { directory }
+    return [
+      version,
+      metric('sluice_metadata_directory_free_bytes', [{ labels, value: freeBytes }]),
+      metric('sluice_metadata_directory_total_bytes', [{ labels, value: totalBytes }]),
+    ]
+  } catch (cause) {
+    if (!(cause instanceof StorageFault)) throw cause
+    return [version]
+  }
+}
+
+export function hangMetric(io: DirectoryIo): Metric {
+  return metric(
+    'sluice_directory_hung_seconds',
+    io.directories().map(({ path, hang }) => ({
+      labels: { directory: path },
+      value: (hang.oldest()?.durationMs ?? 0) / 1000,
+    })),
+  )
+}
+
+/** Metrics of a broker's partitions and disks. Empty if no broker is running. */
+export async function brokerMetrics(
+  broker: Broker | undefined,
+  image: MetadataImage,
+  clock: Clock,
+): Promise<readonly Metric[]> {
+  if (broker === undefined) return []
+  return [
+    ...(await replicaMetrics([...broker.hosted()], { image, lagMsMax: broker.lagMsMax() }, clock)),
+    ...(await diskMetrics(broker, image)),
+    ...broker.scheduleMetrics(),
+    ...broker.shareMetrics(),
+    ...broker.mirrorMetrics(),
+    ...broker.tableMetrics(),
+    ...broker.clientStateMetrics(),
+    ...broker.repairMetrics(),
+    ...broker.backupMetrics(),
+    ...(await healthMetrics(broker)),
+    ...(await groupMetrics(broker)),
+  ]
+}
+
+/** Uses the metric names of `kafka_exporter`, which is commonly run beside Kafka for these metrics. */
+async function groupMetrics(broker: Broker): Promise<readonly Metric[]> {
+  const positions = await broker.groupPositions()
+  const samplesOf = (valueOf: (position: GroupPosition) => number | undefined): readonly Sample[] =>
+    positions.flatMap((position) => {
+      const { group: consumergroup, topic, partition } = position
+      const value = valueOf(position)
+      const labels = { consumergroup, topic, partition: String(partition) }
+      return value === undefined ? [] : [{ labels, value }]
+    })
+  const scheduled = new Map<string, Sample>()
+  for (const { group: consumergroup, topic, scheduledCount: value } of positions)
+    if (value !== undefined)
+      scheduled.set(`${topic} ${consumergroup}`, { labels: { consumergroup, topic }, value })
+  return [
+    metric('sluice_share_group_waiting_jobs', await broker.waitingJobs(positions)),
+    metric('sluice_share_group_scheduled_records', [...scheduled.values()]),
+    metric(
+      'kafka_consumergroup_lag',
+      samplesOf(({ lag }) => lag),
+    ),
+    metric(
+      'sluice_consumergroup_missed_records',
+      samplesOf(({ missedCount }) => missedCount),
+    ),
+    metric(
+      'kafka_consumergroup_current_offset',
+      samplesOf(({ committed }) => committed),
+    ),
+  ]
+}
+
+const context = {
+  principal: 'User:metrics',
+  listener: '',
+  clientId: 'metrics',
+  peer: '',
+  deadlineAtMs: Infinity,
+}
+
+async function healthMetrics(broker: Broker): Promise<readonly Metric[]> {
+  const outcome = await broker.handle('describe-health', {}, context)
+  if (!outcome.ok) return []
+  const samples = Object.entries(dutyConditions).flatMap(([duty, conditions]) => {
+    const problems = outcome.value.duties.find((each) => each.duty === duty)?.problems
+    if (problems === undefined) return []
+    return conditions.map((condition) => ({
+      labels: { duty, condition },
+      value: Number(problems.some((problem) => problem.condition === condition)),
+    }))
+  })
+  return samples.length === 0 ? [] : [metric('sluice_health_problems', samples)]
+}
+
+async function diskMetrics(broker: Broker, image: MetadataImage): Promise<readonly Metric[]> {
+  // The response has one row per log, so with very many topics only the directories are requested.
+  const topics = image.topics.size > 1000 ? { topics: [] } : {}
+  const outcome = await broker.handle('describe-log-dirs', topics, context)
+  if (!outcome.ok) return []
+  const { directories } = outcome.value
+  const disks = directories.flatMap(({ path, disk }) => (disk === undefined ? [] : { path, disk }))
+  return [
+    metric('sluice_erasure_overdue_bytes', [
+      { labels: {}, value: overdueBytesOf(broker.erasureState()) },
+    ]),
+    metric(
+      'sluice_log_directory_takes_records',
+      directories.map(({ path, state }) => ({
+        labels: { directory: path },
+        value: Number(state === 'online'),
+      })),
+    ),
+    metric(
+      'sluice_log_directory_free_bytes',
+      disks.map(({ path, disk }) => ({ labels: { directory: path }, value: disk.freeBytes })),
+    ),
+    metric(
+      'sluice_log_directory_total_bytes',
+      disks.map(({ path, disk }) => ({ labels: { directory: path }, value: disk.totalBytes })),
+    ),
+    metric(
+      'sluice_log_directory_reserve_bytes',
+      disks.map(({ path, disk }) => ({ labels: { directory: path }, value: disk.reserveBytes })),
+    ),
+    ...objectStoreMetrics(directories, broker),
+    metric(
+      'kafka_log_log_size',
+      directories
+        .flatMap(({ logs }) => logs)
+        .filter(({ isFuture }) => !isFuture)
+        .map(({ topic, partition, bytes }) => ({
+          labels: { topic, partition: String(partition) },
+          value: bytes,
+        })),
+    ),
+  ]
+}
+
+/** Empty on a broker without an object store. */
+function objectStoreMetrics(
+  directories: readonly DescribedLogDir[],
+  broker: Broker,
+): readonly Metric[] {
+  const states = directories.flatMap(({ objectStore }) => objectStore ?? [])
+  const [first] = states
+  if (first === undefined) return []
+  const sumOf = (field: 'storedBytes' | 'waitingBytes'): number =>
+    states.reduce((sum, state) => sum + state[field], 0)
+  return [
+    metric('sluice_object_store_stored_bytes', sumOf('storedBytes')),
+    metric('sluice_object_store_waiting_bytes', sumOf('waitingBytes')),
+    metric('sluice_object_store_upload_lag_seconds', broker.uploadLagMs() / 1000),
+    metric(
+      'sluice_object_store_affected_topics',
+      new Set(states.flatMap(({ affectedTopics }) => affectedTopics)).size,
+    ),
+    metric('sluice_object_store_cache_bytes', first.cacheBytes),
+    metric('sluice_object_store_failing_seconds', (first.failingMs ?? 0) / 1000),
+  ]
+}

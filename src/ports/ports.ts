@@ -1,0 +1,57 @@
+/** Bundles every port that the engine uses, so that the wiring can pass them as one object. */
+import { type Settings } from '../config/settings.ts'
+import { type OpenAudit } from './security/audit.ts'
+import { type Cipher } from './security/cipher.ts'
+import { type Clock } from './clock.ts'
+import { type Compressor } from './compressor.ts'
+import { type Entropy } from './entropy.ts'
+import { type FileStore } from './file-store.ts'
+import { type KafkaConnector } from '../features/mirrors/ports/kafka-connector.ts'
+import { type KeyValueStores } from './key-value-store.ts'
+import { type ObjectStore } from '../features/tiered-storage/ports/object-store.ts'
+import { type Handshakes } from './security/handshakes.ts'
+import { type Passwords } from './security/passwords.ts'
+import { type Secrets } from './security/secrets.ts'
+import { type TableEncoder } from '../features/tables/ports/table-encoder.ts'
+import { type Metric, type Telemetry } from './telemetry.ts'
+import { type Threads } from './threads.ts'
+import { type TokenValidator } from './security/token-validator.ts'
+import { type Listeners, type Transport } from './transport.ts'
+import { type SchemaChecker } from '../features/schemas/ports/schema-checker.ts'
+
+export interface Ports {
+  readonly clock: Clock
+  readonly entropy: Entropy
+  readonly files: FileStore
+  readonly stores: KeyValueStores
+  readonly transport: Transport
+  readonly listeners: Listeners
+  readonly compressor: Compressor
+  readonly telemetry: Telemetry
+  /** Returns the metrics that the implementations of these ports record, such as sync latency. */
+  readonly metrics?: () => readonly Metric[]
+  /** The CPU time that this thread has used. If absent, work takes no time. */
+  readonly cpuMs?: () => number
+  /** If absent, mirrors cannot connect to their source. */
+  readonly kafka?: KafkaConnector
+  /** If absent, a mirror's credentials cannot reference secrets. */
+  readonly secrets?: Secrets
+  /** If absent, everything runs in one thread. */
+  readonly threads?: Threads
+  /** If absent, the node cannot lead the schema registry. */
+  readonly schemaChecker?: SchemaChecker
+  /** If absent, the node cannot write Iceberg tables. */
+  readonly tableEncoder?: TableEncoder
+  /** If absent, clients cannot authenticate. */
+  readonly passwords?: Passwords
+  /** If absent, the node does not test its certificates and credentials. */
+  readonly handshakes?: Handshakes
+  /** If absent, backups leave out the credentials of users. */
+  readonly cipher?: Cipher
+  /** If absent, there is no audit log. */
+  readonly openAudit?: OpenAudit
+  /** If absent, clients cannot authenticate with access tokens. */
+  readonly tokens?: TokenValidator
+  /** Opens the object store that the node's settings name. If absent, tiered storage is unavailable. */
+  readonly openObjectStore?: (settings: Settings) => Promise<ObjectStore>
+}

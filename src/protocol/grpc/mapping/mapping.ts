@@ -1,0 +1,93 @@
+/**
+ * Defines `Mapping`, which ties a `protocol/core/api` operation to its gRPC method and codecs, and derives the default mapping
+ * from the operation's shapes.
+ */
+import { type ApiName, type Apis, apis } from '../../core/api/apis.ts'
+import { operationOf } from '../../core/api/operations.ts'
+import { type Kind } from '../../core/api/shape.ts'
+import { type ReadFields } from '../codec/protobuf-reader.ts'
+import { type WriteFields } from '../codec/protobuf-writer.ts'
+import { fileOf, type ServiceFile } from '../proto.ts'
+import { type CountItems, itemCounterOf } from '../server/request-items.ts'
+import { shapeCodec } from './shape-codec.ts'
+
+/** The method and codecs of one operation. The readers throw `MalformedBytesError`. */
+export interface Mapping<A extends ApiName> extends ServiceMethod {
+  readonly writeRequest: WriteFields<Apis[A]['request']>
+  readonly readRequest: (bytes: Buffer) => Apis[A]['request']
+  readonly writeResponse: WriteFields<Apis[A]['response']>
+  readonly readResponse: ReadFields<Apis[A]['response']>
+  /** Returns every view into a response, if the receiver appends them to logs, which later release them. */
+  readonly storedSlicesOf?: (response: Apis[A]['response']) => readonly Uint8Array[]
+}
+
+/** The gRPC method that serves an operation. */
+export interface ServiceMethod extends Method {
+  readonly file: ServiceFile
+  /** Fully qualified name of the service. */
+  readonly service: string
+  /** Checks an encoded request against the item limit. */
+  readonly countItems: CountItems
+  /** True if only nodes call the method. */
+  readonly isInternal: boolean
+}
+
+interface Method {
+  /** Name of the method in its service. */
+  readonly method: string
+  /** Whether requests share one stream or are separate unary calls. */
+  readonly kind: 'stream' | 'unary'
+  /** A streaming equivalent of a unary method. Clients prefer it, but nodes of earlier versions do not have it. */
+  readonly streamMethod?: string
+}
+
+/**
+ * Returns the gRPC method of an operation. Unless `overrides` says otherwise, the method is unary, belongs to the
+ * service that `protocol/core/api` lists, and is named after the operation (`CreateTopics` for `create-topics`).
+ */
+export function serviceMethod(api: ApiName, overrides: Partial<Method> = {}): ServiceMethod {
+  const { service } = operationOf(api)
+  const file = fileOf(service)
+  return {
+    file,
+    service: `sluice.v1.${service}`,
+    method: wireNameOf(api),
+    kind: 'unary',
+    countItems: itemCounterOf(file, `${wireNameOf(api)}Request`),
+    isInternal: service === 'Replication' || service === 'Quorum' || service === 'Controller',
+    ...overrides,
+  }
+}
+
+/** Derives a mapping from the operation's shapes and its protobuf messages, which are loaded on first use. */
+export function mapShapes<A extends ApiName>(api: A, overrides: Partial<Method> = {}): Mapping<A> {
+  const method = serviceMethod(api, overrides)
+  const { request, response } = apis[api]
+  const codecOf = <T>(kind: Kind, suffix: 'Request' | 'Response') =>
+    once(() => shapeCodec(kind as Kind<T>, method.file, `${wireNameOf(api)}${suffix}`))
+  const requests = codecOf<Apis[A]['request']>(request, 'Request')
+  const responses = codecOf<Apis[A]['response']>(response, 'Response')
+  return {
+    ...method,
+    writeRequest: (writer, value) => {
+      writer.encoded(requests().write(value))
+    },
+    readRequest: (bytes) => requests().read(bytes),
+    writeResponse: (writer, value) => {
+      writer.encoded(responses().write(value))
+    },
+    readResponse: (reader) => responses().read(reader.rest()),
+  }
+}
+
+function wireNameOf(api: ApiName): string {
+  return api.replace(/(?:^|-)([a-z])/g, (_, first: string) => first.toUpperCase())
+}
+
+function once<T>(create: () => T): () => T {
+  let cached: { readonly value: T } | undefined
+  return () => {
+    cached ??= { value: create() }
+    return cached.value
+  }
+}

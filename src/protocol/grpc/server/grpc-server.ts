@@ -1,0 +1,217 @@
+/**
+ * The gRPC server of a listener. It registers the services of the listener's APIs, plus Publish/Subscribe,
+ * authentication, health and reflection. It does not bind a port: `protocol/listener` passes it accepted connections.
+ */
+import type { Socket } from 'node:net'
+import {
+  type ConnectionInjector,
+  Server,
+  ServerCredentials,
+  type ServerDuplexStream,
+  type UntypedHandleCall,
+} from '@grpc/grpc-js'
+import { type ApiName } from '../../core/api/apis.ts'
+import { apiNames } from '../../core/api/operations.ts'
+import { type ListenerService } from '../../listener/dispatch.ts'
+import type { ConnectionMemory } from '../../listener/memory-pool.ts'
+import { undecoded } from './admission.ts'
+import { type CallFrame, readCallFrame } from '../codec/frame.ts'
+import { asBuffer, type WireMessage } from '../codec/wire-message.ts'
+import { useFastPath } from '../fast-path/server-call.ts'
+import { limitDecompression } from './compressed-calls.ts'
+import { type Drainable, healthService, registerHealth } from './health.ts'
+import {
+  connectionIdleMsMax,
+  livenessLimits,
+  peerCloseMsMax,
+  receiveBytesMax,
+  registrationBytesMax,
+} from '../limits.ts'
+import { registerAuthentication } from '../auth/authenticate-handler.ts'
+import { loginService } from '../auth/sasl-messages.ts'
+import { SaslSessions } from '../auth/sasl-sessions.ts'
+import { type Mapping } from '../mapping/mapping.ts'
+import { mappings } from '../mapping/table.ts'
+import { registerPubSub, type PubSubServer, type PubSubOptions } from '../pubsub/pubsub-server.ts'
+import { reflectionServices, registerReflection } from './reflection.ts'
+import { ServerStream } from './server-stream.ts'
+import type { GrpcListenerService } from './listener-service.ts'
+import { Http2Sessions, type Http2SessionsOptions } from './http2-sessions.ts'
+import { unaryHandler } from './unary-handler.ts'
+import { setSessionLimits, http2ServersOf } from '../http2-internals.ts'
+import { pingOptions, SocketSampler } from '../liveness.ts'
+import { screenReservedCalls } from './reserved-calls.ts'
+import { type ConnectionReserve } from '../../listener/connection-reserve.ts'
+
+export interface GrpcServerOptions extends Pick<
+  Http2SessionsOptions,
+  'memoryPool' | 'flowControl'
+> {
+  readonly service: ListenerService
+  readonly reserve?: ConnectionReserve | undefined
+  /**
+   * Largest record batch that any topic can be configured to accept. The frame limit is this or 1 MiB, whichever is
+   * larger, plus 64 KiB.
+   */
+  readonly messageBytesMax: number
+  /** The status that the health service reports. If absent, the node counts as serving while it listens. */
+  readonly isServing?: () => boolean
+  /** If absent, listeners do not serve Publish and Subscribe. */
+  readonly pubSub?: PubSubOptions
+}
+
+interface GrpcServerDeps {
+  readonly server: Server
+  readonly service: GrpcListenerService
+  readonly streams: Set<Drainable>
+  readonly frameBytesMax: number
+}
+
+const sampler = new SocketSampler(5000)
+
+export class GrpcServer {
+  readonly #server: Server
+  readonly #sessions: Http2Sessions
+  readonly #sockets = new Set<Socket>()
+  readonly #streams = new Set<Drainable>()
+  readonly #pubSub: PubSubServer | undefined
+  readonly #injector: ConnectionInjector
+
+  constructor(options: GrpcServerOptions) {
+    const { memoryPool, flowControl } = options
+    const { listen, clock } = options.service
+    // Only produce requests and broker registrations can be larger than an ordinary frame.
+    const otherBytesMax = listen.apis.includes('register-broker') ? registrationBytesMax : 0
+    const messageBytesMax = listen.apis.includes('produce')
+      ? options.messageBytesMax
+      : otherBytesMax
+    const frameBytesMax = receiveBytesMax(messageBytesMax)
+    const { pendingConnections } = options.service
+    const sessions = new Http2Sessions({
+      clock,
+      memoryPool,
+      flowControl,
+      frameBytesMax,
+      pendingConnections,
+    })
+    const server = new Server({
+      interceptors: [limitDecompression((peer) => sessions.memoryOf(peer))],
+      'grpc.max_receive_message_length': frameBytesMax,
+      'grpc.max_send_message_length': -1,
+      'grpc.enable_channelz': 0,
+      'grpc.max_connection_idle_ms': connectionIdleMsMax,
+      ...pingOptions(livenessLimits.server.pingMs),
+    })
+    setSessionLimits(server)
+    const service = serviceOf(options.service, sessions)
+    const streams = this.#streams
+    const services = serviceNamesOf(listen.apis)
+    this.#pubSub =
+      options.pubSub && listen.apis.includes('produce')
+        ? registerPubSub(server, { ...options.pubSub, service, streams })
+        : undefined
+    for (const api of apisOfServices(listen.apis))
+      register({ server, service, streams, frameBytesMax }, api)
+    registerAuthentication(server, service)
+    registerHealth(server, { services, isServing: options.isServing ?? always, clock, streams })
+    registerReflection(server, { services, streams })
+    this.#injector = server.createConnectionInjector(ServerCredentials.createInsecure())
+    for (const http2Server of http2ServersOf(server)) {
+      sessions.watch(http2Server)
+      if (options.reserve !== undefined) screenReservedCalls(http2Server, options.reserve)
+    }
+    this.#server = server
+    this.#sessions = sessions
+  }
+
+  /** Serves a connection whose first bytes are still unread. */
+  accept(socket: Socket): void {
+    this.#sockets.add(socket)
+    socket.once('close', () => this.#sockets.delete(socket))
+    this.#injector.injectConnection(socket)
+    sampler.watchForSilence(socket, livenessLimits.server.silenceMsMax, () => socket.destroy())
+  }
+
+  /** Stops accepting new calls. */
+  shutDown(): void {
+    this.#server.tryShutdown(() => undefined)
+  }
+
+  /** Ends each stream once its in-flight requests have completed. */
+  drain(): void {
+    for (const stream of this.#streams) stream.drain()
+  }
+
+  /** Aborts all calls, and closes all connections within `peerCloseMsMax`. */
+  destroy(): void {
+    this.#sessions.destroy()
+    // After `shutDown`, a destroyed session only ends its socket, and waits for the peer to do the same.
+    setTimeout(() => {
+      for (const socket of this.#sockets) socket.destroy()
+    }, peerCloseMsMax).unref()
+  }
+
+  /** Call after the last connection has closed. */
+  async close(): Promise<void> {
+    await this.#pubSub?.close()
+  }
+}
+
+function serviceOf(service: ListenerService, sessions: Http2Sessions): GrpcListenerService {
+  const memoryOf = (peer: string): ConnectionMemory => sessions.memoryOf(peer)
+  const { listen, clock } = service
+  const saslSessions = new SaslSessions({
+    clock,
+    authenticator: listen.authenticator,
+    connectionOf: memoryOf,
+    loginMsMax: listen.sessionLifetimeMsMax ?? (() => 0),
+    certificatePrincipalOf: (peer) => sessions.principalOf(peer),
+    onAuthenticated: (peer) => {
+      service.pendingConnections.remove(peer)
+      memoryOf(peer).markAuthenticated()
+    },
+  })
+  return { ...service, widen: (peer) => sessions.widen(peer), memoryOf, saslSessions }
+}
+
+function always(): boolean {
+  return true
+}
+
+/** Returns the names of the gRPC services of a listener that serves `apis`. */
+function serviceNamesOf(apis: readonly ApiName[]): ReadonlySet<string> {
+  const apiServices = apis.map((api) => mappings[api].service)
+  return new Set([...apiServices, loginService, healthService, ...reflectionServices])
+}
+
+/**
+ * Returns all APIs of the services that contain one of `apis`. Registering them all lets the listener reject an
+ * unserved API with an error that names it.
+ */
+function apisOfServices(apis: readonly ApiName[]): readonly ApiName[] {
+  const services = new Set(apis.map((api) => mappings[api].service))
+  return apiNames.filter((api) => services.has(mappings[api].service))
+}
+
+// eslint-disable-next-line @typescript-eslint/no-unnecessary-type-parameters -- A ties the parts inside together
+function register<A extends ApiName>(deps: GrpcServerDeps, api: A): void {
+  const { server, service, streams, frameBytesMax } = deps
+  const mapping: Mapping<A> = mappings[api]
+  const path = `/${mapping.service}/${mapping.method}`
+  if (mapping.kind === 'unary') {
+    const handler = unaryHandler(api, mapping, service)
+    server.register(path, handler, asBuffer, undecoded, 'unary')
+    if (mapping.streamMethod === undefined) return
+  }
+  const decode = (bytes: Buffer): CallFrame => readCallFrame(mapping.file, bytes)
+  const handler: UntypedHandleCall = (call: ServerDuplexStream<CallFrame, WireMessage>): void => {
+    const onEnded = (): void => {
+      streams.delete(stream)
+    }
+    const send = useFastPath(call, decode, frameBytesMax)
+    const stream = new ServerStream({ api, mapping, call, send, service, onEnded })
+    streams.add(stream)
+  }
+  const streamPath = `/${mapping.service}/${mapping.streamMethod ?? mapping.method}`
+  server.register(streamPath, handler, asBuffer, decode, 'bidi')
+}

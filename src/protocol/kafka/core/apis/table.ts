@@ -1,0 +1,153 @@
+/**
+ * The table of Kafka APIs that Sluice serves. A listener serves an API if it has all the operations that the API needs.
+ */
+import { createAcls, deleteAcls, describeAcls } from './acls.ts'
+import { apiVersions } from './api-versions.ts'
+import { describeCluster, describeTopicPartitions, metadata } from './cluster.ts'
+import {
+  alterConfigs,
+  describeConfigs,
+  incrementalAlterConfigs,
+  listConfigResources,
+} from './configs.ts'
+import { alterClientQuotas, describeClientQuotas } from './client-quotas.ts'
+import { heartbeat, joinGroup, leaveGroup, syncGroup } from './classic-groups.ts'
+import { consumerGroupHeartbeat } from './consumer-groups.ts'
+import { describeControllers } from './controllers.ts'
+import { findCoordinator } from './coordinators.ts'
+import { deleteRecords } from './delete-records.ts'
+import { updateFeatures } from './features.ts'
+import { fetch } from './fetch.ts'
+import { consumerGroupDescribe, deleteGroups, describeGroups, listGroups } from './group-admin.ts'
+import { offsetCommit, offsetDelete, offsetFetch } from './group-offsets.ts'
+import { listOffsets } from './list-offsets.ts'
+import { alterReplicaLogDirs, describeLogDirs } from './log-dirs.ts'
+import { offsetForLeaderEpoch } from './offset-for-leader-epoch.ts'
+import { produce } from './produce.ts'
+import { initProducerId } from './producer-ids.ts'
+import { describeQuorum } from './quorum.ts'
+import {
+  alterPartitionReassignments,
+  listPartitionReassignments,
+  unregisterBroker,
+} from './reassignments.ts'
+import { saslAuthenticate, saslHandshake } from './sasl.ts'
+import { shareAcknowledge, shareFetch } from '../../../../features/queues/core/kafka/share-fetch.ts'
+import {
+  alterShareGroupOffsets,
+  deleteShareGroupOffsets,
+  describeShareGroupOffsets,
+  shareGroupDescribe,
+  shareGroupHeartbeat,
+} from '../../../../features/queues/core/kafka/share-groups.ts'
+import { type KafkaApi } from './plan.ts'
+import {
+  streamsGroupDescribe,
+  streamsGroupHeartbeat,
+} from '../../../../features/streams/core/kafka/streams-groups.ts'
+import {
+  describeProducers,
+  describeTransactions,
+  listTransactions,
+  writeTxnMarkers,
+} from './transaction-admin.ts'
+import { addOffsetsToTxn, addPartitionsToTxn, endTxn, txnOffsetCommit } from './transactions.ts'
+import { alterUserScramCredentials, describeUserScramCredentials } from './users.ts'
+import { addRaftVoter, removeRaftVoter } from './voter-changes.ts'
+import { createPartitions, createTopics, deleteTopics, electLeaders } from './topics.ts'
+
+/** The APIs of controller listeners, for admin clients with `bootstrap.controllers` (KIP-919). */
+export const controllerKafkaApis: readonly KafkaApi[] = [
+  apiVersions,
+  saslHandshake,
+  saslAuthenticate,
+  describeControllers,
+  describeQuorum,
+  addRaftVoter,
+  removeRaftVoter,
+  unregisterBroker,
+  updateFeatures,
+  describeConfigs,
+  alterConfigs,
+  incrementalAlterConfigs,
+  electLeaders,
+  alterPartitionReassignments,
+  listPartitionReassignments,
+  describeClientQuotas,
+  alterClientQuotas,
+  describeAcls,
+  createAcls,
+  deleteAcls,
+  describeUserScramCredentials,
+  alterUserScramCredentials,
+]
+
+/** The APIs of broker listeners. */
+export const kafkaApis: readonly KafkaApi[] = [
+  produce,
+  fetch,
+  listOffsets,
+  metadata,
+  apiVersions,
+  createTopics,
+  deleteTopics,
+  deleteRecords,
+  initProducerId,
+  offsetForLeaderEpoch,
+  findCoordinator,
+  offsetCommit,
+  offsetFetch,
+  offsetDelete,
+  joinGroup,
+  syncGroup,
+  heartbeat,
+  leaveGroup,
+  consumerGroupHeartbeat,
+  consumerGroupDescribe,
+  streamsGroupHeartbeat,
+  streamsGroupDescribe,
+  shareGroupHeartbeat,
+  shareGroupDescribe,
+  shareFetch,
+  shareAcknowledge,
+  describeShareGroupOffsets,
+  alterShareGroupOffsets,
+  deleteShareGroupOffsets,
+  describeGroups,
+  listGroups,
+  deleteGroups,
+  addPartitionsToTxn,
+  addOffsetsToTxn,
+  endTxn,
+  txnOffsetCommit,
+  listTransactions,
+  describeTransactions,
+  describeProducers,
+  writeTxnMarkers,
+  describeConfigs,
+  alterConfigs,
+  alterReplicaLogDirs,
+  describeLogDirs,
+  createPartitions,
+  electLeaders,
+  alterPartitionReassignments,
+  listPartitionReassignments,
+  unregisterBroker,
+  incrementalAlterConfigs,
+  updateFeatures,
+  describeClientQuotas,
+  alterClientQuotas,
+  describeAcls,
+  createAcls,
+  deleteAcls,
+  describeUserScramCredentials,
+  alterUserScramCredentials,
+  saslHandshake,
+  saslAuthenticate,
+  describeQuorum,
+  addRaftVoter,
+  removeRaftVoter,
+  describeCluster,
+  listConfigResources,
+  describeTopicPartitions,
+]

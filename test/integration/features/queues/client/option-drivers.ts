@@ -1,0 +1,113 @@
+/** The two APIs on which the model test runs the same operations. A job's value is its number. */
+import { type JobQueue, type Transaction } from '../../../../../src/app/sdk/index.ts'
+import { warningsTo } from '../../../client/start-cluster.ts'
+import { group, jobs } from './jobs.ts'
+import {
+  attemptCount,
+  type History,
+  limits,
+  type ModelJob,
+  type OptionName,
+  priorities,
+} from './option-model.ts'
+import { high, once, type QueueFixture } from './queue-fixture.ts'
+
+export interface QueueDriver extends Pick<
+  JobQueue,
+  'cancel' | 'retry' | 'pause' | 'resume' | 'counts'
+> {
+  readonly add: (
+    batch: readonly ModelJob[],
+    transaction?: Transaction,
+  ) => Promise<readonly { readonly id: string; readonly isDuplicate?: boolean }[]>
+  readonly work: (
+    handle: (job: { value: unknown; timestampMs: number }) => Promise<number>,
+  ) => unknown
+  readonly get: (id: string) => Promise<ModelJob['info']>
+  /** Purges at least this level, and returns all that it has. */
+  readonly purge: (level: ModelJob['level']) => Promise<readonly string[]>
+}
+
+type Has = (option: OptionName) => boolean
+
+export const topics = { normal: jobs, high }
+/** Long enough for the retry topic, and longer than the retention. */
+export const longMs = 600_000
+const retry = { attempts: attemptCount, backoff: { initialMs: longMs, maxMs: longMs } }
+const lockMs = 15_000
+
+export const drivers = { 'client.queue': lowerLevelDriver, 'client.jobs': jobQueueDriver }
+
+function limitsOf(has: Has) {
+  return {
+    ...(has('concurrency') && { concurrency: limits.concurrency }),
+    ...(has('rateLimit') && { rateLimit: limits.rateLimit }),
+  }
+}
+
+async function lowerLevelDriver(on: QueueFixture, has: Has): Promise<QueueDriver> {
+  const { queues } = on
+  await queues.setLimits('g', { ...(has('order') && { keyConcurrency: 1 }), ...limitsOf(has) })
+  const options = { concurrency: 2, results: has('results'), deadLetter: 'jobs.dead', retry }
+  return {
+    add: async (batch, transaction) =>
+      Promise.all(
+        batch.map(async ({ key, level, number, deduplicationId, delayMs, ttlMs }) =>
+          (transaction ?? on.producer).send(topics[level], {
+            key,
+            value: String(number),
+            delayMs,
+            ttlMs,
+            ...(deduplicationId !== undefined && once(deduplicationId)),
+          }),
+        ),
+      ),
+    work: (handle) =>
+      on.work(handle, options, { lockMs, ...(has('priorities') && { priorities }) }),
+    get: async (id) => queues.getJob(jobs, id, group),
+    counts: async () => queues.countJobs(jobs, group),
+    cancel: async (id) => queues.cancelJob(jobs, id, group),
+    retry: async (id) => queues.retryJob(jobs, id, group),
+    pause: async () => queues.pause('g'),
+    resume: async () => queues.resume('g'),
+    purge: async (level) =>
+      queues.purge(topics[level], { ...group, scheduled: true }).then(() => [level]),
+  }
+}
+
+async function jobQueueDriver(on: QueueFixture, has: Has, history: History): Promise<QueueDriver> {
+  const options = {
+    ...limitsOf(has),
+    ...(has('order') && { orderBy: (number: number) => history.jobs[number]?.key ?? '' }),
+    ...(has('priorities') && { priorities }),
+    ...(has('deduplication') && { deduplicationWindowMs: 3_600_000 }),
+    results: has('results'),
+    retry,
+  }
+  const queue = await on.client.jobs<number>('jobs', options)
+  return {
+    add: async (batch, transaction) =>
+      queue.addMany(
+        batch.map(({ number }) => number),
+        (number) => {
+          const { level, uniqueId, deduplicationId, delayMs, ttlMs } = history.jobs[number] ?? {}
+          return { priority: level, uniqueId, deduplicationId, delayMs, ttlMs, transaction }
+        },
+      ),
+    work: async (handle) => {
+      const client = on.cluster.client({ logger: warningsTo(() => undefined) })
+      return (await client.jobs('jobs', options)).work(handle, {
+        concurrency: 2,
+        lockMs,
+        stopTimeoutMs: 10,
+      })
+    },
+    get: queue.get.bind(queue),
+    counts: queue.counts.bind(queue),
+    cancel: queue.cancel.bind(queue),
+    retry: queue.retry.bind(queue),
+    pause: queue.pause.bind(queue),
+    resume: queue.resume.bind(queue),
+    purge: async () => queue.purge().then(() => Object.keys(topics)),
+  }
+}

@@ -1,0 +1,38 @@
+/** Keeps `application.ts` complete, so that `every-feature.test.ts` covers every feature that creates a topic. */
+import { readdirSync, readFileSync } from 'node:fs'
+import { expect, test } from 'vitest'
+
+test('every file that creates a topic is one whose topics the application has', () => {
+  const root = new URL('../../../../../../src/', import.meta.url)
+  const creates = /^(?! *\/?\*).*(admin\.createTopic\(|'create-topics', |[cC]reateTopics\()/m
+  const files = readdirSync(root, { recursive: true, encoding: 'utf8' })
+    .filter((file) => /^(core|engine|edge|app)\/.*\.ts$/.test(file))
+    .filter((file) => creates.test(readFileSync(new URL(file, root), 'utf8')))
+  // A new file here needs a role in `cluster/ownership/core` and a use in `application.ts`, unless a user names the topic.
+  const ofUsers = [
+    'app/apply/reconciler.ts',
+    'app/cli/commands/data/topic.ts',
+    'features/postgres/sdk/source/captured-tables.ts',
+    'app/web/api/topics.ts',
+    'cluster/controller/core/topics/create.ts',
+    'protocol/kafka/core/apis/topics.ts',
+    'features/tiered-storage/restore/restore.ts',
+    'log/broker/handlers/metadata.ts',
+    'client/admin/admin.ts',
+    'client/option-checks.ts',
+    'features/queues/client/jobs/queue-declarer.ts',
+  ]
+  expect(files.filter((file) => !ofUsers.includes(file)).toSorted()).toEqual([
+    'features/postgres/sdk/status-reporter.ts',
+    'features/mirrors/core/controller/sync.ts',
+    'features/schemas/core/controller/take-over-schemas.ts',
+    'log/broker/broker.ts',
+    'log/broker/handlers/auto-create.ts',
+    'log/broker/handlers/find-coordinator.ts',
+    'features/queues/client/admin/dead-letter-topic.ts',
+    'features/queues/client/worker/retry-topic.ts',
+    'log/coordinators/heartbeat-handler.ts',
+    'node/client/audit-topic.ts',
+    'features/streams/client/plan/task-planner.ts',
+  ])
+})

@@ -1,0 +1,56 @@
+/** Tests that a table has the ACLs of its topic. */
+import { expect, test } from 'vitest'
+import {
+  Access,
+  type AuthorizerOptions,
+} from '../../../../../src/cluster/access/core/authorizer.ts'
+import * as guards from '../../../../../src/features/tables/core/guards/tables.ts'
+import { AclIndex } from '../../../../../src/protocol/core/security/acl-index.ts'
+
+const operations = ['describe', 'read', 'write', 'alter', 'delete'] as const
+const rule = {
+  patternType: 'literal',
+  host: '*',
+  permission: 'allow',
+  resourceType: 'topic',
+  name: 'orders',
+} as const
+const index = new AclIndex(
+  operations.map((operation) => ({ ...rule, principal: `User:${operation}`, operation })),
+)
+const options = {
+  allowsIfNoAcl: false,
+  image: () => ({ topics: new Map() }),
+} as unknown as AuthorizerOptions
+const accessOf = (user: string): Access =>
+  new Access({ principal: `User:${user}`, host: '' }, index, options)
+
+test.each([
+  ['describe', guards.describe, operations],
+  ['load', guards.load, ['read']],
+  ['flush', guards.alter, ['read']],
+  ['resume', guards.alter, ['alter']],
+  ['erase', guards.alter, ['delete']],
+  ['rebuild', guards.alter, ['delete']],
+  ['delete', guards.alter, ['delete']],
+])('%s needs a permission on the topic, also once it is deleted', (action, guard, expected) => {
+  const allowed = (name: string): readonly string[] =>
+    operations.filter((user) => guard(accessOf(user), { name, action } as never) === undefined)
+  expect([
+    allowed('orders'),
+    allowed('orders@ID'),
+    allowed('payroll'),
+    allowed('payroll@orders'),
+  ]).toEqual([expected, expected, [], []])
+})
+
+test.each([guards.list, guards.describe])(
+  'a listing omits the tables whose topics the caller may not describe',
+  (guard) => {
+    const tables = [{ topic: 'orders' }, { topic: 'payroll' }]
+    const part = guard(accessOf('read'), {})
+    expect(part && 'complete' in part && part.complete({ tables } as never)).toEqual({
+      tables: [tables[0]],
+    })
+  },
+)
