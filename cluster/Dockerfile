@@ -14,7 +14,7 @@ ARG PAGES=pages
 FROM ${BASE} AS pages
 WORKDIR /sluice
 COPY package.json package-lock.json tsconfig.json .npmrc ./
-COPY src/console src/console
+COPY src src
 COPY scripts/entry scripts/entry
 RUN [ -d node_modules ] || { npm ci --ignore-scripts && node scripts/entry/pages.js; }
 

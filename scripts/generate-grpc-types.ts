@@ -42,7 +42,7 @@ async function main(): Promise<void> {
   })
   const types = new Map<string, ReflectionNode>()
   collect(loaded.resolveAll(), types)
-  const sources = globSync('{src/edge,test}/**/*.ts', { cwd: root })
+  const sources = globSync('{src/protocol/grpc,test}/**/*.ts', { cwd: root })
     .filter((path) => join(root, path) !== defaultOutput)
     .map((path) => readFileSync(join(root, path), 'utf8'))
   const named = sources.flatMap((text) => matches(text, /\bwire\.(\w+)/g))

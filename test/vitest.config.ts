@@ -20,8 +20,10 @@ const root = new URL('..', import.meta.url).pathname
 
 const computing = [
   'test/{golden,property,sim}/**/*.test.ts',
-  'test/unit/{base,core,engine,sim}/**/*.test.ts',
-  'test/integration/engine/**/*.test.ts',
+  'test/unit/**/core/**/*.test.ts',
+  'test/{unit,integration}/{base,config,ports,runtime,cluster,log,client,node,migrate,sim,testkit/sim}/**/*.test.ts',
+  'test/integration/features/*/*.test.ts',
+  'test/integration/features/*/{backup,client,schedule,share,tiered}/**/*.test.ts',
   'test/soak/checkers.test.ts',
 ]
 

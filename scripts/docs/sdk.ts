@@ -18,13 +18,13 @@ import { code, type Page, referencePage, root, table } from './page.ts'
 
 const entryPoints = [
   {
-    directory: 'sdk',
+    directory: 'app/sdk',
     name: 'sluice',
     page: 'sdk-client',
     summary: 'Producers, consumers, queues, transactions, schemas and administration',
   },
   {
-    directory: 'streams',
+    directory: 'features/streams/sdk',
     name: 'sluice/streams',
     page: 'sdk-streams',
     summary: 'Stream processing',
@@ -36,13 +36,13 @@ const entryPoints = [
     summary: 'An in-process cluster for tests',
   },
   {
-    directory: 'postgres',
+    directory: 'features/postgres/sdk',
     name: 'sluice/postgres',
     page: 'sdk-postgres',
     summary: 'Connectors for PostgreSQL',
   },
   {
-    directory: 'opentelemetry',
+    directory: 'app/opentelemetry',
     name: 'sluice/opentelemetry',
     page: 'sdk-opentelemetry',
     summary: 'Tracing with OpenTelemetry',
@@ -50,7 +50,7 @@ const entryPoints = [
 ]
 
 const options: TypeDocOptions & PluginOptions = {
-  entryPoints: entryPoints.map(({ directory }) => join(root, `src/app/${directory}/index.ts`)),
+  entryPoints: entryPoints.map(({ directory }) => join(root, `src/${directory}/index.ts`)),
   tsconfig: join(root, 'scripts/docs/tsconfig.typedoc.json'),
   plugin: ['typedoc-plugin-markdown'],
   logLevel: 'Warn',
@@ -170,7 +170,7 @@ export async function sdkPages(): Promise<readonly Page[]> {
 /** Users never construct a class that is exported only as a type, so its constructor is not public API. */
 function removeInternalConstructors(project: ProjectReflection): void {
   const sources = entryPoints
-    .map(({ directory }) => readFileSync(join(root, `src/app/${directory}/index.ts`), 'utf8'))
+    .map(({ directory }) => readFileSync(join(root, `src/${directory}/index.ts`), 'utf8'))
     .join('')
   for (const constructor of project.getReflectionsByKind(ReflectionKind.Constructor)) {
     const isTypeOnly = new RegExp(`\\btype ${constructor.parent?.name ?? ''}\\b`).test(sources)

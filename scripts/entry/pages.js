@@ -2,7 +2,15 @@
 // hashes in their names. Run it with `node scripts/entry/pages.js`. A node that runs from a checkout rebuilds the
 // console when a source file is newer than the page.
 import { createHash } from 'node:crypto'
-import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  globSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { rolldown } from 'rolldown'
 
@@ -21,14 +29,10 @@ export async function buildPages() {
   const notices = ['preact', '@preact/signals', 'uplot'].map(
     (name) => `/*! ${name}\n${read(`node_modules/${name}/LICENSE`)}*/\n`,
   )
-  const sheets = readdirSync(`${root}src/console`)
-    .filter((name) => name.endsWith('.css'))
-    .sort()
+  const sheets = globSync('src/**/*.css', { cwd: root }).sort()
   const texts = {
     js: output[0].code + notices.join(''),
-    css:
-      read('node_modules/uplot/dist/uPlot.min.css') +
-      sheets.map((name) => read(`src/console/${name}`)).join(''),
+    css: read('node_modules/uplot/dist/uPlot.min.css') + sheets.map((name) => read(name)).join(''),
   }
   let page = read('src/console/index.html')
   const files = new Map()

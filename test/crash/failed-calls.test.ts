@@ -8,7 +8,7 @@ import { levelStores } from '../../src/host/leveldb/level-stores.ts'
 import { compile, compiler } from './power-loss/compile.ts'
 
 const base = mkdtempSync(path.join(tmpdir(), 'sluice-calls-'))
-const edge = new URL('../../src/edge', import.meta.url).href
+const host = new URL('../../src/host', import.meta.url).href
 const shim = compiler === undefined ? undefined : compile('shim.c', base)
 const { EMFILE, ENOSPC } = constants.errno
 
@@ -51,7 +51,7 @@ test.skipIf(shim === undefined)(
       const { output, hasFailed } = runWithFault(
         root,
         `open ${k} 1 ${EMFILE}`,
-        `import { levelStores } from '${edge}/leveldb/level-stores.ts'
+        `import { levelStores } from '${host}/leveldb/level-stores.ts'
       const open = () => levelStores().open('${root}', { create: false })
       const store = await open().catch((fault) => fault.code === 'no-descriptors' ? open() : Promise.reject(fault))
       console.log(String((await store.get(Uint8Array.of(1)))?.[0]))`,
@@ -70,7 +70,7 @@ test.skipIf(shim === undefined)(
     const { output } = runWithFault(
       root,
       `sync 2 1 ${ENOSPC}`,
-      `import { systemFileStore } from '${edge}/system/files/system-file-store.ts'
+      `import { systemFileStore } from '${host}/system/files/system-file-store.ts'
     const file = await systemFileStore().open('${root}/file', { mode: 'create' })
     const sync = () => file.sync().catch((fault) => fault.code)
     console.log(...(await Promise.all([sync(), sync()])), await sync())`,

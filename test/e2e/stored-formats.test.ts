@@ -24,7 +24,7 @@ test.runIf(await isInHistory(lastRelease))(
   'every value that the last release stores by its position in a list has a sample',
   async () => {
     const { root } = await buildOf(lastRelease)
-    const source = globSync(`${root}/src/{core,engine}/**/*.ts`)
+    const source = globSync(`${root}/src/**/*.ts`)
       .map((path) => readFileSync(path, 'utf8'))
       .join('\n')
     const sampled = Object.values(codecs).map(({ samples }) => JSON.stringify(samples))

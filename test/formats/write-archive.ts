@@ -7,7 +7,7 @@ import { LocalCluster } from '../../src/app/local-cluster/local-cluster.ts'
 import type * as Sdk from '../../src/app/sdk/index.ts'
 import { quietClient } from '../chaos/clients/quiet-client.ts'
 import { shiftHostDate } from '../host-date.ts'
-import { type Build, commandOf, importFrom } from '../rolling/releases.ts'
+import { type Build, commandOf, importFrom, streamsEntryOf } from '../rolling/releases.ts'
 import { environmentOf, pack, settingsOf, storeUrlOf } from './archive.ts'
 import { type Context, writtenAtMs } from './feature.ts'
 import { featuresOf } from './features/all.ts'
@@ -32,7 +32,7 @@ export async function writeArchive(build: Build, level: number): Promise<void> {
     const context: Context = {
       level,
       sdk,
-      loadStreams: async () => importFrom(build, 'src/features/streams/sdk/index.ts'),
+      loadStreams: async () => importFrom(build, streamsEntryOf(build.root)),
       client: new sdk.Client({ bootstrap }),
       reader: quietClient({ bootstrap }, 'reader'),
       command: async (...args) => commandOf(build, [...args, '--bootstrap', bootstrap]),

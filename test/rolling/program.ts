@@ -8,14 +8,15 @@ import { pathToFileURL } from 'node:url'
 import type * as Sdk from '../../src/app/sdk/index.ts'
 import type * as Streams from '../../src/features/streams/sdk/index.ts'
 import { type Job, type ProgramCommand, type ProgramStart, type Progress } from './load.ts'
+import { streamsEntryOf } from './releases.ts'
 
 const start = JSON.parse(process.argv[2] ?? '') as ProgramStart
 const { name, root, life } = start
-const entry = (path: string): string => pathToFileURL(join(root, 'src/app', path)).href
-const { Client, serde } = (await import(entry('sdk/index.ts'))) as typeof Sdk
+const entry = (path: string): string => pathToFileURL(join(root, path)).href
+const { Client, serde } = (await import(entry('src/app/sdk/index.ts'))) as typeof Sdk
 // Loaded before any request: when all programs load it at once, it blocks each for longer than a request's timeout.
 const { StreamsApp, StreamsBuilder, topic } = (await import(
-  entry('streams/index.ts')
+  entry(streamsEntryOf(root))
 )) as typeof Streams
 
 /** Every program processes the records of all, so a fixed rate per writer would make the load quadratic. */

@@ -126,3 +126,9 @@ export async function commandOf({ command }: Build, args: readonly string[]): Pr
 export async function importFrom<T>({ root }: Build, path: string): Promise<T> {
   return (await import(pathToFileURL(join(root, path)).href)) as T
 }
+
+/** The source file of `sluice/streams` in a checkout, which is elsewhere up to 0.5.0. */
+export function streamsEntryOf(root: string): string {
+  const current = 'src/features/streams/sdk/index.ts'
+  return existsSync(join(root, current)) ? current : 'src/app/streams/index.ts'
+}

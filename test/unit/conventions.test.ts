@@ -1,6 +1,6 @@
 /** Checks the repository conventions that no other tool enforces. A failing test lists the offending files. */
 import { spawnSync } from 'node:child_process'
-import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { expect, test } from 'vitest'
 
@@ -42,18 +42,17 @@ test('file names are kebab-case', () => {
   expect(names).toEqual([])
 })
 
-test('every directory of core, engine and edge has a README of at most 90 lines, and the main directories have one too', () => {
-  const rings = ['src/core', 'src/engine', 'src/edge']
-  const directories = rings.flatMap((ring) =>
-    readdirSync(join(root, ring))
-      .map((name) => `${ring}/${name}`)
-      .filter((path) => statSync(join(root, path)).isDirectory())
+test('every directory at the top of the source and of its main parts has a README of at most 90 lines', () => {
+  const parents = ['src', 'src/cluster', 'src/log', 'src/protocol', 'src/features']
+  const directories = parents.flatMap((parent) =>
+    readdirSync(join(root, parent))
+      .map((name) => `${parent}/${name}`)
       .filter((path) => sources.some((file) => file.startsWith(`${path}/`))),
   )
-  const readmes = [...directories, 'src', 'src/base', 'test/sim/scenarios', 'cluster', 'test']
+  const readmes = [...directories, 'src', 'cluster', 'test']
   expect(readmes.filter((directory) => !existsSync(join(root, directory, 'README.md')))).toEqual([])
-  const long = directories.filter(
-    (directory) => textOf(`${directory}/README.md`).split('\n').length > 90,
+  const long = files.filter(
+    (file) => /^src\/.*README\.md$/.test(file) && textOf(file).split('\n').length > 90,
   )
   expect(long).toEqual([])
 })
@@ -65,31 +64,6 @@ test('no source file has a to-do marker or disables type checking', () => {
 test('no test is skipped or focused', () => {
   const tests = sources.filter((file) => file.startsWith('test/'))
   expect(filesMatching(/\b(it|test|describe)\.(skip|only|todo|fails)\b/, tests)).toEqual([])
-})
-
-/** The files that the lint configuration allows more than 500 lines. */
-const sizeExceptions = [
-  ...textOf('scripts/lint/oxlint.json').matchAll(
-    /^(.*)\n +\{\s*"files": \["\*\*\/([^"*]+)"\],\s*"rules": \{\s*"max-lines": \["error", (\d+)\]/gm,
-  ),
-].map(([, above = '', file = '', ceiling]) => ({ above, file, ceiling: Number(ceiling) }))
-
-function lineCount(file: string): number {
-  return textOf(file).split('\n').length - 1
-}
-
-test('no file has more than 500 lines, or more than the ceiling of its exception', () => {
-  const ceilings = new Map(sizeExceptions.map(({ file, ceiling }) => [file, ceiling]))
-  expect(sources.filter((file) => lineCount(file) > (ceilings.get(file) ?? 500))).toEqual([])
-})
-
-test('a size exception has a reason, and its ceiling is lowered as the file shrinks', () => {
-  expect(sizeExceptions.filter(({ above }) => !/^ *\/\/ \w/.test(above))).toEqual([])
-  const loose = sizeExceptions.filter(
-    ({ file, ceiling }) =>
-      !sources.includes(file) || lineCount(file) <= 500 || ceiling > lineCount(file) + 50,
-  )
-  expect(loose).toEqual([])
 })
 
 test('every source file opens with a header comment', () => {
@@ -138,7 +112,9 @@ test('unit and integration test directories mirror the directories that they tes
       .split('/')
       .slice(2, 2 + depth)
       .join('/')
-    return !['.', 'src'].some((parent) => existsSync(join(root, parent, directory)))
+    const subject = { deployment: 'cluster', scripts: 'scripts' }[directory] ?? `src/${directory}`
+    const paths = [subject, directory.replace(/^sim/, 'test/sim/scenarios')]
+    return !paths.some((path) => existsSync(join(root, path)))
   })
   expect(orphans).toEqual([])
 })

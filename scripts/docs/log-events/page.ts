@@ -35,7 +35,7 @@ const introduction = `Nodes and the SDK log named events. The names are stable, 
 A node's [log](../operations/monitoring.md#logs) has the name in \`msg\`. The SDK passes it to the client's [logger](../guides/client-configuration.md#logging). An event with several levels is listed with its highest. The [kind](warnings.md) of a warning or an error says why Sluice may continue.`
 
 export function logEventsPage(): Page {
-  const sources = globSync('src/{app,core,edge,engine,migrate}/**/*.ts', { cwd: root }).map(
+  const sources = globSync('src/**/*.ts', { cwd: root }).map(
     (path) => [path, readFileSync(join(root, path), 'utf8')] as const,
   )
   const blocks = Object.entries(sections).flatMap(([title, events]) => [

@@ -35,9 +35,7 @@ export function listWarnings(): {
   readonly warnings: readonly ListedWarning[]
   readonly problems: readonly string[]
 } {
-  const ofSource = read('src/{app,core,edge,engine}/**/*.ts').map(([path, text]) =>
-    sourceWarnings(path, text),
-  )
+  const ofSource = read('src/**/*.ts').map(([path, text]) => sourceWarnings(path, text))
   const pages = read(['README.md', 'docs/**/*.md']).filter(
     ([path, text]) => !otherPages.test(path) && !isGenerated(path, text),
   )

@@ -53,11 +53,7 @@ function isWarning(path: string, lines: readonly string[], index: number): boole
   if (/^\s*(?:\/\/|\/?\*)/.test(line)) return false
   if (warningCode.some((pattern) => pattern.test(line))) return true
   // A function that builds warnings has their declaration.
-  if (
-    !path.startsWith('src/app/cli/') ||
-    !/\bnote\((?!\w+: )/.test(line) ||
-    line.includes('Warnings(')
-  )
+  if (!path.includes('/cli/') || !/\bnote\((?!\w+: )/.test(line) || line.includes('Warnings('))
     return false
   const callLength = line.endsWith('(')
     ? lines.slice(index).findIndex((one) => /^\s*\)/.test(one))

@@ -2,7 +2,7 @@
  * Serves the console's static files from `dist/console`. They contain no cluster data, so they need no authentication.
  */
 import { execFile } from 'node:child_process'
-import { readdir, readFile, stat } from 'node:fs/promises'
+import { glob, readFile, stat } from 'node:fs/promises'
 import { extname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
@@ -66,9 +66,8 @@ async function rebuildIfStale(): Promise<void> {
   const changedAtMs = async (path: string): Promise<number> =>
     (await stat(path).catch(() => undefined))?.mtimeMs ?? 0
   if ((await changedAtMs(join(root, 'node_modules/rolldown'))) === 0) return
-  const sources = join(root, 'src/console')
-  const names = await readdir(sources, { recursive: true }).catch(() => [])
-  const times = await Promise.all(names.map(async (name) => changedAtMs(join(sources, name))))
+  const paths = await Array.fromAsync(glob('src/**/console{.tsx,/**}', { cwd: root }))
+  const times = await Promise.all(paths.map(async (path) => changedAtMs(join(root, path))))
   if (Math.max(0, ...times) <= (await changedAtMs(join(directory, 'index.html')))) return
   await promisify(execFile)(process.execPath, [join(root, 'scripts/entry/pages.js')], {
     timeout: 60_000,

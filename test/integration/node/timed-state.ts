@@ -71,22 +71,22 @@ function untilCompacted(value: string | null, next: string): TimedState['begin']
 
 export const timedStates: Readonly<Record<string, TimedState>> = {
   records: {
-    sources: ['partitions/log-retention.ts'],
+    sources: ['log/partitions/log-retention.ts'],
     config: { 'retention.ms': lifetime },
     begin: untilDeleted,
   },
   'records-with-create-time': {
-    sources: ['partitions/log-validator.ts'],
+    sources: ['log/partitions/log-validator.ts'],
     config: { 'retention.ms': lifetime, 'message.timestamp.type': 'CreateTime' },
     begin: untilDeleted,
   },
   'tiered-records': {
-    sources: ['tiered/tier-maintenance.ts'],
+    sources: ['features/tiered-storage/broker/tiered/tier-maintenance.ts'],
     config: { ...tiered, 'retention.ms': lifetime },
     begin: untilDeleted,
   },
   'objects-of-a-deleted-topic': {
-    sources: ['tiered/deleted-topic-cleaner.ts'],
+    sources: ['features/tiered-storage/broker/tiered/deleted-topic-cleaner.ts'],
     config: tiered,
     begin: async (on, name) => {
       await on.send(0, 1, name)
@@ -98,7 +98,7 @@ export const timedStates: Readonly<Record<string, TimedState>> = {
     },
   },
   tombstones: {
-    sources: ['partitions/log-cleaner.ts'],
+    sources: ['log/partitions/log-cleaner.ts'],
     config: { ...compacted, 'delete.retention.ms': lifetime },
     begin: untilCompacted(null, 'other'),
   },
@@ -108,7 +108,7 @@ export const timedStates: Readonly<Record<string, TimedState>> = {
     begin: untilCompacted('old', 'first'),
   },
   offsets: {
-    sources: ['coordinator/group-shard-service.ts'],
+    sources: ['log/coordinators/group-shard-service.ts'],
     begin: async ({ admin }, name) => {
       await admin.groups.resetOffsets(name, 'earliest', { topic: name })
       return async () => (await admin.groups.list()).some(({ groupId }) => groupId === name)
@@ -122,7 +122,7 @@ export const timedStates: Readonly<Record<string, TimedState>> = {
     },
   },
   'transactional-ids': {
-    sources: ['coordinator/transaction-coordinator.ts'],
+    sources: ['log/coordinators/transaction-coordinator.ts'],
     begin: async ({ client, admin }, name) => {
       const producer = client.producer({ transactionalId: name })
       await producer.transaction(async (open) => open.send(name, { value: 'x' }))
@@ -146,14 +146,14 @@ export const timedStates: Readonly<Record<string, TimedState>> = {
     },
   },
   delays: {
-    sources: ['schedule/schedule-replica.ts'],
+    sources: ['features/queues/broker/schedule/schedule-replica.ts'],
     begin: async (on, name) => {
       await on.client.producer().send(name, { value: 'x', delayMs: lifetimeMs })
       return isEmpty(on, name)
     },
   },
   'due-times': {
-    sources: ['schedule/scheduled-record-manager.ts'],
+    sources: ['features/queues/broker/schedule/scheduled-record-manager.ts'],
     begin: async (on, name) => {
       const deliverAtMs = on.on.cluster.clock.wallMs() + lifetimeMs
       await on.client.producer().send(name, { value: 'x', deliverAtMs })
@@ -168,7 +168,7 @@ export const timedStates: Readonly<Record<string, TimedState>> = {
     },
   },
   'retry-backoffs': {
-    sources: ['broker/share/leader-share-partition.ts'],
+    sources: ['features/queues/broker/share/leader-share-partition.ts'],
     begin: async (on, name) => {
       await on.send(0, 1, name)
       let attemptCount = 0
@@ -185,7 +185,7 @@ export const timedStates: Readonly<Record<string, TimedState>> = {
     },
   },
   'job-results': {
-    sources: ['broker/share/share-coordinator.ts'],
+    sources: ['features/queues/broker/share/share-coordinator.ts'],
     begin: async ({ client, admin, on }, name) => {
       const { id } = await client.producer().send(name, { value: 'x' })
       await using queue = client.queue(name, { group: name })
@@ -197,7 +197,7 @@ export const timedStates: Readonly<Record<string, TimedState>> = {
     },
   },
   'restore-points': {
-    sources: ['backup/take-restore-point.ts'],
+    sources: ['features/tiered-storage/broker/backup/take-restore-point.ts'],
     begin: async (on, name) => {
       await on.admin.alterConfig({ type: 'cluster', name: '' }, { 'backup.topics': name })
       await on.on.until(() => on.keys('head.json').length > 0)
@@ -208,7 +208,10 @@ export const timedStates: Readonly<Record<string, TimedState>> = {
     },
   },
   'table-rows': {
-    sources: ['iceberg/table-maintenance.ts', 'iceberg/owned-table.ts'],
+    sources: [
+      'features/tables/broker/table-maintenance.ts',
+      'features/tables/broker/owned-table.ts',
+    ],
     config: { ...table, 'sluice.iceberg.retention.ms': lifetime },
     begin: async (on, name) => {
       await on.send(0, 1, name)
@@ -233,11 +236,12 @@ export const timedStates: Readonly<Record<string, TimedState>> = {
 
 /** The other files that read the time, and why a wrong one destroys nothing there. */
 export const untimedSources: Readonly<Record<string, string>> = {
-  'broker/share/leader-share-group.ts': 'it only chooses where a new group starts',
-  'iceberg/delete-table.ts': 'it only dates a deleted table',
-  'mirror/mirror-partition.ts': 'the source keeps the records',
-  'quorum/snapshot-generator.ts': 'a snapshot has what is trimmed',
+  'features/queues/broker/share/leader-share-group.ts': 'it only chooses where a new group starts',
+  'features/tables/broker/delete-table.ts': 'it only dates a deleted table',
+  'features/mirrors/broker/mirror-partition.ts': 'the source keeps the records',
+  'cluster/raft/snapshot-generator.ts': 'a snapshot has what is trimmed',
   'runtime/skipped-time.ts': 'it provides the time',
   'runtime/steady-time.ts': 'it provides the time',
-  'tiered/tiered-partition.ts': 'it only ends a wait for the store, and deletes nothing',
+  'features/tiered-storage/broker/tiered/tiered-partition.ts':
+    'it only ends a wait for the store, and deletes nothing',
 }

@@ -78,8 +78,11 @@ async function begin(
 const all = Object.keys(timedStates)
 
 test('every file that decides by the time has a case', () => {
-  const cwd = new URL('../../../src/engine/', import.meta.url)
-  const found = globSync('**/*.ts', { cwd }).filter((path) =>
+  const cwd = new URL('../../../src/', import.meta.url)
+  const found = globSync('**/*.ts', {
+    cwd,
+    exclude: ['**/core/**', 'app/**', 'protocol/**'],
+  }).filter((path) =>
     /time\.(now|bounds)\(|momentOf\(/.test(readFileSync(new URL(path, cwd), 'utf8')),
   )
   const listed = Object.values(timedStates).flatMap(({ sources }) => sources)

@@ -9,9 +9,9 @@ import { type KeyValueStores } from '../../../ports/key-value-store.ts'
 
 /** Entry point of the Streams worker threads. The build compiles it along with this file. */
 const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
-const threadProgram = new URL(`../streams/thread.${extension}`, import.meta.url).href
+const threadProgram = new URL(`./thread.${extension}`, import.meta.url).href
 
-const lockProgram = new URL(`../sdk/lock-thread.${extension}`, import.meta.url)
+const lockProgram = new URL(`../../queues/sdk/lock-thread.${extension}`, import.meta.url)
 
 /** Loads LevelDB only when a program opens a state store. */
 const lazyStores: KeyValueStores = {
