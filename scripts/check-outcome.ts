@@ -35,8 +35,11 @@ export function mergeOutcomes(one: Outcome, other: Outcome): Outcome {
   }
 }
 
-/** Parses the output of Vitest's `json` reporter. File names in the result are relative to `root`. */
-export function outcomeOfReport(json: string, root: string): Outcome {
+/**
+ * Parses the output of Vitest's `json` reporter. File names in the result are relative to `root`. In a sample, the
+ * tests with the tag `release` do not count as skipped.
+ */
+export function outcomeOfReport(json: string, root: string, isSample = false): Outcome {
   const report = JSON.parse(json) as JsonTestResults
   const failures = report.testResults.flatMap((file) => failuresOf(file, relative(root, file.name)))
   // A hook that throws skips its tests, which is not a missing prerequisite.
@@ -44,7 +47,9 @@ export function outcomeOfReport(json: string, root: string): Outcome {
     .filter(({ status }) => status !== 'failed')
     .flatMap((file) =>
       file.assertionResults
-        .filter(({ status }) => status !== 'passed')
+        .filter(
+          ({ status, tags }) => status !== 'passed' && !(isSample && tags.includes('release')),
+        )
         .map(({ fullName }) => `${relative(root, file.name)} > ${fullName}`),
     )
   return { passed: report.numPassedTests, failures, skipped }

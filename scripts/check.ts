@@ -1,6 +1,7 @@
 /**
- * Runs the fast stages of `check-stages.ts`, those of CI with `--all`, or the named ones with `--stage A,B`. With `REQUIRE_ALL=1`, a
- * skipped test fails. The last line is `N passed, N failed`, with each static check counted as one. Failures are repeated just above it.
+ * Runs the fast stages of `check-stages.ts`, those of CI with `--all`, or the named ones with `--stage A,B [PATH...]`.
+ * They run a sample of the slow tests (`test/sample.ts`), or all with `--full`. With `REQUIRE_ALL=1`, a skipped test fails.
+ * The last line is `N passed, N failed`, with each static check counted as one. Failures are repeated just above it.
  */
 import { spawn } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
@@ -30,6 +31,7 @@ type RunMode = 'foreground' | 'background'
 const root = new URL('..', import.meta.url).pathname
 const tool = (path: string): string => join(root, 'node_modules', path)
 const lint = join(root, 'scripts/lint')
+const isFull = process.argv.includes('--full')
 
 /** With multiple threads, each thread would check the shared types again. */
 const tsc = [tool('typescript-7/bin/tsc'), '--singleThreaded', '-p']
@@ -65,7 +67,7 @@ const steps: readonly Step[] = [
 
 async function main(): Promise<void> {
   const startedAtMs = performance.now()
-  const selected = selectStages(process.argv.slice(2))
+  const selected = selectStages(process.argv.slice(2).filter((arg) => arg !== '--full'))
   const lanes = await Promise.all([
     runInTurn(
       selected.filter(({ isBackground }) => isBackground === true),
@@ -88,9 +90,16 @@ function selectStages(args: readonly string[]): readonly Stage[] {
   if (args.includes('--static')) return selectStages(['--stage', 'static'])
   if (args.length === 0) return stages.filter(({ tier }) => tier === 'fast').map(fastPartOf)
   if (args.join() === '--all') return stages.filter(({ tier }) => tier !== 'release')
-  const names = new Set(args.slice(1).join().split(','))
+  const paths = args.filter((arg) => arg.startsWith('test/'))
+  const names = new Set(
+    args
+      .slice(1, args.length - paths.length)
+      .join()
+      .split(','),
+  )
   const named = stages.filter(({ name }) => names.has(name))
-  if (args[0] === '--stage' && named.length === names.size) return named
+  if (args[0] === '--stage' && named.length === names.size)
+    return named.map((stage) => (paths.length === 0 ? stage : { ...stage, select: paths }))
   const known = stages.map(({ name }) => name).join(', ')
   console.error(`Cannot run '${args.join(' ')}'. Pass --all, or --stage with any of: ${known}.`)
   return process.exit(2)
@@ -143,6 +152,7 @@ async function runStep(step: Step): Promise<Outcome> {
 async function runTests(stage: Stage, mode: RunMode): Promise<Outcome> {
   const directory = mkdtempSync(join(tmpdir(), 'sluice-gate-'))
   const report = join(directory, 'report.json')
+  const isSample = !isFull && stage.tier !== 'release'
   try {
     const { status, output } = await run(
       [
@@ -152,11 +162,11 @@ async function runTests(stage: Stage, mode: RunMode): Promise<Outcome> {
         ...(stage.select ?? [`--project=${stage.name}`]),
       ],
       mode,
-      stage.env,
+      { ...stage.env, TEST_SAMPLE: isSample ? '1' : '0' },
     )
     process.stdout.write(output)
     const outcome = existsSync(report)
-      ? outcomeOfReport(readFileSync(report, 'utf8'), root)
+      ? outcomeOfReport(readFileSync(report, 'utf8'), root, isSample)
       : noOutcome
     if (status === 0 || outcome.failures.length > 0) return outcome
     const reason = `Vitest exited with status ${status} although no test failed: see "Unhandled Errors" above.`

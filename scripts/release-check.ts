@@ -1,118 +1,205 @@
 /**
- * `npm run release:check`: runs every check of a release in turn, which takes many hours. A second run resumes. The exit
- * status is 0 only if the test stages have passed on these files, and every campaign on the same code.
+ * `npm run release:check`: runs every test in full, and a fresh sample of each campaign, within two hours. A second run
+ * on the same commit skips the checks that have passed. Named checks always run.
  *
- *   npm run release:check -- [--status | --save | CHECK[:PART]...]
+ *   npm run release:check -- [CHECK...] [--seed N] [--minutes N]
+ *   npm run release:check -- --status
  */
+import { randomInt } from 'node:crypto'
+import { globSync } from 'node:fs'
+import { parseArgs } from 'node:util'
+import { seededRandom } from '../src/base/random.ts'
+import { applicationNames } from '../test/interop/apps/run-applications.ts'
+import { scenarios } from '../test/interop/kubernetes/kubelet/scenarios.ts'
 import { mainOrders } from '../test/rolling/orders.ts'
-import { releases } from '../test/rolling/releases.ts'
 import { mutants } from '../test/sim/mutants/all.ts'
-import { stages } from './check-stages.ts'
-import { type Check, runResumable } from './resumable-checks.ts'
-import unshipped from './sim/unshipped.json' with { type: 'json' }
+import { type Check, printResults, runChecks, type Sample } from './check-budgets.ts'
 
-/** What the package and the image are built from. */
-const product = [
-  'src',
-  'proto',
-  'cluster',
-  'scripts/entry',
-  'scripts/build*',
-  'tsconfig.json',
-  'package*.json',
-  ':!*.md',
-]
-
-/** Only `npm run sim` loads these scenarios. `lint/layers.cjs` keeps them out of the shipped code. */
-const withoutScenarios = unshipped.map((path) => `:!test/sim/scenarios/${path}`)
-
-/** `harness` has the campaign's own tests and checkers. */
-const campaign = (script: string, args: string, ...harness: readonly string[]): Check => ({
-  command: `npm run ${script} -- ${args}`,
-  inputs: [
-    ...product,
-    ...(script === 'sim' ? [] : withoutScenarios),
-    `scripts/${script}*`,
-    'test/processes',
-    ...harness,
-  ],
-})
-
-const stageChecks = (isRelease: boolean): Record<string, Check> =>
-  Object.fromEntries(
-    stages
-      .filter(({ tier }) => (tier === 'release') === isRelease)
-      .map(({ name }) => [name, { command: `REQUIRE_ALL=1 ./scripts/test --stage ${name}` }]),
-  )
-
-const upgrades = releases.map(({ name }): [string, Check] => [
-  `upgrade-from-${name}`,
-  { ...campaign('upgrade', `--from ${name} --order`, 'test/rolling'), parts: mainOrders },
-])
-
-const mutantChecks = Array.from(
-  new Set(mutants.map(({ scenario }) => scenario)),
-  (scenario): [string, Check] => {
-    return [`mutants-${scenario}`, campaign('sim', `--mutants --scenario ${scenario}`, 'test')]
-  },
-)
-
-/** The `upgrade` fault runs the last release. */
-const chaosHarness = ['test/chaos', 'test/rolling/releases.ts']
-
-const checks = {
-  ...stageChecks(false),
-  quickstart: {
-    command:
-      'dir=$(mktemp -d) && git clone -q . "$dir" && (cd "$dir" && ./scripts/quickstart) && rm -rf "$dir"',
-  },
-  differential: campaign('interop', 'differential', 'test/interop/differential'),
-  ...stageChecks(true),
-  applications: campaign('interop', 'apps', 'test/interop/apps'),
-  kubernetes: campaign(
-    'interop',
-    'kubernetes',
-    'test/interop/kubernetes',
-    'test/rolling/releases.ts',
-  ),
-  'chaos-containers': campaign('chaos', '--each', ...chaosHarness),
-  'chaos-processes': campaign('chaos', '--each --process', ...chaosHarness),
-  'crash-campaign': campaign('crash', '--cycles 1000', 'test/crash'),
-  'crash-mutants': campaign('crash', '--mutants', 'test/crash'),
-  'fresh-seeds': campaign('sim', '--fresh --minutes 30'),
-  'fault-pairs': campaign('sim', '--fresh --scenario pairs --seeds 1000 --minutes 60'),
-  'ordinary-year': campaign('sim', '--fresh --scenario ordinary-year --seeds 500 --minutes 120'),
-  'streams-lives': {
-    command: 'LIFE_SEEDS=fresh:500 ./scripts/test test/property/streams/life',
-    inputs: [
-      ...product,
-      ...withoutScenarios,
-      'test/property/seeds.ts',
-      'test/property/streams/life',
-      'test/integration/engine',
-    ],
-  },
-  'postgres-copies': {
-    command: 'COPY_SEEDS=fresh:100 ./scripts/test test/interop/postgres/copy/',
-    inputs: [
-      ...product,
-      ...withoutScenarios,
-      'test/property/seeds.ts',
-      'test/interop/postgres',
-      'test/interop/apps/postgres.ts',
-      'test/processes',
-    ],
-  },
-  ...Object.fromEntries(mutantChecks),
-  ...Object.fromEntries(upgrades),
-  // This runs the commands of a page, so it is repeated on every commit.
-  locking: { command: 'npm run locking' },
-  limits: campaign('limits', '', 'test/limits', 'test/capacity'),
-  'broken-frames': campaign('broken-frames', '', 'test/broken-frames'),
-  soak: campaign('soak', '--minutes 90 --store', 'test/soak', 'test/chaos'),
-}
+export const minutesMax = 120
 
 const root = new URL('..', import.meta.url).pathname
-const { status, summary } = runResumable(checks, root, process.argv.slice(2))
-console.log(summary)
-process.exitCode = status
+const test = 'REQUIRE_ALL=1 ./scripts/test'
+
+/** The order that the upgrade guide recommends. */
+const recommendedOrder = 'bbbccC'
+
+/** The interoperability tests that every release runs: Kafka's clients in four languages, and its tools. */
+const kafkaClientTests = /\/(kafka-clients|kafka-tools|languages)\.test\.ts$/
+
+/** The checks of a fixed size come first, so that the samples after them can make up for a slow host. */
+export const checks: readonly Check[] = [
+  { name: 'tests', minutes: 30, commands: () => [`${test} --all --full`] },
+  { name: 'long', minutes: 4, commands: () => [`${test} --stage long`] },
+  { name: 'repeats', minutes: 3, commands: () => [`${test} --stage repeats`] },
+  {
+    name: 'quickstart',
+    minutes: 3,
+    commands: () => [
+      'dir=$(mktemp -d) && git clone -q . "$dir" && (cd "$dir" && ./scripts/quickstart) && rm -rf "$dir"',
+    ],
+  },
+  {
+    name: 'chaos-containers',
+    minutes: 7,
+    commands: ({ seed }) => [`npm run chaos -- --each --seed ${seed}`],
+  },
+  { name: 'locking', minutes: 4, commands: () => ['npm run locking'] },
+  { name: 'limits', minutes: 3, commands: () => ['npm run limits'] },
+  { name: 'crash-mutants', minutes: 3, commands: () => ['npm run crash -- --mutants'] },
+  {
+    name: 'broken-frames',
+    minutes: 1,
+    commands: ({ seed }) => [`npm run broken-frames -- --seed ${seed}`],
+  },
+  {
+    name: 'upgrade',
+    minutes: 7,
+    commands: ({ seed }) =>
+      [...new Set([recommendedOrder, ...shuffled(mainOrders, seed)])].map(
+        (order) => `npm run upgrade -- --order ${order}`,
+      ),
+  },
+  {
+    name: 'kubernetes',
+    minutes: 6,
+    commands: ({ seed }) =>
+      shuffled(Object.keys(scenarios), seed).map((name) => `npm run interop -- kubernetes ${name}`),
+  },
+  { name: 'interop', minutes: 15, commands: interopCommands },
+  {
+    name: 'applications',
+    minutes: 3,
+    commands: ({ seed }) =>
+      shuffled(applicationNames, seed).map((name) => `npm run interop -- apps ${name}`),
+  },
+  {
+    name: 'differential',
+    minutes: 3,
+    // A round takes about a minute, and so does starting Kafka.
+    commands: ({ seed, minutes }) => [
+      `npm run interop -- differential --first-round ${seed} --rounds ${atLeastOne(minutes - 1)}`,
+    ],
+  },
+  {
+    name: 'chaos-processes',
+    minutes: 2,
+    commands: ({ seed, minutes }) => [
+      `npm run chaos -- --process --seed ${seed} --seconds ${Math.max(20, Math.floor(40 * minutes))}`,
+    ],
+  },
+  {
+    name: 'crash',
+    minutes: 3,
+    commands: ({ seed, minutes }) => [
+      `npm run crash -- --seed ${seed} --cycles ${atLeastOne(40 * minutes)}`,
+    ],
+  },
+  {
+    name: 'soak',
+    minutes: 5,
+    commands: ({ seed, minutes }) => [
+      `npm run soak -- --store --seed ${seed} --minutes ${atLeastOne(minutes - 1)}`,
+    ],
+  },
+  {
+    name: 'postgres-copies',
+    minutes: 2,
+    commands: ({ seed }) =>
+      seedRanges(seed, 3).map((seeds) => `COPY_SEEDS=${seeds} ${test} postgres/copy/copy.test.ts`),
+  },
+  {
+    name: 'streams-lives',
+    minutes: 1,
+    commands: ({ seed }) =>
+      seedRanges(seed, 25).map((seeds) => `LIFE_SEEDS=${seeds} ${test} ordinary-life.test.ts`),
+  },
+  { name: 'mutants', minutes: 3, commands: mutantCommands },
+  {
+    name: 'fresh-seeds',
+    minutes: 7,
+    // Every scenario gets an equal share. The simulator chooses and prints the seeds, and the last may take a minute.
+    commands: ({ minutes }) => [`npm run sim -- --fresh --minutes ${atLeastOne(minutes - 1)}`],
+  },
+]
+
+function interopCommands({ seed }: Sample): readonly string[] {
+  const files = globSync('test/interop/**/*.test.ts', { cwd: root }).toSorted()
+  const clients = files.filter((file) => kafkaClientTests.test(file))
+  const others = shuffled(
+    files.filter((file) => !clients.includes(file)),
+    seed,
+  )
+  const shortened = 'ICEBERG_RECORDS=30000 ICEBERG_KILLS=4'
+  return [clients, ...chunks(others, 4)].map(
+    (part) => `${shortened} ${test} --stage interop ${part.join(' ')}`,
+  )
+}
+
+function mutantCommands({ seed }: Sample): readonly string[] {
+  const options = mutants.map(({ name }) => `--name '${name.replaceAll("'", String.raw`'\''`)}'`)
+  return chunks(shuffled(options, seed), 4).map(
+    (part) => `npm run sim -- --mutants ${part.join(' ')}`,
+  )
+}
+
+/** Consecutive ranges of `size` seeds, more than a budget has time for. */
+function seedRanges(firstSeed: number, size: number): readonly string[] {
+  return Array.from({ length: 100 }, (_, index) => firstSeed + index * size).map(
+    (first) => `${first}-${first + size - 1}`,
+  )
+}
+
+function shuffled<T>(items: readonly T[], seed: number): readonly T[] {
+  const random = seededRandom(seed)
+  return items
+    .map((item) => ({ item, rank: random.next() }))
+    .toSorted((one, other) => one.rank - other.rank)
+    .map(({ item }) => item)
+}
+
+function chunks<T>(items: readonly T[], size: number): readonly (readonly T[])[] {
+  return Array.from({ length: Math.ceil(items.length / size) }, (_, index) =>
+    items.slice(index * size, (index + 1) * size),
+  )
+}
+
+function atLeastOne(count: number): number {
+  return Math.max(1, Math.floor(count))
+}
+
+async function main(): Promise<number> {
+  const { values, positionals: names } = parseArgs({
+    allowPositionals: true,
+    options: {
+      status: { type: 'boolean', default: false },
+      seed: { type: 'string', default: String(randomInt(1e8)) },
+      minutes: { type: 'string' },
+    },
+  })
+  const known = checks.map(({ name }) => name)
+  const unknown = names.find((name) => !known.includes(name))
+  if (unknown !== undefined)
+    throw new Error(`There is no check ${unknown}. Choose from: ${known.join(', ')}.`)
+  if (!/^\d{1,8}$/.test(values.seed))
+    throw new Error(`--seed takes an integer of up to eight digits, not '${values.seed}'.`)
+  const sampleMinutes = values.minutes === undefined ? undefined : Number(values.minutes)
+  if (sampleMinutes !== undefined && !(sampleMinutes > 0 && sampleMinutes < Infinity))
+    throw new Error(`--minutes takes a number above 0, not '${values.minutes ?? ''}'.`)
+  if (sampleMinutes !== undefined && names.length === 0)
+    throw new Error('--minutes requires the names of checks.')
+  if (values.status) return printResults(checks, root, console.log) ? 0 : 1
+  return runChecks(checks, {
+    root,
+    names,
+    seed: Number(values.seed),
+    minutesMax: minutesMax + (sampleMinutes ?? 0) * names.length,
+    sampleMinutes,
+    print: console.log,
+  })
+}
+
+if (import.meta.main)
+  process.exitCode = await main().catch((cause: unknown) => {
+    console.error(`release:check: ${cause instanceof Error ? cause.message : String(cause)}`)
+    return 2
+  })

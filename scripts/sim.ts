@@ -5,7 +5,7 @@
  *     npm run sim -- --seeds 1000 [--first-seed 1] [--scenario raft|storage|cluster|pairs|counters|groups|queues|jobs|retries|transactions|streams|later|tiered|tables|mirror|recovery|year|ordinary-year]
  *     npm run sim -- --seed 17 --scenario cluster [--lines 60]
  *     npm run sim -- --fresh [--minutes 10] [--seeds 1000] [--scenario cluster]
- *     npm run sim -- --mutants [--scenario transactions] [--name "a marker"] [--first-seed 1000 --seeds 300]
+ *     npm run sim -- --mutants [--scenario transactions] [--name "a marker"]... [--first-seed 1000 --seeds 300]
  */
 import { parseArgs } from 'node:util'
 import { openSimHost } from '../src/host/system/sim-host.ts'
@@ -25,8 +25,8 @@ interface Options {
   readonly fresh: { readonly minutes: number; readonly seedCount: number } | undefined
   /** With `--mutants`: a seed range that replaces each mutant's own. */
   readonly mutantSeeds: { readonly firstSeed: number; readonly seedCountMax: number } | undefined
-  /** With `--mutants`: selects the mutants whose name contains this string. */
-  readonly name: string
+  /** With `--mutants`: selects the mutants whose name contains any of these strings. */
+  readonly names: readonly string[]
   /** Number of most recent log lines to print with a violation. */
   readonly lineCount: number
 }
@@ -91,7 +91,7 @@ function readOptions(): Options {
       mutants: { type: 'boolean' },
       fresh: { type: 'boolean' },
       minutes: { type: 'string' },
-      name: { type: 'string' },
+      name: { type: 'string', multiple: true },
       lines: { type: 'string' },
     },
   } as const
@@ -122,7 +122,7 @@ function readOptions(): Options {
     seedCount: single === undefined ? (seedCount ?? 100) : 1,
     scenario: values.scenario,
     mutants: values.mutants === true,
-    name: values.name ?? '',
+    names: values.name ?? [''],
     lineCount: parseInteger('--lines', values.lines) ?? logLinesShown,
   }
 }
@@ -183,12 +183,14 @@ function formatFields(fields: Readonly<Record<string, unknown>>): string {
   )
 }
 
-async function runMutants({ scenario, name, mutantSeeds }: Options): Promise<number> {
+async function runMutants({ scenario, names, mutantSeeds }: Options): Promise<number> {
   const { findMutants } = await import('../test/sim/mutants/find-mutants.ts')
   const { mutants } = await import('../test/sim/mutants/all.ts')
   const startedAtMs = performance.now()
   const selected = mutants.filter(
-    (mutant) => mutant.scenario === (scenario ?? mutant.scenario) && mutant.name.includes(name),
+    (mutant) =>
+      mutant.scenario === (scenario ?? mutant.scenario) &&
+      names.some((name) => mutant.name.includes(name)),
   )
   const findings = await findMutants(
     selected.map((mutant) => ({ ...mutant, ...mutantSeeds })),

@@ -92,7 +92,7 @@ export async function runFreshSeeds(options: FreshOptions): Promise<number> {
   for (const replay of replays) print(replay)
   for (const { scenario, endedCount, eventCount, failedCount } of progresses)
     print(
-      `sim ${scenario}: ${endedCount} fresh seeds, ${eventCount} events: ${formatFailures(failedCount)}`,
+      `sim ${scenario}: ${endedCount} fresh seeds from ${firstSeed}, ${eventCount} events: ${formatFailures(failedCount)}`,
     )
   const failedCount = sum((progress) => progress.failedCount)
   const seconds = ((performance.now() - startedAtMs) / 1000).toFixed(0)

@@ -26,14 +26,14 @@ const applications = [
   kafkaStreams('streams'),
   spring,
 ]
+export const applicationNames = applications.map(({ name }) => name)
 const stopTimeoutMs = 30_000
 
 /** Runs the named applications, or all if `names` is empty. Returns the exit status. */
 export async function runApplications(names: readonly string[]): Promise<number> {
-  const known = applications.map(({ name }) => name)
-  const unknown = names.find((name) => !known.includes(name))
+  const unknown = names.find((name) => !applicationNames.includes(name))
   if (unknown !== undefined) {
-    console.error(`Unknown application '${unknown}'. Choose from: ${known.join(', ')}.`)
+    console.error(`Unknown application '${unknown}'. Choose from: ${applicationNames.join(', ')}.`)
     return 2
   }
   if (!isInstalled('javac', '-version') || !isInstalled('mvn', '-version')) {

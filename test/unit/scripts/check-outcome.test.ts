@@ -56,6 +56,16 @@ test('a required test that is skipped fails, unless a release runs it', () => {
   )
 })
 
+test('only a sample may skip the tests with the tag release', () => {
+  const assertionResults = [
+    { status: 'skipped', fullName: 'slow', tags: ['release'] },
+    { status: 'skipped', fullName: 'fast', tags: [] },
+  ]
+  const json = JSON.stringify({ testResults: [{ name: '/tree/a.test.ts', assertionResults }] })
+  expect(outcomeOfReport(json, '/tree', true).skipped).toEqual(['a.test.ts > fast'])
+  expect(outcomeOfReport(json, '/tree', false).skipped).toHaveLength(2)
+})
+
 test('every Vitest project is a stage', () => {
   const config = readFileSync(new URL('../../vitest.config.ts', import.meta.url), 'utf8')
   const names = stages.filter(({ select }) => select === undefined).map(({ name }) => name)
