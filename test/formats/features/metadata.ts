@@ -17,7 +17,8 @@ export const featureLevel: Feature = {
   isBackedUp: false,
   async check({ client, level }) {
     assert.partialDeepStrictEqual(await client.admin.describeFeatures(), [
-      { name: 'metadata.version', level },
+      // The first start raises a lower level to 9, and no further, so that 0.5.0 can still run the cluster.
+      { name: 'metadata.version', level: Math.max(level, 9) },
     ])
   },
 }
