@@ -61,8 +61,8 @@ export const stages: readonly Stage[] = [
     tier: 'release',
     select: [
       'test/property/kafka-requests',
-      'test/integration/engine/node/random-requests',
-      'test/unit/edge/grpc/mapping/mapping',
+      'test/integration/node/random-requests',
+      'test/unit/protocol/grpc/mapping/mapping',
     ],
     env: { RUNS_PER_API: '200' },
   },

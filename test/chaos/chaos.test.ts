@@ -59,7 +59,7 @@ test('a seed determines its plan, and ten seeds cover every kind of fault', () =
   expect([...seen].sort()).toEqual([...faultKinds].sort())
 })
 
-test('a killed run leaves no processes or files behind', async () => {
+test('a killed run leaves no processes or files behind', { tags: 'release' }, async () => {
   await expectCleanupAfterKill(['--process'], async (name) => {
     const commands = readdirSync('/proc')
       .filter((pid) => /^\d+$/.test(pid))
@@ -68,16 +68,20 @@ test('a killed run leaves no processes or files behind', async () => {
   })
 })
 
-test.runIf(hasDocker)('a killed run leaves no containers or networks behind', async () => {
-  await expectCleanupAfterKill([], async (name) => {
-    const filter = ['--quiet', '--filter', `name=${name}`]
-    const all = [
-      await run('docker', ['ps', '--all', ...filter]),
-      await run('docker', ['network', 'ls', ...filter]),
-    ]
-    return all.flatMap(({ stdout }) => stdout.split('\n')).filter((id) => id !== '').length
-  })
-})
+test.runIf(hasDocker)(
+  'a killed run leaves no containers or networks behind',
+  { tags: 'release' },
+  async () => {
+    await expectCleanupAfterKill([], async (name) => {
+      const filter = ['--quiet', '--filter', `name=${name}`]
+      const all = [
+        await run('docker', ['ps', '--all', ...filter]),
+        await run('docker', ['network', 'ls', ...filter]),
+      ]
+      return all.flatMap(({ stdout }) => stdout.split('\n')).filter((id) => id !== '').length
+    })
+  },
+)
 
 /** Kills a run once it has three nodes, and expects that nothing with its name remains after its janitor exits. */
 async function expectCleanupAfterKill(

@@ -81,6 +81,7 @@ test.runIf(typeof engine !== 'string')(
 
 test.runIf(typeof engine !== 'string')(
   'a volume that ran without authentication neither stays open nor closes without a choice',
+  { tags: 'release', timeout: 400_000 },
   async () => {
     const node = await installation()
     const { bootstrap } = node
@@ -92,5 +93,4 @@ test.runIf(typeof engine !== 'string')(
     expect(await topicsFor(bootstrap)).toMatch(/authenticat/i)
     expect(await topicsFor(bootstrap, await node.password())).toContain('orders')
   },
-  400_000,
 )

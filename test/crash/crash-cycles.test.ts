@@ -26,6 +26,7 @@ test(`no acknowledged record is lost or changed by six ${power}`, async () => {
 
 test.skipIf(compiler === undefined)(
   'logs stay correct through failed calls, wrong clocks and earlier copies',
+  { tags: 'release' },
   async () => {
     // The cold copy comes first, because no copy is taken until a worker has used a restored hot one.
     const { failed, counts } = await crashCycles({ seed: 'faults-214227', cycleCount: 6 })

@@ -3,12 +3,13 @@ import { expect, test } from 'vitest'
 import { compiler } from './power-loss/compile.ts'
 import { findCrashMutants } from './find-mutants.ts'
 import { crashMutants } from './mutants.ts'
+import { sample } from '../sample.ts'
 
 /** One mutant loses bytes and one loses a directory entry. `npm run crash -- --mutants` runs all of them. */
-const sampleNames = [
+const sampleNames = sample([
   'appends are acknowledged before they are durable',
   'the directory of a new journal file is not synced',
-]
+])
 
 test.skipIf(compiler === undefined)(
   'the crash cycles detect mutants that lose data (needs a C compiler)',

@@ -21,6 +21,7 @@ import { openSimHost } from '../../src/host/system/sim-host.ts'
 import { smallStorage, StorageFixture } from '../sim/scenarios/storage/storage-fixture.ts'
 import { runWithFault } from './kth-fault/run-with-fault.ts'
 import { faultKinds, FaultyPorts, type FaultKind } from './kth-fault/faulty-ports.ts'
+import { sample } from '../sample.ts'
 
 const kMax = 300
 const isFull = process.env['KTH_FAULTS'] === 'all'
@@ -129,7 +130,7 @@ test.each(faultKinds)(
 )
 
 const onRealFilesMs = isFull ? 600_000 : 30_000
-test.each(faultKinds)(
+test.each(sample(faultKinds))(
   'storage survives a %s fault at the k-th operation on real files and LevelDB',
   async (kind) => {
     const kValues: number[] = []

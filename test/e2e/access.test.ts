@@ -375,34 +375,38 @@ test.each(['scram-sha-256', 'scram-sha-512', 'plain'] as const)(
   },
 )
 
-test('clients re-authenticate under load until their user is removed', async () => {
-  const user = { username: 'bob', password: 'bob’s own' }
-  await admin.admin.users.set(user.username, user.password)
-  await admin.admin.acls.add([
-    { principal: 'User:bob', resourceType: 'topic', name: 'bills', operation: 'write' },
-  ])
-  await waitForMetadata(admin)
-  await using client = new Client({ bootstrap: running.bootstrap, sasl: user })
-  await using producer = client.producer()
-  const kafka = new Kafka({
-    brokers: running.bootstrap.split(','),
-    logLevel: logLevel.NOTHING,
-    retry: { retries: 0 },
-    sasl: { mechanism: 'scram-sha-256', ...user },
-  })
-  const other = kafka.producer()
-  await other.connect()
-  const send = async (): Promise<unknown> => producer.send('bills', { value: 'sdk' })
-  const sendByKafkajs = async (): Promise<unknown> =>
-    other.send({ topic: 'bills', messages: [{ value: 'kafkajs' }] })
-  const startMs = performance.now()
-  while (performance.now() - startMs < 7000) await Promise.all([send(), sendByKafkajs()])
-  await admin.admin.users.remove(user.username)
-  const polling = { timeout: 15_000 }
-  await expect.poll(async () => codeOf(send()), polling).toBe('SASL_AUTHENTICATION_FAILED')
-  await expect.poll(async () => codeOf(sendByKafkajs()), polling).not.toBe('done')
-  await other.disconnect()
-})
+test(
+  'clients re-authenticate under load until their user is removed',
+  { tags: 'release' },
+  async () => {
+    const user = { username: 'bob', password: 'bob’s own' }
+    await admin.admin.users.set(user.username, user.password)
+    await admin.admin.acls.add([
+      { principal: 'User:bob', resourceType: 'topic', name: 'bills', operation: 'write' },
+    ])
+    await waitForMetadata(admin)
+    await using client = new Client({ bootstrap: running.bootstrap, sasl: user })
+    await using producer = client.producer()
+    const kafka = new Kafka({
+      brokers: running.bootstrap.split(','),
+      logLevel: logLevel.NOTHING,
+      retry: { retries: 0 },
+      sasl: { mechanism: 'scram-sha-256', ...user },
+    })
+    const other = kafka.producer()
+    await other.connect()
+    const send = async (): Promise<unknown> => producer.send('bills', { value: 'sdk' })
+    const sendByKafkajs = async (): Promise<unknown> =>
+      other.send({ topic: 'bills', messages: [{ value: 'kafkajs' }] })
+    const startMs = performance.now()
+    while (performance.now() - startMs < 7000) await Promise.all([send(), sendByKafkajs()])
+    await admin.admin.users.remove(user.username)
+    const polling = { timeout: 15_000 }
+    await expect.poll(async () => codeOf(send()), polling).toBe('SASL_AUTHENTICATION_FAILED')
+    await expect.poll(async () => codeOf(sendByKafkajs()), polling).not.toBe('done')
+    await other.disconnect()
+  },
+)
 
 test('a Kafka client is denied a topic that it may not describe, whether or not the topic exists', async () => {
   await using peer = await TestKafkaClient.connect(Number(/:(\d+)/.exec(running.bootstrap)?.[1]))
@@ -477,26 +481,30 @@ test('every Kafka API of a controller listener requires authentication and an AC
   await expect.poll(asAnn, { timeout: 60_000 }).toEqual({ 31: all })
 })
 
-test('removing an ACL stops a running consumer, even after a controller failover', async () => {
-  await using ann = clientOf('ann')
-  await using consumer = ann.consumer({ group: 'readers', from: 'earliest' })
-  const values: unknown[] = []
-  const reading = (async (): Promise<void> => {
-    for await (const record of consumer.subscribe('orders')) values.push(record.value)
-  })()
-  const failure = codeOf(reading)
-  await expect.poll(() => values.length, { timeout: 60_000 }).toBeGreaterThan(0)
-  const { leaderId } = await admin.admin.describeQuorum()
-  await running.cluster.kill(leaderId)
-  // A change that is sent to the dying controller has an unknown outcome, so wait for the next controller.
-  await expect
-    .poll(async () => (await admin.admin.describeQuorum()).leaderId, { timeout: 60_000 })
-    .not.toBe(leaderId)
-  await admin.admin.acls.remove({ principal: 'User:ann', resourceType: 'topic' })
-  expect(await failure).toBe('TOPIC_AUTHORIZATION_FAILED')
-  await waitForMetadata(admin, leaderId)
-  await using producer = ann.producer()
-  expect(await codeOf(producer.send('orders', { value: 'late' }))).toBe(
-    'TOPIC_AUTHORIZATION_FAILED',
-  )
-})
+test(
+  'removing an ACL stops a running consumer, even after a controller failover',
+  { tags: 'release' },
+  async () => {
+    await using ann = clientOf('ann')
+    await using consumer = ann.consumer({ group: 'readers', from: 'earliest' })
+    const values: unknown[] = []
+    const reading = (async (): Promise<void> => {
+      for await (const record of consumer.subscribe('orders')) values.push(record.value)
+    })()
+    const failure = codeOf(reading)
+    await expect.poll(() => values.length, { timeout: 60_000 }).toBeGreaterThan(0)
+    const { leaderId } = await admin.admin.describeQuorum()
+    await running.cluster.kill(leaderId)
+    // A change that is sent to the dying controller has an unknown outcome, so wait for the next controller.
+    await expect
+      .poll(async () => (await admin.admin.describeQuorum()).leaderId, { timeout: 60_000 })
+      .not.toBe(leaderId)
+    await admin.admin.acls.remove({ principal: 'User:ann', resourceType: 'topic' })
+    expect(await failure).toBe('TOPIC_AUTHORIZATION_FAILED')
+    await waitForMetadata(admin, leaderId)
+    await using producer = ann.producer()
+    expect(await codeOf(producer.send('orders', { value: 'late' }))).toBe(
+      'TOPIC_AUTHORIZATION_FAILED',
+    )
+  },
+)

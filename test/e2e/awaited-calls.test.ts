@@ -1,4 +1,5 @@
 /** An awaited SDK or Streams call keeps the process alive until the call completes, even if nothing else does. */
+// @module-tag release
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'

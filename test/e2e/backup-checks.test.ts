@@ -2,6 +2,7 @@
  * `sluice backup status`, `verify` and `restore` on stores that are not healthy: stale, empty, corrupt and partial
  * restore points. Clusters in this process write the stores.
  */
+// @module-tag release
 import { cp, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -2,6 +2,7 @@
  * Tiered storage and `sluice backup` on a real node, with a directory as the object store. Kafka clients read remote
  * data, and the commands list and restore backups.
  */
+// @module-tag release
 import { mkdtemp, readdir, rm, truncate } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

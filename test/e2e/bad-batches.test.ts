@@ -3,6 +3,7 @@
  * specific error code and a message that says which batch is invalid, why, and how to fix it. Nothing of an invalid
  * batch is stored, but valid batches in the same request are.
  */
+// @module-tag release
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Client } from '../../src/app/sdk/index.ts'
 import { concatBytes, utf8 } from '../../src/base/bytes.ts'

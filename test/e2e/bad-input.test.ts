@@ -184,15 +184,19 @@ test('a directory with unrelated files is rejected and left unchanged', async ()
   await expectStartFails(args, /not formatted/)
 })
 
-test('an unreachable quorum is reported after waiting for --timeout', async () => {
-  const closed = `127.0.0.1:${await freePort()}`
-  const args = brokerArgs('lonely', { 'controller.quorum.bootstrap.servers': closed })
-  expect((await sluice(['format', ...args])).status).toBe(0)
-  const { status, stderr } = await sluice(['start', ...args, '--timeout', '4s'])
-  expect(stderr).toMatch(/quorum-without-leader/)
-  expect(stderr).toMatch(new RegExp(`\nsluice: .*not ready within 4000 ms.*${closed}`))
-  expect(status).toBe(3)
-})
+test(
+  'an unreachable quorum is reported after waiting for --timeout',
+  { tags: 'release' },
+  async () => {
+    const closed = `127.0.0.1:${await freePort()}`
+    const args = brokerArgs('lonely', { 'controller.quorum.bootstrap.servers': closed })
+    expect((await sluice(['format', ...args])).status).toBe(0)
+    const { status, stderr } = await sluice(['start', ...args, '--timeout', '4s'])
+    expect(stderr).toMatch(/quorum-without-leader/)
+    expect(stderr).toMatch(new RegExp(`\nsluice: .*not ready within 4000 ms.*${closed}`))
+    expect(status).toBe(3)
+  },
+)
 
 test('a directory of another node is rejected, and so is formatting it again', async () => {
   const own = brokerArgs('foreign')
@@ -224,19 +228,23 @@ test('a directory that cannot be created is named in the error', async () => {
   expectRejection(await sluice(['format', '--standalone', ...args]), 1, /not-a-directory/)
 })
 
-test('a node of another cluster is rejected', async () => {
+test('a node of another cluster is rejected', { tags: 'release' }, async () => {
   const args = brokerArgs('stranger')
   expect((await sluice(['format', ...args])).status).toBe(0)
   await expectStartFails(args, /cluster/)
 })
 
-test('a second node with the same ID is rejected while the first is alive', async () => {
-  // The new node waits for one session timeout, in case the first node has died.
-  const args = brokerArgs('double', { 'node.id': '2', 'broker.session.timeout.ms': '1000' })
-  const format = ['format', '--cluster-id', running.status.clusterId]
-  expect((await sluice([...format, ...args])).status).toBe(0)
-  await expectStartFails(args, /node 2|id 2|broker 2/i)
-})
+test(
+  'a second node with the same ID is rejected while the first is alive',
+  { tags: 'release' },
+  async () => {
+    // The new node waits for one session timeout, in case the first node has died.
+    const args = brokerArgs('double', { 'node.id': '2', 'broker.session.timeout.ms': '1000' })
+    const format = ['format', '--cluster-id', running.status.clusterId]
+    expect((await sluice([...format, ...args])).status).toBe(0)
+    await expectStartFails(args, /node 2|id 2|broker 2/i)
+  },
+)
 
 test('a port that is in use is named in the error', async () => {
   const [first] = running.status.nodes
@@ -267,18 +275,26 @@ test('a directory that another process has locked is rejected', async () => {
   )
 })
 
-test('garbage and oversized frames on any port do not affect other clients', async () => {
-  const garbage = Uint8Array.from({ length: 300_000 }, (_, index) => (index * 7919) % 256)
-  const preface = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n')
-  const oversize = Buffer.concat([preface, Buffer.from([255, 255, 255, 0, 0, 0, 0, 0, 1]), garbage])
-  const [node] = running.status.nodes
-  const ports = [node?.grpc, node?.quorum, node?.http]
-  await Promise.all(
-    [garbage, oversize].flatMap((bytes) => ports.map(async (port) => send(port ?? '', bytes))),
-  )
-  expect((await cli(['broker', 'list'])).status).toBe(0)
-  expect((await fetch(`http://${node?.http ?? ''}/readyz`)).status).toBe(200)
-})
+test(
+  'garbage and oversized frames on any port do not affect other clients',
+  { tags: 'release' },
+  async () => {
+    const garbage = Uint8Array.from({ length: 300_000 }, (_, index) => (index * 7919) % 256)
+    const preface = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n')
+    const oversize = Buffer.concat([
+      preface,
+      Buffer.from([255, 255, 255, 0, 0, 0, 0, 0, 1]),
+      garbage,
+    ])
+    const [node] = running.status.nodes
+    const ports = [node?.grpc, node?.quorum, node?.http]
+    await Promise.all(
+      [garbage, oversize].flatMap((bytes) => ports.map(async (port) => send(port ?? '', bytes))),
+    )
+    expect((await cli(['broker', 'list'])).status).toBe(0)
+    expect((await fetch(`http://${node?.http ?? ''}/readyz`)).status).toBe(200)
+  },
+)
 
 /** Resolves when the peer closes the connection, or after the connection has been idle for a second. */
 async function send(address: string, bytes: Uint8Array): Promise<void> {

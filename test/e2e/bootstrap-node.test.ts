@@ -1,4 +1,5 @@
 /** Runs `scripts/bootstrap-node` as an operator would, to set up two-node clusters with and without security. */
+// @module-tag release
 import { execFile } from 'node:child_process'
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

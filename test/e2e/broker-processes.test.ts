@@ -1,4 +1,5 @@
 /** A node that runs several brokers, each in a separate process (`broker.processes`). */
+// @module-tag release
 import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'

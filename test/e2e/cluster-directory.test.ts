@@ -1,4 +1,5 @@
 /** The directory of a local cluster keeps working after it is moved, and a copy of it never affects the original. */
+// @module-tag release
 import { cpSync, existsSync, mkdtempSync, renameSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

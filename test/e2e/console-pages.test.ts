@@ -2,6 +2,7 @@
  * Every page of the console in Chromium, behind a reverse proxy under a path prefix, on a secured node with hostile text
  * in every name that allows it. The tests run in order, and the last one stops the node.
  */
+// @module-tag release
 import { cp, glob, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -2,6 +2,7 @@
  * Every view that shows, searches or writes a record uses its schema, in each format and with non-ASCII text. The schema
  * pages are tested in Chromium. The tests run in order on one node with authentication and ACLs.
  */
+// @module-tag release
 import { readFileSync } from 'node:fs'
 import { type Browser, type Page } from 'playwright-core'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'

@@ -354,130 +354,139 @@ test.runIf(hasBrowser)(
   },
 )
 
-test('with a broker down, the API returns the available data and names what it cannot read', async () => {
-  await client.admin.createTopic('alone', { assignments: [[1], [3]] })
-  await write(
-    'alone',
-    [0, 1].map((partition) => ({ value: 'x', partition })),
-  )
-  await client.admin.groups.resetOffsets('lonely', 'earliest', { topic: 'alone' })
-  const diagnosisOf = async (): Promise<unknown> =>
-    (await api.call('GET /groups')).find((row) => row.group === group)?.stuck ?? null
-  await expect.poll(diagnosisOf, polling).toMatchObject({ cause: 'record' })
-  const third = await browser?.newPage()
-  await third?.goto(`http://${running.status.nodes[2]?.http ?? ''}/#/groups`)
-  await third?.waitForResponse(
-    async (reply) => reply.url().includes('v1/node') && (await reply.text()).includes('"address"'),
-  )
-  await running.cluster.kill(3)
-  // The group stays stuck throughout the failover.
-  const diagnoses: unknown[] = []
-  const statesOf = async (): Promise<readonly string[]> => {
-    diagnoses.push(await diagnosisOf())
-    return (await api.call('GET /brokers')).map(({ state }) => state)
-  }
-  await expect.poll(statesOf, polling).toEqual(['running', 'running', 'fenced'])
-  await expect
-    .poll(async () => (await api.call('GET /groups/{group}', { name: 'lonely' })).stuck, polling)
-    .toMatchObject({ cause: 'no-leader', partition: 1 })
-  expect(await api.call('GET /topics/{topic}/records', { name: 'alone' })).toMatchObject({
-    records: [{ partition: 0 }],
-    problems: [{ partition: 1 }],
-  })
-  expect([...diagnoses, await diagnosisOf()]).not.toContain(null)
-  expect(await api.call('GET /brokers/{broker}', { name: '3' })).toMatchObject({
-    directories: null,
-  })
-  if (third === undefined) return
-  await third.getByRole('link', { name: 'Node 1' }).click()
-  await third.waitForURL(`${base}#/groups`)
-  await third.close()
-  await page.goto(base)
-  await page.getByRole('row', { name: /Broker 3 down/ }).waitFor()
-  await page.getByText('No leader for alone-1').waitFor()
-  await expect
-    .poll(async () => page.getByRole('alert').allInnerTexts(), polling)
-    .toEqual([expect.stringContaining('Broker 3 is down.')])
-  await page.getByText(/billing.* is stuck/).waitFor()
-  await page.getByRole('link', { name: 'View the events of broker 3' }).click()
-  await page
-    .getByText(/fenced/)
-    .first()
-    .waitFor()
-  await page.goto(`${base}#/why`)
-  await page
-    .getByRole('listitem')
-    .filter({ has: page.getByRole('link', { name: 'broker 3', exact: true }) })
-    .getByText(/fenced/)
-    .filter({ visible: true })
-    .first()
-    .waitFor()
-  expect(problems).toEqual([])
-})
-
-test('settings can hide records and forbid changes; behind a proxy, the printed key opens the console once', async () => {
-  const { dir = '', http = '' } = running.status.nodes[2] ?? {}
-  const port = http.split(':')[1] ?? ''
-  appendFileSync(
-    configFileOf(dir),
-    `\nhttp.records.enable=false\nhttp.changes.enable=false\nhttp.listener=0.0.0.0:${port}\nsecurity.exceptions=anonymous-clients\n`,
-  )
-  await running.cluster.start(3)
-  const third = new WebApi(http)
-  for (const [name, { kind }] of Object.entries(endpoints).filter(
-    ([, row]) => row.kind !== 'plain',
-  ))
-    await expect(third.call(name as 'GET /node', { name: 'orders' })).rejects.toThrow(
-      kind === 'change' ? '403 CHANGES_FORBIDDEN' : '403 RECORDS_HIDDEN',
+test(
+  'with a broker down, the API returns the available data and names what it cannot read',
+  { tags: 'release' },
+  async () => {
+    await client.admin.createTopic('alone', { assignments: [[1], [3]] })
+    await write(
+      'alone',
+      [0, 1].map((partition) => ({ value: 'x', partition })),
     )
-  const deleted = await fetch(`http://${http}/subjects/orders-value`, { method: 'DELETE' })
-  expect(await deleted.text()).toContain('http.changes.enable is false')
-  if (browser === undefined) return
-
-  await using proxy = createServer((input, response) => {
-    const { url = '', method = '', headers } = input
-    if (!url.startsWith('/kafka/')) {
-      response.setHeader('content-type', 'text/html').end(`<iframe src="${base}"></iframe>`)
-      return
+    await client.admin.groups.resetOffsets('lonely', 'earliest', { topic: 'alone' })
+    const diagnosisOf = async (): Promise<unknown> =>
+      (await api.call('GET /groups')).find((row) => row.group === group)?.stuck ?? null
+    await expect.poll(diagnosisOf, polling).toMatchObject({ cause: 'record' })
+    const third = await browser?.newPage()
+    await third?.goto(`http://${running.status.nodes[2]?.http ?? ''}/#/groups`)
+    await third?.waitForResponse(
+      async (reply) =>
+        reply.url().includes('v1/node') && (await reply.text()).includes('"address"'),
+    )
+    await running.cluster.kill(3)
+    // The group stays stuck throughout the failover.
+    const diagnoses: unknown[] = []
+    const statesOf = async (): Promise<readonly string[]> => {
+      diagnoses.push(await diagnosisOf())
+      return (await api.call('GET /brokers')).map(({ state }) => state)
     }
-    const upstream = request(`http://${http}${url.slice('/kafka'.length)}`, {
-      method,
-      headers: { ...headers, 'x-forwarded-for': '192.0.2.1' },
+    await expect.poll(statesOf, polling).toEqual(['running', 'running', 'fenced'])
+    await expect
+      .poll(async () => (await api.call('GET /groups/{group}', { name: 'lonely' })).stuck, polling)
+      .toMatchObject({ cause: 'no-leader', partition: 1 })
+    expect(await api.call('GET /topics/{topic}/records', { name: 'alone' })).toMatchObject({
+      records: [{ partition: 0 }],
+      problems: [{ partition: 1 }],
     })
-    upstream.on('response', (reply) =>
-      reply.pipe(response.writeHead(reply.statusCode ?? 500, reply.headers)),
+    expect([...diagnoses, await diagnosisOf()]).not.toContain(null)
+    expect(await api.call('GET /brokers/{broker}', { name: '3' })).toMatchObject({
+      directories: null,
+    })
+    if (third === undefined) return
+    await third.getByRole('link', { name: 'Node 1' }).click()
+    await third.waitForURL(`${base}#/groups`)
+    await third.close()
+    await page.goto(base)
+    await page.getByRole('row', { name: /Broker 3 down/ }).waitFor()
+    await page.getByText('No leader for alone-1').waitFor()
+    await expect
+      .poll(async () => page.getByRole('alert').allInnerTexts(), polling)
+      .toEqual([expect.stringContaining('Broker 3 is down.')])
+    await page.getByText(/billing.* is stuck/).waitFor()
+    await page.getByRole('link', { name: 'View the events of broker 3' }).click()
+    await page
+      .getByText(/fenced/)
+      .first()
+      .waitFor()
+    await page.goto(`${base}#/why`)
+    await page
+      .getByRole('listitem')
+      .filter({ has: page.getByRole('link', { name: 'broker 3', exact: true }) })
+      .getByText(/fenced/)
+      .filter({ visible: true })
+      .first()
+      .waitFor()
+    expect(problems).toEqual([])
+  },
+)
+
+test(
+  'settings can hide records and forbid changes; behind a proxy, the printed key opens the console once',
+  { tags: 'release' },
+  async () => {
+    const { dir = '', http = '' } = running.status.nodes[2] ?? {}
+    const port = http.split(':')[1] ?? ''
+    appendFileSync(
+      configFileOf(dir),
+      `\nhttp.records.enable=false\nhttp.changes.enable=false\nhttp.listener=0.0.0.0:${port}\nsecurity.exceptions=anonymous-clients\n`,
     )
-    input.pipe(upstream.on('error', () => response.destroy()))
-  })
-  await once(proxy.listen(0, '127.0.0.1'), 'listening')
-  const origin = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`
-  const keyOf = (): string | undefined =>
-    /once: http:\/\/127\.0\.0\.1:\d+\/(#key=\S+)/.exec(readFileSync(logFileOf(dir), 'utf8'))?.[1]
-  await expect.poll(keyOf, polling).toBeDefined()
-  await page.goto(`${origin}/kafka/${keyOf() ?? ''}`)
-  await page.getByRole('heading', { name: 'Overview' }).waitFor()
-  await page.goto(`${origin}/kafka/#/topics/orders`)
-  await page.getByRole('table', { name: 'Partitions' }).waitFor()
-  expect(await page.getByRole('button', { name: /Produce|Delete|Add/ }).count()).toBe(0)
-  await page.evaluate('localStorage.clear()')
+    await running.cluster.start(3)
+    const third = new WebApi(http)
+    for (const [name, { kind }] of Object.entries(endpoints).filter(
+      ([, row]) => row.kind !== 'plain',
+    ))
+      await expect(third.call(name as 'GET /node', { name: 'orders' })).rejects.toThrow(
+        kind === 'change' ? '403 CHANGES_FORBIDDEN' : '403 RECORDS_HIDDEN',
+      )
+    const deleted = await fetch(`http://${http}/subjects/orders-value`, { method: 'DELETE' })
+    expect(await deleted.text()).toContain('http.changes.enable is false')
+    if (browser === undefined) return
 
-  await page.goto(`${origin}/other`)
-  expect(
+    await using proxy = createServer((input, response) => {
+      const { url = '', method = '', headers } = input
+      if (!url.startsWith('/kafka/')) {
+        response.setHeader('content-type', 'text/html').end(`<iframe src="${base}"></iframe>`)
+        return
+      }
+      const upstream = request(`http://${http}${url.slice('/kafka'.length)}`, {
+        method,
+        headers: { ...headers, 'x-forwarded-for': '192.0.2.1' },
+      })
+      upstream.on('response', (reply) =>
+        reply.pipe(response.writeHead(reply.statusCode ?? 500, reply.headers)),
+      )
+      input.pipe(upstream.on('error', () => response.destroy()))
+    })
+    await once(proxy.listen(0, '127.0.0.1'), 'listening')
+    const origin = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`
+    const keyOf = (): string | undefined =>
+      /once: http:\/\/127\.0\.0\.1:\d+\/(#key=\S+)/.exec(readFileSync(logFileOf(dir), 'utf8'))?.[1]
+    await expect.poll(keyOf, polling).toBeDefined()
+    await page.goto(`${origin}/kafka/${keyOf() ?? ''}`)
+    await page.getByRole('heading', { name: 'Overview' }).waitFor()
+    await page.goto(`${origin}/kafka/#/topics/orders`)
+    await page.getByRole('table', { name: 'Partitions' }).waitFor()
+    expect(await page.getByRole('button', { name: /Produce|Delete|Add/ }).count()).toBe(0)
+    await page.evaluate('localStorage.clear()')
+
+    await page.goto(`${origin}/other`)
+    expect(
+      await page.evaluate(
+        `fetch('${base}api/v1/topics/orders', { method: 'DELETE' }).then(() => 'read', () => 'refused')`,
+      ),
+    ).toBe('refused')
     await page.evaluate(
-      `fetch('${base}api/v1/topics/orders', { method: 'DELETE' }).then(() => 'read', () => 'refused')`,
-    ),
-  ).toBe('refused')
-  await page.evaluate(
-    `fetch('${base}api/v1/topics', { method: 'POST', mode: 'no-cors', body: '{"name":"forged"}' }).catch(() => 0)`,
-  )
-  expect(await page.frames()[1]?.locator('.menu').count()).toBe(0)
-  expect(
-    (await api.call('GET /topics'))
-      .map(({ name }) => name)
-      .filter((name) => ['orders', 'forged'].includes(name)),
-  ).toEqual(['orders'])
+      `fetch('${base}api/v1/topics', { method: 'POST', mode: 'no-cors', body: '{"name":"forged"}' }).catch(() => 0)`,
+    )
+    expect(await page.frames()[1]?.locator('.menu').count()).toBe(0)
+    expect(
+      (await api.call('GET /topics'))
+        .map(({ name }) => name)
+        .filter((name) => ['orders', 'forged'].includes(name)),
+    ).toEqual(['orders'])
 
-  await page.goto(`${origin}/kafka/${keyOf() ?? ''}`)
-  await page.getByText('accepts only local requests').waitFor()
-  proxy.closeAllConnections()
-})
+    await page.goto(`${origin}/kafka/${keyOf() ?? ''}`)
+    await page.getByText('accepts only local requests').waitFor()
+    proxy.closeAllConnections()
+  },
+)

@@ -1,4 +1,5 @@
 /** The CLI, the SDK, the JSON API, the console and the metrics report the same figures for a group. */
+// @module-tag release
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Client } from '../../src/app/sdk/index.ts'
 import { hasBrowser, launchBrowser } from '../processes/browser.ts'

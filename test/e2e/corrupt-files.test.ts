@@ -2,6 +2,7 @@
  * Corrupts the files of a log directory while its node is down. The node starts and serves the intact data. Reads of
  * corrupt data fail with an error that names the partition, and no consumer gets the records of another topic.
  */
+// @module-tag release
 import {
   closeSync,
   cpSync,

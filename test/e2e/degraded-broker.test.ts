@@ -1,4 +1,5 @@
 /** Tests a hung disk on real processes: the thread pool, the demotion, its diagnosis and the operator's commands. */
+// @module-tag release
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'

@@ -331,6 +331,7 @@ test('a prune deletes a topic with a suffix of Streams only if every file with t
 
 test.runIf(hasBrowser)(
   'the console makes the user type the topic’s name before a change deletes records',
+  { tags: 'release' },
   async () => {
     const name = await fill(await newTopic())
     await using browser = await launchBrowser()

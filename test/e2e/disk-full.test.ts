@@ -71,6 +71,7 @@ interface Described {
 
 test.runIf(isMounted)(
   'a log directory that is full at startup comes online automatically when space is freed',
+  { tags: 'release', timeout: 120_000 },
   async () => {
     const elsewhere = mkdtempSync(join(tmpdir(), 'sluice-elsewhere-'))
     const paths = [join(elsewhere, 'data'), join(disk, 'late')]
@@ -108,5 +109,4 @@ test.runIf(isMounted)(
       rmSync(elsewhere, { recursive: true, force: true })
     }
   },
-  120_000,
 )

@@ -267,7 +267,7 @@ test('on a new cluster, a dry run creates no internal topic', async () => {
     expect.soft(errors[name], name).toBeUndefined()
 })
 
-test('a dry run that succeeds moves no log', async () => {
+test('a dry run that succeeds moves no log', { tags: 'release' }, async () => {
   const { admin } = client
   await using producer = client.producer()
   await producer.send('jobs', { key: 'k', value: 'x' })
@@ -328,42 +328,46 @@ test('a dry run that succeeds moves no log', async () => {
 const scheduleOf = async (name: keyof typeof definitions) =>
   client.admin.schedules.get(definitions[name][0], name)
 
-test('schedule edit and the HTTP API keep the parts that they are not given', async () => {
-  await client.admin.createTopic('mixed', { partitions: 1 })
-  await client.admin.schemas.register('mixed-value', { type: 'AVRO', text: '"string"' })
-  for (const [name, [to, definition]] of Object.entries(definitions))
-    await client.admin.schedules.upsert(to, name, definition, { allowNewGroup: true })
-  const before = await scheduleOf('binary')
-  await cli('schedule edit jobs binary --catch-up 5s')
-  expect(await scheduleOf('binary')).toEqual({ ...before, catchUpMs: 5000 })
+test(
+  'schedule edit and the HTTP API keep the parts that they are not given',
+  { tags: 'release' },
+  async () => {
+    await client.admin.createTopic('mixed', { partitions: 1 })
+    await client.admin.schemas.register('mixed-value', { type: 'AVRO', text: '"string"' })
+    for (const [name, [to, definition]] of Object.entries(definitions))
+      await client.admin.schedules.upsert(to, name, definition, { allowNewGroup: true })
+    const before = await scheduleOf('binary')
+    await cli('schedule edit jobs binary --catch-up 5s')
+    expect(await scheduleOf('binary')).toEqual({ ...before, catchUpMs: 5000 })
 
-  const { endAtMs: _, ...endless } = await scheduleOf('limited')
-  await cli('schedule edit jobs limited --no-end --count-max 8')
-  expect(await scheduleOf('limited')).toEqual({ ...endless, countMax: 8 })
+    const { endAtMs: _, ...endless } = await scheduleOf('limited')
+    await cli('schedule edit jobs limited --no-end --count-max 8')
+    expect(await scheduleOf('limited')).toEqual({ ...endless, countMax: 8 })
 
-  const shown = await api.call('GET /topics/{topic}/schedules/definition', {
-    name: 'jobs',
-    input: { name: 'binary' },
-  })
-  expect(JSON.parse(await cli('schedule describe jobs binary --json'))).toEqual(shown)
-  expect(await cli('schedule describe typed avro')).toMatch(/Value +"x"/)
-  expect(await cli('schedule list typed')).toMatch(/VALUE\n.*"x"/)
-  const { name, key, value, headers: byName, headerOrder = [] } = shown
-  const put = async (input: object) =>
-    api.call('PUT /topics/{topic}/schedules', {
+    const shown = await api.call('GET /topics/{topic}/schedules/definition', {
       name: 'jobs',
-      input: { name, cron: '0 9 1 1 *', value, ...input },
-      dryRun: true,
+      input: { name: 'binary' },
     })
-  const whole = { timeZone: 'Asia/Kolkata', catchUpMs: 5000, key, headers: byName, headerOrder }
-  expect((await put(whole)).summary).toContain('unchanged')
-  expect((await put({ ...whole, cron: '@daily' })).command).toBe(
-    'sluice schedule edit jobs binary --cron @daily',
-  )
-  expect((await put({ value: '' })).warnings?.join()).toContain(
-    'time zone, catch-up window, key, value, headers',
-  )
-})
+    expect(JSON.parse(await cli('schedule describe jobs binary --json'))).toEqual(shown)
+    expect(await cli('schedule describe typed avro')).toMatch(/Value +"x"/)
+    expect(await cli('schedule list typed')).toMatch(/VALUE\n.*"x"/)
+    const { name, key, value, headers: byName, headerOrder = [] } = shown
+    const put = async (input: object) =>
+      api.call('PUT /topics/{topic}/schedules', {
+        name: 'jobs',
+        input: { name, cron: '0 9 1 1 *', value, ...input },
+        dryRun: true,
+      })
+    const whole = { timeZone: 'Asia/Kolkata', catchUpMs: 5000, key, headers: byName, headerOrder }
+    expect((await put(whole)).summary).toContain('unchanged')
+    expect((await put({ ...whole, cron: '@daily' })).command).toBe(
+      'sluice schedule edit jobs binary --cron @daily',
+    )
+    expect((await put({ value: '' })).warnings?.join()).toContain(
+      'time zone, catch-up window, key, value, headers',
+    )
+  },
+)
 
 /** A form that starts with stored values: its page, the buttons that open it, and the state that saving it must keep. */
 type Form = readonly [page: string, buttons: readonly string[], state: () => Promise<unknown>]
@@ -438,7 +442,7 @@ test('the table has every console form that starts with a value', async () => {
   expect(Object.keys(forms).sort()).toEqual(found.sort())
 })
 
-describe.runIf(hasBrowser)('in the console', () => {
+describe.runIf(hasBrowser)('in the console', { tags: 'release' }, () => {
   let browser: Browser
   let page: Page
 

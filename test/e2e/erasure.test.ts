@@ -1,4 +1,5 @@
 /** Deletes records in every way on real nodes, and searches all of their files for the bytes. */
+// @module-tag release
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

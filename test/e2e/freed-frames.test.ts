@@ -2,6 +2,7 @@
  * Brokers free the frames of large requests as soon as the logs evict their records. With a tiny tail cache, that happens
  * while followers and consumers are reading them.
  */
+// @module-tag release
 import { expect, test } from 'vitest'
 import { Client, serde } from '../../src/app/sdk/index.ts'
 import { utf8 } from '../../src/base/bytes.ts'

@@ -1,4 +1,5 @@
 /** A cluster changes its size and its addresses by the manual, with default settings. */
+// @module-tag release
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempDisposableSync } from 'node:fs'

@@ -2,6 +2,7 @@
  * No health check reports a hung broker process as healthy. `test/rolling/upgrade.ts` covers nodes that run an old
  * version. This file also tests shutdown by signal, and automatic ports that another program takes first.
  */
+// @module-tag release
 import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
 import { appendFile, readFile } from 'node:fs/promises'

@@ -153,22 +153,30 @@ async function bundle(source: string, format: string, outfile: string): Promise<
   await runIn(project, esbuild, ['app.mjs', ...flags], { NODE_PATH: join(root, 'node_modules') })
 }
 
-test('an ES module bundle needs no banner, and finds the native codecs next to it', async () => {
-  await bundle(imported, 'esm', join(project, 'bundle.mjs'))
-  expect(await runIn(project, node, ['bundle.mjs', cluster.bootstrap, 'esm'])).toBe(
-    'tea\n'.repeat(7),
-  )
-})
+test(
+  'an ES module bundle needs no banner, and finds the native codecs next to it',
+  { tags: 'release' },
+  async () => {
+    await bundle(imported, 'esm', join(project, 'bundle.mjs'))
+    expect(await runIn(project, node, ['bundle.mjs', cluster.bootstrap, 'esm'])).toBe(
+      'tea\n'.repeat(7),
+    )
+  },
+)
 
-test('a CommonJS bundle runs alone, with tracing, and names the missing native codecs', async () => {
-  const alone = join(tempDir, 'alone')
-  mkdirSync(alone)
-  await bundle(traced, 'cjs', join(alone, 'bundle.cjs'))
-  const args = ['bundle.cjs', cluster.bootstrap, 'cjs']
-  const printed = await runIn(alone, node, args, { NODE_PATH: undefined })
-  expect(printed).toMatch(/^(tea\n){5}.*npm install snappy.*\n.*npm install lz4-napi/)
-  expect(printed).toMatch(/send cjs-avro.*receive cjs-avro/)
-})
+test(
+  'a CommonJS bundle runs alone, with tracing, and names the missing native codecs',
+  { tags: 'release' },
+  async () => {
+    const alone = join(tempDir, 'alone')
+    mkdirSync(alone)
+    await bundle(traced, 'cjs', join(alone, 'bundle.cjs'))
+    const args = ['bundle.cjs', cluster.bootstrap, 'cjs']
+    const printed = await runIn(alone, node, args, { NODE_PATH: undefined })
+    expect(printed).toMatch(/^(tea\n){5}.*npm install snappy.*\n.*npm install lz4-napi/)
+    expect(printed).toMatch(/send cjs-avro.*receive cjs-avro/)
+  },
+)
 
 test.runIf(process.env['INTEROP'] === 'all')('pnpm installs it without any flag', async () => {
   const tools = await createProject(join(tempDir, 'tools'), ['pnpm@12'])

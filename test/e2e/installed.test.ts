@@ -18,6 +18,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { brokenLinks } from '../../scripts/docs/links.ts'
+import { sample } from '../sample.ts'
 
 const root = new URL('../..', import.meta.url).pathname
 const tempDir = mkdtempSync(join(tmpdir(), 'sluice-installed-'))
@@ -204,7 +205,7 @@ test('the package includes the docs, and all their links resolve', () => {
   expect(brokenLinks(installed)).toEqual([])
 })
 
-test('the testkit runs in node:test and vitest, imported and required', () => {
+test('the testkit runs in node:test and vitest, imported and required', { tags: 'release' }, () => {
   const project = join(tempDir, 'project')
   const body = `test('a record is sent', async () => {
     const cluster = await TestCluster.start()
@@ -229,11 +230,13 @@ test('the testkit runs in node:test and vitest, imported and required', () => {
 })
 
 // TypeScript 7 is much faster, but does not support node10 resolution.
-test.each([
-  ['node10', 'typescript'],
-  ['node16', 'typescript-7'],
-  ['bundler', 'typescript-7'],
-] as const)('TypeScript finds its types with moduleResolution %s', (resolution, compiler) => {
+test.each(
+  sample([
+    ['node10', 'typescript'],
+    ['node16', 'typescript-7'],
+    ['bundler', 'typescript-7'],
+  ] as const),
+)('TypeScript finds its types with moduleResolution %s', (resolution, compiler) => {
   const project = join(tempDir, 'project')
   const program = `import { Client, serde } from 'sluice'
     import { StreamsBuilder } from 'sluice/streams'

@@ -1,4 +1,5 @@
 /** Three nodes start with one fixed command each, as in `cluster/compose.yaml`. One starts late, and one loses its volume. */
+// @module-tag release
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempDisposableSync, rmSync } from 'node:fs'

@@ -1,4 +1,5 @@
 /** When the only replica of a partition is down, commands read the other partitions and report what is missing. */
+// @module-tag release
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { TestCluster } from '../../src/testkit/index.ts'
 import { type CommandResult, sluice } from '../processes/command.ts'

@@ -2,6 +2,7 @@
  * A real node with several log directories (JBOD): listing them, moving a log, adding a directory, and rejecting an
  * invalid one.
  */
+// @module-tag release
 import {
   cpSync,
   mkdirSync,

@@ -3,6 +3,7 @@
  * running. Then two of the three controllers are lost permanently, and `sluice quorum recover` continues with the
  * third.
  */
+// @module-tag release
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'

@@ -2,6 +2,7 @@
  * Metadata log snapshots on real nodes: the log is snapshotted and trimmed, and lagging or new nodes catch up from a
  * snapshot.
  */
+// @module-tag release
 import { existsSync, readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'

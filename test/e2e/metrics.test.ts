@@ -19,37 +19,43 @@ const rules = alertRules().filter(({ alert }) => availabilityAlerts.includes(ale
 const optionalMetric = /^sluice_(backup|certificate|object_store|mirror)_/
 const limitMs = 60_000
 
-test('metrics count traffic, and each alert fires when its condition holds', async () => {
-  const running = await startTemporaryCluster({ set: ['broker.session.timeout.ms=3000'] })
-  try {
-    await using client = new Client({ bootstrap: running.bootstrap })
-    await client.admin.createTopic('all', {
-      assignments: [[1, 2, 3]],
-      config: { 'min.insync.replicas': '3' },
-    })
-    await client.admin.createTopic('one', { assignments: [[3]] })
-    await using producer = client.producer()
-    for (const value of ['a', 'b']) await producer.send('all', { value: Buffer.from(value) })
+test(
+  'metrics count traffic, and each alert fires when its condition holds',
+  { tags: 'release', timeout: 240_000 },
+  async () => {
+    const running = await startTemporaryCluster({ set: ['broker.session.timeout.ms=3000'] })
+    try {
+      await using client = new Client({ bootstrap: running.bootstrap })
+      await client.admin.createTopic('all', {
+        assignments: [[1, 2, 3]],
+        config: { 'min.insync.replicas': '3' },
+      })
+      await client.admin.createTopic('one', { assignments: [[3]] })
+      await using producer = client.producer()
+      for (const value of ['a', 'b']) await producer.send('all', { value: Buffer.from(value) })
 
-    const healthy = await scrape(running.status)
-    expect(healthy).toMatch(/^kafka_server_brokertopicmetrics_messagesin_total\{topic="all"\} 2$/m)
-    expect(healthy).toMatch(/^# TYPE kafka_topic_partition_current_offset gauge$/m)
-    expect(healthy).toMatch(/^kafka_server_brokertopicmetrics_bytesin_total\{topic="all"\} \d+$/m)
-    expect(healthy).toMatch(
-      /^kafka_network_requestmetrics_totaltimems_count\{request="produce"\} \d/m,
-    )
-    await untilFiring(running, [])
+      const healthy = await scrape(running.status)
+      expect(healthy).toMatch(
+        /^kafka_server_brokertopicmetrics_messagesin_total\{topic="all"\} 2$/m,
+      )
+      expect(healthy).toMatch(/^# TYPE kafka_topic_partition_current_offset gauge$/m)
+      expect(healthy).toMatch(/^kafka_server_brokertopicmetrics_bytesin_total\{topic="all"\} \d+$/m)
+      expect(healthy).toMatch(
+        /^kafka_network_requestmetrics_totaltimems_count\{request="produce"\} \d/m,
+      )
+      await untilFiring(running, [])
 
-    await running.cluster.kill(3)
-    await untilFiring(running, [
-      ...['SluicePartitionsOffline', 'SluiceWritesRefused', 'SluiceUnderReplicated'],
-    ])
-    await running.cluster.kill(2)
-    await untilFiring(running, ['SluiceNoController'])
-  } finally {
-    await running[Symbol.asyncDispose]()
-  }
-}, 240_000)
+      await running.cluster.kill(3)
+      await untilFiring(running, [
+        ...['SluicePartitionsOffline', 'SluiceWritesRefused', 'SluiceUnderReplicated'],
+      ])
+      await running.cluster.kill(2)
+      await untilFiring(running, ['SluiceNoController'])
+    } finally {
+      await running[Symbol.asyncDispose]()
+    }
+  },
+)
 
 test('alerts fire for a full disk, and for a cluster with no running node', async () => {
   const set = [`log.dir.reserve.bytes=${2 ** 50}`]

@@ -1,4 +1,5 @@
 /** A mirror's referenced credentials stay out of the metadata log, and the files that may hold secrets are private. */
+// @module-tag release
 import { chmodSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'

@@ -127,36 +127,46 @@ function oauthProperties(secret: string): Readonly<Record<string, string>> {
   }
 }
 
-test('a misconfigured source is rejected with advice on what to change', async () => {
-  const wrong = [
-    [
-      { 'sasl.jaas.config': 'M required username="admin" password="MARKED not";' },
-      /rejected the credentials of admin \(SCRAM-SHA-512\)/,
-    ],
-    [
-      { 'sasl.jaas.config': 'M required username="admin" password="MARKED' },
-      /sasl.jaas.config is malformed/,
-    ],
-    [
-      oauthProperties('MARKED not'),
-      /token endpoint of the source rejected the client admin \(status 401\)/,
-    ],
-    [{ 'sasl.mechanism': 'GSSAPI' }, /cannot authenticate with GSSAPI/],
-    [{ 'security.protocol': 'PLAINTEXT' }, /if it expects TLS, set security.protocol/],
-    [{ 'security.protocol': 'SSL' }, /if it requires authentication, set security.protocol/],
-    [{ 'ssl.keystore.location': '' }, /requires a client certificate/],
-    [{ 'ssl.truststore.location': '' }, /signed by an untrusted CA/],
-  ] as const
-  for (const [changes, why] of wrong) {
-    const { status, stderr } = await run('mirror', 'start', ...from(changes), '--topics', 'orders')
-    expect([status === 0, stderr]).toEqual([false, expect.stringMatching(why)])
-  }
-  const impossible = await run('doctor', 'migrate', ...from(), '--except', 'a;b')
-  expect(impossible.stderr).toContain('No topic can match a;b')
-  const itself = await run('mirror', 'start', '--from', target.bootstrap, '--topics', '.*')
-  expect(itself.stderr).toContain('is this cluster itself')
-  expect((await run('mirror', 'status')).stdout).toBe('There is no mirror.\n')
-})
+test(
+  'a misconfigured source is rejected with advice on what to change',
+  { tags: 'release' },
+  async () => {
+    const wrong = [
+      [
+        { 'sasl.jaas.config': 'M required username="admin" password="MARKED not";' },
+        /rejected the credentials of admin \(SCRAM-SHA-512\)/,
+      ],
+      [
+        { 'sasl.jaas.config': 'M required username="admin" password="MARKED' },
+        /sasl.jaas.config is malformed/,
+      ],
+      [
+        oauthProperties('MARKED not'),
+        /token endpoint of the source rejected the client admin \(status 401\)/,
+      ],
+      [{ 'sasl.mechanism': 'GSSAPI' }, /cannot authenticate with GSSAPI/],
+      [{ 'security.protocol': 'PLAINTEXT' }, /if it expects TLS, set security.protocol/],
+      [{ 'security.protocol': 'SSL' }, /if it requires authentication, set security.protocol/],
+      [{ 'ssl.keystore.location': '' }, /requires a client certificate/],
+      [{ 'ssl.truststore.location': '' }, /signed by an untrusted CA/],
+    ] as const
+    for (const [changes, why] of wrong) {
+      const { status, stderr } = await run(
+        'mirror',
+        'start',
+        ...from(changes),
+        '--topics',
+        'orders',
+      )
+      expect([status === 0, stderr]).toEqual([false, expect.stringMatching(why)])
+    }
+    const impossible = await run('doctor', 'migrate', ...from(), '--except', 'a;b')
+    expect(impossible.stderr).toContain('No topic can match a;b')
+    const itself = await run('mirror', 'start', '--from', target.bootstrap, '--topics', '.*')
+    expect(itself.stderr).toContain('is this cluster itself')
+    expect((await run('mirror', 'status')).stdout).toBe('There is no mirror.\n')
+  },
+)
 
 test('a topic migrates with its group under every SASL mechanism, and migrates back', async () => {
   const doctor = await run('doctor', 'migrate', ...from())

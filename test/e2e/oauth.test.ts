@@ -137,7 +137,7 @@ test('a command reads its token from a file', async () => {
   expect(stdout).toContain('orders')
 })
 
-test('connections of all clients outlive their tokens', async () => {
+test('connections of all clients outlive their tokens', { tags: 'release' }, async () => {
   const tokenCounts = [0, 0, 0]
   const shortLived = (of: number) => async (): Promise<string> => {
     tokenCounts[of] = (tokenCounts[of] ?? 0) + 1

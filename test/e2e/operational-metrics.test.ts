@@ -1,4 +1,5 @@
 /** Provokes the events that the operational metrics count, on one node with TLS, SASL, ACLs and quotas. */
+// @module-tag release
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { connect } from 'node:net'

@@ -1,4 +1,5 @@
 /** What the CLI and the HTTP API say and do about the topics that belong to a queue, on a real node. */
+// @module-tag release
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

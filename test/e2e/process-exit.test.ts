@@ -1,6 +1,7 @@
 /**
  * Programs that never call `client.close()`, and commands in a pipeline, exit when their work is done and no earlier.
  */
+// @module-tag release
 import { type ChildProcessByStdio, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'

@@ -2,6 +2,7 @@
  * `sluice produce` and `sluice dev` with unusual input, file errors and timeouts. Nothing is silently altered, lost or
  * deleted.
  */
+// @module-tag release
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'

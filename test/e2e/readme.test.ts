@@ -63,28 +63,32 @@ test('the README’s example writes a record and reads it back', async () => {
   expect(stdout).toMatch(/^written to partition \d at offset 0\nread tea\n$/)
 })
 
-test('the late flights shown in the Streams guide match the data set', async () => {
-  const shown = blockOf('docs/guides/stream-processing.md', 'interface Flight')
-  const flightsOutput = blockOf('docs/guides/stream-processing.md', 'week of 2001')
-  const flights = example('flights')
-  // The guide shows only the topology, which needs fewer imports.
-  expect(flights).toContain(shown.slice(shown.indexOf('interface Flight')))
-  const data = readFileSync(`${root}/node_modules/vega-datasets/data/flights-20k.json`, 'utf8')
-  const weeks = new Map<string, number[]>()
-  for (const { date, origin, delay } of JSON.parse(data) as readonly Flight[]) {
-    const week = Math.floor(Date.parse(`${date} UTC`) / weekMs)
-    const key = `${new Date(week * weekMs).toISOString().slice(0, 10)} ${origin}`
-    weeks.set(key, [...(weeks.get(key) ?? []), delay])
-  }
-  const late = [...weeks].flatMap(([key, delays]) => {
-    const minutes = Math.round(delays.reduce((sum, delay) => sum + delay, 0) / delays.length)
-    const [week = '', origin = ''] = key.split(' ')
-    const line = `week of ${week}: ${delays.length} flights from ${origin} left ${minutes} minutes late`
-    return delays.length >= 70 && minutes > 15 ? [line] : []
-  })
-  expect(flightsOutput.trim().split('\n').sort()).toEqual(late.sort())
-  expect(await linesOf(flights, late.length)).toEqual(late)
-})
+test(
+  'the late flights shown in the Streams guide match the data set',
+  { tags: 'release' },
+  async () => {
+    const shown = blockOf('docs/guides/stream-processing.md', 'interface Flight')
+    const flightsOutput = blockOf('docs/guides/stream-processing.md', 'week of 2001')
+    const flights = example('flights')
+    // The guide shows only the topology, which needs fewer imports.
+    expect(flights).toContain(shown.slice(shown.indexOf('interface Flight')))
+    const data = readFileSync(`${root}/node_modules/vega-datasets/data/flights-20k.json`, 'utf8')
+    const weeks = new Map<string, number[]>()
+    for (const { date, origin, delay } of JSON.parse(data) as readonly Flight[]) {
+      const week = Math.floor(Date.parse(`${date} UTC`) / weekMs)
+      const key = `${new Date(week * weekMs).toISOString().slice(0, 10)} ${origin}`
+      weeks.set(key, [...(weeks.get(key) ?? []), delay])
+    }
+    const late = [...weeks].flatMap(([key, delays]) => {
+      const minutes = Math.round(delays.reduce((sum, delay) => sum + delay, 0) / delays.length)
+      const [week = '', origin = ''] = key.split(' ')
+      const line = `week of ${week}: ${delays.length} flights from ${origin} left ${minutes} minutes late`
+      return delays.length >= 70 && minutes > 15 ? [line] : []
+    })
+    expect(flightsOutput.trim().split('\n').sort()).toEqual(late.sort())
+    expect(await linesOf(flights, late.length)).toEqual(late)
+  },
+)
 
 interface Flight {
   readonly date: string
@@ -93,24 +97,28 @@ interface Flight {
 }
 const weekMs = 7 * 86_400_000
 
-test('the earthquake example joins a stream with a table, and the price example computes a moving average', async () => {
-  const [earthquakes, prices] = await Promise.all([
-    linesOf(example('earthquakes'), 6),
-    linesOf(example('prices'), 8),
-  ])
-  expect(earthquakes).toEqual([
-    'magnitude 1.5, 24 km from Carson City, Nevada',
-    'magnitude 1.51, 51 km from Helena, Montana',
-    'magnitude 1.8, 29 km from Salt Lake City, Utah',
-    'magnitude 1.89, 51 km from Helena, Montana',
-    'magnitude 2.4, 56 km from Oklahoma City, Oklahoma',
-    'magnitude 2.7, 57 km from Oklahoma City, Oklahoma',
-  ])
-  expect(prices).toHaveLength(8)
-  expect(prices[1]).toBe('AAPL on Feb 1 2005: 44.86, 89 % above its average')
-})
+test(
+  'the earthquake example joins a stream with a table, and the price example computes a moving average',
+  { tags: 'release' },
+  async () => {
+    const [earthquakes, prices] = await Promise.all([
+      linesOf(example('earthquakes'), 6),
+      linesOf(example('prices'), 8),
+    ])
+    expect(earthquakes).toEqual([
+      'magnitude 1.5, 24 km from Carson City, Nevada',
+      'magnitude 1.51, 51 km from Helena, Montana',
+      'magnitude 1.8, 29 km from Salt Lake City, Utah',
+      'magnitude 1.89, 51 km from Helena, Montana',
+      'magnitude 2.4, 56 km from Oklahoma City, Oklahoma',
+      'magnitude 2.7, 57 km from Oklahoma City, Oklahoma',
+    ])
+    expect(prices).toHaveLength(8)
+    expect(prices[1]).toBe('AAPL on Feb 1 2005: 44.86, 89 % above its average')
+  },
+)
 
-test('without a cluster, the README’s program says what to do', async () => {
+test('without a cluster, the README’s program says what to do', { tags: 'release' }, async () => {
   const [, stderr] = await outputOf(programFile(firstProgram, `127.0.0.1:${await freePort()}`))
   const advice =
     /no broker responded at .*: check the address, or start a cluster: npx sluice cluster up/

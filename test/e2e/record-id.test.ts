@@ -7,6 +7,7 @@ import { expect, test } from 'vitest'
 import { serde, topic } from '../../src/app/sdk/index.ts'
 import { TestCluster, type TestClusterOptions } from '../../src/testkit/index.ts'
 import { sluice } from '../processes/command.ts'
+import { sample } from '../sample.ts'
 
 const jobs = topic('jobs', { value: serde.string })
 const key = 'sluice.record.origins'
@@ -235,7 +236,7 @@ test('every step is on a path', () => {
   expect(new Set(paths.flat())).toEqual(new Set(Object.keys(steps)))
 })
 
-test.each(paths.map((path) => [path.join(', then '), path] as const))(
+test.each(sample(paths.map((path) => [path.join(', then '), path] as const)))(
   'record.id stays the same, and is not reused, through %s',
   async (_, path) => {
     await using journey = await Journey.start(

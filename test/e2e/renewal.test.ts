@@ -1,4 +1,5 @@
 /** Changes of certificates and of the nodes' user in running clusters, where open connections would hide a mistake. */
+// @module-tag release
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'

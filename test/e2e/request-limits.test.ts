@@ -2,6 +2,7 @@
  * A node with a 256 MB heap serves the largest requests that it admits, and rejects oversized requests in each
  * protocol. `/livez` keeps responding.
  */
+// @module-tag release
 import { once } from 'node:events'
 import { gzipSync } from 'node:zlib'
 import { afterAll, beforeAll, expect, test } from 'vitest'

@@ -256,50 +256,58 @@ test('a schedule belongs to the HTTP caller, whichever broker process stores it'
   expect(owners).toEqual(Array.from({ length: 8 }, () => 'User:limited'))
 })
 
-test('a quota applies to records that another broker process leads', async () => {
-  const body = { records: [{ value: randomBytes(45_000).toString('base64') }] }
-  const route = { method: 'POST', path: '/api/v1/topics/{topic}/records' } as const
-  const startMs = performance.now()
-  expect((await call(route, as('limited'), { body })).status).toBe(200)
-  // At least 45 kB at 20 kB/s, of which the first second is free.
-  expect(performance.now() - startMs).toBeGreaterThan(1200)
-})
+test(
+  'a quota applies to records that another broker process leads',
+  { tags: 'release' },
+  async () => {
+    const body = { records: [{ value: randomBytes(45_000).toString('base64') }] }
+    const route = { method: 'POST', path: '/api/v1/topics/{topic}/records' } as const
+    const startMs = performance.now()
+    expect((await call(route, as('limited'), { body })).status).toBe(200)
+    // At least 45 kB at 20 kB/s, of which the first second is free.
+    expect(performance.now() - startMs).toBeGreaterThan(1200)
+  },
+)
 
-test('an open node serves its heap to local callers until it may hold a secret, and stays usable while it is secured', async () => {
-  await using cluster = await startTemporaryCluster({ nodeCount: 1, set: [longFetchTimeout] })
-  await using client = new Client({ bootstrap: cluster.bootstrap, requestTimeoutMs: 60_000 })
-  const statusOf = async (path: string, headers = {}): Promise<number> =>
-    (await call(get(path), headers, { cluster })).status
-  for (const route of routes.filter(({ audience }) => audience !== 'all'))
-    expect((await call(route, proxied, { cluster })).status, route.name).toBe(403)
-  const heap = await call(get('/debug/heap'), {}, { cluster })
-  expect(heap.text.slice(0, 12)).toBe('{"snapshot":')
+test(
+  'an open node serves its heap to local callers until it may hold a secret, and stays usable while it is secured',
+  { tags: 'release' },
+  async () => {
+    await using cluster = await startTemporaryCluster({ nodeCount: 1, set: [longFetchTimeout] })
+    await using client = new Client({ bootstrap: cluster.bootstrap, requestTimeoutMs: 60_000 })
+    const statusOf = async (path: string, headers = {}): Promise<number> =>
+      (await call(get(path), headers, { cluster })).status
+    for (const route of routes.filter(({ audience }) => audience !== 'all'))
+      expect((await call(route, proxied, { cluster })).status, route.name).toBe(403)
+    const heap = await call(get('/debug/heap'), {}, { cluster })
+    expect(heap.text.slice(0, 12)).toBe('{"snapshot":')
 
-  // The request fails, but its password has now been in the process's memory.
-  const mirror = { from: secured.bootstrap, topics: 'hidden' }
-  const wrong = { mechanism: 'SCRAM-SHA-256', username: 'mistyped', password: secret } as const
-  await expect(client.admin.mirrors.start({ ...mirror, credentials: wrong })).rejects.toThrow(
-    /login|cred/,
-  )
-  expect(await statusOf('/debug/heap')).toBe(403)
+    // The request fails, but its password has now been in the process's memory.
+    const mirror = { from: secured.bootstrap, topics: 'hidden' }
+    const wrong = { mechanism: 'SCRAM-SHA-256', username: 'mistyped', password: secret } as const
+    await expect(client.admin.mirrors.start({ ...mirror, credentials: wrong })).rejects.toThrow(
+      /login|cred/,
+    )
+    expect(await statusOf('/debug/heap')).toBe(403)
 
-  await client.admin.schemas.takeOver()
-  await cluster.cluster.stop(1)
-  const { grpc, quorum, dir = '' } = cluster.status.nodes[0] ?? {}
-  const listeners = `CLIENT://${grpc},CONTROLLER://${quorum},SECURE://127.0.0.1:${await freePort()}`
-  const firstRound = [
-    ...security,
-    `listeners=${listeners}`,
-    'listener.security.protocol.map=CLIENT:PLAINTEXT,CONTROLLER:PLAINTEXT,SECURE:SASL_PLAINTEXT',
-    'super.users=User:admin;User:ANONYMOUS',
-    'http.anonymous.enable=true',
-  ]
-  await appendFile(configFileOf(dir), `\n${firstRound.join('\n')}\n`)
-  await cluster.cluster.start(1)
-  await expect.poll(async () => statusOf('/subjects', proxied), polling).toBe(200)
-  expect(await statusOf('/subjects', as('admin'))).toBe(200)
-  expect(await statusOf('/subjects', as('mistyped'))).toBe(401)
-  expect(await statusOf('/subjects', { authorization: 'Session expired' })).toBe(401)
-  expect(await statusOf('/api/v1/topics')).toBe(200)
-  expect(await statusOf('/api/v1/topics', proxied)).toBe(403)
-})
+    await client.admin.schemas.takeOver()
+    await cluster.cluster.stop(1)
+    const { grpc, quorum, dir = '' } = cluster.status.nodes[0] ?? {}
+    const listeners = `CLIENT://${grpc},CONTROLLER://${quorum},SECURE://127.0.0.1:${await freePort()}`
+    const firstRound = [
+      ...security,
+      `listeners=${listeners}`,
+      'listener.security.protocol.map=CLIENT:PLAINTEXT,CONTROLLER:PLAINTEXT,SECURE:SASL_PLAINTEXT',
+      'super.users=User:admin;User:ANONYMOUS',
+      'http.anonymous.enable=true',
+    ]
+    await appendFile(configFileOf(dir), `\n${firstRound.join('\n')}\n`)
+    await cluster.cluster.start(1)
+    await expect.poll(async () => statusOf('/subjects', proxied), polling).toBe(200)
+    expect(await statusOf('/subjects', as('admin'))).toBe(200)
+    expect(await statusOf('/subjects', as('mistyped'))).toBe(401)
+    expect(await statusOf('/subjects', { authorization: 'Session expired' })).toBe(401)
+    expect(await statusOf('/api/v1/topics')).toBe(200)
+    expect(await statusOf('/api/v1/topics', proxied)).toBe(403)
+  },
+)

@@ -127,102 +127,111 @@ describe('on three nodes', () => {
     expect(await countRecords(running, 'metrics')).toEqual([10, 10, 0])
   }, 240_000)
 
-  test('recovering a lost quorum keeps every record of the surviving disk', async () => {
-    await prepare('payments', 'traces')
-    await Promise.all([loseDisk(2), loseDisk(3)])
-    await operator.kill(1)
+  test(
+    'recovering a lost quorum keeps every record of the surviving disk',
+    { tags: 'release', timeout: 240_000 },
+    async () => {
+      await prepare('payments', 'traces')
+      await Promise.all([loseDisk(2), loseDisk(3)])
+      await operator.kill(1)
 
-    operator.open('recover-lost-quorum.md')
-    const lost = ['metrics-1', 'metrics-2', 'traces-1', 'traces-2']
-    expect(await operator.step(2, 1)).toMatch(
-      /Lost partitions \(no replica is left\): .*traces-1, traces-2\n/,
-    )
-    const { stdout } = await operator.run([
-      'quorum',
-      'recover',
-      '-c',
-      'node-1.properties',
-      '--json',
-    ])
-    expect(JSON.parse(stdout)).toMatchObject({
-      lostBrokers: [2, 3],
-      lostPartitions: expect.arrayContaining([
-        { topic: 'traces', partition: 1, replicas: [2] },
-      ]) as unknown,
-      incompletePartitions: [],
-    })
-    await operator.step(3)
-    await operator.step(4)
-    const notLedBySurvivor = async (): Promise<readonly string[]> =>
-      withClient(running, async ({ admin }) => {
-        const { topics } = await admin.describeCluster({ topics: 'all' })
-        expect(topics.map(({ name }) => name)).toContain('__consumer_offsets')
-        return topics.flatMap(({ name, partitions }) =>
-          partitions
-            .filter(({ leader }) => leader !== 1)
-            .map(({ partition }) => `${name}-${partition}`),
-        )
+      operator.open('recover-lost-quorum.md')
+      const lost = ['metrics-1', 'metrics-2', 'traces-1', 'traces-2']
+      expect(await operator.step(2, 1)).toMatch(
+        /Lost partitions \(no replica is left\): .*traces-1, traces-2\n/,
+      )
+      const { stdout } = await operator.run([
+        'quorum',
+        'recover',
+        '-c',
+        'node-1.properties',
+        '--json',
+      ])
+      expect(JSON.parse(stdout)).toMatchObject({
+        lostBrokers: [2, 3],
+        lostPartitions: expect.arrayContaining([
+          { topic: 'traces', partition: 1, replicas: [2] },
+        ]) as unknown,
+        incompletePartitions: [],
       })
-    await expect
-      .poll(async () => (await notLedBySurvivor()).filter((name) => !lost.includes(name)), polling)
-      .toEqual([])
-    await operator.step(5)
-    expect(await operator.step(6)).toContain('The voters are 1, 2, 3.')
-    await untilAdvised('traces', 'sluice elect unclean --topic traces\n')
-    await operator.step(7)
-    await operator.finish(8)
+      await operator.step(3)
+      await operator.step(4)
+      const notLedBySurvivor = async (): Promise<readonly string[]> =>
+        withClient(running, async ({ admin }) => {
+          const { topics } = await admin.describeCluster({ topics: 'all' })
+          expect(topics.map(({ name }) => name)).toContain('__consumer_offsets')
+          return topics.flatMap(({ name, partitions }) =>
+            partitions
+              .filter(({ leader }) => leader !== 1)
+              .map(({ partition }) => `${name}-${partition}`),
+          )
+        })
+      await expect
+        .poll(
+          async () => (await notLedBySurvivor()).filter((name) => !lost.includes(name)),
+          polling,
+        )
+        .toEqual([])
+      await operator.step(5)
+      expect(await operator.step(6)).toContain('The voters are 1, 2, 3.')
+      await untilAdvised('traces', 'sluice elect unclean --topic traces\n')
+      await operator.step(7)
+      await operator.finish(8)
 
-    expect(await countRecords(running, 'payments')).toEqual([10, 10, 10])
-    expect(await countRecords(running, 'traces')).toEqual([10, 0, 0])
-    await withClient(running, async (client) => {
-      const { partitions } = await client.admin.groups.describe('payments')
-      expect(partitions.map(({ committed }) => committed)).toEqual([10, 10, 10])
-      await fill(client, 'payments')
-    })
-    expect(await countRecords(running, 'payments')).toEqual([20, 20, 20])
-  }, 240_000)
+      expect(await countRecords(running, 'payments')).toEqual([10, 10, 10])
+      expect(await countRecords(running, 'traces')).toEqual([10, 0, 0])
+      await withClient(running, async (client) => {
+        const { partitions } = await client.admin.groups.describe('payments')
+        expect(partitions.map(({ committed }) => committed)).toEqual([10, 10, 10])
+        await fill(client, 'payments')
+      })
+      expect(await countRecords(running, 'payments')).toEqual([20, 20, 20])
+    },
+  )
 })
 
-test('a node that starts on a full disk serves reads, and accepts writes after a topic is deleted', async ({
-  skip,
-}) => {
-  const disk = mkdtempSync(join(tmpdir(), 'sluice-disk-'))
-  await using cleanup = new AsyncDisposableStack()
-  cleanup.defer(() => {
-    rmSync(disk, { recursive: true, force: true })
-  })
-  if (spawnSync('mount', ['-t', 'tmpfs', '-o', 'size=256m', 'tmpfs', disk]).status !== 0)
-    skip('mounting a small tmpfs requires root')
-  cleanup.defer(() => {
-    spawnSync('umount', ['-l', disk])
-  })
-  const set = [
-    `log.dirs=${disk}/data`,
-    `metadata.log.dir=${disk}/metadata`,
-    'log.dir.reserve.bytes=36000000',
-    'log.dir.ballast.bytes=4194304',
-  ]
-  const running = cleanup.use(await startTemporaryCluster({ nodeCount: 1, set }))
-  const operator = new Operator(running)
-  await withClient(running, async (client) => {
-    for (const topic of ['clicks', 'debug-events'])
-      await client.admin.createTopic(topic, { partitions: 3 })
-    await fill(client, 'clicks')
-    const producer = client.producer({ compression: 'none' })
-    for (let count = 0; count < 50; count++)
-      await producer.send('debug-events', { partition: 0, value: new Uint8Array(900_000) })
-  })
-  expect(await countRecords(running, 'clicks')).toEqual([10, 10, 10])
-  await running.cluster.stop(1)
-  spawnSync('dd', ['if=/dev/zero', `of=${disk}/another-program`, 'bs=64k'])
-  await running.cluster.start(1)
-  expect(await countRecords(running, 'clicks')).toEqual([10, 10, 10])
+test(
+  'a node that starts on a full disk serves reads, and accepts writes after a topic is deleted',
+  { tags: 'release', timeout: 240_000 },
+  async ({ skip }) => {
+    const disk = mkdtempSync(join(tmpdir(), 'sluice-disk-'))
+    await using cleanup = new AsyncDisposableStack()
+    cleanup.defer(() => {
+      rmSync(disk, { recursive: true, force: true })
+    })
+    if (spawnSync('mount', ['-t', 'tmpfs', '-o', 'size=256m', 'tmpfs', disk]).status !== 0)
+      skip('mounting a small tmpfs requires root')
+    cleanup.defer(() => {
+      spawnSync('umount', ['-l', disk])
+    })
+    const set = [
+      `log.dirs=${disk}/data`,
+      `metadata.log.dir=${disk}/metadata`,
+      'log.dir.reserve.bytes=36000000',
+      'log.dir.ballast.bytes=4194304',
+    ]
+    const running = cleanup.use(await startTemporaryCluster({ nodeCount: 1, set }))
+    const operator = new Operator(running)
+    await withClient(running, async (client) => {
+      for (const topic of ['clicks', 'debug-events'])
+        await client.admin.createTopic(topic, { partitions: 3 })
+      await fill(client, 'clicks')
+      const producer = client.producer({ compression: 'none' })
+      for (let count = 0; count < 50; count++)
+        await producer.send('debug-events', { partition: 0, value: new Uint8Array(900_000) })
+    })
+    expect(await countRecords(running, 'clicks')).toEqual([10, 10, 10])
+    await running.cluster.stop(1)
+    spawnSync('dd', ['if=/dev/zero', `of=${disk}/another-program`, 'bs=64k'])
+    await running.cluster.start(1)
+    expect(await countRecords(running, 'clicks')).toEqual([10, 10, 10])
 
-  operator.open('full-disk.md')
-  expect(await operator.step(1)).toMatch(/\bfull\b/)
-  await operator.step(2)
-  await operator.finish(3)
+    operator.open('full-disk.md')
+    expect(await operator.step(1)).toMatch(/\bfull\b/)
+    await operator.step(2)
+    await operator.finish(3)
 
-  await withClient(running, async (client) => fill(client, 'clicks'))
-  expect(await countRecords(running, 'clicks')).toEqual([20, 20, 20])
-}, 240_000)
+    await withClient(running, async (client) => fill(client, 'clicks'))
+    expect(await countRecords(running, 'clicks')).toEqual([20, 20, 20])
+  },
+)

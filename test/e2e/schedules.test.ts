@@ -1,4 +1,5 @@
 /** Schedules, deduplication IDs and the jobs of a queue on a real node: the CLI, the JSON API and the console. */
+// @module-tag release
 import { once } from 'node:events'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Client, serde, topic, RetryAfterError } from '../../src/app/sdk/index.ts'

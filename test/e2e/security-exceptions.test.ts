@@ -40,43 +40,47 @@ test('a node whose clients authenticate does not start with an open controller p
   )
 }, 240_000)
 
-test('the first upgraded node names one setting that locks no user out, and doctor reports it', async () => {
-  const set = [...sasl, 'security.exceptions=no-acls']
-  await using running = await startTemporaryCluster({ nodeCount: 1, set })
-  const run = async (...words: string[]) =>
-    sluice([...words, '--bootstrap', running.bootstrap], { env })
-  await using admin = new Client({ bootstrap: running.bootstrap, sasl: login })
-  await admin.admin.users.set('guest', 'secret')
-  expect(await run('features', 'downgrade', 'metadata.version=9')).toMatchObject({ status: 0 })
+test(
+  'the first upgraded node names one setting that locks no user out, and doctor reports it',
+  { tags: 'release', timeout: 240_000 },
+  async () => {
+    const set = [...sasl, 'security.exceptions=no-acls']
+    await using running = await startTemporaryCluster({ nodeCount: 1, set })
+    const run = async (...words: string[]) =>
+      sluice([...words, '--bootstrap', running.bootstrap], { env })
+    await using admin = new Client({ bootstrap: running.bootstrap, sasl: login })
+    await admin.admin.users.set('guest', 'secret')
+    expect(await run('features', 'downgrade', 'metadata.version=9')).toMatchObject({ status: 0 })
 
-  const http = running.status.nodes[0]?.http ?? ''
-  const listener = `http.listener=${http.replace('127.0.0.1', '0.0.0.0')}`
-  const message = await refusalOf(await reconfigure(running, 'security.exceptions=', listener))
-  expect(message).toMatch(/turns ACLs on.*set security\.exceptions=no-acls,public-metrics on/)
-  await reconfigure(running, message.split(' ').at(-4) ?? '')
-  await running.cluster.start(1)
-  await using guest = new Client({
-    bootstrap: running.bootstrap,
-    sasl: { ...login, username: 'guest' },
-  })
-  await guest.admin.createTopic('as-before')
-  const headers = { 'x-forwarded-for': '192.0.2.1' }
-  expect((await fetch(`http://${http}/metrics`, { headers })).status).toBe(200)
+    const http = running.status.nodes[0]?.http ?? ''
+    const listener = `http.listener=${http.replace('127.0.0.1', '0.0.0.0')}`
+    const message = await refusalOf(await reconfigure(running, 'security.exceptions=', listener))
+    expect(message).toMatch(/turns ACLs on.*set security\.exceptions=no-acls,public-metrics on/)
+    await reconfigure(running, message.split(' ').at(-4) ?? '')
+    await running.cluster.start(1)
+    await using guest = new Client({
+      bootstrap: running.bootstrap,
+      sasl: { ...login, username: 'guest' },
+    })
+    await guest.admin.createTopic('as-before')
+    const headers = { 'x-forwarded-for': '192.0.2.1' }
+    expect((await fetch(`http://${http}/metrics`, { headers })).status).toBe(200)
 
-  const data = join(running.status.nodes[0]?.dir ?? '', 'data')
-  await reconfigure(running, `security.exceptions=${securityExceptions.join()}`)
-  chmodSync(data, 0o750)
-  await running.cluster.start(1)
-  expect(statSync(data).mode & 0o777).toBe(0o750)
-  const { stdout } = await run('doctor')
-  for (const name of securityExceptions)
-    expect(stdout).toMatch(new RegExp(`Not secure: .*security.exceptions=${name} on broker 1`))
+    const data = join(running.status.nodes[0]?.dir ?? '', 'data')
+    await reconfigure(running, `security.exceptions=${securityExceptions.join()}`)
+    chmodSync(data, 0o750)
+    await running.cluster.start(1)
+    expect(statSync(data).mode & 0o777).toBe(0o750)
+    const { stdout } = await run('doctor')
+    for (const name of securityExceptions)
+      expect(stdout).toMatch(new RegExp(`Not secure: .*security.exceptions=${name} on broker 1`))
 
-  await reconfigure(running, 'security.exceptions=none')
-  await running.cluster.start(1)
-  await expect(guest.admin.createTopic('denied')).rejects.toThrow(/User:guest/)
-  expect((await fetch(`http://${http}/metrics`, { headers })).status).toBe(403)
-}, 240_000)
+    await reconfigure(running, 'security.exceptions=none')
+    await running.cluster.start(1)
+    await expect(guest.admin.createTopic('denied')).rejects.toThrow(/User:guest/)
+    expect((await fetch(`http://${http}/metrics`, { headers })).status).toBe(403)
+  },
+)
 
 test('a token or a plain password leaves loopback only with TLS, or if the user says so', async () => {
   const set = [...sasl, 'sasl.enabled.mechanisms=SCRAM-SHA-256,PLAIN']
@@ -133,17 +137,18 @@ test('a token or a plain password leaves loopback only with TLS, or if the user 
   )
 }, 240_000)
 
-test('a node refuses a volume that belongs to another user, and accepts a directory in it', async ({
-  skip,
-}) => {
-  skip(process.getuid?.() !== 0, 'only root can run a process as another user')
-  const volume = mkdtempSync(join(tmpdir(), 'sluice-volume-'))
-  onTestFinished(() => {
-    rmSync(volume, { recursive: true, force: true })
-  })
-  chmodSync(volume, 0o2777) // As Kubernetes mounts it with fsGroup.
-  const source = (path: string): string => new URL(`../../src/${path}`, import.meta.url).href
-  const program = `
+test(
+  'a node refuses a volume that belongs to another user, and accepts a directory in it',
+  { tags: 'release' },
+  async ({ skip }) => {
+    skip(process.getuid?.() !== 0, 'only root can run a process as another user')
+    const volume = mkdtempSync(join(tmpdir(), 'sluice-volume-'))
+    onTestFinished(() => {
+      rmSync(volume, { recursive: true, force: true })
+    })
+    chmodSync(volume, 0o2777) // As Kubernetes mounts it with fsGroup.
+    const source = (path: string): string => new URL(`../../src/${path}`, import.meta.url).href
+    const program = `
     const { parseSettings } = await import('${source('config/parse.ts')}')
     const { protectDirectories } = await import('${source('node/directories.ts')}')
     const { systemFileStore } = await import('${source('host/system/files/system-file-store.ts')}')
@@ -156,12 +161,13 @@ test('a node refuses a volume that belongs to another user, and accepts a direct
       const { settings } = parseSettings([{ source: 'flag', where: '', values }])
       console.log(await protectDirectories(files, settings).then(() => 'starts', (error) => error.message))
     }`
-  const args = ['--input-type=module', '-e', program]
-  const { stdout } = await promisify(execFile)(process.execPath, args)
-  expect(stdout.trim().split('\n')).toEqual([
-    expect.stringMatching(/mode 777.*belongs to the user 0.*exceptions=shared-directories on/),
-    'starts',
-    'starts',
-  ])
-  expect(statSync(join(volume, 'records')).mode & 0o7777).toBe(0o700)
-})
+    const args = ['--input-type=module', '-e', program]
+    const { stdout } = await promisify(execFile)(process.execPath, args)
+    expect(stdout.trim().split('\n')).toEqual([
+      expect.stringMatching(/mode 777.*belongs to the user 0.*exceptions=shared-directories on/),
+      'starts',
+      'starts',
+    ])
+    expect(statSync(join(volume, 'records')).mode & 0o7777).toBe(0o700)
+  },
+)

@@ -1,4 +1,5 @@
 /** Records in an unavailable object store are not reported as deleted to Kafka clients, the JSON API or a mirror. */
+// @module-tag release
 import { mkdir, mkdtemp, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'

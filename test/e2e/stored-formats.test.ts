@@ -41,10 +41,15 @@ test.runIf(await isInHistory(lastRelease))(
   },
 )
 
+/** CI opens the oldest archive and the newest. */
+function tagsOf(level: number): string[] {
+  return level === 1 || level === Math.max(...archivedLevels()) ? [] : ['release']
+}
+
 for (const level of archivedLevels())
   for (const from of ['data directory', 'restore point'] as const) {
     if (from === 'restore point' && level < restorePoints.level) continue
-    describe(`the ${from} of metadata.version ${level}`, () => {
+    describe(`the ${from} of metadata.version ${level}`, { tags: tagsOf(level) }, () => {
       const stack = new AsyncDisposableStack()
       let archive: OpenArchive
       beforeAll(async () => {

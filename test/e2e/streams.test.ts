@@ -82,43 +82,47 @@ test('two threads count words, and the application can be reset once it has stop
   rmSync(directory, { recursive: true })
 })
 
-test('streams replay corrects a closed window, in which an out-of-order record has taken its place', async () => {
-  await using running = await startTemporaryCluster({ nodeCount: 3 })
-  const { bootstrap } = running
-  await using client = new Client({ bootstrap })
-  await client.admin.createTopic('clicks', { partitions: 3 })
-  await waitForTopic(client, 'clicks')
-  const clicks = topic('clicks', { key: serde.string, value: serde.string })
-  const builder = new StreamsBuilder()
-  const paths = builder
-    .stream(clicks)
-    .groupByKey()
-    .windowedBy(windows.tumbling({ sizeMs: 1000, graceMs: 0 }))
-    .reduce((all, page) => all + page, { store: 'paths' })
-  await using producer = client.producer()
-  for (const [value, timestampMs] of Object.entries({ d: 40, a: 10, c: 30, z: 5000, b: 20 }))
-    await producer.send(clicks, { key: 'ann', value, timestampMs })
-  await using app = new StreamsApp(client, builder.build(), { applicationId: 'paths' })
-  await app.start()
-  const isKept = async () =>
-    (await client.admin.listOffsets('paths-dropped-records', { type: 'latest' }))[0]?.offset
-  await expect.poll(isKept, { timeout: 30_000 }).toBeGreaterThan(1)
-  expect(await app.store(paths).get('ann', 0)).toBe('acd')
-  for (const replayedCount of [1, 0]) {
-    const { stdout, stderr, status } = await sluice([
-      'streams',
-      'replay',
-      'paths',
-      '--json',
-      '--bootstrap',
-      bootstrap,
-    ])
-    expect(status, stderr).toBe(0)
-    expect(JSON.parse(stdout)).toEqual({
-      applicationId: 'paths',
-      replayedCount,
-      rejected: [],
-    })
-    expect(await app.store(paths).get('ann', 0)).toBe('abcd')
-  }
-})
+test(
+  'streams replay corrects a closed window, in which an out-of-order record has taken its place',
+  { tags: 'release' },
+  async () => {
+    await using running = await startTemporaryCluster({ nodeCount: 3 })
+    const { bootstrap } = running
+    await using client = new Client({ bootstrap })
+    await client.admin.createTopic('clicks', { partitions: 3 })
+    await waitForTopic(client, 'clicks')
+    const clicks = topic('clicks', { key: serde.string, value: serde.string })
+    const builder = new StreamsBuilder()
+    const paths = builder
+      .stream(clicks)
+      .groupByKey()
+      .windowedBy(windows.tumbling({ sizeMs: 1000, graceMs: 0 }))
+      .reduce((all, page) => all + page, { store: 'paths' })
+    await using producer = client.producer()
+    for (const [value, timestampMs] of Object.entries({ d: 40, a: 10, c: 30, z: 5000, b: 20 }))
+      await producer.send(clicks, { key: 'ann', value, timestampMs })
+    await using app = new StreamsApp(client, builder.build(), { applicationId: 'paths' })
+    await app.start()
+    const isKept = async () =>
+      (await client.admin.listOffsets('paths-dropped-records', { type: 'latest' }))[0]?.offset
+    await expect.poll(isKept, { timeout: 30_000 }).toBeGreaterThan(1)
+    expect(await app.store(paths).get('ann', 0)).toBe('acd')
+    for (const replayedCount of [1, 0]) {
+      const { stdout, stderr, status } = await sluice([
+        'streams',
+        'replay',
+        'paths',
+        '--json',
+        '--bootstrap',
+        bootstrap,
+      ])
+      expect(status, stderr).toBe(0)
+      expect(JSON.parse(stdout)).toEqual({
+        applicationId: 'paths',
+        replayedCount,
+        rejected: [],
+      })
+      expect(await app.store(paths).get('ann', 0)).toBe('abcd')
+    }
+  },
+)

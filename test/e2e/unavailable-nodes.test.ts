@@ -264,10 +264,14 @@ async function stopBroker3WithCoordinators(): Promise<void> {
   await killBroker3()
 }
 
-test('with broker 3 down, every operation that depends on it names it', async () => {
-  await reach('broker 3 down')
-  await expectSteps(2)
-})
+test(
+  'with broker 3 down, every operation that depends on it names it',
+  { tags: 'release' },
+  async () => {
+    await reach('broker 3 down')
+    await expectSteps(2)
+  },
+)
 
 /** Creates the internal topics of all coordinators, with broker 3 as their only replica. */
 async function moveCoordinatorsTo3(): Promise<void> {
@@ -296,21 +300,29 @@ async function moveCoordinatorsTo3(): Promise<void> {
   await cluster.waitUntil(async () => (await admin.reassignments.list()).length === 0)
 }
 
-test('creating a topic with no replica on the stopped broker prints no warning', async () => {
-  await reach('broker 3 down')
-  expect(await run('topic create own --replication-factor 1')).toMatchObject({ stderr: '' })
-})
+test(
+  'creating a topic with no replica on the stopped broker prints no warning',
+  { tags: 'release' },
+  async () => {
+    await reach('broker 3 down')
+    expect(await run('topic create own --replication-factor 1')).toMatchObject({ stderr: '' })
+  },
+)
 
-test('while a coordinator is down, commands that show its state fail and name its topic', async () => {
-  await reach('broker 3 down')
-  await mapBounded(5, coordinatorCommands, async ({ line, topic }) =>
-    expectOutput(
-      `${line} --timeout 400ms`,
-      new RegExp(`^status [13]\\n[^]*no leader: sluice topic describe ${topic}\\n$`),
-    ),
-  )
-  await expectOutput('doctor --timeout 1s', /^BAD +Could not list open transactions/m)
-})
+test(
+  'while a coordinator is down, commands that show its state fail and name its topic',
+  { tags: 'release' },
+  async () => {
+    await reach('broker 3 down')
+    await mapBounded(5, coordinatorCommands, async ({ line, topic }) =>
+      expectOutput(
+        `${line} --timeout 400ms`,
+        new RegExp(`^status [13]\\n[^]*no leader: sluice topic describe ${topic}\\n$`),
+      ),
+    )
+    await expectOutput('doctor --timeout 1s', /^BAD +Could not list open transactions/m)
+  },
+)
 
 const noController = /no (active controller|controller is active)/i
 
@@ -319,37 +331,47 @@ async function stopController(): Promise<void> {
   await expect.poll(async () => (await run('broker list')).stderr, polling).toMatch(noController)
 }
 
-test('without an active controller, every command that shows state reports that', async () => {
-  await reach('no controller')
-  const lines = [...controllerCommands, ...coordinatorCommands.map(({ line }) => line)]
-  await mapBounded(5, lines, async (line) => expectOutput(`${line} --timeout 400ms`, noController))
-  // With --json, stdout is unchanged and stderr holds one JSON value, even when the command fails.
-  const warning = {
-    code: 'NO_ACTIVE_CONTROLLER',
-    message: expect.stringMatching(noController) as string,
-  }
-  const [listed, failed] = await Promise.all([
-    run('topic list --json'),
-    run('broker describe 9 --json'),
-  ])
-  expect(JSON.parse(listed.stdout)).toContainEqual(expect.objectContaining({ name: 'all' }))
-  expect([listed.status, JSON.parse(listed.stderr)]).toEqual([0, { warning }])
-  expect(JSON.parse(failed.stderr)).toEqual({ error: expect.any(Object) as object, warning })
-  const { stdout } = await run('doctor --timeout 2s')
-  expect(stdout.split('\n').filter((line) => line.startsWith('ok'))).toEqual([])
-})
+test(
+  'without an active controller, every command that shows state reports that',
+  { tags: 'release' },
+  async () => {
+    await reach('no controller')
+    const lines = [...controllerCommands, ...coordinatorCommands.map(({ line }) => line)]
+    await mapBounded(5, lines, async (line) =>
+      expectOutput(`${line} --timeout 400ms`, noController),
+    )
+    // With --json, stdout is unchanged and stderr holds one JSON value, even when the command fails.
+    const warning = {
+      code: 'NO_ACTIVE_CONTROLLER',
+      message: expect.stringMatching(noController) as string,
+    }
+    const [listed, failed] = await Promise.all([
+      run('topic list --json'),
+      run('broker describe 9 --json'),
+    ])
+    expect(JSON.parse(listed.stdout)).toContainEqual(expect.objectContaining({ name: 'all' }))
+    expect([listed.status, JSON.parse(listed.stderr)]).toEqual([0, { warning }])
+    expect(JSON.parse(failed.stderr)).toEqual({ error: expect.any(Object) as object, warning })
+    const { stdout } = await run('doctor --timeout 2s')
+    expect(stdout.split('\n').filter((line) => line.startsWith('ok'))).toEqual([])
+  },
+)
 
-test('a call reports the missing controller even if its request to the broker times out', async () => {
-  await reach('no controller')
-  await using behind = interceptedClient(
-    cluster,
-    async (api, forward) => {
-      if (api === 'describe-quorum') throw new TransportFault('timeout', 'no answer in time')
-      return forward()
-    },
-    { logger: warningsTo(() => undefined) },
-  )
-  await expect(behind.admin.describeQuorum({ timeoutMs: 3000 })).rejects.toThrow(
-    'no active controller',
-  )
-})
+test(
+  'a call reports the missing controller even if its request to the broker times out',
+  { tags: 'release' },
+  async () => {
+    await reach('no controller')
+    await using behind = interceptedClient(
+      cluster,
+      async (api, forward) => {
+        if (api === 'describe-quorum') throw new TransportFault('timeout', 'no answer in time')
+        return forward()
+      },
+      { logger: warningsTo(() => undefined) },
+    )
+    await expect(behind.admin.describeQuorum({ timeoutMs: 3000 })).rejects.toThrow(
+      'no active controller',
+    )
+  },
+)

@@ -3,6 +3,7 @@
  * listeners' protocol and the nodes' password. The rows come from the product's own lists of APIs, route families and
  * settings, and from the files on disk, so a new entry is covered without a new row or fails for the lack of one.
  */
+// @module-tag release
 import { once } from 'node:events'
 import {
   chmodSync,

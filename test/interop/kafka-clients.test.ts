@@ -22,6 +22,7 @@ import {
   type TemporaryCluster,
 } from '../processes/temporary-cluster.ts'
 import { isInstalled, outputOf } from './external-programs.ts'
+import { sample } from '../sample.ts'
 
 const codecs = ['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const
 const isFullRun = process.env['INTEROP'] === 'all'
@@ -199,7 +200,7 @@ test('a KafkaJS group commits its offsets, and can be reset and deleted', async 
   await admin.disconnect()
 })
 
-test.each(['classic', 'consumer'] as const)(
+test.each(sample(['classic', 'consumer'] as const))(
   'a %s group of @platformatic/kafka resumes from its committed offsets',
   async (groupProtocol) => {
     const topic = `group-platformatic-${groupProtocol}`
@@ -236,35 +237,39 @@ function platformatic(
   return new Consumer({ ...options, groupId, groupProtocol })
 }
 
-test('KafkaJS and @platformatic/kafka share the partitions of a topic in one group', async () => {
-  await create('group-mixed')
-  const other = platformatic('mixed', 'classic')
-  const stream = await other.consume({ topics: ['group-mixed'], mode: 'earliest' })
-  const consumer = kafkaJs().consumer({
-    groupId: 'mixed',
-    // All members must use the same assignor name.
-    partitionAssigners: [
-      (config) => ({ ...PartitionAssigners.roundRobin(config), name: 'roundrobin' }),
-    ],
-  })
-  await consumer.subscribe({ topic: 'group-mixed', fromBeginning: true })
-  const joined = new Promise<readonly number[]>((resolve) => {
-    consumer.on('consumer.group_join', ({ payload }) => {
-      resolve(payload.memberAssignment['group-mixed'] ?? [])
+test(
+  'KafkaJS and @platformatic/kafka share the partitions of a topic in one group',
+  { tags: 'release' },
+  async () => {
+    await create('group-mixed')
+    const other = platformatic('mixed', 'classic')
+    const stream = await other.consume({ topics: ['group-mixed'], mode: 'earliest' })
+    const consumer = kafkaJs().consumer({
+      groupId: 'mixed',
+      // All members must use the same assignor name.
+      partitionAssigners: [
+        (config) => ({ ...PartitionAssigners.roundRobin(config), name: 'roundrobin' }),
+      ],
     })
-  })
-  await consumer.run({ eachMessage: async () => Promise.resolve() })
-  const mine = await joined
-  await expect
-    .poll(() => [...mine, ...(other.assignments?.[0]?.partitions ?? [])].sort(), {
-      timeout: 20_000,
+    await consumer.subscribe({ topic: 'group-mixed', fromBeginning: true })
+    const joined = new Promise<readonly number[]>((resolve) => {
+      consumer.on('consumer.group_join', ({ payload }) => {
+        resolve(payload.memberAssignment['group-mixed'] ?? [])
+      })
     })
-    .toEqual([0, 1, 2])
-  expect(mine.length).toBeGreaterThan(0)
-  expect(mine.length).toBeLessThan(3)
-  await Promise.all([stream.close(), consumer.disconnect()])
-  await other.close(true)
-})
+    await consumer.run({ eachMessage: async () => Promise.resolve() })
+    const mine = await joined
+    await expect
+      .poll(() => [...mine, ...(other.assignments?.[0]?.partitions ?? [])].sort(), {
+        timeout: 20_000,
+      })
+      .toEqual([0, 1, 2])
+    expect(mine.length).toBeGreaterThan(0)
+    expect(mine.length).toBeLessThan(3)
+    await Promise.all([stream.close(), consumer.disconnect()])
+    await other.close(true)
+  },
+)
 
 test('@platformatic/kafka produces with every codec, and Sluice’s client reads it', async () => {
   await create('from-platformatic')

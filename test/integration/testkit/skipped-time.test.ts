@@ -7,6 +7,7 @@ import { StreamsBuilder } from '../../../src/features/streams/core/topology/buil
 import { Notifier } from '../../../src/runtime/notifier.ts'
 import { StreamsApp } from '../../../src/features/streams/client/streams-app.ts'
 import { SimScheduler } from '../../../src/testkit/sim/runtime/sim-scheduler.ts'
+import { sample } from '../../sample.ts'
 
 const minuteMs = 60_000
 const hourMs = 60 * minuteMs
@@ -55,7 +56,7 @@ function attach(client: Client, seconds: () => number) {
   return { seen, ended: Promise.all(runs) }
 }
 
-test.each([1, 3])(
+test.each(sample([1, 3]))(
   'with %i brokers, reminders are handled when due, and no session notices',
   async (brokers) => {
     await using started = await start(brokers)
@@ -80,7 +81,7 @@ test.each([1, 3])(
   },
 )
 
-test.each([1, 3])(
+test.each(sample([1, 3]))(
   'with %i brokers, every occurrence in a week of an hourly schedule is handled when due',
   async (brokers) => {
     await using started = await start(brokers)

@@ -3,6 +3,7 @@
  * `COPY_SEEDS=100-120` runs those seeds, and `COPY_SEEDS=fresh:200` that many new ones. Even seeds use the newest PostgreSQL.
  * `COPY_PLAN='{"disasters": []}'` replaces parts of each seed's plan. A seed that fails leaves its log in the temporary directory.
  */
+// @module-tag release
 import { writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

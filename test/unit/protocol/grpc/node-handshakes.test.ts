@@ -10,6 +10,7 @@ import { issueCertificate } from '../../../../src/host/tls/issue.ts'
 import { openNodeTls } from '../../../../src/host/tls/node-tls.ts'
 import { type CertificateOptions, TestCa } from '../../../processes/certificates.ts'
 import { freePort } from '../../../processes/free-port.ts'
+import { sample } from '../../../sample.ts'
 
 const ca = new TestCa()
 const otherCa = new TestCa('other authority')
@@ -135,7 +136,7 @@ const faults: readonly (readonly [string, () => string, RegExp, boolean])[] = [
   ],
 ]
 
-test.each(faults)(
+test.each(sample(faults, 3))(
   'a certificate that %s neither starts a node nor replaces its certificate',
   async (_, make, reason, breaksClients) => {
     const [good, bad] = [issued(), make()]

@@ -9,6 +9,7 @@ import { TestCluster } from '../../../../../src/testkit/index.ts'
 import { levelStores } from '../../../../../src/host/leveldb/level-stores.ts'
 import { warningsTo } from '../../../client/start-cluster.ts'
 import { numbers, rowsOf, topologyOf } from '../app-fixture.ts'
+import { sample } from '../../../../sample.ts'
 
 const polling = { timeout: 30_000, interval: 20 }
 const logger = warningsTo(() => undefined)
@@ -33,7 +34,7 @@ const cases = ['cold', 'hot', 'expired', 'torn'].flatMap((copy, at) =>
   }),
 )
 
-test.concurrent.for(cases)(
+test.concurrent.for(sample(cases, 2))(
   'the $copy copy is caught up or replaced: $role, $guarantee',
   { timeout: 240_000 },
   async ({ guarantee, role, copy }, { expect }) => {
