@@ -28,11 +28,13 @@ import { dataStorageSettings } from '../log/storage/storage-settings.ts'
 import { type StoreCheck } from '../features/tiered-storage/broker/tiered/store-check.ts'
 import { startFailureOf, type NodeIdentity } from './directories.ts'
 import { openStoreCheck } from '../features/tiered-storage/broker/open-store-check.ts'
+import { type NodeFeature } from './node-feature.ts'
 
 export interface BrokerHostOptions {
   readonly ports: Ports
   readonly settings: Settings
   readonly identity: NodeIdentity
+  readonly features: readonly NodeFeature[]
   /** Paths of the log directories. */
   readonly paths: readonly string[]
   readonly hangOf: (path: string) => DiskHang
@@ -211,6 +213,7 @@ export class BrokerHost {
       settings,
       directories,
       onFailure,
+      features: this.#options.features,
       storeCheck: this.#storeCheck,
       ...this.#services,
       identity: { ...identity, incarnationId: checkpoints.incarnationId },

@@ -71,10 +71,12 @@ import { ShutdownDeadline, shutdownMsMax } from './shutdown-deadline.ts'
 import { StartFailure } from './start-failure.ts'
 import { DirectoryIo } from './io/directory-io.ts'
 import { scheduledPorts } from './io/scheduled-ports.ts'
+import { type NodeFeature } from './node-feature.ts'
 
 export interface NodeOptions {
   readonly ports: Ports
   readonly settings: Settings
+  readonly features: readonly NodeFeature[]
   /** Defaults to the ID in the formatted directory. */
   readonly clusterId?: ClusterId
   readonly nodeId: NodeId
@@ -397,6 +399,7 @@ export class Node {
       ports,
       settings,
       identity: this.#identity,
+      features: this.#options.features,
       paths: paths.data,
       hangOf: (path) => this.#io.hangOf(path),
       onFailure: (name, cause) => {
@@ -487,6 +490,7 @@ export class Node {
       quorum,
       metadata: this.#images,
       firstRecords,
+      features: this.#options.features.flatMap(({ controller }) => controller ?? []),
       ...this.#identity,
       onFailure: (name, cause) => {
         this.#fail(name, cause)

@@ -12,6 +12,7 @@ import { type Ports } from '../../ports/ports.ts'
 import { type Telemetry } from '../../ports/telemetry.ts'
 import { writeMetaProperties } from './meta-properties.ts'
 import { type OpenedListener, systemPorts } from './system-ports.ts'
+import { nodeFeatures } from '../../features/node.ts'
 
 /** The node's logger: JSON lines, or human-readable lines on a terminal. */
 export async function nodeTelemetry(settings: Settings): Promise<Telemetry> {
@@ -78,6 +79,7 @@ export async function startSystemNode(
   const ports = portsOf(settings, telemetry, listeners, () => isServing())
   const node = await Node.start({
     ports,
+    features: nodeFeatures,
     settings,
     nodeId: nodeId(settings['node.id']),
     ...(signal && { signal }),

@@ -31,6 +31,7 @@ import { ControllerTerm } from './controller-term.ts'
 import { DegradationDetector } from './core/demotion/degradation-detector.ts'
 import { demotionPolicy } from './core/demotion/policy.ts'
 import { monitorDemotions } from './demotion-monitor.ts'
+import { type ControllerFeature } from './core/controller-feature.ts'
 
 /** A delayed heartbeat is completed this long before its deadline. */
 const responseMarginMs = 200
@@ -56,6 +57,7 @@ export interface ControllerOptions {
   readonly metadata: Pick<MetadataPublisher, 'current' | 'published'>
   /** The bootstrap records of a new cluster. */
   readonly firstRecords: readonly MetadataRecord[]
+  readonly features: readonly ControllerFeature[]
   /** Called when a background task fails. The node should then stop. */
   readonly onFailure?: FailureHandler
 }

@@ -70,11 +70,13 @@ import { type DiskSample } from '../../protocol/core/api/demotion.ts'
 import { type ProbedDirectory } from './health/disk-prober.ts'
 import { type ClientUsage } from '../../cluster/access/core/client-usage.ts'
 import { type JobLookups } from '../../features/queues/broker/schedule/schedule-deps.ts'
+import { type BrokerFeature } from './broker-feature.ts'
 
 export interface BrokerOptions {
   readonly ports: Ports
   readonly settings: Settings
   readonly identity: BrokerIdentity
+  readonly features: readonly BrokerFeature[]
   /** The advertised listeners. */
   readonly endpoints: readonly Endpoint[]
   readonly directories: LogDirectories

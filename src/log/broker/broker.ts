@@ -95,6 +95,7 @@ export class Broker {
       },
       configOf: (groupId) => groupConfig(metadata.current(), deps.nodeConfig, groupId),
       shareStorage: shareStorage(deps),
+      features: options.features.flatMap((feature) => feature.groups?.(deps) ?? []),
     })
     const transactions = new TransactionCoordinator({
       ports,

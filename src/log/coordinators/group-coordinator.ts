@@ -58,6 +58,7 @@ import { ShardWaits, type ShardWaitsDeps } from './shard-waits.ts'
 import { ShareOffsets, type ShareStorage } from '../../features/queues/broker/share-offsets.ts'
 import { StateBudget } from './core/state-budget.ts'
 import { groupGrowthOf, type GrowthLookups } from './core/group/group-growth.ts'
+import { type GroupFeature } from './group-feature.ts'
 
 /** The state machine that runs on each partition of `__consumer_offsets`. */
 export const groupPlan: StateMachineSpec<GroupStateMachine, GroupRecord> = {
@@ -80,6 +81,7 @@ type Handler<A extends GroupApi> = (
 ) => PromiseLike<Outcome<Apis[A]['response']>>
 
 export interface GroupCoordinatorOptions extends ShardWaitsDeps {
+  readonly features: readonly GroupFeature[]
   readonly ports: Pick<Ports, 'clock' | 'entropy' | 'telemetry'>
   readonly time: GroupServiceDeps['time']
   readonly wheel: TimerWheel

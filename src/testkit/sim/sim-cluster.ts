@@ -28,6 +28,7 @@ import { type SimLogLine, SimTelemetry } from './runtime/sim-telemetry.ts'
 import { type Timeline } from './runtime/timeline.ts'
 import { checkSchema } from '../../features/schemas/core/checker.ts'
 import { auditTopic } from '../../node/client/audit-topic.ts'
+import { nodeFeatures } from '../../features/node.ts'
 
 /** One node of the cluster and the machine it runs on. */
 export interface ClusterNode {
@@ -201,6 +202,7 @@ export class SimCluster<T extends Timeline = SimScheduler> {
     }
     Node.start({
       ports,
+      features: nodeFeatures,
       settings: node.settings,
       clusterId: this.clusterId,
       nodeId: nodeId(node.planned.id),

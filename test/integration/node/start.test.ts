@@ -19,6 +19,7 @@ import { simCompressor } from '../../../src/testkit/sim/runtime/sim-compressor.t
 import { SimMachine } from '../../../src/testkit/sim/runtime/sim-machine.ts'
 import { SimNetwork } from '../../../src/testkit/sim/network/sim-network.ts'
 import { SimScheduler } from '../../../src/testkit/sim/runtime/sim-scheduler.ts'
+import { nodeFeatures } from '../../../src/features/node.ts'
 
 const host = openSimHost()
 const clusterA = clusterId('A'.repeat(22))
@@ -98,7 +99,12 @@ async function format(
 }
 
 async function start(hosts: SimHosts, name: string, settings: Settings): Promise<Node> {
-  return Node.start({ ports: hosts.ports(name), settings, nodeId: nodeId(settings['node.id']) })
+  return Node.start({
+    ports: hosts.ports(name),
+    features: nodeFeatures,
+    settings,
+    nodeId: nodeId(settings['node.id']),
+  })
 }
 
 async function codeOf(work: Promise<unknown>): Promise<string> {
@@ -147,6 +153,7 @@ test('a controller that does not support the cluster’s metadata.version stops 
     const failures: unknown[] = []
     const node = await Node.start({
       ports,
+      features: nodeFeatures,
       settings,
       nodeId: nodeId(1),
       onFailure: (cause) => failures.push(cause),
@@ -203,6 +210,7 @@ test('each startup failure has its own code', async () => {
     expect(await codeOf(format(hosts, 'one', settings))).toBe('ALREADY_FORMATTED')
     const asOther = Node.start({
       ports: hosts.ports('one'),
+      features: nodeFeatures,
       settings,
       nodeId: nodeId(1),
       clusterId: clusterB,
@@ -227,10 +235,16 @@ test('a port in use fails the start and leaves nothing open', async () => {
     })
     await format(hosts, 'one', settings)
     const ports = hosts.ports('one')
-    const starting = async (): Promise<Node> => Node.start({ ports, settings, nodeId: nodeId(1) })
+    const starting = async (): Promise<Node> =>
+      Node.start({ ports, features: nodeFeatures, settings, nodeId: nodeId(1) })
     expect(await codeOf(starting())).toBe('PORT_IN_USE')
     const other = settingsOf('one', 1)
-    const node = await Node.start({ ports, settings: other, nodeId: nodeId(1) })
+    const node = await Node.start({
+      ports,
+      features: nodeFeatures,
+      settings: other,
+      nodeId: nodeId(1),
+    })
     await node.ready()
     await node.close()
   })
@@ -297,7 +311,7 @@ test('a node that the controller denies reports the reason and its principal', a
       },
     }
     const ports = { ...hosts.ports('one'), telemetry }
-    const node = await Node.start({ ports, settings, nodeId: nodeId(1) })
+    const node = await Node.start({ ports, features: nodeFeatures, settings, nodeId: nodeId(1) })
     await hosts.sleep(4000)
     const reason: unknown = expect.stringMatching(
       /super\.users\. .*User:ANONYMOUS lacks the permission cluster-action/,
@@ -340,13 +354,19 @@ test('a node that is waiting for free space can be stopped', async () => {
     const stop = new AbortController()
     const { signal } = stop
     const ports = hosts.ports('one')
-    const starting = Node.start({ ports, settings, nodeId: nodeId(1), signal })
+    const starting = Node.start({
+      ports,
+      features: nodeFeatures,
+      settings,
+      nodeId: nodeId(1),
+      signal,
+    })
     const code = codeOf(starting)
     await hosts.sleep(5000)
     stop.abort()
     expect(await code).toBe('CLOSED')
     disk.capacityBytes = Infinity
-    const node = await Node.start({ ports, settings, nodeId: nodeId(1) })
+    const node = await Node.start({ ports, features: nodeFeatures, settings, nodeId: nodeId(1) })
     await node.ready()
     await node.close()
   })
@@ -401,6 +421,7 @@ test('a log directory that was full at startup and then fails does not affect th
     const failures: unknown[] = []
     const node = await Node.start({
       ports: { ...ports, files: { ...ports.files, space } },
+      features: nodeFeatures,
       settings,
       nodeId: nodeId(1),
       onFailure: (cause) => failures.push(cause),
@@ -420,6 +441,7 @@ test('a failed metadata write marks the directory as failed before the node exit
     const failed = new Notifier()
     const node = await Node.start({
       ports: hosts.ports('one'),
+      features: nodeFeatures,
       settings,
       nodeId: nodeId(1),
       onFailure: () => {

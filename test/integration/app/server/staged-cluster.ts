@@ -21,6 +21,7 @@ import { type Ports } from '../../../../src/ports/ports.ts'
 import { Channel } from '../../../../src/ports/transport.ts'
 import { freePort } from '../../../processes/free-port.ts'
 import { cluster as id, deferred } from '../../../unit/protocol/grpc/fixture.ts'
+import { nodeFeatures } from '../../../../src/features/node.ts'
 
 const host = '127.0.0.1'
 
@@ -97,6 +98,7 @@ export class StagedCluster implements AsyncDisposable {
     const settings = this.#settings.controller
     this.#controller = await Node.start({
       ports: portsOf(settings, []),
+      features: nodeFeatures,
       settings,
       nodeId: nodeId(2),
     })
@@ -111,7 +113,7 @@ export class StagedCluster implements AsyncDisposable {
     const listeners: OpenedListener[] = []
     const ports = this.#withHooks(portsOf(settings, listeners))
     const http = present(await HttpPort.open(settings), 'an HTTP port')
-    const node = await Node.start({ ports, settings, nodeId: nodeId(1) })
+    const node = await Node.start({ ports, features: nodeFeatures, settings, nodeId: nodeId(1) })
     http.serve({ node, settings, ports, listeners })
     this.#broker = { node, http }
   }

@@ -26,6 +26,7 @@ import { SimNetwork } from '../../../../src/testkit/sim/network/sim-network.ts'
 import { SimScheduler } from '../../../../src/testkit/sim/runtime/sim-scheduler.ts'
 import { idOf, settingsWith } from '../../../golden/controller/controller-harness.ts'
 import { InMemoryLog } from './in-memory-log.ts'
+import { nodeFeatures } from '../../../../src/features/node.ts'
 
 const host = openSimHost()
 const cluster = clusterId(idOf('cluster'))
@@ -48,6 +49,7 @@ export class ControllerFixture {
     this.clock = ports.clock
     this.log = new InMemoryLog(ports.clock, this.metadata)
     this.controller = new ControllerRuntime({
+      features: nodeFeatures.flatMap(({ controller }) => controller ?? []),
       ports: { ...ports, ...this.network.portsOf('controller', process) },
       settings: settingsWith(changes),
       nodeId: nodeId(1),

@@ -12,6 +12,7 @@ import { Semaphore } from '../../../../../src/runtime/semaphore.ts'
 import { Bucket } from '../../../../../src/features/tiered-storage/broker/tiered/bucket.ts'
 import { Sweeper } from '../../../../../src/features/tiered-storage/broker/tiered/sweeper.ts'
 import { numbers, withTieredCluster, type TieredFixture } from './tiered-fixture.ts'
+import { nodeFeatures } from '../../../../../src/features/node.ts'
 
 async function doctor(fixture: TieredFixture): Promise<ReturnType<typeof checkObjectStore>> {
   return checkObjectStore(
@@ -121,7 +122,7 @@ test('a node does not start on a store that ignores write conditions, but starts
     fixture.store.honorsConditions = false
     const { ports } = cluster.clientMachine(node.machine)
     await expect(
-      Node.start({ ports, settings: node.settings, nodeId: nodeId(1) }),
+      Node.start({ ports, features: nodeFeatures, settings: node.settings, nodeId: nodeId(1) }),
     ).rejects.toMatchObject({
       code: 'INVALID_CONFIG',
       message: expect.stringMatching(

@@ -1,0 +1,2 @@
+/** What a feature adds to the controller. */
+export type ControllerFeature = object

@@ -1,0 +1,4 @@
+/** What schemas add to a node. */
+import { type NodeFeature } from '../../node/node-feature.ts'
+
+export const schemas: NodeFeature = {}

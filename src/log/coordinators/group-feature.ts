@@ -1,0 +1,2 @@
+/** What a feature adds to the group coordinator. */
+export type GroupFeature = object
