@@ -22,24 +22,32 @@ const copy = mkdtempSync(join(tmpdir(), 'sluice-violations-'))
 /** This is an error only under `noUncheckedIndexedAccess`, so it shows that the project's compiler options apply. */
 const wrongType = '/** Injected. */\n/** Injected. */\nexport const injected: number = [1][0]\n'
 
+const target = '/** Injected. */\nexport const target = 1\n'
+const importOf = (path: string): string => `/** Injected. */\nexport { target } from '${path}'\n`
+
 const violations: Readonly<Record<string, string>> = {
-  'src/core/replica/injected-host.ts':
+  'src/log/partitions/core/injected-host.ts':
     "/** Injected. */\nimport { readFileSync } from 'node:fs'\n/** Injected. */\nexport const injected = readFileSync\n",
-  'src/core/replica/injected-clock.ts':
+  'src/features/queues/core/injected-clock.ts':
     '/** Injected. */\n/** Injected. */\nexport const startedAtMs = Date.now()\n',
-  'src/engine/broker/injected-layer.ts':
-    "/** Injected. */\nexport { target as injected } from '../client/injected-target.ts'\n",
-  'src/app/postgres/injected-internals.ts':
-    "/** Injected. */\nexport { target } from '../../engine/client/injected-target.ts'\nexport const injected = (client: { connection: () => number }): number => client.connection()\n",
-  'src/engine/client/injected-target.ts': '/** Injected. */\nexport const target = 1\n',
-  'src/sim/runtime/injected-scenario.ts':
-    "/** Injected. */\nexport { target } from '../year/injected-target.ts'\n",
-  'src/sim/year/injected-target.ts': '/** Injected. */\nexport const target = 1\n',
-  'src/engine/broker/injected-promise.ts':
+  'src/features/queues/core/injected-impure.ts': importOf('../../../client/injected-target.ts'),
+  'src/log/broker/injected-layer.ts': importOf('../../client/injected-target.ts'),
+  'src/features/postgres/sdk/injected-internals.ts': `${importOf('../../../client/injected-target.ts')}export const injected = (client: { connection: () => number }): number => client.connection()\n`,
+  'src/client/injected-target.ts': target,
+  'src/features/queues/core/injected-target.ts': target,
+  'src/cluster/controller/injected-feature.ts': importOf(
+    '../../features/queues/core/injected-target.ts',
+  ),
+  'src/log/broker/injected-feature.ts': importOf('../../features/queues/core/injected-target.ts'),
+  'src/client/injected-feature.ts': importOf('../features/queues/core/injected-target.ts'),
+  'src/features/streams/core/injected-neighbour.ts': importOf(
+    '../../queues/core/injected-target.ts',
+  ),
+  'src/log/broker/injected-promise.ts':
     '/** Injected. */\nconst work = async (): Promise<void> => Promise.resolve()\n/** Injected. */\nexport function start(): void {\n  work()\n}\n',
-  'src/engine/broker/injected-spread.ts':
+  'src/log/broker/injected-spread.ts':
     '/** Injected. */\n/** Injected. */\nexport const injected = { ...{ lingerMs: 1 }, ackMs: 2 }\n',
-  'src/engine/broker/injected-type.ts': wrongType,
+  'src/log/broker/injected-type.ts': wrongType,
   'src/console/injected-type.ts': wrongType,
   'scripts/injected-type.ts': wrongType,
 }
@@ -70,7 +78,10 @@ beforeAll(async () => {
   writeFileSync(join(copy, testViolation.path), testViolation.text)
   appendFileSync(join(copy, deadExport.path), deadExport.text)
   // Use the project's compiler options, but only on the injected files. The static checks cover all other files.
-  const pure = { extends: './tsconfig.pure.json', include: ['../../src/core/replica/injected-*'] }
+  const pure = {
+    extends: './tsconfig.pure.json',
+    include: ['../../src/log/partitions/core/injected-*'],
+  }
   writeFileSync(join(copy, 'scripts/lint/injected.json'), JSON.stringify(pure))
   const injected = Object.keys(violations)
   const lint = 'scripts/lint'
@@ -91,9 +102,7 @@ afterAll(() => {
 })
 
 test('the core cannot import node:fs', () => {
-  expect(outputs.get('layers')).toMatch(
-    /base and core import no Node or npm modules: src\/core\/replica\/injected-host\.ts/,
-  )
+  expect(outputs.get('layers')).toMatch(/imports no Node\.js or npm modules: .*injected-host\.ts/)
   expect(outputs.get('pure')).toMatch(/injected-host\.ts.*error TS/)
 })
 
@@ -107,11 +116,24 @@ test('a connector cannot use the internals of the SDK', () => {
 })
 
 test('the broker cannot import the client', () => {
-  expect(outputs.get('layers')).toMatch(/error engine\/broker imports only: .*injected-layer\.ts/)
+  expect(outputs.get('layers')).toMatch(/error log imports only: .*injected-layer\.ts/)
 })
 
-test('shipped code cannot import a scenario whose changes the release check ignores', () => {
-  expect(outputs.get('layers')).toMatch(/shipped code imports no scenario.*injected-scenario\.ts/)
+test('the core of a feature cannot import code that is not pure', () => {
+  expect(outputs.get('layers')).toMatch(/protocol logic is pure.*injected-impure\.ts/)
+})
+
+test.each(['cluster/controller', 'log/broker', 'client'])(
+  '%s cannot import a feature',
+  (directory) => {
+    expect(outputs.get('layers')).toContain(
+      `import a feature: src/${directory}/injected-feature.ts`,
+    )
+  },
+)
+
+test('a feature cannot import the internals of another', () => {
+  expect(outputs.get('layers')).toMatch(/uses another only through.*injected-neighbour\.ts/)
 })
 
 test.each(['src/log/broker', 'src/console', 'scripts'])('types are checked in %s', (directory) => {
