@@ -182,7 +182,7 @@ export const streamsEvents: LogEvents = {
   ),
   'streams-upgrade-waiting': warn(
     'waits',
-    'This instance runs no tasks until the instances of another version have stopped, because they use stream time or divide the topology into other tasks.',
+    'This instance runs no tasks until the instances that use stream time have stopped.',
     'Continue the rolling deployment, or stop the instance that `reason` names.',
   ),
   'streams-tasks-blocked': warn(

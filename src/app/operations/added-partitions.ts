@@ -14,30 +14,17 @@ export async function explainAddedPartitions(
 ): Promise<readonly string[]> {
   const cluster = client.connection()
   try {
-    const listed = await listApplications(client.admin, timeoutMs)
-    const older: string[] = []
-    // The coordinator does not know the topology of a consumer group.
-    for (const { groupId: id } of listed.filter(({ type }) => type === 'consumer')) {
-      const { partitions } = await client.admin.groups.describe(id, { timeoutMs })
-      if (partitions.some((each) => each.topic === topic))
-        older.push(
-          `Streams application ${id} reads ${topic}. It starts tasks for the new partitions, or stops and logs why.`,
-        )
-    }
-    const applications = listed.filter(({ type }) => type === 'streams')
+    const applications = await listApplications(client.admin, timeoutMs)
     const atMs = cluster.ports.clock.nowMs() + timeoutMs
-    const sentences = (await readGroupFacts(cluster, applications, { atMs })).flatMap(
-      ({ id, topology }) => {
-        const readers = (topology?.subtopologies ?? []).filter(({ sourceTopics }) =>
-          sourceTopics.includes(topic),
-        )
-        if (readers.length === 0) return []
-        return readers.some(({ changelogTopics }) => changelogTopics.length > 0)
-          ? `Streams application ${id} keeps state for each partition of ${topic}, so it stops. To rebuild its state: ${commandLine('streams reset', [id])}`
-          : `Streams application ${id} reads ${topic}, and starts tasks for the new partitions.`
-      },
-    )
-    return [...sentences, ...older]
+    return (await readGroupFacts(cluster, applications, { atMs })).flatMap(({ id, topology }) => {
+      const readers = (topology?.subtopologies ?? []).filter(({ sourceTopics }) =>
+        sourceTopics.includes(topic),
+      )
+      if (readers.length === 0) return []
+      return readers.some(({ changelogTopics }) => changelogTopics.length > 0)
+        ? `Streams application ${id} keeps state for each partition of ${topic}, so it stops. To rebuild its state: ${commandLine('streams reset', [id])}`
+        : `Streams application ${id} reads ${topic}, and starts tasks for the new partitions.`
+    })
   } catch (cause) {
     if (!(cause instanceof SluiceError)) throw cause
     return [`The Streams applications that read ${topic} could not be listed: ${cause.message}`]

@@ -270,7 +270,7 @@ export class GroupSession implements MemberHost {
       // The coordinator waits a little longer than the handlers, to leave time for the final commit.
       rebalanceTimeoutMs: rebalanceTimeoutMs + 2 * stopGraceMs + 10_000,
     })
-    const membership = new Membership(this.#cluster, [protocol], {
+    const membership = new Membership(this.#cluster, protocol, {
       groupId,
       instanceId: instanceId === '' ? undefined : instanceId,
       onJoinBlocked: ({ message }) => {

@@ -3,7 +3,6 @@
  * (KIP-1071). It reports what the member owns and receives its assignment. Heartbeats never wait for record processing,
  * so a slow handler does not cost the member its partitions.
  */
-import { present } from '../../base/assert.ts'
 import {
   type ConsumerGroupHeartbeatRequest,
   type ConsumerGroupHeartbeatResponse,
@@ -80,13 +79,10 @@ export class Membership {
   readonly changed = new Notifier()
   readonly #ports: ClientPorts
   readonly #waits: ClusterView['waits']
-  readonly #protocols: readonly MemberProtocol[]
+  readonly #protocol: MemberProtocol
   /** The member ID. */
   readonly id: string
   readonly #options: MemberOptions
-  #protocolIndex = 0
-  /** Number of protocol rejections since the last successful heartbeat. */
-  #rejectedCount = 0
   /** Since when joins have been rejected. */
   #rejectedSinceMs: number | undefined
   #epoch = joiningEpoch
@@ -110,15 +106,14 @@ export class Membership {
   /** Aborts the heartbeat that is long-polling. */
   #longPoll: AbortController | undefined
 
-  /** A member that supports several protocols tries them in the given order. */
   constructor(
     { ports, waits }: Pick<ClusterView, 'ports' | 'waits'>,
-    protocols: readonly [MemberProtocol, ...MemberProtocol[]],
+    protocol: MemberProtocol,
     options: MemberOptions,
   ) {
     this.#ports = ports
     this.#waits = waits
-    this.#protocols = protocols
+    this.#protocol = protocol
     this.#options = options
     this.id = ports.entropy.uuid() + (options.memberIdSuffix ?? '')
   }
@@ -203,11 +198,7 @@ export class Membership {
       reportNumber: ++this.#heartbeatCount,
     }
     const deadline = { atMs: this.#ports.clock.nowMs() + timeoutMs }
-    await this.#protocol().heartbeat(report, { isFull: false, isOwnedNew: false }, deadline)
-  }
-
-  #protocol(): MemberProtocol {
-    return present(this.#protocols[this.#protocolIndex], 'a protocol of the member')
+    await this.#protocol.heartbeat(report, { isFull: false, isOwnedNew: false }, deadline)
   }
 
   #identity(): { readonly memberId: string; readonly instanceId?: string } {
@@ -220,7 +211,6 @@ export class Membership {
     const { groupId, instanceId } = this.#options
     // A static member outlives its process, so its connection is not used to detect failure.
     const waitMsMax = instanceId === undefined ? longPollMs : 0
-    const protocol = this.#protocol()
     const number = ++this.#heartbeatCount
     const longPoll = new AbortController()
     const stop = (): void => {
@@ -228,7 +218,7 @@ export class Membership {
     }
     signal.addEventListener('abort', stop, { once: true })
     if (waitMsMax > 0) this.#longPoll = longPoll
-    const ownedText = protocol.ownedText()
+    const ownedText = this.#protocol.ownedText()
     const what = {
       isFull: this.#acknowledgedOwned === undefined,
       isOwnedNew: ownedText !== this.#acknowledgedOwned,
@@ -253,7 +243,7 @@ export class Membership {
         stopsOnUnknownOutcome: true,
         onAttemptFailed: this.#markDisconnected,
       }
-      const outcome = await protocol.heartbeat(report, what, until)
+      const outcome = await this.#protocol.heartbeat(report, what, until)
       if (!outcome.ok) return this.#onRejection(outcome)
       if (outcome.value.repeatFor !== undefined) {
         this.#coordinatorEpoch = outcome.value.repeatFor
@@ -262,7 +252,6 @@ export class Membership {
       const { memberEpoch, heartbeatIntervalMs, sessionTimeoutMs = Infinity, apply } = outcome.value
       this.#sessionEndsAtMs = sentAtMs + sessionTimeoutMs
       this.#isDisconnected = false
-      this.#rejectedCount = 0
       this.#rejectedSinceMs = undefined
       this.#acknowledgedHeartbeat = number
       this.#epoch = memberEpoch
@@ -290,16 +279,11 @@ export class Membership {
       return instanceIdRetryMs
     }
     const isRemoved = code === 'FENCED_MEMBER_EPOCH' || code === 'UNKNOWN_MEMBER_ID'
-    const isUnsupported = code === 'INCONSISTENT_GROUP_PROTOCOL' || code === 'UNSUPPORTED_VERSION'
-    if (isUnsupported) this.#rejectedCount += 1
-    // The first protocol is tried again after the others, since the group may have changed its protocol meanwhile.
-    const hasFallback = isUnsupported && this.#rejectedCount <= 2 * (this.#protocols.length - 1)
-    if (!isRemoved && !hasFallback) throw new SluiceError(code, message)
-    const pauseMs = isRemoved && this.#epoch === joiningEpoch ? this.#onJoinRejected(why) : 0
-    if (isRemoved || this.#epoch !== joiningEpoch) this.#protocol().lost(why)
+    if (!isRemoved) throw new SluiceError(code, message)
+    const pauseMs = this.#epoch === joiningEpoch ? this.#onJoinRejected(why) : 0
+    this.#protocol.lost(why)
     this.#sessionEndsAtMs = Infinity // the member now owns nothing that it could lose
     this.#epoch = joiningEpoch
-    if (isUnsupported) this.#protocolIndex = (this.#protocolIndex + 1) % this.#protocols.length
     return pauseMs
   }
 

@@ -103,16 +103,12 @@ async function describe(id: string, _: object, command: Command): Promise<void> 
     status: await fetchAppStatus(client.connection(), id, shell.options.timeoutMs),
   }))
   const activeTaskIds = activeTaskIdsOf(group)
-  const members = group.members.map(({ memberId, clientId, host, assignment, tasks: all = [] }) => {
+  const members = group.members.map(({ memberId, clientId, host, tasks: all = [] }) => {
     const named = (role: GroupTask['role']): readonly string[] =>
       all.filter((one) => one.role === role).map(({ task }) => task)
     const taskIds = named('active')
     const standbyTaskIds = [...named('standby'), ...named('warmup')]
-    // Instances of an older version are assigned partitions of the tasks topic instead of tasks.
-    const tasks =
-      group.type === 'streams'
-        ? taskIds.map((task) => activeTaskIds.indexOf(task))
-        : assignment.map(({ partition }) => partition)
+    const tasks = taskIds.map((task) => activeTaskIds.indexOf(task))
     return { id: memberId, clientId, host, tasks, taskIds, standbyTaskIds }
   })
   const partitions = group.partitions

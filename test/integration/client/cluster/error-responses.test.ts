@@ -111,13 +111,6 @@ const loops: Readonly<Record<string, Loop>> = {
       ...(['metadata', 'find-coordinator', 'streams-group-heartbeat'] as const),
       ...(['fetch-offsets', 'fetch', 'produce'] as const),
     ],
-    except: {
-      'streams-group-heartbeat': [
-        // The application falls back to the consumer group protocol.
-        'UNSUPPORTED_VERSION',
-        'INCONSISTENT_GROUP_PROTOCOL',
-      ],
-    },
     use: async (client, name) => {
       const builder = new StreamsBuilder()
       builder.stream(topic('t', texts)).to(topic('u', texts))

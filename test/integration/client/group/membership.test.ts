@@ -35,7 +35,7 @@ test('waiting for the coordinator keeps the process alive, but only until the wa
   }
   const member = new Membership(
     { ports: { ...ports, clock } } as unknown as ConstructorParameters<typeof Membership>[0],
-    [protocol],
+    protocol,
     { groupId: 'g', instanceId: undefined },
   )
   const end = new AbortController()

@@ -1,14 +1,10 @@
-/**
- * Task assignment: state-aware placement, warm-up tasks, and the fallback to a consumer group with older processes or
- * brokers.
- */
+/** Task assignment: state-aware placement, warm-up tasks, and a group that consumers have used. */
 import { expect, test } from 'vitest'
-import { reject } from '../../../../src/protocol/core/api/error-code.ts'
 import { type Client } from '../../../../src/app/sdk/client.ts'
 import { type ClientPorts } from '../../../../src/client/cluster/cluster-view.ts'
 import { StreamsApp } from '../../../../src/features/streams/client/streams-app.ts'
 import { onCluster } from '../../client/cluster-fixture.ts'
-import { type Interceptor, interceptedClient, startCluster } from '../../client/start-cluster.ts'
+import { startCluster } from '../../client/start-cluster.ts'
 import { trackCounts, createTopics, wordCount, writeLines } from './word-count.ts'
 
 const options = { applicationId: 'words' }
@@ -96,7 +92,7 @@ test('a process warms up large stores before taking over their tasks, and report
   await first.close()
 })
 
-test('processes form a consumer group with an older process until all of them have stopped', async () => {
+test('a process is rejected while its group has consumers, and takes the group over once it is empty', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await createTopics(client)
@@ -104,47 +100,19 @@ test('processes form a consumer group with an older process until all of them ha
   const first = new StreamsApp(client, wordCount(), options)
   await first.start()
   await first.close()
-  // An older process is a plain consumer of the tasks topic.
-  const old = cluster.client().consumer({ group: 'words' })
-  const reading = (async () => {
-    for await (const record of old.subscribe('words-tasks')) expect(record).toBeDefined()
-  })()
-  await cluster.waitUntil(() => old.assignment().length === 8)
+  const consumer = cluster.client().consumer({ group: 'words' })
+  const reading = consumer.subscribe('words-tasks').next()
+  await cluster.waitUntil(() => consumer.assignment().length === 8)
+  await expect(new StreamsApp(client, wordCount(), options).start()).rejects.toThrow(
+    'Stop all of them first',
+  )
+  await consumer.close()
+  await reading
+  expect(await typeOf(client)).toBe('consumer')
   const second = new StreamsApp(client, wordCount(), options)
   await second.start()
-  await cluster.waitUntil(() => second.taskIds().length === 4)
-  expect(await typeOf(client)).toBe('consumer')
-  await old.close()
-  await reading
-  await cluster.waitUntil(() => second.taskIds().length === 8)
   await writeLines(client, words)
   await cluster.waitUntil(() => words.every((word) => newest.get(word) === 1))
-  await second.close()
-  const third = new StreamsApp(client, wordCount(), options)
-  await third.start()
-  expect(third.taskIds()).toHaveLength(8)
   expect(await typeOf(client)).toBe('streams')
-  await third.close()
-})
-
-/** Responds like a broker that does not support the streams protocol. */
-const oldBrokerInterceptor: Interceptor = async (api, send) =>
-  api === 'streams-group-heartbeat'
-    ? reject('UNSUPPORTED_VERSION', 'the broker does not support this API')
-    : send()
-
-test('with older brokers, the processes form a consumer group', async () => {
-  await using cluster = await startCluster(1)
-  await using client = interceptedClient(cluster, oldBrokerInterceptor)
-  await createTopics(client)
-  const newest = trackCounts(client)
-  const apps = [client, interceptedClient(cluster, oldBrokerInterceptor)].map(
-    (one) => new StreamsApp(one, wordCount(), options),
-  )
-  for (const app of apps) await app.start()
-  await cluster.waitUntil(() => apps.every((app) => app.taskIds().length === 4))
-  expect(await typeOf(client)).toBe('consumer')
-  await writeLines(client, words)
-  await cluster.waitUntil(() => words.every((word) => newest.get(word) === 1))
-  for (const app of apps) await app.close()
+  await second.close()
 })

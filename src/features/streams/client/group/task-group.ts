@@ -1,23 +1,18 @@
 /**
  * An application process's membership in its group: which tasks it owns, and their committed offsets.
  *
- * The processes normally form a streams group (KIP-1071), whose coordinator assigns the tasks. With older brokers or
- * older processes, they form a consumer group instead, which assigns the partitions of the tasks topic, one per task.
- * Either way, a task has one owner and moves only after that owner has released it. The group's committed offsets are
- * those of the tasks' source topics.
+ * The processes form a streams group (KIP-1071), whose coordinator assigns the tasks. A task has one owner and moves only
+ * after that owner has released it. The group's committed offsets are those of the tasks' source topics.
  */
-import { partitionIndex } from '../../../../base/id.ts'
 import { type DescribedMember } from '../../../../protocol/core/api/consumer-groups.ts'
 import { type FetchedOffset } from '../../../../protocol/core/api/group-offsets.ts'
 import { type StreamsStatus, type TaskList } from '../../core/api/streams-groups.ts'
-import { predictSuccessors } from '../../../../log/coordinators/core/assignor/successors.ts'
 import { type InputOffset } from '../../core/topology/offset-metadata.ts'
 import { type ClusterView } from '../../../../client/cluster/cluster-view.ts'
 import { CoordinatorClient } from '../../../../client/cluster/coordinator-client.ts'
 import { SluiceError } from '../../../../client/errors.ts'
 import { type CommitDeps, OffsetCommitter } from '../../../../client/group/offset-committer.ts'
 import { type GroupPartition } from '../../../../client/group/group-partition.ts'
-import { ConsumerProtocol, type MemberHost } from '../../../../client/group/consumer-protocol.ts'
 import { Membership } from '../../../../client/group/membership.ts'
 import { readStableOffsets } from '../../../../client/group/stable-offsets.ts'
 import { TransactionalOffsets } from '../../../../client/group/transactional-offsets.ts'
@@ -31,7 +26,7 @@ import {
   type AssignmentListener,
   type TaskAssignment,
 } from './streams-protocol.ts'
-import { type PlannedTask, type TaskTopic } from '../plan/task-plan.ts'
+import { type PlannedTask } from '../plan/task-plan.ts'
 import { type TransactionalWriter, TransactionUndone } from '../producer/transactional-writer.ts'
 
 /** How long the group waits for a member to release a revoked task. */
@@ -61,7 +56,6 @@ export interface TaskGroupListener {
 /** Identifies the application and the process. */
 export interface TaskGroupOptions extends Omit<ProcessOptions, 'rebalanceTimeoutMs'> {
   readonly applicationId: string
-  readonly tasksTopic: TaskTopic
   readonly memberIdSuffix: string
 }
 
@@ -77,7 +71,6 @@ export class TaskGroup implements AssignmentListener {
   /** Notified after each change of the assignment. */
   readonly changed = new Notifier()
   readonly #cluster: ClusterView
-  readonly #topic: TaskTopic
   readonly #calls: CoordinatorClient
   readonly #membership: Membership
   readonly #commits: OffsetCommitter
@@ -88,8 +81,6 @@ export class TaskGroup implements AssignmentListener {
   #standbys: ReadonlySet<number> = new Set()
   #warmups: ReadonlySet<number> = new Set()
   #recoveryLagMax = 0
-  /** True if the coordinator assigns standby tasks too. Members of a consumer group compute those themselves. */
-  #isStreamsGroup = false
   #lastStatus = ''
   #lossCount = 0
   /** A member's commits are numbered, so they take turns. At most the thread and each starting task wait here. */
@@ -99,18 +90,13 @@ export class TaskGroup implements AssignmentListener {
   #described: readonly DescribedMember[] = []
 
   constructor(cluster: ClusterView, options: TaskGroupOptions, listener: TaskGroupListener) {
-    const { applicationId, tasksTopic } = options
+    const { applicationId } = options
     this.#cluster = cluster
     this.#listener = listener
-    this.#topic = tasksTopic
     this.#calls = new CoordinatorClient(cluster, { type: 'group', key: applicationId })
-    const consumer = { topicNames: [tasksTopic.fullName], assignor: undefined, rebalanceTimeoutMs }
     this.#membership = new Membership(
       cluster,
-      [
-        new StreamsProtocol(this.#calls, this, { ...options, rebalanceTimeoutMs }),
-        new ConsumerProtocol(this.#calls, this.#consumerListener(), consumer),
-      ],
+      new StreamsProtocol(this.#calls, this, { ...options, rebalanceTimeoutMs }),
       { groupId: applicationId, instanceId: undefined, memberIdSuffix: options.memberIdSuffix },
     )
     this.#deps = {
@@ -171,7 +157,7 @@ export class TaskGroup implements AssignmentListener {
   }
 
   /** Describes the group after each rebalance and notifies the listener, until `signal` aborts. */
-  async watch(signal: AbortSignal, standbyCount: number): Promise<void> {
+  async watch(signal: AbortSignal): Promise<void> {
     let previous:
       | { readonly epoch: number; readonly assigned: ReadonlySet<number> | undefined }
       | undefined
@@ -193,7 +179,6 @@ export class TaskGroup implements AssignmentListener {
       this.#described = members
       const left = before.filter(({ memberId }) => !hasMember(members, memberId))
       if (left.length > 0) this.#listener.onMembersLeft(left.map(({ memberId }) => memberId))
-      if (!this.#isStreamsGroup) this.#standbys = this.#standbysOf(members, standbyCount)
       this.changed.notify()
       const assigned = this.#assigned
       const added = [...(assigned ?? [])].filter((task) => previous?.assigned?.has(task) !== true)
@@ -221,20 +206,6 @@ export class TaskGroup implements AssignmentListener {
       if (signal.aborted) return undefined
       throw cause
     }
-  }
-
-  #standbysOf(members: readonly DescribedMember[], depth: number): ReadonlySet<number> {
-    const { id: topic, partitionCount } = this.#topic
-    const input = members.map(({ memberId, target }) => ({
-      id: memberId,
-      topics: [topic],
-      owned: new Map(target.map(({ topicId, partitions }) => [topicId, partitions])),
-    }))
-    const topics = new Map([[topic, partitionCount]])
-    return (
-      predictSuccessors({ topics, members: input }, { topic, depth }).get(this.memberId) ??
-      new Set()
-    )
   }
 
   /** Releases all tasks and leaves the group, so that the other members take over. */
@@ -378,7 +349,6 @@ export class TaskGroup implements AssignmentListener {
   }
 
   assign({ active, standby, warmup }: TaskAssignment, recoveryLagMax: number): void {
-    this.#isStreamsGroup = true
     this.#assigned = active
     this.#standbys = standby
     this.#warmups = warmup
@@ -397,27 +367,6 @@ export class TaskGroup implements AssignmentListener {
     for (const status of statuses) this.#listener.onStatus(status)
   }
 
-  /** In a consumer group, each task is a partition of the tasks topic. */
-  #consumerListener(): MemberHost {
-    return {
-      owned: () => {
-        const all = [...this.owned()].sort((one, two) => one - two)
-        if (all.length === 0) return []
-        return [{ topicId: this.#topic.id, partitions: all.map(partitionIndex) }]
-      },
-      assign: (lists) => {
-        const own = lists.filter(({ topicId }) => topicId === this.#topic.id)
-        this.#isStreamsGroup = false
-        this.#assigned = new Set(own.flatMap(({ partitions }) => partitions))
-        this.#warmups = new Set()
-        this.changed.notify()
-      },
-      lost: () => {
-        this.lost()
-      },
-    }
-  }
-
   lost(): void {
     this.#assigned = new Set()
     this.#held.clear()
@@ -434,9 +383,9 @@ function hasMember(members: readonly DescribedMember[], id: string): boolean {
 
 /** True if the tasks have been assigned and this member's target assignment is empty. */
 function hasNoTasks(members: readonly DescribedMember[], id: string): boolean {
-  const withTasks = members.filter(({ target, streams }) => {
+  const withTasks = members.filter(({ streams }) => {
     const { active = [], warmup = [] } = streams?.targetTasks ?? {}
-    return [...target, ...active, ...warmup].some(({ partitions }) => partitions.length > 0)
+    return [...active, ...warmup].some(({ partitions }) => partitions.length > 0)
   })
   return withTasks.length > 0 && !hasMember(withTasks, id)
 }

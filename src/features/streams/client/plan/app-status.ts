@@ -1,5 +1,4 @@
 /** Finds applications and fetches their watermarks and discard counts, for tools that do not have their topologies. */
-import { tasksTopic } from '../../../../cluster/ownership/core/names.ts'
 import {
   applicationStatus,
   type ApplicationStatus,
@@ -11,20 +10,13 @@ import { CoordinatorClient } from '../../../../client/cluster/coordinator-client
 import { errorOfRejection } from '../../../../client/errors.ts'
 import { topicsById } from '../../../../client/group/topics-by-id.ts'
 
-/** Lists the streams groups, and the consumer groups that have a tasks topic. Unresponsive brokers are skipped. */
+/** Lists the streams groups. Unresponsive brokers are skipped. */
 export async function listApplications(
   admin: Admin,
   timeoutMs: number,
 ): ReturnType<Admin['groups']['list']> {
   const groups = await admin.groups.list({ timeoutMs, onUnresponsiveBroker: () => undefined })
-  const topics = groups.some(({ type }) => type === 'consumer')
-    ? await admin.listTopics({ timeoutMs })
-    : []
-  const names = new Set(topics.map(({ name }) => name))
-  return groups.filter(
-    ({ type, groupId }) =>
-      type === 'streams' || (type === 'consumer' && names.has(tasksTopic(groupId))),
-  )
+  return groups.filter(({ type }) => type === 'streams')
 }
 
 export async function fetchAppStatus(

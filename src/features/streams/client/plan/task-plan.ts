@@ -38,10 +38,7 @@ export interface TaskPlan {
   readonly tasks: readonly PlannedTask[]
   /** True if the stores and repartition topics keep the fields of JSON keys in the order in which they were written. */
   readonly hasUnsortedKeys: boolean
-  /**
-   * A topic with one partition per task, which carries that task's interactive queries. In a consumer group, the member
-   * that is assigned partition 5 runs task 5.
-   */
+  /** A topic with one partition per task, which carries that task's interactive queries. */
   readonly tasksTopic: TaskTopic
   /** Undefined if dropped records are discarded, or no operator can drop one. */
   readonly droppedTopic: string | undefined

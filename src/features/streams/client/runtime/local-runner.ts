@@ -14,8 +14,8 @@ import { Notifier } from '../../../../runtime/notifier.ts'
 import { offAbort, onAbort } from '../../../../runtime/on-abort.ts'
 import { sleep } from '../../../../runtime/sleep.ts'
 import { checkRetryOptions } from '../async/call-pool.ts'
-import { awaitOlderMembersLeft } from '../group/older-members.ts'
-import { awaitAddedPartitions, checkTaskIndexes } from '../plan/added-partitions.ts'
+import { awaitStreamTimeMembersLeft } from '../group/stream-time-members.ts'
+import { awaitAddedPartitions } from '../plan/added-partitions.ts'
 import { type AppRunner } from './app-runner.ts'
 import { lockStateDirectory, stateDirectoryOf } from '../state/state-directory.ts'
 import { type StoreView, createStoreView } from '../queries/store-view.ts'
@@ -45,7 +45,7 @@ export class LocalRunner implements AppRunner {
   #plan: TaskPlan | undefined
   #failure: { readonly cause: unknown } | undefined
   #isPaused = false
-  /** True while older instances run the tasks. `start` resolves, because a rolling upgrade stops them only then. */
+  /** True while instances with stream time run the tasks. `start` resolves, because a rolling upgrade stops them only then. */
   #isWaiting = false
   /** True from when a thread's plan is outdated, or the thread ends, until the next one runs. */
   #isSwitching = false
@@ -177,7 +177,7 @@ export class LocalRunner implements AppRunner {
   async #run(first: TaskPlan): Promise<void> {
     let plan: TaskPlan | undefined = first
     try {
-      await this.#awaitOlderInstances(first)
+      await this.#awaitStreamTimeInstances(first)
       while (plan !== undefined && !this.#stop.signal.aborted) plan = await this.#runPlan(plan)
     } finally {
       this.#isSwitching = false
@@ -185,15 +185,14 @@ export class LocalRunner implements AppRunner {
     }
   }
 
-  async #awaitOlderInstances(plan: TaskPlan): Promise<void> {
+  async #awaitStreamTimeInstances(plan: TaskPlan): Promise<void> {
     const { client, options, topology } = this.#deps
     const usesWatermarks =
       options.time === 'watermarks' &&
       topology.subtopologies.some((part) => plan.time.isTimed(part))
-    if (!usesWatermarks && !topology.hasSharedSource) return
+    if (!usesWatermarks) return
     this.#plan = plan
-    await awaitOlderMembersLeft(client.connection(), options.applicationId, {
-      usesWatermarks,
+    await awaitStreamTimeMembersLeft(client.connection(), options.applicationId, {
       signal: this.#stop.signal,
       onWait: () => {
         this.#isWaiting = true
@@ -242,9 +241,7 @@ export class LocalRunner implements AppRunner {
       // The watermarks must not advance without the new partitions.
       this.#isSwitching = true
       try {
-        const parts = this.#planDeps(signal)
-        const next = await planTasks(this.#deps.topology, parts)
-        await checkTaskIndexes(plan, next, parts)
+        const next = await planTasks(this.#deps.topology, this.#planDeps(signal))
         cluster.ports.telemetry.log('info', 'streams-partitions-added', { topics })
         return { ...plan, ...next }
       } catch (cause) {

@@ -127,7 +127,6 @@ export class StreamThread {
     this.#stores = stateDirectoryOf(cluster.ports.stores, options)
     const groupOptions = {
       applicationId: options.applicationId,
-      tasksTopic: plan.tasksTopic,
       tasks: plan.tasks,
       topology: topologySpec(deps.topology, options.applicationId, plan.tasks),
       clientTags: clientTagsOf(deps.topology),
@@ -247,10 +246,7 @@ export class StreamThread {
       const { stores, wallMs } = this.#taskContext()
       if (stores !== undefined) await this.#taskOffsets.load(stores, wallMs)
       this.#lifecycle.spawn('streams-member', async () => this.#group.run(stopMember.signal))
-      const { standbyReplicas } = this.#deps.options
-      this.#lifecycle.spawn('streams-group', async () =>
-        this.#group.watch(stopMember.signal, standbyReplicas),
-      )
+      this.#lifecycle.spawn('streams-group', async () => this.#group.watch(stopMember.signal))
       this.#lifecycle.spawn('streams-time', async () =>
         this.#time.poll(this.#group, stopMember.signal),
       )

@@ -12,7 +12,7 @@ import { type Topology } from '../../core/topology/topology.ts'
 import { type ClientPorts, type ClusterView } from '../../../../client/cluster/cluster-view.ts'
 import { longTermOf } from '../../../../runtime/skipped-time.ts'
 import { sleep } from '../../../../runtime/sleep.ts'
-import { logWait } from '../group/older-members.ts'
+import { logWait } from '../group/stream-time-members.ts'
 import { type TaskPlan } from '../plan/task-plan.ts'
 import { type StreamsOptions } from '../streams-options.ts'
 import { PartitionCheck } from './partition-check.ts'
@@ -76,8 +76,8 @@ export class ThreadTime {
 
   get memberIdSuffix(): string {
     if (this.board === undefined) return memberIdSuffixes['stream-time']
-    const excludesOlder = this.#writerCount > 0 || this.board.plan.reorder.buffers.length > 0
-    return memberIdSuffixes[excludesOlder ? 'markers' : 'watermarks']
+    const hasMarkers = this.#writerCount > 0 || this.board.plan.reorder.buffers.length > 0
+    return memberIdSuffixes[hasMarkers ? 'markers' : 'watermarks']
   }
 
   get mayRunTasks(): boolean {

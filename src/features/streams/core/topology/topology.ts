@@ -33,9 +33,6 @@ export class Topology {
   /** The groups of topics that must have the same partition count. */
   readonly coPartitions: readonly CopartitionGroup[]
 
-  /** @internal True if only a shared source topic connects some operators. Releases up to 0.4.0 gave them separate tasks. */
-  readonly hasSharedSource: boolean
-
   /** Called by `StreamsBuilder.build`. Throws `TopologyError` if the graph is invalid. */
   constructor(graph: Graph) {
     checkNoCycles(graph.nodes)
@@ -54,11 +51,9 @@ export class Topology {
         'the topology reads no topic: start it with builder.stream(topic) or builder.table(topic)',
       )
     }
-    this.subtopologies = connectedComponents(rest, globalStores, true).map((nodes, id) =>
+    this.subtopologies = connectedComponents(rest, globalStores).map((nodes, id) =>
       createSubtopology(id, nodes, globalStores),
     )
-    this.hasSharedSource =
-      connectedComponents(rest, globalStores, false).length > this.subtopologies.length
   }
 
   /** @internal Returns the serdes of all topics and stores. */
@@ -104,7 +99,6 @@ function createSubtopology(
 function connectedComponents(
   nodes: readonly GraphNode[],
   globals: ReadonlySet<StoreSpec>,
-  connectsSources: boolean,
 ): readonly (readonly GraphNode[])[] {
   const parts = new Map<GraphNode | StoreSpec, GraphNode | StoreSpec>()
   const rootOf = (of: GraphNode | StoreSpec): GraphNode | StoreSpec => {
@@ -117,7 +111,7 @@ function connectedComponents(
   }
   const sources = new Map<string, GraphNode>()
   for (const node of nodes) {
-    if (connectsSources && node.role.type === 'source') {
+    if (node.role.type === 'source') {
       connect(sources.get(node.role.topic) ?? node, node)
       sources.set(node.role.topic, node)
     }

@@ -1,6 +1,6 @@
 /**
- * A member announces how it measures time in the suffix of its member ID, which both group protocols carry and every
- * coordinator reports. A member without a suffix runs a release up to 0.4.0, and would read markers as records.
+ * A member announces how it measures time in the suffix of its member ID, which the coordinator reports to the other
+ * members. A member without a suffix knows no watermarks, and would read markers as records.
  */
 
 /** `markers` means watermarks in a topology that sends them through a repartition topic, or has a reorder buffer. */

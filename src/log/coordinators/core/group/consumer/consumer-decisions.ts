@@ -9,10 +9,8 @@ import {
   leavingEpoch,
 } from '../../../../../protocol/core/api/consumer-groups.ts'
 import { reject } from '../../../../../protocol/core/api/error-code.ts'
-import { tasksTopic } from '../../../../../cluster/ownership/core/names.ts'
 import { decided } from '../../../../state-machine/core/state-machine.ts'
 import { downgradeRecords, upgradeToConsumerGroup } from '../classic/classic-bridge.ts'
-import { rejectMemberWithoutMarkers } from '../../../../../features/streams/core/coordinator/marker-fence.ts'
 import { streamsMemberRemovalRecords } from '../../../../../features/streams/core/coordinator/streams-decisions.ts'
 import { ConsumerDraft } from './consumer-draft.ts'
 import { newConsumerGroup } from './consumer-group.ts'
@@ -33,9 +31,6 @@ export function decideConsumerGroupHeartbeat(
   const { groupId, memberId, memberEpoch } = request
   const nameConflict = rejectShareGroupId(view, groupId)
   if (nameConflict !== undefined) return nameConflict
-  const isStreamsProcess = request.topicNames?.includes(tasksTopic(groupId)) === true
-  const outdated = isStreamsProcess ? rejectMemberWithoutMarkers(view, request) : undefined
-  if (outdated !== undefined) return outdated
   const group = view.groups.group(groupId)
   if (group?.type !== 'consumer' && memberEpoch !== joiningEpoch) {
     return unknownMember(groupId, memberId)
