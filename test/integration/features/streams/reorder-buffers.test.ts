@@ -1,6 +1,7 @@
 /** Operators in a task that reads its own output. `test/property/streams` compares more shapes with a batch computation. */
 import { expect, test } from 'vitest'
 import { type Serde } from '../../../../src/base/serde.ts'
+import { type CheckRightsRequest } from '../../../../src/protocol/core/api/security.ts'
 import { windows } from '../../../../src/features/streams/core/topology/builder/windows.ts'
 import { serde } from '../../../../src/client/serde.ts'
 import { textTopic } from '../../../property/streams/query-topology.ts'
@@ -39,17 +40,21 @@ test.each(['watermarks', 'stream-time'] as const)(
 
 const denyBuffers: Interceptor = async (api, send, request) => {
   if (api !== 'check-rights' || !JSON.stringify(request).includes('app-reorder-')) return send()
-  const error = { code: 'TOPIC_AUTHORIZATION_FAILED', message: 'no ACL' }
-  return { ok: true, value: { results: [{ error }] } }
+  const results = (request as CheckRightsRequest).rights.map(({ operation, name }) =>
+    name.startsWith('app-reorder-')
+      ? { error: { code: 'TOPIC_AUTHORIZATION_FAILED', message: `no ACL to ${operation} ${name}` } }
+      : {},
+  )
+  return { ok: true, value: { results } }
 }
 
 test.each(['watermarks', 'stream-time'] as const)(
-  'without ACLs for its buffers, an application does not start with %s',
+  'without ACLs for its buffers, an application with %s does not start, and names them',
   async (time) => {
     await using run = await scenario({ in: 1 })
     await run.write('in', 0, [10])
     await expect(run.start(withOwnCount, { time }, denyBuffers).app.start()).rejects.toThrow(
-      'no ACL',
+      /no ACL to write app-reorder-\w+-changelog/,
     )
     run.start(withOwnCount)
     expect(await run.outputAfter(4000)).toEqual(['10:1'])
