@@ -96,5 +96,5 @@ export class HandlerPacer {
 function needsRealTime({ pending, hasTimeLimit, pacedMs }: RunningHandler): boolean {
   if (hasTimeLimit && pacedMs < blindMsMax) return true
   // An unreferenced resource, such as an idle keep-alive socket, is not awaited.
-  return pacedMs < pacedMsMax && [...pending.values()].some((one) => one.hasRef?.() ?? true)
+  return pacedMs < pacedMsMax && pending.values().some((one) => one.hasRef?.() ?? true)
 }

@@ -309,9 +309,12 @@ const disks: Check = ({ metadata, directories, unresponsive, health }) => {
   }
   const unhealthy = directories.filter(({ state }) => state !== 'online')
   const whose = metadata.brokers.some(({ isFenced }) => isFenced) ? ' of the running brokers' : ''
-  const isAnyHung = [...health.values()].some(
-    (report) => typeof report !== 'string' && report.duties.some(({ duty }) => duty === 'disk-io'),
-  )
+  const isAnyHung = health
+    .values()
+    .some(
+      (report) =>
+        typeof report !== 'string' && report.duties.some(({ duty }) => duty === 'disk-io'),
+    )
   const claim = isAnyHung ? 'is open and has free space' : 'is writable'
   if (unhealthy.length === 0) return ok('disks', `Every log directory${whose} ${claim}.`)
   const names = unhealthy.map(

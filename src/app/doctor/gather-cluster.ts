@@ -34,7 +34,7 @@ export async function gatherCluster(admin: Admin): Promise<ClusterInfo> {
     }),
   ])
   // A dead broker costs the whole timeout, so fenced ones are queried only if TLS may be why they are fenced.
-  const isPlain = [...health.values()].some((each) => typeof each !== 'string' && !each.certificate)
+  const isPlain = health.values().some((each) => typeof each !== 'string' && !each.certificate)
   const fenced = metadata.brokers.filter(({ isFenced }) => isFenced && !isPlain)
   const healthOfFenced = await gatherHealth(admin, fenced)
   // A source's snapshot is one long transaction. The `connectors` check reports a source that hangs.

@@ -110,13 +110,11 @@ export async function serve(
 
 async function readyWithin(node: Node, limitMs: number): Promise<void> {
   if (limitMs === Infinity) return node.ready()
-  let timer: NodeJS.Timeout | undefined
-  const timeout = new Promise<never>((_, reject) => {
-    timer = setTimeout(() => {
-      const message = `The node was not ready within ${limitMs} ms. ${node.whyNotReady()}`
-      reject(new StartFailure('TIMED_OUT', message))
-    }, limitMs)
-  })
+  const { promise: timeout, reject } = Promise.withResolvers<never>()
+  const timer = setTimeout(() => {
+    const message = `The node was not ready within ${limitMs} ms. ${node.whyNotReady()}`
+    reject(new StartFailure('TIMED_OUT', message))
+  }, limitMs)
   const ready = node.ready()
   ready.catch(() => undefined) // closing the node after a timeout also rejects `ready`
   try {

@@ -345,7 +345,7 @@ export class Accumulator<T> {
   /** Starts a round of `drain` calls, which recompute `wakeAtMs`. */
   beginDrain(): void {
     this.#wakeAtMs = Infinity
-    this.#isIdle = [...this.#outboxes.values()].every(({ frameCount }) => frameCount === 0)
+    this.#isIdle = this.#outboxes.values().every(({ frameCount }) => frameCount === 0)
   }
 
   /** Called when the frame's request has ended. Its runs are then completed or re-enqueued individually. */

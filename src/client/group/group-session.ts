@@ -126,7 +126,7 @@ export class GroupSession implements MemberHost {
 
   /** Returns the partition if the member still holds it, even while it is being revoked. */
   ownedPartition(topicPartition: TopicPartition): GroupPartition | undefined {
-    return [...this.#partitions.values()].find(({ reader: { topic, partition } }) => {
+    return this.#partitions.values().find(({ reader: { topic, partition } }) => {
       return topic === topicPartition.topic && partition === topicPartition.partition
     })
   }

@@ -141,9 +141,9 @@ export class ControllerRuntime {
     const untilMs = Math.min(deadlineAtMs - responseMarginMs, this.#nowMs() + logReportsWaitMs)
     const { brokers, offset } = term.controller.image()
     const isBehind = (): boolean =>
-      [...brokers.values()].some(
-        ({ id, isFenced }) => !isFenced && (heartbeats.appliedOffsetOf(id) ?? 0) < offset,
-      )
+      brokers
+        .values()
+        .some(({ id, isFenced }) => !isFenced && (heartbeats.appliedOffsetOf(id) ?? 0) < offset)
     while (term.isActive() && this.#nowMs() < untilMs && isBehind())
       await sleep(this.#options.ports.clock, pollMs, term.signal)
   }

@@ -166,7 +166,7 @@ export class QuorumChannels {
 
   /** The error message, if one of those addresses failed because either side does not trust the other. */
   trustError(): string | undefined {
-    return [...this.#unreachable.values()].find(({ code }) => code === 'untrusted')?.message
+    return this.#unreachable.values().find(({ code }) => code === 'untrusted')?.message
   }
 
   async close(): Promise<void> {

@@ -113,7 +113,7 @@ export class ReplicaCheckpoints {
 
   /** Whether every directory names this incarnation, so that a later one may rely on that. */
   areAllOpened(): boolean {
-    return [...this.#directories.values()].every(({ isOpened }) => isOpened)
+    return this.#directories.values().every(({ isOpened }) => isOpened)
   }
 
   /** How far this node's metadata log once reached. A shorter one has been rolled back. */
@@ -153,7 +153,7 @@ export class ReplicaCheckpoints {
     if (entry !== undefined)
       return logDoubt(this.#directories.get(log?.directory().directoryId)?.doubt, entry)
     // The log may have been in any directory.
-    return [...this.#directories.values()].some(({ doubt }) => doubt === 'stale')
+    return this.#directories.values().some(({ doubt }) => doubt === 'stale')
       ? 'stale'
       : 'unverified'
   }

@@ -63,7 +63,7 @@ export class UnreadOffsets {
   async holdOf(id: PartitionId): Promise<CompactionHold | undefined> {
     const { topicIds } = this.#deps.metadata.current()
     const suffix = tasksTopic('')
-    if (![...topicIds.keys()].some((name) => name.endsWith(suffix))) return undefined
+    if (!topicIds.keys().some((name) => name.endsWith(suffix))) return undefined
     const lowest = await this.#lowest()
     return lowest === undefined ? { from: 0 } : lowest.holds.get(partitionKey(id))
   }

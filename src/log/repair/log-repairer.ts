@@ -170,7 +170,7 @@ export class LogRepairer implements Repairs {
     const removing = hosted.state.registration()?.removingReplicas ?? []
     const isAbandoned = (source: Source): boolean =>
       removing.some((id) => id === source && peers.info(id)?.isActive !== true)
-    if (round === undefined || ![...round.pending.keys()].every(isAbandoned)) return 'awaited'
+    if (round === undefined || !round.pending.keys().every(isAbandoned)) return 'awaited'
     const onRepaired = ({ first: from, next: to }: OffsetRange): void => {
       ports.telemetry.log('info', 'records-deleted', { topic, partition, from, to })
     }

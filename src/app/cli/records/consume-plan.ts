@@ -148,8 +148,7 @@ function startFor(
   starts: ReadonlyMap<number, number>,
 ): NonNullable<SubscribeOptions['from']> {
   const isRelative = typeof position === 'object' && 'beforeEnd' in position
-  const isClamped =
-    typeof position === 'number' && [...starts.values()].some((at) => at !== position)
+  const isClamped = typeof position === 'number' && starts.values().some((at) => at !== position)
   return isRelative || isClamped ? ({ partition }) => starts.get(partition) ?? 'earliest' : position
 }
 

@@ -73,7 +73,7 @@ export class ProduceReport {
     // INVALID_ARGUMENT means an unknown partition, which affects all records unless each specifies its own.
     const willFail = (code: string): boolean =>
       fatalCodes.has(code) || (code === 'INVALID_ARGUMENT' && !this.#isMixed)
-    return this.#acknowledgedCount === 0 && [...this.#reasons.keys()].some(willFail)
+    return this.#acknowledgedCount === 0 && this.#reasons.keys().some(willFail)
   }
 
   sent(): void {

@@ -83,7 +83,7 @@ export class GroupSyncRound {
   /** An unresponsive broker in either cluster delays only the groups that it coordinates. */
   async run(): Promise<GroupSyncResult> {
     let [local, groups] = await this.#readBoth()
-    const hasOffsets = [...groups.offsets.values()].some((offsets) => offsets.length > 0)
+    const hasOffsets = groups.offsets.values().some((offsets) => offsets.length > 0)
     if (hasOffsets && !local.hasOffsetsTopic()) {
       await createOffsetsTopic(this.#deps)
       ;[local, groups] = await this.#readBoth()

@@ -93,7 +93,7 @@ function retryOwner(
     const parents = [...read].filter((topic) => topic !== name && names.has(topic))
     return { role: 'retry', parents, groups: readers.map(({ id }) => id) }
   }
-  const mayHaveReader = queues === undefined || [...queues.values()].some((one) => !one.topics)
+  const mayHaveReader = queues === undefined || queues.values().some((one) => !one.topics)
   // With the default name, the queue's group or topic has been deleted.
   return readings.length > 0 || mayHaveReader ? ownerOf(withTopic) : undefined
 }

@@ -218,7 +218,7 @@ function commandOf(
   const isEdit =
     update !== undefined &&
     (key !== null || update.before.key === undefined) &&
-    [...old.keys()].every((header) => Object.hasOwn(headers, header))
+    old.keys().every((header) => Object.hasOwn(headers, header))
   const has = (part: Part): boolean => !isEdit || update.changed.includes(part)
   const shown = (field: unknown): string => (typeof field === 'string' ? field : 'TEXT')
   const sideOptions = (side: 'key' | 'value', field: unknown) => ({

@@ -157,7 +157,7 @@ function wrappedEncoder(type: AvroUnion, branches: readonly Encoder[]): Encoder 
   const byName = new Map(
     type.branches.map((branch, index) => [branchName(branch), branches[index]]),
   )
-  const example = [...byName.keys()].find((name) => name !== 'null') ?? ''
+  const example = byName.keys().find((name) => name !== 'null') ?? ''
   const problem = `must name one branch of its union, as in { ${JSON.stringify(example)}: … }`
   return (value, output) => {
     const entries: readonly (readonly [string, unknown])[] =

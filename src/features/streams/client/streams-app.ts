@@ -24,11 +24,6 @@ import {
 } from './streams-options.ts'
 import { type TaskMetrics } from './tasks/task-context.ts'
 
-interface Resolvers {
-  readonly resolve: () => void
-  readonly reject: (cause: unknown) => void
-}
-
 /**
  * Runs a topology. Processes with the same application ID share its tasks. When one stops, the
  * others take over its tasks and their state. Processing is exactly-once by default.
@@ -45,7 +40,7 @@ export class StreamsApp {
    */
   readonly finished: Promise<void>
   readonly #runner: AppRunner
-  readonly #finishedResolvers: Resolvers
+  readonly #finishedResolvers: PromiseWithResolvers<void> = Promise.withResolvers()
   #isClosed = false
   #starting: Promise<void> | undefined
 
@@ -64,11 +59,7 @@ export class StreamsApp {
     checkAcceptedNames(resolved.acceptChanges)
     checkAcceptedGaps(resolved.acceptTimeGaps)
     this.#runner = runnerOf(client, topology, resolved)
-    const resolvers: Resolvers = { resolve: () => undefined, reject: () => undefined }
-    this.#finishedResolvers = resolvers
-    this.finished = new Promise<void>((resolve, reject) => {
-      Object.assign(resolvers, { resolve, reject })
-    })
+    this.finished = this.#finishedResolvers.promise
   }
 
   /**

@@ -18,7 +18,6 @@ import { storeMarkKey, unsetMarkCommand } from '../../tiered-storage/core/settin
 import { rejectFilter } from '../core/rows/row-filter.ts'
 import { describeTable, tableNameOf } from '../core/table/description.ts'
 import { hasTable, topicsWithTables } from '../core/table/table-policy.ts'
-import { type Timer } from '../../../ports/clock.ts'
 import { ObjectStoreFault } from '../../tiered-storage/ports/object-store.ts'
 import { mapBounded } from '../../../runtime/semaphore.ts'
 import { deleteTable } from './delete-table.ts'
@@ -309,13 +308,13 @@ export class TableRequests {
     const isMarked = this.#isMarked(id)
     const store = await this.#warehouse.table(id)
     // The store's own retries would outlast the caller, who would then learn no reason.
-    let timer: Timer | undefined
-    const late = new Promise<never>((_, fail) => {
-      timer = clock.after(Math.max(0, deadlineAtMs - clock.nowMs()), () => {
-        fail(new ObjectStoreFault(`Reading ${store.location} timed out`))
-      })
+    const { promise: late, reject: fail } = Promise.withResolvers<never>()
+    const timer = clock.after(Math.max(0, deadlineAtMs - clock.nowMs()), () => {
+      fail(new ObjectStoreFault(`Reading ${store.location} timed out`))
     })
-    const stored = await Promise.race([store.current(), late]).finally(() => timer?.cancel())
+    const stored = await Promise.race([store.current(), late]).finally(() => {
+      timer.cancel()
+    })
     if (stored === undefined && isMarked) throw new ObjectStoreFault(missingTable(store), 'damaged')
     return stored?.metadata.isDeleted === true ? undefined : stored
   }

@@ -98,5 +98,5 @@ export function describeLoss(name: string, corruption: BackupLoss): string {
 }
 
 export function hasSetAside({ manifests }: TopicBackup): boolean {
-  return [...manifests.values()].some(({ setAside }) => setAside.length > 0)
+  return manifests.values().some(({ setAside }) => setAside.length > 0)
 }

@@ -466,7 +466,7 @@ export class Connection {
     if (this.#hasResponded) return
     const { clock, connect } = this.#options
     const hasRequests =
-      this.#calls.size > 0 || [...this.#streams.values()].some((stream) => stream.hasRequests)
+      this.#calls.size > 0 || this.#streams.values().some((stream) => stream.hasRequests)
     const isRecent = clock.nowMs() - this.#createdAtMs < livenessLimits[connect.role].silenceMsMax
     if (hasRequests && isRecent && this.#watch.wasOpen) return
     this.close(this.#watch.faultOf(`${connect.host}:${connect.port} does not respond.`))

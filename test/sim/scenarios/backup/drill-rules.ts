@@ -59,7 +59,7 @@ export function checkRestorePoint(
     if (kind === 'follow') return noted.has(`done ${id}`)
     return jobs.has(`follow ${id}`) || progress.scheduled.has(`follow ${id}`)
   }
-  const repartition = [...topics.keys()].find((name) => name.endsWith('-repartition')) ?? ''
+  const repartition = topics.keys().find((name) => name.endsWith('-repartition')) ?? ''
   const inFlight = (topics.get(repartition)?.length ?? 0) - consumed('totals', repartition).length
   const counted = [...latestOf(topics, 'totals').values()].reduce(
     (sum, one) => sum + Number(one),
@@ -86,7 +86,7 @@ export function checkRestorePoint(
     ...violation(
       'B7 a unit is whole or absent',
       'missing internal topics',
-      [...topics.keys()].some((name) => isInternal(name)) ? lostState : [],
+      topics.keys().some((name) => isInternal(name)) ? lostState : [],
     ),
     ...violation(
       'B3 state matches offsets',

@@ -265,8 +265,7 @@ function fetch(
   const { kafka } = context
   let leftBytes = request.maxBytes
   const responses = request.topics.map(({ topic, topicId, partitions }) => {
-    const found =
-      kafka.topics.get(topic) ?? [...kafka.topics.values()].find(({ id }) => id === topicId)
+    const found = kafka.topics.get(topic) ?? kafka.topics.values().find(({ id }) => id === topicId)
     const results = partitions.map(({ partition: partitionIndex, fetchOffset, ...requested }) => {
       const log = leaderLogOf(context, found, partitionIndex, requested.currentLeaderEpoch)
       const none = {

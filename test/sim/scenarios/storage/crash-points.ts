@@ -222,8 +222,7 @@ function pointsOfDeadBytes(
     else newest.set(owner, Math.max(newest.get(owner) ?? 0, fileId))
   }
   const points: FileCrashPoint[] = []
-  const isEnd = (base: number): boolean =>
-    base > 0 && [...ends.values()].some((end) => end === base)
+  const isEnd = (base: number): boolean => base > 0 && ends.values().some((end) => end === base)
   for (const [logId, fileId] of [...newest, ...shared]) {
     const bytes = segments.get(fileId) ?? new Uint8Array(0)
     const at = referencedEnds.get(fileId) ?? segmentHeaderBytes

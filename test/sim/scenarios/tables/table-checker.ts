@@ -64,7 +64,7 @@ export class TableChecker {
     for (const { records, outcome } of this.writes) {
       const isPresent =
         outcome === 'unknown'
-          ? [...records.keys()].some((value) => found.has(value))
+          ? records.keys().some((value) => found.has(value))
           : outcome === 'committed'
       for (const [value, acknowledged] of records) {
         const at = found.get(value)

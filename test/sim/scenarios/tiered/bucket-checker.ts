@@ -107,7 +107,7 @@ export class BucketChecker {
 
   /** Returns a key that its partition's manifest does not reference, or that belongs to a deleted topic. */
   findOrphan(isLive: (topicId: string) => boolean): string | undefined {
-    return [...this.#store.objects.keys()].find((key) => {
+    return this.#store.objects.keys().find((key) => {
       const { topicId, partition, name } = parseKey(key)
       if (!isUuid(topicId)) return false
       if (!isLive(topicId)) return true

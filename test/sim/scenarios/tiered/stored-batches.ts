@@ -44,7 +44,10 @@ export function prefixOf(
   { topicId, partition }: PartitionId,
 ): string | undefined {
   const end = `/${topicId}/${partition}/${manifestName}`
-  return [...store.objects.keys()].find((key) => key.endsWith(end))?.slice(0, -manifestName.length)
+  return store.objects
+    .keys()
+    .find((key) => key.endsWith(end))
+    ?.slice(0, -manifestName.length)
 }
 
 /** Returns all batches that a partition's manifest references, or undefined if it has no manifest. */

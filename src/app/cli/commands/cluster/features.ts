@@ -104,7 +104,7 @@ async function nodesBehind(
   target: FeatureLevels,
 ): Promise<readonly string[]> {
   // A broker that predates feature levels rejects the request itself, so the error says nothing about the controller.
-  if ([...byBroker.values()].some((levels) => Object.keys(levels).length === 0))
+  if (byBroker.values().some((levels) => Object.keys(levels).length === 0))
     return brokersBehind(byBroker, supportedByCli)
   const { leaderId } = await client.admin.describeQuorum()
   return [`controller ${leaderId} runs an older version`, ...brokersBehind(byBroker, target)]

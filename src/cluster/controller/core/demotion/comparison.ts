@@ -94,9 +94,9 @@ export function compare(
     process: { ownMs: report.stallMs, peersMs: ofPeers(({ delayMs }) => delayMs), noiseMs: 0 },
     link: worstOf(linkAmong(peers), groups.map(linkAmong)),
     transfer: worstOf(transferAmong(peers), groups.map(transferAmong)),
-    hasPeerWithSpace: [...peers.values()].some(
-      (peer) => peer !== undefined && peer.fullDirectory === undefined,
-    ),
+    hasPeerWithSpace: peers
+      .values()
+      .some((peer) => peer !== undefined && peer.fullDirectory === undefined),
   }
 }
 

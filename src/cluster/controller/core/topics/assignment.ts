@@ -39,7 +39,7 @@ export function planAssignment(view: ClusterView, spec: AssignmentSpec): Assignm
 function placeAutomatically(view: ClusterView, spec: AssignmentSpec): AssignmentPlan {
   const { image, isUnavailable } = view
   const brokers = brokersToPlaceOn(image)
-  const isDraining = [...image.brokers.keys()].some((id) => isCordoned(image, id))
+  const isDraining = image.brokers.keys().some((id) => isCordoned(image, id))
   const { replicationFactor } = spec
   if (
     !Number.isSafeInteger(replicationFactor) ||

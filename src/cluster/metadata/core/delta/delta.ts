@@ -26,14 +26,14 @@ export const emptyDelta: MetadataDelta = {
 
 /** Combines two consecutive deltas. */
 export function mergeDeltas(earlier: MetadataDelta, later: MetadataDelta): MetadataDelta {
-  const topicIdsRemoved = union(earlier.topicIdsRemoved, later.topicIdsRemoved)
-  const topicIdsTouched = union(earlier.topicIdsChanged, later.topicIdsChanged)
+  const topicIdsRemoved = earlier.topicIdsRemoved.union(later.topicIdsRemoved)
+  const topicIdsTouched = earlier.topicIdsChanged.union(later.topicIdsChanged)
   return {
     topicIdsChanged: topicIdsTouched.difference(topicIdsRemoved),
     topicIdsRemoved,
-    brokersChanged: union(earlier.brokersChanged, later.brokersChanged),
-    configsChanged: union(earlier.configsChanged, later.configsChanged),
-    featuresChanged: union(earlier.featuresChanged, later.featuresChanged),
+    brokersChanged: earlier.brokersChanged.union(later.brokersChanged),
+    configsChanged: earlier.configsChanged.union(later.configsChanged),
+    featuresChanged: earlier.featuresChanged.union(later.featuresChanged),
   }
 }
 
@@ -51,8 +51,4 @@ export function changedBrokers(
   return [...ids].filter(
     (id) => !after.has(id) || after.get(id)?.changeOffset !== before.get(id)?.changeOffset,
   )
-}
-
-function union<T>(left: ReadonlySet<T>, right: ReadonlySet<T>): ReadonlySet<T> {
-  return new Set([...left, ...right])
 }

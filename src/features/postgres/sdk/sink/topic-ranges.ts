@@ -98,9 +98,9 @@ export async function readToPoint(
     return {
       copy,
       positions,
-      removedFrom: [...endOffsets.keys()].find(
-        (partition) => consumer.removedCount({ topic, partition }) > 0,
-      ),
+      removedFrom: endOffsets
+        .keys()
+        .find((partition) => consumer.removedCount({ topic, partition }) > 0),
       completeAtMs: isAtEnd ? Math.min(startedAtMs, ...passed.values()) : 0,
     }
   })

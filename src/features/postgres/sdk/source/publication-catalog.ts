@@ -32,7 +32,7 @@ export function isRestricted({ columnNumbers, rowFilter }: PublicationEntry): bo
 }
 
 export function hasRestrictions({ hasAllOperations, entries }: Publication): boolean {
-  return !hasAllOperations || [...entries.values()].some(isRestricted)
+  return !hasAllOperations || entries.values().some(isRestricted)
 }
 
 export async function readPublication(

@@ -165,7 +165,7 @@ export class TableSelection {
     const { id, sqlName } = described.table
     // A renamed table keeps what was left out of it.
     const known =
-      this.#known.get(sqlName) ?? [...this.#known.values()].find((one) => one.table.id === id)
+      this.#known.get(sqlName) ?? this.#known.values().find((one) => one.table.id === id)
     const before = known?.table
     const entry = publication?.entries.get(id)
     const of = (kind: Rule['kind']): Rule[] => rules.filter((rule) => rule.kind === kind)

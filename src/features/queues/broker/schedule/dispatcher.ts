@@ -146,9 +146,9 @@ export class Dispatcher {
 
   /** Whether a delivery is in flight, other than one that waits for a full queue. */
   isDelivering(): boolean {
-    return [...this.index.schedule.deliveries.values()].some(
-      (one) => this.rejectIfFull(one) === undefined,
-    )
+    return this.index.schedule.deliveries
+      .values()
+      .some((one) => this.rejectIfFull(one) === undefined)
   }
 
   isEnded(): boolean {
@@ -378,7 +378,7 @@ export class Dispatcher {
     if (Math.abs(now.timeOfDayMs - last.timeOfDayMs - sinceMs) > stepMsMax) return true
     const steadyMs = last.elapsedMs - this.#replicas.sinceMs
     if (sinceMs < Math.min(Math.max(steadyMs, stampMsMin), stampMsMax)) return false
-    return [...this.index.schedule.lanes.values()].some(({ kind }) => usesElapsedTime(kind))
+    return this.index.schedule.lanes.values().some(({ kind }) => usesElapsedTime(kind))
   }
 
   /** Returns false if the log rejects the round, in which case none of it takes effect. */

@@ -286,9 +286,9 @@ export class ScheduledRecordManager {
     const { files } = this.#deps.ports
     const indexRoot = `${directory}/${indexDirectoryName}`
     for (const name of await files.list(indexRoot)) {
-      const isUsed = [...this.#replicas.values()].some(
-        ({ log }) => String(log.partition) === name && log.directory() === directory,
-      )
+      const isUsed = this.#replicas
+        .values()
+        .some(({ log }) => String(log.partition) === name && log.directory() === directory)
       if (!isUsed) await files.remove(`${indexRoot}/${name}`).catch(ignoreFault)
     }
   }

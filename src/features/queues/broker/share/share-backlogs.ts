@@ -64,7 +64,7 @@ export class ShareBacklogs {
 
   /** Whether a group has read any topic. */
   hasGroup(groupId: string): boolean {
-    return [...this.#byTopic.values()].some((groups) => groups.has(groupId))
+    return this.#byTopic.values().some((groups) => groups.has(groupId))
   }
 
   /** The backlog of each group that reads the topic. In a partition that was added since, all records are unfinished. */

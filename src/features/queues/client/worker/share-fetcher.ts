@@ -129,7 +129,7 @@ export class ShareFetcher<K, V> {
   /** True if no request is in flight and no acknowledgement is pending. */
   isIdle(): boolean {
     if (this.#fetching.size + this.#acknowledging.size > 0) return false
-    return [...this.#partitions.values()].every(({ hasPendingAcks }) => !hasPendingAcks)
+    return this.#partitions.values().every(({ hasPendingAcks }) => !hasPendingAcks)
   }
 
   /** Queues the acknowledgement of a record. The worker no longer holds the record afterwards. */

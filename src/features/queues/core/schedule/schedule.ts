@@ -155,7 +155,7 @@ export class Schedule {
   /** Whether any entry may have a delay or a deduplication window. */
   hasWaitingEntries(): boolean {
     const isWaiting = ({ kind }: Lane): boolean => kind !== 'repeat' && kind !== 'dead'
-    return this.#held.size > 0 || [...this.lanes.values()].some(isWaiting)
+    return this.#held.size > 0 || this.lanes.values().some(isWaiting)
   }
 
   /** Moves the entries of `firstHeld` into their lanes on commit, or deletes them on abort. */

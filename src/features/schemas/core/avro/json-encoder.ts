@@ -171,9 +171,7 @@ function recordEncoder(
     const json = value as Json
     if (!isObject(json)) return mismatchAt(value, type)
     output.budget?.spend(json.size >> 4)
-    const unknownField = isDefault(form)
-      ? undefined
-      : [...json.keys()].find((key) => !names.has(key))
+    const unknownField = isDefault(form) ? undefined : json.keys().find((key) => !names.has(key))
     if (unknownField !== undefined)
       return mismatchAt(
         value,

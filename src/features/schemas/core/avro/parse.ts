@@ -239,7 +239,7 @@ function isDefaultOf(schema: AvroType, value: Json | undefined, budget: StepBudg
     case 'array':
       return isList(value) && value.every((item) => fits(schema.of, item))
     case 'map':
-      return isObject(value) && [...value.values()].every((item) => fits(schema.of, item))
+      return isObject(value) && value.values().every((item) => fits(schema.of, item))
     case 'union':
       return schema.branches.some((branch) => fits(branch, value))
     case 'record':

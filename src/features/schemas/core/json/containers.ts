@@ -89,7 +89,7 @@ function otherProperties({ reader, writer }: Pair, walk: JsonWalk): readonly Inc
       schemaOr(read.get(pattern), readRest),
       schemaOr(written.get(pattern), writtenRest),
     )
-    const isReplaced = !read.has(pattern) && [...read.keys()].some((one) => !written.has(one))
+    const isReplaced = !read.has(pattern) && read.keys().some((one) => !written.has(one))
     const reason =
       'has a different pattern in the reader schema, which may not match the same names'
     return within(`./${pattern}/`, isReplaced && found.length > 0 ? undetermined(reason) : found)

@@ -37,7 +37,7 @@ export function protoForms(text: string): SchemaForms {
     plain: printProto(file, { spell, isSorted: false, ignoresEntries }),
     normal: printProto(file, { spell, isSorted: true, ignoresEntries }),
   })
-  const hasShift = [...types.values()].some((one) => 'fields' in one && one.entriesBefore > 0)
+  const hasShift = types.values().some((one) => 'fields' in one && one.entriesBefore > 0)
   return { ...formsOf(false), ...(hasShift && { forLookup: formsOf(true) }) }
 }
 

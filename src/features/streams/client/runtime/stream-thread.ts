@@ -363,7 +363,7 @@ export class StreamThread {
 
   #isReady(): boolean {
     if (this.#globals?.isReady() === true) return true
-    return !this.#deps.isPaused() && [...this.#tasks.values()].some((task) => task.isReady())
+    return !this.#deps.isPaused() && this.#tasks.values().some((task) => task.isReady())
   }
 
   /**

@@ -58,9 +58,9 @@ export class ChangelogProgress {
     const progress = present(this.#stores.get(store), `the changelog of ${store.name}`)
     const topic = progress.topic.fullName
     const { part, changelogs } = this.#planned
-    const hasBuffers = [...changelogs.keys()].some(
-      (each) => each.isHistory !== true && !part.stores.includes(each),
-    )
+    const hasBuffers = changelogs
+      .keys()
+      .some((each) => each.isHistory !== true && !part.stores.includes(each))
     return {
       topic,
       partition: this.#planned.partition,
@@ -93,7 +93,7 @@ export class ChangelogProgress {
     const own = Array.from(this.#stores.values(), ({ topic, start, end }) => {
       return { ...topic, range: { start, end } }
     })
-    const expires = [...this.#stores.keys()].some(({ retentionMs }) => retentionMs !== undefined)
+    const expires = this.#stores.keys().some(({ retentionMs }) => retentionMs !== undefined)
     const entries = [
       ...(this.#lineages.get(input) ?? []),
       ...(expires ? [eventTimeExpiryEntry] : []),

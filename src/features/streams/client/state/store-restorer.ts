@@ -152,7 +152,7 @@ export class StoreRestorer {
   }
 
   #needsRefill(): boolean {
-    return [...this.#inputs.values()].some((input) => input.needsRefill())
+    return this.#inputs.values().some((input) => input.needsRefill())
   }
 
   /** Applies the changelog records that have been fetched. */

@@ -48,9 +48,8 @@ export function catalogNameOf(layers: ConfigLayers, table: string): string {
 export function tableOfCatalogName(image: MetadataImage, name: string): string {
   if (hasTable(image, name)) return name
   return (
-    [...image.topicIds.keys()].find(
-      (topic) => topic !== name && catalogNameOf(image, topic) === name,
-    ) ?? name
+    image.topicIds.keys().find((topic) => topic !== name && catalogNameOf(image, topic) === name) ??
+    name
   )
 }
 

@@ -156,14 +156,12 @@ export class Bucket {
     const { clock, timeoutMs, signal } = this.#options
     if (signal.aborted) throw new ObjectStoreFault(`${action} in ${this.url} was cancelled`)
     const abort = new AbortController()
-    let cancel = (): void => undefined
-    const cancelled = new Promise<never>((_, reject) => {
-      cancel = () => {
-        const reason = signal.aborted ? 'was cancelled' : `timed out after ${timeoutMs} ms`
-        reject(new ObjectStoreFault(`${action} in ${this.url} ${reason}`))
-        abort.abort()
-      }
-    })
+    const { promise: cancelled, reject } = Promise.withResolvers<never>()
+    const cancel = (): void => {
+      const reason = signal.aborted ? 'was cancelled' : `timed out after ${timeoutMs} ms`
+      reject(new ObjectStoreFault(`${action} in ${this.url} ${reason}`))
+      abort.abort()
+    }
     let timer = clock.after(timeoutMs, cancel)
     const restartTimeout = (): void => {
       timer.cancel()

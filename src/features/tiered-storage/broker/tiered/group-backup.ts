@@ -55,7 +55,7 @@ export class GroupBackup {
     this.#uploaded = undefined
     const byShard = await this.#readOffsets()
     await this.#upload(byShard, isRefreshed)
-    const isComplete = [...revisions.keys()].every((shard) => byShard.has(shard))
+    const isComplete = revisions.keys().every((shard) => byShard.has(shard))
     if (isComplete) this.#uploaded = { image, revision }
   }
 

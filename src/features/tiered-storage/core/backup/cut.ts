@@ -70,7 +70,7 @@ export function findUncovered(
 
 /** Whether a partition that is in both images has begun a new leader epoch. */
 export function haveLeadersChanged(before: MetadataImage, after: MetadataImage): boolean {
-  return [...after.topics.values()].some((topic) => {
+  return after.topics.values().some((topic) => {
     const known = before.topics.get(topic.id)
     if (known === undefined || known === topic) return false
     return known.partitions.some(

@@ -108,7 +108,7 @@ function rejectCompactingDefault(
 ): Rejection | undefined {
   const policy = records.find(({ key }) => key === 'log.cleanup.policy')?.value ?? ''
   if (!policy.includes('compact') || !hasObjectStore({ image, nodeConfig })) return undefined
-  const topic = [...image.topics.values()].find(({ name }) => {
+  const topic = image.topics.values().find(({ name }) => {
     const own = image.configs.get(topicResource(name)) ?? {}
     return own[enable] === 'true' && own['cleanup.policy'] === undefined
   })

@@ -29,7 +29,7 @@ export async function createPartitions(
   const risks = new Map<string, OrderRisk | undefined>()
   for (const topic of request.topics)
     if (!risks.has(topic.name)) risks.set(topic.name, await riskOf(deps, topic))
-  if ([...risks.values()].every((risk) => risk === undefined))
+  if (risks.values().every((risk) => risk === undefined))
     return forward(deps, 'create-partitions', request, context)
   const isRejected = (name: string): boolean =>
     force !== true && risks.get(name)?.isRejected === true

@@ -98,7 +98,7 @@ async function fetchStatefulTopics(deps: BrokerDeps): Promise<ReadonlySet<string
   const { topics, topicIds } = deps.metadata.current()
   const offsetsId = topicIds.get(offsetsTopic)
   // Without a changelog there is no state, so the request need not depend on the coordinators.
-  const hasChangelog = [...topicIds.keys()].some((name) => name.endsWith('-changelog'))
+  const hasChangelog = topicIds.keys().some((name) => name.endsWith('-changelog'))
   if (offsetsId === undefined || !hasChangelog) return new Set()
   const leaders = new Set((topics.get(offsetsId)?.partitions ?? []).map(({ leader }) => leader))
   const lists = await Promise.all(

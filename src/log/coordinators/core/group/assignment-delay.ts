@@ -27,5 +27,5 @@ export function assignmentDelayMs(
 /** A classic member would rejoin continuously while an assignment is pending. */
 function hasClassicMember(group: ConsumerGroup | StreamsGroup): boolean {
   if (group.type === 'streams') return false
-  return [...group.members.values()].some(({ classic }) => classic !== undefined)
+  return group.members.values().some(({ classic }) => classic !== undefined)
 }

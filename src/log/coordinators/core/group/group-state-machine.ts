@@ -170,7 +170,7 @@ export class GroupStateMachine implements StateMachine<GroupRecord> {
   isPending(groupId: string, topic: string, partition: PartitionIndex): boolean {
     if (this.#pending.size === 0) return false
     const key = offsetKey({ groupId, topic, partition })
-    return [...this.#pending.values()].some((records) => records.has(key))
+    return this.#pending.values().some((records) => records.has(key))
   }
 
   #replayGroup(record: GroupMetadataRecord): void {

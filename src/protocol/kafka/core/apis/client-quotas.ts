@@ -168,7 +168,7 @@ function toKafkaError({ code, message }: ItemError): ItemError {
 
 function resourceOf(entity: Entity): ConfigResource | ItemError {
   const names = new Map(entity.map(({ entityType, entityName }) => [entityType, entityName]))
-  const unknown = [...names.keys()].find((type) => !isKnown(type))
+  const unknown = names.keys().find((type) => !isKnown(type))
   if (unknown !== undefined) return invalid(`unknown quota entity type ${unknown}`)
   if (names.size < entity.length) return invalid('the entity names a type twice')
   const empty = entity.find(({ entityName }) => entityName === '')

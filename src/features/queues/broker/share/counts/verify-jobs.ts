@@ -74,7 +74,7 @@ export async function verifyList(
     selectsNewest: isFinished(state),
   }
   const results = await queryLeaders(deps, call, selection)
-  if ([...results.values()].some(({ status }) => status !== 'exact'))
+  if (results.values().some(({ status }) => status !== 'exact'))
     return { jobs: [], ...pendingOf(results) }
   const stored = Map.groupBy(withStatus, ({ partition }) => partition)
   const selected = new Map(Array.from(results, ([{ partition }, one]) => [partition, one.selected]))
@@ -150,7 +150,7 @@ async function queryLeaders(
 function pendingOf(
   results: ReadonlyMap<unknown, RecordResult>,
 ): Pick<DescribeJobsResponse, 'isPending'> {
-  return [...results.values()].some(({ status }) => status === 'pending') ? { isPending: true } : {}
+  return results.values().some(({ status }) => status === 'pending') ? { isPending: true } : {}
 }
 
 function isFinished(state: StoredJobState): boolean {
