@@ -864,7 +864,7 @@
       case: expiry
       mutant:
         - client/producer/transactional-identity.ts
-        - this.#hadExpired(outcome.value)
+        - outcome.value.hadExpired === true
         - 'false'
     - file: integration/engine/client/producer/producer-fencing
       title: 'a producer in its last epochs is fenced only if its ID has expired: %j'

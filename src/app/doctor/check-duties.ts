@@ -18,7 +18,7 @@ import { bad, type Finding, note, ok } from './finding.ts'
 import { formatDuration } from './format-units.ts'
 
 /** By the ID of each unfenced broker. `unsupported`: its release does not report its health. */
-export type HealthReports = ReadonlyMap<number, BrokerHealth | 'unresponsive' | 'unsupported'>
+export type HealthReports = ReadonlyMap<number, BrokerHealth | 'unresponsive'>
 
 /** `topics` is a phrase, such as `orders, payments`. `duration` is empty if the condition has none. */
 type Wording = (facts: {
@@ -198,9 +198,7 @@ export function checkDuties(
   directories: readonly StoreDirectory[],
 ): readonly Finding[] {
   const sorted = [...reports].toSorted(([one], [other]) => one - other)
-  const idsOf = (state: 'unresponsive' | 'unsupported'): string =>
-    sorted.flatMap(([id, report]) => (report === state ? id : [])).join(', ')
-  const [silent, older] = [idsOf('unresponsive'), idsOf('unsupported')]
+  const silent = sorted.flatMap(([id, report]) => (report === 'unresponsive' ? id : [])).join(', ')
   const known = sorted.flatMap(([, report]) => (typeof report === 'string' ? [] : report))
   const problems = problemsOf(known)
   const names = new Set([...Object.keys(dutyConditions), ...problems.keys()])
@@ -209,9 +207,7 @@ export function checkDuties(
     const store = duty === 'object-store' ? checkObjectStore(directories) : []
     const all = [...store.filter(({ isOk }) => !isOk), ...failed]
     if (all.length > 0 || silent !== '') return all
-    return older !== '' || known.length === 0
-      ? store
-      : [...store, ...passed(duty, problems.has(duty), known)]
+    return known.length === 0 ? store : [...store, ...passed(duty, problems.has(duty), known)]
   })
   if (!problems.has('replication')) findings.push(...describeRepairs(sorted))
   if (silent !== '')
@@ -219,13 +215,6 @@ export function checkDuties(
       bad(
         'duties',
         `The state of ${duties} is unknown on broker ${silent}, which did not report it.`,
-      ),
-    )
-  if (older !== '')
-    findings.push(
-      note(
-        'duties',
-        `The state of ${duties} is not checked on broker ${older}, whose release does not report it.`,
       ),
     )
   return findings

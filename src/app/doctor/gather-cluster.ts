@@ -76,11 +76,7 @@ async function gatherHealth(
   const reports = brokers.map(async ({ id }) => {
     const report = await admin
       .describeHealth(id, { timeoutMs: probeTimeoutMs })
-      .catch((cause: unknown) =>
-        cause instanceof SluiceError && cause.code === 'UNSUPPORTED_VERSION'
-          ? ('unsupported' as const)
-          : ('unresponsive' as const),
-      )
+      .catch(() => 'unresponsive' as const)
     return [id, report] as const
   })
   return new Map(await Promise.all(reports))

@@ -2,6 +2,7 @@
  * Builds the metadata tree of a running cluster from admin requests. It has the same paths as the tree of a metadata
  * image (`cluster/metadata/core/describe`), plus the quorum.
  */
+import { isAuthorizationError } from '../../client/cluster/permissions.ts'
 import { type ConfigEntry } from '../../protocol/core/api/cluster-admin.ts'
 import { type FeatureDescription } from '../../protocol/core/api/features.ts'
 import { type MetadataResponse, type TopicDescription } from '../../protocol/core/api/metadata.ts'
@@ -68,14 +69,19 @@ export async function readLiveTree(
       return [path, entries.filter(({ source }) => source === resource.type)] as const
     },
   )
-  // Brokers of an older version support neither quotas nor features.
-  const quotas = await admin.quotas.list().catch(() => [])
-  const features = await admin.describeFeatures().catch(() => [])
+  const quotas = await admin.quotas.list().catch(noneIfDenied)
+  const features = await admin.describeFeatures().catch(noneIfDenied)
   const quotaConfigs = quotas.map(({ quotas: set, ...owner }) => {
     const entries = Object.entries(set).map(([key, value]) => ({ key, value: String(value) }))
     return [quotaResource(entityOf(owner)), entries] as const
   })
   return liveTree({ metadata, quorum, features, configs: new Map([...configs, ...quotaConfigs]) })
+}
+
+/** The tree omits what the caller may not describe. */
+function noneIfDenied(cause: unknown): readonly never[] {
+  if (isAuthorizationError(cause)) return []
+  throw cause
 }
 
 function liveTree({ metadata, quorum, features, configs }: ClusterResponses): MetadataNode {

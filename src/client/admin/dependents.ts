@@ -119,8 +119,7 @@ class Reader {
     } catch (cause) {
       if (!(cause instanceof SluiceError) || isCancelledOrClosed(cause)) throw cause
       // A cluster without the feature has none of its state.
-      if (cause.code !== 'SCHEMA_REGISTRY_OFF' && cause.code !== 'UNSUPPORTED_VERSION')
-        this.unchecked.push(`${what}: ${cause.message}`)
+      if (cause.code !== 'SCHEMA_REGISTRY_OFF') this.unchecked.push(`${what}: ${cause.message}`)
       return undefined
     }
   }

@@ -86,7 +86,6 @@ export class QuotaAdmin {
     return new Map(clients.map(({ resource, entries }) => [resource.name, entries]))
   }
 
-  /** Older brokers support only client ID quotas, and return just those. */
   async #describe(
     options: CallOptions,
   ): Promise<

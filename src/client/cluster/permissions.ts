@@ -78,7 +78,7 @@ export async function missingPermissions(
       { deadline },
     )
   } catch (cause) {
-    // An older broker does not support this API, and the requests that follow will wait out an outage.
+    // The requests that follow will wait out an outage.
     if (cause instanceof SluiceError) return undefined
     throw cause
   }

@@ -60,11 +60,10 @@ const recordCodes: ReadonlySet<SendFailure['code']> = new Set<SendFailure['code'
 
 /**
  * Whether a single record may have caused the rejection. Scheduled records for different topics share batches, so for
- * them this includes an authorization failure, and a deduplication ID that the cluster does not support yet.
+ * them this includes an authorization failure.
  */
 export function mayBeRecordError(queue: PartitionQueue<Delivery>, { code }: SendFailure): boolean {
-  if (code === 'TOPIC_AUTHORIZATION_FAILED' || code === 'UNSUPPORTED_VERSION')
-    return queue.topic === scheduledTopic
+  if (code === 'TOPIC_AUTHORIZATION_FAILED') return queue.topic === scheduledTopic
   return recordCodes.has(code)
 }
 

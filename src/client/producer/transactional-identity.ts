@@ -5,10 +5,9 @@
  * epoch, so the coordinator lets it recover from a timeout or an abort, but never from a newer instance (KIP-360, KIP-588).
  * Once the ID has expired, the coordinator cannot tell whether there was a newer instance, so the producer is fenced.
  */
-import { type Outcome, type Rejection } from '../../protocol/core/api/error-code.ts'
+import { type Outcome } from '../../protocol/core/api/error-code.ts'
 import {
   type InitProducerIdResponse,
-  producerEpochMax,
   type ProducerIdentity,
 } from '../../protocol/core/api/producer-ids.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
@@ -23,10 +22,6 @@ export interface IdentityOptions {
   readonly transactionTimeoutMs: number
 }
 
-/** An epoch this close to its maximum may have been exhausted by aborts and by requests whose responses were lost. */
-const exhaustedEpochMin = producerEpochMax - 10
-
-/** A coordinator of release 0.3.3 or earlier does not report its expiry, which is seven days by default. */
 const renewalIntervalMsMax = 86_400_000
 const renewalIntervalMsMin = 100
 
@@ -60,7 +55,7 @@ export class TransactionalIdentity {
       const outcome = await this.#init(deadline)
       if (!outcome.ok && outcome.code === 'PRODUCER_FENCED')
         this.#fenced = () => errorOfRejection(outcome)
-      if (outcome.ok && this.#hadExpired(outcome.value)) {
+      if (outcome.ok && outcome.value.hadExpired === true) {
         this.#fenced = () => expiredError(transactionalId)
         throw this.#fenced()
       }
@@ -106,28 +101,9 @@ export class TransactionalIdentity {
 
   async #init(deadline: Deadline): Promise<Outcome<InitProducerIdResponse>> {
     this.#incarnationId ??= this.#cluster.ports.entropy.uuid()
-    const request = { ...this.#options, incarnationId: this.#incarnationId }
-    const init = async (current?: ProducerIdentity): Promise<Outcome<InitProducerIdResponse>> =>
-      this.#coordinator.request(
-        'init-producer-id',
-        { ...request, ...(current && { current }) },
-        deadline,
-      )
-    const current = this.#current
-    const outcome = await init(current)
-    if (current === undefined || outcome.ok || !isAbortOfOldCoordinator(outcome)) return outcome
-    return init({ ...current, producerEpoch: current.producerEpoch + 1 })
-  }
-
-  #hadExpired({ producerId, hadExpired }: InitProducerIdResponse): boolean {
-    if (hadExpired === true) return true
-    // A coordinator of release 0.4.0 or earlier does not report it, but replaces a known ID only when its epochs are exhausted.
-    const current = this.#current
-    return (
-      current !== undefined &&
-      current.producerId !== producerId &&
-      current.producerEpoch < exhaustedEpochMin
-    )
+    const current = this.#current && { current: this.#current }
+    const request = { ...this.#options, incarnationId: this.#incarnationId, ...current }
+    return this.#coordinator.request('init-producer-id', request, deadline)
   }
 
   #adopt(outcome: Outcome<ProducerIdentity>): ProducerIdentity {
@@ -166,12 +142,4 @@ export function isEpochRejected(error: unknown): error is SluiceError {
 /** Whether this error of a transaction says that a newer instance has the transactional ID, or may have had it. */
 export function isFencedPermanently(error: unknown): error is SluiceError {
   return error instanceof SluiceError && error.code === 'PRODUCER_FENCED' && !error.isRetriable
-}
-
-/**
- * A coordinator of release 0.1.0 accepts only the newest epoch. Only this message tells that it raised the epoch by
- * one for an abort, and has given it to no producer.
- */
-function isAbortOfOldCoordinator({ code, message }: Rejection): boolean {
-  return code === 'PRODUCER_FENCED' && message.includes('was aborted, and its producer shut out.')
 }

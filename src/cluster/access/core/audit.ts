@@ -94,16 +94,15 @@ function allowedEvent(
   }
 }
 
-/** A controller of an older release uses "right" and "This grants it" in its responses to forwarded requests. */
 const missingPermissionPattern =
-  / lacks the (?:permission|right) (\S+) on the (cluster|(?:topic|group|transactional id) .*)$/s
+  / lacks the permission (\S+) on the (cluster|(?:topic|group|transactional id) .*)$/s
 
 /**
  * Turns an error message of `authorizer.ts` into an event: strips the suggested command and extracts the missing
  * permission.
  */
 export function deniedEvent({ message }: Pick<ItemError, 'message'>): AuditEvent {
-  const reason = message.replace(/\. (?:To grant it, run|This grants it): .*$/s, '')
+  const reason = message.replace(/\. To grant it, run: .*$/s, '')
   const [, operation, resourceText = ''] = missingPermissionPattern.exec(reason) ?? []
   const resource = resourceText.replace(/^transactional id/, 'transactional-id')
   return { isAllowed: false, ...(operation !== undefined && { operation, resource }), reason }

@@ -112,7 +112,7 @@ const partNames = {
 } as const
 type Part = keyof typeof partNames
 
-/** Returns the stored definition, unless the caller may not read it or the leader is an older release. */
+/** Returns the stored definition, unless the caller may not read it. */
 async function readable(
   access: ClusterAccess,
   { topic, name }: ChangedSchedule,
@@ -120,8 +120,7 @@ async function readable(
   try {
     return await access.client().admin.schedules.get(topic, name)
   } catch (cause) {
-    const isOld = cause instanceof SluiceError && cause.code === 'UNSUPPORTED_VERSION'
-    if (isOld || isAuthorizationError(cause)) return undefined
+    if (isAuthorizationError(cause)) return undefined
     throw cause
   }
 }

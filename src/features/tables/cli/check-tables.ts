@@ -24,7 +24,6 @@ export async function checkTables(admin: Admin, timeoutMs: number): Promise<read
     ]
   } catch (cause) {
     if (!(cause instanceof SluiceError)) throw cause
-    if (cause.code === 'UNSUPPORTED_VERSION') return []
     return [
       {
         ...note('table', `The Iceberg tables cannot be listed: ${cause.message}`),

@@ -2,8 +2,6 @@
 import { reject, type Rejection } from './error-code.ts'
 
 const suffix = 'is not supported by this listener'
-/** The wording of release 0.1.0, which a forwarded request can still get. */
-const olderSuffix = 'is not served here'
 
 export function rejectUnservedApi(api: string): Rejection {
   return reject('INVALID_REQUEST', `The API ${api} ${suffix}`)
@@ -11,5 +9,5 @@ export function rejectUnservedApi(api: string): Rejection {
 
 /** The rejection has no dedicated error code, so it is recognized by its message. */
 export function isUnservedApi({ code, message }: Rejection): boolean {
-  return code === 'INVALID_REQUEST' && (message.endsWith(suffix) || message.endsWith(olderSuffix))
+  return code === 'INVALID_REQUEST' && message.endsWith(suffix)
 }

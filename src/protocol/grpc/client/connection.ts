@@ -82,8 +82,6 @@ export class Connection {
   readonly #watch: ConnectWatch
   readonly #createdAtMs: number
   readonly #streams = new Map<ApiName, AnyStream>()
-  /** APIs for which the peer has no streaming method. */
-  readonly #unsupportedStreams = new Set<ApiName>()
   readonly #calls = new Set<ClientUnaryCall>()
   #hello: { readonly metadata: Metadata; readonly frame: WireMessage } | undefined
   #peer: HelloAnswer | undefined
@@ -246,16 +244,16 @@ export class Connection {
       if (options.signal?.aborted === true)
         onFault(new TransportFault('cancelled', 'The request was cancelled.'))
       else if (mapping.kind === 'stream') this.#streamOf(api).submit(request, options, listener)
-      else if (mapping.streamMethod === undefined || this.#unsupportedStreams.has(api))
+      else if (mapping.streamMethod === undefined)
         this.#unary(mapping, request, options).then(onOutcome, onFault)
-      else this.#sendOnOptionalStream(api, request, options, listener)
+      else this.#sendAwaitedOnStream(api, request, options, listener)
     } catch (cause) {
       onFault(cause) // The request could not be encoded, or the stream could not be opened.
     }
   }
 
-  /** Falls back to a unary call if the peer's release has no streaming method for the API. */
-  #sendOnOptionalStream<A extends ApiName>(
+  /** Sends the request of a unary API on its streaming equivalent. */
+  #sendAwaitedOnStream<A extends ApiName>(
     api: A,
     request: Apis[A]['request'],
     options: RequestOptions,
@@ -270,11 +268,8 @@ export class Connection {
     }
     const onOutcome = (outcome: Outcome<Apis[A]['response']>): void => {
       keepAliveTimer?.cancel()
-      if (!this.#unsupportedStreams.has(api)) listener.onOutcome(outcome)
-      else if (this.#fault === undefined) this.#send(api, request, options, listener)
-      else listener.onFault(this.#fault)
+      listener.onOutcome(outcome)
     }
-    // A stream that the peer does not serve completes its requests before it reports that.
     new Promise<Outcome<Apis[A]['response']>>((resolve, reject) => {
       this.#streamOf(api).submit(request, options, { onOutcome: resolve, onFault: reject })
     }).then(onOutcome, onFault)
@@ -311,7 +306,6 @@ export class Connection {
         this.#onReceived(response)
       },
       onEnded: (fault, ended) => {
-        if (ended?.code === status.UNIMPLEMENTED) this.#unsupportedStreams.add(api)
         if (ended === undefined || breaksConnection(ended)) this.close(fault)
         else if (this.#streams.get(api) === stream) this.#streams.delete(api)
       },

@@ -37,7 +37,7 @@ interface Method {
   readonly method: string
   /** Whether requests share one stream or are separate unary calls. */
   readonly kind: 'stream' | 'unary'
-  /** A streaming equivalent of a unary method. Clients prefer it, but nodes of earlier versions do not have it. */
+  /** A streaming equivalent of a unary method. The SDK and the nodes use it, and other clients may use either. */
   readonly streamMethod?: string
 }
 

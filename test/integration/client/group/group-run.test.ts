@@ -182,13 +182,13 @@ test('a record that is waiting for a handler when its partition is lost is left 
   await running
 })
 
-test('run works with an older cluster that does not support permission checks', async () => {
+test('run works although its check of permissions fails', async () => {
   await using cluster = await startCluster(1)
   const requested: string[] = []
   await using client = interceptedClient(cluster, async (api, forward) => {
     requested.push(api)
     return api === 'check-rights'
-      ? { ok: false, code: 'UNSUPPORTED_VERSION', message: 'An older broker.' }
+      ? { ok: false, code: 'UNKNOWN_SERVER_ERROR', message: 'The check failed.' }
       : forward()
   })
   await client.admin.createTopic('jobs', { partitions: 1 })

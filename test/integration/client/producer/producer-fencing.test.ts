@@ -4,7 +4,6 @@ import { type Client } from '../../../../src/app/sdk/client.ts'
 import { type TestCluster } from '../../../../src/testkit/index.ts'
 import { present } from '../../../../src/base/assert.ts'
 import { epoch } from '../../../../src/base/id.ts'
-import { reject } from '../../../../src/protocol/core/api/error-code.ts'
 import {
   producerEpochMax,
   transactionalProducerIdMin,
@@ -287,24 +286,6 @@ test('a delayed duplicate of a producer’s first request does not fence that pr
     await repeat?.()
   })
   expect(await valuesOf(client, output.name)).toEqual(['one'])
-})
-
-test('a producer recovers from an abort at a coordinator of release 0.1.0, which accepts only the newest epoch', async () => {
-  await using cluster = await startWithTopics(1)
-  await using client = interceptedClient(cluster, async (api, forward, request) => {
-    const { current } = request as { current?: { producerEpoch: number } }
-    if (api !== 'init-producer-id' || current?.producerEpoch !== 0) return forward()
-    const message = 'The open transaction of “copier” was aborted, and its producer shut out. It took longer' // prettier-ignore
-    return reject('PRODUCER_FENCED', message)
-  })
-  const producer = client.producer(options)
-  const aborted = producer.transaction(async (tx) => {
-    await tx.send(output, { key: 'k', value: 'aborted' })
-    await client.admin.transactions.abort('copier')
-  })
-  await expect(aborted).rejects.toMatchObject({ code: 'PRODUCER_FENCED', isRetriable: true })
-  await producer.transaction(async (tx) => tx.send(output, { key: 'k', value: 'kept' }))
-  expect(await valuesOf(client, output.name)).toEqual(['kept'])
 })
 
 /** Stores the transactional ID with this epoch, as if it had run that many transactions. */

@@ -20,7 +20,6 @@ test.each<[string, readonly NonNullable<ReturnType<HealthReports['get']>>[], rea
     ['unresponsive', off],
     ['BAD duties'],
   ],
-  ['a broker has an older release', [backedUp, 'unsupported'], ['note duties']],
   [
     'one broker fails and a later one works',
     [report('mirrors', 'waiting'), report('mirrors')],

@@ -31,7 +31,7 @@ export async function alterShareOffsets(
       deadline,
     )
     if (!read.ok) return read
-    const { token } = read.value // absent from an older broker
+    const { token } = read.value
     const conditional = { ...request, ...(token !== undefined && { token }) }
     const outcome = await calls.request('alter-share-offsets', conditional, deadline)
     if (outcome.ok || outcome.code !== 'STALE_MEMBER_EPOCH') return outcome

@@ -128,10 +128,7 @@ export class JobLister {
         query.deadline,
       )
       if (counts === undefined)
-        throw new SluiceError(
-          'UNSUPPORTED_VERSION',
-          'a broker is too old to count jobs: upgrade all nodes',
-        )
+        throw new SluiceError('UNKNOWN_SERVER_ERROR', 'the broker counted none of the jobs')
       const { waitingCount = 0, deadCount = 0 } =
         delayed.find((one) => one.topic === level.topic) ?? {}
       for (const state of jobStates)

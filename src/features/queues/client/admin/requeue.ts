@@ -219,7 +219,7 @@ function partitionOf({ key, partition }: DeadRecord, firstCount: number, count: 
   return partition
 }
 
-/** Knows nothing about a consumer group, a group that the caller may not describe, or on an older cluster. */
+/** Knows nothing about a consumer group, or a group that the caller may not describe. */
 async function describeDead(
   { cluster, group: groupId = '', deadline }: RequeueCall,
   topicId: TopicId,

@@ -297,13 +297,8 @@ export class ScheduledClient {
   async partitionCount(options: CallOptions): Promise<number> {
     const known = this.#cluster.cache.topic(scheduledTopic)?.partitions.length ?? 0
     if (known > 0) return known
-    try {
-      const topic = await existingTopic(this.#cluster, scheduledTopic, this.deadline(options))
-      return topic?.partitions.length ?? 0
-    } catch (cause) {
-      if (cause instanceof SluiceError && cause.code === 'UNSUPPORTED_VERSION') return 0
-      throw cause
-    }
+    const topic = await existingTopic(this.#cluster, scheduledTopic, this.deadline(options))
+    return topic?.partitions.length ?? 0
   }
 
   /** Pages through a topic's pending or dead-lettered records in one partition of `__scheduled`, earliest first. */

@@ -1,12 +1,12 @@
-/** An operation that has both a streaming and a unary method works between old and new clients and nodes. */
-import { Client, credentials, Server, ServerCredentials, type sendUnaryData } from '@grpc/grpc-js'
-import { expect, onTestFinished, test } from 'vitest'
-import { outcomeMessage, readOutcome } from '../../../../../src/protocol/grpc/codec/frame.ts'
-import { asBuffer, type WireMessage } from '../../../../../src/protocol/grpc/codec/wire-message.ts'
+/** An operation that has both a streaming and a unary method is served on either. */
+import { Client, credentials } from '@grpc/grpc-js'
+import { expect, test } from 'vitest'
+import { readOutcome } from '../../../../../src/protocol/grpc/codec/frame.ts'
+import { asBuffer } from '../../../../../src/protocol/grpc/codec/wire-message.ts'
 import { connectionStreamCountMax } from '../../../../../src/protocol/grpc/limits.ts'
 import { encodeMessage } from '../../../../../src/protocol/grpc/codec/protobuf-writer.ts'
 import { mappings } from '../../../../../src/protocol/grpc/mapping/table.ts'
-import { connect, deferred, pair } from '../fixture.ts'
+import { deferred, pair } from '../fixture.ts'
 
 const mapping = mappings['end-transaction']
 const unaryPath = '/sluice.v1.Transactions/EndTransaction'
@@ -30,28 +30,6 @@ test("EndTransaction requests share one stream, so more can be in flight than th
     both.channel.request('end-transaction', request, soon),
   )
   expect(await Promise.all(ends)).toEqual(ends.map(() => ended))
-})
-
-test('a node without the streaming method receives each request once, as a unary call', async () => {
-  const server = new Server()
-  onTestFinished(() => {
-    server.forceShutdown()
-  })
-  let callCount = 0
-  const handler = (_: unknown, callback: sendUnaryData<WireMessage>): void => {
-    callCount += 1
-    callback(null, outcomeMessage(mapping, ended))
-  }
-  server.register(unaryPath, handler, asBuffer, mapping.readRequest, 'unary')
-  const bound = deferred<number>()
-  server.bindAsync('127.0.0.1:0', ServerCredentials.createInsecure(), (_, port) => {
-    bound.resolve(port)
-  })
-  const channel = connect(await bound.promise)
-  onTestFinished(async () => channel.close())
-  const end = async (): Promise<unknown> => channel.request('end-transaction', request, soon)
-  expect([...(await Promise.all([end(), end()])), await end()]).toEqual([ended, ended, ended])
-  expect(callCount).toBe(3)
 })
 
 test('a client that only knows the unary method is still served', async () => {
