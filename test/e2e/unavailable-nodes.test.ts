@@ -113,6 +113,7 @@ const withoutRow = Object.values({
     'doctor migrate',
   ],
   'they run on one leader or on the active controller, or they fail': [
+    ...['produce', 'consume'],
     ...['bench', 'backup restore', 'topic delete-records', 'transaction abort', 'streams reset'],
     ...['group reset-offsets', 'group delete', 'group delete-offsets', 'queue purge'],
     ...['queue pause', 'queue resume', 'queue limits', 'job get', 'job list', 'job cancel'],

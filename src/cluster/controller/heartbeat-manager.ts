@@ -32,7 +32,7 @@ export interface BrokerSession {
   /** When the broker was unfenced. Undefined while it is fenced. */
   activeSinceMs: number | undefined
   /** The broker's log reports for leaderless partitions. */
-  logs: Map<string, LeaderlessLog> | 'unsupported'
+  logs: Map<string, LeaderlessLog>
   /** True until a heartbeat says otherwise. */
   hasLogsInDoubt: boolean
   /** Whether another process has asked to replace this registration. */
@@ -90,11 +90,7 @@ export class HeartbeatManager {
     session.unavailable = unavailableDirectoryIds
     session.hasLogsInDoubt = hasLogsInDoubt === true
     this.#replaced.delete(brokerId)
-    if (leaderless === undefined) {
-      session.logs = 'unsupported'
-      return
-    }
-    if (session.logs === 'unsupported' || leaderless.logs.length === 0) session.logs = new Map()
+    if (leaderless.logs.length === 0) session.logs = new Map()
     for (const log of leaderless.logs) session.logs.set(partitionKey(log), log)
   }
 
@@ -102,7 +98,6 @@ export class HeartbeatManager {
   logOf(...[broker, topicPartition]: Parameters<LogReports['of']>): ReturnType<LogReports['of']> {
     const session = this.#sessions.get(broker.id)
     if (session?.epoch !== broker.epoch) return 'pending'
-    if (session.logs === 'unsupported') return session.logs
     return session.logs.get(partitionKey(topicPartition)) ?? 'pending'
   }
 

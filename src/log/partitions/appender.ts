@@ -120,7 +120,7 @@ export class Appender {
 
   /**
    * Ends an import. Aborts the open transactions, whose coordinators are in the source cluster, and appends a producer
-   * reset. Idempotent. Requires `metadata.version` 4.
+   * reset. Idempotent.
    */
   finishImport(hosted: HostedPartition, leader: Leader): AppendInfo {
     const timestampMs = this.#deps.clock.wallMs()

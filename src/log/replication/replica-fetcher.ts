@@ -283,7 +283,7 @@ export class ReplicaFetcher {
       const { hosted, sent } = entry
       this.#session.touch(hosted)
       const followedEpoch = hosted.followedEpoch()
-      // Back off, because a leader of an older release would resend the same update immediately.
+      // Such a replica applies no response, not even an error, so the leader could resend it immediately.
       if (followedEpoch === undefined && hosted.onlyConfirms()) this.#retryLater(hosted)
       // Ignore the response if the leader epoch has changed since the request.
       if (sent === undefined || followedEpoch !== sent.leaderEpoch) continue

@@ -153,6 +153,7 @@ export class ControllerHarness {
       waitMsMax: 0,
       offlineDirectoryIds: (intent.offline ?? []).map((name) => directoryId(idOf(name))),
       movedReplicas: intent.moved ?? [],
+      leaderless: { logs: [] },
     })
   }
 

@@ -5,11 +5,12 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { utf8 } from '../../../src/base/bytes.ts'
+import { type EncodeRequest } from '../../../src/features/tables/core/rows/requests.ts'
 import {
-  builtInColumns,
   type Field,
   type IcebergType,
   primitiveKinds,
+  withTombstones,
 } from '../../../src/features/tables/core/schema.ts'
 import {
   batchOf,
@@ -40,6 +41,10 @@ beforeAll(() => {
 afterAll(() => {
   rmSync(directory, { recursive: true, force: true })
 })
+
+/** A stored table has the tombstone column from its first commit. */
+const encodeTable = async (request: EncodeRequest): Promise<EncodedTable> =>
+  encodeAll({ ...request, schema: withTombstones(request.schema) })
 
 const written = (steps: EncodedTable['steps']): string =>
   writeTable(join(directory, String(++tableCount)), steps)
@@ -117,7 +122,7 @@ async function everyType(repeatCount: number): Promise<EncodedTable & { expected
       }
     }),
   )
-  const table = await encodeAll(requestOf(batchOf(records), schemas))
+  const table = await encodeTable(requestOf(batchOf(records), schemas))
   return { ...table, expected: records.map(({ shown }) => shown) }
 }
 
@@ -133,7 +138,7 @@ describe.runIf(canRunPythonReaders())('pyiceberg and DuckDB', () => {
       const tables: string[] = []
       const columns: (readonly Field[])[] = []
       for (const [at, { request }] of topics.entries()) {
-        const table = await encodeAll(request)
+        const table = await encodeTable(request)
         columns.push(table.schema.fields)
         tables.push(written(at % 3 === 0 ? await merged(table) : table.steps))
       }
@@ -167,7 +172,7 @@ describe.runIf(canRunPythonReaders())('pyiceberg and DuckDB', () => {
         { value: utf8('junk') },
         { timestampMs: -1 },
       ]
-      const table = await encodeAll(
+      const table = await encodeTable(
         requestOf(batchOf(records), [{ type: 'JSON', text: JSON.stringify({ properties }) }]),
       )
       const rows = await rowsOf(table)
@@ -223,7 +228,7 @@ test.runIf(canRunSpark())(
   async () => {
     // Enough rows for compressed pages.
     const table = await everyType(60)
-    const fields = table.schema.fields.slice(builtInColumns.length)
+    const fields = table.schema.fields.filter(({ name }) => !name.startsWith('_kafka_'))
     expect(new Set(fields.map(({ type }) => type.kind))).toEqual(
       new Set([...primitiveKinds, 'decimal']),
     )

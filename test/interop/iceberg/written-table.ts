@@ -22,7 +22,6 @@ import { type EncodedTable, someTimeMs } from '../../property/tables/encoded-tab
 
 const partitioning = 'day'
 const policy = {
-  format: 1,
   mode: 'schema',
   key: 'bytes',
   partitioning,

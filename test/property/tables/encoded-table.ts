@@ -117,7 +117,7 @@ export async function rowsOf(
 
 /** The value's columns of a row, and its error. */
 export function valueColumns(row: ShownRow): ShownRow {
-  const builtIn = /^_kafka_(partition|offset|timestamp|key|headers|raw_value)$/
+  const builtIn = /^_kafka_(partition|offset|timestamp|key|headers|raw_value|tombstone)$/
   return Object.fromEntries(Object.entries(row).filter(([name]) => !builtIn.test(name)))
 }
 

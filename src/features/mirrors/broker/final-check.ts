@@ -93,16 +93,8 @@ function boundDifferences(
     if (report === undefined) return undefined
     const { startOffset } = report
     if (startOffset === sourceStart) continue
-    const message =
-      startOffset === undefined
-        ? `The start offset of ${topic}-${partition} was not compared: its leader runs an older release.`
-        : `${topic}-${partition} starts at offset ${startOffset} here and at ${sourceStart} at the source.`
-    differences.push({
-      kind: startOffset === undefined ? 'unchecked' : 'log-start',
-      topic,
-      partition,
-      message,
-    })
+    const message = `${topic}-${partition} starts at offset ${startOffset} here and at ${sourceStart} at the source.`
+    differences.push({ kind: 'log-start', topic, partition, message })
   }
   return differences
 }

@@ -154,7 +154,7 @@ export class GroupSyncRound {
         this.#recordUnreadable(groupId, offsets)
         return
       }
-      const localOffsets = await local.of(groupId)
+      const localOffsets = local.of(groupId)
       if (localOffsets === undefined) this.#fail(groupId, noCoordinator.message)
       else await visit(groupId, this.#pairs(groupId, offsets, localOffsets, local.reports))
     })

@@ -19,10 +19,10 @@ export const noCoordinator: ItemError = {
   message: 'its coordinator in this cluster does not respond.',
 }
 
-/** The coordinator of one `__consumer_offsets` partition. A broker of an older release issues no fencing token. */
+/** The coordinator of one `__consumer_offsets` partition. */
 interface Coordinator {
   readonly nodeId: NodeId
-  readonly fence?: string
+  readonly fence: string
 }
 
 export class LocalOffsets {
@@ -41,10 +41,8 @@ export class LocalOffsets {
     const { partitions = [] } = offsetsTopicOf(deps) ?? {}
     this.#shardCount = partitions.length
     for (const [index, { leader: nodeId }] of partitions.entries()) {
-      if (nodeId === undefined || !shards.has(nodeId)) continue
-      const reported = shards.get(nodeId)
-      const shard = reported?.find(({ partition }) => partition === index)
-      if (reported === undefined) this.#coordinators.set(index, { nodeId })
+      if (nodeId === undefined) continue
+      const shard = shards.get(nodeId)?.find(({ partition }) => partition === index)
       if (shard === undefined) continue
       this.#coordinators.set(index, { nodeId, fence: shard.fence })
       for (const one of shard.offsets)
@@ -76,17 +74,9 @@ export class LocalOffsets {
   }
 
   /** Returns a group's offsets, or undefined if its coordinator does not respond. */
-  async of(groupId: string): Promise<readonly LocalOffset[] | undefined> {
-    const coordinator = this.#coordinatorOf(groupId)
-    if (coordinator === undefined) return this.hasOffsetsTopic() ? undefined : []
-    if (coordinator.fence !== undefined) return this.#byGroup.get(groupId) ?? []
-    const request = { groupId, partitions: 'all', isStableRequired: false } as const
-    const call = { api: 'fetch-offsets', request } as const
-    const fetched = await this.#deps.callBroker(coordinator.nodeId, call, timeoutMs)
-    if (fetched?.ok !== true) return undefined
-    return fetched.value.partitions.flatMap(({ topicId, partition, committed }) =>
-      committed === undefined ? [] : [{ groupId, topicId, partition, ...committed }],
-    )
+  of(groupId: string): readonly LocalOffset[] | undefined {
+    if (this.hasOffsetsTopic() && this.#coordinatorOf(groupId) === undefined) return undefined
+    return this.#byGroup.get(groupId) ?? []
   }
 
   async commit(
@@ -99,12 +89,7 @@ export class LocalOffsets {
     if (coordinator === undefined || !registrationState.isCertain(ports.clock.nowMs()))
       return noCoordinator
     const { nodeId, fence } = coordinator
-    // An older coordinator cannot detect a late commit, so it only gets commits that move a group forward.
-    const guard =
-      fence === undefined
-        ? { onlyForward: true as const }
-        : { mirror: { sourceId: this.#sourceId, fence } }
-    const request = { groupId, partitions, ...guard }
+    const request = { groupId, partitions, mirror: { sourceId: this.#sourceId, fence } }
     const outcome = await callBroker(nodeId, { api: 'commit-offsets', request }, timeoutMs)
     if (outcome?.ok !== true) return outcome ?? noCoordinator
     return outcome.value.partitions.find(({ error }) => error !== undefined)?.error

@@ -12,11 +12,8 @@ export interface MirrorReports {
   /** Keyed by `partitionKey`. Includes only reports whose leader epoch matches this broker's metadata image. */
   readonly reports: ReadonlyMap<string, MirrorPartitionReport>
   readonly problems: readonly string[]
-  /**
-   * For each broker that responded, the offsets requested with `fencesOffsets`. The value is undefined for a broker of
-   * an older release.
-   */
-  readonly shards: ReadonlyMap<NodeId, readonly OffsetShard[] | undefined>
+  /** For each broker that responded, the offsets requested with `fencesOffsets`. */
+  readonly shards: ReadonlyMap<NodeId, readonly OffsetShard[]>
 }
 
 /** Returns the unfenced brokers, lowest ID first. */
@@ -39,10 +36,10 @@ export async function gatherReports(
     .filter(
       (one) => topics.get(one.topicId)?.partitions[one.partition]?.leaderEpoch === one.leaderEpoch,
     )
-  const shards = new Map<NodeId, readonly OffsetShard[] | undefined>()
+  const shards = new Map<NodeId, readonly OffsetShard[]>()
   for (const [index, id] of ids.entries()) {
     const outcome = outcomes[index]
-    if (outcome?.ok === true) shards.set(id, outcome.value.coordinator?.shards)
+    if (outcome?.ok === true) shards.set(id, outcome.value.coordinator?.shards ?? [])
   }
   return {
     shards,

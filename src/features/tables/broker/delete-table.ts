@@ -50,7 +50,6 @@ export async function deleteTable(
       mode: 'bytes',
       key: 'bytes',
       partitioning: 'none',
-      format: 1,
       retentionMs: -1,
     }),
   )

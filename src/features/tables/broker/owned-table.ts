@@ -164,8 +164,7 @@ export class OwnedTable {
     const version = Math.max(found.version, markLevel(this.#deps.marks.get(this.#markKey)))
     const head = { version, pointerTag: found.pointerTag }
     const empty = this.#empty(head, policy)
-    if (!('metadata' in found) || found.metadata.isDeleted || policy.format === 1)
-      return this.#write(head, empty)
+    if (!('metadata' in found) || found.metadata.isDeleted) return this.#write(head, empty)
     const next = resetsColumns ? empty : withColumnsOf(found.metadata, empty)
     const isServed = found.metadata.location === this.store.location
     await this.#write(head, isServed ? rebuildStarted(this.#baseOf(found, policy), next) : next)

@@ -43,20 +43,18 @@ export class RowEncoding {
     policy: TablePolicy,
     input: Pick<EncodeRequest, 'schema' | 'runs'>,
   ): Promise<Encoded> {
-    const { mode, hasKeyFields, partitioning, invalidRecords, format, declared } = policy
+    const { mode, hasKeyFields, partitioning, invalidRecords, declared } = policy
     const request = {
       ...input,
       mode,
       hasKeyFields,
       partitioning,
       invalidRecords,
-      parsesText: format === 2,
     }
     if (this.#known.size > cachedSchemaCount) this.#known.clear()
     const sources = new Map<number, TypedSource | null>(this.#known)
     for (const side of sides)
-      if (format === 1) sources.set(declaredIds[side], null)
-      else if (declared[side] !== '')
+      if (declared[side] !== '')
         sources.set(declaredIds[side], { type: 'JSON', text: declared[side], imports: [] })
     for (;;) {
       const result = await encoderOf(this.#deps).encode({ ...request, sources })

@@ -31,17 +31,15 @@ type Projection = ((cell: Cell, budget: StepBudget) => Cell) | undefined
 export interface EvolutionOptions {
   /** The fields are those of a key, and go into one struct. `project` then returns the cells of that struct. */
   readonly isKey?: boolean
-  /** Whether a new column may have the type that a string stands for, which needs format 2. */
-  readonly parsesText?: boolean
 }
 
 /** Throws `SchemaError` if the table would have too many columns. */
 export function evolveSchema(
   schema: TableSchema,
   sources: readonly SourceField[],
-  { isKey = false, parsesText = false }: EvolutionOptions = {},
+  { isKey = false }: EvolutionOptions = {},
 ): Evolution {
-  const merger = new SchemaMerger(lastColumnId(schema), parsesText)
+  const merger = new SchemaMerger(lastColumnId(schema))
   const existing = schema.fields.slice(builtInColumns.length)
   const { fields, project } = isKey
     ? merger.keyFields(existing, sources)
@@ -58,12 +56,10 @@ export function evolveSchema(
 
 class SchemaMerger {
   hasChanged = false
-  readonly #parsesText: boolean
   #lastId: number
 
-  constructor(lastId: number, parsesText: boolean) {
+  constructor(lastId: number) {
     this.#lastId = lastId
-    this.#parsesText = parsesText
   }
 
   keyFields(
@@ -165,7 +161,7 @@ class SchemaMerger {
     source: PrimitiveType | TextType,
   ): { type: IcebergType; project: Projection } {
     if ('parse' in source) {
-      const isParsed = old === undefined ? this.#parsesText : old.kind !== 'string'
+      const isParsed = old?.kind !== 'string'
       const { type } = this.#primitive(old, isParsed ? source.parsed : { kind: 'string' })
       const project: Projection = (cell) => (typeof cell === 'string' ? source.parse(cell) : cell)
       return { type, project: isParsed ? project : undefined }

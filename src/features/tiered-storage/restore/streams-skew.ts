@@ -125,7 +125,7 @@ function otherHalves(
   return halves
 }
 
-/** Whether the live topic was restored from exactly this copy. Below `metadata.version` 6, only an empty one counts. */
+/** Whether the live topic was restored from exactly this copy. Without origins, only an empty one counts. */
 async function hasOriginsOf(admin: Admin, topic: PointTopic): Promise<boolean> {
   const origins = originsOfCopy(topic.id, topic.configs[originsKey])
   const ends = topic.partitions.map(({ end }) => end)

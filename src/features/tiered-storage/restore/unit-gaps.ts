@@ -55,7 +55,7 @@ export async function unitGaps(
 function existingCompanion(ownership: TopicOwnership, old: string, name: string): NotRestored {
   const isRetry = ownership.ownerOf(old)?.role === 'retry'
   const effect = isRetry
-    ? 'Its waiting jobs run if the cluster has metadata.version 6 and the workers have describe-configs on the restored topic. Otherwise they are dead-lettered or skipped.'
+    ? 'Its waiting jobs run if the workers have describe-configs on the restored topic. Otherwise they are dead-lettered or skipped.'
     : 'It may be newer than the restore point.'
   const message = `Topic ${name}, ${ownership.describe(old)}, already exists and was not changed. ${effect} To restore both, delete them and run the command again.`
   return { kind: 'topics', names: [name], message }

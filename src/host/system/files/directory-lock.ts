@@ -19,7 +19,7 @@ import { withStorageFault, systemCodeOf } from './file-fault.ts'
 
 const lockName = 'LOCK'
 const attemptCountMax = 8
-/** Ends the content of a lock that expires. Release 0.3.3 ignores it, and waits for the holder. */
+/** Ends the content of a lock that expires. */
 const expiringMark = ' expiring\n'
 /** Directories that this process has locked. The lock file cannot distinguish two holders within one process. */
 const heldByThisProcess = new Set<string>()

@@ -35,7 +35,7 @@ export const partitionAlteration = shape({
   resigns: flag,
   /**
    * Only with `resigns`: the leader's log has all committed records, although its disk may be full, so it may be
-   * elected again from the ELR. Older brokers omit the field, and their log is then treated as unclean.
+   * elected again from the ELR. Without it, the log is treated as unclean.
    */
   hasAll: optional(trueOrAbsent),
   /** An ISR or ELR member that has lost committed records to corruption. It is no longer eligible to lead. */

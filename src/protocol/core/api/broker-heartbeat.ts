@@ -24,11 +24,8 @@ export const movedReplica = shape({
   topicId,
   partition,
   directoryId,
-  /**
-   * The partition epoch that the broker saw. The controller ignores a report with an older epoch. Older releases omit
-   * it.
-   */
-  partitionEpoch: optional(partitionEpoch),
+  /** The partition epoch that the broker saw. The controller ignores a report with an older epoch. */
+  partitionEpoch,
 })
 export type MovedReplica = Value<typeof movedReplica>
 
@@ -86,8 +83,8 @@ export const brokerHeartbeat = {
     unavailableDirectoryIds: nonEmptyList(directoryId),
     /** Replicas that are in a different directory than the metadata records. */
     movedReplicas: list(movedReplica),
-    /** Replicas of partitions without a leader. Absent only in the heartbeats of older releases. */
-    leaderless: optional(shape({ logs: list(leaderlessLog) })),
+    /** Replicas of partitions without a leader. */
+    leaderless: shape({ logs: list(leaderlessLog) }),
     /** The brokers that this one has not reached since they registered. Absent if it does not check. */
     unreached: optional(brokerList),
     /** The log of one of its ELR members is in doubt, so an election must wait for that log's report. */

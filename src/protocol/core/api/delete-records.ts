@@ -41,7 +41,7 @@ export const deleteRecords = {
         before: deletionBound,
         /**
          * Deletes only the corrupt ranges of a compacted log that no replica can supply. `before` must be 0, so that
-         * an older broker deletes nothing.
+         * a broker of 0.5.0 deletes nothing.
          */
         onlyLost: optional(trueOrAbsent),
       }),

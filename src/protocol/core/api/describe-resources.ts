@@ -6,7 +6,6 @@ import {
   count,
   dictionary,
   enumOf,
-  error,
   flag,
   list,
   optional,
@@ -43,8 +42,6 @@ export const describeResources = {
     hasAuthorizer: flag,
     allowsIfNoAcl: flag,
     canDeleteTopics: flag,
-    /** Why users and ACLs cannot be changed. */
-    securityError: optional(error),
     /** Absent if ACLs do not restrict the caller. `host` is empty while no ACL names a host. */
     caller: optional(shape({ principal: text, host: text })),
   }),

@@ -5,7 +5,6 @@ import {
   list,
   emptyMessage,
   offset,
-  optional,
   shape,
   text,
   type Value,
@@ -18,8 +17,8 @@ export const featureDescription = shape({
   level: integer,
   min: integer,
   max: integer,
-  /** The highest level that the responding node supports. Older releases omit it. */
-  newest: optional(integer),
+  /** The highest level that the responding node supports. */
+  newest: integer,
 })
 export type FeatureDescription = Value<typeof featureDescription>
 

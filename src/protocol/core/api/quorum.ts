@@ -137,10 +137,10 @@ export const quorumFetch = {
     bytesMax: count,
     /** The endpoint at which voters reach the replica, or would if it became a voter. Only controllers send it. */
     endpoint: optional(endpoint),
-    /** The highest `metadata.version` whose records the replica can read. Older releases omit it. */
+    /** The highest `metadata.version` whose records the replica can read. The sender's transport adds it. */
     metadataVersionMax: optional(count),
     generations,
-    /** Older releases omit it. */
+    /** The replica's clocks. */
     clock: optional(clockReport),
     /** The operation that hangs in the replica's metadata directory. */
     hungDisk: optional(text),
@@ -160,7 +160,7 @@ export const quorumFetch = {
     records,
     unconfirmedElections: nonEmptyList(unconfirmedElection),
     generations,
-    /** Absent with an error. Older releases omit it. */
+    /** Absent with an error. */
     clock: optional(clockResponse),
   }),
 }

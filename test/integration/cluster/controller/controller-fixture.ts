@@ -190,6 +190,7 @@ export class StubBroker {
       waitMsMax: 0,
       offlineDirectoryIds: [],
       movedReplicas: [],
+      leaderless: { logs: [] },
     })
   }
 }

@@ -1,9 +1,6 @@
-/** Tests mirroring of committed offsets: fencing of late commits, local resets, retention and older coordinators. */
+/** Tests mirroring of committed offsets: fencing of late commits, local resets and retention. */
 import { expect, test } from 'vitest'
-import { present } from '../../../../src/base/assert.ts'
 import { type CommitOffsetsRequest } from '../../../../src/protocol/core/api/group-offsets.ts'
-import { type Ports } from '../../../../src/ports/ports.ts'
-import { Channel } from '../../../../src/ports/transport.ts'
 import { withKafkaSource, type MirrorFixture } from './mirror-fixture.ts'
 
 /** At least one of these groups has its coordinator on another broker, so its commits cross the network. */
@@ -108,38 +105,5 @@ test('a promotion restarts the retention period of the mirrored offsets', async 
       expect(await fixture.offsetOf('a')).toBe(6)
     },
     retention,
-  )
-})
-
-/** Simulates brokers of an older release, which ignore request fields that they do not know. */
-function towardsOlderBrokers(ports: Ports): Ports {
-  const connect: Ports['transport']['connect'] = (to) => {
-    const channel = ports.transport.connect(to)
-    const request = async (...[api, body, options]: Parameters<Channel['request']>) => {
-      const { fencesOffsets: _, mirror: __, ...known } = body as Record<string, unknown>
-      return channel.request(api, known, options)
-    }
-    return Channel.from(channel, request as Channel['request'])
-  }
-  return { ...ports, transport: { ...ports.transport, connect } }
-}
-
-test('coordinators of an older release get offsets that move forward, and a promotion reports a rewind that they missed', async () => {
-  await withKafkaSource(
-    3,
-    async (fixture) => {
-      fixture.fill(fixture.log(), 10)
-      await fixture.start()
-      await moveGroups(fixture, 4)
-      await moveGroups(fixture, 6)
-      for (const group of groups) fixture.kafka.commit(group, 'orders-0', 2)
-      const { differences } = await fixture.mirrors.promote()
-      const offsets = await Promise.all(groups.map(async (group) => fixture.offsetOf(group)))
-      const missed = groups.filter((_, index) => offsets[index] !== 2)
-      expect(await fixture.offsetOf(present(missed[0], 'a group on an older broker'))).toBe(6)
-      expect(differences.map(({ group }) => group)).toEqual(missed)
-    },
-    threeShards,
-    towardsOlderBrokers,
   )
 })

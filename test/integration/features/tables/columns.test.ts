@@ -66,29 +66,3 @@ test('a setting that cannot take effect is rejected', async () => {
       await expect(fixture.createTable([[1]], config, name)).rejects.toThrow(message)
   })
 })
-
-test('a table keeps format 1 until metadata.version 9, and then gains its tombstone column', async () => {
-  await withTables(1, async (fixture) => {
-    const level = async (to: number): Promise<unknown> =>
-      fixture.admin.updateFeatures({ 'metadata.version': to }, { mayLower: true })
-    await level(8)
-    await fixture.createTable([[1]])
-    await fixture.send(0, 1)
-    await fixture.act('flush')
-    expect(fixture.table().metadata.format).toBe(1)
-    await expect(fixture.alter({ 'sluice.iceberg.key': 'schema' })).rejects.toThrow(
-      'metadata.version',
-    )
-    await expect(fixture.admin.tables.erase('t', { keys: ['k'] })).rejects.toThrow(
-      'metadata.version',
-    )
-    await level(9)
-    await fixture.send(1, 2)
-    await fixture.act('flush')
-    expect(await fixture.rows()).toMatchObject([
-      { _kafka_tombstone: null },
-      { _kafka_tombstone: false },
-    ])
-    await expect(level(8)).rejects.toThrow('Iceberg')
-  })
-})

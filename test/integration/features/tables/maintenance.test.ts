@@ -25,7 +25,6 @@ import {
 
 const commitCount = Number(process.env['TABLE_COMMITS'] ?? 300)
 const policy: TablePolicy = {
-  format: 2,
   hasKeyFields: false,
   declared: { key: '', value: '' },
   mode: 'bytes',

@@ -10,10 +10,7 @@ import { type Client } from '../../../sdk/client.ts'
 /** Levels by feature name. */
 export type FeatureLevels = Readonly<Record<string, number>>
 
-/**
- * The highest levels that each broker supports, by broker ID. A broker that predates feature levels has none. Brokers
- * that do not respond are omitted.
- */
+/** The highest levels that each broker supports, by broker ID. Brokers that do not respond are omitted. */
 export async function levelsByBroker(
   client: Client,
   timeoutMs: number,
@@ -28,14 +25,14 @@ export async function levelsByBroker(
       return [[to, newestOf(features)] as const]
     } catch (cause) {
       if (!(cause instanceof SluiceError)) throw cause
-      return cause.code === 'UNSUPPORTED_VERSION' ? [[to, {}] as const] : []
+      return []
     }
   })
   return new Map((await Promise.all(responses)).flat())
 }
 
 export function newestOf(features: readonly FeatureDescription[]): FeatureLevels {
-  return Object.fromEntries(features.map(({ name, max, newest = max }) => [name, newest]))
+  return Object.fromEntries(features.map(({ name, newest }) => [name, newest]))
 }
 
 export function highestOf(all: readonly FeatureLevels[]): FeatureLevels {
@@ -45,7 +42,7 @@ export function highestOf(all: readonly FeatureLevels[]): FeatureLevels {
   return highest
 }
 
-/** One phrase for each broker that does not support `target`: `broker 3 supports metadata.version 3 at most`. */
+/** One phrase for each broker that does not support `target`: `broker 3 supports metadata.version 9 at most`. */
 export function brokersBehind(
   byBroker: ReadonlyMap<number, FeatureLevels>,
   target: FeatureLevels,

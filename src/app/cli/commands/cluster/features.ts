@@ -2,7 +2,6 @@
 import { type Command } from 'commander'
 import { supportedFeatures } from '../../../../cluster/metadata/core/features.ts'
 import { SluiceError } from '../../../../client/errors.ts'
-import { type Client } from '../../../sdk/client.ts'
 import { withClientWarnIfStale } from '../../unavailable-nodes.ts'
 import { fanOutOptions, withClient } from '../../connect.ts'
 import { CommandError, describeFailure } from '../../../operations/failure.ts'
@@ -26,15 +25,8 @@ Examples:
   sluice features upgrade transaction.version=2
   sluice features downgrade transaction.version=1`
 
-/**
- * The errors of a controller that does not know a feature or a level. The second is the wording of release 0.1.0, and
- * the third comes from a controller or a broker that predates feature levels.
- */
-const unsupportedLevelErrors = [
-  /^Unknown feature |^Unsupported level \d+ of /,
-  /^There is no feature| at levels \d+ to \d+, not at /,
-  / does not serve sluice\.v1\.Cluster\.UpdateFeatures\b/,
-]
+/** The errors of a controller that does not know a feature or a level. */
+const unsupportedLevelError = /^Unknown feature |^Unsupported level \d+ of /
 
 const supportedByCli = Object.fromEntries(supportedFeatures.map(({ name, max }) => [name, max]))
 
@@ -73,7 +65,6 @@ async function upgrade(words: readonly string[], _: object, command: Command): P
   const named = levelsOf(words)
   const levels = await withClient(shell, async (client) => {
     const byBroker = await levelsByBroker(client, fanOutOptions(shell).timeoutMs)
-    // A request to an arbitrary broker could reach one that predates feature levels.
     const known =
       byBroker.size > 0
         ? highestOf([...byBroker.values()])
@@ -83,8 +74,12 @@ async function upgrade(words: readonly string[], _: object, command: Command): P
       // An older controller rejects a level that it does not know, but its error names no node.
       const isKnown = Object.entries(target).every(([name, level]) => level <= (known[name] ?? 0))
       const { message } = describeFailure(cause)
-      if (!isKnown || !unsupportedLevelErrors.some((pattern) => pattern.test(message))) throw cause
-      const behind = await nodesBehind(client, byBroker, target)
+      if (!isKnown || !unsupportedLevelError.test(message)) throw cause
+      const { leaderId } = await client.admin.describeQuorum()
+      const behind = [
+        `controller ${leaderId} runs an older version`,
+        ...brokersBehind(byBroker, target),
+      ]
       const next = 'Upgrade these nodes, then run this command again.'
       throw new SluiceError(
         'INVALID_REQUEST',
@@ -95,19 +90,6 @@ async function upgrade(words: readonly string[], _: object, command: Command): P
     return target
   })
   printLevels(shell, levels)
-}
-
-/** One phrase for each node that is known to be too old, after one of `unsupportedLevelErrors`. */
-async function nodesBehind(
-  client: Client,
-  byBroker: ReadonlyMap<number, FeatureLevels>,
-  target: FeatureLevels,
-): Promise<readonly string[]> {
-  // A broker that predates feature levels rejects the request itself, so the error says nothing about the controller.
-  if (byBroker.values().some((levels) => Object.keys(levels).length === 0))
-    return brokersBehind(byBroker, supportedByCli)
-  const { leaderId } = await client.admin.describeQuorum()
-  return [`controller ${leaderId} runs an older version`, ...brokersBehind(byBroker, target)]
 }
 
 /**

@@ -45,9 +45,7 @@ export function decideHeartbeat(
   recordOfflineDirectories(draft, broker, request)
   const mayShutdown = request.wantsShutdown && stepShutdown(draft, broker, context)
   if (!request.wantsShutdown) stepFence(draft, broker, { ...request, isCaughtUp })
-  // An older release sends no reports, which a new controller learns only from a heartbeat.
-  if (request.leaderless === undefined) electForLeaderless(draft, broker)
-  else electByReports(draft, request.leaderless.logs)
+  electByReports(draft, request.leaderless.logs)
   const after = draft.view().image.brokers.get(broker.id) ?? broker
   const brokerIds = peersNotReaching(view.image, broker.id, context)
   return decided(draft.records(), {
@@ -90,7 +88,7 @@ function recordMovedReplicas(
       continue
     // A delayed heartbeat may name a directory that the log has since left. The broker repeats a report that is still
     // valid.
-    if (partitionEpoch !== undefined && partitionEpoch !== registration.partitionEpoch) continue
+    if (partitionEpoch !== registration.partitionEpoch) continue
     const directories = registration.directories.with(at, directoryId)
     draft.add([{ type: 'partition-change', topicId, partition, directories }])
   }

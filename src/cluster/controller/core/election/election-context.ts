@@ -47,9 +47,9 @@ export interface ElectionContext {
   readonly severityOf: (replica: NodeId) => number
   /** The broker's report on this log, if it registered the log as unclean. */
   readonly uncleanLogOf: (replica: NodeId) => UncleanReplica | undefined
-  /** The log end of a live replica, as reported in this leader epoch. See `LogReports`. */
-  readonly reportOf: (replica: NodeId) => LeaderlessLog | 'offline' | 'pending' | 'unsupported'
-  /** Whether the replica's log certainly was not rolled back. Brokers of older releases report no doubts. */
+  /** The log end of a live replica, as reported in this leader epoch. `unknown`: the view has no `LogReports`. */
+  readonly reportOf: (replica: NodeId) => LeaderlessLog | 'offline' | 'pending' | 'unknown'
+  /** Whether the replica's log certainly was not rolled back. */
   readonly isVerified: (replica: NodeId) => boolean
   /** Whether a reassignment is adding the replica and it is not known to have every committed record. */
   readonly isBeingAdded: (replica: NodeId) => boolean
@@ -120,7 +120,7 @@ export function electionContextOf(
       const broker = image.brokers.get(id)
       if (broker !== undefined && logReports?.hasLogsInDoubt(broker) !== true) return true
       const report = reportOf(view, target, id)
-      return typeof report === 'string' ? report === 'unsupported' : report.doubt === undefined
+      return typeof report === 'string' ? report === 'unknown' : report.doubt === undefined
     },
     isBeingAdded: (id) =>
       partition.addingReplicas.includes(id) && !isr.includes(id) && !elr.includes(id),
@@ -135,7 +135,7 @@ function reportOf(
   replica: NodeId,
 ): ReturnType<ElectionContext['reportOf']> {
   const broker = image.brokers.get(replica)
-  if (broker === undefined || logReports === undefined) return 'unsupported'
+  if (broker === undefined || logReports === undefined) return 'unknown'
   const report = logReports.of(broker, { topicId: target.topic.id, partition: target.partition })
   if (typeof report === 'string') return report
   if (report.leaderEpoch !== registrationAt(target).leaderEpoch) return 'pending'

@@ -16,12 +16,12 @@ export interface LogEnd {
 export interface LogReports {
   /**
    * Returns the latest report on a partition from the broker's current registration. `pending`: no report has arrived
-   * yet. `unsupported`: the broker runs a release that sends no reports.
+   * yet.
    */
   readonly of: (
     broker: BrokerRegistration,
     topicPartition: Pick<LeaderlessLog, 'topicId' | 'partition'>,
-  ) => LeaderlessLog | 'pending' | 'unsupported'
+  ) => LeaderlessLog | 'pending'
   /** False if the broker has reported that none of its ELR members has a log in doubt. */
   readonly hasLogsInDoubt: (broker: BrokerRegistration) => boolean
   /** Whether the broker has been unfenced for at least `ms`. */

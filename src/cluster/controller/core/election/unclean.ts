@@ -43,7 +43,7 @@ function logAtRiskOf(election: ElectionContext, replica: NodeId): LogEnd | undef
   const registered = election.uncleanLogOf(replica)
   if (!election.isEligible(replica) || registered?.reason === 'corrupt') return undefined
   const report = election.reportOf(replica)
-  if (typeof report === 'string') return report === 'unsupported' ? registered : undefined
+  if (typeof report === 'string') return report === 'unknown' ? registered : undefined
   return registered === undefined && report.doubt === 'stale' ? undefined : report
 }
 
@@ -121,7 +121,7 @@ export function obstacleOf(candidates: Candidates): 'offline' | 'pending' | 'wip
 
 interface Candidate {
   readonly replica: NodeId
-  /** Undefined if its length is unknown, as on a broker of an older release. */
+  /** Undefined if its length is unknown, because its broker has not reported it. */
   readonly log: LogEnd | undefined
   readonly isWiped?: boolean
 }

@@ -5,11 +5,7 @@
  */
 import { type NodeId } from '../../../../base/id.ts'
 import { reject, type Rejection } from '../../../../protocol/core/api/error-code.ts'
-import {
-  firstLevel,
-  levelsOfBroker,
-  metadataVersionFeature,
-} from '../../../metadata/core/features.ts'
+import { levelsOfBroker, metadataVersionFeature } from '../../../metadata/core/features.ts'
 import { type MetadataImage } from '../../../metadata/core/image/image.ts'
 import { type ClusterView } from '../decision.ts'
 import { type ControllerReplica, type SoftState } from '../soft-state.ts'
@@ -81,11 +77,8 @@ function blockingController(
   const { nodeId: id } = controller
   const node = controller.isVoter ? { id, command: `sluice quorum remove-voter ${id}` } : { id }
   const broker = image.brokers.get(id)
-  const reportedMax = controller.metadataVersionMax ?? (broker && levelsOfBroker(broker, name).max)
-  if (reportedMax === undefined && hasNotFetched(controller))
-    return [{ ...node, why: `controller ${id} is not responding` }]
-  // A build that does not report a version can read at least the current level.
-  const max = reportedMax ?? image.features.get(name) ?? firstLevel.min
+  const max = controller.metadataVersionMax ?? (broker && levelsOfBroker(broker, name).max)
+  if (max === undefined) return [{ ...node, why: `controller ${id} is not responding` }]
   return level <= max ? [] : [{ ...node, why: `controller ${id} supports level ${max} at most` }]
 }
 

@@ -38,10 +38,10 @@ export const registerBroker = record('register-broker', 0, {
 })
 export type RegisterBrokerRecord = Value<typeof registerBroker>
 
-/** Follows the registration of an additional broker on a host. Since `metadata.version` 4. */
+/** Follows the registration of an additional broker on a host. */
 export const brokerMachine = record('broker-machine', 1002, { brokerId: nodeId, machine: nodeId })
 
-/** Begins a demotion or, without `demotion`, ends it. Since `metadata.version` 9. */
+/** Begins a demotion or, without `demotion`, ends it. */
 export const brokerDemotion = record('broker-demotion', 1003, {
   brokerId: nodeId,
   demotion: optional(shape({ cause: text, detail: text })),
@@ -51,7 +51,7 @@ export const brokerDemotion = record('broker-demotion', 1003, {
 })
 export type BrokerDemotionRecord = Value<typeof brokerDemotion>
 
-/** Removes a permanently stopped broker. Since `metadata.version` 2. */
+/** Removes a permanently stopped broker. */
 export const unregisterBroker = record('unregister-broker', 1, {
   brokerId: nodeId,
   /** The epoch of the registration to remove. */

@@ -1,6 +1,5 @@
 /**
- * The metadata records for mirrors. Each holds the full state of its subject and replaces the previous record. Since
- * `metadata.version` 4.
+ * The metadata records for mirrors. Each holds the full state of its subject and replaces the previous record.
  */
 import {
   basicMirrorSettings,
@@ -35,7 +34,7 @@ const mirrorFields = {
   users: list(text),
 }
 
-/** The mirror of one source cluster. Version 2 adds the OAuth options of `metadata.version` 5. */
+/** The mirror of one source cluster. Version 2 adds the OAuth options. */
 const mirror = {
   ...record('mirror', 1120, mirrorFields),
   version: 2,

@@ -1,4 +1,4 @@
-/** The metadata records for ACLs and SCRAM credentials (KIP-801, KIP-900). Since `metadata.version` 3. */
+/** The metadata records for ACLs and SCRAM credentials (KIP-801, KIP-900). */
 import { copiedBytes, text, type Value } from '../../../../protocol/core/api/shape.ts'
 import {
   mechanismNumbers,

@@ -303,8 +303,7 @@ const mirrorPartitionReport = shape({
   partition,
   leaderEpoch: epoch,
   highWatermark: offset,
-  /** Absent in the responses of older brokers. */
-  startOffset: optional(offset),
+  startOffset: offset,
   /** The source's leader epoch when the partition was compared with the source. */
   sourceEpoch: optional(integer),
   openTransactionCount: count,
@@ -340,7 +339,7 @@ export const reportMirror = {
     aborted: list(unfinishedTransaction),
     fencesOffsets: optional(trueOrAbsent),
   }),
-  /** Older brokers ignore `fencesOffsets` and omit `coordinator`. */
+  /** `coordinator` is present only with `fencesOffsets`. */
   response: shape({
     copies: list(mirrorPartitionReport),
     problems: list(text),

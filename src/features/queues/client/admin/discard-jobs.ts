@@ -30,8 +30,7 @@ const attemptMsMax = 9000
 
 /**
  * Takes at most one entry per partition. Returns, for each, the offsets that were already finished. After a retry those
- * include the offsets that an earlier attempt has discarded. Rejects with `UNSUPPORTED_VERSION` below
- * `metadata.version` 6, or with `INVALID_REQUEST` if the broker is older.
+ * include the offsets that an earlier attempt has discarded.
  */
 export async function discardJobs(
   cluster: ClusterView,
@@ -45,7 +44,7 @@ export async function discardJobs(
 
 /**
  * Ends the backoffs of records, or links dead jobs to the successors in their reports. Returns whether all records were
- * unfinished. Rejects like `discardJobs`, below `metadata.version` 9.
+ * unfinished.
  */
 export async function retryJobs(
   cluster: ClusterView,

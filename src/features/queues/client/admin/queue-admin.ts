@@ -58,7 +58,10 @@ export interface PurgeOptions extends CallOptions {
   readonly retryTopic?: NamedTopic | undefined
   /** Also cancels the records scheduled for the topic, such as delayed jobs. No group then receives them. Default false. */
   readonly scheduled?: boolean | undefined
-  /** Below `metadata.version` 9, keeps the statuses of finished jobs even if the group has no workers. Default false. */
+  /**
+   * Discards the jobs as under running workers, instead of resetting the offsets of a group without workers. Finished jobs
+   * keep their statuses either way. Default false.
+   */
   readonly keepFinished?: boolean | undefined
   /** Returns the counts without changing anything. Default false. */
   readonly dryRun?: boolean | undefined
@@ -158,7 +161,7 @@ export class QueueAdmin {
 
   /**
    * Makes a scheduled, retrying or dead job due now. A dead job is written to the end of its topic again, where every
-   * group receives it. It keeps its ID, and its attempts start over. Needs `metadata.version` 9.
+   * group receives it. It keeps its ID, and its attempts start over.
    *
    * @throws SluiceError `JOB_NOT_FOUND` if neither its topic nor the dead-letter topic has a dead job's record.
    */
@@ -180,8 +183,7 @@ export class QueueAdmin {
    * Discards the unfinished jobs of one share group, including those that wait for a retry. Other groups still receive
    * the topic's records, and dead-letter records are kept. The `signal` of a running job aborts. Rejects with
    * `GROUP_ID_NOT_FOUND` unless it is a share group, and with `INVALID_ARGUMENT` if it would discard the jobs of another
-   * queue that uses the same retry topic. Below `metadata.version` 6 it rejects with `NON_EMPTY_GROUP` while the group
-   * has workers.
+   * queue that uses the same retry topic.
    */
   async purge(given: NamedTopic, options: PurgeOptions): Promise<PurgedQueue> {
     checkPurge(options)
@@ -198,7 +200,7 @@ export class QueueAdmin {
     const cancel = async (name: string): Promise<number> =>
       dryRun ? pendingOf(name) : this.#cancelScheduled(name, plan)
     const unfinished = dryRun ? [] : await this.#unfinished(plan)
-    // This comes first, so that workers add no more retries, and because an older cluster may reject it.
+    // This comes first, so that workers add no more retries.
     const own = await this.#skip(topic, snapshot.ends, { ...plan, dryRun })
     if (unfinished.length > 0)
       await this.#deps.scheduledClient.releaseWindows(
@@ -229,8 +231,7 @@ export class QueueAdmin {
 
   /**
    * Stops delivering jobs to all workers of a share group, until `resume`. Jobs that workers already hold still run. The
-   * group need not exist yet, but the name of another group's topic is rejected with `GROUP_ID_NOT_FOUND`. Like the next
-   * three methods, it needs `metadata.version` 6.
+   * group need not exist yet, but the name of another group's topic is rejected with `GROUP_ID_NOT_FOUND`.
    */
   async pause(group: string, options: CallOptions = {}): Promise<void> {
     checkSelector('queues.pause', options)
@@ -357,37 +358,25 @@ export class QueueAdmin {
         )
     } catch (cause) {
       if (!(cause instanceof SluiceError) || cause.code !== 'NON_EMPTY_GROUP') throw cause
-      await this.#discard({ topic, ends, group: group.group, call }, cause)
+      await this.#discard({ topic, ends, group: group.group, call })
     }
     return skipped
   }
 
-  /** Skips the records under running workers. A cluster that cannot do that is left with `refusal`. */
-  async #discard(
-    {
-      topic,
-      ends,
-      group,
-      call,
-    }: Pick<PurgePlan, 'topic' | 'call'> & {
-      readonly ends: readonly number[]
-      readonly group: string
-    },
-    refusal?: SluiceError,
-  ): Promise<void> {
+  /** Skips the records under running workers. */
+  async #discard({
+    topic,
+    ends,
+    group,
+    call,
+  }: Pick<PurgePlan, 'topic' | 'call'> & {
+    readonly ends: readonly number[]
+    readonly group: string
+  }): Promise<void> {
     const discards = ends.flatMap((end, partition) =>
       end === 0 ? [] : { topic, partition, first: 0, last: end - 1 },
     )
-    try {
-      await discardJobs(this.#deps.cluster, group, discards, this.#deadline(call))
-    } catch (cause) {
-      const isOlder =
-        cause instanceof SluiceError &&
-        ['UNSUPPORTED_VERSION', 'INVALID_REQUEST'].includes(cause.code)
-      if (!isOlder || refusal === undefined) throw cause
-      const message = `${refusal.message} Purging while workers run needs metadata.version 6: sluice features upgrade`
-      throw new SluiceError(refusal.code, message, { cause })
-    }
+    await discardJobs(this.#deps.cluster, group, discards, this.#deadline(call))
   }
 
   /** Cancels the records that were scheduled for a topic before the snapshot, and returns their number. */

@@ -195,8 +195,7 @@ export class ScheduleAdmin {
    * occurrence unless `cron`, `timeZone`, `everyMs` or `startAtMs` changes. Requires write permission on the topic.
    *
    * @throws SluiceError `INVALID_ARGUMENT` for an invalid option, expression or time zone, `MESSAGE_TOO_LARGE`,
-   * `POLICY_VIOLATION` at the limit of schedules, `GROUP_ID_NOT_FOUND` if `skipIfUnfinishedIn` names no share group, and
-   * `UNSUPPORTED_VERSION` below `metadata.version` 5, or 6 for `startAtMs`, `endAtMs`, `countMax` and `skipIfUnfinishedIn`.
+   * `POLICY_VIOLATION` at the limit of schedules, and `GROUP_ID_NOT_FOUND` if `skipIfUnfinishedIn` names no share group.
    */
   async upsert<K = Uint8Array | string, V = Uint8Array | string | undefined>(
     topic: TopicHandle<K, V> | string,
@@ -330,8 +329,7 @@ export class ScheduleAdmin {
    * Produces one record now, even if the schedule is paused, has ended or has an unfinished job. The next occurrence and
    * the count toward `countMax` do not change. Requires write permission on the topic.
    *
-   * @throws SluiceError `RESOURCE_NOT_FOUND` if there is no such schedule, and `UNSUPPORTED_VERSION` below
-   * `metadata.version` 6.
+   * @throws SluiceError `RESOURCE_NOT_FOUND` if there is no such schedule.
    */
   async runNow(
     topic: NamedTopic,
@@ -374,7 +372,7 @@ export class ScheduleAdmin {
 
   /**
    * Validates a schedule before `__scheduled` exists, on a leader of the schedule's topic. Resolves with undefined if that
-   * broker needs `__scheduled`, because it is an older release or the topic has been created meanwhile.
+   * broker needs `__scheduled`, because the topic has been created meanwhile.
    */
   async #validateFirst(
     change: Change,

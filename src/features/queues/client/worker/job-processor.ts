@@ -161,7 +161,7 @@ export class JobProcessor<K, V> {
       if (!admission.tryStart()) return returnUncounted
       if ('error' in decoded) return this.#rejectUnhandled(job, original, decoded, report)
       // The last attempt is stored before it starts, so that a crash cannot cause another.
-      if (attempt >= attempts && report !== undefined && !job.isReported) {
+      if (attempt >= attempts && !job.isReported) {
         job.report = { ...report }
         await channel.announce(job, ending)
         if (ending.aborted || job.isAborted()) return returnUncounted
@@ -184,7 +184,7 @@ export class JobProcessor<K, V> {
       span?.end(failure)
       if (step === undefined) return returnUncounted
       if (step.type === 'retry')
-        return this.#retry(job, step, attempt, report && failureReport(report, failure.error))
+        return this.#retry(job, step, attempt, failureReport(report, failure.error))
       sinceMs ??= clock.nowMs()
       this.#failures.reportTransient(record, failure.error, sinceMs)
       const timeout = { clock, ms: delayMsOf(step, repeatCount, entropy) }
@@ -202,7 +202,7 @@ export class JobProcessor<K, V> {
       isFirst,
     }: {
       readonly original: OriginalRecord<K, V>
-      readonly report: JobReport | undefined
+      readonly report: JobReport
       readonly isFirst: boolean
     },
     channel: JobChannel<K, V>,
@@ -217,7 +217,7 @@ export class JobProcessor<K, V> {
     if (isFirst && job.followsLostLock) this.#reportLostLock(job, attemptCount)
     const { attempts } = this.#failures.policy
     // A delivery may have been lost before its handler started, so only a reported last attempt ends the job.
-    if (isFirst && report !== undefined && attemptCount >= attempts) {
+    if (isFirst && attemptCount >= attempts) {
       const reportedCount = await this.#reporter.reportedAttempts(job, report)
       if (reportedCount === undefined) return returnUncounted
       const error = job.followsLostLock
@@ -233,7 +233,7 @@ export class JobProcessor<K, V> {
     }
     if (
       isFirst &&
-      report?.job !== undefined &&
+      report.job !== undefined &&
       (await this.#reporter.isCancelled(job, report, channel))
     )
       return { ...accept, report }
@@ -356,12 +356,12 @@ export class JobProcessor<K, V> {
     job: Job<K, V>,
     step: RetryStep,
     priorAttempts: number,
-    report: JobReport | undefined,
+    report: JobReport,
   ): Promise<AckDecision> {
     const release = (waitMs: number): AckDecision => ({
       type: 'release',
       waitMs,
-      ...(report && { report }),
+      report,
     })
     const { cluster, group, producer, retryTopic, requireRetryTopic } = this.#deps
     const delayMs = Math.ceil(delayMsOf(step, priorAttempts - 1, cluster.ports.entropy))
@@ -370,7 +370,7 @@ export class JobProcessor<K, V> {
     if (delayMs <= releaseWaitMsMax) return release(delayMs)
     const original = this.#originalOf(job, job.restore())
     try {
-      if (job.isTracked && !this.#isRetry(job)) await this.#reporter.requireBackoffSpace(job)
+      if (!this.#isRetry(job)) await this.#reporter.requireBackoffSpace(job)
       await requireRetryTopic()
       const retryTopicId = cluster.cache.topic(retryTopic)?.id
       const topicId = topicIdOf(original.id) === job.source.topicId ? undefined : job.source.topicId
@@ -380,9 +380,9 @@ export class JobProcessor<K, V> {
           : { retryTopicId, topicId, topic: this.#deps.topic.name, group }
       await producer().send(retryTopic, {
         ...retryOf({ ...original, owner }, { priorAttempts, delayMs }),
-        ...(job.isTracked && { deduplicationId: retryNameOf(original.id, group) }),
+        deduplicationId: retryNameOf(original.id, group),
       })
-      return { ...accept, ...(report && { report: { ...report, delayMs } }) }
+      return { ...accept, report: { ...report, delayMs } }
     } catch (cause) {
       const reason = `${positionOf(original.record)} will be retried in a minute, not in ${delayMs} ms, because the write to ${retryTopic} failed: ${reasonOf(cause)}`
       cluster.ports.telemetry.log('warn', 'retry-not-written', { group, reason })

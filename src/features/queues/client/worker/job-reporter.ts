@@ -53,15 +53,9 @@ export class JobReporter<K, V> {
     this.#deps.cluster.ignored.warn('reportProgress is ignored: it needs the option results: true')
   }
 
-  /** Starts the report of an attempt. Returns undefined if the cluster keeps no job statuses. */
-  begin(job: Job<K, V>, original: OriginalRecord<K, V>): AttemptReport | undefined {
+  /** Starts the report of an attempt. */
+  begin(job: Job<K, V>, original: OriginalRecord<K, V>): AttemptReport {
     const { cluster, topic } = this.#deps
-    if (!job.isTracked) {
-      if (this.#results === undefined) return undefined
-      const message =
-        'results needs metadata.version 6. Once all nodes run this version, run: sluice features upgrade'
-      throw new SluiceError('UNSUPPORTED_VERSION', message)
-    }
     const report: AttemptReport = { attempts: original.priorAttempts + job.deliveryCount }
     if (job.followsLostLock)
       report.failure = lostLockError(original.priorAttempts + job.deliveryCount - 1).message
@@ -140,9 +134,9 @@ export class JobReporter<K, V> {
   recording<R>(
     handler: (record: R, context: JobContext<K, V>) => unknown,
     job: Job<K, V>,
-    report: AttemptReport | undefined,
+    report: AttemptReport,
   ): (record: R, context: JobContext<K, V>) => unknown {
-    if (this.#results === undefined || report === undefined) return handler
+    if (this.#results === undefined) return handler
     const reportProgress = (value: unknown): void => {
       const progress = encoded(value, progressBytesMax)
       if (typeof progress === 'string')
@@ -179,8 +173,7 @@ export class JobReporter<K, V> {
   }
 
   /** The report of a successful attempt. Undefined if the acknowledgement alone says as much. */
-  completion(job: Job<K, V>, report: AttemptReport | undefined): JobReport | undefined {
-    if (report === undefined) return undefined
+  completion(job: Job<K, V>, report: AttemptReport): JobReport | undefined {
     if (this.#results === undefined)
       return job.isReported || (report.job ?? report.failure) !== undefined ? report : undefined
     return { ...report, retentionMs: this.#results.retentionMs }

@@ -50,8 +50,6 @@ export class Job<K, V> {
   reportsStart = false
   /** The previous delivery ended with an expired lock. */
   followsLostLock = false
-  /** The cluster keeps job statuses. */
-  isTracked = false
   /** What the next renewal of its lock reports. */
   report: JobReport | undefined
   /** True once the leader has stored such a report. */
@@ -160,7 +158,6 @@ export async function openDelivery<K, V>(
     readonly origins?: readonly PartitionOrigin[]
     readonly isOrdered?: true
     readonly reportsStarts?: true
-    readonly tracksJobs?: true
   },
   { signal, stalled, budgetBytes }: OpenOptions,
 ): Promise<Delivery<K, V>> {
@@ -202,7 +199,6 @@ export async function openDelivery<K, V>(
       job.followsLostLock = range.followsLostLock === true
       job.isOrdered = response.isOrdered === true
       job.reportsStart = response.reportsStarts === true
-      job.isTracked = response.tracksJobs === true
       jobs.push(job)
     }
   }

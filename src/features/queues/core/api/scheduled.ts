@@ -56,11 +56,11 @@ export interface ScheduleSpec extends Due {
 }
 
 const scheduleHeaderName = 'later'
-/** A record with a deduplication ID has another header name, so that an older broker rejects it instead of ignoring the ID. */
+/** Each layout of the header has its own name. This one has a deduplication ID. */
 const deduplicationHeaderName = 'later-id'
-/** Likewise for a record with a deduplication window or a maximum wait. */
+/** With a deduplication window or a maximum wait. */
 const timedHeaderName = 'later-id-timed'
-/** Likewise for a record with a `scope`. */
+/** With a `scope`. */
 const jobHeaderName = 'later-id-job'
 
 /** Encodes the header that must come first in a scheduled record. */
@@ -190,7 +190,7 @@ const scheduledEntry = shape({
   value: optional(copiedBytes),
   valueBytes: count,
   deduplicationId: optional(text),
-  /** The result of `retryQueueOf` for the record. Older releases omit it. */
+  /** The result of `retryQueueOf` for the record. */
   retryQueue: optional(text),
 })
 export type ScheduledEntry = Value<typeof scheduledEntry>

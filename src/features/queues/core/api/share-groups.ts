@@ -69,9 +69,9 @@ const acknowledgement = shape({
    * - `return`: processing never started, so this delivery does not count.
    * - `start`: processing has started. A worker sends this only after a response with `reportsStarts`.
    * - `discard`: never deliver them. The caller need not hold them, or be a member. A record that a member holds is
-   *   complete once its lock ends. It needs `metadata.version` 6.
+   *   complete once its lock ends.
    * - `retry`: end their redelivery delay or, with a report that has a `successor`, link a dead job to its new record.
-   *   The caller need not be a member. It needs `metadata.version` 9.
+   *   The caller need not be a member.
    */
   type: enumOf(['accept', 'release', 'reject', 'renew', 'return', 'start', 'discard', 'retry']),
   /** The delivery being acknowledged, so that a duplicate request does not affect the next delivery. */
@@ -202,7 +202,7 @@ export const shareFetch = {
         /**
          * Increases whenever a request with a `return` fails. That request may still arrive, and the next delivery of a
          * returned record has the same delivery count. So a request does not hold a lock that was acquired or renewed
-         * in a later epoch. Ignored below `metadata.version` 6.
+         * in a later epoch.
          */
         epoch: optional(count),
         /** The worker understands `firstDeliveries`. See `packed-shares.ts`. */

@@ -46,11 +46,11 @@ export interface JobWindow {
   readonly knownFrom: number
   /** Jobs below this offset may have been purged. */
   readonly purgedEnd: number
-  /** The offsets that certainly were, in ascending order. Needs `metadata.version` 9. */
+  /** The offsets that certainly were, in ascending order. */
   readonly purged?: readonly JobSpan[]
-  /** The jobs whose statuses were evicted in a long backoff, in ascending order. Needs `metadata.version` 9. */
+  /** The jobs whose statuses were evicted in a long backoff, in ascending order. */
   readonly backoffs?: { readonly ranges: readonly JobSpan[]; readonly lastDueAtMs: number }
-  /** When the last evicted status would have expired. Needs `metadata.version` 9. Backups omit it. */
+  /** When the last evicted status would have expired. Backups omit it. */
   readonly evictedUntilMs?: number
 }
 

@@ -41,13 +41,11 @@ export interface SavedShare {
   /** The in-flight ranges, in ascending order. */
   readonly open: readonly SavedRange[]
   /**
-   * The deliveries that have started under a rate limit. A state with this field is encoded in version 1, which needs
-   * `metadata.version` 6.
+   * The deliveries that have started under a rate limit. A state with this field is encoded in version 1.
    */
   readonly startedCount?: number
   /**
-   * Set for a job queue, whose unfinished records time-based retention spares. Such a state has a trailer, which needs
-   * `metadata.version` 9.
+   * Set for a job queue, whose unfinished records time-based retention spares. Such a state has a trailer.
    */
   readonly queue?: { readonly keyLocks: readonly KeyLock[] }
 }

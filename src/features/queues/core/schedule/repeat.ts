@@ -37,7 +37,7 @@ export interface Overlap {
 }
 
 const intervalFlag = 1
-/** Not set unless it is needed, because builds below `metadata.version` 6 cannot read what follows. */
+/** Set only if the optional fields follow. */
 const extendedFlag = 2
 const [noLatest, undelivered] = [-1, -2]
 

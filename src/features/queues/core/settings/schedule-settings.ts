@@ -12,7 +12,7 @@ export const scheduleSettings = {
   [receiptKey]: int(
     'topic',
     -1,
-    'How long the cluster remembers where it delivered a scheduled record, in ms, so that its ID still finds the job. 0 forgets it at delivery. -1 is one day if the cluster has had a share group, and otherwise 0. Needs metadata.version 6.',
+    'How long the cluster remembers where it delivered a scheduled record, in ms, so that its ID still finds the job. 0 forgets it at delivery. -1 is one day if the cluster has had a share group, and otherwise 0.',
     { min: -1, max: 366 * dayMs },
   ),
   'scheduled.delay.max.ms': int(

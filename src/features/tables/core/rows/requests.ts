@@ -25,8 +25,6 @@ export interface EncodeRequest {
   readonly mode: ValueMode
   /** Whether keys are also decoded with their schema. */
   readonly hasKeyFields?: boolean
-  /** See `EvolutionOptions`. */
-  readonly parsesText?: boolean
   readonly partitioning: Partitioning
   readonly invalidRecords: 'keep' | 'pause'
   /** Encoded in this order. A partition may have several runs. */

@@ -128,7 +128,7 @@ export class RowBuilder {
     let binding = this.#bindings[side].get(reader)
     if (binding !== undefined) return binding
     this.stepCount += 20 * (this.leafCount + reader.fields.length)
-    const options = { isKey: side === 'key', parsesText: this.#request.parsesText === true }
+    const options = { isKey: side === 'key' }
     try {
       binding = { ...evolveSchema(this.#schema, reader.fields, options), read: reader.read }
     } catch (cause) {

@@ -10,7 +10,6 @@ import { hasTable, policyOf, type TablePolicy } from './table-policy.ts'
 
 /** A table that was disabled before store marks existed is found by its retention setting. */
 export function idleTableIds(image: MetadataImage): ReadonlySet<TopicId> {
-  if (policyOf(image).format === 1) return new Set()
   const prefix = storeMarkKey('table', '')
   const marked = Object.keys(image.configs.get(clusterResource) ?? {})
     .map((key) => (key.startsWith(prefix) ? key.slice(prefix.length) : ''))

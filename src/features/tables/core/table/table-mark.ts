@@ -1,7 +1,7 @@
 /**
  * A table's store mark (`features/tiered-storage/core/settings/store-marks.ts`) is `VERSION:GENERATION:OFFSET-SUM`. Records leave the topic only on the
  * strength of a marked version, so the topic can still fill any table that is not behind its mark.
- * From `metadata.version` 9, the controller appends `:RETENTION-MS` when it deletes the topic.
+ * The controller appends `:RETENTION-MS` when it deletes the topic.
  */
 import { parseStoredValue } from '../../../../config/value.ts'
 import { tableRetentionKey, tableTopicSettings } from '../settings/table-settings.ts'

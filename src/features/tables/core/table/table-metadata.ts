@@ -56,7 +56,8 @@ export interface Snapshot {
 }
 
 export interface TableMetadata extends CommitTimes {
-  readonly format: TablePolicy['format']
+  /** `sluice.format`. Format 1 is only read: the next commit writes format 2. */
+  readonly format: 1 | 2
   /** Increases with every write of the pointer, also across a rebuild. */
   readonly version: number
   readonly uuid: string
@@ -176,14 +177,13 @@ export function emptyTable(
     mode,
     key,
     partitioning,
-    format,
     retentionMs,
-  }: Pick<TablePolicy, 'mode' | 'key' | 'partitioning' | 'format' | 'retentionMs'>,
+  }: Pick<TablePolicy, 'mode' | 'key' | 'partitioning' | 'retentionMs'>,
 ): TableMetadata {
   const schema = initialSchema({ mode, key })
   return {
     ...identity,
-    format,
+    format: 2,
     generation: identity.uuid,
     retentionMs,
     versionTimes: [],
@@ -191,7 +191,7 @@ export function emptyTable(
     key,
     partitioning,
     partitionings: [partitioning],
-    schemas: [format === 2 ? withTombstones(schema) : schema],
+    schemas: [withTombstones(schema)],
     snapshots: [],
     history: [],
     positions: new Map(),
@@ -238,9 +238,7 @@ export function rebuildPublished(base: CommitBase, snapshot: SnapshotChange): Ta
 /** Whether an empty commit would update the format, the stored retention or the commit times. */
 export function isOutdated({ metadata, policy, unconfirmedMs }: CommitBase): boolean {
   if (metadata.undatedFrom !== undefined && unconfirmedMs === undefined) return true
-  return (
-    policy.format === 2 && (metadata.format === 1 || metadata.retentionMs !== policy.retentionMs)
-  )
+  return metadata.format === 1 || metadata.retentionMs !== policy.retentionMs
 }
 
 /** Commits rows together with the offsets that they came from, or a maintenance snapshot, and expires old snapshots. */
@@ -255,9 +253,8 @@ export function committed(base: CommitBase, change: TableChange): TableMetadata 
 function changed(next: TableMetadata, base: CommitBase, change: TableChange): TableMetadata {
   const { policy } = base
   const { advances = [], schema: given = currentSchema(next), snapshot } = change
-  const format = next.format === 2 ? 2 : policy.format
   // The rebuild owns the unused field IDs.
-  const schema = format === 2 && next.rebuild === undefined ? withTombstones(given) : given
+  const schema = next.rebuild === undefined ? withTombstones(given) : given
   assertEvolves(currentSchema(next), schema)
   assertRowsMatchOffsets(advances, snapshot)
   const all = snapshot === undefined ? next.snapshots : withSnapshot(next, snapshot, schema.id)
@@ -270,7 +267,7 @@ function changed(next: TableMetadata, base: CommitBase, change: TableChange): Ta
     id !== schema.id && snapshots.some(({ schemaId }) => schemaId === id)
   return {
     ...next,
-    format,
+    format: 2,
     mode: policy.mode,
     partitioning: policy.partitioning,
     partitionings: [...new Set([...next.partitionings, policy.partitioning])],

@@ -18,8 +18,6 @@ export interface TablePolicy {
   readonly hasKeyFields: boolean
   /** The JSON Schemas of plain JSON. The empty string stands for the latest version of the topic's subject. */
   readonly declared: { readonly key: string; readonly value: string }
-  /** The newest `sluice.format` that all brokers can write. */
-  readonly format: 1 | 2
   readonly partitioning: Partitioning
   readonly commitIntervalMs: number
   readonly invalidRecords: 'keep' | 'pause'
@@ -76,7 +74,6 @@ export function policyOf(image: MetadataImage, topic = ''): TablePolicy {
       key: valueOf('sluice.iceberg.key.schema'),
       value: valueOf('sluice.iceberg.value.schema'),
     },
-    format: 2,
     partitioning: valueOf('sluice.iceberg.partitioning'),
     commitIntervalMs: valueOf('sluice.iceberg.commit.interval.ms'),
     invalidRecords: valueOf('sluice.iceberg.invalid.records'),
@@ -87,7 +84,7 @@ export function policyOf(image: MetadataImage, topic = ''): TablePolicy {
 
 /** Whether two policies give a record the same row. */
 export function convertsAlike(one: TablePolicy, other: TablePolicy): boolean {
-  const fingerprint = ({ mode, key, hasKeyFields, declared, format }: TablePolicy): string =>
-    JSON.stringify([mode, key, hasKeyFields, declared, format])
+  const fingerprint = ({ mode, key, hasKeyFields, declared }: TablePolicy): string =>
+    JSON.stringify([mode, key, hasKeyFields, declared])
   return fingerprint(one) === fingerprint(other)
 }

@@ -9,7 +9,6 @@ import { type CutStep, cutSteps, findUncovered } from '../../core/backup/cut.ts'
 import { encodeDocument } from '../../core/backup/json-codec.ts'
 import { describeGaps } from '../../core/backup/partial-point.ts'
 import { credentialsOf, groupsDocument, pointDocumentOf } from '../../core/backup/restore-point.ts'
-import { withCompanionNames } from '../../core/backup/selection.ts'
 import {
   assertNextHead,
   nextSequence,
@@ -53,7 +52,7 @@ export async function takeRestorePoint(
   await requireStore(deps).ensureChecked()
   const [sequence, atMs] = [nextSequence(head.points), ports.clock.wallMs()]
   const plan = { attemptId: ports.entropy.uuid(), ...series.location, sequence }
-  const brokers = new Brokers(deps, { ...plan, topics: withCompanionNames(before, topics) }, scope)
+  const brokers = new Brokers(deps, { ...plan, topics }, scope)
   try {
     const image = await cutAll(deps, brokers, scope)
     const uploaded = await brokers.upload()

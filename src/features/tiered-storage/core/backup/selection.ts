@@ -1,7 +1,6 @@
 /** Decides which topics a restore point includes, from `backup.topics` and what belongs to the matching topics. */
 import { isInternalTopic, scheduledTopic } from '../../../../protocol/core/api/internal-topics.ts'
 import { schemasTopic } from '../../../schemas/core/api/schemas.ts'
-import { parseBackupTopics } from '../settings/backup-topics.ts'
 import { topicResource } from '../../../../config/effective-config.ts'
 import { restoreKey } from '../settings/remote-settings.ts'
 import {
@@ -38,18 +37,6 @@ export function cutTopics(image: MetadataImage, matches: (name: string) => boole
     copied: all.filter(({ name }) => selected.has(name) && !isRestoring(name)),
     coordinators: all.filter(({ name }) => isInternalTopic(name) && name !== scheduledTopic),
   }
-}
-
-/**
- * Returns a pattern that also matches the companions. A broker of release 0.3.3 copies only what the pattern of a step
- * names, and a cut fails unless it covers every selected topic. Returns `pattern` if the result would be too long.
- */
-export function withCompanionNames(image: MetadataImage, pattern: string): string {
-  const parsed = parseBackupTopics(pattern)
-  if (!parsed.ok) return pattern
-  const added = [...selectedNames(image, parsed.matches)].filter((name) => !parsed.matches(name))
-  const extended = [pattern, ...added.map((name) => name.replaceAll('.', '\\.'))].join('|')
-  return parseBackupTopics(extended).ok ? extended : pattern
 }
 
 function selectedNames(

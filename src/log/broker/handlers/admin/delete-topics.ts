@@ -62,7 +62,6 @@ async function announce(
   do {
     if (remainingMs() < 1 || signal.aborted) return false
     const options = { timeoutMs: Math.min(attemptMsMax, remainingMs()), signal }
-    // An older release may reject the probe, and would do so again.
     if (await peerConnections.request(id, { api: 'probe-broker', request }, options)) return true
     await sleep(ports.clock, Math.min(retryMs, remainingMs()), signal)
   } while (!isFenced())

@@ -63,6 +63,7 @@ test('a heartbeat with a stale broker epoch is rejected', () => {
     waitMsMax: 0,
     offlineDirectoryIds: [],
     movedReplicas: [],
+    leaderless: { logs: [] },
   })
   expect(heartbeat).toMatchObject({ ok: false, code: 'STALE_BROKER_EPOCH' })
   expect(harness.heartbeat(7)).toMatchObject({ ok: false, code: 'BROKER_ID_NOT_REGISTERED' })
@@ -113,22 +114,6 @@ test('an unclean log leaves the ISR and ELR in the same batch as the registratio
     ],
   })
   expect(harness.partition('t', 0)).toMatchObject({ isr: [1], elr: [3], lastKnownElr: [2] })
-})
-
-test('an election that waited for a report resumes when the broker turns out to send none', () => {
-  let report = 'pending'
-  const logReports = { of: () => report, hasLogsInDoubt: () => false, isActiveFor: () => true }
-  const harness = new ControllerHarness({}, logReports)
-  harness.startBrokers(1)
-  harness.create('t', { assignments: [[1]] })
-  harness.fence(1)
-  const log = { topicId: harness.image().topicIds.get('t'), partition: 0, endOffset: 3 }
-  harness.register(1, { uncleanLogs: [{ ...log, reason: 'interval' }] })
-  harness.heartbeat(1)
-  expect(harness.partition('t', 0).leader).toBeUndefined()
-  report = 'unsupported'
-  harness.heartbeat(1)
-  expect(harness.partition('t', 0).leader).toBe(1)
 })
 
 test('a broker without an online directory gets no replicas', () => {

@@ -10,7 +10,7 @@ import {
 /** `at100` means that the log starts and ends at offset 100, as after a jump to the leader's log start offset. */
 const states = {
   down: {},
-  olderRelease: { report: 'unsupported' },
+  unreported: { report: 'unknown' },
   records: { report: { lastEpoch: epoch(0), endOffset: offset(50) } },
   empty: { report: { endOffset: offset(0) } },
   emptyAt100: { report: { endOffset: offset(100) } },
@@ -46,10 +46,10 @@ function winnerOf(names: readonly State[], isForced = false): State | undefined 
 
 test.each<[readonly State[], State | undefined]>([
   [['empty', 'records', 'down'], 'records'],
-  [['empty', 'olderRelease', 'down'], 'olderRelease'],
-  [['emptyAt100', 'olderRelease', 'down'], 'olderRelease'],
-  [['new', 'olderRelease', 'down'], 'olderRelease'],
-  [['olderRelease', 'records', 'down'], 'records'],
+  [['empty', 'unreported', 'down'], 'unreported'],
+  [['emptyAt100', 'unreported', 'down'], 'unreported'],
+  [['new', 'unreported', 'down'], 'unreported'],
+  [['unreported', 'records', 'down'], 'records'],
   // The other log has only records that a leader has deleted.
   [['records', 'emptyAt100', 'down'], 'emptyAt100'],
   // The partition may never have had a record, and the setting chooses availability.
@@ -91,7 +91,7 @@ test.each([
   ['is an older copy', { ...endingAt(40), doubt: 'stale' }, undefined],
   ['is not reported yet', 'pending', undefined],
   ['cannot be opened', 'offline', undefined],
-  ['is on a release that sends no reports', 'unsupported', undefined],
+  ['is known only from the image', 'unknown', undefined],
 ])('the election at risk, if the log of a leader that resigned %s', (_, report, winner) => {
   expect(winnerAtRisk([report, endingAt(50)])).toBe(winner)
 })
@@ -99,7 +99,7 @@ test.each([
 test.each([
   ['was truncated for its repair', endingAt(10), 0],
   ['is not reported yet', 'pending', undefined],
-  ['is on a release that sends no reports', 'unsupported', 1],
+  ['is known only from the image', 'unknown', 1],
 ])('the election at risk, if a log that registered as damaged %s', (_, report, winner) => {
   expect(winnerAtRisk([endingAt(40), report])).toBe(winner)
 })

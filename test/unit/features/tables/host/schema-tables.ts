@@ -32,7 +32,7 @@ export async function tableOf(
     type,
     text: type === 'PROTOBUF' ? `syntax = "proto3"; ${String(schema)}` : JSON.stringify(schema),
   }))
-  const table = await encodeAll(requestOf(batchOf(records), schemas, { parsesText: true }))
+  const table = await encodeAll(requestOf(batchOf(records), schemas))
   const rows = await rowsOf(table)
   for (const [at, row] of rows.entries())
     if ('_kafka_error' in row)

@@ -14,10 +14,7 @@ import {
 } from '../../../../../../src/app/operations/deletion.ts'
 import { unwrap } from '../../../../../../src/app/web/visible-topics.ts'
 import { present } from '../../../../../../src/base/assert.ts'
-import {
-  cutTopics,
-  withCompanionNames,
-} from '../../../../../../src/features/tiered-storage/core/backup/selection.ts'
+import { cutTopics } from '../../../../../../src/features/tiered-storage/core/backup/selection.ts'
 import { parseBackupTopics } from '../../../../../../src/features/tiered-storage/core/settings/backup-topics.ts'
 import { type MetadataImage } from '../../../../../../src/cluster/metadata/core/image/image.ts'
 import { topicRoles } from '../../../../../../src/cluster/ownership/core/evidence.ts'
@@ -185,7 +182,6 @@ describe.each(['producer', 'gzip'])('with compression.type=%s', (compression) =>
       const pattern = name.replaceAll('.', '\\.')
       const copied = namesOf(cutTopics(image, matcher(pattern)).copied)
       expect(copied).toEqual(['__scheduled', '_schemas', ...expected])
-      expect(names.filter(matcher(withCompanionNames(image, pattern)))).toEqual(expected)
     }
   })
 
