@@ -9,7 +9,7 @@ import { type Random, seededRandom } from '../../src/base/random.ts'
 import {
   type SubtopologySpec,
   type TopologySpec,
-} from '../../src/features/streams/core/api/streams-groups.ts'
+} from '../../src/protocol/core/api/streams-tasks.ts'
 import { type TopicPartitions } from '../../src/log/coordinators/core/assignor/assignor.ts'
 import { decideRemoveMember } from '../../src/log/coordinators/core/group/consumer/consumer-decisions.ts'
 import { GroupStateMachine } from '../../src/log/coordinators/core/group/group-state-machine.ts'

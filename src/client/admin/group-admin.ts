@@ -11,7 +11,7 @@ import {
 import { type HandledBy } from '../../protocol/core/api/operations.ts'
 import { type OffsetSpec } from '../../protocol/core/api/list-offsets.ts'
 import { type ShareProgress } from '../../features/queues/core/api/share-groups.ts'
-import { type TaskSets } from '../../features/streams/core/api/streams-groups.ts'
+import { type TaskSets } from '../../protocol/core/api/streams-tasks.ts'
 import { requestAllBrokers, type ListOptions } from '../cluster/request-all-brokers.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
 import { type TopicPartition } from '../consumer/consumer.ts'

@@ -5,7 +5,7 @@
 import { expect, test } from 'vitest'
 import { type ApiName, type Apis } from '../../../src/protocol/core/api/apis.ts'
 import { type Outcome } from '../../../src/protocol/core/api/error-code.ts'
-import { type SubtopologySpec } from '../../../src/features/streams/core/api/streams-groups.ts'
+import { type SubtopologySpec } from '../../../src/protocol/core/api/streams-tasks.ts'
 import { type Acl } from '../../../src/protocol/core/security/acl.ts'
 import { consumerSubscription } from '../../../src/protocol/kafka/core/schemas/consumer-protocol.ts'
 import { encodeVersioned } from '../../../src/protocol/kafka/core/versioned.ts'

@@ -3,7 +3,7 @@
  * less a caller knows, the more a topic's name counts.
  */
 import { type GroupType } from '../../../protocol/core/api/consumer-groups.ts'
-import { type TopologySpec } from '../../../features/streams/core/api/streams-groups.ts'
+import { type TopologySpec } from '../../../protocol/core/api/streams-tasks.ts'
 import { streamsRoles, type TopicConfigs } from './names.ts'
 
 export interface TopicFacts {

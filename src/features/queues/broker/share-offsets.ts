@@ -31,8 +31,7 @@ import { type SubscriptionResolver } from '../../../log/coordinators/core/group/
 import { type GroupDecision, type GroupsView } from '../../../log/coordinators/core/group/view.ts'
 import { decideShareGroupIsEmpty } from '../core/coordinator/share-decisions.ts'
 import { type PartitionId } from '../../../log/partitions/core/fetch-session.ts'
-import { shareLag } from '../../../log/coordinators/core/lag.ts'
-import { decodeShare } from '../core/partition/saved-share.ts'
+import { decodeShare, shareLag } from '../core/partition/saved-share.ts'
 import { decided } from '../../../log/state-machine/core/state-machine.ts'
 import { type GroupHistory } from '../../../log/coordinators/group-history.ts'
 

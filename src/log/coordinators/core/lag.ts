@@ -2,7 +2,6 @@
  * The definitions of a consumer group's lag and of a share group's scheduled records, shared by the admin client, the
  * JSON API and the metrics. The monitoring and queues guides state them for users.
  */
-import { type SavedShare } from '../../../features/queues/core/partition/saved-share.ts'
 
 /**
  * The number of offsets that a group has yet to consume in one partition. As in Kafka's tools, transaction markers and
@@ -21,18 +20,6 @@ export function consumerLag(offsets: {
 /** The number of offsets that were deleted before a group consumed them, which the lag omits. */
 export function missedOffsets(committed: number, logStart: number): number {
   return Math.max(0, logStart - committed)
-}
-
-/** The number of offsets that a share group has not finished in one partition, including those in flight. */
-export function shareLag(
-  { endOffset, open }: SavedShare,
-  log: { readonly start: number; readonly end: number },
-): number {
-  let lag = consumerLag({ committed: endOffset, logStart: log.start, highWatermark: log.end })
-  for (const { first, last, phase } of open)
-    if (phase === 'held' || phase === 'free')
-      lag += Math.max(0, last + 1 - Math.max(first, log.start))
-  return lag
 }
 
 /**

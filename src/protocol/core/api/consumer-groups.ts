@@ -23,10 +23,7 @@ import {
   integer,
   enumOf,
 } from './shape.ts'
-import {
-  describedStreamsMember,
-  topologySpec,
-} from '../../../features/streams/core/api/streams-groups.ts'
+import { describedStreamsMember, topologySpec } from './streams-tasks.ts'
 
 /** Partitions of one topic. */
 export const topicPartitionList = shape({ topicId, partitions: list(partition) })

@@ -6,7 +6,7 @@
 import { type ApiName, type Apis } from './apis.ts'
 import { type ConfigResource } from './cluster-admin.ts'
 import { type Rejection, reject } from './error-code.ts'
-import { type TopologySpec } from '../../../features/streams/core/api/streams-groups.ts'
+import { type TopologySpec } from './streams-tasks.ts'
 
 /**
  * Maximum entries in an administrative request. Kafka's controller has the same limit on the records of one operation.

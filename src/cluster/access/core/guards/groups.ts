@@ -3,7 +3,7 @@ import { type TopicId } from '../../../../base/id.ts'
 import { type DescribedGroup } from '../../../../protocol/core/api/consumer-groups.ts'
 import { type FetchedOffset } from '../../../../protocol/core/api/group-offsets.ts'
 import { type ItemError, type Rejection } from '../../../../protocol/core/api/error-code.ts'
-import { type TopologySpec } from '../../../../features/streams/core/api/streams-groups.ts'
+import { type TopologySpec } from '../../../../protocol/core/api/streams-tasks.ts'
 import { clusterName } from '../../../../protocol/core/security/acl.ts'
 import { type Access } from '../authorizer.ts'
 import {

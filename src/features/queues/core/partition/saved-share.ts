@@ -6,6 +6,7 @@ import { assert } from '../../../../base/assert.ts'
 import { ByteReader, ByteWriter, MalformedBytesError } from '../../../../base/bytes.ts'
 import { offset } from '../../../../base/id.ts'
 import { type KeyLock } from '../api/share-groups.ts'
+import { consumerLag } from '../../../../log/coordinators/core/lag.ts'
 
 /**
  * The record states. `free` is KIP-932's Available and `held` is Acquired. `rejected` and `exhausted` records are never
@@ -147,4 +148,16 @@ function marksOf(flags: number): Pick<SavedRange, 'isDiscarded' | 'isUnstarted'>
     ...((flags & bits.discarded) !== 0 && { isDiscarded: true }),
     ...((flags & bits.unstarted) !== 0 && { isUnstarted: true }),
   }
+}
+
+/** The number of offsets that a share group has not finished in one partition, including those in flight. */
+export function shareLag(
+  { endOffset, open }: SavedShare,
+  log: { readonly start: number; readonly end: number },
+): number {
+  let lag = consumerLag({ committed: endOffset, logStart: log.start, highWatermark: log.end })
+  for (const { first, last, phase } of open)
+    if (phase === 'held' || phase === 'free')
+      lag += Math.max(0, last + 1 - Math.max(first, log.start))
+  return lag
 }

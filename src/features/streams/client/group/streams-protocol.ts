@@ -5,12 +5,12 @@
 import { partitionIndex, type PartitionIndex } from '../../../../base/id.ts'
 import { type Outcome, type Rejection } from '../../../../protocol/core/api/error-code.ts'
 import { outputTopicsTag } from '../../core/api/output-topics-tag.ts'
+import { type StreamsStatus } from '../../core/api/streams-groups.ts'
 import {
-  type StreamsStatus,
   type TaskList,
   type TaskSets,
   type TopologySpec,
-} from '../../core/api/streams-groups.ts'
+} from '../../../../protocol/core/api/streams-tasks.ts'
 import {
   changelogTopic,
   changelogTopicConfig,

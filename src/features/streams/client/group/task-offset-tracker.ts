@@ -3,7 +3,7 @@
  * report these task offsets (KIP-1071), so that the coordinator can assign each task to a process that already has its
  * state.
  */
-import { type TaskOffset } from '../../core/api/streams-groups.ts'
+import { type TaskOffset } from '../../../../protocol/core/api/streams-tasks.ts'
 import { partitionIndex } from '../../../../base/id.ts'
 import { type KeyValueStores } from '../../../../ports/key-value-store.ts'
 import { mapBounded } from '../../../../runtime/semaphore.ts'

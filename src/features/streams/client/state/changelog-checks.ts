@@ -5,7 +5,7 @@
  */
 import { isUnlimitedRetention } from '../../../../config/value.ts'
 import { type FetchedOffset } from '../../../../protocol/core/api/group-offsets.ts'
-import { type SubtopologySpec } from '../../core/api/streams-groups.ts'
+import { type SubtopologySpec } from '../../../../protocol/core/api/streams-tasks.ts'
 import { tasksTopic } from '../../../../cluster/ownership/core/names.ts'
 import {
   type ChangelogRange,

@@ -11,7 +11,6 @@ import {
   kafkaOnly,
   list,
   optional,
-  partition,
   shape,
   text,
   trueOrAbsent,
@@ -19,64 +18,12 @@ import {
   integer,
   enumOf,
 } from '../../../../protocol/core/api/shape.ts'
-
-/** Tasks of one subtopology. */
-export const taskList = shape({ subtopologyId: text, partitions: list(partition) })
-export type TaskList = Value<typeof taskList>
-
-/**
- * Tasks by role. An `active` task processes records. A `standby` task maintains a replica of the state stores. A
- * `warmup` task builds such a replica, so that the member can take over the task once it has caught up.
- */
-export const taskSets = shape({
-  active: list(taskList),
-  standby: list(taskList),
-  warmup: list(taskList),
-})
-export type TaskSets = Value<typeof taskSets>
-
-/** A repartition or changelog topic. If `partitionCount` is absent, the coordinator derives it. */
-export const internalTopicSpec = shape({
-  name: text,
-  partitionCount: optional(count),
-  replicationFactor: optional(count),
-  configs: dictionary(text),
-})
-export type InternalTopicSpec = Value<typeof internalTopicSpec>
-
-/** A part of a topology whose operators run together. */
-export const subtopologySpec = shape({
-  id: text,
-  /** The user topics that it reads. */
-  sourceTopics: list(text),
-  /** It also reads topics whose entire name matches one of these RE2 expressions. */
-  sourcePatterns: list(text),
-  /** The repartition topics that it writes for other subtopologies. */
-  repartitionSinkTopics: list(text),
-  /** The repartition topics that it reads. */
-  repartitionSourceTopics: list(internalTopicSpec),
-  /** One for each state store that has its own changelog. */
-  changelogTopics: list(internalTopicSpec),
-  /** Sets of source topics that must be co-partitioned, and so need the same partition count. */
-  copartitionGroups: list(shape({ topics: list(text), patterns: list(text) })),
-})
-export type SubtopologySpec = Value<typeof subtopologySpec>
-
-/** The parts of an application's topology that task assignment needs. */
-export const topologySpec = shape({
-  /** Increases when the topology changes. */
-  epoch: integer,
-  subtopologies: list(subtopologySpec),
-})
-export type TopologySpec = Value<typeof topologySpec>
-
-/** The progress of a task's state stores: the sum of its changelog offsets. */
-export const taskOffset = shape({ subtopologyId: text, partition, offset: count })
-export type TaskOffset = Value<typeof taskOffset>
-
-/** The endpoint at which a process serves interactive queries. */
-export const userEndpoint = shape({ host: text, port: count })
-export type UserEndpoint = Value<typeof userEndpoint>
+import {
+  taskOffset,
+  taskSets,
+  topologySpec,
+  userEndpoint,
+} from '../../../../protocol/core/api/streams-tasks.ts'
 
 /** Kafka's streams group statuses, indexed by status code. */
 export const streamsStatuses = [
@@ -146,17 +93,3 @@ export const streamsGroupHeartbeat = {
 }
 export type StreamsGroupHeartbeatRequest = Value<typeof streamsGroupHeartbeat.request>
 export type StreamsGroupHeartbeatResponse = Value<typeof streamsGroupHeartbeat.response>
-
-/** The member fields that are specific to streams groups. */
-export const describedStreamsMember = shape({
-  processId: text,
-  topologyEpoch: integer,
-  endpoint: optional(userEndpoint),
-  clientTags: dictionary(text),
-  tasks: taskSets,
-  /** The tasks that the member will own once the group is stable. */
-  targetTasks: taskSets,
-  taskOffsets: list(taskOffset),
-  taskEndOffsets: list(taskOffset),
-})
-export type DescribedStreamsMember = Value<typeof describedStreamsMember>

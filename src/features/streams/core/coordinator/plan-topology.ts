@@ -4,12 +4,12 @@
  */
 import { utf8 } from '../../../../base/bytes.ts'
 import { crc32c } from '../../../../base/crc32c.ts'
+import { type StreamsStatus } from '../api/streams-groups.ts'
 import {
   type InternalTopicSpec,
-  type StreamsStatus,
   type SubtopologySpec,
   type TopologySpec,
-} from '../api/streams-groups.ts'
+} from '../../../../protocol/core/api/streams-tasks.ts'
 import { planPartitions } from '../topology/partitions.ts'
 import { TopologyError } from '../topology/topology-error.ts'
 import { type SubscriptionResolver } from '../../../../log/coordinators/core/group/subscription-resolver.ts'

@@ -1,5 +1,8 @@
 /** The records of streams groups. Current and target assignments hold tasks in the representation of `tasks.ts`. */
-import { type TopologySpec, type UserEndpoint } from '../api/streams-groups.ts'
+import {
+  type TopologySpec,
+  type UserEndpoint,
+} from '../../../../protocol/core/api/streams-tasks.ts'
 import { type TopicPartitions } from '../../../../log/coordinators/core/assignor/assignor.ts'
 import { type MemberProgress } from '../../../../log/coordinators/core/group/member-progress.ts'
 

@@ -2,7 +2,8 @@
  * Tracks the changelog offsets that members of streams groups report for their state stores, so that the task assignor
  * can compute lags. The reports are kept only in memory, because members resend them to a new coordinator.
  */
-import { type StreamsGroupHeartbeatRequest, type TaskOffset } from '../api/streams-groups.ts'
+import { type StreamsGroupHeartbeatRequest } from '../api/streams-groups.ts'
+import { type TaskOffset } from '../../../../protocol/core/api/streams-tasks.ts'
 import { excessBytes } from '../../../../log/coordinators/core/heap-bytes.ts'
 import { type Task, taskName } from './tasks.ts'
 

@@ -8,9 +8,8 @@ import {
   type StreamsGroupHeartbeatRequest,
   type StreamsGroupHeartbeatResponse,
   type StreamsStatus,
-  type TaskSets,
-  type TopologySpec,
 } from '../api/streams-groups.ts'
+import { type TaskSets, type TopologySpec } from '../../../../protocol/core/api/streams-tasks.ts'
 import { heartbeatIntervalMsOf } from '../../../../config/settings/group-settings.ts'
 import { decided } from '../../../../log/state-machine/core/state-machine.ts'
 import { type TopicPartitions } from '../../../../log/coordinators/core/assignor/assignor.ts'

@@ -3,7 +3,7 @@
  * the effects of earlier ones. After a membership change, `advance` bumps the group epoch, computes the target
  * assignment and reconciles one member.
  */
-import { type TopologySpec } from '../api/streams-groups.ts'
+import { type TopologySpec } from '../../../../protocol/core/api/streams-tasks.ts'
 import { type GroupConfig } from '../../../../config/settings/group-settings.ts'
 import { type TopicPartitions } from '../../../../log/coordinators/core/assignor/assignor.ts'
 import { assignmentDelayMs } from '../../../../log/coordinators/core/group/assignment-delay.ts'

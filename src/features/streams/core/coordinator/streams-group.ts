@@ -7,7 +7,7 @@
  */
 import { PersistentMap } from '../../../../base/persistent-map.ts'
 import { type GroupState } from '../../../../protocol/core/api/consumer-groups.ts'
-import { type TopologySpec } from '../api/streams-groups.ts'
+import { type TopologySpec } from '../../../../protocol/core/api/streams-tasks.ts'
 import { type TopicPartitions } from '../../../../log/coordinators/core/assignor/assignor.ts'
 import { joiningProgress } from '../../../../log/coordinators/core/group/consumer/consumer-group.ts'
 import { type ReconcileTarget } from '../../../../log/coordinators/core/group/reconcile.ts'

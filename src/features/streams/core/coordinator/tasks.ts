@@ -3,7 +3,7 @@
  * `standby 1`. This lets streams groups reuse the reconciliation code of consumer groups.
  */
 import { partitionIndex } from '../../../../base/id.ts'
-import { type TaskList, type TaskSets } from '../api/streams-groups.ts'
+import { type TaskList, type TaskSets } from '../../../../protocol/core/api/streams-tasks.ts'
 import { type TopicPartitions } from '../../../../log/coordinators/core/assignor/assignor.ts'
 
 /** The role in which a member holds a task. See `TaskSets`. */

@@ -11,15 +11,15 @@ import {
   staticLeavingEpoch,
 } from '../../../../protocol/core/api/consumer-groups.ts'
 import { reject, type Rejection } from '../../../../protocol/core/api/error-code.ts'
+import { streamsStatuses } from '../api/streams-groups.ts'
 import {
   type DescribedStreamsMember,
   type InternalTopicSpec,
-  streamsStatuses,
   type TaskList,
   type TaskOffset,
   type TaskSets,
   type TopologySpec,
-} from '../api/streams-groups.ts'
+} from '../../../../protocol/core/api/streams-tasks.ts'
 import { operationsOn } from '../../../../protocol/kafka/core/apis/group-admin.ts'
 import { type Read, type Written } from '../../../../protocol/kafka/core/schema.ts'
 import { streamsGroupDescribeApi, streamsGroupHeartbeatApi } from './streams-group-messages.ts'

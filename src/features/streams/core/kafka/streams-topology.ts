@@ -6,7 +6,7 @@ import {
   type InternalTopicSpec,
   type SubtopologySpec,
   type TopologySpec,
-} from '../api/streams-groups.ts'
+} from '../../../../protocol/core/api/streams-tasks.ts'
 import { type Read, type Written } from '../../../../protocol/kafka/core/schema.ts'
 import { type streamsGroupRecords } from './streams-group-records.ts'
 

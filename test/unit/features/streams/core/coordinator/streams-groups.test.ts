@@ -6,8 +6,8 @@ import { type Outcome } from '../../../../../../src/protocol/core/api/error-code
 import {
   type StreamsGroupHeartbeatRequest,
   type StreamsGroupHeartbeatResponse,
-  type SubtopologySpec,
 } from '../../../../../../src/features/streams/core/api/streams-groups.ts'
+import { type SubtopologySpec } from '../../../../../../src/protocol/core/api/streams-tasks.ts'
 import { decideConsumerGroupHeartbeat } from '../../../../../../src/log/coordinators/core/group/consumer/consumer-decisions.ts'
 import { planTopology } from '../../../../../../src/features/streams/core/coordinator/plan-topology.ts'
 import { decideStreamsGroupHeartbeat } from '../../../../../../src/features/streams/core/coordinator/streams-decisions.ts'

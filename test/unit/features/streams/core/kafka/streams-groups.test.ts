@@ -5,10 +5,8 @@ import {
   type DescribedGroup,
   type DescribedMember,
 } from '../../../../../../src/protocol/core/api/consumer-groups.ts'
-import {
-  type StreamsGroupHeartbeatRequest,
-  type TaskSets,
-} from '../../../../../../src/features/streams/core/api/streams-groups.ts'
+import { type StreamsGroupHeartbeatRequest } from '../../../../../../src/features/streams/core/api/streams-groups.ts'
+import { type TaskSets } from '../../../../../../src/protocol/core/api/streams-tasks.ts'
 import { reject } from '../../../../../../src/protocol/core/api/error-code.ts'
 import { errorNumbers } from '../../../../../../src/protocol/kafka/core/error-numbers.ts'
 import {
