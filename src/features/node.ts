@@ -8,7 +8,7 @@ import { tieredStorage } from './tiered-storage/node.ts'
 import { tables } from './tables/node.ts'
 
 export const nodeFeatures: readonly NodeFeature[] = [
-  // Their background tasks start in this order.
+  // Their services are created and started in this order. Each follows those that it uses.
   queues,
   streams,
   mirrors,

@@ -25,10 +25,9 @@ import {
 import { type LogDirectory } from '../log/storage/log-directory.ts'
 import { type DirectoryState } from '../log/storage/partition-log.ts'
 import { dataStorageSettings } from '../log/storage/storage-settings.ts'
-import { type StoreCheck } from '../features/tiered-storage/broker/tiered/store-check.ts'
 import { startFailureOf, type NodeIdentity } from './directories.ts'
-import { openStoreCheck } from '../features/tiered-storage/broker/open-store-check.ts'
 import { type NodeFeature } from './node-feature.ts'
+import { type BrokerFeature } from '../log/broker/broker-feature.ts'
 
 export interface BrokerHostOptions {
   readonly ports: Ports
@@ -74,7 +73,7 @@ export class BrokerHost {
   #checkpoints: ReplicaCheckpoints | undefined
   #unopened: readonly UnopenedDirectory[] = []
   #broker: Broker | undefined
-  #storeCheck: StoreCheck | undefined
+  readonly #features: BrokerFeature[] = []
   /** Set when the node is shutting down, after which no broker may start. */
   #isStopping = false
 
@@ -86,9 +85,10 @@ export class BrokerHost {
   /** Opens the directories. Throws `StartFailure`, except for a full disk. */
   static async open(options: BrokerHostOptions): Promise<BrokerHost> {
     const host = new BrokerHost(options)
-    const { ports, settings, identity } = options
-    if (settings['remote.log.storage.url'] !== '')
-      host.#storeCheck = await openStoreCheck(ports, settings, identity)
+    for (const feature of options.features) {
+      const broker = await feature.openBroker?.(options)
+      host.#features.push({ ...feature, ...(broker && { broker }) })
+    }
     await host.#openDirectories()
     return host
   }
@@ -213,8 +213,7 @@ export class BrokerHost {
       settings,
       directories,
       onFailure,
-      features: this.#options.features,
-      storeCheck: this.#storeCheck,
+      features: this.#features,
       ...this.#services,
       identity: { ...identity, incarnationId: checkpoints.incarnationId },
     })

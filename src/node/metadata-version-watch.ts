@@ -6,12 +6,13 @@ import {
   metadataVersionMax,
   safeDefaultsLevel,
 } from '../cluster/metadata/core/features.ts'
-import { plaintextCredentialsOf } from '../features/mirrors/core/plaintext-credentials.ts'
 import { type MetadataPublisher } from '../cluster/raft/metadata-publisher.ts'
 import { StartFailure } from './start-failure.ts'
+import { type NodeFeature } from './node-feature.ts'
 
 interface VersionWatch {
   readonly settings: Settings
+  readonly features: readonly NodeFeature[]
   readonly isCaughtUp: () => boolean
   readonly signal: AbortSignal
 }
@@ -22,14 +23,15 @@ interface VersionWatch {
  */
 export async function watchMetadataVersion(
   images: MetadataPublisher,
-  { settings, isCaughtUp, signal }: VersionWatch,
+  { settings, features, isCaughtUp, signal }: VersionWatch,
 ): Promise<void> {
   const level = (): number => images.current().features.get(metadataVersionFeature) ?? 0
   const isKnown = (): boolean => (level() > 0 || images.current().brokers.size > 0) && isCaughtUp()
   if (!(await images.published.until(isKnown, { signal }))) return
+  const gaps = (): readonly SecurityGap[] =>
+    features.flatMap(({ securityGaps }) => securityGaps?.(images.current()) ?? [])
   // A broker has caught up before it is unfenced, so it has not served a client yet.
-  const choice =
-    level() < safeDefaultsLevel ? explainUpgradeChoice(settings, mirrorGaps(images)) : undefined
+  const choice = level() < safeDefaultsLevel ? explainUpgradeChoice(settings, gaps()) : undefined
   if (choice !== undefined) throw new StartFailure('INVALID_CONFIG', choice)
   // A broker is rejected when it registers. A controller does not register, and could be elected to process records
   // that it does not understand.
@@ -39,13 +41,4 @@ export async function watchMetadataVersion(
     'INVALID_CONFIG',
     `The cluster is at ${metadataVersionFeature} ${level()}, but this release supports at most ${metadataVersionMax}: start the release that the other nodes run.`,
   )
-}
-
-function mirrorGaps(images: MetadataPublisher): readonly SecurityGap[] {
-  return [...images.current().mirrors.sources.values()].flatMap(({ settings }) => {
-    const what = plaintextCredentialsOf(settings)
-    if (what === undefined) return []
-    const message = `The mirror of ${settings.from} sends ${what}, and would stop.`
-    return [{ exception: 'plaintext-credentials', message }]
-  })
 }

@@ -3,9 +3,25 @@
  * node hands each part to the component that declares its interface.
  */
 import { type ControllerFeature } from '../cluster/controller/core/controller-feature.ts'
-import { type BrokerFeature } from '../log/broker/broker-feature.ts'
+import { type BrokerFeature, type NewService } from '../log/broker/broker-feature.ts'
+import { type Ports } from '../ports/ports.ts'
+import { type Settings } from '../config/settings.ts'
+import { type SecurityGap } from '../config/security-policy.ts'
+import { type MetadataImage } from '../cluster/metadata/core/image/image.ts'
+import { type NodeIdentity } from './directories.ts'
 
 export interface NodeFeature extends BrokerFeature {
   /** The feature's rules and operations in the controller. */
   readonly controller?: ControllerFeature
+  /**
+   * Takes the place of `broker` if the service needs something that is opened once, before the log directories. It may
+   * throw `StartFailure`.
+   */
+  readonly openBroker?: (node: {
+    readonly ports: Ports
+    readonly settings: Settings
+    readonly identity: NodeIdentity
+  }) => Promise<NewService>
+  /** What the feature has stored in the metadata that safe defaults would stop. An upgraded node reports it. */
+  readonly securityGaps?: (image: MetadataImage) => readonly SecurityGap[]
 }

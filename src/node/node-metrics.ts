@@ -1,6 +1,5 @@
 /** Computes a node's metrics at scrape time. `ports/metric-catalog.ts` describes them. */
 import { dutyConditions } from '../protocol/core/api/health.ts'
-import { type DescribedLogDir } from '../protocol/core/api/log-directories.ts'
 import { firstLevel, metadataVersionFeature } from '../cluster/metadata/core/features.ts'
 import { type MetadataImage } from '../cluster/metadata/core/image/image.ts'
 import { type Broker } from '../log/broker/broker.ts'
@@ -116,13 +115,9 @@ export async function brokerMetrics(
   return [
     ...(await replicaMetrics([...broker.hosted()], { image, lagMsMax: broker.lagMsMax() }, clock)),
     ...(await diskMetrics(broker, image)),
-    ...broker.scheduleMetrics(),
-    ...broker.shareMetrics(),
-    ...broker.mirrorMetrics(),
-    ...broker.tableMetrics(),
+    ...broker.serviceMetrics(),
     ...broker.clientStateMetrics(),
     ...broker.repairMetrics(),
-    ...broker.backupMetrics(),
     ...(await healthMetrics(broker)),
     ...(await groupMetrics(broker)),
   ]
@@ -138,13 +133,8 @@ async function groupMetrics(broker: Broker): Promise<readonly Metric[]> {
       const labels = { consumergroup, topic, partition: String(partition) }
       return value === undefined ? [] : [{ labels, value }]
     })
-  const scheduled = new Map<string, Sample>()
-  for (const { group: consumergroup, topic, scheduledCount: value } of positions)
-    if (value !== undefined)
-      scheduled.set(`${topic} ${consumergroup}`, { labels: { consumergroup, topic }, value })
   return [
-    metric('sluice_share_group_waiting_jobs', await broker.waitingJobs(positions)),
-    metric('sluice_share_group_scheduled_records', [...scheduled.values()]),
+    ...(await broker.serviceGroupMetrics(positions)),
     metric(
       'kafka_consumergroup_lag',
       samplesOf(({ lag }) => lag),
@@ -212,7 +202,6 @@ async function diskMetrics(broker: Broker, image: MetadataImage): Promise<readon
       'sluice_log_directory_reserve_bytes',
       disks.map(({ path, disk }) => ({ labels: { directory: path }, value: disk.reserveBytes })),
     ),
-    ...objectStoreMetrics(directories, broker),
     metric(
       'kafka_log_log_size',
       directories
@@ -223,28 +212,5 @@ async function diskMetrics(broker: Broker, image: MetadataImage): Promise<readon
           value: bytes,
         })),
     ),
-  ]
-}
-
-/** Empty on a broker without an object store. */
-function objectStoreMetrics(
-  directories: readonly DescribedLogDir[],
-  broker: Broker,
-): readonly Metric[] {
-  const states = directories.flatMap(({ objectStore }) => objectStore ?? [])
-  const [first] = states
-  if (first === undefined) return []
-  const sumOf = (field: 'storedBytes' | 'waitingBytes'): number =>
-    states.reduce((sum, state) => sum + state[field], 0)
-  return [
-    metric('sluice_object_store_stored_bytes', sumOf('storedBytes')),
-    metric('sluice_object_store_waiting_bytes', sumOf('waitingBytes')),
-    metric('sluice_object_store_upload_lag_seconds', broker.uploadLagMs() / 1000),
-    metric(
-      'sluice_object_store_affected_topics',
-      new Set(states.flatMap(({ affectedTopics }) => affectedTopics)).size,
-    ),
-    metric('sluice_object_store_cache_bytes', first.cacheBytes),
-    metric('sluice_object_store_failing_seconds', (first.failingMs ?? 0) / 1000),
   ]
 }

@@ -195,7 +195,12 @@ export class Node {
       await node.#openComponents()
       const isCaughtUp = (): boolean => node.#isCaughtUp()
       node.#background.spawn('metadata-version', async (signal) =>
-        watchMetadataVersion(node.#images, { settings, isCaughtUp, signal }),
+        watchMetadataVersion(node.#images, {
+          settings,
+          features: options.features,
+          isCaughtUp,
+          signal,
+        }),
       )
       node.#background.spawn('migration', async (signal) => {
         const message = await migrateLevel(node.#migrationDeps(), signal)

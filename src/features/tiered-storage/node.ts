@@ -1,4 +1,12 @@
 /** What tiered storage and backups add to a node. */
 import { type NodeFeature } from '../../node/node-feature.ts'
+import { openStoreCheck } from './broker/open-store-check.ts'
+import { TieredStorageService } from './broker/tiered-storage-service.ts'
 
-export const tieredStorage: NodeFeature = {}
+export const tieredStorage: NodeFeature = {
+  openBroker: async ({ ports, settings, identity }) => {
+    const hasStore = settings['remote.log.storage.url'] !== ''
+    const check = hasStore ? await openStoreCheck(ports, settings, identity) : undefined
+    return (deps) => new TieredStorageService(deps, check)
+  },
+}

@@ -9,8 +9,6 @@ import { type Authorizer } from '../../cluster/access/core/authorizer.ts'
 import { type Endpoint } from '../../protocol/core/api/endpoint.ts'
 import { type Settings } from '../../config/settings.ts'
 import { hasFollowerReads } from '../../config/settings/replication-settings.ts'
-import { TableHolds } from '../../features/tables/broker/table-holds.ts'
-import { Warehouse } from '../../features/tables/broker/warehouse.ts'
 import { Announcer } from '../partitions/announcer.ts'
 import { Appender } from '../partitions/appender.ts'
 import { LogMoveManager } from '../partitions/log-move-manager.ts'
@@ -29,15 +27,10 @@ import { type Quorum } from '../../cluster/raft/raft-driver.ts'
 import { Lifecycle } from '../../runtime/lifecycle.ts'
 import { SteadyTime } from '../../runtime/steady-time.ts'
 import { TimerWheel } from '../../runtime/timer-wheel.ts'
-import { type ScheduledRecordManager } from '../../features/queues/broker/schedule/scheduled-record-manager.ts'
 import { type HungOperation } from '../../runtime/disk-hang.ts'
 import { type LogDirectories } from '../storage/log-directories.ts'
 import { type AddPartitionsToTransaction } from '../state-machine/add-partitions-to-transaction.ts'
 import { LeaderCalls } from '../state-machine/leader-calls.ts'
-import { type StoreCheck } from '../../features/tiered-storage/broker/tiered/store-check.ts'
-import { StoreMarks } from '../../features/tiered-storage/broker/tiered/store-marks.ts'
-import { MissingStore } from '../../features/tiered-storage/broker/tiered/missing-store.ts'
-import { type RemoteLogManager } from '../../features/tiered-storage/broker/tiered/remote-log-manager.ts'
 import { brokerHello, type BrokerIdentity } from './broker-identity.ts'
 import { currentSetting } from './current-setting.ts'
 import { type PurgatoryReserve } from './handlers/purgatory-reserve.ts'
@@ -57,11 +50,6 @@ import { ReplicaFetcherManager } from '../replication/replica-fetcher-manager.ts
 import { ReplicaFetchSessions } from '../replication/replica-fetch-sessions.ts'
 import { ReplicaManager } from './replica-manager.ts'
 import { RegistrationState } from './registration-state.ts'
-import { type SchemaRegistry } from '../../features/schemas/broker/schema-registry.ts'
-import { RecordCounter } from '../../features/queues/broker/share/counts/record-counter.ts'
-import { JobRetention } from '../../features/queues/broker/share/job-retention.ts'
-import { alterCluster, createSchedules, createSchemaRegistry, createTiers } from './wiring.ts'
-import { featureWritePolicies } from './write-policy-wiring.ts'
 import { type ReplicaCheckpoints } from './replica-checkpoints.ts'
 import { LogRepairer, type LogRepairerDeps } from '../repair/log-repairer.ts'
 import { RemovalVerifier } from '../repair/removal-verifier.ts'
@@ -69,8 +57,13 @@ import { DivergedReplicas } from '../replication/diverged-replicas.ts'
 import { type DiskSample } from '../../protocol/core/api/demotion.ts'
 import { type ProbedDirectory } from './health/disk-prober.ts'
 import { type ClientUsage } from '../../cluster/access/core/client-usage.ts'
-import { type JobLookups } from '../../features/queues/broker/schedule/schedule-deps.ts'
 import { type BrokerFeature } from './broker-feature.ts'
+import { BrokerServices } from './broker-services.ts'
+import { RetentionPlanner } from './retention-planner.ts'
+import { type StateMachine } from '../state-machine/core/state-machine.ts'
+import { type StateMachineSpec } from '../state-machine/coordinator-shard.ts'
+import { CoordinatorRuntime } from '../state-machine/coordinator-runtime.ts'
+import { stateMachineLog } from '../partitions/state-machine-log.ts'
 
 export interface BrokerOptions {
   readonly ports: Ports
@@ -94,8 +87,6 @@ export interface BrokerOptions {
   readonly clients: ClientUsage
   /** Undefined if authorization is disabled. */
   readonly authorizer?: Authorizer | undefined
-  /** Undefined if no object store is configured. */
-  readonly storeCheck?: StoreCheck | undefined
   /** Called when a background task fails with an unhandled error. */
   readonly onFailure: (name: string, cause: unknown) => void
 }
@@ -111,10 +102,8 @@ export interface BrokerDeps extends BaseDeps, LeaderDeps, ReplicationDeps {
   readonly deletions: PendingDeletions
   readonly newLeaders: NewLeaders
   readonly followedRequests: FollowedRequests
-  readonly schemas: SchemaRegistry
   readonly timestampLookup: TimestampLookup
   readonly producerIds: ProducerIdManager
-  readonly schedules: ScheduledRecordManager
   readonly purgatoryReserve: PurgatoryReserve
   /** The reads of consumer fetches that wait for a disk. */
   readonly diskReads: FairShare
@@ -137,9 +126,7 @@ interface BaseDeps extends ForwardDeps {
   readonly peers: Peers
   readonly partitions: Partitions
   readonly writePolicies: WritePolicies
-  readonly warehouse: Warehouse
-  readonly marks: StoreMarks
-  readonly tableHolds: TableHolds
+  readonly services: BrokerServices
   readonly purgatory: Purgatory
   readonly announcer: Announcer
   readonly throttle: ReplicationQuotaManager
@@ -155,8 +142,7 @@ interface BaseDeps extends ForwardDeps {
 /** The components that serve the partitions that this broker leads. */
 interface LeaderDeps {
   readonly freshness: ConfigFreshness
-  readonly jobRetention: JobRetention
-  readonly recordCounter: RecordCounter
+  readonly retention: RetentionPlanner
   readonly isr: AlterPartitionManager
   readonly storage: StorageFailureHandler
   readonly repairer: LogRepairer
@@ -171,8 +157,6 @@ interface ReplicationDeps {
   readonly fetchers: ReplicaFetcherManager
   readonly moves: LogMoveManager
   readonly replicas: ReplicaManager
-  /** Undefined if no object store is configured. */
-  readonly tiers: RemoteLogManager | undefined
 }
 
 /** The capacity of the purgatory, and of its reserve. */
@@ -184,18 +168,14 @@ const forwardedCountMax = 4096
 const wheelSlotMs = 10
 
 /** Constructs the components without starting them. */
-export function createBrokerDeps(
-  options: BrokerOptions,
-  jobLookupsOf: (deps: () => BrokerDeps) => JobLookups,
-): BrokerDeps {
+export function createBrokerDeps(options: BrokerOptions): BrokerDeps {
   const { ports, identity, quorum } = options
   const base = createBaseDeps(options)
   const leaderDeps = createLeaderDeps(options, base)
   const { adminConnection, registrationState, controllerChanged } = base
-  const schemas = createSchemaRegistry({ ...base, ...leaderDeps })
   const addPartitions: AddPartitionsToTransaction = addPartitionsToTransaction.bind(undefined, base)
   const replicationDeps = createReplicationDeps(options, base, leaderDeps)
-  const deps: Omit<BrokerDeps, 'schedules'> = {
+  return {
     ...base,
     ...leaderDeps,
     ...replicationDeps,
@@ -204,7 +184,6 @@ export function createBrokerDeps(
       clock: ports.clock,
       isAuthorizationEnabled: options.authorizer !== undefined,
     }),
-    schemas,
     logValidator: new LogValidator({ ...ports, time: base.time }),
     clocks: options.clocks,
     io: options.io,
@@ -228,14 +207,6 @@ export function createBrokerDeps(
     }),
     readMetadataLog: async (from) => quorum.committed.read(from),
   }
-  const schedules = createSchedules(
-    deps,
-    options.authorizer,
-    jobLookupsOf(() => all),
-  )
-  const all: BrokerDeps = { ...deps, schedules }
-  base.writePolicies.add(featureWritePolicies(all))
-  return all
 }
 
 function createBaseDeps(options: BrokerOptions): BaseDeps {
@@ -264,13 +235,12 @@ function createBaseDeps(options: BrokerOptions): BaseDeps {
   })
   const background = new Lifecycle(telemetry, options.onFailure)
   const nodeConfig = { nodeId: identity.nodeId, settings }
-  const adminConnection = newConnection()
-  const alter = alterCluster.bind(undefined, adminConnection)
-  const marks = new StoreMarks({ clock, metadata, background, alterCluster: alter })
-  const warehouseDeps = { ports, identity, nodeConfig, metadata, background, marks }
-  const warehouse = new Warehouse(warehouseDeps, options.storeCheck)
   return {
-    ...warehouseDeps,
+    ports,
+    identity,
+    nodeConfig,
+    metadata,
+    background,
     directories,
     wheel,
     registrationState,
@@ -294,10 +264,9 @@ function createBaseDeps(options: BrokerOptions): BaseDeps {
     }),
     partitions: new Partitions(),
     writePolicies: new WritePolicies(() => metadata.current()),
-    warehouse,
-    tableHolds: new TableHolds(warehouseDeps, warehouse),
+    services: new BrokerServices(),
     announcer: new Announcer(purgatory),
-    adminConnection,
+    adminConnection: newConnection(),
     forwarded: new FairShare(forwardedCountMax),
     leadership: () => quorum.leadership(),
     controllerChanged: quorum.leadershipChanged,
@@ -332,7 +301,8 @@ function createLeaderDeps({ settings }: BrokerOptions, base: BaseDeps): LeaderDe
   const { storage, repairer } = createFailureDeps(base, isr, (hosted) => {
     producerMaintenance.load(hosted)
   })
-  const retention = createRetentionDeps(base, storage)
+  const freshness = new ConfigFreshness(base)
+  const retention = new RetentionPlanner({ ...base, freshness })
   const producerMaintenance = new ProducerMaintenance({
     ports,
     background,
@@ -340,7 +310,7 @@ function createLeaderDeps({ settings }: BrokerOptions, base: BaseDeps): LeaderDe
     bytesMax: settings['producer.state.max.bytes'],
     expirationMs: () =>
       dynamicSetting(base.metadata.current(), base.nodeConfig, 'producer.id.expiration.ms'),
-    confirmConfigs: async () => retention.freshness.confirm(),
+    confirmConfigs: async () => freshness.confirm(),
     directoryChanged: base.directories.stateChanged,
   })
   const appender = new Appender({
@@ -367,7 +337,7 @@ function createLeaderDeps({ settings }: BrokerOptions, base: BaseDeps): LeaderDe
     hasFollowerReads: hasFollowerReads(base.nodeConfig.settings),
   })
   announcer.setFollowers(sessions)
-  return { isr, storage, repairer, producerMaintenance, appender, sessions, ...retention }
+  return { isr, storage, repairer, producerMaintenance, appender, sessions, freshness, retention }
 }
 
 function createFailureDeps(
@@ -395,20 +365,10 @@ function createFailureDeps(
   return { storage, repairer }
 }
 
-function createRetentionDeps(
-  base: BaseDeps,
-  storage: StorageFailureHandler,
-): Pick<LeaderDeps, 'freshness' | 'jobRetention' | 'recordCounter'> {
-  const recordCounter = new RecordCounter({ ...base, storage })
-  const freshness = new ConfigFreshness(base)
-  const jobRetention = new JobRetention({ ...base, storage, freshness })
-  return { freshness, jobRetention, recordCounter }
-}
-
 function createReplicationDeps(
-  { settings, storeCheck, checkpoints }: BrokerOptions,
+  { settings, checkpoints }: BrokerOptions,
   base: BaseDeps,
-  { isr, storage, repairer, producerMaintenance, sessions, freshness, jobRetention }: LeaderDeps,
+  { isr, storage, repairer, producerMaintenance, sessions }: LeaderDeps,
 ): ReplicationDeps {
   const { ports, identity, partitions, peers, announcer, registrationState } = base
   const { directories, nodeConfig } = base
@@ -432,8 +392,6 @@ function createReplicationDeps(
     bytesMax: settings['replica.fetch.response.max.bytes'],
   })
   announcer.setLeaders(fetchers)
-  const tiers = storeCheck && createTiers({ ...base, storage, freshness, jobRetention }, storeCheck)
-  const remote = tiers ?? new MissingStore(() => base.metadata.current(), nodeConfig)
   const replicas = new ReplicaManager({
     removals: new RemovalVerifier({ ...base, localId: identity.nodeId, storage, isr }),
     ...base,
@@ -441,7 +399,7 @@ function createReplicationDeps(
     isr,
     fetchers,
     producerMaintenance,
-    tiers: remote,
+    remoteLog: () => base.services.sole.remoteLog,
     onBrokerRemoved: (id) => {
       fetchers.forgetLeader(id)
       sessions.forgetFollower(id)
@@ -466,7 +424,7 @@ function createReplicationDeps(
       directories.stateChanged.notify()
     },
   })
-  return { diverged, fetchers, moves, tiers, replicas }
+  return { diverged, fetchers, moves, replicas }
 }
 
 /** Every request to another node needs the Hello, so it is rebuilt only when the broker epoch changes. */
@@ -481,4 +439,18 @@ export function currentHello(
       hello = brokerHello(identity, registrationState, ids)
     return hello
   }
+}
+
+/** Runs a state machine on each local replica of a topic. Call at most once per topic. */
+export function coordinate<M extends StateMachine<R>, R>(
+  deps: BrokerDeps,
+  plan: StateMachineSpec<M, R>,
+): CoordinatorRuntime<M, R> {
+  const { background, partitions, ports } = deps
+  const { clock, telemetry } = ports
+  const coordinator = new CoordinatorRuntime({ plan, clock, telemetry, background })
+  partitions.watchTopic(plan.topic, (hosted) => {
+    coordinator.host(stateMachineLog(deps, hosted))
+  })
+  return coordinator
 }

@@ -14,20 +14,17 @@ import { TransactionCoordinator, transactionPlan } from '../coordinators/transac
 import { LogCleaner } from '../partitions/log-cleaner.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
 import { runRetention } from '../partitions/log-retention.ts'
-import { stateMachineLog } from '../partitions/state-machine-log.ts'
 import { metric, type Metric } from '../../ports/telemetry.ts'
 import { sleep } from '../../runtime/sleep.ts'
 import { sweep } from '../../runtime/sweep.ts'
-import { CoordinatorRuntime } from '../state-machine/coordinator-runtime.ts'
+import { type CoordinatorRuntime } from '../state-machine/coordinator-runtime.ts'
 import { type StateMachineSpec } from '../state-machine/coordinator-shard.ts'
 import { type ParentDirectory } from '../storage/partition-log.ts'
-import { createBackups } from '../../features/tiered-storage/broker/backup-wiring.ts'
 import { BrokerLifecycle, type RegistrationRejected } from './broker-lifecycle.ts'
-import { createBrokerDeps, type BrokerDeps, type BrokerOptions } from './broker-deps.ts'
+import { coordinate, createBrokerDeps, type BrokerDeps, type BrokerOptions } from './broker-deps.ts'
 import { DemotedReplicas } from '../replication/demoted-replicas.ts'
 import { isUpToDateImage } from './broker-identity.ts'
 import { detectFollowerCrashes } from '../replication/follower-crash-detector.ts'
-import { waitingJobs } from '../../features/queues/broker/share/counts/waiting-jobs.ts'
 import { groupPositions, type GroupPosition } from './group-positions.ts'
 import { UnreadOffsets } from './unread-offsets.ts'
 import { dispatch } from './handlers/dispatch.ts'
@@ -35,25 +32,16 @@ import { type HandlerDeps } from './handlers/handler-deps.ts'
 import { createTopics } from './handlers/auto-create.ts'
 import { findCoordinator } from './handlers/find-coordinator.ts'
 import { requireCurrent } from './handlers/catch-up.ts'
-import { forward } from './handlers/forward.ts'
 import { MissingTopicLog } from './handlers/missing-topic-log.ts'
 import { type BrokerState } from './registration-state.ts'
 import { ReplicaCheckpoints } from './replica-checkpoints.ts'
-import { runLeaseExpiry } from '../../features/queues/broker/share/lease-expiry.ts'
-import {
-  ShareCoordinator,
-  shareStatePlan,
-} from '../../features/queues/broker/share/share-coordinator.ts'
-import { SharePartitionManager } from '../../features/queues/broker/share/share-partition-manager.ts'
 import { shareStorage } from '../../features/queues/broker/share/share-storage.ts'
 import { groupConfig } from '../../config/settings/group-settings.ts'
-import { createTables } from '../../features/tables/broker/table-wiring.ts'
-import { createMirrors, createTierTasks } from './wiring.ts'
-import { jobLookupsOf } from '../../features/queues/broker/share/job-finished.ts'
 import { PeerMetadata } from './health/peer-metadata.ts'
 import { HealthReporter } from './health/health-reporter.ts'
 import { ErasureManager } from './erasure-manager.ts'
 import { type ErasureState } from '../../cluster/health/core/erasure-health.ts'
+import { type WritePolicySource } from '../partitions/write-policies.ts'
 
 /** The broker's status, for operators. */
 export interface BrokerStatus {
@@ -75,7 +63,7 @@ export class Broker {
   constructor(options: BrokerOptions) {
     this.#options = options
     const { ports, settings } = options
-    const deps = createBrokerDeps(options, jobLookupsOf)
+    const deps = createBrokerDeps(options)
     const { wheel, background, metadata, time } = deps
     const groups = new GroupCoordinator({
       ports,
@@ -115,21 +103,21 @@ export class Broker {
         leaderCalls: deps.leaderCalls,
       }),
     })
-    const shares = {
-      coordinator: new ShareCoordinator(deps, coordinate(deps, shareStatePlan), groups.budget),
-      leader: new SharePartitionManager(deps),
+    const serviceDeps = { ...deps, groups, transactions, authorizer: options.authorizer }
+    deps.writePolicies.add([coordinatorState])
+    for (const feature of options.features) {
+      const service = feature.broker?.(serviceDeps)
+      if (service === undefined) continue
+      deps.services.add(service)
+      deps.writePolicies.add(service.writePolicies ?? [])
     }
-    const mirrors = createMirrors(deps, groups, async (api, request, deadlineAtMs) =>
-      forward(deps, api, request, { deadlineAtMs, signal: background.signal }),
-    )
-    const transactionTimeoutMsMax = settings['transaction.max.timeout.ms']
-    const backups = createBackups(deps, { groups, transactions, shares: shares.coordinator })
-    const services = { shares, mirrors, backups, groups, transactions, transactionTimeoutMsMax }
-    const lookups = {
+    this.#deps = {
+      ...serviceDeps,
+      transactionTimeoutMsMax: settings['transaction.max.timeout.ms'],
       missingTopics: new MissingTopicLog(ports),
       peerMetadata: new PeerMetadata(deps),
+      ...createUpkeep(deps),
     }
-    this.#deps = { ...deps, ...services, ...lookups, ...createUpkeep(deps, services) }
     deps.peerConnections.setLocalHandler(this.handle.bind(this))
     const connection = deps.heartbeatConnection
     this.#lifecycle = new BrokerLifecycle({ ...options, ...deps, connection })
@@ -144,6 +132,7 @@ export class Broker {
       isr,
       groups,
       transactions,
+      services,
     } = this.#deps
     background.spawn('replay-images', async (signal) => replicas.run(signal))
     background.spawn('broker-lifecycle', async (signal) => this.#lifecycle.run(signal))
@@ -158,15 +147,7 @@ export class Broker {
     background.spawn('directory-states', async (signal) => this.#watchDirectories(signal))
     background.spawn('groups', async (signal) => groups.run(signal))
     background.spawn('transactions', async (signal) => transactions.run(signal))
-    background.spawn('share-states', async (signal) => this.#deps.shares.coordinator.run(signal))
-    background.spawn('share-leases', async (signal) =>
-      runLeaseExpiry(this.#deps, this.#deps.shares.coordinator, signal),
-    )
-    background.spawn('job-retention', async (signal) => this.#deps.jobRetention.run(signal))
-    background.spawn('mirrors', async (signal) => this.#deps.mirrors.run(signal))
-    background.spawn('schemas', async (signal) => this.#deps.schemas.run(signal))
-    background.spawn('backups', async (signal) => this.#deps.backups.run(signal))
-    background.spawn('tables', async (signal) => this.#deps.tables.manager.run(signal))
+    for (const service of services.all) service.start?.()
     // Each directory has its own loops, so that a slow or hung disk delays no other.
     for (const each of this.#options.directories.all()) {
       background.spawn('compaction', async (signal) => this.#deps.cleaner.run(each, signal))
@@ -174,14 +155,7 @@ export class Broker {
       background.spawn('replica-checkpoints', async (signal) => this.#saveCheckpoints(each, signal))
     }
     background.spawn('unclean-logs', async (signal) => this.#clearUncleanReport(signal))
-    this.#deps.tiers?.start(
-      createTierTasks(
-        groups,
-        this.#deps.adminConnection,
-        this.#deps.schemas,
-        this.#deps.ports.clock,
-      ),
-    )
+    services.sole.remoteLog?.start()
     if (!this.#options.settings['controller.crash.evidence.enable']) return
     background.spawn('follower-evidence', async (signal) =>
       detectFollowerCrashes(this.#deps, signal),
@@ -241,35 +215,17 @@ export class Broker {
     return groupPositions(this.#deps, this.#deps.groups)
   }
 
-  /** The waiting jobs of the share groups among `positions`. */
-  async waitingJobs(positions: readonly GroupPosition[]): ReturnType<typeof waitingJobs> {
-    return waitingJobs(this.#deps, positions)
+  /** The metrics of the features' services. */
+  serviceMetrics(): readonly Metric[] {
+    return this.#deps.services.all.flatMap((service) => service.metrics?.() ?? [])
   }
 
-  /** Metrics for the partitions of `__scheduled` that this broker leads. */
-  scheduleMetrics(): readonly Metric[] {
-    return this.#deps.schedules.metrics()
-  }
-
-  /** Metrics for the share-partitions that this broker leads or coordinates. */
-  shareMetrics(): readonly Metric[] {
-    const { shares } = this.#deps
-    return [...shares.leader.metrics(), ...shares.coordinator.metrics()]
-  }
-
-  /** See `RemoteLogManager.uploadLagMs`. 0 without an object store. */
-  uploadLagMs(): number {
-    return this.#deps.tiers?.uploadLagMs() ?? 0
-  }
-
-  /** Metrics for the mirror partitions that this broker leads. */
-  mirrorMetrics(): readonly Metric[] {
-    return this.#deps.mirrors.metrics()
-  }
-
-  /** Metrics of the Iceberg tables that this broker writes. */
-  tableMetrics(): readonly Metric[] {
-    return this.#deps.tables.manager.metrics()
+  /** The metrics that the features' services derive from `groupPositions`. */
+  async serviceGroupMetrics(positions: readonly GroupPosition[]): Promise<readonly Metric[]> {
+    const metrics: Metric[] = []
+    for (const service of this.#deps.services.all)
+      metrics.push(...((await service.groupMetrics?.(positions)) ?? []))
+    return metrics
   }
 
   clientStateMetrics(): readonly Metric[] {
@@ -286,11 +242,6 @@ export class Broker {
 
   repairMetrics(): readonly Metric[] {
     return this.#deps.repairer.metrics()
-  }
-
-  /** Metrics of whole-cluster backups. */
-  backupMetrics(): readonly Metric[] {
-    return this.#deps.backups.metrics()
   }
 
   /** The local replicas, for the simulator's checkers and for tools. */
@@ -367,14 +318,14 @@ export class Broker {
    */
   async #checkLag(signal: AbortSignal): Promise<void> {
     const { ports, settings } = this.#options
-    const { partitions, isr, storage, schedules } = this.#deps
+    const { partitions, isr, storage, services } = this.#deps
     const check = (hosted: HostedPartition): void => {
       isr.maybeUpdateIsr(hosted)
       storage.checkCorruption(hosted)
     }
     while (!signal.aborted) {
       await sleep(ports.clock, settings['replica.lag.time.max.ms'] / 4, signal)
-      schedules.observeWallClock()
+      for (const service of services.all) service.observeWallClock?.()
       await sweep(partitions.all(), check, { clock: ports.clock, signal })
     }
   }
@@ -408,18 +359,18 @@ export class Broker {
   }
 
   async #runRetention(directory: ParentDirectory, signal: AbortSignal): Promise<void> {
-    const { time, partitions, announcer } = this.#deps
+    const { time, partitions, announcer, retention, services } = this.#deps
     await runRetention(
       {
         ports: this.#options.ports,
         time,
         directory,
         intervalMs: this.#options.settings['log.retention.check.interval.ms'],
-        prepare: async () => this.#deps.jobRetention.prepare(),
-        plan: this.#deps.jobRetention.plan,
-        inspect: async (hosted) => this.#deps.jobRetention.inspect(hosted),
+        prepare: async () => retention.prepare(),
+        plan: retention.plan,
+        inspect: retention.inspect,
         hosted: () => partitions.all(),
-        limitRemoval: (hosted, limit) => this.#deps.tableHolds.limit(hosted, limit),
+        limitRemoval: (hosted, limit) => services.limitRemoval(hosted, limit),
         onChanged: (hosted) => {
           announcer.partitionChanged(hosted)
           announcer.flush()
@@ -433,15 +384,14 @@ export class Broker {
     const { registrationState, replicas } = this.#deps
     await registrationState.changed.until(() => registrationState.isServing(), { signal })
     await replicas.removeStrays(this.#options.settings['file.delete.delay.ms'], signal)
-    if (!signal.aborted) await this.#deps.schedules.removeStrays(this.#options.directories.all())
+    if (!signal.aborted) await this.#deps.services.removeStrays()
   }
 }
 
 function createUpkeep(
   deps: BrokerDeps,
-  { backups, shares }: Pick<HandlerDeps, 'backups' | 'shares'>,
-): Pick<HandlerDeps, 'tables' | 'cleaner' | 'erasure' | 'demotedReplicas'> {
-  const { ports, time, nodeConfig, metadata, partitions, moves, tableHolds } = deps
+): Pick<HandlerDeps, 'cleaner' | 'erasure' | 'demotedReplicas'> {
+  const { ports, time, nodeConfig, metadata, partitions, moves, services } = deps
   const { freshness, replicas, background } = deps
   const demotedReplicas = new DemotedReplicas(deps)
   const cleaner = new LogCleaner({
@@ -458,28 +408,20 @@ function createUpkeep(
     hosted: () => partitions.all(),
     isMoving: ({ key }) => moves.isMoving(key),
     replicatedOffset: async (hosted) => demotedReplicas.replicatedOffset(hosted),
-    limitRemoval: (hosted, limit) => tableHolds.limit(hosted, limit),
-    isPaused: (hosted) => backups.participant.pausesCompaction(hosted),
+    limitRemoval: (hosted, limit) => services.limitRemoval(hosted, limit),
+    isPaused: (hosted) =>
+      services.all.some((service) => service.pausesCompaction?.(hosted) === true),
     unread: new UnreadOffsets(deps),
   })
-  const sweepJobs = async (): Promise<void> => shares.coordinator.sweepJobs()
   return {
-    tables: createTables(deps),
     cleaner,
-    erasure: new ErasureManager({ ...deps, cleaner, sweepJobs, demotedReplicas }),
+    erasure: new ErasureManager({ ...deps, cleaner, demotedReplicas }),
     demotedReplicas,
   }
 }
 
-function coordinate<M extends StateMachine<R>, R>(
-  deps: BrokerDeps,
-  plan: StateMachineSpec<M, R>,
-): CoordinatorRuntime<M, R> {
-  const { background, partitions, ports } = deps
-  const { clock, telemetry } = ports
-  const coordinator = new CoordinatorRuntime({ plan, clock, telemetry, background })
-  partitions.watchTopic(plan.topic, (hosted) => {
-    coordinator.host(stateMachineLog(deps, hosted))
-  })
-  return coordinator
+const coordinatorState: WritePolicySource = ({ isInternal, topicName, partition }) => {
+  if (!isInternal) return undefined
+  const message = `${topicName}-${partition} is written by coordinators only`
+  return { reserved: reject('INVALID_TOPIC_EXCEPTION', message) }
 }

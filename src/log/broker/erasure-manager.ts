@@ -20,8 +20,6 @@ import { type DemotedReplicas } from '../replication/demoted-replicas.ts'
 interface ErasureDeps extends BrokerDeps {
   readonly cleaner: LogCleaner
   readonly demotedReplicas: DemotedReplicas
-  /** Deletes the expired job results of the share state that this broker leads. */
-  readonly sweepJobs: () => Promise<void>
 }
 
 /** The longest pause after the broker's start, after a failed pass, and for strays. */
@@ -135,8 +133,8 @@ export class ErasureManager {
   }
 
   async #pass(isRequested: boolean, signal: AbortSignal): Promise<readonly ErasureProblem[]> {
-    const { ports, directories, partitions, cleaner, schedules, sweepJobs } = this.#deps
-    await sweepJobs()
+    const { ports, directories, partitions, cleaner, services } = this.#deps
+    for (const service of services.all) await service.deleteExpired?.()
     if (isRequested) await sleep(ports.clock, replicationMs, signal)
     const unapplied = await this.#applyDeletions(signal)
     const lagging = isRequested ? await this.#laggingReplicas(signal) : []
@@ -147,7 +145,8 @@ export class ErasureManager {
       const fault = await tryUnlessHung([each], async () => {
         const scopeOf = isRequested ? (): CompactionScope => 'all' : periodicScopeOf
         uncompacted.push(...(await cleaner.compactNow(each, scopeOf, signal)))
-        unpurged.push(...(await schedules.purgeIndexes(each.path)))
+        for (const service of services.all)
+          unpurged.push(...((await service.purge?.(each.path)) ?? []))
       })
       if (fault !== undefined) unpurged.push(fault.message)
     }
@@ -172,7 +171,7 @@ export class ErasureManager {
 
   /** Drops all logs that the controller has deleted or reassigned so far. Returns why some may remain. */
   async #applyDeletions(signal: AbortSignal): Promise<readonly string[]> {
-    const { ports, directories, replicas, schedules, registrationState } = this.#deps
+    const { ports, directories, replicas, services, registrationState } = this.#deps
     const deadlineAtMs = ports.clock.nowMs() + catchUpMs
     const until = async (isDone: () => boolean, limitAtMs = deadlineAtMs): Promise<boolean> => {
       while (!isDone() && !signal.aborted && ports.clock.nowMs() < limitAtMs)
@@ -202,7 +201,7 @@ export class ErasureManager {
       await replicas.removeStrays(0, signal).catch((cause: unknown) => {
         if (!(cause instanceof StorageFault)) throw cause
       })
-    await schedules.removeStrays(directories.all())
+    await services.removeStrays()
     if (await until(areDropped, ports.clock.nowMs() + catchUpMs)) return []
     const advice = areStraysDue ? '' : ': after a start, it is kept for file.delete.delay.ms'
     return [`the log of a deleted or reassigned partition is not dropped yet${advice}`]

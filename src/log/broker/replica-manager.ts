@@ -78,7 +78,7 @@ export interface ReplicaManagerDeps {
   readonly removals: RemovalVerifier
   readonly fetchers: ReplicaFetcherManager
   readonly producerMaintenance: ProducerMaintenance
-  readonly tiers: HostedPartitionOptions['tiers']
+  readonly remoteLog: () => HostedPartitionOptions['tiers']
   /** Called once no partition follows the broker any more. */
   readonly onBrokerRemoved: (id: NodeId) => void
 }
@@ -393,7 +393,7 @@ export class ReplicaManager {
       config,
       clock,
       hasFollowerReads: hasFollowerReads(this.#deps.nodeConfig.settings),
-      tiers: this.#deps.tiers,
+      tiers: this.#deps.remoteLog(),
     })
     this.#deps.producerMaintenance.load(hosted)
     this.#partitions.add(hosted)

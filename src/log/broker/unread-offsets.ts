@@ -1,14 +1,12 @@
 /**
  * Finds the lowest offset of each partition that some group has yet to read, so that compaction keeps the tombstones
- * from there on, and the lowest one from which a Streams application needs every record. If any group may be missing
+ * from there on, and the lowest one from which a group needs every record. If any group may be missing
  * from the result, everything counts as unread.
  */
 import { type NodeId, partitionKey } from '../../base/id.ts'
 import { offsetsTopic } from '../../protocol/core/api/internal-topics.ts'
 import { coordinatorPartition } from '../coordinators/core/coordinator-partition.ts'
-import { tasksTopic } from '../../cluster/ownership/core/names.ts'
 import { type PartitionId } from '../partitions/core/fetch-session.ts'
-import { holdsCompaction } from '../../features/streams/core/topology/offset-metadata.ts'
 import { type CompactionHold } from '../partitions/log-cleaner.ts'
 import { mapBounded } from '../../runtime/semaphore.ts'
 import { longTermOf } from '../../runtime/skipped-time.ts'
@@ -16,7 +14,7 @@ import { type BrokerDeps } from './broker-deps.ts'
 
 type UnreadOffsetsDeps = Pick<
   BrokerDeps,
-  'ports' | 'metadata' | 'peerConnections' | 'freshness' | 'jobRetention' | 'background'
+  'ports' | 'metadata' | 'peerConnections' | 'freshness' | 'services' | 'background'
 >
 
 /** The lowest committed offsets, by `partitionKey`. */
@@ -48,22 +46,16 @@ export class UnreadOffsets {
 
   /** Infinity if no group reads the partition, and 0 if a coordinator does not respond. */
   async startOf(id: PartitionId): Promise<number> {
-    const { jobRetention } = this.#deps
     const lowest = await this.#lowest()
-    if (lowest === undefined || !jobRetention.backlogs.isComplete) return 0
-    return jobRetention.backlogs
-      .of(id)
-      .reduce(
-        (least, { startOffset }) => Math.min(least, startOffset),
-        lowest.offsets.get(partitionKey(id)) ?? Infinity,
-      )
+    if (lowest === undefined) return 0
+    return Math.min(
+      lowest.offsets.get(partitionKey(id)) ?? Infinity,
+      this.#deps.services.sole.backlogs?.startOf(id) ?? Infinity,
+    )
   }
 
-  /** Every Streams application has a tasks topic. A cluster without one compacts regardless of its coordinators. */
   async holdOf(id: PartitionId): Promise<CompactionHold | undefined> {
-    const { topicIds } = this.#deps.metadata.current()
-    const suffix = tasksTopic('')
-    if (!topicIds.keys().some((name) => name.endsWith(suffix))) return undefined
+    if (this.#deps.services.sole.compactionHolds?.mayExist() !== true) return undefined
     const lowest = await this.#lowest()
     return lowest === undefined ? { from: 0 } : lowest.holds.get(partitionKey(id))
   }
@@ -85,7 +77,7 @@ export class UnreadOffsets {
 
   /** A broker lists the groups of whichever shards it has, so each leader must have had its shards throughout. */
   async #lookUp(): Promise<Lowest | undefined> {
-    const { freshness, jobRetention } = this.#deps
+    const { freshness, services } = this.#deps
     const shards = this.#shards()
     const probes = shards.map((_, index) => {
       const groupId = probeId(index)
@@ -97,7 +89,7 @@ export class UnreadOffsets {
     if (lists.includes(undefined) || !(await freshness.confirm())) return undefined
     if (this.#shards().some(({ leaderEpoch }, index) => leaderEpoch !== shards[index]?.leaderEpoch))
       return undefined
-    await jobRetention.backlogs.refresh()
+    await services.sole.backlogs?.refresh()
     return this.#fetchLowest(lists.flatMap((list) => list ?? []))
   }
 
@@ -116,7 +108,7 @@ export class UnreadOffsets {
 
   /** Undefined unless every request succeeds. */
   async #fetchLowest(groups: readonly CoordinatedGroup[]): Promise<Lowest | undefined> {
-    const { peerConnections, background } = this.#deps
+    const { peerConnections, background, services } = this.#deps
     const { offsets, holds }: Lowest = { offsets: new Map(), holds: new Map() }
     let fetchedCount = 0
     let hasFailed = false
@@ -134,8 +126,8 @@ export class UnreadOffsets {
         const key = partitionKey(id)
         const from = committed?.offset ?? 0
         offsets.set(key, Math.min(offsets.get(key) ?? Infinity, from))
-        if (holdsCompaction(committed?.metadata ?? '') && from < (holds.get(key)?.from ?? Infinity))
-          holds.set(key, { from, groupId })
+        const isHold = services.sole.compactionHolds?.isHold(committed?.metadata ?? '') === true
+        if (isHold && from < (holds.get(key)?.from ?? Infinity)) holds.set(key, { from, groupId })
       }
     })
     return fetchedCount === groups.length ? { offsets, holds } : undefined

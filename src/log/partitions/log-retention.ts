@@ -15,10 +15,10 @@ import { type ParentDirectory } from '../storage/partition-log.ts'
 import { type HostedPartition } from './hosted-partition.ts'
 import { rollOldSegment } from './roll-old-segment.ts'
 
-/** Lowers the offset before which records may be removed, while an Iceberg table has yet to read them. */
+/** Lowers the offset before which records may be removed, while a reader such as an Iceberg table has yet to read them. */
 export type LimitRemoval = (hosted: HostedPartition, limit: Offset) => Offset
 
-/** `planRetention` for one partition, which also spares unfinished jobs and dead-letter records. */
+/** `planRetention` for one partition, which also spares backlogs, such as unfinished jobs. */
 export type PlanRetention = (
   hosted: HostedPartition,
   segments: readonly RetainedSegment[],

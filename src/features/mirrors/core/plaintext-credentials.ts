@@ -1,6 +1,8 @@
 /** Finds the places where a mirror would send a password or a token to another host without TLS. */
 import { isLoopbackHost, parseHostPort } from '../../../base/listener-name.ts'
 import { type SourceAccess } from './api/mirrors.ts'
+import { type SecurityGap } from '../../../config/security-policy.ts'
+import { type MetadataImage } from '../../../cluster/metadata/core/image/image.ts'
 
 /**
  * Describes what connecting to the source's broker at `host` would reveal on the network. SCRAM reveals nothing.
@@ -21,4 +23,14 @@ export function plaintextCredentialsOf(
   return isOauth && issuer !== undefined && !isLoopbackHost(issuer)
     ? 'a client secret for its token endpoint without HTTPS'
     : undefined
+}
+
+/** The running mirrors that need the security exception `plaintext-credentials`. */
+export function plaintextMirrors(image: MetadataImage): readonly SecurityGap[] {
+  return [...image.mirrors.sources.values()].flatMap(({ settings }) => {
+    const what = plaintextCredentialsOf(settings)
+    if (what === undefined) return []
+    const message = `The mirror of ${settings.from} sends ${what}, and would stop.`
+    return [{ exception: 'plaintext-credentials', message }]
+  })
 }

@@ -133,7 +133,10 @@ class FetchCall {
     const request = this.#request
     return {
       ends: readableEnds(deps, request),
-      arrivals: deps.tiers && remoteArrivalCounts(deps, request),
+      arrivals:
+        deps.services.sole.remoteLog?.hasStore === true
+          ? remoteArrivalCounts(deps, request)
+          : undefined,
       followed: request.rack === undefined ? undefined : followedStates(deps, request),
     }
   }

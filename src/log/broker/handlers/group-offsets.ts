@@ -7,6 +7,7 @@ import { type Apis } from '../../../protocol/core/api/apis.ts'
 import { type Outcome, reject, type Rejection } from '../../../protocol/core/api/error-code.ts'
 import { type RequestContext } from '../../../protocol/core/api/request-context.ts'
 import { type HandlerDeps } from './handler-deps.ts'
+import { type BrokerDeps } from '../broker-deps.ts'
 
 export async function fetchOffsets(
   deps: HandlerDeps,
@@ -19,7 +20,7 @@ export async function fetchOffsets(
 
 /** The code makes clients look up the coordinator again, which may have moved from this broker. */
 export function rejectIfDeleted(
-  { metadata, deletions }: HandlerDeps,
+  { metadata, deletions }: BrokerDeps,
   partitions: readonly { readonly topicId: TopicId }[],
 ): Rejection | undefined {
   const { topics } = metadata.current()

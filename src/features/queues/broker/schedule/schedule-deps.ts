@@ -1,4 +1,4 @@
-/** The broker components on which scheduled delivery depends. `log/broker` provides them. */
+/** The broker components on which scheduled delivery depends. `queue-service.ts` provides them. */
 import { type TopicId } from '../../../../base/id.ts'
 import { type Authorizer } from '../../../../cluster/access/core/authorizer.ts'
 import { type Outcome } from '../../../../protocol/core/api/error-code.ts'
@@ -64,5 +64,3 @@ export function newEntryValidator(
     schemaIds,
   })
 }
-
-export type JobLookups = Pick<ScheduleDeps, 'isJobFinished' | 'areJobsUnfinished'>

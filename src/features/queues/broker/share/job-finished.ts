@@ -6,18 +6,9 @@ import { type JobLocation } from '../../core/schedule/repeating.ts'
 import { type BrokerDeps } from '../../../../log/broker/broker-deps.ts'
 import { callShareCoordinator } from './share-storage.ts'
 import { type StoredJobState, successorsMax } from '../../core/api/jobs.ts'
-import { type JobLookups } from '../schedule/schedule-deps.ts'
-
-/** `deps` is a function, because the broker's components include the user of these lookups. */
-export function jobLookupsOf(deps: () => BrokerDeps): JobLookups {
-  return {
-    isJobFinished: async (job, deadlineAtMs) => isJobFinished(deps(), job, deadlineAtMs),
-    areJobsUnfinished: async (jobs, deadlineAtMs) => areJobsUnfinished(deps(), jobs, deadlineAtMs),
-  }
-}
 
 /** A group that has never read the partition is an error, because its name may be mistyped. */
-async function isJobFinished(
+export async function isJobFinished(
   deps: BrokerDeps,
   { group, topicId, partition, offset }: JobLocation,
   deadlineAtMs: number,
@@ -39,7 +30,7 @@ async function isJobFinished(
 }
 
 /** The jobs must have one topic and group. A dead job that was retried continues in its successor. */
-async function areJobsUnfinished(
+export async function areJobsUnfinished(
   deps: BrokerDeps,
   jobs: readonly JobLocation[],
   deadlineAtMs: number,

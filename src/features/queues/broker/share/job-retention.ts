@@ -1,30 +1,23 @@
 /**
- * Applies retention to the partitions that this broker leads. Both limits spare the unfinished jobs of queues, and the
+ * Limits retention in the partitions that this broker leads. Both of its limits spare the unfinished jobs of queues, and the
  * dead-letter records that are neither retried nor deleted. `queue-capacity.ts` limits the size of a queue instead.
- * A broker that may be behind the controller postpones retention, since it could lack a raised limit or the first queue.
  */
 import { shareStateTopic } from '../../../../protocol/core/api/internal-topics.ts'
 import { type ShareBacklog } from '../../core/api/share-groups.ts'
-import { topicConfig } from '../../../../config/effective-config.ts'
 import { type Symptom } from '../../../../cluster/health/core/duty-report.ts'
 import {
   planRetention,
   type RetainedSegment,
-  type Retention,
 } from '../../../../log/partitions/core/retention-plan.ts'
 import { bytesFrom } from '../../core/partition/backlog-retention.ts'
 import { type MayBeUnfinished } from '../../core/schedule/receipt-expiry.ts'
 import { type HostedPartition } from '../../../../log/partitions/hosted-partition.ts'
-import { type PlanRetention } from '../../../../log/partitions/log-retention.ts'
 import { longTermOf } from '../../../../runtime/skipped-time.ts'
 import { sleep } from '../../../../runtime/sleep.ts'
-import { type ConfigFreshness } from '../../../../log/broker/config-freshness.ts'
 import { DeadLetterRetention, type DeadLetterRetentionDeps } from './dead-letter-retention.ts'
 import { ShareBacklogs } from './share-backlogs.ts'
-
-interface RetentionDeps extends DeadLetterRetentionDeps {
-  readonly freshness: ConfigFreshness
-}
+import { type Backlogs } from '../../../../log/broker/broker-feature.ts'
+import { type PartitionId } from '../../../../log/partitions/core/fetch-session.ts'
 
 /** What the last retention check of a partition found. */
 interface Checked {
@@ -42,35 +35,32 @@ const warningRatio = 0.5
 /** Old dead letters are normal. They are reported once they keep this much that retention would delete. */
 const deadLetterBytesMax = 1024 ** 3
 
-export class JobRetention {
+export class JobRetention implements Backlogs {
   readonly backlogs: ShareBacklogs
-  readonly #deps: RetentionDeps
+  readonly #deps: DeadLetterRetentionDeps
   readonly #deadLetters: DeadLetterRetention
   readonly #checked = new WeakMap<HostedPartition, Checked>()
   #nearLimit: readonly HostedPartition[] = []
-  #isBehind = false
 
-  constructor(deps: RetentionDeps) {
+  constructor(deps: DeadLetterRetentionDeps) {
     this.#deadLetters = new DeadLetterRetention(deps)
     this.#deps = deps
     this.backlogs = new ShareBacklogs(deps)
   }
 
-  /** Updates what `plan` knows. */
-  async prepare(): Promise<void> {
-    await this.#refresh(false)
+  async refresh(): Promise<void> {
+    await this.backlogs.refresh()
   }
 
-  /** Like `prepare`. Uploads must not wait for a failed share coordinator in each partition, so only `prepare` retries it. */
-  async prepareTiered(): Promise<boolean> {
-    await this.#refresh(this.backlogs.isBlocked)
-    return !this.#isBehind
+  isBlocked(): boolean {
+    return this.backlogs.isBlocked
   }
 
-  /** Like `planRetention`. The caller deletes the records below the result. */
-  readonly plan: PlanRetention = (hosted, segments, retention) => {
-    const due = planRetention(segments, retention)
-    if (due !== undefined && this.#isPostponed(hosted, retention)) return undefined
+  startOf(id: PartitionId): number {
+    return this.backlogs.isComplete ? startOf(this.backlogs.of(id)) : 0
+  }
+
+  readonly plan: Backlogs['plan'] = (hosted, segments, retention, due) => {
     const jobsFrom = due === undefined ? 0 : startOf(this.backlogs.retained(hosted))
     const { isComplete } = this.backlogs
     // A share coordinator may need free space to respond, so on a full disk the size limit goes by its last response.
@@ -141,25 +131,6 @@ export class JobRetention {
         topic,
       })),
     ]
-  }
-
-  async #refresh(keepsBacklogs: boolean): Promise<void> {
-    const isBehind = !(await this.#deps.freshness.confirm())
-    if (!keepsBacklogs) await this.backlogs.refresh()
-    this.#isBehind = isBehind
-  }
-
-  /** The caller's limits can be older than the image. A broker without free space may need the deletion to catch up. */
-  #isPostponed(hosted: HostedPartition, { retentionMs, retentionBytes }: Retention): boolean {
-    const isUrgent = !hosted.hasSpace() && hosted.remote() === undefined
-    const { metadata, nodeConfig } = this.#deps
-    const config = topicConfig(metadata.current(), nodeConfig, hosted.topicName)
-    return (
-      (this.#isBehind && !isUrgent) ||
-      !config['cleanup.policy'].includes('delete') ||
-      config['retention.ms'] !== retentionMs ||
-      config['retention.bytes'] !== retentionBytes
-    )
   }
 
   #isNearLimit(hosted: HostedPartition, start: number): boolean {

@@ -8,6 +8,11 @@ import {
 import { queueLimitsOf } from '../../core/settings/queue-limits.ts'
 import { queueOf } from '../../../../cluster/ownership/core/names.ts'
 import { type BrokerDeps } from '../../../../log/broker/broker-deps.ts'
+import { type ShareBacklogs } from './share-backlogs.ts'
+
+export interface OrderDeps extends BrokerDeps {
+  readonly backlogs: ShareBacklogs
+}
 
 export interface OrderedReader {
   readonly groupId: string
@@ -17,7 +22,7 @@ export interface OrderedReader {
 }
 
 export async function orderedReadersOf(
-  { metadata, nodeConfig, jobRetention: { backlogs } }: BrokerDeps,
+  { metadata, nodeConfig, backlogs }: OrderDeps,
   topic: string,
 ): Promise<readonly OrderedReader[]> {
   const image = metadata.current()

@@ -20,7 +20,6 @@ import {
   type ReadShareBacklogsRequest,
   type ReadShareBacklogsResponse,
 } from '../../core/api/share-groups.ts'
-import { type GroupsDocument } from '../../../tiered-storage/core/backup/restore-point.ts'
 import { dynamicSetting } from '../../../../config/effective-config.ts'
 import { coordinatorPartition } from '../../../../log/coordinators/core/coordinator-partition.ts'
 import { type PartitionId } from '../../../../log/partitions/core/fetch-session.ts'
@@ -68,6 +67,13 @@ const tokenTtlMs = 5000
 const generationLength = 8
 const permitWaitMsMax = 1000
 const evictionLogPauseMs = 60_000
+
+/** The stored state of a share-partition, as a backup holds it. */
+export interface BackedUpShare extends PartitionId {
+  readonly group: string
+  readonly state: Uint8Array
+  readonly jobs?: Uint8Array
+}
 
 export class ShareCoordinator {
   readonly #deps: BrokerDeps
@@ -289,7 +295,7 @@ export class ShareCoordinator {
   async states(
     index: PartitionIndex,
     deadlineAtMs: number,
-  ): Promise<Outcome<GroupsDocument['shares']>> {
+  ): Promise<Outcome<readonly BackedUpShare[]>> {
     const shard = this.#coordinator.shardFor(index)
     if (!shard.ok) return shard
     return shard.value.execute((states) => decided([], backUp(states)), {
@@ -380,7 +386,7 @@ export class ShareCoordinator {
   }
 }
 
-function backUp(states: ShareStateMachine): GroupsDocument['shares'] {
+function backUp(states: ShareStateMachine): readonly BackedUpShare[] {
   const jobsByGroup = new Map<string, ReadonlyMap<string, Uint8Array>>()
   return states.all().map(({ groupId: group, topicId, partition, value: { state } }) => {
     const ofGroup = jobsByGroup.getOrInsertComputed(group, () => backUpJobs(states.jobs, group))

@@ -1,4 +1,4 @@
-/** The broker components that restore points depend on. `log/broker/wiring.ts` provides them. */
+/** The broker components that restore points depend on. `tiered-storage-service.ts` provides them. */
 import { type ClusterId, type NodeId, type PartitionIndex } from '../../../../base/id.ts'
 import { type BackupStepRequest, type BackupStepResponse } from '../../core/api/backup.ts'
 import { type Outcome } from '../../../../protocol/core/api/error-code.ts'

@@ -1,24 +1,24 @@
 /**
- * Protects the state that more partitions would separate from its keys: the records of a compacted topic, and the stores
- * of a Streams application. The controller sees neither records nor groups, so the broker checks for `create-partitions`.
+ * Protects the state that more partitions would separate from its keys: the records of a compacted topic, and that of
+ * features, such as the stores of a Streams application. The controller sees neither records nor groups, so the broker checks for `create-partitions`.
  */
-import { type NodeId, partitionIndex, partitionKey } from '../../../../base/id.ts'
+import { partitionIndex, partitionKey } from '../../../../base/id.ts'
 import {
   type CreatePartitionsRequest,
   type CreatePartitionsResponse,
 } from '../../../../protocol/core/api/cluster-admin.ts'
 import { type Outcome } from '../../../../protocol/core/api/error-code.ts'
-import { offsetsTopic } from '../../../../protocol/core/api/internal-topics.ts'
 import { topicConfig } from '../../../../config/effective-config.ts'
 import { isCompacted } from '../../../../config/settings/topic-settings.ts'
 import { mapBounded } from '../../../../runtime/semaphore.ts'
 import { type BrokerDeps } from '../../broker-deps.ts'
 import { fetchOffsetBounds } from '../../group-positions.ts'
+import { type KeyedStateReason } from '../../broker-feature.ts'
 
-const timeoutMs = 5000
 const concurrencyMax = 8
 
-const override = 'override this with the option force (--force)'
+/** The advice that ends a reason. */
+export const override = 'override this with the option force (--force)'
 
 /** Rejects the topics that have such state, unless the request has `force`, and passes the others to `addPartitions`. */
 export async function guardKeyedState(
@@ -50,10 +50,12 @@ async function findKeyedState(
   deps: BrokerDeps,
   topics: CreatePartitionsRequest['topics'],
 ): Promise<ReadonlyMap<string, string>> {
-  const stateful = await fetchStatefulTopics(deps)
+  const others: KeyedStateReason[] = []
+  for (const service of deps.services.all)
+    if (service.findKeyedState !== undefined) others.push(await service.findKeyedState())
   const names = [...new Set(topics.map(({ name }) => name))]
   const found = await mapBounded(concurrencyMax, names, async (name) => {
-    const reason = (await compactionReason(deps, name)) ?? streamsReason(name, stateful)
+    const reason = (await compactionReason(deps, name)) ?? others.flatMap((of) => of(name) ?? [])[0]
     return reason === undefined ? [] : [[name, reason] as const]
   })
   return new Map(found.flat())
@@ -80,51 +82,4 @@ async function compactionReason(deps: BrokerDeps, name: string): Promise<string 
     ? 'has'
     : 'has an unavailable partition, which may have'
   return `The compacted topic ${name} ${has} records. More partitions move keys, so later values and tombstones would not replace the old values. Copy the records to a new topic with more partitions, or ${override}.`
-}
-
-function streamsReason(
-  name: string,
-  stateful: ReadonlySet<string> | undefined,
-): string | undefined {
-  if (stateful === undefined)
-    return `A group coordinator is unavailable, so it is unknown whether a Streams application keeps state for each partition of ${name}. Try again, or ${override}.`
-  return stateful.has(name)
-    ? `A Streams application keeps state for each partition of ${name}. More partitions separate keys from their state. To rebuild that state from the records that the input still has, ${override}, and then reset the application.`
-    : undefined
-}
-
-/** The inputs and changelogs of all subtopologies with stores. Undefined unless every group coordinator responds. */
-async function fetchStatefulTopics(deps: BrokerDeps): Promise<ReadonlySet<string> | undefined> {
-  const { topics, topicIds } = deps.metadata.current()
-  const offsetsId = topicIds.get(offsetsTopic)
-  // Without a changelog there is no state, so the request need not depend on the coordinators.
-  const hasChangelog = topicIds.keys().some((name) => name.endsWith('-changelog'))
-  if (offsetsId === undefined || !hasChangelog) return new Set()
-  const leaders = new Set((topics.get(offsetsId)?.partitions ?? []).map(({ leader }) => leader))
-  const lists = await Promise.all(
-    Array.from(leaders, async (id) => (id === undefined ? undefined : statefulTopicsAt(deps, id))),
-  )
-  return lists.includes(undefined) ? undefined : new Set(lists.flatMap((list) => list ?? []))
-}
-
-async function statefulTopicsAt(
-  { peerConnections }: BrokerDeps,
-  coordinator: NodeId,
-): Promise<readonly string[] | undefined> {
-  const listing = { api: 'list-groups', request: { types: ['streams'] } } as const
-  const listed = await peerConnections.request(coordinator, listing, { timeoutMs })
-  if (listed?.ok !== true) return undefined
-  const groupIds = listed.value.groups.map(({ groupId }) => groupId)
-  if (groupIds.length === 0) return []
-  const describing = { api: 'describe-groups', request: { groupIds } } as const
-  const described = await peerConnections.request(coordinator, describing, { timeoutMs })
-  if (described?.ok !== true || described.value.groups.some(({ error }) => error !== undefined))
-    return undefined
-  return described.value.groups
-    .flatMap(({ topology }) => topology?.subtopologies ?? [])
-    .filter(({ changelogTopics }) => changelogTopics.length > 0)
-    .flatMap(({ sourceTopics, repartitionSourceTopics, changelogTopics }) => [
-      ...sourceTopics,
-      ...[...repartitionSourceTopics, ...changelogTopics].map(({ name }) => name),
-    ])
 }

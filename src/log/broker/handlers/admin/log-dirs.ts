@@ -7,12 +7,9 @@ import {
   type DescribedLogDir,
   type DescribeLogDirsRequest,
   type DescribeLogDirsResponse,
-  type ObjectStoreState,
 } from '../../../../protocol/core/api/log-directories.ts'
 import { type PartitionId } from '../../../partitions/core/fetch-session.ts'
 import { PartitionMap } from '../../../../base/partition-map.ts'
-import { isRemoteStorageEnabled } from '../../../../features/tiered-storage/core/tiered/policy.ts'
-import { isStoreRequired } from '../../../../config/effective-config.ts'
 import { type LogDirectory } from '../../../storage/log-directory.ts'
 import { StorageFault } from '../../../../ports/fault.ts'
 import { inSlices } from '../../../../runtime/time-slicer.ts'
@@ -88,43 +85,13 @@ async function describe(
   const { directoryId, path } = directory
   const disk = await orUndefined(async () => directory.space())
   const scrub = directory.scrubProgress()
-  const objectStore = objectStoreOf(deps, path)
+  const objectStore = deps.services.sole.remoteLog?.stateOf(path)
   const more = {
     ...(disk && { disk }),
     ...(scrub && { scrub }),
     ...(objectStore && { objectStore }),
   }
   return { path, directoryId, state: directory.state(), ...more, logs }
-}
-
-/**
- * Also reports a topic with `remote.storage.enable` that is not being uploaded, because its owner relies on a backup.
- */
-export function objectStoreOf(
-  { tiers, partitions, metadata }: BrokerDeps,
-  path: string,
-): ObjectStoreState | undefined {
-  const state = tiers?.stateOf(path)
-  const image = metadata.current()
-  const untiered = [...image.topics.values()]
-    .filter(({ name }) => isRemoteStorageEnabled(image, name))
-    .flatMap(({ id }) => [...partitions.ofTopic(id)])
-    .filter((hosted) => tiers?.of(hosted) === undefined)
-  const [first] = untiered
-  if (first === undefined) return state
-  const names = untiered.map(({ topicName }) => topicName)
-  const affectedTopics = [...new Set([...(state?.affectedTopics ?? []), ...names])]
-  if (state?.problem !== undefined) return { ...state, affectedTopics }
-  const unread = isStoreRequired(image)
-    ? '. Remote records cannot be read and retention is paused until you set it and restart the node'
-    : ''
-  const reason =
-    state === undefined
-      ? `remote.log.storage.url is not set${unread}`
-      : 'it is compacted or internal, or metadata.version is below 4'
-  const none = { url: '', storedBytes: 0, waitingBytes: 0, growthBytesPerSecond: 0, cacheBytes: 0 }
-  const problem = `topic ${first.topicName} has remote.storage.enable, but nothing of it is uploaded: ${reason}`
-  return { ...(state ?? none), problem, affectedTopics }
 }
 
 /** Returns undefined on a storage fault, so that the directory is still described. */

@@ -8,6 +8,9 @@ import { storeSettings } from '../../tiered-storage/tiered/tiered-fixture.ts'
 import { interceptedClient } from '../../../client/start-cluster.ts'
 import { group, jobs, numbers } from './jobs.ts'
 import { type QueueFixture, startQueue } from './queue-fixture.ts'
+import { type Broker } from '../../../../../src/log/broker/broker.ts'
+import { type GroupPosition } from '../../../../../src/log/broker/group-positions.ts'
+import { type Sample } from '../../../../../src/ports/telemetry.ts'
 
 const topic = { type: 'topic', name: 'jobs' } as const
 const quick = { ...group, quick: true }
@@ -79,9 +82,18 @@ async function keysIn(
   return listed.map(({ key }) => new TextDecoder().decode(key)).join('')
 }
 
+async function waitingJobs(
+  broker: Broker,
+  positions: readonly GroupPosition[],
+): Promise<readonly Sample[]> {
+  const metrics = await broker.serviceGroupMetrics(positions)
+  const found = metrics.find(({ name }) => name === 'sluice_share_group_waiting_jobs')
+  return present(found, 'the metric of waiting jobs').samples
+}
+
 async function metricOf(on: QueueFixture): Promise<readonly number[]> {
   const scrapes = Promise.all(
-    brokersOf(on).map(async (broker) => broker.waitingJobs(await broker.groupPositions())),
+    brokersOf(on).map(async (broker) => waitingJobs(broker, await broker.groupPositions())),
   )
   await on.cluster.advance(2000)
   return (await scrapes).flat().map(({ value }) => value)
@@ -228,7 +240,8 @@ test('a leader that hangs does not remove the metric of other queues', async () 
   )
   on.cluster.pause(hung)
   // These are the positions of a scrape during the hang, without the time that it would give the failover.
-  const scrape = broker.waitingJobs(
+  const scrape = waitingJobs(
+    broker,
     positions.map(({ missedCount = 0, ...one }) =>
       healthy.includes(one.topic) ? { ...one, missedCount } : one,
     ),

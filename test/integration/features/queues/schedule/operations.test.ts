@@ -15,7 +15,7 @@ test('metrics report the waiting and dead records of each topic', async () => {
     await client.admin.deleteTopic('gone')
     await sleep(1000)
     const metrics = cluster.nodes.flatMap(
-      (node) => cluster.partsOf(node)?.broker()?.scheduleMetrics() ?? [],
+      (node) => cluster.partsOf(node)?.broker()?.serviceMetrics() ?? [],
     )
     const lines = metrics.flatMap(({ name, samples }) =>
       samples

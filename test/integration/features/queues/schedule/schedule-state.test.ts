@@ -20,7 +20,7 @@ const annWrites = acl('ann', 'write', 'reports')
 
 function metricOf({ cluster }: ScheduleFixture, name: string): number | undefined {
   const metrics = cluster.nodes.flatMap(
-    (node) => cluster.partsOf(node)?.broker()?.scheduleMetrics() ?? [],
+    (node) => cluster.partsOf(node)?.broker()?.serviceMetrics() ?? [],
   )
   return metrics.find((each) => each.name === name)?.samples[0]?.value
 }

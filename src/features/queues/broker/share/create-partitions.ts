@@ -1,5 +1,5 @@
 /**
- * Handles `create-partitions`. More partitions move keys, which breaks the order of a queue. That includes an idle one,
+ * Checks `create-partitions`. More partitions move keys, which breaks the order of a queue. That includes an idle one,
  * because its producers keep the old partition count until they refresh their metadata. The controller sees neither jobs
  * nor groups, so the broker checks before it forwards the request.
  */
@@ -10,11 +10,11 @@ import {
 } from '../../../../protocol/core/api/cluster-admin.ts'
 import { type Outcome } from '../../../../protocol/core/api/error-code.ts'
 import { type RequestContext } from '../../../../protocol/core/api/request-context.ts'
-import { type PartitionId } from '../../../partitions/core/fetch-session.ts'
-import { type BrokerDeps } from '../../broker-deps.ts'
-import { fetchOffsetBounds, fetchScheduledCounts } from '../../group-positions.ts'
-import { orderedReadersOf } from '../../../../features/queues/broker/share/ordered-queues.ts'
-import { forward } from '../forward.ts'
+import { type PartitionId } from '../../../../log/partitions/core/fetch-session.ts'
+import { fetchOffsetBounds } from '../../../../log/broker/group-positions.ts'
+import { type OrderDeps, orderedReadersOf } from './ordered-queues.ts'
+import { forward } from '../../../../log/broker/handlers/forward.ts'
+import { fetchScheduledCounts } from './counts/share-positions.ts'
 
 interface OrderRisk {
   readonly message: string
@@ -22,7 +22,7 @@ interface OrderRisk {
 }
 
 export async function createPartitions(
-  deps: BrokerDeps,
+  deps: OrderDeps,
   { force, ...request }: CreatePartitionsRequest,
   context: RequestContext,
 ): Promise<Outcome<CreatePartitionsResponse>> {
@@ -51,7 +51,7 @@ export async function createPartitions(
 
 /** The message names no group, which the caller may not be allowed to see. */
 async function riskOf(
-  deps: BrokerDeps,
+  deps: OrderDeps,
   { name, partitionCount }: CreatePartitionsRequest['topics'][number],
 ): Promise<OrderRisk | undefined> {
   const { topics, topicIds } = deps.metadata.current()
@@ -73,7 +73,7 @@ async function riskOf(
     scheduled?.some(({ topic, waitingCount }) => topic === name && waitingCount > 0) ?? true
   const hasJobs = (id: PartitionId, from: number): boolean =>
     hasDelayed || from < (ends.get(partitionKey(id)) ?? Infinity)
-  const { backlogs } = deps.jobRetention
+  const { backlogs } = deps
   const busy = readers.filter(({ groupId }) =>
     ids.some((id) =>
       hasJobs(id, backlogs.of(id).find((one) => one.groupId === groupId)?.startOffset ?? 0),
