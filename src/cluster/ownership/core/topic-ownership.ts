@@ -7,8 +7,8 @@ import { isInternalTopic } from '../../../protocol/core/api/internal-topics.ts'
 import { schemasTopic } from '../../../features/schemas/core/api/schemas.ts'
 import { type Evidence, prefixesOf, type TopicOwner, type TopicRole } from './evidence.ts'
 import { connectorOfTopic, streamsRoles } from './names.ts'
-import { queueOwners } from '../../../features/queues/core/queue-topics.ts'
-import { streamsOwners } from '../../../features/streams/core/streams-topics.ts'
+import { queueOwners } from './queue-topics.ts'
+import { streamsOwners } from './streams-topics.ts'
 import { type RelatedTopic } from './topic-state.ts'
 
 const userRoles: readonly TopicRole[] = ['dead-letter', 'priority', 'audit']

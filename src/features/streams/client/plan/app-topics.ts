@@ -1,6 +1,6 @@
 /** Finds the internal topics of an application, for tools that do not have its topology. */
 import { type TopicConfigs } from '../../../../cluster/ownership/core/names.ts'
-import { idsOverlap } from '../../core/streams-topics.ts'
+import { idsOverlap } from '../../../../cluster/ownership/core/streams-topics.ts'
 import { TopicOwnership } from '../../../../cluster/ownership/core/topic-ownership.ts'
 import { readGroupFacts, readOverrides } from '../../../../client/admin/ownership-facts.ts'
 import { type ListOptions } from '../../../../client/cluster/request-all-brokers.ts'

@@ -5,7 +5,7 @@ import {
   prefixesOf,
   type TopicFacts,
   type TopicOwner,
-} from '../../../cluster/ownership/core/evidence.ts'
+} from './evidence.ts'
 import {
   defaultRetryTopic,
   isDeadLetterName,
@@ -14,7 +14,7 @@ import {
   settledParentOf,
   settledTopicConfigs,
   type TopicConfigs,
-} from '../../../cluster/ownership/core/names.ts'
+} from './names.ts'
 
 interface Cluster {
   readonly names: ReadonlySet<string>

@@ -2,12 +2,7 @@
  * Recognizes the internal topics of Streams applications, Sluice's and Kafka's. Names alone are ambiguous:
  * `billing-eu-totals-changelog` may be the store `eu-totals` of `billing`, `totals` of `billing-eu`, or a user's topic.
  */
-import {
-  type Evidence,
-  prefixesOf,
-  type TopicFacts,
-  type TopicOwner,
-} from '../../../cluster/ownership/core/evidence.ts'
+import { type Evidence, prefixesOf, type TopicFacts, type TopicOwner } from './evidence.ts'
 import {
   applicationTopic,
   droppedRecordsTopic,
@@ -18,7 +13,7 @@ import {
   streamsRoles,
   tasksTopic,
   tasksTopicConfigs,
-} from '../../../cluster/ownership/core/names.ts'
+} from './names.ts'
 
 /** A topic that is named like an internal one. `stem` is `APPLICATION-OPERATOR`. */
 interface Candidate extends TopicFacts {
