@@ -45,7 +45,7 @@ const workCounts = 'test/e2e/work-counts.test.ts'
 
 const upgrade = 'test/e2e/upgrade.test.ts'
 
-const formats = 'test/e2e/stored-formats.test.ts'
+const formats = 'test/e2e/{stored-formats,migration}.test.ts'
 
 /** Tests with downloaded programs: Kafka's Java client, Helm, and other versions of Node.js. */
 const clients = [

@@ -44,9 +44,7 @@ export async function openArchive(
     [sourcePort]: source.port,
     [warehouseUrl]: storeUrlOf(dir),
   })
-  const env = { ...process.env, ...variables, SLUICE_BOOTSTRAP: bootstrap }
-  const command = async (...args: string[]): Promise<string> =>
-    (await promisify(execFile)(process.execPath, [program, ...args], { env })).stdout
+  const command = commandAt(bootstrap, variables)
   if (from === 'restore point')
     await command(
       'format',
@@ -74,24 +72,31 @@ export async function openArchive(
       '--key-file',
       keyFile,
     )
+  return connect(bootstrap, { level, command, dir, storeUrl, ids, saslAddress }, stack)
+}
+
+/** Runs the `sluice` command of this version against a cluster, with the variables of `environmentOf`. */
+export function commandAt(
+  bootstrap: string,
+  variables: Readonly<Record<string, string>>,
+): OpenArchive['command'] {
+  const env = { ...process.env, ...variables, SLUICE_BOOTSTRAP: bootstrap }
+  return async (...args) =>
+    (await promisify(execFile)(process.execPath, [program, ...args], { env })).stdout
+}
+
+/** Adds the SDK of this version. */
+export function connect(
+  bootstrap: string,
+  opened: Pick<OpenArchive, 'level' | 'command' | 'dir' | 'storeUrl' | 'ids' | 'saslAddress'>,
+  stack: AsyncDisposableStack,
+): OpenArchive {
   const warnings: string[] = []
   const warn = (_fields: unknown, event: string): number => warnings.push(event)
   const logger = { debug: () => undefined, info: () => undefined, warn, error: warn }
   const client = stack.use(new sdk.Client({ bootstrap, logger }))
   const loadStreams = async () => import('../../src/features/streams/sdk/index.ts')
-  return {
-    level,
-    sdk,
-    loadStreams,
-    client,
-    reader: client,
-    command,
-    dir,
-    storeUrl,
-    ids,
-    saslAddress,
-    warnings,
-  }
+  return { ...opened, sdk, loadStreams, client, reader: client, warnings }
 }
 
 async function configure(dir: string, others: readonly string[]) {

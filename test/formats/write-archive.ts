@@ -9,49 +9,64 @@ import { quietClient } from '../chaos/clients/quiet-client.ts'
 import { shiftHostDate } from '../host-date.ts'
 import { type Build, commandOf, importFrom, streamsEntryOf } from '../rolling/releases.ts'
 import { environmentOf, pack, settingsOf, storeUrlOf } from './archive.ts'
-import { type Context, writtenAtMs } from './feature.ts'
+import { type Context, type Feature, writtenAtMs } from './feature.ts'
 import { featuresOf } from './features/all.ts'
+
+/** What a release writes, and on which cluster. */
+export interface WritePlan {
+  readonly build: Build
+  readonly level: number
+  /** The directory for the cluster, the object store and the Streams state. */
+  readonly dir: string
+  /** The options of `sluice cluster up` that choose the nodes. */
+  readonly shape: readonly string[]
+  readonly features: readonly Feature[]
+}
 
 /** Leaves a transaction and a job unfinished, so the caller must end the process. A failure keeps the directory. */
 export async function writeArchive(build: Build, level: number): Promise<void> {
-  const shiftMs = writtenAtMs - Date.now()
-  shiftHostDate(shiftMs)
-  Object.assign(process.env, environmentOf(shiftMs))
   const dir = await mkdtemp(join(tmpdir(), 'sluice-formats-'))
-  const clusterDir = join(dir, 'cluster')
-  const cluster = new LocalCluster(clusterDir)
-  const ids = {}
   console.log(`${build.name} writes level ${level} in ${dir}`)
-  await commandOf(build, [
-    ...['cluster', 'up', '--dir', clusterDir, '--nodes', '1', '--ports', 'auto'],
-    ...settingsOf(level, dir).flatMap((setting) => ['--set', setting]),
-  ])
-  try {
-    const { bootstrap } = await cluster.status()
-    const sdk = await importFrom<typeof Sdk>(build, 'src/app/sdk/index.ts')
-    const context: Context = {
-      level,
-      sdk,
-      loadStreams: async () => importFrom(build, streamsEntryOf(build.root)),
-      client: new sdk.Client({ bootstrap }),
-      reader: quietClient({ bootstrap }, 'reader'),
-      command: async (...args) => commandOf(build, [...args, '--bootstrap', bootstrap]),
-      dir,
-      storeUrl: storeUrlOf(dir),
-      ids,
-    }
-    if (level < build.level)
-      await context.client.admin.updateFeatures({ 'metadata.version': level }, { mayLower: true })
-    for (const { name, write } of featuresOf(level)) await withDeadline(name, write?.(context))
-    await cluster.stop(1)
-    await commandOf(build, ['cluster', 'start', '1', '--dir', clusterDir])
-    for (const { name, writeLast } of featuresOf(level))
-      await withDeadline(name, writeLast?.(context))
-  } finally {
-    await cluster.kill(1)
-  }
+  const plan = { build, level, dir, shape: ['--nodes', '1'], features: featuresOf(level) }
+  const ids = await writeFeatures(plan, writtenAtMs - Date.now()).finally(async () =>
+    new LocalCluster(join(dir, 'cluster')).kill(1),
+  )
   await pack(dir, level, { commit: build.name, ids })
   await rm(dir, { recursive: true })
+}
+
+/** Creates the cluster and leaves it running, with the date shifted. Returns the IDs that the release chose. */
+export async function writeFeatures(
+  { build, level, dir, shape, features }: WritePlan,
+  shiftMs: number,
+): Promise<Record<string, string>> {
+  shiftHostDate(shiftMs)
+  Object.assign(process.env, environmentOf(shiftMs))
+  const clusterDir = join(dir, 'cluster')
+  const cluster = new LocalCluster(clusterDir)
+  const up = ['cluster', 'up', '--dir', clusterDir, ...shape]
+  const set = settingsOf(level, dir).flatMap((setting) => ['--set', setting])
+  await commandOf(build, [...up, '--ports', 'auto', ...set])
+  const { bootstrap } = await cluster.status()
+  const sdk = await importFrom<typeof Sdk>(build, 'src/app/sdk/index.ts')
+  const context: Context = {
+    level,
+    sdk,
+    loadStreams: async () => importFrom(build, streamsEntryOf(build.root)),
+    client: new sdk.Client({ bootstrap }),
+    reader: quietClient({ bootstrap }, 'reader'),
+    command: async (...args) => commandOf(build, [...args, '--bootstrap', bootstrap]),
+    dir,
+    storeUrl: storeUrlOf(dir),
+    ids: {},
+  }
+  if (level < build.level)
+    await context.client.admin.updateFeatures({ 'metadata.version': level }, { mayLower: true })
+  for (const { name, write } of features) await withDeadline(name, write?.(context))
+  await cluster.down()
+  await commandOf(build, up)
+  for (const { name, writeLast } of features) await withDeadline(name, writeLast?.(context))
+  return context.ids
 }
 
 async function withDeadline(name: string, writing: Promise<void> | undefined): Promise<void> {
