@@ -1,5 +1,5 @@
 /**
- * The releases from which a rolling upgrade starts, and how to extract a commit's sources. Add a row here for every release.
+ * The release from which a rolling upgrade starts, and how to extract a commit's sources. Each release replaces the row.
  */
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
