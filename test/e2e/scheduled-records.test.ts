@@ -54,9 +54,8 @@ test('scheduled records can be sent, listed, delivered early, deleted and retrie
   await client.producer().send('calls', { value: 'too late', delayMs: 8000 })
   await admin.deleteTopic('calls')
   await vi.waitFor(async () => {
-    expect(await admin.scheduled.counts()).toMatchObject([{ deadCount: 1 }])
+    expect(await admin.scheduled.counts()).toMatchObject([{ waitingCount: 0, deadCount: 1 }])
   }, 60_000)
-  expect((await cli('scheduled', 'list', 'calls')).stdout).toContain('has 0 scheduled records')
   expect(JSON.parse((await cli('dlq', 'list', 'calls', '--json')).stdout)).toMatchObject({
     count: 1,
     records: [{ value: 'too late' }],

@@ -131,6 +131,11 @@ export const caveats: readonly Caveat[] = [
   ),
   caveat(
     'advice',
+    /An SDK from before 0\.5\.0 may lack/,
+    'An SDK from before 0.5.0 lacks some guarantees of producers and queues until it is upgraded.',
+  ),
+  caveat(
+    'advice',
     /no checksum field/,
     'The manifests that release 0.3.0 or earlier wrote have no checksum until they are rewritten.',
   ),

@@ -1,4 +1,5 @@
 /** Requests exact counts of jobs. The partition leaders read for a limited time, and a repeated request continues. */
+import { isAuthorizationError } from '../../../../client/cluster/permissions.ts'
 import { offset, partitionIndex } from '../../../../base/id.ts'
 import {
   type DescribeJobsRequest,
@@ -9,7 +10,6 @@ import { sleep } from '../../../../runtime/sleep.ts'
 import { type ClusterView } from '../../../../client/cluster/cluster-view.ts'
 import { type Deadline, remainingMs } from '../../../../client/cluster/deadline.ts'
 import { existingTopic, requestAnyBroker } from '../../../../client/cluster/request-any-broker.ts'
-import { isLookupUnavailable } from './job-lookups.ts'
 
 export const pendingPauseMs = 50
 const lagStates = ['waiting', 'running', 'retrying'] as const
@@ -63,7 +63,7 @@ export async function countEmptyLag(
       isExact: response?.exactStates?.length === lagStates.length,
     }
   } catch (cause) {
-    if (isLookupUnavailable(cause)) return { emptyCount: 0, isExact: false }
+    if (isAuthorizationError(cause)) return { emptyCount: 0, isExact: false }
     throw cause
   }
 }

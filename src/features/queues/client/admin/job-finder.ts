@@ -3,6 +3,7 @@
  * which leads to a position once the job is delivered. The job may be in any priority level of its queue. An ID
  * follows its job to the record that has replaced it, or in which it is retried after it was dead.
  */
+import { isAuthorizationError } from '../../../../client/cluster/permissions.ts'
 import { offset, partitionIndex, type TopicId } from '../../../../base/id.ts'
 import { RecentMap } from '../../../../base/recent-map.ts'
 import { type JobDescription, successorsMax } from '../../core/api/jobs.ts'
@@ -21,7 +22,7 @@ import { existingTopic } from '../../../../client/cluster/request-any-broker.ts'
 import { SluiceError } from '../../../../client/errors.ts'
 import { topicsById } from '../../../../client/group/topics-by-id.ts'
 import { type CallOptions } from '../../../../client/records.ts'
-import { JobLookups, isLookupUnavailable } from './job-lookups.ts'
+import { JobLookups } from './job-lookups.ts'
 import { type ScheduledClient, type DeduplicatedRecord } from '../schedules/scheduled-admin.ts'
 import { isJobId } from '../../../../protocol/core/record/job-id-header.ts'
 
@@ -124,7 +125,7 @@ export class JobFinder {
     const retry = await this.#scheduled
       .describeNamed(topic, deduplicationId, this.callOf(deadline))
       .catch((cause: unknown) => {
-        if (!isLookupUnavailable(cause)) throw cause
+        if (!isAuthorizationError(cause)) throw cause
       })
     if (retry?.record === undefined) return { ...job, position, description }
     description = {

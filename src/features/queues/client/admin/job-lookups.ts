@@ -5,7 +5,6 @@ import { present } from '../../../../base/assert.ts'
 import { Coalescer } from '../../../../runtime/coalescer.ts'
 import { type ClusterView } from '../../../../client/cluster/cluster-view.ts'
 import { checkDeadline, type Deadline, withDeadline } from '../../../../client/cluster/deadline.ts'
-import { isAuthorizationError } from '../../../../client/cluster/permissions.ts'
 import { requestAnyBroker } from '../../../../client/cluster/request-any-broker.ts'
 import { SluiceError, sluiceErrorOf } from '../../../../client/errors.ts'
 
@@ -99,11 +98,4 @@ export class JobLookups {
       from += response.jobs.length
     }
   }
-}
-
-/** Whether a lookup has failed because the caller lacks a permission, or the cluster is too old for it. */
-export function isLookupUnavailable(cause: unknown): boolean {
-  const isOlder =
-    cause instanceof SluiceError && ['UNSUPPORTED_VERSION', 'INVALID_REQUEST'].includes(cause.code)
-  return isOlder || isAuthorizationError(cause)
 }

@@ -3,6 +3,7 @@
  * and its retry topic, and cancels the retries that are still scheduled. Every step can be repeated, so a purge that
  * fails midway is completed by the next.
  */
+import { isAuthorizationError } from '../../../../client/cluster/permissions.ts'
 import { offset, partitionIndex, topicId as topicIdOf } from '../../../../base/id.ts'
 import { scheduledTopic } from '../../../../protocol/core/api/internal-topics.ts'
 import { type JobRange } from '../../core/api/jobs.ts'
@@ -25,7 +26,6 @@ import {
   type GroupDetail,
 } from '../../../../client/admin/group-admin.ts'
 import { JobAdmin } from './job-admin.ts'
-import { isLookupUnavailable } from './job-lookups.ts'
 import {
   type CancelJobOptions,
   type CancelledJob,
@@ -293,7 +293,7 @@ export class QueueAdmin {
           .unfinished ?? []
       )
     } catch (cause) {
-      if (isLookupUnavailable(cause)) return []
+      if (isAuthorizationError(cause)) return []
       throw cause
     }
   }

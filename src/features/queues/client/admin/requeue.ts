@@ -19,7 +19,7 @@ import { isAuthorizationError } from '../../../../client/cluster/permissions.ts'
 import { existingTopic, requestAnyBroker } from '../../../../client/cluster/request-any-broker.ts'
 import { SluiceError } from '../../../../client/errors.ts'
 import { retryJobs } from './discard-jobs.ts'
-import { JobLookups, isLookupUnavailable } from './job-lookups.ts'
+import { JobLookups } from './job-lookups.ts'
 import { readConfigs } from './queue-limit-configs.ts'
 import {
   jobIdIn,
@@ -250,7 +250,7 @@ async function describeDead(
     await Promise.all(records.map(describe))
     return { jobs, firstPartitionCount }
   } catch (cause) {
-    if (isLookupUnavailable(cause)) return { jobs: new Map() }
+    if (isAuthorizationError(cause)) return { jobs: new Map() }
     throw cause
   }
 }

@@ -263,8 +263,8 @@ export class ScheduleAdmin {
     if (found === undefined) throw notFound(request)
     const { definition, upcomingAtMs = [], ...state } = found
     if (definition === undefined) {
-      const message = `the leader of ${scheduledTopic}-${scheduledPartition} cannot return a whole definition: upgrade that broker`
-      throw new SluiceError('UNSUPPORTED_VERSION', message)
+      const message = `the leader of ${scheduledTopic}-${scheduledPartition} returned no definition`
+      throw new SluiceError('UNKNOWN_SERVER_ERROR', message)
     }
     const { key, value } = definition
     const headers = definition.headers.map((each) => ({ name: each.header, value: each.value }))
