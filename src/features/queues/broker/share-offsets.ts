@@ -206,7 +206,7 @@ export class ShareOffsets {
       if (!empty.ok) return empty
       if (context.signal?.aborted === true)
         return reject('REQUEST_TIMED_OUT', 'The client has disconnected; nothing was changed.')
-      const token = request.token ?? read.value.token // An older broker returns no token.
+      const token = request.token ?? read.value.token
       const outcome = await storage.reset(
         { ...request, ...(token !== undefined && { token }) },
         context,

@@ -123,7 +123,7 @@ const scheduleDescription = shape({
   key: optional(copiedBytes),
   value: optional(copiedBytes),
   valueBytes: count,
-  /** Only in the response to a request for one schedule. Older releases omit it. */
+  /** Only in the response to a request for one schedule. */
   definition: optional(scheduleDefinition),
   /** The next few occurrences. Only with `definition`. */
   upcomingAtMs: nonEmptyList(count),

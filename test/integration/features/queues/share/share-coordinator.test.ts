@@ -98,7 +98,7 @@ test('a reset without a token has no effect if its client has disconnected', asy
   })
 })
 
-// A broker of an older release sends no token, so only the change ID identifies a repeated reset.
+// The token is optional, and without it only the change ID identifies a repeated reset.
 test('a repeated reset without a token does not undo a later reset', async () => {
   await withBrokers(1, async (fixture) => {
     const topicId = await fixture.topic('jobs', [1])
