@@ -68,11 +68,11 @@ function pruneDeclarations(library, entries) {
     if (reached.has(path) || !existsSync(path)) return
     reached.add(path)
     const text = readFileSync(path, 'utf8').replaceAll(
-      /(from |import\()(['"]\.[^'"]*)\.ts(['"])/g,
+      /(from |module |import\()(['"]\.[^'"]*)\.ts(['"])/g,
       '$1$2.js$3',
     )
     writeFileSync(path, text)
-    for (const [, to] of text.matchAll(/(?:from |import\()['"](\.[^'"]*)\.js['"]/g))
+    for (const [, to] of text.matchAll(/(?:from |module |import\()['"](\.[^'"]*)\.js['"]/g))
       visit(resolve(dirname(path), `${to}.d.ts`))
   }
   for (const { source } of entries) visit(join(library, `${source}.d.ts`))

@@ -107,3 +107,21 @@ export function faultOutcome(fault: TransportFault): 'refused' | 'unknown' {
       return 'unknown'
   }
 }
+
+/** An object store failed, denied the request, or returned unusable data. */
+export class ObjectStoreFault extends Error {
+  override readonly name = 'ObjectStoreFault'
+  /**
+   * Only `failed` is retriable. `unusable` means that the store or its URL is unusable. `damaged` means that the store
+   * works, but one object is missing, truncated or corrupt.
+   */
+  readonly code: 'failed' | 'unusable' | 'damaged'
+  /** The cause is probably a wrong address or a missing permission, which waiting does not fix. */
+  readonly needsOperator: boolean
+
+  constructor(message: string, code: ObjectStoreFault['code'] = 'failed', needsOperator = false) {
+    super(message)
+    this.code = code
+    this.needsOperator = needsOperator
+  }
+}

@@ -6,19 +6,16 @@ import { type Clock } from './clock.ts'
 import { type Compressor } from './compressor.ts'
 import { type Entropy } from './entropy.ts'
 import { type FileStore } from './file-store.ts'
-import { type KafkaConnector } from '../features/mirrors/ports/kafka-connector.ts'
 import { type KeyValueStores } from './key-value-store.ts'
-import { type ObjectStore } from '../features/tiered-storage/ports/object-store.ts'
 import { type Handshakes } from './security/handshakes.ts'
 import { type Passwords } from './security/passwords.ts'
 import { type Secrets } from './security/secrets.ts'
-import { type TableEncoder } from '../features/tables/ports/table-encoder.ts'
 import { type Metric, type Telemetry } from './telemetry.ts'
 import { type Threads } from './threads.ts'
 import { type TokenValidator } from './security/token-validator.ts'
 import { type Listeners, type Transport } from './transport.ts'
-import { type SchemaChecker } from '../features/schemas/ports/schema-checker.ts'
 
+/** A feature adds its own ports to this interface, in the files that declare them. */
 export interface Ports {
   readonly clock: Clock
   readonly entropy: Entropy
@@ -32,16 +29,10 @@ export interface Ports {
   readonly metrics?: () => readonly Metric[]
   /** The CPU time that this thread has used. If absent, work takes no time. */
   readonly cpuMs?: () => number
-  /** If absent, mirrors cannot connect to their source. */
-  readonly kafka?: KafkaConnector
   /** If absent, a mirror's credentials cannot reference secrets. */
   readonly secrets?: Secrets
   /** If absent, everything runs in one thread. */
   readonly threads?: Threads
-  /** If absent, the node cannot lead the schema registry. */
-  readonly schemaChecker?: SchemaChecker
-  /** If absent, the node cannot write Iceberg tables. */
-  readonly tableEncoder?: TableEncoder
   /** If absent, clients cannot authenticate. */
   readonly passwords?: Passwords
   /** If absent, the node does not test its certificates and credentials. */
@@ -52,6 +43,7 @@ export interface Ports {
   readonly openAudit?: OpenAudit
   /** If absent, clients cannot authenticate with access tokens. */
   readonly tokens?: TokenValidator
-  /** Opens the object store that the node's settings name. If absent, tiered storage is unavailable. */
-  readonly openObjectStore?: (settings: Settings) => Promise<ObjectStore>
 }
+
+/** Creates a feature's ports on the real host. `features/host.ts` lists these functions. */
+export type HostPorts = (settings: Settings, clock: Clock) => Partial<Ports>

@@ -52,8 +52,12 @@ export interface ClusterPlan {
   readonly seed: string | number
   readonly startAtMs: number
   readonly fullSpeed: boolean
+  readonly hasRealPorts: boolean
   readonly shape: NodesShape
 }
+
+/** A feature's broker settings for a short-lived cluster. The options override them. */
+export type FeatureSettings = (clock: ClusterPlan['clock']) => Readonly<Record<string, string>>
 
 /** The name of the listener that uses a real port. */
 export const publicListener = 'PUBLIC'
@@ -69,7 +73,6 @@ const commonSettings = {
   'group.consumer.session.timeout.ms': '6000',
   'group.initial.rebalance.delay.ms': '0',
   'offsets.topic.num.partitions': '1',
-  'share.coordinator.state.topic.num.partitions': '1',
   'transaction.state.log.num.partitions': '1',
   'log.dir.ballast.bytes': '0',
   'log.dir.reserve.bytes': '0',
@@ -77,14 +80,12 @@ const commonSettings = {
 
 const clockSettings = {
   real: {
-    'backup.interval.ms': '200',
     'broker.session.timeout.ms': '5000',
     'group.consumer.heartbeat.interval.ms': '200',
   },
   // Waiting is free in virtual time, but periodic work is not. These longer intervals cut the CPU time of a virtual
   // hour from 8 s to 3 s.
   virtual: {
-    'backup.interval.ms': '5000',
     'group.consumer.heartbeat.interval.ms': '1000',
     'controller.quorum.fetch.max.wait.ms': '2000',
     'controller.quorum.fetch.timeout.ms': '4000',
@@ -108,7 +109,10 @@ const reservedSettings = [
 ]
 
 /** Throws `INVALID_ARGUMENT` for invalid options. */
-export function planCluster(options: TestClusterOptions): ClusterPlan {
+export function planCluster(
+  options: TestClusterOptions,
+  featureSettings: readonly FeatureSettings[],
+): ClusterPlan {
   const { brokers = 3, controllers = 0, seed, startAt, fullSpeed = false, ports } = options
   const { clock = (seed ?? startAt) === undefined ? 'real' : 'virtual' } = options
   if (!Number.isInteger(brokers) || brokers < 1 || brokers > brokerCountMax) {
@@ -144,6 +148,7 @@ export function planCluster(options: TestClusterOptions): ClusterPlan {
     seed: seed ?? 0,
     startAtMs: startAtMsOf(startAt, clock),
     fullSpeed,
+    hasRealPorts: ports !== undefined,
     shape: {
       nodes: Array.from({ length: brokers + controllers }, (_, index) => {
         if (index >= brokers) return { id: index + 1, roles: ['controller'] }
@@ -156,6 +161,7 @@ export function planCluster(options: TestClusterOptions): ClusterPlan {
       settings: {
         ...commonSettings,
         ...clockSettings[clock],
+        ...Object.fromEntries(featureSettings.flatMap((of) => Object.entries(of(clock)))),
         ...checkedSettings(options.settings ?? {}),
       },
       directories: ['/data'],

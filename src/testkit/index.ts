@@ -2,5 +2,5 @@
 
 export { type TestClusterOptions } from './cluster-plan.ts'
 export { recordOf, type RecordToRead } from './record-of.ts'
-export { type TestBackup } from '../features/tiered-storage/testkit/test-backup.ts'
+export type * from '../features/testkit.ts'
 export { TestCluster } from './test-cluster.ts'

@@ -5,11 +5,9 @@
 import { settings } from '../config/settings.ts'
 import { SocketListeners } from '../protocol/listener/listeners.ts'
 import { GrpcTransport } from '../protocol/grpc/client/transport.ts'
-import { kafkaConnector } from '../features/mirrors/host/source-connection.ts'
 import { systemPasswords } from '../host/system/security/system-passwords.ts'
 import { systemSecrets } from '../host/system/security/system-secrets.ts'
 import { partitionLeaders } from '../node/client/partition-leader-client.ts'
-import { type KafkaConnector } from '../features/mirrors/ports/kafka-connector.ts'
 import { type Ports } from '../ports/ports.ts'
 import { type Listener, type ListenOptions } from '../ports/transport.ts'
 import { type ClusterNode } from './sim/sim-cluster.ts'
@@ -59,7 +57,6 @@ export class RealPorts {
     }
     return {
       ...ports,
-      kafka: kafkaConnectionsOf(process, ports),
       passwords: systemPasswords,
       secrets: systemSecrets(nodeSettings),
       listeners: {
@@ -74,22 +71,5 @@ export class RealPorts {
   /** Resolves when the TCP ports of killed brokers are free again. */
   async closed(): Promise<void> {
     await this.#closing
-  }
-}
-
-/** Connections to a mirror's source cluster, which are closed when the broker is killed. */
-function kafkaConnectionsOf(process: SimProcess, { clock }: Ports): KafkaConnector {
-  const connections = kafkaConnector(clock)
-  return {
-    ...connections,
-    open: (target) => {
-      const connection = connections.open(target)
-      if (process.isAlive)
-        process.whenKilled(() => {
-          connection.close()
-        })
-      else connection.close()
-      return connection
-    },
   }
 }

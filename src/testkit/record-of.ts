@@ -5,7 +5,6 @@ import { encodeBatch } from '../protocol/core/record/batch-writer.ts'
 import { BatchIterator, type ConsumedRecord } from '../client/consumer/consumed-record.ts'
 import { encodeRecord } from '../client/producer/encode-record.ts'
 import { type ProducerRecord } from '../client/records.ts'
-import { type QueuedRecord } from '../features/queues/client/worker/queue-options.ts'
 import { handleOf, type TopicHandle } from '../client/topic-handle.ts'
 import { invalidArgument } from './cluster-plan.ts'
 import { host } from './host-timers.ts'
@@ -30,7 +29,7 @@ export interface RecordToRead<K, V> extends ProducerRecord<K, V> {
 export function recordOf<K = Uint8Array, V = Uint8Array | undefined>(
   topic: TopicHandle<K, V> | string,
   record: RecordToRead<K, V>,
-): ConsumedRecord<K, V> & QueuedRecord<K, V> {
+): ConsumedRecord<K, V> & { readonly id: string } {
   const handle = handleOf(topic)
   allowOffline(handle)
   const { key, value, headers, timestampMs } = encodeRecord(handle, record, host.wallMs())

@@ -2,7 +2,6 @@
  * `TestCluster` runs real node code inside the test process, on in-memory disks and an in-memory network. Its clients
  * are ordinary SDK clients that run outside the simulator; only their requests and responses cross into it.
  */
-import { present } from '../base/assert.ts'
 import { nativeCompressor } from '../host/compression/codecs.ts'
 import { type ClientPorts } from '../client/cluster/cluster-view.ts'
 import { SluiceError, sluiceErrorOf } from '../client/errors.ts'
@@ -24,19 +23,14 @@ import { progressOf } from './sim/runtime/time-skipper.ts'
 import { leaderOf, missingReplicas, unreadyNode } from './wait-conditions.ts'
 import { testClientPorts } from './client-ports.ts'
 import { type RealPorts } from './real-ports.ts'
-import {
-  DiskStores,
-  loadTableEncoder,
-  type NewTableEncoder,
-} from '../features/tiered-storage/testkit/store-ports.ts'
-import type { BackupSource, TestBackup } from '../features/tiered-storage/testkit/test-backup.ts'
 import { type TestTime } from './test-time.ts'
 import { VirtualTime } from './virtual-time.ts'
 import { asNodeUser } from './node-user.ts'
+import { type ClusterInternals, type OpenFeature } from './testkit-feature.ts'
+import { testkitFeatures } from '../features/testkit.ts'
 
 /** The poll interval of the wait methods, in cluster time. */
 const pollIntervalMs = 5
-const backupPollMs = 100
 /** A start is normally quick, but can be slow on an overloaded host. */
 const startTimeoutMs = 60_000
 /** How long clients may take to flush their records when the cluster closes. */
@@ -67,8 +61,7 @@ export class TestCluster {
   readonly #clock: ClientPorts['clock']
   readonly #realPorts: RealPorts | undefined
   readonly #compressor: Compressor
-  readonly #isStoreOnDisk: boolean
-  readonly #diskStores = new DiskStores()
+  readonly #features: readonly OpenFeature[]
   #hostCount = 0
   #closing: Promise<void> | undefined
 
@@ -76,28 +69,23 @@ export class TestCluster {
     plan: ClusterPlan,
     { logger }: TestClusterOptions,
     realPorts: RealPorts | undefined,
-    newTableEncoder: NewTableEncoder | undefined,
+    features: readonly OpenFeature[],
   ) {
     const { clock, shape } = plan
     this.#realPorts = realPorts
+    this.#features = features
     // Native codecs run on the thread pool, which virtual time cannot wait for.
     this.#compressor = clock === 'real' ? nativeCompressor() : simCompressor()
     const time = clock === 'real' ? new HostTime() : new VirtualTime(plan)
     this.#time = time
-    // Virtual time cannot wait for a real disk.
-    const storeUrl = shape.settings['remote.log.storage.url'] ?? ''
-    this.#isStoreOnDisk = clock === 'real' && storeUrl.startsWith('file:')
     this.#cluster = new SimCluster<Timeline>(time.timeline, shape, {
       violate: ({ message }) => this.#defects.push(message),
       onResponse: () => undefined,
       portsOf: (node, process, simulated) => {
         const clock = time.withSkips({ ...simulated.clock, wallMs: () => time.wallMs() }, process)
-        const isAlive = (): boolean => node.machine.process() === process
-        const store = plan.clock === 'real' && this.#diskStores.portsFor(simulated, isAlive)
         const transport = asNodeUser(simulated.transport, node.settings)
-        const compressor = this.#compressor
-        const tables = newTableEncoder && { tableEncoder: newTableEncoder(compressor) }
-        const ports = { ...simulated, clock, transport, compressor, ...store, ...tables }
+        let ports = { ...simulated, clock, transport, compressor: this.#compressor }
+        for (const { portsOf } of features) ports = { ...ports, ...portsOf?.(node, process, ports) }
         return realPorts?.portsFor(node, process, ports) ?? ports
       },
       onLog: ({ node, level, event, fields }) => {
@@ -109,6 +97,14 @@ export class TestCluster {
     })
     if (clock === 'real') this.#cluster.slowDisks(0)
     this.#clock = this.#newHost().clock
+    const internals: ClusterInternals = {
+      simulated: this.#cluster,
+      clock: this.#clock,
+      nowMs: () => this.nowMs(),
+      client: () => this.client(),
+      until: async (missing, timeoutMs) => this.#until(missing, timeoutMs ?? time.timeoutMs),
+    }
+    for (const { methodsOf } of features) Object.assign(this, methodsOf?.(internals))
   }
 
   /**
@@ -116,15 +112,16 @@ export class TestCluster {
    * options.
    */
   static async start(options: TestClusterOptions = {}): Promise<TestCluster> {
-    const plan = planCluster(options)
-    const realPorts =
-      options.ports === undefined ? undefined : new (await import('./real-ports.ts')).RealPorts()
-    const cluster = new TestCluster(
-      plan,
+    const plan = planCluster(
       options,
-      realPorts,
-      await loadTableEncoder(plan.shape.settings),
+      testkitFeatures.flatMap(({ settings }) => settings ?? []),
     )
+    const realPorts = plan.hasRealPorts
+      ? new (await import('./real-ports.ts')).RealPorts()
+      : undefined
+    const features: OpenFeature[] = []
+    for (const { open } of testkitFeatures) if (open !== undefined) features.push(await open(plan))
+    const cluster = new TestCluster(plan, options, realPorts, features)
     try {
       await cluster.#runInSimulator(async () => cluster.#cluster.format())
       await cluster.#startNodes(cluster.#cluster.nodes)
@@ -241,9 +238,8 @@ export class TestCluster {
       throw invalidArgument(`ms is ${String(ms)}: expected a non-negative number of milliseconds`)
     }
     const { nodes } = this.#cluster
-    // Tiered storage paces its uploads and deletions by the monotonic clock.
-    const isTiered = nodes.some(({ settings }) => settings['remote.log.storage.url'] !== '')
-    await this.#time.advance(ms, skipIdle && !isTiered ? () => progressOf(nodes) : undefined)
+    const skips = skipIdle && !this.#features.some(({ preventsSkips }) => preventsSkips === true)
+    await this.#time.advance(ms, skips ? () => progressOf(nodes) : undefined)
   }
 
   /**
@@ -297,37 +293,6 @@ export class TestCluster {
         (await condition()) ? undefined : `the condition is still false: ${String(condition)}`,
       timeoutMs ?? this.#time.timeoutMs,
     )
-  }
-
-  /**
-   * Waits for a complete restore point that has everything written so far. The cluster needs the
-   * settings `remote.log.storage.url` and `backup.topics`. The default timeout is that of `waitUntil`.
-   */
-  async backup(options: { readonly timeoutMs?: number } = {}): Promise<TestBackup> {
-    const sinceMs = this.nowMs()
-    const { findBackup, requireBackups } =
-      await import('../features/tiered-storage/testkit/test-backup.ts')
-    await using client = this.client()
-    const source = this.#backupSource(client)
-    await requireBackups(source)
-    let backup: TestBackup | undefined
-    const missing = async (): Promise<string | undefined> => {
-      await sleep(this.#clock, backupPollMs)
-      backup = await findBackup(source, sinceMs)
-      return backup ? undefined : 'no complete restore point was taken: pass a logger to see why'
-    }
-    await this.#until(missing, options.timeoutMs ?? this.#time.timeoutMs)
-    return present(backup, 'a restore point')
-  }
-
-  /**
-   * Restores the result of another cluster's `backup`, like `sluice backup restore --whole-cluster --no-users`.
-   * Resolves with a sentence for each thing that was not restored.
-   */
-  async restore(backup: TestBackup): Promise<readonly string[]> {
-    const { restoreBackup } = await import('../features/tiered-storage/testkit/test-backup.ts')
-    await using client = this.client()
-    return await restoreBackup(this.#backupSource(client), backup)
   }
 
   /**
@@ -419,11 +384,6 @@ export class TestCluster {
     release()
   }
 
-  #backupSource(client: Client): BackupSource {
-    const objects = this.#isStoreOnDisk ? undefined : this.#cluster.objectStore.objects
-    return { client, ports: client.connection().ports, settings: this.#node(1).settings, objects }
-  }
-
   #newHost(): Omit<ClientPorts, 'telemetry'> {
     this.#hostCount += 1
     return testClientPorts(`client-${this.#hostCount}`, {
@@ -474,7 +434,7 @@ export class TestCluster {
     )
     for (const node of this.#cluster.nodes) if (node.shouldRun) this.#cluster.stop(node, 'kill')
     await this.#realPorts?.closed()
-    await this.#diskStores.settled()
+    for (const { close } of this.#features) await close?.()
     this.#time.end()
     this.#throwIfFailed()
   }

@@ -8,10 +8,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest'
 import { openObjectStore } from '../../src/features/tiered-storage/host/open-store.ts'
-import {
-  type ObjectStore,
-  ObjectStoreFault,
-} from '../../src/features/tiered-storage/ports/object-store.ts'
+import { type ObjectStore } from '../../src/features/tiered-storage/ports/object-store.ts'
+import { ObjectStoreFault } from '../../src/ports/fault.ts'
 import { until } from '../chaos/until.ts'
 import { objectStoreContract } from '../contract/object-store-contract.ts'
 import { sluice, sluiceProcess } from '../processes/command.ts'

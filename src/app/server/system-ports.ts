@@ -1,5 +1,4 @@
-/** Creates the engine ports of a real node. This is the only place that selects their implementations. */
-import { hasException } from '../../config/security-policy.ts'
+/** Creates the engine ports of a real node. Only this file and `features/host.ts` select their implementations. */
 import { settings, type Settings } from '../../config/settings.ts'
 import { nativeCompressor } from '../../host/compression/codecs.ts'
 import { limitedCompressor } from '../../host/compression/limited-compressor.ts'
@@ -9,10 +8,7 @@ import { nodeAuthenticator } from '../../protocol/grpc/auth/node-authenticator.t
 import { NodeHandshakes } from '../../protocol/grpc/auth/node-handshakes.ts'
 import { SocketListeners } from '../../protocol/listener/listeners.ts'
 import { GrpcTransport } from '../../protocol/grpc/client/transport.ts'
-import { kafkaConnector } from '../../features/mirrors/host/source-connection.ts'
 import { levelStores } from '../../host/leveldb/level-stores.ts'
-import { openObjectStore, storeAddressOf } from '../../features/tiered-storage/host/open-store.ts'
-import { threadTableEncoder } from '../../features/tables/host/thread-encoder.ts'
 import { useNativeCrc32c } from '../../host/system/native-crc32c.ts'
 import { type ServerTls } from '../../host/tls/tls-acceptor.ts'
 import { openNodeTls } from '../../host/tls/node-tls.ts'
@@ -28,21 +24,14 @@ import { partitionLeaders } from '../../node/client/partition-leader-client.ts'
 import { type Ports } from '../../ports/ports.ts'
 import { type Telemetry } from '../../ports/telemetry.ts'
 import { type ListenOptions } from '../../ports/transport.ts'
-import { threadSchemaChecker } from '../../features/schemas/host/schema-thread.ts'
 import { HostMetrics } from './host-metrics.ts'
+import { hostPorts } from '../../features/host.ts'
 
 /** An open listener and its TLS configuration. */
 export interface OpenedListener {
   readonly listen: ListenOptions
   readonly tls: ServerTls | undefined
 }
-
-const plaintextOptOut = 'plaintext-credentials in security.exceptions on every broker'
-
-/** The bundle is at the same depth in `dist` as this file is in `src`, so the relative path works for both. */
-const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
-const schemaProgram = new URL(`../server/schema-thread.${extension}`, import.meta.url)
-const tableProgram = new URL(`../server/table-thread.${extension}`, import.meta.url)
 
 /**
  * Throws `CertificateError` if a TLS listener is misconfigured. `onListening` is called for each listener that opens.
@@ -101,16 +90,10 @@ export function systemPorts(
       },
     },
     compressor,
-    kafka: kafkaConnector(
-      clock,
-      hasException(nodeSettings, 'plaintext-credentials') ? undefined : plaintextOptOut,
-    ),
     secrets: systemSecrets(nodeSettings),
     passwords: systemPasswords,
     cipher: systemCipher,
-    openObjectStore: async (named) => openObjectStore(storeAddressOf(named)),
-    schemaChecker: threadSchemaChecker(schemaProgram),
-    tableEncoder: threadTableEncoder(tableProgram),
+    ...hostPorts.reduce((all, portsOf) => ({ ...all, ...portsOf(nodeSettings, clock) }), {}),
     ...(auditLog !== '' && { openAudit: auditTopic(auditLog, inner) }),
     tokens: new JwtValidator(nodeSettings, { clock, telemetry }),
   }

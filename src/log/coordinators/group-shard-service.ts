@@ -32,7 +32,7 @@ import {
   type StreamsGroupHeartbeatResponse,
 } from '../../features/streams/core/api/streams-groups.ts'
 import { type OffsetShard } from '../../features/mirrors/core/api/mirrors.ts'
-import { type CoordinatorMarker } from '../../features/streams/core/api/stale-marker.ts'
+import { type CoordinatorMarker } from '../../protocol/core/api/stale-marker.ts'
 import { type RequestContext } from '../../protocol/core/api/request-context.ts'
 import {
   decideHeartbeatConsumerGroup,

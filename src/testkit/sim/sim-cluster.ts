@@ -15,20 +15,19 @@ import { type Clock } from '../../ports/clock.ts'
 import { type Ports } from '../../ports/ports.ts'
 import { type Violation } from './history.ts'
 import { type NodesShape, type PlannedNode } from './cluster-shape.ts'
-import { simTableEncoder } from '../../features/tables/sim/sim-table-encoder.ts'
 import { simCompressor } from './runtime/sim-compressor.ts'
 import { type ServedRequest } from './network/sim-connection.ts'
 import { simEntropy } from './runtime/sim-entropy.ts'
 import { SimMachine } from './runtime/sim-machine.ts'
 import { SimNetwork } from './network/sim-network.ts'
-import { SimObjectStore } from '../../features/tiered-storage/sim/sim-object-store.ts'
 import { simClock, SimProcess } from './runtime/sim-process.ts'
 import { type SimScheduler } from './runtime/sim-scheduler.ts'
 import { type SimLogLine, SimTelemetry } from './runtime/sim-telemetry.ts'
 import { type Timeline } from './runtime/timeline.ts'
-import { checkSchema } from '../../features/schemas/core/checker.ts'
 import { auditTopic } from '../../node/client/audit-topic.ts'
 import { nodeFeatures } from '../../features/node.ts'
+import { simFeatures } from '../../features/sim.ts'
+import { type SimulatedPorts } from './sim-feature.ts'
 
 /** One node of the cluster and the machine it runs on. */
 export interface ClusterNode {
@@ -63,12 +62,11 @@ export class SimCluster<T extends Timeline = SimScheduler> {
   readonly scheduler: T
   readonly network: SimNetwork
   readonly telemetry: SimTelemetry
-  /** The object store shared by all nodes that set `remote.log.storage.url`, whatever its value. */
-  readonly objectStore: SimObjectStore
   readonly nodes: readonly ClusterNode[]
   /** Virtual clock for code that runs outside all machines. */
   readonly clock: Clock
   readonly clusterId: ReturnType<typeof clusterId>
+  readonly #features: readonly SimulatedPorts[]
   readonly #violate: (violation: Violation) => void
   readonly #onStarted: NodeStartHook | undefined
   readonly #portsOf: PortsHook | undefined
@@ -94,7 +92,7 @@ export class SimCluster<T extends Timeline = SimScheduler> {
     this.clock = simClock(
       new SimProcess({ name: 'outside', random: scheduler.random.fork('outside'), scheduler }),
     )
-    this.objectStore = new SimObjectStore(scheduler)
+    this.#features = simFeatures.map((feature) => feature(scheduler))
     this.#violate = hooks.violate
     this.#onStarted = hooks.onStarted
     this.#portsOf = hooks.portsOf
@@ -138,6 +136,12 @@ export class SimCluster<T extends Timeline = SimScheduler> {
     return this.nodes
       .filter(({ planned }) => planned.roles.includes('broker'))
       .map(({ host }) => ({ host, port: clientPort }))
+  }
+
+  /** Returns what a feature simulates for this cluster, by its class: `cluster.find(SimObjectStore)`. */
+  find<S extends SimulatedPorts>(type: new (...args: never[]) => S): S {
+    const found = this.#features.find((feature): feature is S => feature instanceof type)
+    return present(found, 'the simulated ports of a feature')
   }
 
   /** Number of compactions that made a log smaller. */
@@ -242,9 +246,7 @@ export class SimCluster<T extends Timeline = SimScheduler> {
       ...ports,
       ...this.network.portsOf(machine.name, process),
       compressor: simCompressor(),
-      schemaChecker: async (request) => Promise.resolve(checkSchema(request)),
-      tableEncoder: simTableEncoder(simCompressor()),
-      openObjectStore: async () => Promise.resolve(this.objectStore.portOf(process)),
+      ...this.#features.reduce((all, feature) => ({ ...all, ...feature.portsOf(process) }), {}),
     }
   }
 

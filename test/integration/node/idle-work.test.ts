@@ -17,6 +17,7 @@ import {
   numberedAcl,
 } from '../../bench/stored-objects.ts'
 import { startCluster } from '../client/start-cluster.ts'
+import { SimObjectStore } from '../../../src/features/tiered-storage/sim/sim-object-store.ts'
 
 const fewCount = 2
 const manyCount = 100 * fewCount
@@ -123,7 +124,7 @@ test('the backup of unchanged groups does not grow with their number, and a chan
       await addShareGroup(owner, `share-${count}`, { name: 'tiered', id })
     }
     await tiered.advance(3 * intervalMs)
-    const stored = [...tiered.parts().cluster.objectStore.objects.values()]
+    const stored = [...tiered.parts().cluster.find(SimObjectStore).objects.values()]
     const text = stored.map((bytes) => new TextDecoder().decode(bytes)).join('')
     expect(text).toContain(`"group-${total - 1}"`)
     expect(text).toContain(`"share-${total - 1}"`)

@@ -7,7 +7,7 @@ import {
   type BrokerDetailView,
 } from '../../../protocol/http/core/operator-views.ts'
 import { SluiceError } from '../../../client/errors.ts'
-import { ObjectStoreFault } from '../../../features/tiered-storage/ports/object-store.ts'
+import { ObjectStoreFault } from '../../../ports/fault.ts'
 import { checkObjectStore } from '../../../features/tiered-storage/cli/check-object-store.ts'
 import { parseInteger } from '../../operations/integers.ts'
 import { mirrorNotes, mirrorProgress } from '../../../features/mirrors/admin/mirror-status.ts'

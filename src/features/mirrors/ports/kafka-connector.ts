@@ -36,3 +36,10 @@ export interface KafkaConnector {
   /** Returns a cached or new access token from the OAuth client credentials grant (RFC 6749 §4.4). Rejects with `TransportFault`. */
   readonly token: (credentials: SourceCredentials) => Promise<SourceToken>
 }
+
+declare module '../../../ports/ports.ts' {
+  interface Ports {
+    /** If absent, mirrors cannot connect to their source. */
+    readonly kafka?: KafkaConnector
+  }
+}

@@ -25,7 +25,7 @@ import {
   withColumnsOf,
 } from '../core/table/table-metadata.ts'
 import { type TablePolicy } from '../core/table/table-policy.ts'
-import { ObjectStoreFault } from '../../tiered-storage/ports/object-store.ts'
+import { ObjectStoreFault } from '../../../ports/fault.ts'
 import { ManifestFiles } from './manifest-files.ts'
 import { type TableDeps, TableFault } from './table-deps.ts'
 import {

@@ -18,7 +18,7 @@ import { storeMarkKey, unsetMarkCommand } from '../../tiered-storage/core/settin
 import { rejectFilter } from '../core/rows/row-filter.ts'
 import { describeTable, tableNameOf } from '../core/table/description.ts'
 import { hasTable, topicsWithTables } from '../core/table/table-policy.ts'
-import { ObjectStoreFault } from '../../tiered-storage/ports/object-store.ts'
+import { ObjectStoreFault } from '../../../ports/fault.ts'
 import { mapBounded } from '../../../runtime/semaphore.ts'
 import { deleteTable } from './delete-table.ts'
 import { reasonOf, type TableDeps } from './table-deps.ts'

@@ -15,7 +15,7 @@ import {
 import { formatMetadata, parseMetadata } from '../core/table/metadata-json.ts'
 import { type TableMetadata } from '../core/table/table-metadata.ts'
 import { type Entropy } from '../../../ports/entropy.ts'
-import { ObjectStoreFault } from '../../tiered-storage/ports/object-store.ts'
+import { ObjectStoreFault } from '../../../ports/fault.ts'
 import { type Bucket } from '../../tiered-storage/broker/tiered/bucket.ts'
 
 /** What a write of the pointer must follow. */

@@ -2,7 +2,7 @@
 import { isUuid, topicId, type TopicId } from '../../../base/id.ts'
 import { warehouseKey, warehouseUrlOf } from '../core/settings/table-settings.ts'
 import { tablePrefix, warehousePrefix } from '../core/table/layout.ts'
-import { ObjectStoreFault } from '../../tiered-storage/ports/object-store.ts'
+import { ObjectStoreFault } from '../../../ports/fault.ts'
 import { Bucket } from '../../tiered-storage/broker/tiered/bucket.ts'
 import { StoreCheck } from '../../tiered-storage/broker/tiered/store-check.ts'
 import { type WarehouseDeps } from './table-deps.ts'

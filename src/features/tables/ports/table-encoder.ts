@@ -24,3 +24,10 @@ export interface TableEncoder {
   /** Returns all rows of a file, projected to `schema` by field ID. For checkers: it holds every row in memory. */
   readonly read: (file: Uint8Array, schema: TableSchema) => Promise<readonly Row[]>
 }
+
+declare module '../../../ports/ports.ts' {
+  interface Ports {
+    /** If absent, the node cannot write Iceberg tables. */
+    readonly tableEncoder?: TableEncoder
+  }
+}

@@ -1,7 +1,7 @@
 /** Opens and probes a broker's object store at node startup. */
 import { hasException } from '../../../config/security-policy.ts'
 import { type Settings } from '../../../config/settings.ts'
-import { ObjectStoreFault } from '../ports/object-store.ts'
+import { ObjectStoreFault } from '../../../ports/fault.ts'
 import { type Ports } from '../../../ports/ports.ts'
 import { StoreCheck } from './tiered/store-check.ts'
 import { type NodeIdentity, throwIfShared } from '../../../node/directories.ts'

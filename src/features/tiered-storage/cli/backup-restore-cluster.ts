@@ -11,7 +11,7 @@ import {
 } from '../restore/restore-cluster.ts'
 import { restoreMissingUsers, targetOf } from '../restore/restore-metadata.ts'
 import { type RestoreOptions, type RestoringClient } from '../restore/restore.ts'
-import { ObjectStoreFault } from '../ports/object-store.ts'
+import { ObjectStoreFault } from '../../../ports/fault.ts'
 import { formatBytes } from '../../../app/doctor/format-units.ts'
 import { agoText, describeLoss } from '../admin/backup-summary.ts'
 import { CommandError } from '../../../app/operations/failure.ts'

@@ -17,7 +17,7 @@ import {
   readPointOrAdvice,
   type RestorePoint,
 } from '../restore/point-reader.ts'
-import { ObjectStoreFault } from '../ports/object-store.ts'
+import { ObjectStoreFault } from '../../../ports/fault.ts'
 import { Bucket } from '../broker/tiered/bucket.ts'
 import { readNodeConfig } from '../../../app/cli/node-config.ts'
 import { CommandError } from '../../../app/operations/failure.ts'

@@ -7,14 +7,9 @@ import { createHash, randomUUID } from 'node:crypto'
 import fs from 'node:fs/promises'
 import path from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { StorageFault } from '../../../ports/fault.ts'
+import { ObjectStoreFault, StorageFault } from '../../../ports/fault.ts'
 import { type DirectoryLock, type FileStore, writeAt } from '../../../ports/file-store.ts'
-import {
-  type ByteRange,
-  type ObjectStore,
-  ObjectStoreFault,
-  type VersionedObject,
-} from '../ports/object-store.ts'
+import { type ByteRange, type ObjectStore, type VersionedObject } from '../ports/object-store.ts'
 import { lockDirectory } from '../../../host/system/files/directory-lock.ts'
 import { systemCodeOf } from '../../../host/system/files/file-fault.ts'
 import { makePrivate } from '../../../host/system/files/private-directories.ts'

@@ -3,7 +3,8 @@ import { fileURLToPath } from 'node:url'
 import { formats } from '../../../config/formats.ts'
 import { hasException } from '../../../config/security-policy.ts'
 import { type Settings } from '../../../config/settings.ts'
-import { type ObjectStore, ObjectStoreFault } from '../ports/object-store.ts'
+import { type ObjectStore } from '../ports/object-store.ts'
+import { ObjectStoreFault } from '../../../ports/fault.ts'
 import { keepFreedMemory } from '../../../host/system/memory/freed-memory.ts'
 
 /** The location of a store. An empty endpoint or region means that it is not set. */

@@ -1,6 +1,6 @@
 /** Classifies the errors of the AWS SDK, and words them for the operator. */
 import { ownEntry } from '../../../base/own-entry.ts'
-import { ObjectStoreFault } from '../ports/object-store.ts'
+import { ObjectStoreFault } from '../../../ports/fault.ts'
 import { isUntrustedCa } from '../../../host/tls/untrusted-ca.ts'
 
 export interface S3Error {

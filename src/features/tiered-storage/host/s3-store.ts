@@ -10,12 +10,8 @@ import { createHash } from 'node:crypto'
 import { Readable } from 'node:stream'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { crc32c } from '../../../base/crc32c.ts'
-import {
-  type ByteRange,
-  type ObjectStore,
-  ObjectStoreFault,
-  type VersionedObject,
-} from '../ports/object-store.ts'
+import { type ByteRange, type ObjectStore, type VersionedObject } from '../ports/object-store.ts'
+import { ObjectStoreFault } from '../../../ports/fault.ts'
 import { optionalModule } from '../../../host/system/optional-module.ts'
 import { faultOf, isPermanent, isWrongRegion, s3ErrorOf } from './s3-errors.ts'
 

@@ -6,24 +6,7 @@
  * Any call may reject with `ObjectStoreFault` or hang indefinitely. An unacknowledged write may have taken effect, or
  * may still do so later.
  */
-
-/** The store failed, denied the request, or returned unusable data. */
-export class ObjectStoreFault extends Error {
-  override readonly name = 'ObjectStoreFault'
-  /**
-   * Only `failed` is retriable. `unusable` means that the store or its URL is unusable. `damaged` means that the store
-   * works, but one object is missing, truncated or corrupt.
-   */
-  readonly code: 'failed' | 'unusable' | 'damaged'
-  /** The cause is probably a wrong address or a missing permission, which waiting does not fix. */
-  readonly needsOperator: boolean
-
-  constructor(message: string, code: ObjectStoreFault['code'] = 'failed', needsOperator = false) {
-    super(message)
-    this.code = code
-    this.needsOperator = needsOperator
-  }
-}
+import { type Settings } from '../../../config/settings.ts'
 
 /** A small object and its version, for use in a conditional write. */
 export interface VersionedObject {
@@ -80,4 +63,11 @@ export interface ObjectStore {
     signal: AbortSignal,
     onPage?: () => void,
   ) => Promise<readonly string[]>
+}
+
+declare module '../../../ports/ports.ts' {
+  interface Ports {
+    /** Opens the object store that the node's settings name. If absent, tiered storage is unavailable. */
+    readonly openObjectStore?: (settings: Settings) => Promise<ObjectStore>
+  }
 }

@@ -37,7 +37,7 @@ import {
   type StoredObject,
   type TopicSpec,
 } from '../core/tiered/manifest.ts'
-import { ObjectStoreFault } from '../ports/object-store.ts'
+import { ObjectStoreFault } from '../../../ports/fault.ts'
 import { mapBounded } from '../../../runtime/semaphore.ts'
 import { sliceRun, maxOffset, indexOfBatch, minOffset } from '../../../log/storage/log/run.ts'
 import { type Bucket } from '../broker/tiered/bucket.ts'

@@ -14,7 +14,7 @@ import { registryCodec } from '../../schemas/core/registry/records.ts'
 import { Registry } from '../../schemas/core/registry/registry.ts'
 import { type KeyedRecord } from '../../../log/state-machine/core/state-machine.ts'
 import { type Compressor, inflateBatch } from '../../../ports/compressor.ts'
-import { ObjectStoreFault } from '../ports/object-store.ts'
+import { ObjectStoreFault } from '../../../ports/fault.ts'
 import { type BackupReader, type TopicBackup } from './backup-reader.ts'
 import { type RestorePoint, topicBackupOf } from './point-reader.ts'
 

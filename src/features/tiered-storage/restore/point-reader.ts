@@ -22,7 +22,7 @@ import {
   pointsDirectory,
 } from '../core/backup/series.ts'
 import { endOf, type Manifest } from '../core/tiered/manifest.ts'
-import { ObjectStoreFault } from '../ports/object-store.ts'
+import { ObjectStoreFault } from '../../../ports/fault.ts'
 import { type Cipher } from '../../../ports/security/cipher.ts'
 import { mapBounded } from '../../../runtime/semaphore.ts'
 import { type Bucket } from '../broker/tiered/bucket.ts'

@@ -37,7 +37,7 @@ import { CoordinatorClient } from '../../../client/cluster/coordinator-client.ts
 import { isAuthorizationError } from '../../../client/cluster/permissions.ts'
 import { SluiceError } from '../../../client/errors.ts'
 import { type Deadline } from '../../../client/cluster/deadline.ts'
-import { ObjectStoreFault } from '../ports/object-store.ts'
+import { ObjectStoreFault } from '../../../ports/fault.ts'
 import { mapBounded } from '../../../runtime/semaphore.ts'
 import { sleep } from '../../../runtime/sleep.ts'
 import { type BackupReader, type BackupLoss, type TopicBackup } from './backup-reader.ts'

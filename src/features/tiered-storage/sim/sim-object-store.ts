@@ -16,9 +16,12 @@
 import { concatBytes } from '../../../base/bytes.ts'
 import { crc32c } from '../../../base/crc32c.ts'
 import { type Random } from '../../../base/random.ts'
-import { type ObjectStore, ObjectStoreFault, type VersionedObject } from '../ports/object-store.ts'
+import { type ObjectStore, type VersionedObject } from '../ports/object-store.ts'
+import { ObjectStoreFault } from '../../../ports/fault.ts'
 import { type SimProcess } from '../../../testkit/sim/runtime/sim-process.ts'
 import { type Timeline } from '../../../testkit/sim/runtime/timeline.ts'
+import { type Ports } from '../../../ports/ports.ts'
+import { type SimulatedPorts } from '../../../testkit/sim/sim-feature.ts'
 
 export const storeFaultKinds = ['refused', 'unanswered', 'late', 'hung', 'slow', 'garbled'] as const
 export type StoreFaultKind = (typeof storeFaultKinds)[number]
@@ -37,7 +40,7 @@ const url = 'sim://bucket'
 const usualMsMax = 10
 const slowMsMax = 3000
 
-export class SimObjectStore {
+export class SimObjectStore implements SimulatedPorts {
   /** The objects by key. Tests may modify the map to simulate outside access to the bucket. */
   readonly objects = new Map<string, Uint8Array>()
   /** Chooses the fault for each request, if any. */
@@ -53,6 +56,11 @@ export class SimObjectStore {
   constructor(timeline: Timeline) {
     this.#timeline = timeline
     this.#random = timeline.random.fork('object-store')
+  }
+
+  /** All nodes that set `remote.log.storage.url` share this store, whatever its value. */
+  portsOf(process: SimProcess): Partial<Ports> {
+    return { openObjectStore: async () => Promise.resolve(this.portOf(process)) }
   }
 
   /** Returns the object store port of one process. */

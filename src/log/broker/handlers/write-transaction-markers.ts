@@ -8,7 +8,7 @@ import { type PartitionIndex, type Offset } from '../../../base/id.ts'
 import { type ItemError, type Outcome, reject } from '../../../protocol/core/api/error-code.ts'
 import { offsetsTopic } from '../../../protocol/core/api/internal-topics.ts'
 import { type RequestContext } from '../../../protocol/core/api/request-context.ts'
-import { rejectStaleMarker } from '../../../features/streams/core/api/stale-marker.ts'
+import { rejectStaleMarker } from '../../../protocol/core/api/stale-marker.ts'
 import {
   type WriteTransactionMarkersRequest,
   type WriteTransactionMarkersResponse,

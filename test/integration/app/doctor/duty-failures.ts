@@ -12,6 +12,7 @@ import { retentionFailures } from './retention-failures.ts'
 import { tableFailures } from './table-failures.ts'
 import { replicaFailures } from './replica-failures.ts'
 import { erasureFailures } from './erasure-failures.ts'
+import { SimObjectStore } from '../../../../src/features/tiered-storage/sim/sim-object-store.ts'
 
 const cluster = { type: 'cluster', name: '' } as const
 const shareGroup = { type: 'group', name: 'workers' } as const
@@ -32,7 +33,7 @@ export async function backUp(on: MirrorFixture, topics = '.*', intervalMs = 1000
 
 function corrupt(on: MirrorFixture, suffix: string): void {
   for (const key of keysOf(on, suffix))
-    on.brokers.cluster.objectStore.objects.set(key, utf8('{"points":'))
+    on.brokers.cluster.find(SimObjectStore).objects.set(key, utf8('{"points":'))
 }
 
 async function restart({ brokers }: MirrorFixture, downMs = 0): Promise<void> {
@@ -93,7 +94,7 @@ export const failures: {
         says: /restore point is \d+ s old/,
         provoke: async (on) => {
           await backUp(on)
-          on.brokers.cluster.objectStore.faults = () => 'hung'
+          on.brokers.cluster.find(SimObjectStore).faults = () => 'hung'
         },
         repair: healStore,
       },
@@ -127,7 +128,8 @@ export const failures: {
         says: /corrupt: .*\.point/,
         provoke: async (on) => {
           await backUp(on, '.*', hourMs)
-          for (const key of keysOf(on, '.point')) on.brokers.cluster.objectStore.objects.delete(key)
+          for (const key of keysOf(on, '.point'))
+            on.brokers.cluster.find(SimObjectStore).objects.delete(key)
         },
       },
       {

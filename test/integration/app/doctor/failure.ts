@@ -1,5 +1,6 @@
 /** A way to make a background duty fail on a simulated cluster, and the steps that several of them share. */
 import { type MirrorFixture } from '../../features/mirrors/mirror-fixture.ts'
+import { SimObjectStore } from '../../../../src/features/tiered-storage/sim/sim-object-store.ts'
 
 export interface Failure {
   readonly name: string
@@ -18,14 +19,16 @@ export interface Failure {
 export const orders = { type: 'topic', name: 'orders' } as const
 
 export function keysOf({ brokers }: MirrorFixture, suffix: string): readonly string[] {
-  return [...brokers.cluster.objectStore.objects.keys()].filter((key) => key.endsWith(suffix))
+  return [...brokers.cluster.find(SimObjectStore).objects.keys()].filter((key) =>
+    key.endsWith(suffix),
+  )
 }
 
 export function setStore(
   { brokers }: MirrorFixture,
   fails: (operation: string, key: string) => boolean,
 ): void {
-  brokers.cluster.objectStore.faults = ({ operation, key }) =>
+  brokers.cluster.find(SimObjectStore).faults = ({ operation, key }) =>
     fails(operation, key) ? 'refused' : undefined
 }
 

@@ -11,6 +11,7 @@ import { type ClusterClient } from '../../../../src/client/client.ts'
 import { CoordinatorClient } from '../../../../src/client/cluster/coordinator-client.ts'
 import { storeSettings, tiered } from '../../features/tiered-storage/tiered/tiered-fixture.ts'
 import { onCluster, type ClusterFixture } from '../cluster-fixture.ts'
+import { SimObjectStore } from '../../../../src/features/tiered-storage/sim/sim-object-store.ts'
 
 const hourMs = 3_600_000
 const minuteMs = 60_000
@@ -320,7 +321,7 @@ async function upload(client: ClusterClient, fixture: ClusterFixture): Promise<v
 }
 
 function hasUploads({ cluster }: ClusterFixture): boolean {
-  return [...cluster.objectStore.objects.keys()].some((key) => key.endsWith('.records'))
+  return [...cluster.find(SimObjectStore).objects.keys()].some((key) => key.endsWith('.records'))
 }
 
 test('records are accepted while the clocks of all brokers are temporarily an hour behind', async () => {

@@ -17,7 +17,10 @@ import { sleep } from '../../../../src/runtime/sleep.ts'
 import { type Violation } from '../../../../src/testkit/sim/history.ts'
 import { type ScenarioWorkload } from '../cluster/scenario-workload.ts'
 import { type WorkloadContext } from '../cluster/start-workload.ts'
-import { type StoreFaultKind } from '../../../../src/features/tiered-storage/sim/sim-object-store.ts'
+import {
+  SimObjectStore,
+  type StoreFaultKind,
+} from '../../../../src/features/tiered-storage/sim/sim-object-store.ts'
 import { SimCluster } from '../../../../src/testkit/sim/sim-cluster.ts'
 import { checkIncluded, checkResumed } from './drill-rules.ts'
 import { Drill, drillTopics, readDrillTopics, rowsConfig } from './drill.ts'
@@ -63,20 +66,24 @@ export class BackupWorkload implements ScenarioWorkload {
     this.#plan = plan
     this.#random = cluster.scheduler.random.fork('backup')
     this.#drill = this.#drillOn(cluster)
-    cluster.objectStore.onChange = (key, bytes) => {
+    cluster.find(SimObjectStore).onChange = (key, bytes) => {
       if (bytes === undefined && key.includes('/backups/')) count('objects expired')
       if (bytes === undefined || !key.endsWith(`/${headName}`)) return
       const head = decodeHead(bytes)
       if (head.at(-1)?.isPartial === true) count('partial restore points')
       count(this.#healedCount === undefined ? 'restore points under faults' : 'restore points')
       const committedCount = this.#drill.committed.length
-      this.#copies.push({ objects: new Map(cluster.objectStore.objects), head, committedCount })
+      this.#copies.push({
+        objects: new Map(cluster.find(SimObjectStore).objects),
+        head,
+        committedCount,
+      })
     }
   }
 
   start(): void {
     const { faultKinds, faultChance } = this.#plan
-    this.#context.cluster.objectStore.faults = () =>
+    this.#context.cluster.find(SimObjectStore).faults = () =>
       this.#healedCount === undefined && this.#random.chance(faultChance)
         ? faultKinds[this.#random.below(faultKinds.length)]
         : undefined

@@ -35,6 +35,7 @@ import { simCompressor } from '../../../../src/testkit/sim/runtime/sim-compresso
 import { storedBatches } from '../tiered/stored-batches.ts'
 import { type ClusterShape } from '../../../../src/testkit/sim/cluster-shape.ts'
 import { isDeletedKey, sentValueOf } from './keyed-values.ts'
+import { SimObjectStore } from '../../../../src/features/tiered-storage/sim/sim-object-store.ts'
 
 const readBytesMax = 65_536
 const plainBytesMax = 1_048_576
@@ -146,7 +147,7 @@ function withRemoteBatches(
   target: ImagePartition,
   local: { readonly start: number; readonly bytes: Uint8Array },
 ): { readonly start: number; readonly bytes: Uint8Array } {
-  const remote = storedBatches(cluster.objectStore, target)
+  const remote = storedBatches(cluster.find(SimObjectStore), target)
   if (remote === undefined) return local
   const bytes = concatBytes([remote.bytes, bytesFrom(local.bytes, remote.end)])
   return { start: remote.start, bytes }

@@ -14,6 +14,7 @@ import { lateMs } from './delivery-checker.ts'
 import { digestSchedule } from './digests.ts'
 import { type Service, type ShopReader } from './services.ts'
 import { customers, type Item, ledger, orders, visits, type World } from './shop.ts'
+import { SimObjectStore } from '../../../../src/features/tiered-storage/sim/sim-object-store.ts'
 
 export class Operator {
   readonly client: ClusterClient
@@ -95,7 +96,7 @@ export class Operator {
   async checkTable(): Promise<void> {
     const { checker, cluster } = this.#world
     await this.client.admin.tables.flush(visits)
-    const [table] = StoredTableView.all(cluster.sim.objectStore.objects)
+    const [table] = StoredTableView.all(cluster.sim.find(SimObjectStore).objects)
     const rows = (await table?.rows(simTableEncoder(simCompressor()))) ?? []
     const values = rows.map((row) => row[builtInColumns.length])
     const ids = values.flatMap((value) => (typeof value === 'string' ? parseItem(value).id : []))

@@ -13,7 +13,10 @@ import { type Violation } from '../../../../src/testkit/sim/history.ts'
 import { type ScenarioWorkload } from '../cluster/scenario-workload.ts'
 import { type WorkloadContext } from '../cluster/start-workload.ts'
 import { type WorkloadTopic } from '../cluster/workload.ts'
-import { type StoreFaultKind } from '../../../../src/features/tiered-storage/sim/sim-object-store.ts'
+import {
+  SimObjectStore,
+  type StoreFaultKind,
+} from '../../../../src/features/tiered-storage/sim/sim-object-store.ts'
 import { simCompressor } from '../../../../src/testkit/sim/runtime/sim-compressor.ts'
 import { simTableEncoder } from '../../../../src/features/tables/sim/sim-table-encoder.ts'
 import { assertSdkError } from '../transactions/writer.ts'
@@ -53,8 +56,8 @@ export class TableWorkload implements ScenarioWorkload {
     this.#plan = plan
     this.topics = [plan.topic]
     this.#random = cluster.scheduler.random.fork('tables')
-    this.#checker = new TableChecker(cluster.objectStore, count)
-    cluster.objectStore.onChange = (key, bytes) => {
+    this.#checker = new TableChecker(cluster.find(SimObjectStore), count)
+    cluster.find(SimObjectStore).onChange = (key, bytes) => {
       this.#checker.changed(key, bytes === undefined)
     }
     const bootstrap = cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
@@ -65,7 +68,7 @@ export class TableWorkload implements ScenarioWorkload {
     const { cluster, count } = this.#context
     const { faultKinds, faultChance } = this.#plan
     const random = this.#random.fork('store-faults')
-    cluster.objectStore.faults = ({ operation }) => {
+    cluster.find(SimObjectStore).faults = ({ operation }) => {
       if (this.#phase !== 'faults' || !random.chance(faultChance * (operation === 'swap' ? 3 : 1)))
         return undefined
       count('store faults')

@@ -30,12 +30,15 @@ import {
 } from '../../../../src/features/tiered-storage/restore/restore.ts'
 import { ClusterClient } from '../../../../src/client/client.ts'
 import { CoordinatorClient } from '../../../../src/client/cluster/coordinator-client.ts'
-import { ObjectStoreFault } from '../../../../src/features/tiered-storage/ports/object-store.ts'
+import { ObjectStoreFault } from '../../../../src/ports/fault.ts'
 import { sleep } from '../../../../src/runtime/sleep.ts'
 import { Bucket } from '../../../../src/features/tiered-storage/broker/tiered/bucket.ts'
 import { type Violation } from '../../../../src/testkit/sim/history.ts'
 import { type WorkloadContext } from '../cluster/start-workload.ts'
-import { SimObjectStore } from '../../../../src/features/tiered-storage/sim/sim-object-store.ts'
+import {
+  SimObjectStore,
+  SimObjectStore,
+} from '../../../../src/features/tiered-storage/sim/sim-object-store.ts'
 import { storedBatches, unfinishedOffsets } from './stored-batches.ts'
 
 const group = 'backup-check'
@@ -76,7 +79,7 @@ export class RestoreCheck {
   /** Copies the bucket as it is now, replacing any earlier copy. */
   takeBackup(): void {
     this.#copy.objects.clear()
-    for (const [key, bytes] of this.#context.cluster.objectStore.objects)
+    for (const [key, bytes] of this.#context.cluster.find(SimObjectStore).objects)
       this.#copy.objects.set(key, bytes)
   }
 
@@ -112,7 +115,8 @@ export class RestoreCheck {
   /** Commits the end of partition 0 and adds that commit to the copy, as if offsets had been uploaded after the last records. */
   async #commitAtEnd({ spec: topicInfo }: TopicBackup): Promise<number> {
     const { admin } = this.#client
-    const { clock, objectStore } = this.#context.cluster
+    const { clock } = this.#context.cluster
+    const objectStore = this.#context.cluster.find(SimObjectStore)
     const { id: topicId } = await admin.describeTopic(topicInfo.name)
     const offset = present(
       (await admin.listOffsets(topicInfo.name, { type: 'latest' }))[0]?.offset,

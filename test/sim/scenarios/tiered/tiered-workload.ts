@@ -14,6 +14,7 @@ import { type ScenarioWorkload } from '../cluster/scenario-workload.ts'
 import { topicsOf, type WorkloadContext } from '../cluster/start-workload.ts'
 import { WorkloadConsumer, type WorkloadTopic } from '../cluster/workload.ts'
 import {
+  SimObjectStore,
   type StoreFaultKind,
   type StoreRequest,
 } from '../../../../src/features/tiered-storage/sim/sim-object-store.ts'
@@ -61,8 +62,8 @@ export class TieredWorkload implements ScenarioWorkload {
     this.#inner = inner
     this.topics = inner?.topics ?? []
     this.#random = cluster.scheduler.random.fork('store-faults')
-    this.#checker = new BucketChecker(cluster.objectStore)
-    cluster.objectStore.onChange = (key, bytes) => {
+    this.#checker = new BucketChecker(cluster.find(SimObjectStore))
+    cluster.find(SimObjectStore).onChange = (key, bytes) => {
       this.#checker.changed(key, bytes === undefined)
       if (key.endsWith('.records'))
         context.count(bytes === undefined ? 'objects removed' : 'objects')
@@ -81,7 +82,7 @@ export class TieredWorkload implements ScenarioWorkload {
   }
 
   start(): void {
-    this.#context.cluster.objectStore.faults = (request) => this.#faultOf(request)
+    this.#context.cluster.find(SimObjectStore).faults = (request) => this.#faultOf(request)
     this.#inner?.start()
     this.#running.push(this.#monitorLoop(), this.#readRepeatedly())
   }
@@ -182,7 +183,7 @@ export class TieredWorkload implements ScenarioWorkload {
   #unfinished(): string | undefined {
     const { cluster, monitor, history, shape } = this.#context
     const image = monitor.image()
-    if (image === undefined || cluster.objectStore.pendingCount > 0)
+    if (image === undefined || cluster.find(SimObjectStore).pendingCount > 0)
       return 'the object store has requests in flight'
     for (const { topic, topicId, partition } of partitionsOf(image)) {
       if (!isRemoteStorageEnabled(image, topic)) continue

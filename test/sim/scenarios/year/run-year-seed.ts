@@ -23,6 +23,7 @@ import { useTemporaryBrokers } from './temporary-brokers.ts'
 import { Tenant } from './tenant.ts'
 import { WeeklySchedule } from './weekly-schedule.ts'
 import { dayMs, stopModes, YearCluster } from './year-cluster.ts'
+import { SimObjectStore } from '../../../../src/features/tiered-storage/sim/sim-object-store.ts'
 
 const eventCountMax = 5_000_000
 const dayCount = 365
@@ -192,6 +193,6 @@ class YearRun {
     }
     // The new leaders' first records seal the active segments, whose size depends on the day of their last roll.
     await sleep(cluster.sim.clock, compactionMs)
-    return new Map([...tables, ...storedSizes(cluster.nodes, cluster.sim.objectStore)])
+    return new Map([...tables, ...storedSizes(cluster.nodes, cluster.sim.find(SimObjectStore))])
   }
 }

@@ -13,7 +13,7 @@ import { type PointDocument, pointDocument } from '../../core/backup/restore-poi
 import { nextSequence } from '../../core/backup/series.ts'
 import { type HostedPartition } from '../../../../log/partitions/hosted-partition.ts'
 import { type Timer } from '../../../../ports/clock.ts'
-import { ObjectStoreFault } from '../../ports/object-store.ts'
+import { ObjectStoreFault } from '../../../../ports/fault.ts'
 import { Notifier } from '../../../../runtime/notifier.ts'
 import { mapBounded, Semaphore } from '../../../../runtime/semaphore.ts'
 import { type StoredSeries } from '../tiered/stored-series.ts'

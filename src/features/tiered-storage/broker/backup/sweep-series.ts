@@ -14,7 +14,7 @@ import {
   pointsDirectory,
 } from '../../core/backup/series.ts'
 import { referencedNames } from '../../core/tiered/manifest.ts'
-import { ObjectStoreFault } from '../../ports/object-store.ts'
+import { ObjectStoreFault } from '../../../../ports/fault.ts'
 import { mapBounded } from '../../../../runtime/semaphore.ts'
 import { type Bucket } from '../tiered/bucket.ts'
 import { type StoredSeries } from '../tiered/stored-series.ts'

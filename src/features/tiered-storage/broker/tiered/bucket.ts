@@ -6,7 +6,8 @@
 import { equalBytes, MalformedBytesError } from '../../../../base/bytes.ts'
 import { type Clock } from '../../../../ports/clock.ts'
 import { type Entropy } from '../../../../ports/entropy.ts'
-import { type ByteRange, type ObjectStore, ObjectStoreFault } from '../../ports/object-store.ts'
+import { type ByteRange, type ObjectStore } from '../../ports/object-store.ts'
+import { ObjectStoreFault } from '../../../../ports/fault.ts'
 import { withStoreRetries } from './store-retries.ts'
 
 export interface BucketOptions {

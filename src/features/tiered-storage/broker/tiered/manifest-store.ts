@@ -33,7 +33,7 @@ import {
 import { isRemoteStorageEnabled } from '../../core/tiered/policy.ts'
 import { nextStartMark, withMarkedStart } from '../../core/tiered/start-mark.ts'
 import { type HostedPartition } from '../../../../log/partitions/hosted-partition.ts'
-import { ObjectStoreFault } from '../../ports/object-store.ts'
+import { ObjectStoreFault } from '../../../../ports/fault.ts'
 import { Semaphore } from '../../../../runtime/semaphore.ts'
 import { type StoredManifest, type StoredPartition } from './stored-partition.ts'
 import { type TierDeps } from './tier-deps.ts'

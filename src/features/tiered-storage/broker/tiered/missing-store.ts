@@ -9,7 +9,7 @@ import { type MetadataImage } from '../../../../cluster/metadata/core/image/imag
 import { tierPolicy } from '../../core/tiered/policy.ts'
 import { type HostedPartition } from '../../../../log/partitions/hosted-partition.ts'
 import { type RemoteRecords } from '../../../../log/partitions/remote-records.ts'
-import { ObjectStoreFault } from '../../ports/object-store.ts'
+import { ObjectStoreFault } from '../../../../ports/fault.ts'
 
 export class MissingStore {
   readonly #image: () => MetadataImage

@@ -7,7 +7,7 @@
  * - An entry that its reader has not finished is not evicted for `graceMs`. Otherwise many readers would evict each
  *   other's entries and none would make progress.
  */
-import { ObjectStoreFault } from '../../ports/object-store.ts'
+import { ObjectStoreFault } from '../../../../ports/fault.ts'
 import { type Ports } from '../../../../ports/ports.ts'
 import { Backoff } from '../../../../runtime/backoff.ts'
 import { type Lifecycle } from '../../../../runtime/lifecycle.ts'

@@ -9,7 +9,7 @@ import { type MetadataImage } from '../../../../cluster/metadata/core/image/imag
 import { bytesOf } from '../../core/tiered/manifest.ts'
 import { storeGeneration, tierPolicy } from '../../core/tiered/policy.ts'
 import { type HostedPartition } from '../../../../log/partitions/hosted-partition.ts'
-import { ObjectStoreFault } from '../../ports/object-store.ts'
+import { ObjectStoreFault } from '../../../../ports/fault.ts'
 import { Semaphore } from '../../../../runtime/semaphore.ts'
 import { sleep } from '../../../../runtime/sleep.ts'
 import { Throttle } from '../../../../runtime/throttle.ts'

@@ -7,7 +7,7 @@ import { type AbortedRange } from '../../../../log/partitions/core/transactions.
 import { type Manifest, objectIndexAt, type StoredObject } from '../../core/tiered/manifest.ts'
 import { type Block, type ObjectIndex } from '../../core/tiered/object-index.ts'
 import { type RemoteQuery, type RemoteRead } from '../../../../log/partitions/remote-records.ts'
-import { type ObjectStoreFault } from '../../ports/object-store.ts'
+import { type ObjectStoreFault } from '../../../../ports/fault.ts'
 import { sliceRun, minOffset } from '../../../../log/storage/log/run.ts'
 import { type StoredPartition } from './stored-partition.ts'
 import { type TierDeps } from './tier-deps.ts'

@@ -4,7 +4,8 @@
  */
 import { equalBytes, MalformedBytesError, utf8 } from '../../../../base/bytes.ts'
 import { type ClusterId, type NodeId } from '../../../../base/id.ts'
-import { type ObjectStore, ObjectStoreFault } from '../../ports/object-store.ts'
+import { type ObjectStore } from '../../ports/object-store.ts'
+import { ObjectStoreFault } from '../../../../ports/fault.ts'
 import { type Ports } from '../../../../ports/ports.ts'
 import { Bucket } from './bucket.ts'
 

@@ -1,5 +1,5 @@
 /** Retries requests to the object store, for backups and restores, which would otherwise start over after one failure. */
-import { ObjectStoreFault } from '../../ports/object-store.ts'
+import { ObjectStoreFault } from '../../../../ports/fault.ts'
 import { type Ports } from '../../../../ports/ports.ts'
 import { Backoff } from '../../../../runtime/backoff.ts'
 import { sleep } from '../../../../runtime/sleep.ts'

@@ -21,7 +21,7 @@ import {
   decodeIndex,
   type ObjectIndex,
 } from '../../core/tiered/object-index.ts'
-import { ObjectStoreFault } from '../../ports/object-store.ts'
+import { ObjectStoreFault } from '../../../../ports/fault.ts'
 import { mapBounded } from '../../../../runtime/semaphore.ts'
 import { type Bucket } from './bucket.ts'
 

@@ -19,7 +19,7 @@ import {
   sequenceOf,
 } from '../../core/backup/series.ts'
 import { type Manifest } from '../../core/tiered/manifest.ts'
-import { ObjectStoreFault } from '../../ports/object-store.ts'
+import { ObjectStoreFault } from '../../../../ports/fault.ts'
 import { type Bucket } from './bucket.ts'
 import { StoredPartition } from './stored-partition.ts'
 

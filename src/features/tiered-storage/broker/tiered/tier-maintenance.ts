@@ -28,7 +28,7 @@ import {
 } from '../../core/tiered/manifest.ts'
 import { type TierPolicy } from '../../core/tiered/policy.ts'
 import { type HostedPartition } from '../../../../log/partitions/hosted-partition.ts'
-import { ObjectStoreFault } from '../../ports/object-store.ts'
+import { ObjectStoreFault } from '../../../../ports/fault.ts'
 import { maxOffset, minOffset } from '../../../../log/storage/log/run.ts'
 import { type ManifestStore } from './manifest-store.ts'
 import { type StoredPartition } from './stored-partition.ts'

@@ -26,8 +26,7 @@ import {
   type RemoteRecords,
 } from '../../../../log/partitions/remote-records.ts'
 import { type TimedLog } from '../../../../log/partitions/timestamp-lookup.ts'
-import { StorageFault } from '../../../../ports/fault.ts'
-import { ObjectStoreFault } from '../../ports/object-store.ts'
+import { ObjectStoreFault, StorageFault } from '../../../../ports/fault.ts'
 import { Backoff } from '../../../../runtime/backoff.ts'
 import { maxOffset, minOffset } from '../../../../log/storage/log/run.ts'
 import { LeadershipLostError, ManifestStore, type UntieredState } from './manifest-store.ts'

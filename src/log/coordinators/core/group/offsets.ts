@@ -15,7 +15,7 @@ import {
   type FetchOffsetsRequest,
   type FetchOffsetsResponse,
 } from '../../../../protocol/core/api/group-offsets.ts'
-import { rejectStaleMarker } from '../../../../features/streams/core/api/stale-marker.ts'
+import { rejectStaleMarker } from '../../../../protocol/core/api/stale-marker.ts'
 import { decided } from '../../../state-machine/core/state-machine.ts'
 import { ownerOf } from './consumer/consumer-group.ts'
 import { sourceTopicsOf } from '../../../../features/streams/core/coordinator/plan-topology.ts'

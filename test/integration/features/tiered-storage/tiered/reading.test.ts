@@ -4,6 +4,7 @@ import { present } from '../../../../../src/base/assert.ts'
 import { epoch, offset, partitionIndex } from '../../../../../src/base/id.ts'
 import { batchOf, offsetsOf, withBrokers } from '../../../log/broker/broker-fixture.ts'
 import { numbers, withTieredCluster, storeSettings, tiered } from './tiered-fixture.ts'
+import { SimObjectStore } from '../../../../../src/features/tiered-storage/sim/sim-object-store.ts'
 
 test('clients see the log start offset, not the local start offset, and can read everything from there', async () => {
   await withBrokers(
@@ -51,7 +52,7 @@ test('a fetch returns local records immediately while the store hangs', async ()
       const bytes = () => batchOf(['x'], fixture.cluster.clock.wallMs())
       for (const topicId of [old, fresh]) await fixture.produce(1, topicId, { bytes: bytes() })
       await fixture.until(() => fixture.replica(1, 'old')?.log.startOffset() === 1)
-      fixture.cluster.objectStore.faults = () => 'hung'
+      fixture.cluster.find(SimObjectStore).faults = () => 'hung'
       const beganAtMs = fixture.nowMs()
       const partitions = [old, fresh].map((topicId) => ({
         topicId,

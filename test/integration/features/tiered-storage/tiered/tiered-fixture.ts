@@ -14,7 +14,7 @@ import { serde } from '../../../../../src/client/serde.ts'
 import { type HostedPartition } from '../../../../../src/log/partitions/hosted-partition.ts'
 import { Bucket } from '../../../../../src/features/tiered-storage/broker/tiered/bucket.ts'
 import { type ClusterNode } from '../../../../../src/testkit/sim/sim-cluster.ts'
-import { type SimObjectStore } from '../../../../../src/features/tiered-storage/sim/sim-object-store.ts'
+import { SimObjectStore } from '../../../../../src/features/tiered-storage/sim/sim-object-store.ts'
 import { manifestAt, prefixOf } from '../../../../sim/scenarios/tiered/stored-batches.ts'
 import { onCluster, type ClusterFixture } from '../../../client/cluster-fixture.ts'
 
@@ -58,7 +58,7 @@ export class TieredFixture {
     this.on = fixture
     this.client = fixture.newClient()
     this.admin = this.client.admin
-    this.store = fixture.cluster.objectStore
+    this.store = fixture.cluster.find(SimObjectStore)
   }
 
   async create(

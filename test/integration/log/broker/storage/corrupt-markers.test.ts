@@ -10,6 +10,7 @@ import { encodeMarker } from '../../../../../src/protocol/core/record/transactio
 import { manifestAt, prefixOf } from '../../../../sim/scenarios/tiered/stored-batches.ts'
 import { storeSettings } from '../../../features/tiered-storage/tiered/tiered-fixture.ts'
 import { alter, batchOf, withBrokers, type BrokerFixture } from '../broker-fixture.ts'
+import { SimObjectStore } from '../../../../../src/features/tiered-storage/sim/sim-object-store.ts'
 
 /** An eighth of this cache keeps aged batches. That is enough for the small batches, but not for a large one. */
 const settings = { 'log.tail.cache.bytes': '4000000' }
@@ -165,7 +166,7 @@ test('uploads stop before a transaction whose marker may be corrupt', async () =
       await alter(fixture, 1, 't', { key: 'retention.ms', value: '-1' })
       await alter(fixture, 1, 't', { key: 'remote.storage.enable', value: 'true' })
       await fixture.sleep(10_000)
-      const { objectStore } = fixture.cluster
+      const objectStore = fixture.cluster.find(SimObjectStore)
       const prefix = prefixOf(objectStore, present(fixture.replica(1, 't'), 'a replica'))
       const manifest = manifestAt(objectStore, present(prefix, 'a manifest'))
       expect(manifest?.objects.at(-1)?.next).toBe(1)

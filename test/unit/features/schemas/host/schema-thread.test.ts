@@ -4,7 +4,7 @@ import { threadSchemaChecker } from '../../../../../src/features/schemas/host/sc
 
 test('a runaway check is terminated without blocking the event loop, and the next check succeeds', async () => {
   const checker = threadSchemaChecker(
-    new URL('../../../../../src/app/server/schema-thread.ts', import.meta.url),
+    new URL('../../../../../src/features/schemas/host/checker-program.ts', import.meta.url),
     2000,
   )
   const source = (schema: object) =>

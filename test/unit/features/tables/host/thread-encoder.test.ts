@@ -17,7 +17,7 @@ const programOf = (code: string): URL =>
   )
 
 test('the thread encodes, merges and reads, and the caller keeps its bytes', async () => {
-  const encoder = threadTableEncoder(source('app/server/table-thread.ts'))
+  const encoder = threadTableEncoder(source('features/tables/host/encoder-program.ts'))
   const { request, expected } = randomTopic('PROTOBUF', 1)
   const { schema, files } = await encodeAll(request, encoder)
   const merged = await encoder.merge({

@@ -3,7 +3,7 @@
  * coordinator. This matters only for producers that keep their epoch across transactions (Kafka clients before
  * KIP-890). Their transactions are indistinguishable, so a delayed marker would end the next transaction.
  */
-import { reject, type Rejection } from '../../../../protocol/core/api/error-code.ts'
+import { reject, type Rejection } from './error-code.ts'
 
 /** The fields of a transaction marker that the check needs. */
 export interface CoordinatorMarker {

@@ -2,10 +2,10 @@
 import type { DescEnum } from '@bufbuild/protobuf'
 import { present } from '../../../base/assert.ts'
 import { ByteReader, MalformedBytesError, textOf } from '../../../base/bytes.ts'
-import { InexactError } from '../../tables/core/rows/record-reader.ts'
-import { type Cell } from '../../tables/core/rows/requests.ts'
-import { type PrimitiveType } from '../../tables/core/schema.ts'
-import { type StepBudget } from '../core/limits.ts'
+import { InexactError } from '../core/rows/record-reader.ts'
+import { type Cell } from '../core/rows/requests.ts'
+import { type PrimitiveType } from '../core/schema.ts'
+import { type StepBudget } from '../../schemas/core/limits.ts'
 
 export interface Scalar {
   readonly type: PrimitiveType

@@ -1,15 +1,15 @@
 /**
- * The entry point of the worker thread that encodes the rows of Iceberg tables. `features/tables/host/thread-encoder.ts` starts
+ * The entry point of the worker thread that encodes the rows of Iceberg tables. `thread-encoder.ts` starts
  * it and sends it one call at a time.
  */
 import { constants, getPriority, setPriority } from 'node:os'
 import { parentPort } from 'node:worker_threads'
-import { freeBuffer } from '../../base/buffer-refcount.ts'
-import { type EncodedFile } from '../../features/tables/core/rows/requests.ts'
-import { nativeCompressor } from '../../host/compression/codecs.ts'
-import { inlineTableEncoder } from '../../features/tables/host/inline-encoder.ts'
-import type { EncoderCall, EncoderReply } from '../../features/tables/host/thread-encoder.ts'
-import { StorageFault } from '../../ports/fault.ts'
+import { freeBuffer } from '../../../base/buffer-refcount.ts'
+import { type EncodedFile } from '../core/rows/requests.ts'
+import { nativeCompressor } from '../../../host/compression/codecs.ts'
+import { inlineTableEncoder } from './inline-encoder.ts'
+import type { EncoderCall, EncoderReply } from './thread-encoder.ts'
+import { StorageFault } from '../../../ports/fault.ts'
 
 /** Gives the thread about a tenth of a core that the broker's other threads also want. */
 const nicenessAdded = 10

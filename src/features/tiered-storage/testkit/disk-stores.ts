@@ -1,12 +1,7 @@
-/** The object stores and the table encoder of a test cluster's nodes. */
-import { warehouseUrlOf } from '../../tables/core/settings/table-settings.ts'
+/** The object stores of a test cluster's nodes, under the real clock. */
 import { openObjectStore, storeAddressOf } from '../host/open-store.ts'
-import { type Compressor } from '../../../ports/compressor.ts'
 import { type Ports } from '../../../ports/ports.ts'
-import { type TableEncoder } from '../../tables/ports/table-encoder.ts'
-import { ObjectStoreFault } from '../ports/object-store.ts'
-
-export type NewTableEncoder = (compressor: Compressor) => TableEncoder
+import { ObjectStoreFault } from '../../../ports/fault.ts'
 
 /** The stores on the real disk, whose calls do not end when a simulated process is killed. */
 export class DiskStores {
@@ -45,26 +40,5 @@ export class DiskStores {
     const write = start()
     this.#writes.add(write)
     return write.finally(() => this.#writes.delete(write))
-  }
-}
-
-/** Loads the Parquet encoder before a cluster with a warehouse starts, because virtual time cannot wait for an import. */
-export async function loadTableEncoder(
-  settings: Readonly<Record<string, string>>,
-): Promise<NewTableEncoder | undefined> {
-  if (
-    warehouseUrlOf({ 'iceberg.warehouse.url': '', 'remote.log.storage.url': '', ...settings }) ===
-    ''
-  )
-    return undefined
-  try {
-    return (await import('../../tables/host/inline-encoder.ts')).inlineTableEncoder
-  } catch (cause) {
-    // The libraries are ES modules, which Jest cannot require. A test of tiered storage does not need them.
-    if ((settings['iceberg.warehouse.url'] ?? '') === '') return undefined
-    throw new Error(
-      'Iceberg tables need a test runner that can require ES modules, such as Vitest or node:test.',
-      { cause },
-    )
   }
 }
