@@ -207,16 +207,18 @@ export class BrokerHost {
       this.#failWhenAllOffline(directories, signal),
     )
     const checkpoints = present(this.#checkpoints, 'the checkpoints of open directories')
-    this.#broker = new Broker({
-      checkpoints,
-      ports,
-      settings,
-      directories,
-      onFailure,
-      features: this.#features,
-      ...this.#services,
-      identity: { ...identity, incarnationId: checkpoints.incarnationId },
-    })
+    this.#broker = new Broker(
+      {
+        checkpoints,
+        ports,
+        settings,
+        directories,
+        onFailure,
+        ...this.#services,
+        identity: { ...identity, incarnationId: checkpoints.incarnationId },
+      },
+      this.#features,
+    )
     this.#broker.start()
     this.#started.notify()
   }

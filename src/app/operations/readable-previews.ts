@@ -1,6 +1,6 @@
 /** Decodes the keys and values of listed scheduled and dead-letter records with their schemas, for the CLI and the console. */
 import { StepBudget } from '../../features/schemas/core/limits.ts'
-import { schemaIdAt } from '../../features/schemas/core/wire-format.ts'
+import { schemaIdAt } from '../../protocol/core/record/schema-id.ts'
 import { type Client } from '../sdk/client.ts'
 import { type ReadableValue } from '../sdk/readable-records.ts'
 

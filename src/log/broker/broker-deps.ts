@@ -57,7 +57,6 @@ import { DivergedReplicas } from '../replication/diverged-replicas.ts'
 import { type DiskSample } from '../../protocol/core/api/demotion.ts'
 import { type ProbedDirectory } from './health/disk-prober.ts'
 import { type ClientUsage } from '../../cluster/access/core/client-usage.ts'
-import { type BrokerFeature } from './broker-feature.ts'
 import { BrokerServices } from './broker-services.ts'
 import { RetentionPlanner } from './retention-planner.ts'
 import { type StateMachine } from '../state-machine/core/state-machine.ts'
@@ -69,7 +68,6 @@ export interface BrokerOptions {
   readonly ports: Ports
   readonly settings: Settings
   readonly identity: BrokerIdentity
-  readonly features: readonly BrokerFeature[]
   /** The advertised listeners. */
   readonly endpoints: readonly Endpoint[]
   readonly directories: LogDirectories

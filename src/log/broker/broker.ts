@@ -25,9 +25,10 @@ import { coordinate, createBrokerDeps, type BrokerDeps, type BrokerOptions } fro
 import { DemotedReplicas } from '../replication/demoted-replicas.ts'
 import { isUpToDateImage } from './broker-identity.ts'
 import { detectFollowerCrashes } from '../replication/follower-crash-detector.ts'
-import { groupPositions, type GroupPosition } from './group-positions.ts'
+import { groupPositions } from './group-positions.ts'
+import { type GroupPosition } from './broker-services.ts'
 import { UnreadOffsets } from './unread-offsets.ts'
-import { dispatch } from './handlers/dispatch.ts'
+import { assertHandlers, dispatch } from './handlers/dispatch.ts'
 import { type HandlerDeps } from './handlers/handler-deps.ts'
 import { createTopics } from './handlers/auto-create.ts'
 import { findCoordinator } from './handlers/find-coordinator.ts'
@@ -42,6 +43,7 @@ import { HealthReporter } from './health/health-reporter.ts'
 import { ErasureManager } from './erasure-manager.ts'
 import { type ErasureState } from '../../cluster/health/core/erasure-health.ts'
 import { type WritePolicySource } from '../partitions/write-policies.ts'
+import { type BrokerFeature } from './broker-feature.ts'
 
 /** The broker's status, for operators. */
 export interface BrokerStatus {
@@ -60,7 +62,7 @@ export class Broker {
   readonly #deps: HandlerDeps
   readonly #lifecycle: BrokerLifecycle
 
-  constructor(options: BrokerOptions) {
+  constructor(options: BrokerOptions, features: readonly BrokerFeature[]) {
     this.#options = options
     const { ports, settings } = options
     const deps = createBrokerDeps(options)
@@ -83,7 +85,7 @@ export class Broker {
       },
       configOf: (groupId) => groupConfig(metadata.current(), deps.nodeConfig, groupId),
       shareStorage: shareStorage(deps),
-      features: options.features.flatMap((feature) => feature.groups?.(deps) ?? []),
+      features: features.flatMap((feature) => feature.groups?.(deps) ?? []),
     })
     const transactions = new TransactionCoordinator({
       ports,
@@ -105,12 +107,13 @@ export class Broker {
     })
     const serviceDeps = { ...deps, groups, transactions, authorizer: options.authorizer }
     deps.writePolicies.add([coordinatorState])
-    for (const feature of options.features) {
+    for (const feature of features) {
       const service = feature.broker?.(serviceDeps)
       if (service === undefined) continue
       deps.services.add(service)
       deps.writePolicies.add(service.writePolicies ?? [])
     }
+    assertHandlers(deps.services)
     this.#deps = {
       ...serviceDeps,
       transactionTimeoutMsMax: settings['transaction.max.timeout.ms'],

@@ -2,30 +2,16 @@
  * Collects the committed offsets and lag of the groups that this broker coordinates, for a metrics scrape. It queries
  * the partition leaders for their end offsets on demand and keeps no state between scrapes.
  */
-import { type NodeId, type Offset, type PartitionIndex, partitionKey } from '../../base/id.ts'
+import { type NodeId, type Offset, partitionKey } from '../../base/id.ts'
 import { type PartitionId } from '../partitions/core/fetch-session.ts'
 import { type GroupCoordinator } from '../coordinators/group-coordinator.ts'
 import { consumerLag, missedOffsets } from '../coordinators/core/lag.ts'
 import { type BrokerDeps } from './broker-deps.ts'
+import { type GroupPosition } from './broker-services.ts'
 
 /** Limits the group partitions that one broker reports, so that a scrape stays small. */
 const partitionCountMax = 5000
 const timeoutMs = 2000
-
-/** A group's committed offset in one partition. */
-export interface GroupPosition {
-  readonly group: string
-  readonly topic: string
-  readonly partition: PartitionIndex
-  readonly committed: number
-  readonly isShare?: boolean
-  /** Absent if the partition's leader did not respond. For a share group, the number of unprocessed records. */
-  readonly lag?: number
-  /** The offsets that were deleted before the group consumed them. Absent if the partition's leader did not respond. */
-  readonly missedCount?: number
-  /** For a share group, the scheduled records of the whole topic. Absent if they could not be counted. */
-  readonly scheduledCount?: number
-}
 
 export async function groupPositions(
   deps: Pick<BrokerDeps, 'metadata' | 'peerConnections' | 'services'>,

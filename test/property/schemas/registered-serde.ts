@@ -1,7 +1,7 @@
 /** Uses a serde with a cluster's registry as a producer and a consumer do, but without a topic. */
 import { type Client, type Serde } from '../../../src/app/sdk/index.ts'
 import { present } from '../../../src/base/assert.ts'
-import { schemaIdAt } from '../../../src/features/schemas/core/wire-format.ts'
+import { schemaIdAt } from '../../../src/protocol/core/record/schema-id.ts'
 import { schemaCacheOf } from '../../../src/features/schemas/client/schema-cache.ts'
 import { bindingOf } from '../../../src/features/schemas/client/schema-serde.ts'
 

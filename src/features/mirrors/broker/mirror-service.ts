@@ -1,6 +1,7 @@
 /** Runs mirroring on a broker. It adapts the broker's components to `MirrorDeps`, and keeps clients from writing to mirror topics. */
 import { rejectMirrorWrite } from '../../../cluster/metadata/core/image/read-only.ts'
-import { type BrokerService, type ServiceDeps } from '../../../log/broker/broker-feature.ts'
+import { type ServiceDeps } from '../../../log/broker/broker-feature.ts'
+import { type BrokerService } from '../../../log/broker/broker-services.ts'
 import { forward } from '../../../log/broker/handlers/forward.ts'
 import { type WritePolicySource } from '../../../log/partitions/write-policies.ts'
 import { mirrorHealth } from '../core/health/mirror-health.ts'

@@ -3,19 +3,18 @@
  * records. It also keeps unfinished jobs from retention and compaction.
  */
 import { coordinate } from '../../../log/broker/broker-deps.ts'
+import { type ServiceDeps } from '../../../log/broker/broker-feature.ts'
 import {
+  type GroupPosition,
   type BrokerService,
-  type ServiceDeps,
   type ServiceHandler,
-} from '../../../log/broker/broker-feature.ts'
-import { type GroupPosition } from '../../../log/broker/group-positions.ts'
+} from '../../../log/broker/broker-services.ts'
 import { rejectIfDeleted } from '../../../log/broker/handlers/group-offsets.ts'
 import { stateMachineLog } from '../../../log/partitions/state-machine-log.ts'
 import { type WritePolicySource } from '../../../log/partitions/write-policies.ts'
 import { metric, type Metric, type Sample } from '../../../ports/telemetry.ts'
 import { type BrokerHealth } from '../../../protocol/core/api/health.ts'
 import { scheduledTopic } from '../../../protocol/core/api/internal-topics.ts'
-import { SchemaService } from '../../schemas/broker/schema-service.ts'
 import { queueHealth } from '../core/health/queue-health.ts'
 import { scheduleHealth } from '../core/health/schedule-health.ts'
 import { ScheduledRecordManager } from './schedule/scheduled-record-manager.ts'
@@ -161,10 +160,7 @@ function createSchedules(deps: ServiceDeps, jobRetention: JobRetention): Schedul
     areJobsUnfinished: async (jobs, deadlineAtMs) => areJobsUnfinished(deps, jobs, deadlineAtMs),
     mayBeUnfinished: jobRetention.mayBeUnfinished,
     shareGroupsOf: async (topicId) => jobRetention.backlogs.groupsOf(topicId),
-    listVersions: async (subject, deadlineAtMs) =>
-      deps.services
-        .find(SchemaService)
-        .registry.handle('list-schemas', { subject }, { deadlineAtMs }),
+    schemas: () => deps.services.sole.schemas,
   })
   deps.partitions.watchTopic(scheduledTopic, (hosted) => {
     const log = stateMachineLog(deps, hosted)

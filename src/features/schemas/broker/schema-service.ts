@@ -1,10 +1,10 @@
 /** Runs the schema registry on a broker, reserves its topic, and validates the records of topics that require a schema. */
+import { type ServiceDeps } from '../../../log/broker/broker-feature.ts'
 import {
   type BrokerService,
-  type ServiceDeps,
   type ServiceHandler,
   type ServiceHandlers,
-} from '../../../log/broker/broker-feature.ts'
+} from '../../../log/broker/broker-services.ts'
 import { whenApplied } from '../../../log/broker/handlers/catch-up.ts'
 import { forward } from '../../../log/broker/handlers/forward.ts'
 import { stateMachineLog } from '../../../log/partitions/state-machine-log.ts'
@@ -16,6 +16,8 @@ import { isRegistryTopic } from '../core/schemas-topic.ts'
 import { validationKeys } from '../core/settings/schema-settings.ts'
 import { decompressedLog } from './decompressed-log.ts'
 import { SchemaRegistry } from './schema-registry.ts'
+import { type SchemaRequirements } from '../../../log/partitions/core/schema-requirements.ts'
+import { subjectOf } from '../core/wire-format.ts'
 
 export class SchemaService implements BrokerService {
   readonly registry: SchemaRegistry
@@ -34,6 +36,16 @@ export class SchemaService implements BrokerService {
     'take-over-schemas': async (request, context) => {
       const outcome = await forward(this.#deps, 'take-over-schemas', request, context)
       return whenApplied(this.#deps, outcome, context)
+    },
+  }
+
+  readonly schemas: SchemaRequirements = {
+    isRegistryTopic: (topic) => isRegistryTopic(this.#deps.metadata.current(), topic),
+    settingOf: (config, side) => (config[validationKeys[side]] ? validationKeys[side] : undefined),
+    subjectOf,
+    idsOf: async (subject, deadlineAtMs) => {
+      const listed = await this.registry.handle('list-schemas', { subject }, { deadlineAtMs })
+      return listed.ok ? { ok: true, value: listed.value.versions.map(({ id }) => id) } : listed
     },
   }
 

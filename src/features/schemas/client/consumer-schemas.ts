@@ -5,7 +5,7 @@
 import { MalformedBytesError } from '../../../base/bytes.ts'
 import { type Serde } from '../../../base/serde.ts'
 import { RecordCursor } from '../../../protocol/core/record/batch-reader.ts'
-import { schemaIdAt } from '../core/wire-format.ts'
+import { schemaIdAt } from '../../../protocol/core/record/schema-id.ts'
 import { sleep } from '../../../runtime/sleep.ts'
 import { type ClusterView } from '../../../client/cluster/cluster-view.ts'
 import { type OpenedBatch } from '../../../client/consumer/consumed-record.ts'

@@ -12,7 +12,8 @@ import {
   withInnermostSerde,
   type Serde,
 } from '../../../base/serde.ts'
-import { schemaHeaderBytes, schemaIdAt, subjectOf } from '../core/wire-format.ts'
+import { subjectOf } from '../core/wire-format.ts'
+import { schemaHeaderBytes, schemaIdAt } from '../../../protocol/core/record/schema-id.ts'
 import { type SchemaCodec } from '../ports/schema-codec.ts'
 import { SluiceError } from '../../../client/errors.ts'
 import { type SchemaCache } from './schema-cache.ts'

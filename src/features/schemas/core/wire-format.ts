@@ -3,17 +3,8 @@
  * For Protobuf, message indexes follow, which identify the message type within its file.
  */
 import { ByteReader, ByteWriter, MalformedBytesError } from '../../../base/bytes.ts'
-import { int32At } from '../../../base/big-endian.ts'
 import { depthMax } from './limits.ts'
-
-export const schemaHeaderBytes = 5
-
-/** Reads the schema ID of the `length` bytes at `at`. Returns undefined if they do not start with a valid header. */
-export function schemaIdAt(bytes: Uint8Array, at = 0, length = bytes.length): number | undefined {
-  if (length < schemaHeaderBytes || bytes[at] !== 0) return undefined
-  const id = int32At(bytes, at + 1)
-  return id < 0 ? undefined : id
-}
+import { schemaHeaderBytes } from '../../../protocol/core/record/schema-id.ts'
 
 /** The subject for a topic's keys or values, as in Confluent's `TopicNameStrategy`. */
 export function subjectOf(topic: string, side: 'key' | 'value'): string {

@@ -2,7 +2,7 @@
 import type { DescFile, DescMessage } from '@bufbuild/protobuf'
 import { setInt32 } from '../../../base/big-endian.ts'
 import { type SchemaImport } from '../core/api/schemas.ts'
-import { schemaHeaderBytes } from '../core/wire-format.ts'
+import { schemaHeaderBytes } from '../../../protocol/core/record/schema-id.ts'
 import { isBuiltIn, isKnownBuiltIn } from '../core/protobuf/built-in.ts'
 import { linkProto } from '../core/protobuf/link.ts'
 import { ownEntry } from '../../../base/own-entry.ts'

@@ -5,7 +5,8 @@
  */
 import type { DescFile, DescMessage } from '@bufbuild/protobuf'
 import { indexOptionNumbers } from '../core/protobuf/map-entries.ts'
-import { messageIndexBytes, messageIndexesAt, schemaHeaderBytes } from '../core/wire-format.ts'
+import { messageIndexBytes, messageIndexesAt } from '../core/wire-format.ts'
+import { schemaHeaderBytes } from '../../../protocol/core/record/schema-id.ts'
 import { wireMismatch } from './protobuf-wire-check.ts'
 
 /** The user's statement of how the producers treat map entries in message indexes. */

@@ -1,6 +1,6 @@
 /** A slab allocator for encoded records. Allocating a separate buffer for each record takes ten times as long. */
 import { setInt32 } from '../../../base/big-endian.ts'
-import { schemaHeaderBytes } from '../core/wire-format.ts'
+import { schemaHeaderBytes } from '../../../protocol/core/record/schema-id.ts'
 
 const blockBytes = 32_768
 

@@ -1,10 +1,10 @@
 /** Writes and serves Iceberg tables on a broker, and keeps the records that a table has yet to read. */
+import { type ServiceDeps } from '../../../log/broker/broker-feature.ts'
 import {
   type BrokerService,
-  type ServiceDeps,
   type ServiceHandler,
   type ServiceHandlers,
-} from '../../../log/broker/broker-feature.ts'
+} from '../../../log/broker/broker-services.ts'
 import { isUpToDateImage } from '../../../log/broker/broker-identity.ts'
 import { SchemaService } from '../../schemas/broker/schema-service.ts'
 import { TieredStorageService } from '../../tiered-storage/broker/tiered-storage-service.ts'

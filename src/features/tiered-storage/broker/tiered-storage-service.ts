@@ -3,12 +3,12 @@
  * the interfaces that `tiered/` and `backup/` declare.
  */
 import { isStoreRequired } from '../../../config/effective-config.ts'
+import { type ServiceDeps } from '../../../log/broker/broker-feature.ts'
 import {
   type BrokerService,
   type RemoteLog,
-  type ServiceDeps,
   type ServiceHandlers,
-} from '../../../log/broker/broker-feature.ts'
+} from '../../../log/broker/broker-services.ts'
 import { isHighWatermarkCurrent } from '../../../log/broker/handlers/leader-checks.ts'
 import { withReserve } from '../../../log/broker/handlers/purgatory-reserve.ts'
 import { type NodeConnection } from '../../../log/broker/node-connection.ts'

@@ -1,11 +1,15 @@
 /**
  * Dispatches each request to its handler or forwards it to the controller, like Kafka's KafkaApis. The table in
- * `protocol/core/api/operations.ts` decides which, and the compiler requires a handler here for every operation that brokers
- * serve. The service of a feature has the handlers of that feature's operations.
+ * `protocol/core/api/operations.ts` decides which. The operations of a feature have their handlers in its service.
  */
 import { type ApiName, type Apis } from '../../../protocol/core/api/apis.ts'
 import { reject, type Outcome } from '../../../protocol/core/api/error-code.ts'
-import { operationOf, type BrokerApi } from '../../../protocol/core/api/operations.ts'
+import {
+  apisHandledBy,
+  apiNames,
+  operationOf,
+  type BrokerApi,
+} from '../../../protocol/core/api/operations.ts'
 import { type RequestContext } from '../../../protocol/core/api/request-context.ts'
 import { type GroupApi } from '../../coordinators/group-coordinator.ts'
 import { type TransactionApi } from '../../coordinators/transaction-coordinator.ts'
@@ -38,6 +42,8 @@ import { writeTransactionMarkers } from './write-transaction-markers.ts'
 import { fetchOffsets, rejectIfDeleted } from './group-offsets.ts'
 import { serveRange } from '../../repair/serve-range.ts'
 import { probeBroker } from './probe-broker.ts'
+import { assert } from '../../../base/assert.ts'
+import { type BrokerServices } from '../broker-services.ts'
 
 type HandlerOutcome<A extends ApiName> = Outcome<Apis[A]['response']>
 
@@ -168,6 +174,17 @@ const handlerOf: { readonly [A in ApiName]?: Handler<A> } = {
     return whenApplied(deps, outcome, context)
   },
   'delete-topics': deleteTopics,
+}
+
+/** Every operation that brokers serve has exactly one handler: here or in the service of its feature. */
+export function assertHandlers(services: BrokerServices): void {
+  const ofControllers = new Set<ApiName>(
+    apisHandledBy('active-controller', 'quorum-leader', 'voter'),
+  )
+  for (const api of apiNames.filter((each) => !ofControllers.has(each))) {
+    const tables = [handlerOf, services.handlers].filter((table) => api in table)
+    assert(tables.length === 1, `${api} has one handler`)
+  }
 }
 
 /** Handlers run in call order up to their first `await`, unless a request is held for a new leader. */

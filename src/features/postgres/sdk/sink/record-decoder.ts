@@ -6,7 +6,7 @@ import { currentName } from '../../core/column-history.ts'
 import { jsonFields, jsonItems, jsonString } from '../../core/json-parts.ts'
 import { currentKeyFields, type SourceTable } from '../../core/source-rows.ts'
 import { jsonNullsHeader } from '../../core/values.ts'
-import { schemaIdAt } from '../../../schemas/core/wire-format.ts'
+import { schemaIdAt } from '../../../../protocol/core/record/schema-id.ts'
 import { recordJson, type RecordJson } from '../../../schemas/host/record-json.ts'
 import {
   type Client,

@@ -2,7 +2,6 @@
 import { type TopicId } from '../../../../base/id.ts'
 import { type Authorizer } from '../../../../cluster/access/core/authorizer.ts'
 import { type Outcome } from '../../../../protocol/core/api/error-code.ts'
-import { type SubjectVersion } from '../../../schemas/core/api/schemas.ts'
 import { type NodeConfigContext } from '../../../../config/effective-config.ts'
 import { type MetadataImage } from '../../../../cluster/metadata/core/image/image.ts'
 import { EntryValidator, type ValidationContext } from '../../core/schedule/entry-validator.ts'
@@ -13,6 +12,7 @@ import { type Notifier } from '../../../../runtime/notifier.ts'
 import { type Lifecycle } from '../../../../runtime/lifecycle.ts'
 import { type LeaderCalls } from '../../../../log/state-machine/leader-calls.ts'
 import { type ReplicaLog } from '../../../../log/state-machine/replica-log.ts'
+import { type SchemaRequirements } from '../../../../log/partitions/core/schema-requirements.ts'
 
 export interface ScheduleDeps {
   readonly ports: Pick<Ports, 'clock' | 'entropy' | 'files' | 'stores' | 'telemetry'>
@@ -34,11 +34,8 @@ export interface ScheduleDeps {
     jobs: readonly JobLocation[],
     deadlineAtMs: number,
   ) => Promise<Outcome<readonly boolean[]>>
-  /** Queries the schema registry for the versions of a subject that are not deleted. */
-  readonly listVersions: (
-    subject: string,
-    deadlineAtMs: number,
-  ) => Promise<Outcome<{ readonly versions: readonly SubjectVersion[] }>>
+  /** Returns undefined if the broker has no schema registry. */
+  readonly schemas: () => SchemaRequirements | undefined
 }
 
 /** One replica of a partition of `__scheduled`. */
@@ -53,7 +50,7 @@ export interface ScheduleLog extends ReplicaLog {
 
 /** Creates a validator for the latest metadata image. */
 export function newEntryValidator(
-  { metadata, nodeConfig, authorizer, deletions }: ScheduleDeps,
+  { metadata, nodeConfig, authorizer, deletions, schemas }: ScheduleDeps,
   schemaIds?: ValidationContext['schemaIds'],
 ): EntryValidator {
   return new EntryValidator({
@@ -61,6 +58,7 @@ export function newEntryValidator(
     nodeConfig,
     authorizer,
     deletions,
+    schemas: schemas(),
     schemaIds,
   })
 }

@@ -49,13 +49,15 @@ export class SchemaIds {
   }
 
   async #lookUp(subjects: readonly string[], endAtMs: number): Promise<Rejection | undefined> {
+    const schemas = this.#deps.schemas()
+    if (schemas === undefined) return undefined
     for (const subject of subjects) {
       const lookupNumber = ++this.#lookupCount
       const deadlineAtMs = Math.min(endAtMs, this.#deps.ports.clock.nowMs() + lookupTimeoutMs)
-      const found = await this.#deps.listVersions(subject, deadlineAtMs)
+      const found = await schemas.idsOf(subject, deadlineAtMs)
       if (!found.ok && isRetriable(found.code))
         return reject('NOT_READY', `the schemas of ${subject} are unavailable: ${found.message}`)
-      const ids = new Set(found.ok ? found.value.versions.map(({ id }) => id) : [])
+      const ids = new Set(found.ok ? found.value : [])
       if (lookupNumber > (this.#known.get(subject)?.lookupNumber ?? 0))
         this.#known.set(subject, { ids, lookupNumber })
     }

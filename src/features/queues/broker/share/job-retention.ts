@@ -16,7 +16,7 @@ import { longTermOf } from '../../../../runtime/skipped-time.ts'
 import { sleep } from '../../../../runtime/sleep.ts'
 import { DeadLetterRetention, type DeadLetterRetentionDeps } from './dead-letter-retention.ts'
 import { ShareBacklogs } from './share-backlogs.ts'
-import { type Backlogs } from '../../../../log/broker/broker-feature.ts'
+import { type Backlogs } from '../../../../log/broker/broker-services.ts'
 import { type PartitionId } from '../../../../log/partitions/core/fetch-session.ts'
 
 /** What the last retention check of a partition found. */

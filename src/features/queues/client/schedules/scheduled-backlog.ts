@@ -1,5 +1,5 @@
 /** Reads the scheduled records that share groups will receive, for the SDK, the CLI and the JSON API. */
-import { scheduledBacklog } from '../../../../log/coordinators/core/lag.ts'
+import { scheduledBacklog } from '../../core/schedule/backlog.ts'
 import { isCancelledOrClosed, SluiceError } from '../../../../client/errors.ts'
 import { type CallOptions } from '../../../../client/records.ts'
 import { type ScheduledAdmin } from './scheduled-admin.ts'

@@ -14,7 +14,6 @@ import {
   topicConfig,
   type NodeConfigContext,
 } from '../../../../config/effective-config.ts'
-import { validationKeys } from '../../../schemas/core/settings/schema-settings.ts'
 import { isCompacted, type TopicConfig } from '../../../../config/settings/topic-settings.ts'
 import { nameProblem } from '../api/scheduled.ts'
 import { queueOf } from '../../../../cluster/ownership/core/names.ts'
@@ -24,12 +23,12 @@ import {
   type TopicImage,
 } from '../../../../cluster/metadata/core/image/image.ts'
 import { rejectMirrorWrite } from '../../../../cluster/metadata/core/image/read-only.ts'
-import { isRegistryTopic } from '../../../schemas/core/schemas-topic.ts'
 import { batchHeaderBytes } from '../../../../protocol/core/record/batch-header.ts'
 import { recordBytesMax } from '../../../../protocol/core/record/batch-writer.ts'
-import { schemaIdAt, subjectOf } from '../../../schemas/core/wire-format.ts'
+import { schemaIdAt } from '../../../../protocol/core/record/schema-id.ts'
 import { clusterName, type RequestOperation } from '../../../../protocol/core/security/acl.ts'
 import { isInDoubt, markInDoubt, type Entry, type Sender } from './entry.ts'
+import { type SchemaRequirements } from '../../../../log/partitions/core/schema-requirements.ts'
 
 export interface ValidationContext {
   readonly image: MetadataImage
@@ -38,6 +37,8 @@ export interface ValidationContext {
   readonly authorizer: Authorizer | undefined
   /** The names of topics whose deletion the image may lack. */
   readonly deletions?: Pick<ReadonlySet<string>, 'has'>
+  /** Undefined if the broker has no schema registry. */
+  readonly schemas?: SchemaRequirements | undefined
   /** Returns the IDs of a subject's versions, or undefined if they have not been looked up. */
   readonly schemaIds?: ((subject: string) => ReadonlySet<number> | undefined) | undefined
 }
@@ -102,7 +103,7 @@ export class EntryValidator {
   writable(caller: Sender, name: string): Outcome<TopicImage> {
     const rejection = this.authorize(caller, 'write', name)
     if (rejection !== undefined) return rejection
-    if (isInternalTopic(name) || isRegistryTopic(this.image, name))
+    if (isInternalTopic(name) || this.#context.schemas?.isRegistryTopic(name) === true)
       return reject('INVALID_RECORD', `${name} is an internal topic that only brokers can write to`)
     const id = this.image.topicIds.get(name)
     const topic = id === undefined ? undefined : this.image.topics.get(id)
@@ -132,9 +133,12 @@ export class EntryValidator {
     }
     if (key === undefined && isCompacted(config))
       return reject('INVALID_RECORD', `${topic} is compacted and requires a key in every record`)
-    const side = sideWithoutSchema(entry, config)
-    if (side !== undefined) {
-      const message = `a record for ${topic} has a ${side} without a schema ID, which the topic requires (${validationKeys[side]})`
+    // Only the presence of a schema ID is checked here, which needs no registry.
+    for (const side of sides) {
+      const bytes = entry[side]
+      const setting = this.#context.schemas?.settingOf(config, side)
+      if (setting === undefined || bytes === undefined || schemaIdAt(bytes) !== undefined) continue
+      const message = `a record for ${topic} has a ${side} without a schema ID, which the topic requires (${setting})`
       return reject('INVALID_RECORD', message)
     }
     if (timestampMs === -1 || config['message.timestamp.type'] === 'LogAppendTime') return undefined
@@ -148,11 +152,12 @@ export class EntryValidator {
 
   /** Returns the subjects to which the schema IDs in a topic's records must belong. */
   validatedSubjects(topic: string): readonly string[] {
-    if (!this.image.topicIds.has(topic)) return []
+    const { schemas } = this.#context
+    if (schemas === undefined || !this.image.topicIds.has(topic)) return []
     const config = this.config(topic)
     return sides
-      .filter((side) => config[validationKeys[side]])
-      .map((side) => subjectOf(topic, side))
+      .filter((side) => schemas.settingOf(config, side) !== undefined)
+      .map((side) => schemas.subjectOf(topic, side))
   }
 
   /**
@@ -161,10 +166,15 @@ export class EntryValidator {
    */
   validateSchemaIds(entry: Entry): Rejection | undefined {
     const { topic } = entry
+    const { schemas } = this.#context
+    if (schemas === undefined) return undefined
     for (const side of sides) {
-      const [bytes, setting, subject] = [entry[side], validationKeys[side], subjectOf(topic, side)]
+      const bytes = entry[side]
       const id = bytes && schemaIdAt(bytes)
-      if (id === undefined || !this.config(topic)[setting]) continue
+      if (id === undefined) continue
+      const setting = schemas.settingOf(this.config(topic), side)
+      if (setting === undefined) continue
+      const subject = schemas.subjectOf(topic, side)
       if (this.#context.schemaIds?.(subject)?.has(id) !== false) continue
       const message = `a record for ${topic} has a ${side} with schema ID ${id}, but the topic accepts only schemas of the subject ${subject} (${setting}): encode it with a current version`
       return reject('INVALID_RECORD', message)
@@ -245,14 +255,6 @@ function notOwner(caller: Sender, schedule: Entry, { code }: Rejection): Rejecti
   const remove = commandLine('schedule remove', [topic, name])
   const message = `the schedule ${name} of ${topic} belongs to ${principal}, so ${caller.principal} cannot change it. Use another name, or have its owner or an administrator remove it and then set it again: ${remove}`
   return reject(code, message)
-}
-
-/** Checks only that a schema ID is present, which needs no registry. */
-function sideWithoutSchema(entry: Entry, config: TopicConfig): 'key' | 'value' | undefined {
-  const lacksId = (bytes: Uint8Array | undefined): boolean =>
-    bytes !== undefined && schemaIdAt(bytes) === undefined
-  if (config[validationKeys.key] && lacksId(entry.key)) return 'key'
-  return config[validationKeys.value] && lacksId(entry.value) ? 'value' : undefined
 }
 
 /** The dead-letter reason for entries whose topic was deleted. */

@@ -4,7 +4,7 @@
  */
 import { present } from '../../../../base/assert.ts'
 import { recordBytesMax } from '../../../../protocol/core/record/batch-writer.ts'
-import { schemaHeaderBytes } from '../../../schemas/core/wire-format.ts'
+import { schemaHeaderBytes } from '../../../../protocol/core/record/schema-id.ts'
 import { type Entry } from './entry.ts'
 import { occurrenceHeaders } from './occurrence-headers.ts'
 

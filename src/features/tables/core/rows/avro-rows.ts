@@ -16,7 +16,7 @@ import {
 import { avroJsonPart } from '../../../schemas/core/avro/values.ts'
 import { printJson } from '../../../schemas/core/json-value.ts'
 import { StepBudget, stepsOfName } from '../../../schemas/core/limits.ts'
-import { schemaHeaderBytes } from '../../../schemas/core/wire-format.ts'
+import { schemaHeaderBytes } from '../../../../protocol/core/record/schema-id.ts'
 import {
   InexactError,
   inside,

@@ -20,7 +20,7 @@ import {
   stringsOf,
 } from '../../../schemas/core/json-value.ts'
 import { quoted, StepBudget } from '../../../schemas/core/limits.ts'
-import { schemaHeaderBytes } from '../../../schemas/core/wire-format.ts'
+import { schemaHeaderBytes } from '../../../../protocol/core/record/schema-id.ts'
 import {
   InexactError,
   jsonText,

@@ -10,7 +10,7 @@ import {
   walkHeaders,
 } from '../../../../protocol/core/record/batch-reader.ts'
 import { StepBudget } from '../../../schemas/core/limits.ts'
-import { schemaIdAt } from '../../../schemas/core/wire-format.ts'
+import { schemaIdAt } from '../../../../protocol/core/record/schema-id.ts'
 import { type Evolution, evolveSchema } from '../schema-evolution.ts'
 import {
   builtInColumns,

@@ -13,7 +13,7 @@ import { isCompacted } from '../../../../config/settings/topic-settings.ts'
 import { mapBounded } from '../../../../runtime/semaphore.ts'
 import { type BrokerDeps } from '../../broker-deps.ts'
 import { fetchOffsetBounds } from '../../group-positions.ts'
-import { type KeyedStateReason } from '../../broker-feature.ts'
+import { type KeyedStateReason } from '../../broker-services.ts'
 
 const concurrencyMax = 8
 

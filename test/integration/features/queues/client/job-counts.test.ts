@@ -9,7 +9,7 @@ import { interceptedClient } from '../../../client/start-cluster.ts'
 import { group, jobs, numbers } from './jobs.ts'
 import { type QueueFixture, startQueue } from './queue-fixture.ts'
 import { type Broker } from '../../../../../src/log/broker/broker.ts'
-import { type GroupPosition } from '../../../../../src/log/broker/group-positions.ts'
+import { type GroupPosition } from '../../../../../src/log/broker/broker-services.ts'
 import { type Sample } from '../../../../../src/ports/telemetry.ts'
 
 const topic = { type: 'topic', name: 'jobs' } as const

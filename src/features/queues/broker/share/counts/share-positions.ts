@@ -7,8 +7,10 @@ import {
 import { localNodePrincipal } from '../../../../../protocol/core/api/request-context.ts'
 import { mapBounded } from '../../../../../runtime/semaphore.ts'
 import { type BrokerDeps } from '../../../../../log/broker/broker-deps.ts'
-import { fetchOffsetBounds, type GroupPosition } from '../../../../../log/broker/group-positions.ts'
-import { missedOffsets, scheduledBacklog } from '../../../../../log/coordinators/core/lag.ts'
+import { fetchOffsetBounds } from '../../../../../log/broker/group-positions.ts'
+import { type GroupPosition } from '../../../../../log/broker/broker-services.ts'
+import { missedOffsets } from '../../../../../log/coordinators/core/lag.ts'
+import { scheduledBacklog } from '../../../core/schedule/backlog.ts'
 import { type GroupCoordinator } from '../../../../../log/coordinators/group-coordinator.ts'
 import { type ScheduledTopicCounts } from '../../../core/api/scheduled.ts'
 

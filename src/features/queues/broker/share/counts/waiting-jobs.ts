@@ -6,7 +6,8 @@ import { defaultRetryTopic } from '../../../../../cluster/ownership/core/names.t
 import { type Sample } from '../../../../../ports/telemetry.ts'
 import { mapBounded } from '../../../../../runtime/semaphore.ts'
 import { type BrokerDeps } from '../../../../../log/broker/broker-deps.ts'
-import { fetchOffsetBounds, type GroupPosition } from '../../../../../log/broker/group-positions.ts'
+import { fetchOffsetBounds } from '../../../../../log/broker/group-positions.ts'
+import { type GroupPosition } from '../../../../../log/broker/broker-services.ts'
 import { describeJobs } from '../describe-jobs.ts'
 
 const timeoutMs = 2000
