@@ -159,6 +159,7 @@ async function runTests(stage: Stage, mode: RunMode): Promise<Outcome> {
         tool('vitest/vitest.mjs'),
         ...['run', '--config', 'test/vitest.config.ts', '--reporter=default', '--reporter=json'],
         `--outputFile.json=${report}`,
+        ...(isSample ? ['--tagsFilter=!release'] : []),
         ...(stage.select ?? [`--project=${stage.name}`]),
       ],
       mode,

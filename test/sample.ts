@@ -4,11 +4,13 @@
  */
 
 /** `scripts/check.ts` sets this, unless it runs with `--full`. */
-export const isSample = process.env['TEST_SAMPLE'] === '1'
+const isSample = process.env['TEST_SAMPLE'] === '1'
 
-/** All cases, or in CI only the first `count`. */
+/** All cases, or in CI only `count` of them: the first, and others at even distances. */
 export function sample<T>(cases: readonly T[], count = 1): readonly T[] {
-  return isSample ? cases.slice(0, count) : cases
+  if (!isSample || count >= cases.length) return cases
+  const indexes = Array.from({ length: count }, (_, at) => Math.floor((at * cases.length) / count))
+  return cases.filter((_, index) => indexes.includes(index))
 }
 
 /** A number of seeds or runs, which is smaller in CI. */

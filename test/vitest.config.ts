@@ -11,7 +11,6 @@
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config'
-import { isSample } from './sample.ts'
 import { computingFlags } from './tuning/node-flags.ts'
 
 // Workers share this compile cache, which halves the time to load the sources.
@@ -88,7 +87,7 @@ function project(
     test: {
       name,
       sequence: { groupOrder },
-      tags: [{ name: 'release', description: 'Too slow for CI. See sample.ts.', skip: isSample }],
+      tags: [{ name: 'release', description: 'Too slow for CI. See sample.ts.' }],
       maxWorkers: 3,
       isolate: false,
       restoreMocks: true,
