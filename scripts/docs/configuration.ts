@@ -2,33 +2,30 @@
 import { accessSettings } from '../../src/config/settings/access-settings.ts'
 import { addressQuotas, clientQuotas } from '../../src/config/client-quotas.ts'
 import { coordinatorSettings } from '../../src/config/settings/coordinator-settings.ts'
-import { type Setting } from '../../src/config/define.ts'
+import { type Setting, ignoredDoc } from '../../src/config/define.ts'
 import { groupSettings } from '../../src/config/settings/group-settings.ts'
 import { httpSettings } from '../../src/config/settings/http-settings.ts'
 import { logSettings } from '../../src/config/settings/log-settings.ts'
 import { connectionSettings } from '../../src/config/settings/connection-settings.ts'
 import { processSettings } from '../../src/config/settings/process-settings.ts'
 import { memorySettings } from '../../src/config/settings/memory-settings.ts'
-import { mirrorNodeSettings } from '../../src/features/mirrors/core/settings/mirror-settings.ts'
+import { nodeSettings as mirrorNodeSettings } from '../../src/features/mirrors/settings.ts'
 import { nodeSettings } from '../../src/config/settings/node-settings.ts'
 import { quorumSettings } from '../../src/config/settings/quorum-settings.ts'
 import { backupSettings } from '../../src/features/tiered-storage/core/settings/backup-settings.ts'
 import { remoteSettings } from '../../src/features/tiered-storage/core/settings/remote-settings.ts'
 import { replicationSettings } from '../../src/config/settings/replication-settings.ts'
 import { scheduleSettings } from '../../src/features/queues/core/settings/schedule-settings.ts'
-import { schemaSettings } from '../../src/features/schemas/core/settings/schema-settings.ts'
+import { nodeSettings as schemaSettings } from '../../src/features/schemas/settings.ts'
 import { securitySettings } from '../../src/config/settings/security-settings.ts'
 import { settings } from '../../src/config/settings.ts'
 import { shareSettings } from '../../src/features/queues/core/settings/share-settings.ts'
 import { throttleSettings } from '../../src/config/settings/throttle-settings.ts'
-import { tableNodeSettings } from '../../src/features/tables/core/settings/table-settings.ts'
-import {
-  ignoredDoc,
-  ignoredTopicSettings,
-  topicSettings,
-} from '../../src/config/settings/topic-settings.ts'
+import { nodeSettings as tableNodeSettings } from '../../src/features/tables/settings.ts'
+import { ignoredTopicSettings, topicSettings } from '../../src/config/settings/topic-settings.ts'
 import { printSettingValue } from '../../src/config/value.ts'
 import { code, escaped, type Page, referencePage, table, undescribed } from './page.ts'
+import { nodeSettings as streamsSettings } from '../../src/features/streams/settings.ts'
 
 type Entries = readonly (readonly [string, Setting])[]
 
@@ -38,7 +35,7 @@ const sections: Readonly<Record<string, Readonly<Record<string, Setting>>>> = {
   Replication: { ...replicationSettings, ...throttleSettings },
   'Controller and metadata quorum': quorumSettings,
   Memory: memorySettings,
-  'Consumer groups and transactions': coordinatorSettings,
+  'Consumer groups and transactions': { ...coordinatorSettings, ...streamsSettings },
   'Share groups and scheduled records': { ...shareSettings, ...scheduleSettings },
   'Tiered storage': remoteSettings,
   Backup: backupSettings,

@@ -3,18 +3,14 @@
  * Kafka 4.3 in `test/golden/config`, and requires an explanation for every difference, in `kafka-differences.ts` or
  * `kafka-ignored-settings.ts`.
  */
-import { type Setting } from '../../src/config/define.ts'
+import { type Setting, ignoredDoc } from '../../src/config/define.ts'
 import { classifyKafkaKey, kafkaAliases } from '../../src/config/kafka-keys.ts'
 import { fromKafka } from '../../src/config/kafka-names.ts'
 import { missingProtection } from '../../src/config/kafka-security-keys.ts'
 import { parseSettings } from '../../src/config/parse.ts'
 import { settings } from '../../src/config/settings.ts'
 import { groupSettings } from '../../src/config/settings/group-settings.ts'
-import {
-  ignoredDoc,
-  ignoredTopicSettings,
-  isSettingKey,
-} from '../../src/config/settings/topic-settings.ts'
+import { ignoredTopicSettings, isSettingKey } from '../../src/config/settings/topic-settings.ts'
 import { printSettingValue } from '../../src/config/value.ts'
 import { settingOf } from '../../src/cluster/controller/core/config/check.ts'
 import { acceptedByGround } from './kafka-accepted-differences.ts'

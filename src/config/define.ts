@@ -164,3 +164,6 @@ export function choice<const W extends string>(
 ): ChoiceSetting<W> {
   return { type: 'choice', scope, default: value, words, doc }
 }
+
+/** The description of every setting that has no effect. */
+export const ignoredDoc = 'Accepted for compatibility with Kafka tools, but has no effect.'

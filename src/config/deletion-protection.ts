@@ -1,7 +1,7 @@
 /** The topic config that protects a topic from deletion, from DeleteRecords and from shorter retention. */
 import { reject, type Rejection } from '../protocol/core/api/error-code.ts'
 import { boolean } from './define.ts'
-import { restoreKey } from '../features/tiered-storage/core/settings/remote-settings.ts'
+import { restoreKey } from './record-origins.ts'
 
 type Overrides = Readonly<Record<string, string | undefined>>
 

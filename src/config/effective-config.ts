@@ -19,7 +19,6 @@ import {
   mechanismOverrides,
   parseListenerKey,
 } from './settings/listener-settings.ts'
-import { topicMarkerSetting } from '../features/tiered-storage/core/settings/remote-settings.ts'
 import { givenKeys, settings, type SettingKey, type Settings } from './settings.ts'
 import {
   ignoredNodeSetting,
@@ -36,6 +35,7 @@ import {
   displaySettingValue,
   type SettingValue,
 } from './value.ts'
+import { featureSettingRules } from '../features/settings.ts'
 
 /** The part of the metadata image that effective configs depend on. */
 export interface ConfigLayers {
@@ -245,7 +245,7 @@ export function describeNodeConfig(
     .map(([key, value]) => {
       const source = key in ofBroker ? 'broker' : 'cluster'
       const prefixed = parseListenerKey(key)
-      const setting = prefixed === undefined ? topicMarkerSetting(key) : settings[prefixed.key]
+      const setting = prefixed === undefined ? markerSettingOf(key) : settings[prefixed.key]
       return effective([{ key, value, source }], setting ?? ignoredNodeSetting)
     })
   const overrides = mechanismOverrides(node.settings).map(({ key, mechanisms }) =>
@@ -323,7 +323,9 @@ function parseOrDefault(setting: Setting, text: string): SettingValue {
   return result.ok ? result.value : setting.default
 }
 
-/** Whether brokers may have deleted local records that now exist only in the object store. */
-export function isStoreRequired(layers: ConfigLayers): boolean {
-  return layers.configs.get(clusterResource)?.['remote.log.storage.required'] === 'true'
+const markers = featureSettingRules.flatMap((rules) => Object.entries(rules.markers ?? {}))
+
+/** The declaration of a cluster config whose key ends in an ID. Undefined for any other key. */
+export function markerSettingOf(key: string): Setting | undefined {
+  return markers.find(([prefix]) => key.startsWith(prefix))?.[1]
 }

@@ -8,7 +8,6 @@ import { parseTopicPattern, topicNamePattern } from '../base/topic-pattern.ts'
 import { readPrincipalRules } from '../protocol/core/certificate/principal-rules.ts'
 import { readJaasCredentials } from '../protocol/core/security/jaas-config.ts'
 import { scramMechanisms } from '../protocol/core/security/scram.ts'
-import { parseBackupTopics } from '../features/tiered-storage/core/settings/backup-topics.ts'
 import { type Format } from './define.ts'
 
 const mechanisms = [...scramMechanisms, 'PLAIN', 'OAUTHBEARER']
@@ -35,24 +34,10 @@ export const formats = {
     pattern: /^(?:[\w.:-]+|\[[\w.:]+\])\s*:\s*\d{1,10}$/,
   },
   topicName: { expected: 'a topic name', pattern: topicNamePattern },
-  tableName: {
-    expected: 'at most 249 lowercase letters, digits and underscores',
-    pattern: /^[a-z\d_]{1,249}$/,
-  },
-  jsonSchema: {
-    expected: 'the text of a JSON Schema, such as {"properties":{"id":{"type":"integer"}}}',
-    pattern: /^\s*\{/,
-  },
   uuid: { expected: 'an ID of 22 characters', pattern: uuidPattern },
   regex: {
     expected: 'a regular expression',
     regex: parseTopicPattern,
-  },
-  backupTopics: {
-    expected: 'a regular expression for topic names, such as .* or orders|payments',
-    // Without groups, classes and alternatives, a character that no topic name has must be optional.
-    pattern: /[|([{]|^(?:[\w.+*?^$-]|\\.|[^\w.+*?^$\\-][*?])*$/,
-    regex: parseBackupTopics,
   },
   storeUrl: {
     expected: 's3://BUCKET, s3://BUCKET/PREFIX or file:///DIRECTORY',

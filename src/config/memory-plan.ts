@@ -3,34 +3,52 @@
  * per process, and are scaled down proportionally below that. An explicitly configured value is never changed.
  */
 import { requestItemCountMax } from '../protocol/core/api/request-limits.ts'
-import { type Settings, settings as table } from './settings.ts'
+import { type Settings, settings as table, type SettingKey } from './settings.ts'
+import { type Setting } from './define.ts'
+import { present } from '../base/assert.ts'
+import { type ProcessMemory } from './setting-rules.ts'
+import { isSettingKey } from './settings/topic-settings.ts'
+import { featureSettingRules } from '../features/settings.ts'
 
 const mib = 1024 * 1024
 
 /** With at least this much memory per process, the defaults apply unchanged. */
 const fullBytes = 2048 * mib
 
-/** The settings that size a buffer or cache outside the JavaScript heap. */
-const bufferSettings = [
-  'socket.memory.max.bytes',
-  'queued.max.bytes',
-  'log.tail.cache.bytes',
-  'log.cleaner.dedupe.buffer.size',
-  'remote.log.cache.bytes',
-] as const
-
-const jobStatusKey = 'share.coordinator.job.status.max.bytes'
-/** The share of the heap for job statuses, if one broker has a replica of every partition of `__share_group_state`. */
-const jobStatusHeapRatio = 3 / 16
-
-/** The budgets for state that clients create. Their defaults suit `fullHeapBytes`, and scale with the heap. */
-const stateSettings = ['producer.state.max.bytes', 'coordinator.state.max.bytes'] as const
+/** The budgets for state that clients create suit this heap, and scale with it. */
 const fullHeapBytes = 4096 * mib
 /** The heap of a node without clients. */
 const idleHeapBytes = 48 * mib
 
+type NumericKey = { [K in SettingKey]: Settings[K] extends number ? K : never }[SettingKey]
+type Sizer = (configured: Settings, memory: ProcessMemory) => number
+
+/** Sizes a buffer or cache outside the JavaScript heap. */
+function buffer(key: NumericKey): readonly [string, Sizer] {
+  return [key, (configured, { scale }) => configured[key] * scale]
+}
+
+/** Sizes a budget for state in the heap. */
+function budget(key: NumericKey): readonly [string, Sizer] {
+  return [
+    key,
+    (configured, { heapBytes }) =>
+      configured[key] * Math.min(1, (heapBytes - idleHeapBytes) / (fullHeapBytes - idleHeapBytes)),
+  ]
+}
+
+const sizers = new Map<string, Sizer>([
+  buffer('socket.memory.max.bytes'),
+  buffer('queued.max.bytes'),
+  buffer('log.tail.cache.bytes'),
+  buffer('log.cleaner.dedupe.buffer.size'),
+  ...featureSettingRules.flatMap(({ sizes = {} }) => Object.entries(sizes)),
+  budget('producer.state.max.bytes'),
+  budget('coordinator.state.max.bytes'),
+])
+
 /** Every setting that the plan may lower. */
-export const sizedSettings = [...bufferSettings, jobStatusKey, ...stateSettings] as const
+export const sizedSettings = [...sizers.keys()].filter(isSettingKey)
 
 /**
  * Heap budget for each item of a request. The most expensive items use 1 to 2 KiB while they are handled, including the
@@ -60,7 +78,7 @@ export interface MemoryPlan {
 /** `isConfigured` returns whether a flag, an environment variable or the config file sets a key. */
 export function planMemory(
   configured: Settings,
-  isConfigured: (key: (typeof sizedSettings)[number]) => boolean,
+  isConfigured: (key: SettingKey) => boolean,
   { totalBytes, heapBytes }: MemoryLimits,
 ): MemoryPlan {
   const processCount = configured['process.roles'].includes('broker')
@@ -69,20 +87,13 @@ export function planMemory(
   const processBytes = Math.floor(totalBytes / processCount)
   const scale = Math.min(1, processBytes / fullBytes)
   const brokerHeapMib = Math.floor(Math.min(heapBytes, Math.max(128 * mib, processBytes / 2)) / mib)
-  const statusBytes =
-    (jobStatusHeapRatio * brokerHeapMib * mib) /
-    configured['share.coordinator.state.topic.num.partitions']
-  const heapScale = Math.min(
-    1,
-    (brokerHeapMib * mib - idleHeapBytes) / (fullHeapBytes - idleHeapBytes),
-  )
+  const memory = { scale, heapBytes: brokerHeapMib * mib }
   const sized = sizedSettings
     .filter((key) => !isConfigured(key))
     .map((key) => {
-      const ratio = stateSettings.some((each) => each === key) ? heapScale : scale
-      const bytes =
-        key === jobStatusKey ? Math.min(configured[key], statusBytes) : configured[key] * ratio
-      return [key, Math.max(table[key].min, Math.floor(bytes))] as const
+      const setting: Setting = table[key]
+      const bytes = present(sizers.get(key), `the sizer of ${key}`)(configured, memory)
+      return [key, Math.max(setting.type === 'int' ? setting.min : 0, Math.floor(bytes))] as const
     })
   return { settings: { ...configured, ...Object.fromEntries(sized) }, processBytes, brokerHeapMib }
 }

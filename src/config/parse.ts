@@ -26,7 +26,6 @@ import {
   settings,
 } from './settings.ts'
 import { standardAuthorizer } from './settings/access-settings.ts'
-import { encryptionKeyLengthMin } from '../features/tiered-storage/core/settings/backup-settings.ts'
 import { rackAwareSelector } from './settings/replication-settings.ts'
 import { isSettingKey } from './settings/topic-settings.ts'
 import { missingFeatureOf } from './unused-settings.ts'
@@ -37,6 +36,7 @@ import {
   type SettingValue,
   unquoted,
 } from './value.ts'
+import { featureSettingRules } from '../features/settings.ts'
 
 type AnyKey = SettingKey | ListenerSettingKey
 
@@ -135,7 +135,7 @@ export function parseSettings(layers: readonly SettingLayer[]): ParsedSettings {
     ...given.flatMap(shadowedAliasWarnings),
     ...listenerCaseWarnings(values),
     ...selectorWarnings(values),
-    ...encryptionKeyWarnings(values),
+    ...featureSettingRules.flatMap(({ warnings }) => warnings?.(values) ?? []),
   ]
   const keys = new Set(sourced.filter(({ source }) => source !== 'default').map(({ key }) => key))
   return { ok: true, settings: { ...values, [givenKeys]: keys }, sourced, warnings }
@@ -364,15 +364,6 @@ function selectorWarnings({ 'replica.selector.class': selector }: Settings): rea
   if (selector === '' || selector === rackAwareSelector) return []
   return [
     `Setting replica.selector.class is ignored, because Sluice cannot load ${selector}: consumers fetch from the leader. To let them fetch from followers, set it to ${rackAwareSelector}.`,
-  ]
-}
-
-// @warning advice: `backup.encryption.key` is short.
-/** A short key does not stop the node, because its restore points still have the records. */
-function encryptionKeyWarnings({ 'backup.encryption.key': key }: Settings): readonly string[] {
-  if (key === '' || key.length >= encryptionKeyLengthMin) return []
-  return [
-    `Setting backup.encryption.key is ignored, because it has fewer than ${encryptionKeyLengthMin} characters: restore points omit the credentials of users.`,
   ]
 }
 

@@ -11,6 +11,9 @@ import { text } from './define.ts'
 
 export const originsKey = 'sluice.record.origins'
 
+/** A topic with this config is being restored, and accepts records only from the backup. */
+export const restoreKey = 'remote.restore.from'
+
 export const originsSetting = text(
   'static',
   '',

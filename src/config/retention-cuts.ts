@@ -7,9 +7,8 @@ import {
   type AlterConfigsRequest,
   type ConfigResource,
 } from '../protocol/core/api/cluster-admin.ts'
-import { seriesKey } from '../features/tiered-storage/core/settings/backup-settings.ts'
-import { deletedTopicPrefix } from '../features/tiered-storage/core/settings/remote-settings.ts'
 import { topicSettings } from './settings/topic-settings.ts'
+import { featureSettingRules } from '../features/settings.ts'
 
 type Values = Readonly<Record<string, string | undefined>>
 type ValuesOf = (resource: ConfigResource) => Values
@@ -54,14 +53,9 @@ const limits = {
 type TopicKey = keyof typeof limits | 'cleanup.policy'
 
 const topicKeys = ['cleanup.policy', ...Object.keys(limits)]
-const tieringKey = 'remote.storage.enable'
-const tableKey = 'sluice.iceberg.retention.ms'
-
-/** The limits of copies in the object store, each with the start of the cluster configs that show such copies exist. */
-const storeLimits: ReadonlyMap<string, string> = new Map([
-  ['backup.retention.ms', seriesKey],
-  ['remote.log.keep.after.delete.ms', deletedTopicPrefix],
-])
+const rules = new Map(
+  featureSettingRules.flatMap(({ retention = {} }) => Object.entries(retention)),
+)
 
 const cluster = { type: 'cluster', name: '' } as const
 const anyRecord = { type: 'any' } as const
@@ -73,10 +67,11 @@ export function isRetentionKey(key: string): key is TopicKey {
 
 /** Whether `retentionCuts` could find anything in this edit. */
 export function affectsRetention({ resource: { type }, changes }: ConfigEdit): boolean {
+  const isOfCopies = (key: string): boolean => rules.get(key)?.type === 'copies'
   if (type === 'topic')
-    return changes.some(({ key }) => [...topicKeys, tieringKey, tableKey].includes(key))
+    return changes.some(({ key }) => isRetentionKey(key) || (rules.has(key) && !isOfCopies(key)))
   if (type !== 'cluster' && type !== 'broker') return false
-  return changes.some(({ key }) => storeLimits.has(key) || inheritingKeyOf(key) !== undefined)
+  return changes.some(({ key }) => isOfCopies(key) || inheritingKeyOf(key) !== undefined)
 }
 
 export function retentionCuts(
@@ -139,17 +134,18 @@ class Comparison {
   #ofOverride(topic: ConfigResource, key: string): readonly CutReach[] {
     if (isRetentionKey(key)) return this.#brokers.flatMap((one) => this.#onBroker(topic, one, key))
     const [before, after] = [this.#stored.valuesOf(topic)[key], this.#after(topic)[key]]
-    if (key === tieringKey) return before === 'true' && after !== 'true' ? [anyRecord] : []
-    const isCut = key === tableKey && isLower(after ?? '-1', before ?? '-1')
+    const type = rules.get(key)?.type
+    if (type === 'switch') return before === 'true' && after !== 'true' ? [anyRecord] : []
+    const isCut = type === 'table-age' && isLower(after ?? '-1', before ?? '-1')
     return isCut ? [{ type: 'table-age', ms: Number(after) }] : []
   }
 
   #cutsCopies(node: ConfigResource, key: string): boolean {
     const { valuesOf } = this.#stored
-    const marker = storeLimits.get(key)
+    const rule = rules.get(key)
     return (
-      marker !== undefined &&
-      Object.keys(valuesOf(cluster)).some((one) => one.startsWith(marker)) &&
+      rule?.type === 'copies' &&
+      Object.keys(valuesOf(cluster)).some((one) => one.startsWith(rule.markerPrefix)) &&
       isLower(this.#ofNode(this.#after, node, key), this.#ofNode(valuesOf, node, key))
     )
   }

@@ -1,13 +1,9 @@
 /** Computes the changes that make a cluster match a `Spec`. Pure: it reads neither files nor the cluster. */
-import { isBackupStateKey } from '../../features/tiered-storage/core/settings/backup-settings.ts'
 import { type ConfigResource } from '../../protocol/core/api/cluster-admin.ts'
 import { type DescribeResourcesResponse } from '../../protocol/core/api/describe-resources.ts'
 import { jsonKeyOrderKey } from '../../config/json-key-order.ts'
 import { originsKey } from '../../config/record-origins.ts'
-import {
-  restoreKey,
-  topicMarkerSetting,
-} from '../../features/tiered-storage/core/settings/remote-settings.ts'
+import { markerSettingOf } from '../../config/effective-config.ts'
 import { validateAcl } from '../../cluster/controller/core/security/validate-acl.ts'
 import { type GroupFacts } from '../../cluster/ownership/core/evidence.ts'
 import { deadLetterKey } from '../../cluster/ownership/core/names.ts'
@@ -19,6 +15,7 @@ import { type ConfigSpec, labelOf, sectionOf, type Spec, formatVersionMax } from
 import { type Line, lineError } from './yaml-tree.ts'
 import { topicsKeptBySuffix } from './suffix-rule.ts'
 import { protectionKey } from '../../config/deletion-protection.ts'
+import { featureSettingRules } from '../../features/settings.ts'
 
 export interface State extends DescribeResourcesResponse {
   /** `isCurrent`: the user has the password that the file refers to. */
@@ -47,11 +44,10 @@ export type Change = Action & { readonly line: Line; readonly text: readonly str
 /** Settings that reassignments, drains, restores and the controller maintain. They are neither exported nor pruned. */
 export function isOperationalKey(key: string): boolean {
   return (
-    /\.replication\.throttled\.|^cordoned\.log\.dirs$|^remote\.log\.storage\.required$/.test(key) ||
-    isBackupStateKey(key) ||
-    key === restoreKey ||
+    /\.replication\.throttled\.|^cordoned\.log\.dirs$/.test(key) ||
     key === originsKey ||
-    topicMarkerSetting(key) !== undefined
+    featureSettingRules.some(({ stateKeys = [] }) => stateKeys.includes(key)) ||
+    markerSettingOf(key) !== undefined
   )
 }
 

@@ -2,7 +2,8 @@
 import { ownEntry } from '../../base/own-entry.ts'
 import { isIgnoredDynamicKey } from '../../config/kafka-keys.ts'
 import { topicConfigOf } from '../../config/kafka-names.ts'
-import { ignoredDoc, ignoredTopicSettings } from '../../config/settings/topic-settings.ts'
+import { ignoredTopicSettings } from '../../config/settings/topic-settings.ts'
+import { ignoredDoc } from '../../config/define.ts'
 import { type Shell } from './shell.ts'
 
 // @warning input: A topic setting is stored under its Sluice name.

@@ -97,10 +97,9 @@ async function parseConfig(
   const adapted = applyKafkaDefaults(parsed, layers)
   if (!adapted.ok) throw invalid(adapted.message)
   const listenerWarnings = advertisedListenerWarnings(adapted.settings)
-  const missingStore = missingStoreWarnings(adapted.settings)
   return {
     ...adapted,
-    remarks: [...notes, ...parsed.warnings, ...listenerWarnings, ...missingStore],
+    remarks: [...notes, ...parsed.warnings, ...listenerWarnings],
   }
 }
 
@@ -219,17 +218,6 @@ function checkPatternEscapes(text: string, path: string): void {
         `Setting ${key} in ${path} has \\${letter}, which a properties file reads as ${letter}. Double each backslash: \\\\${letter}`,
       )
   }
-}
-
-// @warning advice: `backup.topics` is set without an object store, so backups fail and `doctor` reports it.
-/** Not an error, because the broker serves clients, and its health report shows the failing backups. */
-function missingStoreWarnings(settings: Settings): readonly string[] {
-  const isBroker = settings['process.roles'].includes('broker')
-  return isBroker && settings['backup.topics'] !== '' && settings['remote.log.storage.url'] === ''
-    ? [
-        'Setting backup.topics needs an object store. Set remote.log.storage.url, or remove backup.topics.',
-      ]
-    : []
 }
 
 function invalid(message: string): StartFailure {

@@ -13,6 +13,9 @@ export function nodeDirOf(dir: string, id: number): string {
   return join(dir, `node-${id}`)
 }
 
+/** The setting that a local cluster points at its own directory, so that tables work at once. */
+export const warehouseKey = 'iceberg.warehouse.url'
+
 /** The directory of the Iceberg tables, which all nodes share. */
 export function warehouseDirOf(dir: string): string {
   return join(dir, 'warehouse')

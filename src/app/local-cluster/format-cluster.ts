@@ -7,15 +7,15 @@ import { join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { clusterId, directoryId, nodeId } from '../../base/id.ts'
 import { readProperties, writeProperties } from '../../config/properties.ts'
-import { warehouseKey } from '../../features/tables/core/settings/table-settings.ts'
 import { formatNode, type InitialController } from '../../node/format-node.ts'
 import { parseKeyValue, readConfig } from '../config/read-config.ts'
 import { storagePorts } from '../server/storage-ports.ts'
 import { configFileOf } from './node-process.ts'
-import { nodeDirOf, removeNodes, warehouseDirOf } from './cluster-dir.ts'
+import { nodeDirOf, removeNodes, warehouseDirOf, warehouseKey } from './cluster-dir.ts'
 import { LocalClusterError } from './local-cluster-error.ts'
 import { type PlannedNode } from './plan.ts'
 import { type LocalClusterState, type LocalNode } from './state-file.ts'
+import { isSettingKey } from '../../config/settings/topic-settings.ts'
 
 export interface FormatClusterOptions {
   readonly dir: string
@@ -107,7 +107,10 @@ async function configOf(
   const template = readProperties(await readFile(join(templates, planned.template), 'utf8'))
   const given = Object.fromEntries(shared.set.map(parseKeyValue))
   // With an object store, tables go there, as on any other cluster.
-  const needsWarehouse = !shared.withoutWarehouse && (given['remote.log.storage.url'] ?? '') === ''
+  const needsWarehouse =
+    isSettingKey(warehouseKey) &&
+    !shared.withoutWarehouse &&
+    (given['remote.log.storage.url'] ?? '') === ''
   return {
     ...template,
     'node.id': String(planned.id),

@@ -103,7 +103,7 @@ export type {
   TablePartition,
   TableState,
 } from '../../features/tables/core/api/tables.ts'
-export type { MirrorDifference } from '../../features/mirrors/core/api/mirrors.ts'
+export type { MirrorDifference } from '../../protocol/core/api/mirror-state.ts'
 export type { PromotionResult } from '../../features/mirrors/core/promotion-result.ts'
 export { type AclAdmin, type NewAcl, type UserAdmin } from '../../client/admin/security-admin.ts'
 export { type Producer } from '../../client/producer/producer.ts'

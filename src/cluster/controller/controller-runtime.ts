@@ -14,7 +14,7 @@ import { type RequestContext } from '../../protocol/core/api/request-context.ts'
 import { dynamicSetting } from '../../config/effective-config.ts'
 import { type Settings } from '../../config/settings.ts'
 import { isSameDisk } from './core/cluster/register.ts'
-import { Controller, type ControllerApi } from './core/controller.ts'
+import { Controller } from './core/controller.ts'
 import { type ControllerReplica } from './core/soft-state.ts'
 import { metadataVersionFeature, metadataVersionMin } from '../metadata/core/features.ts'
 import { type MetadataImage } from '../metadata/core/image/image.ts'
@@ -31,7 +31,7 @@ import { ControllerTerm } from './controller-term.ts'
 import { DegradationDetector } from './core/demotion/degradation-detector.ts'
 import { demotionPolicy } from './core/demotion/policy.ts'
 import { monitorDemotions } from './demotion-monitor.ts'
-import { type ControllerFeature } from './core/controller-feature.ts'
+import { type ControllerFeature, type ControllerApi } from './core/controller-feature.ts'
 
 /** A delayed heartbeat is completed this long before its deadline. */
 const responseMarginMs = 200
@@ -214,6 +214,7 @@ export class ControllerRuntime {
     const controller: Controller = new Controller({
       image,
       nodeConfig,
+      features: this.#options.features,
       context: {
         clusterId,
         isAlive: (id) => heartbeats.isAlive(id, clock.nowMs()),

@@ -3,7 +3,13 @@ import { int } from '../define.ts'
 
 const minute = 60_000
 const day = 86_400_000
-const assignmentDelayLimits = { max: 60_000 }
+
+export const assignmentDelayLimits = { max: 60_000 }
+
+/** The limits of a group's own heartbeat interval. */
+export const heartbeatLimits = { min: 100, max: 2_147_483_647 }
+/** The minimum is two heartbeats at the default interval. */
+export const sessionLimits = { min: 10_000 }
 
 export const coordinatorSettings = {
   'producer.id.expiration.ms': int(
@@ -28,36 +34,6 @@ export const coordinatorSettings = {
     'dynamic',
     0,
     'Minimum time between two assignments of a consumer group (KIP-848), in ms. Membership changes within this time cause one rebalance.',
-    assignmentDelayLimits,
-  ),
-  'group.streams.session.timeout.ms': int(
-    'dynamic',
-    -1,
-    'Time without a heartbeat after which a member is removed from a Streams group, in ms. -1 uses group.consumer.session.timeout.ms.',
-    { min: 100, also: -1 },
-  ),
-  'group.streams.heartbeat.interval.ms': int(
-    'dynamic',
-    -1,
-    'Heartbeat interval of Streams group members, in ms. -1 uses group.consumer.heartbeat.interval.ms.',
-    { min: 10, also: -1 },
-  ),
-  'group.streams.num.standby.replicas': int(
-    'dynamic',
-    0,
-    'Number of standby replicas of each stateful task of a Streams group. If a Sluice Streams application sets standbyReplicas, the larger number applies.',
-    { max: 100 },
-  ),
-  'group.streams.assignment.interval.ms': int(
-    'dynamic',
-    0,
-    'Minimum time between two assignments of a Streams group, in ms. Membership changes within this time cause one rebalance.',
-    assignmentDelayLimits,
-  ),
-  'group.streams.initial.rebalance.delay.ms': int(
-    'dynamic',
-    0,
-    'Time that an empty Streams group waits for more members before it assigns tasks, in ms.',
     assignmentDelayLimits,
   ),
   'group.max.size': int('static', 10_000, 'Maximum number of members in a group.', { min: 1 }),

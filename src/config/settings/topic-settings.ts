@@ -2,11 +2,10 @@
  * The configs that a topic can override. Each key is Kafka's topic key where Kafka has one. The type, limits and
  * description come from the corresponding node setting.
  */
-import { boolean, int, type Setting, text, type ValueOf } from '../define.ts'
-import { remoteTopicSettings } from '../../features/tiered-storage/core/settings/remote-settings.ts'
-import { tableTopicSettings } from '../../features/tables/core/settings/table-settings.ts'
+import { boolean, int, type Setting, text, type ValueOf, ignoredDoc } from '../define.ts'
 import { settings, type SettingKey } from '../settings.ts'
 import { protectionKey, protectionSetting } from '../deletion-protection.ts'
+import { featureTopicDefaults, featureTopicSettings } from '../../features/settings.ts'
 
 /** Maps each topic key to the node setting that provides its default. */
 export const topicSettings = {
@@ -29,15 +28,10 @@ export const topicSettings = {
   'max.compaction.lag.ms': 'log.cleaner.max.compaction.lag.ms',
   'delete.retention.ms': 'log.cleaner.delete.retention.ms',
   'sluice.record.validation': 'sluice.record.validation',
-  'sluice.schema.validation': 'sluice.schema.validation',
-  'sluice.schema.key.validation': 'sluice.schema.key.validation',
-  'sluice.scheduled.receipt.ms': 'sluice.scheduled.receipt.ms',
+  ...featureTopicDefaults,
   'leader.replication.throttled.replicas': 'leader.replication.throttled.replicas',
   'follower.replication.throttled.replicas': 'follower.replication.throttled.replicas',
 } as const satisfies Readonly<Record<string, SettingKey>>
-
-/** The description of every setting that has no effect. */
-export const ignoredDoc = 'Accepted for compatibility with Kafka tools, but has no effect.'
 
 export const retainDeadLettersKey = 'sluice.dead.letters.retain'
 
@@ -70,8 +64,7 @@ export const ignoredTopicSettings: Readonly<Record<string, Setting>> = {
     true,
     'Whether retention.ms and retention.bytes spare the dead-letter records in this topic until they are retried or deleted.',
   ),
-  ...remoteTopicSettings,
-  ...tableTopicSettings,
+  ...featureTopicSettings,
 }
 
 /** The declaration used for any Kafka broker setting that has no effect. */

@@ -2,8 +2,17 @@
 import { type NodeFeature } from '../../node/node-feature.ts'
 import { mirrorService } from './broker/mirror-service.ts'
 import { plaintextMirrors } from './core/plaintext-credentials.ts'
+import { decideAlterMirror, decideNoteCopies } from './core/controller/alter.ts'
+import { decideSyncMirror } from './core/controller/sync.ts'
 
 export const mirrors: NodeFeature = {
+  controller: {
+    deciders: {
+      'alter-mirror': decideAlterMirror,
+      'sync-mirror': decideSyncMirror,
+      'note-copies': decideNoteCopies,
+    },
+  },
   broker: mirrorService,
   securityGaps: plaintextMirrors,
 }

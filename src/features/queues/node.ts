@@ -1,7 +1,9 @@
 /** What queues add to a node. */
 import { type NodeFeature } from '../../node/node-feature.ts'
 import { QueueService } from './broker/queue-service.ts'
+import { queueController } from './core/controller.ts'
 
 export const queues: NodeFeature = {
+  controller: queueController,
   broker: (deps) => new QueueService(deps),
 }

@@ -1,7 +1,11 @@
 /** What Streams adds to a node. */
 import { type NodeFeature } from '../../node/node-feature.ts'
 import { streamsService } from './broker/streams-service.ts'
+import { rejectHeartbeatInterval } from '../../cluster/controller/core/config/group.ts'
 
 export const streams: NodeFeature = {
+  controller: {
+    rejectConfigs: (view, change) => rejectHeartbeatInterval(view, change, 'streams'),
+  },
   broker: streamsService,
 }

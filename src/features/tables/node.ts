@@ -1,7 +1,9 @@
 /** What Iceberg tables add to a node. */
 import { type NodeFeature } from '../../node/node-feature.ts'
 import { tableService } from './broker/table-service.ts'
+import { tableController } from './core/controller/tables.ts'
 
 export const tables: NodeFeature = {
+  controller: tableController,
   broker: tableService,
 }

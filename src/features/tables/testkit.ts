@@ -1,7 +1,7 @@
 /** Lets a test cluster with a warehouse write real Parquet files. */
 import { type Compressor } from '../../ports/compressor.ts'
 import { type TestkitFeature } from '../../testkit/testkit-feature.ts'
-import { warehouseUrlOf } from './core/settings/table-settings.ts'
+import { warehouseUrlOf } from './settings.ts'
 import { type TableEncoder } from './ports/table-encoder.ts'
 
 type NewTableEncoder = (compressor: Compressor) => TableEncoder

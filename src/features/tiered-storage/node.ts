@@ -2,8 +2,10 @@
 import { type NodeFeature } from '../../node/node-feature.ts'
 import { openStoreCheck } from './broker/open-store-check.ts'
 import { TieredStorageService } from './broker/tiered-storage-service.ts'
+import { tieredController } from './core/controller/tiered-storage.ts'
 
 export const tieredStorage: NodeFeature = {
+  controller: tieredController,
   openBroker: async ({ ports, settings, identity }) => {
     const hasStore = settings['remote.log.storage.url'] !== ''
     const check = hasStore ? await openStoreCheck(ports, settings, identity) : undefined

@@ -7,7 +7,7 @@ import {
   topicResource,
   type NodeConfigContext,
 } from '../../config/effective-config.ts'
-import { restoreKey } from '../../features/tiered-storage/core/settings/remote-settings.ts'
+import { restoreKey } from '../../config/record-origins.ts'
 import { type TopicConfig } from '../../config/settings/topic-settings.ts'
 import { type MetadataImage } from '../../cluster/metadata/core/image/image.ts'
 import { type TopicId } from '../../base/id.ts'

@@ -21,7 +21,8 @@ import { type UncleanLog } from '../../../src/protocol/core/api/register-broker.
 import { type Apis } from '../../../src/protocol/core/api/apis.ts'
 import { type Outcome } from '../../../src/protocol/core/api/error-code.ts'
 import { settings, type Settings } from '../../../src/config/settings.ts'
-import { Controller, type ControllerApi } from '../../../src/cluster/controller/core/controller.ts'
+import { Controller } from '../../../src/cluster/controller/core/controller.ts'
+import { type ControllerApi } from '../../../src/cluster/controller/core/controller-feature.ts'
 import { type Decision } from '../../../src/cluster/controller/core/decision.ts'
 import { type LogReports } from '../../../src/cluster/controller/core/election/log-reports.ts'
 import { emptyImage } from '../../../src/cluster/metadata/core/image/empty.ts'
@@ -32,6 +33,7 @@ import {
 } from '../../../src/cluster/metadata/core/image/image.ts'
 import { type MetadataRecord } from '../../../src/cluster/metadata/core/records/record.ts'
 import { supportedFeatures } from '../../../src/cluster/metadata/core/features.ts'
+import { nodeFeatures } from '../../../src/features/node.ts'
 
 /** The default settings, with overrides. */
 export function settingsWith(changes: Partial<Settings> = {}): Settings {
@@ -69,6 +71,7 @@ export class ControllerHarness {
   constructor(changes: Partial<Settings> = {}, logReports?: LogReports) {
     this.#controller = new Controller({
       image: emptyImage,
+      features: nodeFeatures.flatMap(({ controller }) => controller ?? []),
       nodeConfig: { nodeId: 1, settings: settingsWith(changes) },
       context: {
         clusterId: clusterId(idOf('cluster')),

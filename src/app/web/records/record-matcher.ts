@@ -3,7 +3,7 @@
  * caller's permissions, and collects the evidence for hints.
  */
 import { concatBytes } from '../../../base/bytes.ts'
-import { schemasTopic } from '../../../features/schemas/core/api/schemas.ts'
+import { schemasTopic } from '../../../protocol/core/api/internal-topics.ts'
 import { type FilterHint, hintsOf, noEvidence } from '../../../protocol/http/core/filter-hints.ts'
 import { type Term } from '../../../protocol/http/core/record-filter.ts'
 import { type WriterSchema } from '../../../features/schemas/ports/schema-codec.ts'

@@ -4,9 +4,7 @@
  * but not yet committed, so this object is discarded when the node loses leadership. `cluster/controller` appends, waits
  * for the commit and responds.
  */
-import { type ClusterId } from '../../../base/id.ts'
 import { type Apis } from '../../../protocol/core/api/apis.ts'
-import { type HandledBy } from '../../../protocol/core/api/operations.ts'
 import { type NodeConfigContext } from '../../../config/effective-config.ts'
 import { applyRecords, type LogPosition } from '../../metadata/core/delta/apply.ts'
 import { type MetadataImage } from '../../metadata/core/image/image.ts'
@@ -23,37 +21,25 @@ import { decideUpdateFeatures } from './feature/update.ts'
 import { decideRestoreMetadata } from './lost-metadata/restore.ts'
 import { decideSkipIdentifiers } from './lost-metadata/skip-identifiers.ts'
 import { decideAllocateProducerIds } from './producer-ids/allocate.ts'
-import {
-  decideAlterMirror,
-  decideNoteCopies,
-} from '../../../features/mirrors/core/controller/alter.ts'
-import { decideSyncMirror } from '../../../features/mirrors/core/controller/sync.ts'
 import { decideAlterReassignments, decideListReassignments } from './reassignment/reassign.ts'
 import { decideAlterPartition } from './replication/alter-partition.ts'
 import { decideCreateAcls, decideDeleteAcls, decideDescribeAcls } from './security/acls.ts'
 import { decideDescribeResources } from './config/describe-resources.ts'
 import { decideAlterUsers, decideDescribeUsers } from './security/users.ts'
-import { type SoftState } from './soft-state.ts'
 import { decideCreatePartitions, decideDeleteTopics } from './topics/delete-and-grow.ts'
 import { decideAddReplicas } from './topics/add-replicas.ts'
 import { decideCreateTopics } from './topics/create.ts'
-import { decideTakeOverSchemas } from '../../../features/schemas/core/controller/take-over-schemas.ts'
 import { decideDemoteBroker, decideDemotions } from './demotion/demote.ts'
 import { decided } from '../../../log/state-machine/core/state-machine.ts'
 import { type BrokerDemotionRecord } from '../../metadata/core/records/broker.ts'
-
-/** The APIs that the active controller serves. */
-export type ControllerApi = HandledBy<'active-controller'>
-
-type DecisionContext = SoftState & { readonly clusterId: ClusterId }
-
-type Deciders = {
-  readonly [A in ControllerApi]: (
-    view: ClusterView,
-    request: Apis[A]['request'],
-    context: DecisionContext,
-  ) => Decision<Apis[A]['response']>
-}
+import {
+  type ControllerApi,
+  type ControllerFeature,
+  type Deciders,
+  type DecisionContext,
+  type Decider,
+} from './controller-feature.ts'
+import { present } from '../../../base/assert.ts'
 
 const deciders: Deciders = {
   'register-broker': decideRegister,
@@ -62,7 +48,6 @@ const deciders: Deciders = {
   'create-topics': decideCreateTopics,
   'delete-topics': decideDeleteTopics,
   'create-partitions': decideCreatePartitions,
-  'take-over-schemas': decideTakeOverSchemas,
   'alter-configs': decideAlterConfigs,
   'elect-leaders': decideElectLeaders,
   'alter-reassignments': decideAlterReassignments,
@@ -78,9 +63,6 @@ const deciders: Deciders = {
   'describe-resources': decideDescribeResources,
   'describe-users': decideDescribeUsers,
   'alter-users': decideAlterUsers,
-  'alter-mirror': decideAlterMirror,
-  'sync-mirror': decideSyncMirror,
-  'note-copies': decideNoteCopies,
   'allocate-producer-ids': decideAllocateProducerIds,
 }
 
@@ -88,16 +70,21 @@ const deciders: Deciders = {
 export class Controller {
   readonly #nodeConfig: NodeConfigContext
   readonly #context: DecisionContext
+  readonly #features: readonly ControllerFeature[]
+  readonly #deciders: Deciders
   #image: MetadataImage
 
   constructor(options: {
     readonly image: MetadataImage
     readonly nodeConfig: NodeConfigContext
     readonly context: DecisionContext
+    readonly features: readonly ControllerFeature[]
   }) {
     this.#image = options.image
     this.#nodeConfig = options.nodeConfig
     this.#context = options.context
+    this.#features = options.features
+    this.#deciders = options.features.reduce((all, one) => ({ ...all, ...one.deciders }), deciders)
   }
 
   /** The committed image with all appended records applied. */
@@ -110,7 +97,8 @@ export class Controller {
     api: A,
     request: Apis[A]['request'],
   ): Decision<Apis[A]['response']> {
-    return deciders[api](this.#view(), request, this.#context)
+    const decide = present<Decider<A>>(this.#deciders[api], `the decider of ${api}`)
+    return decide(this.#view(), request, this.#context)
   }
 
   /** Decides to fence unresponsive brokers. */
@@ -155,6 +143,7 @@ export class Controller {
     return {
       image: this.#image,
       nodeConfig: this.#nodeConfig,
+      features: this.#features,
       logReports: this.#context.logReports,
       isUnavailable: this.#context.isUnavailable,
     }

@@ -4,20 +4,19 @@
  * its own earlier records, using the same code that will replay them.
  */
 import { type DirectoryId, type NodeId } from '../../../base/id.ts'
-import { type NodeConfigContext } from '../../../config/effective-config.ts'
 import { applyRecords } from '../../metadata/core/delta/apply.ts'
 import { type MetadataImage } from '../../metadata/core/image/image.ts'
 import { type MetadataRecord } from '../../metadata/core/records/record.ts'
 import { type Decision as MachineDecision } from '../../../log/state-machine/core/state-machine.ts'
 import { type LogReports } from './election/log-reports.ts'
+import { type ConfigView, type FeatureRules } from './feature-rules.ts'
 
 /** The records to append and the response, or a rejection. */
 export type Decision<T> = MachineDecision<MetadataRecord, T>
 
-/** The input of a decision: an image and the settings of the deciding node. */
-export interface ClusterView {
-  readonly image: MetadataImage
-  readonly nodeConfig: NodeConfigContext
+/** The input of a decision: an image, the settings of the deciding node, and the rules of its features. */
+export interface ClusterView extends ConfigView {
+  readonly features: readonly FeatureRules[]
   /** Absent when the caller has only an image. Elections then know logs only from broker registrations. */
   readonly logReports?: LogReports | undefined
   /** Whether the broker's last heartbeat reported that the directory is full or hangs. */

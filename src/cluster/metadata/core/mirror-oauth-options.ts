@@ -1,6 +1,6 @@
 /** The rules for a mirror's SASL extensions (KIP-342) and for the CA of its token endpoint. */
 import { reject, type Rejection } from '../../../protocol/core/api/error-code.ts'
-import { type SourceAccess, usesOauthOptions } from '../../../features/mirrors/core/api/mirrors.ts'
+import { type SourceAccess, usesOauthOptions } from '../../../protocol/core/api/mirror-state.ts'
 
 const oauthOptionsName = 'A mirror with SASL extensions or a CA for its token endpoint'
 

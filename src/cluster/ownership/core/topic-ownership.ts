@@ -3,8 +3,7 @@
  * `doctor`, deletions and the console all use this class, so that they agree.
  */
 import { unreachable } from '../../../base/assert.ts'
-import { isInternalTopic } from '../../../protocol/core/api/internal-topics.ts'
-import { schemasTopic } from '../../../features/schemas/core/api/schemas.ts'
+import { isInternalTopic, schemasTopic } from '../../../protocol/core/api/internal-topics.ts'
 import { type Evidence, prefixesOf, type TopicOwner, type TopicRole } from './evidence.ts'
 import { connectorOfTopic, streamsRoles } from './names.ts'
 import { queueOwners } from './queue-topics.ts'

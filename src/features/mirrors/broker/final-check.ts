@@ -5,7 +5,8 @@
  */
 import { assert } from '../../../base/assert.ts'
 import { offset, partitionIndex, partitionKey } from '../../../base/id.ts'
-import { type MirrorDifference, type NoteCopiesRequest } from '../core/api/mirrors.ts'
+import { type NoteCopiesRequest } from '../core/api/mirrors.ts'
+import { type MirrorDifference } from '../../../protocol/core/api/mirror-state.ts'
 import { type MetadataImage } from '../../../cluster/metadata/core/image/image.ts'
 import { limitedReport } from '../../../cluster/metadata/core/image/mirror-reports.ts'
 import { type MirroredTopicRecord } from '../../../cluster/metadata/core/records/mirror.ts'

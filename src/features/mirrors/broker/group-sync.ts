@@ -12,7 +12,8 @@ import {
   isRetriable,
   type ItemError,
 } from '../../../protocol/core/api/error-code.ts'
-import { type LocalOffset, type MirrorDifference } from '../core/api/mirrors.ts'
+import { type LocalOffset } from '../core/api/mirrors.ts'
+import { type MirrorDifference } from '../../../protocol/core/api/mirror-state.ts'
 import { mirrorStateAt, topicsOfMirror } from '../../../cluster/metadata/core/image/mirrors.ts'
 import { type MirroredTopicRecord } from '../../../cluster/metadata/core/records/mirror.ts'
 import { offsetDifference, type OffsetPair, planCommit } from '../core/group-offsets.ts'

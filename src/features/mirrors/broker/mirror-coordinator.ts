@@ -197,7 +197,8 @@ export class MirrorCoordinator {
     const [{ problems }, request] = [scan, syncRequestOf(scan)]
     const image = metadata.current()
     const context = { newTopicId: () => topicId(ports.entropy.uuid()) }
-    const dryRun = decideSyncMirror({ image, nodeConfig }, request, context)
+    // The rules of other features can only reject a change, which the controller then reports.
+    const dryRun = decideSyncMirror({ image, nodeConfig, features: [] }, request, context)
     if (dryRun.ok && dryRun.records.length === 0)
       return [...problems, ...dryRun.reply(image.offset).problems]
     const outcome = await callController('sync-mirror', request, ports.clock.nowMs() + timeoutMs)

@@ -7,12 +7,12 @@ import { hasInternalPrefix } from '../../../protocol/core/api/internal-topics.ts
 import {
   type MirrorPartitionReport,
   type DescribeMirrorsResponse,
-  type MirrorSettings,
   type MirrorStatus,
   type ReportMirrorRequest,
   type ReportMirrorResponse,
   type StartMirrorResponse,
 } from '../core/api/mirrors.ts'
+import { type MirrorSettings } from '../../../protocol/core/api/mirror-state.ts'
 import { type RequestContext } from '../../../protocol/core/api/request-context.ts'
 import { findMirrorTopic } from '../core/controller/sync.ts'
 import { type MirrorsState } from '../core/health/mirror-health.ts'

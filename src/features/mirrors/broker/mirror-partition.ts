@@ -4,7 +4,7 @@
  */
 import { type Moment } from '../../../base/ages.ts'
 import { type Epoch, type Offset, offset } from '../../../base/id.ts'
-import { type Halt, type MirrorPartitionState } from '../core/api/mirrors.ts'
+import { type Halt, type MirrorPartitionState } from '../../../protocol/core/api/mirror-state.ts'
 import { mirrorStateAt } from '../../../cluster/metadata/core/image/mirrors.ts'
 import { type MirroredTopicRecord } from '../../../cluster/metadata/core/records/mirror.ts'
 import { type MirrorLogEnd, nextOffsetOf } from '../core/history.ts'

@@ -5,7 +5,7 @@
  */
 import { RateLimiter } from '../../../base/rate-limiter.ts'
 import { type NodeId } from '../../../base/id.ts'
-import { type MirrorSettings } from '../core/api/mirrors.ts'
+import { type MirrorSettings } from '../../../protocol/core/api/mirror-state.ts'
 import { type Address, addressText } from '../../../client/core/address.ts'
 import { topicsOfMirror } from '../../../cluster/metadata/core/image/mirrors.ts'
 import { type MirrorRecord } from '../../../cluster/metadata/core/records/mirror.ts'

@@ -4,7 +4,8 @@
  * partition as sealed once those are committed. A new leader resumes from the last stored step.
  */
 import { offset, type Offset } from '../../../base/id.ts'
-import { type MirrorPartitionReport, type UnfinishedTransaction } from '../core/api/mirrors.ts'
+import { type MirrorPartitionReport } from '../core/api/mirrors.ts'
+import { type UnfinishedTransaction } from '../../../protocol/core/api/mirror-state.ts'
 import { CommitSearch } from '../core/torn-transactions.ts'
 import { baseOffset, maxTimestampMs } from '../../../protocol/core/record/batch-header.ts'
 import { type HostedPartition } from '../../../log/partitions/hosted-partition.ts'

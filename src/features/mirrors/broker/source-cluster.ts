@@ -2,7 +2,7 @@
  * A Kafka client for the source cluster. It fetches the source's metadata and keeps one connection to each broker that
  * it uses.
  */
-import { type SourceAccess } from '../core/api/mirrors.ts'
+import { type SourceAccess } from '../../../protocol/core/api/mirror-state.ts'
 import { type Address, addressText, parseAddresses } from '../../../client/core/address.ts'
 import { type SourceEnds } from '../core/status.ts'
 import { noTopicId } from '../../../protocol/kafka/core/apis/plan.ts'

@@ -2,7 +2,7 @@
  * Resolves the secret references in a source's credentials. Nothing is cached, so a rotated secret applies to the next
  * connection.
  */
-import { type SourceCredentials, type SourceTls } from '../core/api/mirrors.ts'
+import { type SourceCredentials, type SourceTls } from '../../../protocol/core/api/mirror-state.ts'
 import { parseSecretReference } from '../../../protocol/core/security/secret-reference.ts'
 import { TransportFault } from '../../../ports/fault.ts'
 import { type Secrets } from '../../../ports/security/secrets.ts'

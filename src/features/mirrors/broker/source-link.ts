@@ -7,7 +7,10 @@
  */
 import { present } from '../../../base/assert.ts'
 import { MalformedBytesError, utf8 } from '../../../base/bytes.ts'
-import { type SourceAccess, type SourceCredentials } from '../core/api/mirrors.ts'
+import {
+  type SourceAccess,
+  type SourceCredentials,
+} from '../../../protocol/core/api/mirror-state.ts'
 import { type Address, addressText } from '../../../client/core/address.ts'
 import { plaintextCredentialsOf } from '../core/plaintext-credentials.ts'
 import { bearerMessage } from '../../../protocol/core/security/bearer.ts'

@@ -4,12 +4,11 @@
  */
 import { hiddenGroupsProblem } from '../core/missing-positions.ts'
 import { jsonKeyOrderKey } from '../../../config/json-key-order.ts'
+import { type ScannedTopic, type SyncMirrorRequest } from '../core/api/mirrors.ts'
 import {
   type MirrorDifference,
   type PromotionReport,
-  type ScannedTopic,
-  type SyncMirrorRequest,
-} from '../core/api/mirrors.ts'
+} from '../../../protocol/core/api/mirror-state.ts'
 import { scheduledTopic } from '../../../protocol/core/api/internal-topics.ts'
 import { originsKey } from '../../../config/record-origins.ts'
 import { overridesOf, planConfigs } from '../core/configs.ts'

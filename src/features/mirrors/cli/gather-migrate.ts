@@ -1,5 +1,5 @@
 /** Collects the input of `check-migrate.ts` from the source and target clusters. It modifies neither. */
-import { type SourceAccess } from '../core/api/mirrors.ts'
+import { type SourceAccess } from '../../../protocol/core/api/mirror-state.ts'
 import { type MirrorSelection } from '../core/names.ts'
 import { planAcls } from '../core/acls.ts'
 import { describeLogDirsApi } from '../../../protocol/kafka/core/schemas/topics.ts'

@@ -1,9 +1,6 @@
 /** Formats the status of mirrors and the result of a promotion as tables and notes. */
-import {
-  type MirrorPartitionStatus,
-  type MirrorDifference,
-  type MirrorStatus,
-} from '../core/api/mirrors.ts'
+import { type MirrorPartitionStatus, type MirrorStatus } from '../core/api/mirrors.ts'
+import { type MirrorDifference } from '../../../protocol/core/api/mirror-state.ts'
 import { isMissingPosition } from '../core/missing-positions.ts'
 import { type PromotionResult } from '../core/promotion-result.ts'
 import { mirrorProgress, missingPasswordsNote } from '../admin/mirror-status.ts'

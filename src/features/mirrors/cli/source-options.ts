@@ -9,7 +9,7 @@ import {
   type SourceCredentials,
   sourceMechanisms,
   type SourceTls,
-} from '../core/api/mirrors.ts'
+} from '../../../protocol/core/api/mirror-state.ts'
 import { readProperties, overrideWarnings, propertiesWarnings } from '../../../config/properties.ts'
 import { unquoted } from '../../../config/value.ts'
 import { parseSecretReference } from '../../../protocol/core/security/secret-reference.ts'

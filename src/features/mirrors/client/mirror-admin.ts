@@ -3,10 +3,9 @@ import {
   type AlterMirrorRequest,
   type MirroredTopicStatus,
   type MirrorStatus,
-  type SourceCredentials,
-  type SourceTls,
   type StartMirrorResponse,
 } from '../core/api/mirrors.ts'
+import { type SourceCredentials, type SourceTls } from '../../../protocol/core/api/mirror-state.ts'
 import { isMissingPosition } from '../core/missing-positions.ts'
 import { parseNames, summarizeNames } from '../core/names.ts'
 import { promotionResult, type PromotionResult } from '../core/promotion-result.ts'

@@ -4,7 +4,8 @@
  */
 import { type Offset, offset, type PartitionIndex, type TopicId } from '../../../base/id.ts'
 import { type CommitOffsetsRequest } from '../../../protocol/core/api/group-offsets.ts'
-import { type LocalOffset, type MirrorDifference } from './api/mirrors.ts'
+import { type LocalOffset } from './api/mirrors.ts'
+import { type MirrorDifference } from '../../../protocol/core/api/mirror-state.ts'
 import { acceptsMirroredOffset } from './mirror-offsets.ts'
 
 /** One group's committed offsets for one partition in both clusters. */

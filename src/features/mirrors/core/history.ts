@@ -10,7 +10,7 @@
  * leader epoch that stored it, and applies only to batches appended in that epoch or later.
  */
 import { offset, type Epoch, type Offset } from '../../../base/id.ts'
-import { type Halt, type MirrorPartitionState } from './api/mirrors.ts'
+import { type Halt, type MirrorPartitionState } from '../../../protocol/core/api/mirror-state.ts'
 import { type SourceEpochRange } from '../../../protocol/core/record/imported-batches.ts'
 
 /** Older ranges are dropped. They would only locate a divergence more precisely. */

@@ -1,6 +1,6 @@
 /** Parses and validates the patterns that select which topics and groups of the source are mirrored. */
 import { reject, type Rejection } from '../../../protocol/core/api/error-code.ts'
-import { type MirrorSettings } from './api/mirrors.ts'
+import { type MirrorSettings } from '../../../protocol/core/api/mirror-state.ts'
 import { parseTopicPattern } from '../../../base/topic-pattern.ts'
 import { hasInternalPrefix } from '../../../protocol/core/api/internal-topics.ts'
 

@@ -1,6 +1,6 @@
 /** Finds the places where a mirror would send a password or a token to another host without TLS. */
 import { isLoopbackHost, parseHostPort } from '../../../base/listener-name.ts'
-import { type SourceAccess } from './api/mirrors.ts'
+import { type SourceAccess } from '../../../protocol/core/api/mirror-state.ts'
 import { type SecurityGap } from '../../../config/security-policy.ts'
 import { type MetadataImage } from '../../../cluster/metadata/core/image/image.ts'
 

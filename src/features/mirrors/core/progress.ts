@@ -9,7 +9,7 @@
  */
 import { Ages, type Moment, timestampOf } from '../../../base/ages.ts'
 import { type Offset } from '../../../base/id.ts'
-import { type Halt, type MirrorPartitionState } from './api/mirrors.ts'
+import { type Halt, type MirrorPartitionState } from '../../../protocol/core/api/mirror-state.ts'
 import { isCompacted, type TopicConfig } from '../../../config/settings/topic-settings.ts'
 import { firstGap } from '../../../protocol/core/record/imported-batches.ts'
 

@@ -1,11 +1,11 @@
 /** Collects everything that differs from the source after a promotion into the one list that the SDK returns and the CLI prints. */
 import {
   type MirrorPartitionStatus,
-  type MirrorDifference,
   type MirroredTopicStatus,
   type MirrorStatus,
   type TornTransaction,
 } from './api/mirrors.ts'
+import { type MirrorDifference } from '../../../protocol/core/api/mirror-state.ts'
 
 /** The status of the promoted topics, and how they differ from the source. */
 export interface PromotionResult extends MirrorStatus {

@@ -4,7 +4,7 @@
  * always the entire value.
  */
 import { reject, type Rejection } from '../../../protocol/core/api/error-code.ts'
-import { type SourceAccess } from './api/mirrors.ts'
+import { type SourceAccess } from '../../../protocol/core/api/mirror-state.ts'
 import { parseSecretReference } from '../../../protocol/core/security/secret-reference.ts'
 
 /** Returns the names of the secrets that the metadata log would store in clear text. */

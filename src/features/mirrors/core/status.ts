@@ -11,11 +11,11 @@ import {
 import {
   type MirrorPartitionReport,
   type MirrorPartitionStatus,
-  type UnfinishedTransaction,
   type MirroredTopicStatus,
   type MirrorStatus,
   type TornTransaction,
 } from './api/mirrors.ts'
+import { type UnfinishedTransaction } from '../../../protocol/core/api/mirror-state.ts'
 import { type NodeConfigContext, topicConfig } from '../../../config/effective-config.ts'
 import { isCompacted } from '../../../config/settings/topic-settings.ts'
 import { type MetadataImage } from '../../../cluster/metadata/core/image/image.ts'

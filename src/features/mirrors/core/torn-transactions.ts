@@ -4,7 +4,8 @@
  * epoch is proof. Older producers keep their epoch, which leaves only timestamps, and those depend partly on the
  * producer's clock.
  */
-import { type MirrorPartitionReport, type UnfinishedTransaction } from './api/mirrors.ts'
+import { type MirrorPartitionReport } from './api/mirrors.ts'
+import { type UnfinishedTransaction } from '../../../protocol/core/api/mirror-state.ts'
 import {
   forEachBatch,
   maxTimestampMs,

@@ -4,7 +4,7 @@
  */
 import { connect, type Socket } from 'node:net'
 import { MalformedBytesError } from '../../../base/bytes.ts'
-import { type SourceTls } from '../core/api/mirrors.ts'
+import { type SourceTls } from '../../../protocol/core/api/mirror-state.ts'
 import { addressText } from '../../../client/core/address.ts'
 import { type Clock } from '../../../ports/clock.ts'
 import { TransportFault } from '../../../ports/fault.ts'

@@ -2,7 +2,7 @@
  * Fetches and caches the OAuth tokens of mirrors (RFC 6749 §4.4). Issuers limit or bill tokens, so all connections of a
  * process with the same credentials share one token, and failures do not cause a request for each reconnect.
  */
-import { type SourceCredentials } from '../core/api/mirrors.ts'
+import { type SourceCredentials } from '../../../protocol/core/api/mirror-state.ts'
 import { type Clock } from '../../../ports/clock.ts'
 import { TransportFault } from '../../../ports/fault.ts'
 import { type SourceToken } from '../ports/kafka-connector.ts'

@@ -2,7 +2,7 @@
  * The port for a node's connections to the brokers of another Kafka-protocol cluster, which mirrors use. Connections
  * carry opaque frames. Implemented by `features/mirrors/host/source-connection.ts` and by `test/sim/scenarios/mirror`.
  */
-import { type SourceCredentials, type SourceTls } from '../core/api/mirrors.ts'
+import { type SourceCredentials, type SourceTls } from '../../../protocol/core/api/mirror-state.ts'
 
 export interface KafkaEndpoint {
   readonly host: string

@@ -18,7 +18,8 @@ import {
   localNodePrincipal,
   type RequestContext,
 } from '../../../protocol/core/api/request-context.ts'
-import { type RegistryApi, schemasTopic } from '../core/api/schemas.ts'
+import { type RegistryApi } from '../core/api/schemas.ts'
+import { schemasTopic } from '../../../protocol/core/api/internal-topics.ts'
 import { type MetadataImage } from '../../../cluster/metadata/core/image/image.ts'
 import { schemasTopicOf, takeoverOf } from '../core/schemas-topic.ts'
 import { type LeaderSnapshot, recordsOf } from '../core/registry/snapshot.ts'

@@ -13,7 +13,7 @@ import { CoordinatorRuntime } from '../../../log/state-machine/coordinator-runti
 import { reject } from '../../../protocol/core/api/error-code.ts'
 import { type RegistryApi } from '../core/api/schemas.ts'
 import { isRegistryTopic } from '../core/schemas-topic.ts'
-import { validationKeys } from '../core/settings/schema-settings.ts'
+import { validationKeys } from '../settings.ts'
 import { decompressedLog } from './decompressed-log.ts'
 import { SchemaRegistry } from './schema-registry.ts'
 import { type SchemaRequirements } from '../../../log/partitions/core/schema-requirements.ts'

@@ -11,7 +11,7 @@ import {
   type Rejection,
 } from '../../../protocol/core/api/error-code.ts'
 import { type SubjectVersion } from '../core/api/schemas.ts'
-import { validationKeys } from '../core/settings/schema-settings.ts'
+import { validationKeys } from '../settings.ts'
 import { type TopicConfig } from '../../../config/settings/topic-settings.ts'
 import { RecordCursor } from '../../../protocol/core/record/batch-reader.ts'
 import { type BatchRejection, rejectBatch } from '../../../protocol/core/record/batch-validator.ts'

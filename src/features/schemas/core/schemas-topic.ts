@@ -2,7 +2,7 @@
  * Reads whether the schema registry has taken over the `_schemas` topic. The mark is a config of that topic that is in
  * no settings table, so no client can set or see it and no tool copies it to another cluster.
  */
-import { schemasTopic } from './api/schemas.ts'
+import { schemasTopic } from '../../../protocol/core/api/internal-topics.ts'
 import { type MetadataImage, type TopicImage } from '../../../cluster/metadata/core/image/image.ts'
 
 /** The value is the metadata log offset at which the topic was taken over. */

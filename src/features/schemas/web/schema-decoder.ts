@@ -2,7 +2,7 @@
  * Adds decoded JSON to records whose key or value was written with a registered schema. The original bytes are kept, so
  * that a record can be resent.
  */
-import { schemasTopic } from '../core/api/schemas.ts'
+import { schemasTopic } from '../../../protocol/core/api/internal-topics.ts'
 import { StepBudget } from '../core/limits.ts'
 import { type JsonBytes, type RecordView } from '../../../protocol/http/core/views.ts'
 import { sleep } from '../../../runtime/sleep.ts'

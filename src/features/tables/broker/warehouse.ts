@@ -1,6 +1,6 @@
 /** Opens a broker's warehouse on first use, so that a cluster without tables sends it no request. */
 import { isUuid, topicId, type TopicId } from '../../../base/id.ts'
-import { warehouseKey, warehouseUrlOf } from '../core/settings/table-settings.ts'
+import { warehouseKey, warehouseUrlOf } from '../settings.ts'
 import { tablePrefix, warehousePrefix } from '../core/table/layout.ts'
 import { ObjectStoreFault } from '../../../ports/fault.ts'
 import { Bucket } from '../../tiered-storage/broker/tiered/bucket.ts'

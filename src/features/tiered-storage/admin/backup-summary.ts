@@ -1,5 +1,5 @@
 /** Summarizes the topic backups in an object store, for `sluice backup` and the HTTP API. */
-import { restoreKey } from '../core/settings/remote-settings.ts'
+import { restoreKey } from '../../../config/record-origins.ts'
 import { bytesOf, endOf } from '../core/tiered/manifest.ts'
 import { type BackupLoss, type TopicBackup } from '../restore/backup-reader.ts'
 import { describeBackupLoss } from '../restore/restore.ts'

@@ -2,7 +2,7 @@
  * Runs tiered storage and backups on a broker, and accepts the records of a restore. It adapts the broker's components to
  * the interfaces that `tiered/` and `backup/` declare.
  */
-import { isStoreRequired } from '../../../config/effective-config.ts'
+import { isStoreRequired } from '../core/settings/store-marks.ts'
 import { type ServiceDeps } from '../../../log/broker/broker-feature.ts'
 import {
   type BrokerService,

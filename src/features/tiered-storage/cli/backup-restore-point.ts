@@ -1,5 +1,5 @@
 /** `sluice backup restore TOPIC --point`: restores topics of a restore point, each with what belongs to it. */
-import { schemasTopic } from '../../schemas/core/api/schemas.ts'
+import { schemasTopic } from '../../../protocol/core/api/internal-topics.ts'
 import { pointOwnership } from '../core/backup/point-ownership.ts'
 import { type PointTopic } from '../core/backup/restore-point.ts'
 import { type BackupReader } from '../restore/backup-reader.ts'

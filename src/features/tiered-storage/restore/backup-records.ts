@@ -1,7 +1,6 @@
 /** Reads the records of a backup, for the topics whose contents a restore must understand. */
 import { offset } from '../../../base/id.ts'
-import { scheduledTopic } from '../../../protocol/core/api/internal-topics.ts'
-import { schemasTopic } from '../../schemas/core/api/schemas.ts'
+import { scheduledTopic, schemasTopic } from '../../../protocol/core/api/internal-topics.ts'
 import { ScheduledTally } from '../core/backup/scheduled-tally.ts'
 import {
   compression,

@@ -3,7 +3,7 @@ import { counted } from '../../../base/counted.ts'
 import { scheduledTopic } from '../../../protocol/core/api/internal-topics.ts'
 import { type PointDocument, pointDocument, type PointTopic } from '../core/backup/restore-point.ts'
 import { type PointEntry } from '../core/backup/series.ts'
-import { restoreKey } from '../core/settings/remote-settings.ts'
+import { restoreKey } from '../../../config/record-origins.ts'
 import { type BackupListing, type TopicBackup, type UnreadableTopic } from './backup-reader.ts'
 import { orDamage, pointId, type RestorePoint } from './point-reader.ts'
 

@@ -3,9 +3,12 @@
  * that cannot be checked is listed with the kind `unchecked`, so an empty list is never a guess.
  */
 import { commandLine } from '../../../base/command-line.ts'
-import { isInternalTopic, scheduledTopic } from '../../../protocol/core/api/internal-topics.ts'
-import { schemasTopic } from '../../schemas/core/api/schemas.ts'
-import { tableModeKey } from '../../tables/core/settings/table-settings.ts'
+import {
+  isInternalTopic,
+  scheduledTopic,
+  schemasTopic,
+} from '../../../protocol/core/api/internal-topics.ts'
+import { tableModeKey } from '../../tables/settings.ts'
 import { TopicOwnership } from '../../../cluster/ownership/core/topic-ownership.ts'
 import { countedKinds, type Inventory } from '../core/tiered/inventory.ts'
 import { describeGaps } from '../core/backup/partial-point.ts'

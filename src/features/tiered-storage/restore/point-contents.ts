@@ -1,7 +1,6 @@
 /** Lists everything in a restore point, without a cluster. Of its records, only schemas and scheduled records are read. */
 import { partitionKey } from '../../../base/id.ts'
-import { isInternalTopic } from '../../../protocol/core/api/internal-topics.ts'
-import { schemasTopic } from '../../schemas/core/api/schemas.ts'
+import { isInternalTopic, schemasTopic } from '../../../protocol/core/api/internal-topics.ts'
 import { pointOwnership } from '../core/backup/point-ownership.ts'
 import { type PointDocument } from '../core/backup/restore-point.ts'
 import { isQuotaEntity } from '../../../config/client-quotas.ts'

@@ -7,14 +7,13 @@
  *
  * No topic accepts a record, and no scheduled record is delivered, until everything has been copied.
  */
-import { scheduledTopic } from '../../../protocol/core/api/internal-topics.ts'
-import { schemasTopic } from '../../schemas/core/api/schemas.ts'
+import { scheduledTopic, schemasTopic } from '../../../protocol/core/api/internal-topics.ts'
 import { pointOwnership, restorableConfigs } from '../core/backup/point-ownership.ts'
 import { type CredentialsDocument, type PointTopic } from '../core/backup/restore-point.ts'
 import { hasTopicIds, withRenamedTopic } from '../core/backup/restored-state.ts'
 import { isQuotaEntity } from '../../../config/client-quotas.ts'
 import { clusterRestoreKey, seriesKey } from '../core/settings/backup-settings.ts'
-import { restoreKey } from '../core/settings/remote-settings.ts'
+import { restoreKey } from '../../../config/record-origins.ts'
 import { deadLetterKey } from '../../../cluster/ownership/core/names.ts'
 import { type Admin } from '../../../client/admin/admin.ts'
 import { auditTopicOf } from '../../../client/admin/audit-topic-name.ts'

@@ -4,7 +4,7 @@
  * and enables it again. Each step is idempotent.
  */
 import { offset } from '../../../base/id.ts'
-import { schemasTopic } from '../../schemas/core/api/schemas.ts'
+import { schemasTopic } from '../../../protocol/core/api/internal-topics.ts'
 import {
   planRestore,
   recordsOf,

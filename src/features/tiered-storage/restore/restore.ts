@@ -23,9 +23,9 @@ import {
   formatOrigins,
   originsKey,
   originsOfCopy,
+  restoreKey,
 } from '../../../config/record-origins.ts'
-import { restoreKey } from '../core/settings/remote-settings.ts'
-import { tableNameKey } from '../../tables/core/settings/table-settings.ts'
+import { tableNameKey } from '../../tables/settings.ts'
 import { countHosts } from '../../../cluster/metadata/core/hosts.ts'
 import { encodeGap } from '../../../protocol/core/record/producer-reset.ts'
 import { type StoredOffset } from '../core/tiered/documents.ts'

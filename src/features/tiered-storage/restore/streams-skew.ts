@@ -10,8 +10,8 @@ import {
   formatOrigins,
   originsKey,
   originsOfCopy,
+  restoreKey,
 } from '../../../config/record-origins.ts'
-import { restoreKey } from '../core/settings/remote-settings.ts'
 import { type TopicOwnership } from '../../../cluster/ownership/core/topic-ownership.ts'
 import { type Admin } from '../../../client/admin/admin.ts'
 import { SluiceError } from '../../../client/errors.ts'

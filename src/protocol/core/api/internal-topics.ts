@@ -27,6 +27,9 @@ export function isInternalTopic(name: string): boolean {
   return internalTopics.has(name)
 }
 
+/** Stores the schemas. It is an ordinary topic until the built-in registry takes it over. */
+export const schemasTopic = '_schemas'
+
 /** Whether the name is kept for the internal topics of any release, which patterns and auto-creation skip. */
 export function hasInternalPrefix(name: string): boolean {
   return name.startsWith('__')

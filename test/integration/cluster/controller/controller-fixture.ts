@@ -13,7 +13,7 @@ import {
 import { type Apis } from '../../../../src/protocol/core/api/apis.ts'
 import { type Outcome } from '../../../../src/protocol/core/api/error-code.ts'
 import { type Settings } from '../../../../src/config/settings.ts'
-import { type ControllerApi } from '../../../../src/cluster/controller/core/controller.ts'
+import { type ControllerApi } from '../../../../src/cluster/controller/core/controller-feature.ts'
 import { supportedFeatures } from '../../../../src/cluster/metadata/core/features.ts'
 import { type PartitionRegistration } from '../../../../src/cluster/metadata/core/image/image.ts'
 import { openSimHost } from '../../../../src/host/system/sim-host.ts'

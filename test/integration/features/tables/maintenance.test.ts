@@ -11,7 +11,7 @@ import {
 import { currentSchema } from '../../../../src/features/tables/core/table/table-metadata.ts'
 import { type MergeRequest } from '../../../../src/features/tables/core/rows/requests.ts'
 import { type TablePolicy } from '../../../../src/features/tables/core/table/table-policy.ts'
-import { tableNodeSettings } from '../../../../src/features/tables/core/settings/table-settings.ts'
+import { nodeSettings as tableNodeSettings } from '../../../../src/features/tables/settings.ts'
 import { OwnedTable } from '../../../../src/features/tables/broker/owned-table.ts'
 import { TableMaintenance } from '../../../../src/features/tables/broker/table-maintenance.ts'
 import { TableStore } from '../../../../src/features/tables/broker/table-store.ts'

@@ -3,7 +3,7 @@
  * and leader changes go into the same batch (KIP-966): a lower min ISR lets the high watermark advance without the ELR,
  * and enabling unclean election gives a leaderless partition a leader.
  */
-import { rejectKeyOrderChange } from './json-key-order.ts'
+import { rejectKeyOrderChange, rejectUnsupportedKeyOrder } from './json-key-order.ts'
 import {
   type AlterConfigsRequest,
   type AlterConfigsResponse,
@@ -26,25 +26,16 @@ import { nodeId } from '../../../../base/id.ts'
 import { replan } from '../cluster/fencing.ts'
 import { type ClusterView, type Decision, Draft } from '../decision.ts'
 import { decided } from '../../../../log/state-machine/core/state-machine.ts'
-import { checkConfig, validateScheduledTopic, validateCompactionLags, settingOf } from './check.ts'
+import { checkConfig, validateCompactionLags, settingOf } from './check.ts'
 import { rejectLockout } from './connection-limits.ts'
 import { flushCountRecords } from './flush-count.ts'
-import { rejectGroup, rejectGroupChanges } from './group.ts'
-import {
-  tieringToggleRecords,
-  rejectRemoteDefault,
-  rejectRemote,
-} from '../../../../features/tiered-storage/core/controller/tiered-storage.ts'
-import {
-  endedSeriesRecords,
-  isOutdatedMark,
-} from '../../../../features/tiered-storage/core/controller/store-marks.ts'
-import { rejectTable } from '../../../../features/tables/core/controller/tables.ts'
-import { rejectSchemaConfigs } from '../../../../features/schemas/core/controller/schema-rules.ts'
+import { rejectGroup, rejectHeartbeatInterval } from './group.ts'
 import { rejectRetentionCut } from './protection.ts'
+import { firstOf, type ResourceChange, type TopicChange } from '../feature-rules.ts'
+import { rejectOrigins } from './origins.ts'
 
-type ResourceChange = AlterConfigsRequest['resources'][number]
-type Change = ResourceChange['changes'][number]
+type ResourceEdit = AlterConfigsRequest['resources'][number]
+type Change = ResourceEdit['changes'][number]
 type ResourceResult = AlterConfigsResponse['resources'][number]
 
 /** Kafka has the same limit, because user names and client IDs are strings with a 16-bit length. */
@@ -67,8 +58,9 @@ export function decideAlterConfigs(
   return decided(request.validateOnly ? [] : draft.records(), { resources })
 }
 
-function alter(draft: Draft, { resource, changes }: ResourceChange): Rejection | undefined {
-  const { image } = draft.view()
+function alter(draft: Draft, { resource, changes }: ResourceEdit): Rejection | undefined {
+  const view = draft.view()
+  const { image, features } = view
   const unknown = rejectResource(image, resource)
   if (unknown !== undefined) return unknown
   const key = resourceKey(resource)
@@ -82,7 +74,11 @@ function alter(draft: Draft, { resource, changes }: ResourceChange): Rejection |
         : checkConfig(resource, change.key, editedValue(change, after[change.key]) ?? change.value)
     if (!checked.ok) return checked
     const value = 'value' in checked ? checked.value : undefined
-    if (isOutdatedMark(image, change.key, value)) continue
+    if (
+      value !== undefined &&
+      features.some((one) => one.ignoresConfig?.(image, change.key, value) === true)
+    )
+      continue
     after[change.key] = value
     if (value === current[change.key]) continue
     records.push({
@@ -92,32 +88,42 @@ function alter(draft: Draft, { resource, changes }: ResourceChange): Rejection |
       ...(value !== undefined && { value }),
     })
   }
+  const ofTopic = { name: resource.name, before: current, after }
   const rejection =
-    resource.type === 'topic'
-      ? (validateCompactionLags(after) ??
-        rejectKeyOrderChange(current, after) ??
-        validateScheduledTopic(resource.name, after) ??
-        rejectTable(draft.view(), { name: resource.name, before: current, after }) ??
-        rejectRemote(draft.view(), { before: current, after }))
-      : (rejectRemoteDefault(draft.view(), records) ??
-        rejectLockout(draft.view(), resource, records))
+    (resource.type === 'topic'
+      ? rejectTopicConfigs(view, ofTopic)
+      : rejectOtherConfigs(view, { resource, records })) ??
+    rejectRetentionCut(view, { resource, changes: records })
   if (rejection !== undefined) return rejection
-  const groupRejection =
-    resource.type === 'group' ? rejectGroupChanges(draft.view(), resource.name, records) : undefined
-  if (groupRejection !== undefined) return groupRejection
-  const schemaRejection =
-    resource.type === 'topic' ? rejectSchemaConfigs(image, resource.name, after) : undefined
-  if (schemaRejection !== undefined) return schemaRejection
-  const cutRejection = rejectRetentionCut(draft.view(), { resource, changes: records })
-  if (cutRejection !== undefined) return cutRejection
   if (resource.type === 'topic')
     records.push(
-      ...tieringToggleRecords(draft.view(), { name: resource.name, after }),
+      ...features.flatMap(({ onTopicConfigs }) => onTopicConfigs?.(view, ofTopic) ?? []),
       ...flushCountRecords(image, resource.name, changes),
     )
-  draft.add([...records, ...endedSeriesRecords(image, records)])
+  draft.add([...records, ...features.flatMap(({ onConfigs }) => onConfigs?.(image, records) ?? [])])
   if (records.some((record) => electionKeys.includes(record.key))) replanAfter(draft, resource)
   return undefined
+}
+
+/** Validates the overrides of a new or changed topic, taken together. */
+export function rejectTopicConfigs(view: ClusterView, change: TopicChange): Rejection | undefined {
+  const { before, after } = change
+  return (
+    validateCompactionLags(after) ??
+    (before === undefined
+      ? rejectUnsupportedKeyOrder(view.image, after)
+      : rejectKeyOrderChange(before, after)) ??
+    rejectOrigins(change) ??
+    firstOf(view.features, (rules) => rules.rejectTopicConfigs?.(view, change))
+  )
+}
+
+function rejectOtherConfigs(view: ClusterView, change: ResourceChange): Rejection | undefined {
+  return (
+    firstOf(view.features, (rules) => rules.rejectConfigs?.(view, change)) ??
+    rejectLockout(view, change.resource, change.records) ??
+    rejectHeartbeatInterval(view, change, 'consumer')
+  )
 }
 
 function topicChangeOf(change: Change): Change {

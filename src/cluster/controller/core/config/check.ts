@@ -6,16 +6,14 @@ import { jsonKeyOrderKey, jsonKeyOrderSetting } from '../../../../config/json-ke
 import { ownEntry } from '../../../../base/own-entry.ts'
 import { type ConfigResource } from '../../../../protocol/core/api/cluster-admin.ts'
 import { reject, type Rejection } from '../../../../protocol/core/api/error-code.ts'
-import { scheduledTopic } from '../../../../protocol/core/api/internal-topics.ts'
 import { isQuotaEntity, quotasOf } from '../../../../config/client-quotas.ts'
 import { type Setting } from '../../../../config/define.ts'
-import { backupSettings } from '../../../../features/tiered-storage/core/settings/backup-settings.ts'
 import { groupSettings } from '../../../../config/settings/group-settings.ts'
 import { parseListenerKey } from '../../../../config/settings/listener-settings.ts'
 import { classifyKafkaKey, isIgnoredDynamicKey } from '../../../../config/kafka-keys.ts'
 import { nearestWord } from '../../../../base/nearest.ts'
 import { originsKey, originsSetting } from '../../../../config/record-origins.ts'
-import { settings } from '../../../../config/settings.ts'
+import { settings, featureClusterWideKeys } from '../../../../config/settings.ts'
 import {
   ignoredNodeSetting,
   ignoredTopicSettings,
@@ -36,8 +34,7 @@ const clusterWideKeys: readonly string[] = [
   'num.partitions',
   'default.replication.factor',
   'auto.leader.rebalance.enable',
-  'remote.log.storage.required',
-  ...Object.keys(backupSettings),
+  ...featureClusterWideKeys,
 ]
 
 const dynamicKeys = Object.keys(settings)
@@ -119,18 +116,6 @@ export function validateCompactionLags(
   return reject(
     'INVALID_CONFIG',
     `min.compaction.lag.ms (${min}) must not exceed max.compaction.lag.ms (${max}).`,
-  )
-}
-
-/** Rejects configs that would expose `__scheduled` to retention, which would delete records before they are due. */
-export function validateScheduledTopic(
-  topic: string,
-  configs: Readonly<Record<string, string | undefined>>,
-): Rejection | undefined {
-  if (topic !== scheduledTopic || configs['cleanup.policy'] === 'compact') return undefined
-  return reject(
-    'INVALID_CONFIG',
-    `${topic} must have cleanup.policy=compact, so that scheduled records are kept until they are due.`,
   )
 }
 

@@ -4,70 +4,28 @@ import {
   groupConfig,
   groupResource,
   heartbeatIntervalMsOf,
-  validateDeadLetterTopic,
+  type TimedGroupType,
 } from '../../../../config/settings/group-settings.ts'
-import { type MetadataImage } from '../../../metadata/core/image/image.ts'
-import { type ConfigRecord } from '../../../metadata/core/records/config.ts'
-import { type ClusterView, Draft } from '../decision.ts'
-import {
-  definitionVersionOf,
-  queueDefinitionKey,
-} from '../../../../features/queues/core/settings/queue-definition.ts'
+import { type ConfigView, type ResourceChange } from '../feature-rules.ts'
+import { applyRecords } from '../../../metadata/core/delta/apply.ts'
 
 export function rejectGroup(name: string): Rejection | undefined {
   return name === '' ? reject('INVALID_REQUEST', 'The group ID must not be empty.') : undefined
 }
 
-/** Rejects the first change that the group could not apply. */
-export function rejectGroupChanges(
-  view: ClusterView,
-  groupId: string,
-  changes: readonly ConfigRecord[],
-): Rejection | undefined {
-  for (const { key, value } of changes) {
-    if (value === undefined) continue
-    const conflict =
-      key === queueDefinitionKey ? rejectDefinition(view.image, groupId, value) : undefined
-    if (conflict !== undefined) return conflict
-    if (key !== 'errors.deadletterqueue.topic.name' || value === '') continue
-    const why = validateDeadLetterTopic(view.image, value)
-    if (why !== undefined) return reject('INVALID_CONFIG', `${why} Create it first.`)
-  }
-  return rejectHeartbeatInterval(view, groupId, changes)
-}
-
-function rejectDefinition(
-  image: MetadataImage,
-  groupId: string,
-  value: string,
-): Rejection | undefined {
-  const stored = definitionVersionOf(
-    image.configs.get(groupResource(groupId))?.[queueDefinitionKey] ?? '',
-  )
-  if (stored === undefined || (definitionVersionOf(value) ?? Infinity) > stored) return undefined
-  const message = `Queue ${groupId} has a definition of version ${stored}. Use a higher version, or unset ${queueDefinitionKey} first.`
-  return reject('POLICY_VIOLATION', message)
-}
-
 /** Rejects changes after which the coordinator would have to shorten a heartbeat interval that the group sets. */
-function rejectHeartbeatInterval(
-  view: ClusterView,
-  groupId: string,
-  changes: readonly ConfigRecord[],
+export function rejectHeartbeatInterval(
+  { image: before, nodeConfig }: ConfigView,
+  { resource, records }: ResourceChange,
+  type: TimedGroupType,
 ): Rejection | undefined {
-  const draft = new Draft(view)
-  draft.add(changes)
-  const { image, nodeConfig } = draft.view()
-  const config = groupConfig(image, nodeConfig, groupId)
-  for (const type of ['consumer', 'streams'] as const) {
-    const [key, sessionKey] = [
-      `${type}.heartbeat.interval.ms`,
-      `${type}.session.timeout.ms`,
-    ] as const
-    const isSet = image.configs.get(groupResource(groupId))?.[key] !== undefined
-    if (!isSet || heartbeatIntervalMsOf(config, type) === config[key]) continue
-    const message = `${key} (${config[key]}) must be at most half of ${sessionKey} (${config[sessionKey]}). Change both in one request.`
-    return reject('INVALID_CONFIG', message)
-  }
-  return undefined
+  if (resource.type !== 'group') return undefined
+  const { image } = applyRecords(before, records, { offset: before.offset, epoch: before.epoch })
+  const config = groupConfig(image, nodeConfig, resource.name)
+  const key = `${type}.heartbeat.interval.ms` as const
+  const sessionKey = `${type}.session.timeout.ms` as const
+  const isSet = image.configs.get(groupResource(resource.name))?.[key] !== undefined
+  if (!isSet || heartbeatIntervalMsOf(config, type) === config[key]) return undefined
+  const message = `${key} (${config[key]}) must be at most half of ${sessionKey} (${config[sessionKey]}). Change both in one request.`
+  return reject('INVALID_CONFIG', message)
 }

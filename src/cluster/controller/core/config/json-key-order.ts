@@ -2,7 +2,7 @@
 import { reject, type Rejection } from '../../../../protocol/core/api/error-code.ts'
 import { isInternalTopic } from '../../../../protocol/core/api/internal-topics.ts'
 import { jsonKeyOrderKey, sortsJsonKeys } from '../../../../config/json-key-order.ts'
-import { restoreKey } from '../../../../features/tiered-storage/core/settings/remote-settings.ts'
+import { restoreKey } from '../../../../config/record-origins.ts'
 import { requireLevel, safeDefaultsLevel } from '../../../metadata/core/features.ts'
 import { type MetadataImage } from '../../../metadata/core/image/image.ts'
 

@@ -1,7 +1,7 @@
 /** Handles CreateTopics. Each topic is created atomically, with all its partitions and configs. */
 import { isUuid, topicId as toTopicId, type TopicId } from '../../../../base/id.ts'
 import { jsonKeyOrderKey } from '../../../../config/json-key-order.ts'
-import { rejectUnsupportedKeyOrder, sortsByDefault } from '../config/json-key-order.ts'
+import { sortsByDefault } from '../config/json-key-order.ts'
 import {
   type CreateTopicsRequest,
   type CreateTopicsResponse,
@@ -13,21 +13,19 @@ import { topicConfigOf } from '../../../../config/kafka-names.ts'
 import { type ConfigRecord } from '../../../metadata/core/records/config.ts'
 import { requireLevel, safeDefaultsLevel } from '../../../metadata/core/features.ts'
 import { countHosts } from '../../../metadata/core/hosts.ts'
-import { checkConfig, validateScheduledTopic, validateCompactionLags } from '../config/check.ts'
+import { checkConfig } from '../config/check.ts'
 import { flushCountRecords } from '../config/flush-count.ts'
-import { rejectRemote } from '../../../../features/tiered-storage/core/controller/tiered-storage.ts'
 import { type ClusterView, type Decision, Draft } from '../decision.ts'
 import { decided } from '../../../../log/state-machine/core/state-machine.ts'
 import { type SoftState } from '../soft-state.ts'
 import { DirectoryPlacement } from '../placement/directories.ts'
 import { newPartition, planAssignment } from './assignment.ts'
 import { validateTopicName } from '../../../../protocol/core/api/topic-name.ts'
-import { rejectTable } from '../../../../features/tables/core/controller/tables.ts'
 import {
   validatePartitionCount,
   validateRequestSize,
 } from '../../../../protocol/core/api/partition-limits.ts'
-import { rejectSchemaConfigs } from '../../../../features/schemas/core/controller/schema-rules.ts'
+import { rejectTopicConfigs } from '../config/alter.ts'
 
 /** A topic that gets fewer replicas by default gains the rest as hosts join (`add-replicas.ts`). */
 const defaultFactor = 3
@@ -94,8 +92,6 @@ function create(draft: Draft, topic: NewTopic, context: CreateContext): TopicRes
     validateTopicName(topic.name) ??
     rejectExisting(view, topic.name) ??
     rejectAssignmentWithCounts(topic) ??
-    validateScheduledTopic(topic.name, topic.configs) ??
-    rejectSchemaConfigs(view.image, topic.name, topic.configs) ??
     validatePartitionCount(partitionCount) ??
     validateRequestSize(context.addedCount + partitionCount)
   if (rejection !== undefined) return rejection
@@ -112,11 +108,7 @@ function create(draft: Draft, topic: NewTopic, context: CreateContext): TopicRes
     })
   }
   const after = Object.fromEntries(configs.map(({ key, value }) => [key, value]))
-  const conflict =
-    validateCompactionLags(topic.configs) ??
-    rejectUnsupportedKeyOrder(view.image, after) ??
-    rejectRemote(view, { after }) ??
-    rejectTable(view, { name: topic.name, after })
+  const conflict = rejectTopicConfigs(view, { name: topic.name, after })
   if (conflict !== undefined) return conflict
   const changes = Object.entries(topic.configs).map(([key, value]) => ({ key, value }))
   configs.push(...flushCountRecords(view.image, topic.name, changes))

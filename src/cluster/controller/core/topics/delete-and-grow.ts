@@ -10,7 +10,6 @@ import { reject, type Rejection } from '../../../../protocol/core/api/error-code
 import { isInternalTopic } from '../../../../protocol/core/api/internal-topics.ts'
 import { type TopicImage } from '../../../metadata/core/image/image.ts'
 import { targetReplicas } from '../../../metadata/core/image/reassignment.ts'
-import { deletedTopicRecords } from '../../../../features/tiered-storage/core/controller/tiered-storage.ts'
 import { rejectMirrorWrite } from '../../../metadata/core/image/read-only.ts'
 import { type ClusterView, type Decision, Draft } from '../decision.ts'
 import { decided } from '../../../../log/state-machine/core/state-machine.ts'
@@ -20,9 +19,10 @@ import {
   validatePartitionCount,
   validateRequestSize,
 } from '../../../../protocol/core/api/partition-limits.ts'
-import { rejectSchemasTopic } from '../../../../features/schemas/core/controller/schema-rules.ts'
 import { rejectIfProtected } from '../../../../config/deletion-protection.ts'
 import { topicResource } from '../../../../config/effective-config.ts'
+import { firstOf } from '../feature-rules.ts'
+import { type MetadataRecord } from '../../../metadata/core/records/record.ts'
 
 type PartitionIncrease = CreatePartitionsRequest['topics'][number]
 type IncreaseResult = CreatePartitionsResponse['topics'][number]
@@ -44,16 +44,34 @@ export function decideDeleteTopics(
     if (!mayDelete) return { name, error: deletionDisabled }
     const topic = isInternalTopic(name)
       ? rejectInternal(name, 'it cannot be deleted')
-      : (rejectSchemasTopic(view.image, name, 'be deleted') ??
+      : (rejectReshaping(view, name, 'be deleted') ??
         rejectOtherId(view, name, expectedIds.get(name)) ??
         rejectIfProtected(name, view.image.configs.get(topicResource(name))) ??
         findTopic(draft, name))
     if ('code' in topic) return { name, error: { code: topic.code, message: topic.message } }
-    draft.add(deletedTopicRecords(view.image, topic))
-    draft.add([{ type: 'remove-topic', topicId: topic.id }])
+    draft.add(deletionRecords(view, topic))
     return { name }
   })
   return decided(draft.records(), { topics })
+}
+
+/** Asks the features whether a topic may be deleted or get more partitions. `what` completes "it cannot …". */
+export function rejectReshaping(
+  { image, features }: ClusterView,
+  name: string,
+  what: string,
+): Rejection | undefined {
+  return firstOf(features, (rules) => rules.rejectReshaping?.(image, name, what))
+}
+
+export function deletionRecords(
+  { image, features }: ClusterView,
+  topic: Pick<TopicImage, 'id' | 'name'>,
+): readonly MetadataRecord[] {
+  return [
+    ...features.flatMap(({ onDeletion }) => onDeletion?.(image, topic) ?? []),
+    { type: 'remove-topic', topicId: topic.id },
+  ]
 }
 
 function rejectOtherId(
@@ -81,7 +99,7 @@ export function decideCreatePartitions(
   const topics = request.topics.map((growth): IncreaseResult => {
     const topic = isInternalTopic(growth.name)
       ? rejectInternal(growth.name, 'adding partitions would make its existing state unreachable')
-      : (rejectSchemasTopic(view.image, growth.name, 'have more than one partition') ??
+      : (rejectReshaping(view, growth.name, 'have more than one partition') ??
         findTopic(draft, growth.name))
     const outcome =
       'code' in topic

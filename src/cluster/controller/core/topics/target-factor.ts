@@ -1,27 +1,17 @@
 /** The replication factor that a topic grows to as brokers join, and how an operator's reassignment changes it. */
 import { reject, type Rejection } from '../../../../protocol/core/api/error-code.ts'
-import {
-  offsetsTopic,
-  scheduledTopic,
-  shareStateTopic,
-  transactionsTopic,
-} from '../../../../protocol/core/api/internal-topics.ts'
-import { schemasTopic } from '../../../../features/schemas/core/api/schemas.ts'
-import { type SettingKey } from '../../../../config/settings.ts'
+import { offsetsTopic, transactionsTopic } from '../../../../protocol/core/api/internal-topics.ts'
 import { requireLevel, safeDefaultsLevel } from '../../../metadata/core/features.ts'
 import { countHosts } from '../../../metadata/core/hosts.ts'
 import { type TopicImage } from '../../../metadata/core/image/image.ts'
 import { type TopicTargetFactorRecord } from '../../../metadata/core/records/topic.ts'
-import { takeoverOf } from '../../../../features/schemas/core/schemas-topic.ts'
 import { type ClusterView } from '../decision.ts'
 import { brokersToPlaceOn } from './assignment.ts'
+import { type FactorKey, firstOf } from '../feature-rules.ts'
 
-const factorKeys = new Map<string, Extract<SettingKey, `${string}.replication.factor`>>([
+const factorKeys = new Map<string, FactorKey>([
   [offsetsTopic, 'offsets.topic.replication.factor'],
-  [shareStateTopic, 'share.coordinator.state.topic.replication.factor'],
   [transactionsTopic, 'transaction.state.log.replication.factor'],
-  [schemasTopic, 'offsets.topic.replication.factor'],
-  [scheduledTopic, 'scheduled.topic.replication.factor'],
 ])
 
 /** Undefined for a topic that stays as it is. */
@@ -30,14 +20,16 @@ export function targetFactorOf(view: ClusterView, topic: TopicImage): number | u
 }
 
 /** The setting for an internal topic. */
-export function configuredFactorOf(
-  { image, nodeConfig }: ClusterView,
+export function configuredFactorOf(view: ClusterView, topic: TopicImage): number | undefined {
+  const key = factorKeyOf(view, topic)
+  return key === undefined ? undefined : view.nodeConfig.settings[key]
+}
+
+function factorKeyOf(
+  { image, features }: ClusterView,
   { name }: TopicImage,
-): number | undefined {
-  const key = factorKeys.get(name)
-  if (key === undefined || (name === schemasTopic && takeoverOf(image) === undefined))
-    return undefined
-  return nodeConfig.settings[key]
+): FactorKey | undefined {
+  return factorKeys.get(name) ?? firstOf(features, (rules) => rules.factorKeyOf?.(image, name))
 }
 
 /**
@@ -65,6 +57,6 @@ export function planTargetFactor(
   if (tooOld === undefined) return isInternal ? { ...record, replicationFactor: after } : record
   return reject(
     'INVALID_REPLICATION_FACTOR',
-    `${topic.name} would grow to ${target} replicas again. Lower ${factorKeys.get(topic.name) ?? ''} on the controllers, or run: sluice features upgrade`,
+    `${topic.name} would grow to ${target} replicas again. Lower ${factorKeyOf(view, topic) ?? ''} on the controllers, or run: sluice features upgrade`,
   )
 }

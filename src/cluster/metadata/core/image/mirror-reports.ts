@@ -6,7 +6,7 @@
 import {
   type MirrorDifference,
   type PromotionReport,
-} from '../../../../features/mirrors/core/api/mirrors.ts'
+} from '../../../../protocol/core/api/mirror-state.ts'
 import { type ConfigRecord } from '../records/config.ts'
 import { type MirroredTopicRecord } from '../records/mirror.ts'
 import { type MetadataImage } from './image.ts'

@@ -4,7 +4,7 @@
 import { present } from '../../../../base/assert.ts'
 import { type PartitionIndex, type TopicId } from '../../../../base/id.ts'
 import { PersistentMap } from '../../../../base/persistent-map.ts'
-import { type MirrorPartitionState } from '../../../../features/mirrors/core/api/mirrors.ts'
+import { type MirrorPartitionState } from '../../../../protocol/core/api/mirror-state.ts'
 import {
   type AnyMirrorRecord,
   type MirroredTopicRecord,

@@ -10,7 +10,7 @@ import {
   mirrorSettings,
   mirrorPartitionState,
   usesOauthOptions,
-} from '../../../../features/mirrors/core/api/mirrors.ts'
+} from '../../../../protocol/core/api/mirror-state.ts'
 import {
   flag,
   list,

@@ -26,18 +26,20 @@ import {
 } from '../../../../cluster/metadata/core/records/mirror.ts'
 import { type MetadataRecord } from '../../../../cluster/metadata/core/records/record.ts'
 import { decided } from '../../../../log/state-machine/core/state-machine.ts'
-import { promotedOriginRecords } from '../../../../cluster/controller/core/config/origins.ts'
-import { deletedTopicRecords } from '../../../tiered-storage/core/controller/tiered-storage.ts'
+import { promotedOriginRecords } from './origins.ts'
 import {
   type ClusterView,
   type Decision,
   Draft,
 } from '../../../../cluster/controller/core/decision.ts'
-import { rejectSchemasTopic } from '../../../schemas/core/controller/schema-rules.ts'
 import { applyFinalScan } from './final-scan.ts'
 import { findMirrorTopic, rejectUnknownMirror } from './sync.ts'
 import { rejectIfProtected } from '../../../../config/deletion-protection.ts'
 import { topicResource } from '../../../../config/effective-config.ts'
+import {
+  deletionRecords,
+  rejectReshaping,
+} from '../../../../cluster/controller/core/topics/delete-and-grow.ts'
 
 export function decideAlterMirror(
   view: ClusterView,
@@ -57,7 +59,7 @@ export function decideAlterMirror(
     action === 'stop'
       ? planStop(image, mirror, { names, chosen })
       : action === 'restart'
-        ? planRestart(image, mirror, { names, chosen })
+        ? planRestart(view, mirror, { names, chosen })
         : planPromotion(mirror, { names, chosen }, action === 'promote-now')
   if ('ok' in records) return records
   return decided(records, { topics: chosen.map((topic) => nameOf(image, topic)).toSorted() })
@@ -150,10 +152,11 @@ function planStop(
 }
 
 function planRestart(
-  image: MetadataImage,
+  view: ClusterView,
   mirror: MirrorRecord,
   { names, chosen }: TopicSelection,
 ): Plan {
+  const { image } = view
   if (names.length === 0)
     return reject('INVALID_REQUEST', 'Specify the topics to mirror again from the beginning.')
   const notMirroring = chosen.find(({ phase }) => phase !== 'copying')
@@ -167,15 +170,14 @@ function planRestart(
   const what = 'be mirrored again until you run: sluice schema takeover --undo'
   const [rejection] = names.flatMap(
     (name) =>
-      rejectSchemasTopic(image, name, what) ??
+      rejectReshaping(view, name, what) ??
       rejectIfProtected(name, image.configs.get(topicResource(name))) ??
       [],
   )
   if (rejection !== undefined) return rejection
-  return chosen.flatMap((topic) => [
-    ...deletedTopicRecords(image, { id: topic.topicId, name: nameOf(image, topic) }),
-    { type: 'remove-topic', topicId: topic.topicId } as const,
-  ])
+  return chosen.flatMap((topic) =>
+    deletionRecords(view, { id: topic.topicId, name: nameOf(image, topic) }),
+  )
 }
 
 function planPromotion(

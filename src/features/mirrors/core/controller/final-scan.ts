@@ -5,12 +5,11 @@
  */
 import { assert, present } from '../../../../base/assert.ts'
 import { type TopicId } from '../../../../base/id.ts'
+import { type ScannedTopic, type SyncMirrorRequest } from '../api/mirrors.ts'
 import {
   type MirrorDifference,
   type PromotionReport,
-  type ScannedTopic,
-  type SyncMirrorRequest,
-} from '../api/mirrors.ts'
+} from '../../../../protocol/core/api/mirror-state.ts'
 import { topicResource } from '../../../../config/effective-config.ts'
 import { isTopicSettingKey } from '../../../../config/settings/topic-settings.ts'
 import { type MetadataImage } from '../../../../cluster/metadata/core/image/image.ts'

@@ -24,7 +24,7 @@ import {
 } from '../../../../protocol/core/security/acl.ts'
 import { decided } from '../../../../log/state-machine/core/state-machine.ts'
 import { decideAlterConfigs } from '../../../../cluster/controller/core/config/alter.ts'
-import { mirrorOriginRecords } from '../../../../cluster/controller/core/config/origins.ts'
+import { mirrorOriginRecords } from './origins.ts'
 import {
   type ClusterView,
   type Decision,
@@ -32,10 +32,12 @@ import {
 } from '../../../../cluster/controller/core/decision.ts'
 import { validateAcl } from '../../../../cluster/controller/core/security/validate-acl.ts'
 import { type SoftState } from '../../../../cluster/controller/core/soft-state.ts'
-import { growTopic } from '../../../../cluster/controller/core/topics/delete-and-grow.ts'
+import {
+  growTopic,
+  rejectReshaping,
+} from '../../../../cluster/controller/core/topics/delete-and-grow.ts'
 import { decideCreateTopics } from '../../../../cluster/controller/core/topics/create.ts'
 import { validateRequestSize } from '../../../../protocol/core/api/partition-limits.ts'
-import { rejectSchemasTopic } from '../../../schemas/core/controller/schema-rules.ts'
 
 /** Syncs each topic independently. Starting a mirror fails as a whole if one of its topic names is already in use. */
 export function decideSyncMirror(
@@ -198,7 +200,7 @@ function update(
   const topic = present(draft.view().image.topics.get(mirrored.topicId), `topic ${name}`)
   if (partitionCount > topic.partitions.length) {
     const grown =
-      rejectSchemasTopic(draft.view().image, name, 'have more than one partition') ??
+      rejectReshaping(draft.view(), name, 'have more than one partition') ??
       growTopic(draft, topic, { growth: { name, partitionCount }, addedCount: 0 })
     if (typeof grown !== 'number') return [`Cannot add partitions to ${name}: ${grown.message}`]
   }

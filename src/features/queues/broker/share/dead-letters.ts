@@ -14,10 +14,8 @@ import {
 } from '../../../../base/id.ts'
 import { type ItemError } from '../../../../protocol/core/api/error-code.ts'
 import { localNodePrincipal } from '../../../../protocol/core/api/request-context.ts'
-import {
-  type GroupConfig,
-  validateDeadLetterTopic,
-} from '../../../../config/settings/group-settings.ts'
+import { type GroupConfig } from '../../../../config/settings/group-settings.ts'
+import { validateDeadLetterTopic } from '../../core/share-config.ts'
 import { baseOffset, lastOffset } from '../../../../protocol/core/record/batch-header.ts'
 import { headerCountMax, type RecordView } from '../../../../protocol/core/record/batch-reader.ts'
 import { encodeBatch, type RecordToEncode } from '../../../../protocol/core/record/batch-writer.ts'

@@ -13,11 +13,8 @@ import {
   type ShareLimits,
   type SharePartitionFetch,
 } from '../../core/api/share-groups.ts'
-import {
-  groupConfig,
-  type GroupConfig,
-  parseStartRule,
-} from '../../../../config/settings/group-settings.ts'
+import { groupConfig, type GroupConfig } from '../../../../config/settings/group-settings.ts'
+import { parseStartRule } from '../../core/settings/share-settings.ts'
 import { type MetadataImage } from '../../../../cluster/metadata/core/image/image.ts'
 import { type Leader } from '../../../../log/partitions/core/leader.ts'
 import { type GroupJobChanges } from '../../core/partition/job-changes.ts'

@@ -11,7 +11,8 @@ import {
   type ShareFetchRequest,
   type SharePriority,
 } from '../../core/api/share-groups.ts'
-import { type GroupConfig, releaseBackoffMs } from '../../../../config/settings/group-settings.ts'
+import { type GroupConfig } from '../../../../config/settings/group-settings.ts'
+import { releaseBackoffMs } from '../../core/share-config.ts'
 import { type OrderedShare } from '../../core/health/queue-health.ts'
 import { type Leader } from '../../../../log/partitions/core/leader.ts'
 import { type Acquisition, type FetchBudget } from '../../core/partition/acquisition.ts'

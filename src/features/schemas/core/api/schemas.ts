@@ -16,9 +16,6 @@ import {
   enumOf,
 } from '../../../../protocol/core/api/shape.ts'
 
-/** Stores the schemas. It is an ordinary topic until the built-in registry takes it over. */
-export const schemasTopic = '_schemas'
-
 export const schemaTypes = ['AVRO', 'JSON', 'PROTOBUF'] as const
 /** The format of a schema. */
 export type SchemaType = (typeof schemaTypes)[number]

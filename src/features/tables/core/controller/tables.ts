@@ -1,26 +1,30 @@
-/** Validates the topic configs of an Iceberg table, and finds the topics that have one. */
+/** Validates the topic configs of an Iceberg table, and keeps its mark when its topic is deleted. */
 import { type TopicId } from '../../../../base/id.ts'
 import { reject, type Rejection } from '../../../../protocol/core/api/error-code.ts'
 import { isInternalTopic } from '../../../../protocol/core/api/internal-topics.ts'
-import {
-  clusterResource,
-  isStoreRequired,
-  topicResource,
-} from '../../../../config/effective-config.ts'
-import { restoreKey } from '../../../tiered-storage/core/settings/remote-settings.ts'
+import { clusterResource, topicResource } from '../../../../config/effective-config.ts'
+import { restoreKey } from '../../../../config/record-origins.ts'
 import {
   tableModeKey,
   tableNameKey,
   tableRetentionKey,
   warehouseKey,
   warehouseUrlOf,
-} from '../settings/table-settings.ts'
-import { storeMarkKey, storeMarkOf } from '../../../tiered-storage/core/settings/store-marks.ts'
+} from '../../settings.ts'
+import {
+  storeMarkKey,
+  storeMarkOf,
+  isStoreRequired,
+} from '../../../tiered-storage/core/settings/store-marks.ts'
 import { type MetadataImage } from '../../../../cluster/metadata/core/image/image.ts'
 import { type ConfigRecord } from '../../../../cluster/metadata/core/records/config.ts'
 import { parseJsonSchema } from '../../../schemas/core/json/parse.ts'
 import { SchemaError } from '../../../schemas/core/limits.ts'
-import { type ClusterView } from '../../../../cluster/controller/core/decision.ts'
+import {
+  type ConfigView,
+  type TopicChange,
+} from '../../../../cluster/controller/core/feature-rules.ts'
+import { type ControllerFeature } from '../../../../cluster/controller/core/controller-feature.ts'
 
 type Configs = Readonly<Record<string, string | undefined>>
 
@@ -31,10 +35,14 @@ const declarations = [
 ] as const
 const declarationLengthMax = 30_000
 
-/** Validates a change of a topic's config overrides. A new topic has no `before`. */
-export function rejectTable(
-  { image, nodeConfig: { settings } }: ClusterView,
-  change: { readonly name: string; readonly before?: Configs; readonly after: Configs },
+export const tableController: ControllerFeature = {
+  rejectTopicConfigs: rejectTable,
+  onDeletion: deletedTableRecords,
+}
+
+function rejectTable(
+  { image, nodeConfig: { settings } }: ConfigView,
+  change: TopicChange,
 ): Rejection | undefined {
   const { name, before = {}, after } = change
   const isNamed =
@@ -111,7 +119,7 @@ function rejectTakenName(
  * A table keeps its store mark when its topic is deleted, so that a broker finds it, expires its rows and deletes its
  * garbage. The mark gets the retention, because the writer may not have stored the last change in the table.
  */
-export function deletedTableRecords(
+function deletedTableRecords(
   image: MetadataImage,
   topic: { readonly id: TopicId; readonly name: string },
 ): readonly ConfigRecord[] {

@@ -1,7 +1,7 @@
 /** Finds the tables that have no writer, and decides which broker maintains each, and with which settings. */
 import { isUuid, type NodeId, topicId, type TopicId } from '../../../../base/id.ts'
 import { clusterResource, topicResource } from '../../../../config/effective-config.ts'
-import { tableRetentionKey } from '../settings/table-settings.ts'
+import { tableRetentionKey } from '../../settings.ts'
 import { storeMarkKey, storeMarkOf } from '../../../tiered-storage/core/settings/store-marks.ts'
 import { type MetadataImage } from '../../../../cluster/metadata/core/image/image.ts'
 import { markedRetentionMs } from './table-mark.ts'

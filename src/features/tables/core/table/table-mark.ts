@@ -4,7 +4,7 @@
  * The controller appends `:RETENTION-MS` when it deletes the topic.
  */
 import { parseStoredValue } from '../../../../config/value.ts'
-import { tableRetentionKey, tableTopicSettings } from '../settings/table-settings.ts'
+import { tableRetentionKey, topicSettings as tableTopicSettings } from '../../settings.ts'
 import { markLevel } from '../../../tiered-storage/core/settings/store-marks.ts'
 import { branchOf, type TableMetadata } from './table-metadata.ts'
 

@@ -10,7 +10,7 @@ import { encodeInventory, encodeShareGroups } from '../../core/tiered/documents.
 import { inventoryOf } from '../../core/tiered/inventory.ts'
 import { inventoryKey, shareGroupsPrefix } from '../../core/tiered/keys.ts'
 import { isLowestBroker } from '../../core/tiered/policy.ts'
-import { isStoreRequired } from '../../../../config/effective-config.ts'
+import { isStoreRequired } from '../../core/settings/store-marks.ts'
 import { type GroupRevisions } from './group-backup.ts'
 import { type TierDeps } from './tier-deps.ts'
 

@@ -4,7 +4,8 @@
  * and nothing is deleted from the log.
  */
 import { offset } from '../../../../base/id.ts'
-import { type NodeConfigContext, isStoreRequired } from '../../../../config/effective-config.ts'
+import { type NodeConfigContext } from '../../../../config/effective-config.ts'
+import { isStoreRequired } from '../../core/settings/store-marks.ts'
 import { type MetadataImage } from '../../../../cluster/metadata/core/image/image.ts'
 import { tierPolicy } from '../../core/tiered/policy.ts'
 import { type HostedPartition } from '../../../../log/partitions/hosted-partition.ts'

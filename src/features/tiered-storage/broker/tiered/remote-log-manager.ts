@@ -3,7 +3,8 @@
  * each tiered replica, schedules the background work and reports the store's health. A broker without
  * `remote.log.storage.url` uses `missing-store.ts` instead.
  */
-import { dynamicSetting, isStoreRequired } from '../../../../config/effective-config.ts'
+import { dynamicSetting } from '../../../../config/effective-config.ts'
+import { isStoreRequired } from '../../core/settings/store-marks.ts'
 import { type ObjectStoreState } from '../../../../protocol/core/api/log-directories.ts'
 import { type MetadataImage } from '../../../../cluster/metadata/core/image/image.ts'
 import { bytesOf } from '../../core/tiered/manifest.ts'

@@ -20,8 +20,7 @@
  */
 import { partitionIndex, partitionKey } from '../../../../base/id.ts'
 import { type BackupStepRequest, type BackupStepResponse } from '../api/backup.ts'
-import { scheduledTopic } from '../../../../protocol/core/api/internal-topics.ts'
-import { schemasTopic } from '../../../schemas/core/api/schemas.ts'
+import { scheduledTopic, schemasTopic } from '../../../../protocol/core/api/internal-topics.ts'
 import { type MetadataImage } from '../../../../cluster/metadata/core/image/image.ts'
 import { type TopicOwnership } from '../../../../cluster/ownership/core/topic-ownership.ts'
 import { type Outage } from './partial-point.ts'

@@ -9,8 +9,8 @@ import {
   scheduledTopic,
   shareStateTopic,
   transactionsTopic,
+  schemasTopic,
 } from '../../../../protocol/core/api/internal-topics.ts'
-import { schemasTopic } from '../../../schemas/core/api/schemas.ts'
 import { coordinatorPartition } from '../../../../log/coordinators/core/coordinator-partition.ts'
 import { type MetadataImage } from '../../../../cluster/metadata/core/image/image.ts'
 import { type TopicOwnership } from '../../../../cluster/ownership/core/topic-ownership.ts'

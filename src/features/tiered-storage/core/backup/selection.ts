@@ -1,8 +1,11 @@
 /** Decides which topics a restore point includes, from `backup.topics` and what belongs to the matching topics. */
-import { isInternalTopic, scheduledTopic } from '../../../../protocol/core/api/internal-topics.ts'
-import { schemasTopic } from '../../../schemas/core/api/schemas.ts'
+import {
+  isInternalTopic,
+  scheduledTopic,
+  schemasTopic,
+} from '../../../../protocol/core/api/internal-topics.ts'
 import { topicResource } from '../../../../config/effective-config.ts'
-import { restoreKey } from '../settings/remote-settings.ts'
+import { restoreKey } from '../../../../config/record-origins.ts'
 import {
   type MetadataImage,
   type TopicImage,

@@ -8,12 +8,8 @@ import { type MetadataImage } from '../../../../cluster/metadata/core/image/imag
 import { type ConfigRecord } from '../../../../cluster/metadata/core/records/config.ts'
 
 /** Whether a change sets a mark that events have overtaken. It succeeds without effect, because brokers send many at once. */
-export function isOutdatedMark(
-  image: MetadataImage,
-  key: string,
-  value: string | undefined,
-): boolean {
-  if (value === undefined || !key.startsWith(storeMarkPrefix)) return false
+export function isOutdatedMark(image: MetadataImage, key: string, value: string): boolean {
+  if (!key.startsWith(storeMarkPrefix)) return false
   if (markLevel(value) <= markLevel(storeMarkOf(image, key))) return true
   const [kind, id = ''] = key.slice(storeMarkPrefix.length).split('.')
   if (kind === 'series') return id !== seriesIdOf(image)

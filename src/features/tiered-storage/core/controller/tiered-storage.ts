@@ -9,45 +9,40 @@ import {
   clusterResource,
   dynamicSetting,
   topicResource,
-  isStoreRequired,
 } from '../../../../config/effective-config.ts'
-import { deletedTopicPrefix, generationPrefix, restoreKey } from '../settings/remote-settings.ts'
+import { isStoreRequired } from '../settings/store-marks.ts'
+import { deletedTopicPrefix, generationPrefix } from '../settings/remote-settings.ts'
 import { type MetadataImage } from '../../../../cluster/metadata/core/image/image.ts'
 import { type ConfigRecord } from '../../../../cluster/metadata/core/records/config.ts'
-import { type ClusterView } from '../../../../cluster/controller/core/decision.ts'
 import { rejectBackupConfigs } from './backup.ts'
-import { rejectOrigins } from '../../../../cluster/controller/core/config/origins.ts'
-import { removeMarks } from './store-marks.ts'
-import { deletedTableRecords } from '../../../tables/core/controller/tables.ts'
-
-type Configs = Readonly<Record<string, string | undefined>>
+import { removeMarks, endedSeriesRecords, isOutdatedMark } from './store-marks.ts'
+import {
+  type ConfigView,
+  type ResourceChange,
+  type TopicChange,
+} from '../../../../cluster/controller/core/feature-rules.ts'
+import { type ControllerFeature } from '../../../../cluster/controller/core/controller-feature.ts'
 
 const enable = 'remote.storage.enable'
 const deleteOnDisable = 'remote.log.delete.on.disable'
 
-/** Validates a change of a topic's config overrides from `before` to `after`. A new topic has no `before`. */
-export function rejectRemote(
-  view: ClusterView,
-  { before, after }: { readonly before?: Configs; readonly after: Configs },
-): Rejection | undefined {
-  const startsRestore = after[restoreKey] !== undefined && before?.[restoreKey] === undefined
-  if (startsRestore && before !== undefined)
-    return reject(
-      'INVALID_CONFIG',
-      `${restoreKey} cannot be set on an existing topic: only a new topic can be restored.`,
-    )
-  const change = { before: before ?? {}, after }
-  return rejectOrigins(change) ?? rejectStorage(view, change)
+export const tieredController: ControllerFeature = {
+  rejectTopicConfigs: rejectStorage,
+  rejectConfigs: rejectRemoteDefault,
+  ignoresConfig: isOutdatedMark,
+  onTopicConfigs: tieringToggleRecords,
+  onConfigs: endedSeriesRecords,
+  onDeletion: deletedTopicRecords,
 }
 
 /** The controller's configuration file may lack the URL that the brokers have. */
-function hasObjectStore({ image, nodeConfig }: Pick<ClusterView, 'image' | 'nodeConfig'>): boolean {
+function hasObjectStore({ image, nodeConfig }: ConfigView): boolean {
   return nodeConfig.settings['remote.log.storage.url'] !== '' || isStoreRequired(image)
 }
 
 function rejectStorage(
-  { image, nodeConfig }: ClusterView,
-  { before, after }: { readonly before: Configs; readonly after: Configs },
+  { image, nodeConfig }: ConfigView,
+  { before = {}, after }: TopicChange,
 ): Rejection | undefined {
   const hasStore = hasObjectStore({ image, nodeConfig })
   const wasOn = before[enable] === 'true'
@@ -84,10 +79,7 @@ function rejectStorage(
 }
 
 /** Rejects a change to the configs of the cluster or of a broker that would lose remote records or backups. */
-export function rejectRemoteDefault(
-  view: ClusterView,
-  records: readonly ConfigRecord[],
-): Rejection | undefined {
+function rejectRemoteDefault(view: ConfigView, { records }: ResourceChange): Rejection | undefined {
   const managed = records.find(
     ({ key, value }) => key.startsWith(generationPrefix) && value !== undefined,
   )
@@ -103,7 +95,7 @@ export function rejectRemoteDefault(
  * Rejects a cluster or broker default that would compact a tiered topic, which would make its remote data unreadable.
  */
 function rejectCompactingDefault(
-  { image, nodeConfig }: ClusterView,
+  { image, nodeConfig }: ConfigView,
   records: readonly ConfigRecord[],
 ): Rejection | undefined {
   const policy = records.find(({ key }) => key === 'log.cleanup.policy')?.value ?? ''
@@ -120,7 +112,7 @@ function rejectCompactingDefault(
 }
 
 /** The records that mark a deleted topic as possibly having objects, and remove its generation and store marks. */
-export function deletedTopicRecords(
+function deletedTopicRecords(
   image: MetadataImage,
   topic: { readonly id: TopicId; readonly name: string },
 ): readonly ConfigRecord[] {
@@ -132,11 +124,7 @@ export function deletedTopicRecords(
   const records: ConfigRecord[] = hasGeneration ? [{ ...record, key: generationKey }] : []
   if (mayHaveObjects)
     records.push({ ...record, key: deletedTopicPrefix + topic.id, value: topic.name })
-  return [
-    ...records,
-    ...removeMarks(image, ['tiered'], topic.id),
-    ...deletedTableRecords(image, topic),
-  ]
+  return [...records, ...removeMarks(image, ['tiered'], topic.id)]
 }
 
 /**
@@ -144,9 +132,9 @@ export function deletedTopicRecords(
  * it is turned on again. The topic's own configs cannot hold this, because `remote.log.delete.on.disable` may be unset
  * before the objects are deleted. Turning it on again starts a new generation.
  */
-export function tieringToggleRecords(
-  { image, nodeConfig }: ClusterView,
-  { name, after }: { readonly name: string; readonly after: Configs },
+function tieringToggleRecords(
+  { image, nodeConfig }: ConfigView,
+  { name, after }: TopicChange,
 ): readonly ConfigRecord[] {
   const id = image.topicIds.get(name)
   const wasOn = image.configs.get(topicResource(name))?.[enable] === 'true'

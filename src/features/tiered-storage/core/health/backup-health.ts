@@ -1,7 +1,6 @@
 /** Decides whether restore points protect the cluster, and whether a restore is unfinished. */
 import { type DutyHealth } from '../../../../protocol/core/api/health.ts'
-import { isInternalTopic } from '../../../../protocol/core/api/internal-topics.ts'
-import { schemasTopic } from '../../../schemas/core/api/schemas.ts'
+import { isInternalTopic, schemasTopic } from '../../../../protocol/core/api/internal-topics.ts'
 import { type PointDocument } from '../backup/restore-point.ts'
 import { cutTopics } from '../backup/selection.ts'
 import { parseBackupTopics } from '../settings/backup-topics.ts'
@@ -12,7 +11,7 @@ import {
   topicResource,
 } from '../../../../config/effective-config.ts'
 import { clusterRestoreKey } from '../settings/backup-settings.ts'
-import { restoreKey } from '../settings/remote-settings.ts'
+import { restoreKey } from '../../../../config/record-origins.ts'
 import { type MetadataImage } from '../../../../cluster/metadata/core/image/image.ts'
 import { isLowestBroker } from '../tiered/policy.ts'
 import { dutyReport, type Symptom } from '../../../../cluster/health/core/duty-report.ts'

@@ -1,6 +1,7 @@
 /** Settings of whole-cluster backups. `features/tiered-storage/core/backup` interprets them. */
 import { int, secret, text } from '../../../../config/define.ts'
 import { formats } from '../../../../config/formats.ts'
+import { parseBackupTopics } from './backup-topics.ts'
 
 /** The cluster config that names the directory of this cluster's restore points. */
 export const seriesKey = 'backup.series.id'
@@ -11,12 +12,19 @@ export const clusterRestoreKey = 'backup.restore.from'
 /** A shorter key could be guessed by anyone who has the bucket, because keys are not stretched like passwords. */
 export const encryptionKeyLengthMin = 32
 
+const backupTopics = {
+  expected: 'a regular expression for topic names, such as .* or orders|payments',
+  // Without groups, classes and alternatives, a character that no topic name has must be optional.
+  pattern: /[|([{]|^(?:[\w.+*?^$-]|\\.|[^\w.+*?^$\\-][*?])*$/,
+  regex: parseBackupTopics,
+}
+
 export const backupSettings = {
   'backup.topics': text(
     'dynamic',
     '',
     'Regular expression for the topics that are backed up to remote.log.storage.url, together with committed offsets, queue state, scheduled records, schemas, configuration, users, ACLs and quotas. .* selects every topic. Empty disables restore points.',
-    formats.backupTopics,
+    backupTopics,
   ),
   'backup.interval.ms': int('dynamic', 300_000, 'Interval between restore points, in ms.', {
     min: 100,

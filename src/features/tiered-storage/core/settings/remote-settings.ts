@@ -2,8 +2,9 @@
  * Tiered storage settings, under Kafka's names where they exist (KIP-405, KIP-950). `features/tiered-storage/core/tiered/policy.ts` interprets
  * them for a topic.
  */
-import { boolean, int, type Setting, text } from '../../../../config/define.ts'
+import { boolean, int, text } from '../../../../config/define.ts'
 import { formats } from '../../../../config/formats.ts'
+import { restoreKey } from '../../../../config/record-origins.ts'
 
 const mib = 1024 * 1024
 const localRetentionLimits = { min: -1, also: -2 }
@@ -96,11 +97,6 @@ export const remoteSettings = {
   ),
 } as const
 
-/**
- * A topic with this config is being restored, and accepts records only from the backup (`features/tiered-storage/restore/restore.ts`).
- */
-export const restoreKey = 'remote.restore.from'
-
 /** Topic configs that have no entry in `topicSettings`, the table that maps topic keys to node settings. */
 export const remoteTopicSettings = {
   'remote.storage.enable': boolean(
@@ -161,9 +157,9 @@ const deletedTopicSetting = text(
   'Marks a deleted topic, whose objects are removed after remote.log.keep.after.delete.ms, or a topic that has disabled tiered storage. Without this entry, the objects are kept indefinitely.',
 )
 
-/** The description of a cluster config whose key ends in the ID of a topic or a series; undefined for any other key. */
-export function topicMarkerSetting(key: string): Setting | undefined {
-  if (key.startsWith(storeMarkPrefix)) return storeMarkSetting
-  if (key.startsWith(generationPrefix)) return generationSetting
-  return key.startsWith(deletedTopicPrefix) ? deletedTopicSetting : undefined
+/** The cluster configs whose key ends in the ID of a topic or a series. */
+export const markerSettings = {
+  [storeMarkPrefix]: storeMarkSetting,
+  [generationPrefix]: generationSetting,
+  [deletedTopicPrefix]: deletedTopicSetting,
 }

@@ -32,3 +32,8 @@ export function markLevel(mark: string | undefined): number {
 export function unsetMarkCommand(key: string): string {
   return `sluice config unset cluster ${key}`
 }
+
+/** Whether brokers may have deleted local records that now exist only in the object store. */
+export function isStoreRequired(layers: ConfigLayers): boolean {
+  return layers.configs.get(clusterResource)?.['remote.log.storage.required'] === 'true'
+}

@@ -8,10 +8,10 @@ import {
   type NodeConfigContext,
   describeTopicConfig,
   topicConfig,
+  markerSettingOf,
 } from '../../../../config/effective-config.ts'
 import { isBackupStateKey } from '../settings/backup-settings.ts'
 import { groupResourcePrefix } from '../../../../config/settings/group-settings.ts'
-import { topicMarkerSetting } from '../settings/remote-settings.ts'
 import { isCompacted } from '../../../../config/settings/topic-settings.ts'
 import { type MetadataImage } from '../../../../cluster/metadata/core/image/image.ts'
 
@@ -50,9 +50,7 @@ export function inventoryOf(image: MetadataImage, nodeConfig: NodeConfigContext)
     topics: topics.toSorted((one, other) => (one.name < other.name ? -1 : 1)),
     topicDefaults: Object.fromEntries(defaults.map(({ key, value }) => [key, value])),
     clusterConfigKeys: Object.keys(image.configs.get(clusterResource) ?? {})
-      .filter(
-        (key) => topicMarkerSetting(key) === undefined && key !== 'remote.log.storage.required',
-      )
+      .filter((key) => markerSettingOf(key) === undefined && key !== 'remote.log.storage.required')
       .filter((key) => !isBackupStateKey(key))
       .toSorted(),
     configuredGroups: [...image.configs.keys()]

@@ -5,7 +5,7 @@ import {
 } from '../../../../protocol/core/api/cluster-admin.ts'
 import { type Outcome } from '../../../../protocol/core/api/error-code.ts'
 import { type RequestContext } from '../../../../protocol/core/api/request-context.ts'
-import { ignoredDoc } from '../../../../config/settings/topic-settings.ts'
+import { ignoredDoc } from '../../../../config/define.ts'
 import { settingOf } from '../../../../cluster/controller/core/config/check.ts'
 import { type BrokerDeps } from '../../broker-deps.ts'
 import { whenApplied } from '../catch-up.ts'

@@ -3,7 +3,7 @@
  * as possible.
  */
 import { present } from '../../../../../src/base/assert.ts'
-import { restoreKey } from '../../../../../src/features/tiered-storage/core/settings/remote-settings.ts'
+import { restoreKey } from '../../../../../src/config/record-origins.ts'
 import { type Manifest } from '../../../../../src/features/tiered-storage/core/tiered/manifest.ts'
 import {
   BackupReader,

@@ -5,7 +5,7 @@
 import { expect, test } from 'vitest'
 import { present } from '../../../../../src/base/assert.ts'
 import { incarnationId, nodeId, offset, partitionIndex } from '../../../../../src/base/id.ts'
-import { restoreKey } from '../../../../../src/features/tiered-storage/core/settings/remote-settings.ts'
+import { restoreKey } from '../../../../../src/config/record-origins.ts'
 import { batchOf, withBrokers, type BrokerFixture } from '../broker-fixture.ts'
 
 const partition = partitionIndex(0)

@@ -1,7 +1,7 @@
 /** Tests how a mirror stores the source's leader epochs and detects divergence from the source. */
 import { expect, test } from 'vitest'
 import { epoch, offset } from '../../../../../src/base/id.ts'
-import { type MirrorPartitionState } from '../../../../../src/features/mirrors/core/api/mirrors.ts'
+import { type MirrorPartitionState } from '../../../../../src/protocol/core/api/mirror-state.ts'
 import {
   checkHistory,
   lastSourceEpoch,

@@ -25,7 +25,7 @@ test('every file that creates a topic is one whose topics the application has', 
   expect(files.filter((file) => !ofUsers.includes(file)).toSorted()).toEqual([
     'features/postgres/sdk/status-reporter.ts',
     'features/mirrors/core/controller/sync.ts',
-    'features/schemas/core/controller/take-over-schemas.ts',
+    'features/schemas/core/controller.ts',
     'log/broker/broker.ts',
     'log/broker/handlers/auto-create.ts',
     'log/broker/handlers/find-coordinator.ts',

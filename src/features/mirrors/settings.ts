@@ -3,10 +3,10 @@
  * because a user who may create a mirror chooses the host that receives the credentials and must not be able to widen
  * these limits.
  */
-import { list, text } from '../../../../config/define.ts'
-import { formats } from '../../../../config/formats.ts'
+import { list, text } from '../../config/define.ts'
+import { formats } from '../../config/formats.ts'
 
-export const mirrorNodeSettings = {
+export const nodeSettings = {
   'mirror.secrets.allowed.paths': {
     ...list(
       'static',

@@ -1,6 +1,7 @@
 /** Settings of Iceberg tables. `features/tables/core/table/table-policy.ts` interprets them for a topic. */
-import { choice, int, text } from '../../../../config/define.ts'
-import { formats } from '../../../../config/formats.ts'
+import { choice, int, text } from '../../config/define.ts'
+import { formats } from '../../config/formats.ts'
+import { type SettingRules } from '../../config/setting-rules.ts'
 
 const mib = 1024 * 1024
 
@@ -9,7 +10,17 @@ export const tableModeKey = 'sluice.iceberg.mode'
 export const tableNameKey = 'sluice.iceberg.name'
 export const tableRetentionKey = 'sluice.iceberg.retention.ms'
 
-export const tableNodeSettings = {
+const tableName = {
+  expected: 'at most 249 lowercase letters, digits and underscores',
+  pattern: /^[a-z\d_]{1,249}$/,
+}
+
+const jsonSchema = {
+  expected: 'the text of a JSON Schema, such as {"properties":{"id":{"type":"integer"}}}',
+  pattern: /^\s*\{/,
+}
+
+export const nodeSettings = {
   [warehouseKey]: text(
     'static',
     '',
@@ -31,7 +42,7 @@ export const tableNodeSettings = {
 } as const
 
 /** These have no node default, because a table is a copy of the data that the topic's owner must opt in to. */
-export const tableTopicSettings = {
+export const topicSettings = {
   [tableModeKey]: choice(
     'topic',
     'disabled',
@@ -48,19 +59,19 @@ export const tableTopicSettings = {
     'topic',
     '',
     'JSON Schema that gives plain JSON values their columns in the Iceberg table. Defaults to the latest version of the subject TOPIC-value.',
-    formats.jsonSchema,
+    jsonSchema,
   ),
   'sluice.iceberg.key.schema': text(
     'topic',
     '',
     'JSON Schema that gives plain JSON keys their fields in the Iceberg table. Defaults to the latest version of the subject TOPIC-key.',
-    formats.jsonSchema,
+    jsonSchema,
   ),
   [tableNameKey]: text(
     'topic',
     '',
     'Name under which the catalog lists the Iceberg table. Defaults to the name of the topic.',
-    formats.tableName,
+    tableName,
   ),
   'sluice.iceberg.partitioning': choice(
     'topic',
@@ -93,6 +104,10 @@ export const tableTopicSettings = {
     { min: 1, max: 1000 },
   ),
 } as const
+
+export const rules: SettingRules<unknown> = {
+  retention: { [tableRetentionKey]: { type: 'table-age' } },
+}
 
 /** The store that holds the tables, or the empty string if there is none. */
 export function warehouseUrlOf(settings: {

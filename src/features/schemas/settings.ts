@@ -1,7 +1,7 @@
 /** Settings of broker-side schema validation, which makes a topic accept only records with a registered schema ID. */
-import { boolean } from '../../../../config/define.ts'
+import { boolean } from '../../config/define.ts'
 
-export const schemaSettings = {
+export const nodeSettings = {
   'sluice.schema.validation': boolean(
     'topic',
     false,
@@ -18,4 +18,9 @@ export const schemaSettings = {
 export const validationKeys = {
   value: 'sluice.schema.validation',
   key: 'sluice.schema.key.validation',
+} as const
+
+export const topicDefaults = {
+  [validationKeys.value]: validationKeys.value,
+  [validationKeys.key]: validationKeys.key,
 } as const
