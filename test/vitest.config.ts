@@ -119,7 +119,7 @@ export default defineConfig({
       project('chaos', 2, { include: ['test/chaos/**/*.test.ts'], exclude: long, maxWorkers: 1 }),
       project('upgrade', 2, { globalSetup: bundled, include: [upgrade], maxWorkers: 1 }),
       project('long', 2, { globalSetup: bundled, include: long, maxWorkers: 1 }),
-      project('formats', 2, { globalSetup: bundled, include: [formats], maxWorkers: 1 }),
+      project('formats', 2, { globalSetup: bundled, include: [formats], maxWorkers: 2 }),
       project('clients', 3, { globalSetup: bundled, include: clients, maxWorkers: 2 }),
       project('processes', 3, {
         ...functionalOptions,

@@ -1,4 +1,5 @@
 /** A destructive command or API request affects exactly what its preview, dry run or confirmation showed. */
+// @module-tag release
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync } from 'node:fs'

@@ -1,4 +1,5 @@
 /** CSV and JSON Lines through `sluice produce` and `sluice consume`, on one node. */
+// @module-tag release
 import { execFile, spawn } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'

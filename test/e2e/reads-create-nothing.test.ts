@@ -1,4 +1,5 @@
 /** Runs the reads in the lists of commands and endpoints on a new cluster that creates topics automatically. */
+// @module-tag release
 import { type Command } from 'commander'
 import { expect, test } from 'vitest'
 import { loadProgram } from '../../src/app/cli/program.ts'

@@ -585,7 +585,7 @@
         - cluster/controller/core/demotion/policy.ts
         - countHosts(image.brokers.values()) > 1
         - 'false'
-    - file: test/sim/scenarios/degraded
+    - file: sim/degraded
       title: 'writes and commits keep their bounds with $degradation (controller: $isController)'
       case: low-disk
       mutant:
@@ -597,14 +597,14 @@
 
 - sentence: Writes and offset commits then resume within 15 s, and their p99 is back under twice the healthy one within 30 s.
   tests:
-    - file: test/sim/scenarios/degraded
+    - file: sim/degraded
       title: 'writes and commits keep their bounds with $degradation (controller: $isController)'
       case: slow-disk
       mutant:
         - cluster/controller/core/demotion/policy.ts
         - countHosts(image.brokers.values()) > 1
         - 'false'
-    - file: test/sim/scenarios/degraded
+    - file: sim/degraded
       title: without demotion, a hung disk violates the first bound, and a slow disk the second
 
 - sentence: 'A broker stays if it is below the thresholds, or if no healthier one can replace it.'
@@ -632,7 +632,7 @@
         - 'client/group/group-partition.ts'
         - 'return this.unfinished ?? this.reader.resumeOffset()'
         - 'return this.reader.resumeOffset()'
-    - file: test/sim/scenarios/groups
+    - file: sim/groups
       title: consumer groups read every record and never share a partition, despite member churn and faults
 
 - sentence: A delayed commit of an SDK consumer never undoes its later commit, also after a coordinator failover.
@@ -683,7 +683,7 @@
     - file: integration/client/delivery
       title: the records and offsets of a transaction take effect together, and a consumer sees only committed records by default
       mutant: read_committed consumers receive records of aborted transactions
-    - file: test/sim/scenarios/transactions
+    - file: sim/transactions
       title: under faults, transactions are atomic and a group copies each record exactly once
 
 - sentence: 'Each input record affects the output once if:'
@@ -691,7 +691,7 @@
     - file: integration/client/producer/transactions
       title: consume-transform-produce processes each record exactly once despite aborts
       mutant: a consumer does not rewind to the records of a failed transaction
-    - file: test/sim/scenarios/transactions
+    - file: sim/transactions
       title: under faults, transactions are atomic and a group copies each record exactly once
 
 - sentence: the output and the input offsets are in the same transaction;
@@ -731,7 +731,7 @@
         - log/partitions/appender.ts
         - "'committed',\n        deadlineAtMs: Infinity"
         - "'durable', deadlineAtMs: Infinity"
-    - file: test/sim/scenarios/transactions
+    - file: sim/transactions
       title: under faults, transactions are atomic and a group copies each record exactly once
 
 - sentence: Side effects outside Sluice can repeat.
@@ -775,7 +775,7 @@
         - 'features/streams/core/topology/time/time-plan.ts'
         - ' + (feeder.time.delayMs ?? 0)'
         - ''
-    - file: test/sim/scenarios/streams
+    - file: sim/streams
       title: under faults, windows and joins equal a batch computation over the same input
     - file: property/streams/batch-equivalence
       title: '$shape gives the result of a batch computation, without a warning: seed $seed'
@@ -938,7 +938,7 @@
     - file: integration/features/queues/share/share-fetch
       title: an expired lock passes the record to the next member, and the first member’s acknowledgement is too late
       mutant: a record whose acquisition lock expires is treated as complete
-    - file: test/sim/scenarios/queues
+    - file: sim/queues
       title: a share group loses no record and redelivers no finished one, despite worker churn and faults
 
 - sentence: It can run again until its completion is confirmed, and a job that a worker returns uses no attempt.
@@ -959,7 +959,7 @@
     - file: integration/client/handler/every-runner
       title: a dead-letter record keeps the code, causes and stack, but drops the stack before its content
       mutant: a worker rejects a record without dead-lettering it
-    - file: test/sim/scenarios/queues
+    - file: sim/queues
       title: a cancelled job gets no further attempt, and every job reports what happened to it
 
 - sentence: A purge cancels it.
@@ -987,7 +987,7 @@
     - file: integration/features/queues/client/limits
       title: concurrency %i is reached and not exceeded, and no partition starves
       mutant: 'limits: stored locks do not count toward the concurrency'
-    - file: test/sim/scenarios/queues
+    - file: sim/queues
       title: order per key and the limits of a group hold despite worker churn and faults
 
 - sentence: A cancellation prevents every attempt that has not been delivered yet.
@@ -995,7 +995,7 @@
     - file: integration/features/queues/client/job-status
       title: a job that is cancelled in any unfinished state gets no further attempt, and a running one is aborted
       mutant: 'jobs: a job that was cancelled in a long backoff runs when its retry is due'
-    - file: test/sim/scenarios/queues
+    - file: sim/queues
       title: a cancelled job gets no further attempt, and every job reports what happened to it
 
 - sentence: A scheduled record is delivered once, unless it is cancelled, aborted, replaced or deduplicated.
@@ -1009,7 +1009,7 @@
       title: an ID keeps or replaces the pending record, cancels it, and is free again afterwards
     - file: integration/features/queues/schedule/delivery
       title: after a leader failover, the new leader delivers each record once, within 3 s
-    - file: test/sim/scenarios/scheduled
+    - file: sim/scheduled
       title: under faults, scheduled records are delivered once and not early, unless they were cancelled
 
 - sentence: Retrying its dead-letter record can repeat it.
@@ -1059,7 +1059,7 @@
         - features/tiered-storage/broker/backup/broker-cut.ts
         - each.end = each.leader.highWatermark()
         - each.end = Math.max(each.start, each.leader.highWatermark() - 1)
-    - file: test/sim/scenarios/backup
+    - file: sim/backup
       title: under faults, every restore point is consistent, and the applications resume from a restored one
 
 - sentence: A partial restore point lacks the topics that were unavailable, and names them.
@@ -1089,7 +1089,7 @@
     - file: integration/features/mirrors/copying
       title: a source that %s stops the partition with that reason, also under a new leader, until it is restarted
       mutant: a mirror continues although the source has lost the end of its log
-    - file: test/sim/scenarios/mirror
+    - file: sim/mirror
       title: under source and cluster faults, a mirror has each record once or has stopped
 
 - sentence: Only an immediate promotion can lack the last changes.

@@ -16,6 +16,7 @@ import {
   RowSerializationError,
 } from '../../src/features/streams/core/topology/stores/rows.ts'
 import { TableStore } from '../../src/features/streams/core/topology/stores/table-store.ts'
+import { sample } from '../sample.ts'
 
 const clicks = topic('clicks', { key: serde.string, value: serde.int64 })
 const seeds = Array.from({ length: 10 }, (_, seed) => seed)
@@ -35,7 +36,7 @@ function clicksOf(random: Random): readonly Click[] {
   })
 }
 
-test.each(seeds)('window sums equal a batch recomputation (seed %i)', (seed) => {
+test.each(sample(seeds, 2))('window sums equal a batch recomputation (seed %i)', (seed) => {
   const input = clicksOf(seededRandom(seed))
   const builder = new StreamsBuilder()
   const grouped = builder.stream(clicks).groupByKey()
@@ -281,7 +282,7 @@ test('ordered rows with long values are split into rows small enough for a chang
   expect([...again.range()].map(({ sortKey }) => sortKey)).toEqual(texts)
 })
 
-test.each([0, 1, 2])('a byte map equals a plain map (seed %i)', (seed) => {
+test.each(sample([0, 1, 2]))('a byte map equals a plain map (seed %i)', (seed) => {
   const random = seededRandom(seed)
   const bytes = new ByteMap()
   const model = new Map<string, string>()

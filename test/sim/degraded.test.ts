@@ -5,6 +5,7 @@ import { type Degradation, degradations } from './scenarios/degraded/degradation
 import { degradedScenario, runDegradedSeed } from './scenarios/degraded/run-degraded-seed.ts'
 import { runDemotionsSeed } from './scenarios/degraded/run-demotions-seed.ts'
 import { expectSeeds } from './expect-seeds.ts'
+import { sample } from '../sample.ts'
 
 const nodes = [1, 2, 3].map((id) => ({ id, roles: ['broker', 'controller'] as const }))
 const plans = (Object.keys(degradations) as Degradation[]).map((degradation, index) => ({
@@ -12,7 +13,7 @@ const plans = (Object.keys(degradations) as Degradation[]).map((degradation, ind
   isController: index % 2 === 0,
 }))
 
-test.each(plans)(
+test.each(sample(plans, 3))(
   'writes and commits keep their bounds with $degradation (controller: $isController)',
   async (plan) => {
     await expectSeeds(
@@ -23,10 +24,14 @@ test.each(plans)(
   },
 )
 
-test('a former controller is demoted in time, although its narrow link delays new connections and its reports', async () => {
-  const seed = 179910202877640
-  expect((await runDegradedSeed({ seed, host: openSimHost() })).violations).toEqual([])
-})
+test(
+  'a former controller is demoted in time, although its narrow link delays new connections and its reports',
+  { tags: 'release' },
+  async () => {
+    const seed = 179910202877640
+    expect((await runDegradedSeed({ seed, host: openSimHost() })).violations).toEqual([])
+  },
+)
 
 test('without demotion, a hung disk violates the first bound, and a slow disk the second', async () => {
   const settings = { 'broker.demotion.enable': 'false', 'offsets.topic.num.partitions': '3' }

@@ -3,6 +3,7 @@
  */
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
+import { sample } from '../sample.ts'
 import { mutants } from './mutants/all.ts'
 import { findMutants } from './mutants/find-mutants.ts'
 import { type Mutant } from './mutants/mutant.ts'
@@ -35,10 +36,13 @@ test('a mutant that does not match, or that edits an unused module, is reported 
 })
 
 test('eleven scenarios each detect one mutant; npm run sim -- --mutants runs them all', async () => {
-  const sample = mutants.filter(({ inGate }) => inGate)
-  expect(new Set(sample.map(({ scenario }) => scenario)).size).toBe(11)
+  const gated = mutants.filter(({ inGate }) => inGate)
+  expect(new Set(gated.map(({ scenario }) => scenario)).size).toBe(11)
   const findings = await findMutants(
-    sample.map((mutant) => ({ ...mutant, seedCountMax: Math.min(10, mutant.seedCountMax) })),
+    sample(gated, 2).map((mutant) => ({
+      ...mutant,
+      seedCountMax: Math.min(10, mutant.seedCountMax),
+    })),
     { hasControl: false }, // Other tests run the first seeds of each scenario without mutants.
   )
   const undetected = findings.filter(({ verdict }) => verdict !== 'found')

@@ -2,11 +2,12 @@
 import { test } from 'vitest'
 import { runOrdinaryYearSeed } from './scenarios/ordinary-year/run-ordinary-year-seed.ts'
 import { expectSeeds } from './expect-seeds.ts'
+import { runCount } from '../sample.ts'
 
 test('in a year without hardware faults, the default settings lose no record and no job', async () => {
   await expectSeeds(
     runOrdinaryYearSeed,
-    { firstSeed: 1, seedCount: 3 },
+    { firstSeed: 1, seedCount: runCount({ ci: 2, full: 3 }) },
     {
       acknowledged: 300,
       'failed attempts': 30,

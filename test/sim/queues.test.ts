@@ -46,7 +46,11 @@ test('a cancelled job gets no further attempt, and every job reports what happen
   expect(verdict.counts['completed jobs']).toBeGreaterThan(2)
 })
 
-test('two workers with one handler each finish a large backlog after the faults', async () => {
-  const { violations } = await runQueuesSeed({ seed: 179912121942756, host: openSimHost() })
-  expect(violations).toEqual([])
-})
+test(
+  'two workers with one handler each finish a large backlog after the faults',
+  { tags: 'release' },
+  async () => {
+    const { violations } = await runQueuesSeed({ seed: 179912121942756, host: openSimHost() })
+    expect(violations).toEqual([])
+  },
+)

@@ -10,6 +10,7 @@ import { extentKey, idKey } from '../../src/log/storage/table/keys.ts'
 import { type LogRead } from '../../src/log/storage/log-query.ts'
 import { createLog, StorageFixture, topicOf } from './scenarios/storage/storage-fixture.ts'
 import { expectIntact, withFixture, noCheckpoint, expectPrefix, Writer } from './crash-matrix.ts'
+import { sample } from '../sample.ts'
 
 const faults = [
   { on: 'write', code: 'no-space' },
@@ -17,7 +18,7 @@ const faults = [
   { on: 'sync', code: 'io' },
 ] as const
 
-test.each(faults)(
+test.each(sample(faults))(
   'after $code on any k-th $on, reads continue and acknowledged records survive',
   async (fault) => {
     for (let k = 0; k < 60; k++) {

@@ -14,6 +14,7 @@ import {
 } from '../../src/testkit/sim/disk/sim-disk-faults.ts'
 import { createLog, readAll, type StorageFixture } from './scenarios/storage/storage-fixture.ts'
 import { expectIntact, expectPrefix, withFixture, Writer } from './crash-matrix.ts'
+import { sample } from '../sample.ts'
 
 const step = process.env['KTH_FAULTS'] === 'all' ? 1 : 7
 const settings = { tailCacheBytes: 0, openFilesMax: 2 }
@@ -62,7 +63,7 @@ async function resume(directory: LogDirectory, before: Writer, index: number): P
   return writer
 }
 
-test.each(cases)(
+test.each(sample(cases, 8))(
   'after $code on $on and a $ending, every log is complete and clean',
   async (each) => {
     const { on, code, ending } = each

@@ -17,6 +17,7 @@ import {
   valuesOn,
   write,
 } from './rollback-fixture.ts'
+import { sample } from '../../sample.ts'
 
 const all = [1, 2, 3]
 const directorySets = [['/data'], ['/metadata'], ['/data', '/metadata']]
@@ -55,26 +56,29 @@ describe.each(
 )(
   'node 1 returns with a $kind copy of $directories, and only node 2 has everything',
   ({ directories, kind }) => {
-    test.each(orders)('nothing is lost if the nodes start in the order %s', async (order) => {
-      await onCluster(async (on) => {
-        await on.topic('t', all)
-        await write(on, 't', all, 'old')
-        const copy =
-          kind === 'hot' ? copyOf(on, 1, directories) : await coldCopyOf(on, 1, directories)
-        await write(on, 't', all, 'new')
-        await on.sleep(checkpointMs)
-        await stop(on, [3])
-        await write(on, 't', [1, 2], 'newest')
-        await on.topic('later', [1, 2])
-        await write(on, 'later', [1, 2], 'only')
-        await stop(on, [2, 1], orders.indexOf(order) % 3 === 0 ? 'shutdown' : 'kill')
-        copy.restore()
-        await start(on, Array.from(order, Number), 2 * waitMs)
-        await expectEverywhere(on, 't', all, ['old', 'new', 'newest'])
-        await expectEverywhere(on, 'later', [1, 2], ['only'])
-        expect(uncleanCountOf(on, 1)).toBe(0)
-      })
-    })
+    test.each(sample(orders))(
+      'nothing is lost if the nodes start in the order %s',
+      async (order) => {
+        await onCluster(async (on) => {
+          await on.topic('t', all)
+          await write(on, 't', all, 'old')
+          const copy =
+            kind === 'hot' ? copyOf(on, 1, directories) : await coldCopyOf(on, 1, directories)
+          await write(on, 't', all, 'new')
+          await on.sleep(checkpointMs)
+          await stop(on, [3])
+          await write(on, 't', [1, 2], 'newest')
+          await on.topic('later', [1, 2])
+          await write(on, 'later', [1, 2], 'only')
+          await stop(on, [2, 1], orders.indexOf(order) % 3 === 0 ? 'shutdown' : 'kill')
+          copy.restore()
+          await start(on, Array.from(order, Number), 2 * waitMs)
+          await expectEverywhere(on, 't', all, ['old', 'new', 'newest'])
+          await expectEverywhere(on, 'later', [1, 2], ['only'])
+          expect(uncleanCountOf(on, 1)).toBe(0)
+        })
+      },
+    )
   },
 )
 

@@ -14,6 +14,7 @@ import {
   overGrpc,
   startBroker,
 } from './fuzzing-fixture.ts'
+import { sample } from '../../sample.ts'
 
 /** Yields copies of a value in which one number is at a limit, each with a name. In a list, all items change. */
 function* extremesOf(kind: Kind, value: unknown): Generator<[string, unknown]> {
@@ -49,7 +50,7 @@ async function run(application: Application, change?: string) {
   return { outcome: await Promise.race([running, broker.sleep(8000)]), changes }
 }
 
-test.each(Object.entries(applications))(
+test.each(sample(Object.entries(applications), 3))(
   'a broker survives extreme numbers: %s',
   async (_, application) => {
     const { outcome, changes } = await run(application)

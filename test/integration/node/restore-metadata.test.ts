@@ -4,6 +4,7 @@ import { present } from '../../../src/base/assert.ts'
 import { restoreMetadata } from '../../../src/node/restore-metadata.ts'
 import { type BrokerFixture, withBrokers } from '../log/broker/broker-fixture.ts'
 import { checkpointMs, copyOf, inSync, start, stop, valuesOn, write } from './rollback-fixture.ts'
+import { sample } from '../../sample.ts'
 
 const all = [1, 2, 3]
 const waitMs = 5000
@@ -67,10 +68,12 @@ function imageOn(on: BrokerFixture, id: number) {
   return present(on.node(id).node, 'a node').internals().metadata.current()
 }
 
-test.each([
-  ['the common state', {}],
-  ['only snapshots of later states', snapshotsAllTheTime],
-])('a topic returns with its records, and newer ones stay, if the node has %s', async (_, more) => {
+test.each(
+  sample([
+    ['the common state', {}],
+    ['only snapshots of later states', snapshotsAllTheTime],
+  ]),
+)('a topic returns with its records, and newer ones stay, if the node has %s', async (_, more) => {
   await withBrokers(
     3,
     async (on) => {

@@ -13,6 +13,7 @@ import {
   withTieredCluster,
 } from '../features/tiered-storage/tiered/tiered-fixture.ts'
 import { lifetimeMs, timedSettings, timedStates, untimedSources } from './timed-state.ts'
+import { sample } from '../../sample.ts'
 
 const monthMs = 30 * 86_400_000
 
@@ -89,7 +90,7 @@ test('every file that decides by the time has a case', () => {
   expect(found.toSorted()).toEqual([...listed, ...Object.keys(untimedSources)].toSorted())
 })
 
-test.each(Object.entries(starts))(
+test.each(sample(Object.entries(starts)))(
   'nothing ends early or stays when a node starts a month ahead %s',
   async (_, start) => {
     await withOneBroker(async (on) => {
@@ -104,7 +105,7 @@ test.each(Object.entries(starts))(
   },
 )
 
-test.each(Object.entries(starts))(
+test.each(sample(Object.entries(starts)))(
   'a right clock ends nothing early that a node stored after it started a month behind %s',
   async (_, start) => {
     await withOneBroker(async (on) => {
@@ -121,7 +122,7 @@ test.each(Object.entries(starts))(
   },
 )
 
-test.each([monthMs, -monthMs])(
+test.each(sample([monthMs, -monthMs]))(
   'two nodes that start %i ms apart keep serving and end nothing early, until a third decides',
   async (skewMs) => {
     await withOneBroker(async (on) => {
@@ -231,11 +232,13 @@ async function beginDay({ client, on }: TableFixture): Promise<() => readonly st
   return () => ended.toSorted()
 }
 
-test.each([
-  { verdict: 'comes at once', restartCount: 0 },
-  { verdict: 'is delayed', restartCount: 1 },
-  { verdict: 'is delayed beyond another restart', restartCount: 2 },
-])(
+test.each(
+  sample([
+    { verdict: 'comes at once', restartCount: 0 },
+    { verdict: 'is delayed', restartCount: 1 },
+    { verdict: 'is delayed beyond another restart', restartCount: 2 },
+  ]),
+)(
   'an outage of all nodes counts toward delays, backoffs and windows when the first verdict $verdict',
   async ({ restartCount }) => {
     await withOneBroker(async (on) => {

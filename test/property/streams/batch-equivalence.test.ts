@@ -19,6 +19,7 @@ import {
   withSecondTime,
 } from './random-query.ts'
 import { randomShape, shapes } from './shapes.ts'
+import { sample } from '../../sample.ts'
 
 const [first = 1, last = first] = (process.env['QUERY_SEEDS'] ?? '1-8').split('-').map(Number)
 const seeds = Array.from({ length: last - first + 1 }, (_, at) => first + at)
@@ -33,7 +34,7 @@ const shapeCases = [
 ]
 
 // 52053 has a lookup beside a later time.
-test.each([...new Set([...seeds, 52_053])])(
+test.each(sample([...new Set([...seeds, 52_053])]))(
   'query %i gives the result of a batch computation',
   async (seed) => {
     const random = seededRandom(seed)
@@ -50,7 +51,7 @@ test.each([...new Set([...seeds, 52_053])])(
   },
 )
 
-test.each(shapeCases)(
+test.each(sample(shapeCases, 4))(
   '$shape gives the result of a batch computation, without a warning: seed $seed',
   async ({ seed, query }) => {
     const random = seededRandom(seed)

@@ -27,6 +27,6 @@ export interface Mutant {
   readonly stagedIn?: string
   /** A regular expression for the tests of `stagedIn` that may detect the mutant. Default: all. */
   readonly testNamePattern?: string
-  /** Marks the one mutant of a scenario that CI runs. The first few seeds must detect it. */
+  /** Marks the one mutant of a scenario that `mutants.test.ts` runs. The first few seeds must detect it. */
   readonly inGate?: true
 }

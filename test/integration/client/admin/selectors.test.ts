@@ -76,27 +76,31 @@ test.each(
   expect(await idsOf(topic)).toEqual(others)
 })
 
-test('a snapshot excludes scheduled records that failed later, and records of a recreated topic', async () => {
-  const topic = await newTopic()
-  await fail(topic, ['old'])
-  await using producer = client.producer()
-  // The record with the lower ID fails last.
-  const late = await producer.send(topic, { value: 'late', partition: 0, delayMs: 20_000 })
-  await producer.send(topic, { value: 'early', partition: 0, delayMs: 3000 })
-  const ofTopic = await admin.deadLetters.list(topic)
-  await admin.deleteTopic(topic)
-  const hasCount = (count: number) => async () =>
-    (await admin.deadLetters.list(topic)).count === count
-  await cluster.advance(500)
-  await cluster.waitUntil(hasCount(1))
-  const { snapshot } = await admin.deadLetters.list(topic)
-  await cluster.waitUntil(hasCount(2))
-  expect(await admin.deadLetters.delete(topic, { snapshot })).toBe(1)
-  await admin.createTopic(topic, { partitions: 2 })
-  await fail(topic, ['new'])
-  expect(await admin.deadLetters.delete(topic, { snapshot: ofTopic.snapshot })).toBe(0)
-  expect(await idsOf(topic)).toEqual([late.scheduleId, '0@0'].sort())
-})
+test(
+  'a snapshot excludes scheduled records that failed later, and records of a recreated topic',
+  { tags: 'release' },
+  async () => {
+    const topic = await newTopic()
+    await fail(topic, ['old'])
+    await using producer = client.producer()
+    // The record with the lower ID fails last.
+    const late = await producer.send(topic, { value: 'late', partition: 0, delayMs: 20_000 })
+    await producer.send(topic, { value: 'early', partition: 0, delayMs: 3000 })
+    const ofTopic = await admin.deadLetters.list(topic)
+    await admin.deleteTopic(topic)
+    const hasCount = (count: number) => async () =>
+      (await admin.deadLetters.list(topic)).count === count
+    await cluster.advance(500)
+    await cluster.waitUntil(hasCount(1))
+    const { snapshot } = await admin.deadLetters.list(topic)
+    await cluster.waitUntil(hasCount(2))
+    expect(await admin.deadLetters.delete(topic, { snapshot })).toBe(1)
+    await admin.createTopic(topic, { partitions: 2 })
+    await fail(topic, ['new'])
+    expect(await admin.deadLetters.delete(topic, { snapshot: ofTopic.snapshot })).toBe(0)
+    expect(await idsOf(topic)).toEqual([late.scheduleId, '0@0'].sort())
+  },
+)
 
 test('applyReset commits the offsets of a dry run, even after more records have arrived', async () => {
   const topic = await newTopic()

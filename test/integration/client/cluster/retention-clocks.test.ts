@@ -12,6 +12,7 @@ import {
   withTieredCluster,
   type TieredFixture,
 } from '../../features/tiered-storage/tiered/tiered-fixture.ts'
+import { sample } from '../../../sample.ts'
 
 const periodMs = 60_000
 const period = String(periodMs)
@@ -155,7 +156,7 @@ async function write(
   expect(outcome.ok && outcome.value.partitions[0]?.error).toBeUndefined()
 }
 
-test.each(cases)('every retention setting holds with $name', async (testCase) => {
+test.each(sample(cases, 2))('every retention setting holds with $name', async (testCase) => {
   const { timestampOf = (nowMs) => nowMs, jump, expired = [], pending = [] } = testCase
   const scenario = async (fixture: TieredFixture): Promise<void> => {
     const { admin, on } = fixture

@@ -9,6 +9,7 @@ import { type TestCluster } from '../../../../src/testkit/index.ts'
 import { type ConsumedRecord } from '../../../../src/client/consumer/consumed-record.ts'
 import { type GroupConsumer } from '../../../../src/client/group/group-consumer.ts'
 import { interceptedClient, startCluster } from '../start-cluster.ts'
+import { sample } from '../../../sample.ts'
 
 type Step =
   | { readonly type: 'read'; readonly by: 'record' | 'batch'; readonly count: number }
@@ -195,7 +196,7 @@ const endings: Readonly<
   },
 }
 
-test.each(Object.entries(endings))(
+test.each(sample(Object.entries(endings), 2))(
   '%s: a group resumes at the first unmarked record',
   async (name, { exit = 'break', end }) => {
     await using cluster = await startCluster(1, { settings: { 'log.cleaner.backoff.ms': 500 } })

@@ -9,6 +9,7 @@ import {
 } from '../../../../src/features/streams/sdk/index.ts'
 import { type TestCluster } from '../../../../src/testkit/index.ts'
 import { startCluster } from '../start-cluster.ts'
+import { sample } from '../../../sample.ts'
 
 const orders = topic('orders', { key: serde.string, value: serde.string })
 
@@ -94,7 +95,7 @@ async function readFor(
   return { error: await ended, values: values.toSorted() }
 }
 
-test.each(Object.entries(readers))(
+test.each(sample(Object.entries(readers), 2))(
   '%s starts at the earliest record, stops at deleted records, and resumes after the reset that the error names',
   async (_, reader) => {
     await using cluster = await startCluster(3)

@@ -18,6 +18,7 @@ import { serde } from '../../../../src/client/serde.ts'
 import { type TopicHandle } from '../../../../src/client/topic-handle.ts'
 import { StreamsApp } from '../../../../src/features/streams/client/streams-app.ts'
 import { startCluster, warningsTo } from '../start-cluster.ts'
+import { sample } from '../../../sample.ts'
 
 const backoff = { initialMs: 5, maxMs: 10 }
 
@@ -263,7 +264,7 @@ const badRecords: Readonly<Record<string, { readonly thrown?: unknown; readonly 
     'a value that is not JSON': { value: 'not JSON' },
   }
 
-test.each(modes)('%s, one bad record among 20 affects no other', async (mode) => {
+test.each(sample(modes))('%s, one bad record among 20 affects no other', async (mode) => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   const topic = client.topic('t', { key: serde.string, value: serde.json<string>() })
@@ -384,7 +385,7 @@ const failingHandlers: Readonly<Record<string, TransactionalHandler<string, stri
 }
 let slowly: () => Promise<void> = async () => Promise.resolve()
 
-test.each(Object.entries(failingHandlers))(
+test.each(sample(Object.entries(failingHandlers)))(
   'in transactions, the bad record is identified while others keep arriving: %s',
   async (_, failingHandler) => {
     await using cluster = await startCluster(1)

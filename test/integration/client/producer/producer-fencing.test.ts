@@ -18,6 +18,7 @@ import { TransportFault } from '../../../../src/ports/fault.ts'
 import { StreamsApp } from '../../../../src/features/streams/client/streams-app.ts'
 import { interceptedClient, startCluster } from '../start-cluster.ts'
 import { valuesOf } from '../values-of.ts'
+import { sample } from '../../../sample.ts'
 
 const input = topic('in', { key: serde.string, value: serde.string })
 const output = topic('out', { key: serde.string, value: serde.string })
@@ -123,7 +124,7 @@ describe.each(Object.entries(copiers))('%s', (name, copy) => {
     ({ steps }) => !isStreams || steps.join() !== 'newer instance,expiry',
   )
 
-  test.each(applicable)('$steps, at $at', async ({ at, steps }) => {
+  test.each(sample(applicable, 10))('$steps, at $at', async ({ at, steps }) => {
     await using cluster = await startWithTopics(steps.includes('failover') ? 3 : 1)
     await using client = cluster.client()
     const { transactions } = client.admin

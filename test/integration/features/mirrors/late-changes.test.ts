@@ -8,6 +8,7 @@ import { present } from '../../../../src/base/assert.ts'
 import { type Acl } from '../../../../src/protocol/core/security/acl.ts'
 import { type SimTopic } from '../../../sim/scenarios/mirror/kafka-handlers.ts'
 import { withKafkaSource, type MirrorFixture } from './mirror-fixture.ts'
+import { sample } from '../../../sample.ts'
 
 const settings = {
   'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
@@ -235,7 +236,7 @@ const cases = [
   ['before', 'a stop of the mirror', stopAndStart] as const,
 ]
 
-test.each(cases)(
+test.each(sample(cases, 2))(
   'changes %s the cutover, with %s, are copied or reported',
   async (moment, _, interrupt) => {
     await withKafkaSource(

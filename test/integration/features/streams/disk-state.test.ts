@@ -17,6 +17,7 @@ import { StorageFault } from '../../../../src/ports/fault.ts'
 import { type KeyValueStores } from '../../../../src/ports/key-value-store.ts'
 import { openDiskState } from '../../../../src/features/streams/client/state/disk-state.ts'
 import { type TaskState } from '../../../../src/features/streams/client/state/task-state.ts'
+import { sample } from '../../../sample.ts'
 
 const store = tableStore('s', serde.string, serde.string)
 const id = topicId('AAAAAAAAAAAAAAAAAAAAAA')
@@ -65,7 +66,7 @@ async function all(state: TaskState): Promise<ReadonlyMap<string, string | undef
   return rows
 }
 
-test.each([3000, 12_000, 1e9])(
+test.each(sample([3000, 12_000, 1e9]))(
   'with %d bytes of memory, the rows match a Map model, including after failed writes',
   async (bytesMax) => {
     await using directory = await newDirectory()

@@ -4,6 +4,7 @@ import { windows } from '../../../../src/features/streams/core/topology/builder/
 import { textTopic } from '../../../property/streams/query-topology.ts'
 import { type Interceptor } from '../../client/start-cluster.ts'
 import { counted, type Definition, rekeyed, scenario, times } from './scenario.ts'
+import { sample } from '../../../sample.ts'
 
 const minuteMs = 60_000
 
@@ -18,12 +19,14 @@ const perMinute: Definition = ({ stream }) =>
 const sumOf = (counts: readonly string[]): number =>
   counts.reduce((sum, count) => sum + Number(count), 0)
 
-test.each([
-  { pauseMs: 3000, lagMs: 0, aheadMs: 55 * minuteMs },
-  { pauseMs: 300, lagMs: 0, aheadMs: 55 * minuteMs },
-  { pauseMs: 3000, lagMs: 0, aheadMs: 20_000 },
-  { pauseMs: 3000, lagMs: 10 * minuteMs, aheadMs: 55 * minuteMs },
-])(
+test.each(
+  sample([
+    { pauseMs: 3000, lagMs: 0, aheadMs: 55 * minuteMs },
+    { pauseMs: 300, lagMs: 0, aheadMs: 55 * minuteMs },
+    { pauseMs: 3000, lagMs: 0, aheadMs: 20_000 },
+    { pauseMs: 3000, lagMs: 10 * minuteMs, aheadMs: 55 * minuteMs },
+  ]),
+)(
   'a record that is $aheadMs ms ahead makes none late: one every $pauseMs ms, with a lag of $lagMs ms',
   async ({ pauseMs, lagMs, aheadMs }) => {
     await using run = await scenario({ in: 3 })

@@ -13,6 +13,7 @@ import { OperatorError } from '../../../../src/features/streams/core/topology/to
 import { DroppedRecordLog } from '../../../../src/features/streams/client/tasks/dropped-record-log.ts'
 import { StreamsApp } from '../../../../src/features/streams/client/streams-app.ts'
 import { startCluster } from '../../client/start-cluster.ts'
+import { sample } from '../../../sample.ts'
 
 interface Visit {
   readonly at: number
@@ -81,7 +82,7 @@ test.each(loadOrders(hourCount, hourCount))(
   },
 )
 
-test.each(['before the start', 'one by one'])(
+test.each(sample(['before the start', 'one by one']))(
   'table joins converge to the same rows in any write order (%s)',
   async (when) => {
     await using cluster = await startCluster(1)
@@ -232,27 +233,31 @@ const histories = fc
   )
   .map((events) => events.map((event, index) => ({ ...event, at: (index + 1) * hourMs })))
 
-test('random events give the same results however their topics are interleaved', async () => {
-  await using cluster = await startCluster(1)
-  let runCount = 0
-  const topicOrders = fc.shuffledSubarray([...sources], { minLength: sources.length })
-  const property = fc.property(histories, topicOrders, async (events, topicOrder) => {
-    const of = (selected: Source): Event[] => events.filter(({ source }) => source === selected)
-    // Interleave the topics at random, preserving the order within each topic.
-    const waiting = new Map(sources.map((source) => [source, of(source)]))
-    const mixed = events
-      .toSorted((one, other) => one.turn - other.turn)
-      .flatMap(({ source }) => waiting.get(source)?.shift() ?? [])
-    const [byTime, ...others] = await Promise.all(
-      [events, topicOrder.flatMap(of), mixed].map(async (order) =>
-        resultsOf(cluster, `run${++runCount}`, order),
-      ),
-    )
-    expect(byTime?.rows).not.toEqual({})
-    expect(others).toEqual([byTime, byTime])
-  })
-  await fc.assert(property, { numRuns: 3, seed: 1, endOnFailure: true })
-})
+test(
+  'random events give the same results however their topics are interleaved',
+  { tags: 'release' },
+  async () => {
+    await using cluster = await startCluster(1)
+    let runCount = 0
+    const topicOrders = fc.shuffledSubarray([...sources], { minLength: sources.length })
+    const property = fc.property(histories, topicOrders, async (events, topicOrder) => {
+      const of = (selected: Source): Event[] => events.filter(({ source }) => source === selected)
+      // Interleave the topics at random, preserving the order within each topic.
+      const waiting = new Map(sources.map((source) => [source, of(source)]))
+      const mixed = events
+        .toSorted((one, other) => one.turn - other.turn)
+        .flatMap(({ source }) => waiting.get(source)?.shift() ?? [])
+      const [byTime, ...others] = await Promise.all(
+        [events, topicOrder.flatMap(of), mixed].map(async (order) =>
+          resultsOf(cluster, `run${++runCount}`, order),
+        ),
+      )
+      expect(byTime?.rows).not.toEqual({})
+      expect(others).toEqual([byTime, byTime])
+    })
+    await fc.assert(property, { numRuns: 3, seed: 1, endOnFailure: true })
+  },
+)
 
 test('dropped records are logged at the 1st, 10th and 100th occurrence of each cause', () => {
   const reasons: unknown[] = []

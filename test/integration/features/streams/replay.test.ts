@@ -7,6 +7,7 @@ import { replayDroppedRecords } from '../../../../src/features/streams/client/re
 import { TopologyTestDriver } from '../../../../src/features/streams/client/test-driver.ts'
 import { textTopic } from '../../../property/streams/query-topology.ts'
 import { type Definition, rekeyed, scenario, type Texts, times } from './scenario.ts'
+import { sample } from '../../../sample.ts'
 
 type Run = Awaited<ReturnType<typeof scenario>>
 const defaults = { guarantee: 'exactly-once' } as const
@@ -50,30 +51,40 @@ const sessions: Definition = ({ stream }) =>
     .toStream()
     .map((all, { key, startMs }) => [key, `${startMs}=${all}`])
 
-test.each<[string, Definition, number, object]>([
-  ['updates', ({ stream }) => counts(stream('in')), 2, { 0: '2', 100: '1', 200: '1' }],
-  [
-    'a key change',
-    ({ stream }) => counts(rekeyed(stream('in'))),
+test.each<[string, Definition, number, object]>(
+  sample(
+    [
+      ['updates', ({ stream }) => counts(stream('in')), 2, { 0: '2', 100: '1', 200: '1' }],
+      [
+        'a key change',
+        ({ stream }) => counts(rekeyed(stream('in'))),
+        2,
+        { 0: '2', 100: '1', 200: '1' },
+      ],
+      [
+        'final results',
+        ({ stream }) => counts(stream('in'), tumbling, final),
+        2,
+        { 0: '2', 100: '1' },
+      ],
+      ['suppress', suppressed, 2, { 0: '2', 100: '1' }],
+      [
+        'hopping windows',
+        ({ stream }) => counts(stream('in'), hopping),
+        2,
+        { 0: '3', 100: '2', 200: '1' },
+      ],
+      ['sessions', sessions, 2, { 5: '5 10', 10: 'undefined', 150: '150', 250: '250' }],
+      [
+        'a flatMap',
+        ({ stream }) => counts(stream('in').flatMapValues((value) => [value, value])),
+        4,
+        { 0: '4', 100: '2', 200: '2' },
+      ],
+    ],
     2,
-    { 0: '2', 100: '1', 200: '1' },
-  ],
-  ['final results', ({ stream }) => counts(stream('in'), tumbling, final), 2, { 0: '2', 100: '1' }],
-  ['suppress', suppressed, 2, { 0: '2', 100: '1' }],
-  [
-    'hopping windows',
-    ({ stream }) => counts(stream('in'), hopping),
-    2,
-    { 0: '3', 100: '2', 200: '1' },
-  ],
-  ['sessions', sessions, 2, { 5: '5 10', 10: 'undefined', 150: '150', 250: '250' }],
-  [
-    'a flatMap',
-    ({ stream }) => counts(stream('in').flatMapValues((value) => [value, value])),
-    4,
-    { 0: '4', 100: '2', 200: '2' },
-  ],
-])(
+  ),
+)(
   'a replay corrects closed windows once, also after a kill: %s',
   async (_, define, count, expected) => {
     await using run = await scenario({ in: 2 })

@@ -4,6 +4,7 @@ import { expect, test } from 'vitest'
 import { seededRandom } from '../../../../src/base/random.ts'
 import { windows } from '../../../../src/features/streams/core/topology/builder/windows.ts'
 import { appFixture, type Define, numbers, pairs, rowsOf, serdes } from './app-fixture.ts'
+import { sample } from '../../../sample.ts'
 
 const hourMs = 3_600_000
 const dayMs = 24 * hourMs
@@ -98,12 +99,14 @@ const expiring: Record<string, Define> = {
   versions: (builder) => builder.table(numbers('in'), { store: 'rows', historyMs: 3000 }),
 }
 
-test.each([
-  { kind: 'windows', options: {} },
-  { kind: 'windows', options: { stateDir: '/state', guarantee: 'at-least-once' } },
-  { kind: 'sessions', options: { stateDir: '/state', cachedBytesMax: 1024 } },
-  { kind: 'versions', options: {} },
-] as const)('expired rows leave the changelog, also across restarts: %o', async (row) => {
+test.each(
+  sample([
+    { kind: 'windows', options: {} },
+    { kind: 'windows', options: { stateDir: '/state', guarantee: 'at-least-once' } },
+    { kind: 'sessions', options: { stateDir: '/state', cachedBytesMax: 1024 } },
+    { kind: 'versions', options: {} },
+  ] as const),
+)('expired rows leave the changelog, also across restarts: %o', async (row) => {
   await using fixture = await appFixture({ in: 1 }, row.options)
   await using producer = fixture.client.producer()
   const counts: number[] = []
@@ -144,12 +147,14 @@ const living: Record<string, Define> = {
       .count({ store: 'rows', ttlMs: 1000 }),
 }
 
-test.each([
-  { kind: 'table', options: {} },
-  { kind: 'toTable', options: { stateDir: '/state' } },
-  { kind: 'count', options: {} },
-  { kind: 'count', options: { time: 'stream-time', guarantee: 'at-least-once' } },
-] as const)('with ttlMs, state stays constant over ten times the keys: %o', async (row) => {
+test.each(
+  sample([
+    { kind: 'table', options: {} },
+    { kind: 'toTable', options: { stateDir: '/state' } },
+    { kind: 'count', options: {} },
+    { kind: 'count', options: { time: 'stream-time', guarantee: 'at-least-once' } },
+  ] as const),
+)('with ttlMs, state stays constant over ten times the keys: %o', async (row) => {
   await using fixture = await appFixture({ in: 1 }, row.options)
   await using producer = fixture.client.producer()
   for (let round = 0; round < 10; round++) {
@@ -213,7 +218,7 @@ test('a count with ttlMs restarts after each gap, whatever the partitions and re
   expect(await rowsOf(app, 'live')).toEqual({ live: 1 })
 })
 
-test.each(['table', 'count'])(
+test.each(sample(['table', 'count']))(
   'with ttlMs, the changelogs of a %s have the same size on disk after ten times the keys',
   async (kind) => {
     await using fixture = await appFixture({ in: 1 })
@@ -245,6 +250,7 @@ test.each(['table', 'count'])(
 
 test.each(['table', 'count'])(
   'with ttlMs, a %s holds the same memory after ten times the keys',
+  { tags: 'release' },
   (kind) => {
     const program = new URL('task-memory.ts', import.meta.url).pathname
     const growthBytes = (ttlMs: number): number => {

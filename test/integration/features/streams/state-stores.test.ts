@@ -12,6 +12,7 @@ import { type KeyValueStore, type KeyValueStores } from '../../../../src/ports/k
 import { StreamsApp } from '../../../../src/features/streams/client/streams-app.ts'
 import { type StreamsOptions } from '../../../../src/features/streams/client/streams-options.ts'
 import { startCluster, interceptedTransport } from '../../client/start-cluster.ts'
+import { sample } from '../../../sample.ts'
 
 const events = topic('events', { key: serde.string, value: serde.nullable(serde.string) })
 const onDisk = { stateDir: '/state' }
@@ -190,14 +191,16 @@ test('a query never flushes a cached row, so it cannot fail on a write', async (
   expect(end?.offset).toBe(0)
 })
 
-test.each([
-  { rows: 'few rows', keyBytes: 1, commitIntervalMs: 10_000 },
-  {
-    rows: 'more rows than the changelog buffer holds',
-    keyBytes: 500_000,
-    commitIntervalMs: 600_000,
-  },
-])('no output is lost when $rows are evicted from the cache before a crash', async (row) => {
+test.each(
+  sample([
+    { rows: 'few rows', keyBytes: 1, commitIntervalMs: 10_000 },
+    {
+      rows: 'more rows than the changelog buffer holds',
+      keyBytes: 500_000,
+      commitIntervalMs: 600_000,
+    },
+  ]),
+)('no output is lost when $rows are evicted from the cache before a crash', async (row) => {
   await using fixture = await createFixture(3)
   const { cluster, client } = fixture
   const out = topic('out', { key: serde.string, value: serde.nullable(serde.int64) })

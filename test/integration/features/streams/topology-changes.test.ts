@@ -15,6 +15,7 @@ import {
   serdes,
   topologyOf,
 } from './app-fixture.ts'
+import { sample } from '../../../sample.ts'
 
 type Fixture = Awaited<ReturnType<typeof appFixture>>
 
@@ -102,11 +103,13 @@ test('new windows behind a repartition topic are filled and closed, and other op
   expect(seenCount).toBe(101)
 })
 
-test.each([
-  { guarantee: 'exactly-once', end: 'killed', from: 'topic' },
-  { guarantee: 'exactly-once', end: 'killed', from: 'table' },
-  { guarantee: 'at-least-once', end: 'closed', from: 'topic' },
-] as const)(
+test.each(
+  sample([
+    { guarantee: 'exactly-once', end: 'killed', from: 'topic' },
+    { guarantee: 'exactly-once', end: 'killed', from: 'table' },
+    { guarantee: 'at-least-once', end: 'closed', from: 'topic' },
+  ] as const),
+)(
   'a fill from a $from resumes after its process was $end: $guarantee',
   async ({ guarantee, end, from }) => {
     await using fixture = await appFixture({ in: 1 }, { guarantee })
@@ -167,69 +170,74 @@ const finalCounts =
       .to(output)
   }
 
-test.each<[string, string, Define, Define]>([
-  ['computed with other keys', 'counts', count, countByParity],
-  [
-    'other stateful or table operators',
-    'counts',
-    (builder) =>
-      builder
-        .table(rows)
-        .groupBy((value) => [parity(value), 1], serdes)
-        .count(counts),
-    (builder) =>
-      builder
-        .table(rows)
-        .filter(Boolean)
-        .groupBy((value) => [parity(value), 1], serdes)
-        .count(counts),
-  ],
-  [
-    'no longer feeds it',
-    'counts',
-    count,
-    (builder) => builder.stream(rows).groupByKey().count(counts),
-  ],
-  [
-    'combines several topics',
-    'counts',
-    copy,
-    (builder) => builder.stream(input).merge(builder.stream(rows)).groupByKey().count(counts),
-  ],
-  [
-    'would receive old records a second time',
-    'counts',
-    copy,
-    (builder) => {
-      countByParity(builder).toStream().to(output)
-    },
-  ],
-  [
-    'past updates of the store counts',
-    'updates',
-    count,
-    (builder) => count(builder).toStream().groupByKey().count({ store: 'updates' }),
-  ],
-  [
-    'joins a table',
-    'counts',
-    joinWith({}),
-    (builder) =>
-      builder
-        .stream(input)
-        .join(builder.table(rows), () => 1)
-        .groupByKey()
-        .count(counts),
-  ],
-  [
-    'side effects',
-    'counts',
-    copy,
-    (builder) => builder.stream(input).filterAsync(Boolean).groupByKey().count(counts),
-  ],
-  ['pending results would be lost', 'out', finalCounts('counts'), copy],
-  ['has already received', 'renamed', finalCounts('counts'), finalCounts('renamed')],
-])(
+test.each<[string, string, Define, Define]>(
+  sample(
+    [
+      ['computed with other keys', 'counts', count, countByParity],
+      [
+        'other stateful or table operators',
+        'counts',
+        (builder) =>
+          builder
+            .table(rows)
+            .groupBy((value) => [parity(value), 1], serdes)
+            .count(counts),
+        (builder) =>
+          builder
+            .table(rows)
+            .filter(Boolean)
+            .groupBy((value) => [parity(value), 1], serdes)
+            .count(counts),
+      ],
+      [
+        'no longer feeds it',
+        'counts',
+        count,
+        (builder) => builder.stream(rows).groupByKey().count(counts),
+      ],
+      [
+        'combines several topics',
+        'counts',
+        copy,
+        (builder) => builder.stream(input).merge(builder.stream(rows)).groupByKey().count(counts),
+      ],
+      [
+        'would receive old records a second time',
+        'counts',
+        copy,
+        (builder) => {
+          countByParity(builder).toStream().to(output)
+        },
+      ],
+      [
+        'past updates of the store counts',
+        'updates',
+        count,
+        (builder) => count(builder).toStream().groupByKey().count({ store: 'updates' }),
+      ],
+      [
+        'joins a table',
+        'counts',
+        joinWith({}),
+        (builder) =>
+          builder
+            .stream(input)
+            .join(builder.table(rows), () => 1)
+            .groupByKey()
+            .count(counts),
+      ],
+      [
+        'side effects',
+        'counts',
+        copy,
+        (builder) => builder.stream(input).filterAsync(Boolean).groupByKey().count(counts),
+      ],
+      ['pending results would be lost', 'out', finalCounts('counts'), copy],
+      ['has already received', 'renamed', finalCounts('counts'), finalCounts('renamed')],
+    ],
+    2,
+  ),
+)(
   'a refusal is predicted, creates nothing and can be overridden: %s',
   async (reason, name, first, next) => {
     await using fixture = await appFixture(topics)

@@ -11,6 +11,7 @@ import { type Degradation, degradations } from '../../../sim/scenarios/degraded/
 import { type BrokerFixture, withBrokers } from './broker-fixture.ts'
 import { delayMetadata } from './delay-metadata.ts'
 import { seededRandom } from '../../../../src/base/random.ts'
+import { sample } from '../../../sample.ts'
 
 const enabled = {
   'broker.demotion.enable': 'true',
@@ -58,7 +59,7 @@ async function produceFor(
   await faulty
 }
 
-test.each(Object.keys(degradations) as Degradation[])(
+test.each(sample(Object.keys(degradations) as Degradation[], 2))(
   'no broker is demoted if all have %s',
   async (name) => {
     const work = async (fixture: BrokerFixture): Promise<void> => {

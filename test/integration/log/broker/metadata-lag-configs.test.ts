@@ -13,18 +13,21 @@ import {
 } from '../../features/tiered-storage/tiered/tiered-fixture.ts'
 import { alter, type BrokerFixture, withBrokers } from './broker-fixture.ts'
 import { delayMetadata } from './delay-metadata.ts'
+import { sample } from '../../../sample.ts'
 
 const topic = { type: 'topic', name: 't' } as const
 const limits = { timeoutMs: 30_000 }
 const settings = { ...storeSettings, 'log.retention.check.interval.ms': '1000' }
 const longSession = { ...settings, 'broker.session.timeout.ms': '60000' }
 
-test.each([
-  ['false', 1900],
-  ['false', 6000],
-  ['true', 1900],
-  ['true', 6000],
-])('raised retention keeps the records (tiered: %s, lag: %i ms)', async (isTiered, lagMs) => {
+test.each(
+  sample([
+    ['false', 1900],
+    ['false', 6000],
+    ['true', 1900],
+    ['true', 6000],
+  ]),
+)('raised retention keeps the records (tiered: %s, lag: %i ms)', async (isTiered, lagMs) => {
   const run = async (fixture: ClusterFixture): Promise<void> => {
     await using client = fixture.newClient()
     const starts = async () =>

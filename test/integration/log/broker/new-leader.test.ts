@@ -6,6 +6,7 @@ import { type Outcome } from '../../../../src/protocol/core/api/error-code.ts'
 import { offsetsTopic } from '../../../../src/protocol/core/api/internal-topics.ts'
 import { type ProduceResponse } from '../../../../src/protocol/core/api/produce.ts'
 import { batchOf, type BrokerFixture, withBrokers } from './broker-fixture.ts'
+import { sample } from '../../../sample.ts'
 
 const fetchOffsets = {
   groupId: 'billing',
@@ -102,22 +103,26 @@ test('a held request is rejected as soon as another broker turns out to be the c
   })
 })
 
-test('a transaction of a client that does not retry completes at any broker, also while its coordinators move', async () => {
-  await withBrokers(3, async (fixture) => {
-    const requests = await transactionRequests(fixture)
-    for (const brokerId of [1, 2, 3]) {
-      await fixture.request(1, 'demote-broker', { brokerId, isDemoted: true })
-      for (const endAtMs = fixture.nowMs() + 2000; fixture.nowMs() < endAtMs;) {
-        for (const { api, request } of requests)
-          expect(await fixture.request(brokerId, api, request)).toMatchObject({ ok: true })
-        await fixture.sleep(50)
+test(
+  'a transaction of a client that does not retry completes at any broker, also while its coordinators move',
+  { tags: 'release' },
+  async () => {
+    await withBrokers(3, async (fixture) => {
+      const requests = await transactionRequests(fixture)
+      for (const brokerId of [1, 2, 3]) {
+        await fixture.request(1, 'demote-broker', { brokerId, isDemoted: true })
+        for (const endAtMs = fixture.nowMs() + 2000; fixture.nowMs() < endAtMs;) {
+          for (const { api, request } of requests)
+            expect(await fixture.request(brokerId, api, request)).toMatchObject({ ok: true })
+          await fixture.sleep(50)
+        }
+        await fixture.request(1, 'demote-broker', { brokerId, isDemoted: false })
       }
-      await fixture.request(1, 'demote-broker', { brokerId, isDemoted: false })
-    }
-  })
-})
+    })
+  },
+)
 
-test.each([2, 100])(
+test.each(sample([2, 100]))(
   'a stopping coordinator completes the requests of a client that does not retry, %i ms after their lookup',
   async (delayMs) => {
     await withBrokers(3, async (fixture) => {

@@ -5,6 +5,7 @@
 import { expect, test } from 'vitest'
 import { nodeId, type TopicId } from '../../../../src/base/id.ts'
 import { type BrokerFixture, withBrokers } from './broker-fixture.ts'
+import { sample } from '../../../sample.ts'
 
 const settings = {
   'broker.demotion.enable': 'true',
@@ -119,24 +120,27 @@ const pairs = Object.keys(standingFaults).flatMap((standing) =>
   Object.keys(stoppingFaults).map((stopping) => [standing, stopping]),
 )
 
-test.each(pairs)('a broker that is %s replaces one with %s', async (standing, stopping) => {
-  const work = async (fixture: BrokerFixture): Promise<void> => {
-    const [healthy, demoted, stuck] = idsOf(fixture)
-    const topics = await createTopics(fixture, [
-      [stuck, healthy, demoted],
-      [healthy, stuck, demoted],
-      [demoted, stuck, healthy],
-      [stuck, demoted],
-    ])
-    await standingFaults[standing](fixture, demoted)
-    await fixture.sleep(10_000)
-    stoppingFaults[stopping](fixture, stuck)
-    await expectCommits(fixture, topics)
-  }
-  await withBrokers(3, work, settings)
-})
+test.each(sample(pairs, 2))(
+  'a broker that is %s replaces one with %s',
+  async (standing, stopping) => {
+    const work = async (fixture: BrokerFixture): Promise<void> => {
+      const [healthy, demoted, stuck] = idsOf(fixture)
+      const topics = await createTopics(fixture, [
+        [stuck, healthy, demoted],
+        [healthy, stuck, demoted],
+        [demoted, stuck, healthy],
+        [stuck, demoted],
+      ])
+      await standingFaults[standing](fixture, demoted)
+      await fixture.sleep(10_000)
+      stoppingFaults[stopping](fixture, stuck)
+      await expectCommits(fixture, topics)
+    }
+    await withBrokers(3, work, settings)
+  },
+)
 
-test.each(Object.keys(stoppingFaults))(
+test.each(sample(Object.keys(stoppingFaults)))(
   'a demoted broker that is down does not keep another with %s from being demoted',
   async (stopping) => {
     const work = async (fixture: BrokerFixture): Promise<void> => {
@@ -230,10 +234,12 @@ test('an isolated leader hands over although one of its followers is demoted', a
   await withBrokers(4, work, settings)
 })
 
-test.each([
-  ['no other is demoted', false],
-  ['one of them is demoted', true],
-])(
+test.each(
+  sample([
+    ['no other is demoted', false],
+    ['one of them is demoted', true],
+  ]),
+)(
   'a leader that is cut off only from its followers hands over for as long as that lasts, if %s',
   async (_, isFollowerDemoted) => {
     const work = async (fixture: BrokerFixture): Promise<void> => {
@@ -267,24 +273,28 @@ function quorumEpochOf({ cluster }: BrokerFixture): number {
   )
 }
 
-test('an active controller that is cut off only from its followers hands over', async () => {
-  const work = async (fixture: BrokerFixture): Promise<void> => {
-    const ids = idsOf(fixture)
-    const followers = ids.slice(3)
-    const topics = await createTopics(fixture, [[ids[0], ...followers]])
-    await fixture.sleep(5000)
-    cut(fixture, ids[0], followers)
-    await expectCommits(fixture, topics)
-    const state = async () => [
-      await fixture.describe([...topics.keys()][0]),
-      quorumEpochOf(fixture),
-    ]
-    const before = await state()
-    await fixture.sleep(30_000)
-    expect(await state()).toEqual(before)
-  }
-  await withBrokers(5, work, settings)
-})
+test(
+  'an active controller that is cut off only from its followers hands over',
+  { tags: 'release' },
+  async () => {
+    const work = async (fixture: BrokerFixture): Promise<void> => {
+      const ids = idsOf(fixture)
+      const followers = ids.slice(3)
+      const topics = await createTopics(fixture, [[ids[0], ...followers]])
+      await fixture.sleep(5000)
+      cut(fixture, ids[0], followers)
+      await expectCommits(fixture, topics)
+      const state = async () => [
+        await fixture.describe([...topics.keys()][0]),
+        quorumEpochOf(fixture),
+      ]
+      const before = await state()
+      await fixture.sleep(30_000)
+      expect(await state()).toEqual(before)
+    }
+    await withBrokers(5, work, settings)
+  },
+)
 
 test('the active controller stays for two dead hosts, and for one broker that is cut off', async () => {
   const work = async (fixture: BrokerFixture): Promise<void> => {

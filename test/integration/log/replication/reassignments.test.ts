@@ -188,28 +188,32 @@ test('a replica that was reassigned away and back keeps its log when a restart r
 })
 
 // Simulator seed 3091598627, scenario `groups`.
-test('a leader never relies on a compacted log that is left over from an earlier assignment', async () => {
-  await withBrokers(4, async (fixture) => {
-    const id = await fixture.topic('t', [1, 2, 3], { 'cleanup.policy': 'compact' })
-    await fixture.produce(1, id, { bytes: keyedBatch(0, [['key', 'value']]) })
-    await fixture.until(() => fixture.replica(3, 't')?.state.highWatermark() === 1)
-    fixture.cluster.stop(fixture.node(3), 'kill')
-    // The node registers before it sees the reassignments, and sees its own registration much later.
-    await fillMetadata(fixture, 'a')
-    await reassign(fixture, [1, 2])
-    await startReassignment(fixture, 2, [1, 2, 3])
-    for (const letter of 'bcdef') await fillMetadata(fixture, letter)
-    const ends: number[] = []
-    fixture.cluster.scheduler.afterEachEvent(() => {
-      const isElectable = fixture.replica(1, 't')?.state.leader()?.isElectable(nodeId(3)) === true
-      if (isElectable) ends.push(fixture.replica(3, 't')?.log.durableOffset() ?? 0)
+test(
+  'a leader never relies on a compacted log that is left over from an earlier assignment',
+  { tags: 'release' },
+  async () => {
+    await withBrokers(4, async (fixture) => {
+      const id = await fixture.topic('t', [1, 2, 3], { 'cleanup.policy': 'compact' })
+      await fixture.produce(1, id, { bytes: keyedBatch(0, [['key', 'value']]) })
+      await fixture.until(() => fixture.replica(3, 't')?.state.highWatermark() === 1)
+      fixture.cluster.stop(fixture.node(3), 'kill')
+      // The node registers before it sees the reassignments, and sees its own registration much later.
+      await fillMetadata(fixture, 'a')
+      await reassign(fixture, [1, 2])
+      await startReassignment(fixture, 2, [1, 2, 3])
+      for (const letter of 'bcdef') await fillMetadata(fixture, letter)
+      const ends: number[] = []
+      fixture.cluster.scheduler.afterEachEvent(() => {
+        const isElectable = fixture.replica(1, 't')?.state.leader()?.isElectable(nodeId(3)) === true
+        if (isElectable) ends.push(fixture.replica(3, 't')?.log.durableOffset() ?? 0)
+      })
+      fixture.node(3).machine.disk.latencyFactor = 100
+      fixture.cluster.start(fixture.node(3))
+      await fixture.until(() => fixture.replica(1, 't')?.state.registration()?.isr.length === 3)
+      expect(new Set(ends)).toEqual(new Set([1]))
     })
-    fixture.node(3).machine.disk.latencyFactor = 100
-    fixture.cluster.start(fixture.node(3))
-    await fixture.until(() => fixture.replica(1, 't')?.state.registration()?.isr.length === 3)
-    expect(new Set(ends)).toEqual(new Set([1]))
-  })
-})
+  },
+)
 
 // Simulator seed 6, scenario `counters`: the broker deleted and rediscovered the log in a tight loop.
 test('a broker keeps running when a compacted replica returns and its old log is in a failed directory', async () => {

@@ -7,6 +7,7 @@ import { seedsOf } from '../../seeds.ts'
 import { type History } from './history.ts'
 import { live } from './life.ts'
 import { problemsOf } from './oracle.ts'
+import { sample } from '../../../sample.ts'
 
 /** Lists the input, with times relative to the first write. */
 function describe({ plan, sent, outages, dropped, refusal }: History): string {
@@ -20,7 +21,7 @@ function describe({ plan, sent, outages, dropped, refusal }: History): string {
   return [JSON.stringify(plan), ...records, `outages ${stops.join()}`, refusal].join('\n')
 }
 
-test.each(seedsOf(process.env['LIFE_SEEDS'] ?? '1-9,16,17,29'))(
+test.each(sample(seedsOf(process.env['LIFE_SEEDS'] ?? '1-9,16,17,29'), 3))(
   'the defaults give the batch result, with late records accounted for, or a refusal: seed %i',
   async (seed) => {
     const history = await live(seed)

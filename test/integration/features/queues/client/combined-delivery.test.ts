@@ -3,6 +3,7 @@ import { once as onceEvent } from 'node:events'
 import { expect, test } from 'vitest'
 import { group, jobs, numbers } from './jobs.ts'
 import { high, once, startQueue } from './queue-fixture.ts'
+import { sample } from '../../../../sample.ts'
 
 const ordered = { keyConcurrency: 1 }
 const priorities = { high: 1000, normal: 1 }
@@ -67,11 +68,18 @@ test.each(['has started', 'has not started', 'does not exist'])(
   },
 )
 
-test.each([
-  { keyCount: 1, count: 3000, concurrency: 10, limits: { rateLimit: { max: 1, intervalMs: 100 } } },
-  { keyCount: 10, count: 300, concurrency: 5, limits: {} },
-  { keyCount: 40, count: 4000, concurrency: 5, limits: { concurrency: 2 } },
-])('ready keys take turns: %j', async ({ keyCount, count, concurrency, limits }) => {
+test.each(
+  sample([
+    {
+      keyCount: 1,
+      count: 3000,
+      concurrency: 10,
+      limits: { rateLimit: { max: 1, intervalMs: 100 } },
+    },
+    { keyCount: 10, count: 300, concurrency: 5, limits: {} },
+    { keyCount: 40, count: 4000, concurrency: 5, limits: { concurrency: 2 } },
+  ]),
+)('ready keys take turns: %j', async ({ keyCount, count, concurrency, limits }) => {
   await using on = await startQueue()
   await on.queues.setLimits('g', { ...ordered, ...limits })
   const keys = [
@@ -91,14 +99,21 @@ test.each([
     expect(new Set(on.seen.slice(from, from + 2 * keyCount)).size).toBe(keyCount)
 })
 
-test.each([
-  { weight: 1000, workers: 1, concurrency: 10, limits: { rateLimit: { max: 1, intervalMs: 200 } } },
-  { weight: 4, workers: 4, concurrency: 10, limits: { rateLimit: { max: 1, intervalMs: 100 } } },
-  { weight: 4, workers: 1, concurrency: 5, limits: { rateLimit: { max: 30, intervalMs: 2000 } } },
-  { weight: 4, workers: 3, concurrency: 10, limits: { concurrency: 2 } },
-  { weight: 4, workers: 1, concurrency: 1, limits: { concurrency: 1 } },
-  { weight: 1, workers: 2, concurrency: 2, limits: { concurrency: 100, ...ordered } },
-])(
+test.each(
+  sample([
+    {
+      weight: 1000,
+      workers: 1,
+      concurrency: 10,
+      limits: { rateLimit: { max: 1, intervalMs: 200 } },
+    },
+    { weight: 4, workers: 4, concurrency: 10, limits: { rateLimit: { max: 1, intervalMs: 100 } } },
+    { weight: 4, workers: 1, concurrency: 5, limits: { rateLimit: { max: 30, intervalMs: 2000 } } },
+    { weight: 4, workers: 3, concurrency: 10, limits: { concurrency: 2 } },
+    { weight: 4, workers: 1, concurrency: 1, limits: { concurrency: 1 } },
+    { weight: 1, workers: 2, concurrency: 2, limits: { concurrency: 100, ...ordered } },
+  ]),
+)(
   'levels share a limit by weight, not by partition count: %j',
   async ({ weight, workers, concurrency, limits }) => {
     await using on = await startQueue({ brokers: 3, partitions: 12 })

@@ -4,6 +4,7 @@ import { RetryAfterError } from '../../../../../src/client/handler/retry-after.t
 import { storeSettings } from '../../tiered-storage/tiered/tiered-fixture.ts'
 import { group, jobs, numbers } from './jobs.ts'
 import { once, startQueue } from './queue-fixture.ts'
+import { sample } from '../../../../sample.ts'
 
 const [hourMs, dayMs] = [3_600_000, 86_400_000]
 const topic = { type: 'topic', name: 'jobs' } as const
@@ -15,7 +16,7 @@ function failsOnceFor(ms: number) {
   }
 }
 
-test.each([{}, { keyConcurrency: 1 }])(
+test.each(sample([{}, { keyConcurrency: 1 }]))(
   'jobs and their IDs outlast retention.ms and a restart, and then expire: %j',
   async (limits) => {
     await using on = await startQueue({ partitions: 2 })
@@ -230,35 +231,39 @@ test('an ordered job that expires during its backoff frees its key', async () =>
   expect([on.seen, await on.stateOf(job)]).toEqual([['fails', 'next'], 'dead'])
 })
 
-test('jobs whose statuses are evicted in a backoff stay counted, listed and unique until they end', async () => {
-  await using on = await startQueue({
-    settings: { 'share.coordinator.job.status.max.bytes': 65_536 },
-  })
-  const queue = await on.client.jobs<string>('mails', { partitions: 2 })
-  const values = numbers(450).map((one) => (Number(one) % 3 === 2 ? one : `fails ${one}`))
-  const failing = values.filter((value) => value.startsWith('fails'))
-  const add = async (some: readonly string[]) => queue.addMany(some, (uniqueId) => ({ uniqueId }))
-  const work = async () => {
-    await using _worker = queue.work(failsOnceFor(hourMs), { concurrency: 20 })
-    await on.cluster.advance(8000)
-  }
-  const [first] = await add(values)
-  await work()
-  await on.cluster.kill(1)
-  await on.cluster.start(1)
-  for (const ms of [0, 15 * dayMs]) {
-    await on.cluster.advance(ms)
-    expect((await queue.counts()).retrying).toBe(300)
-    const listed = await queue.list('retrying', { countMax: 1000 })
-    expect(listed).toHaveLength(300)
-    expect((await add(failing)).filter(({ isDuplicate }) => !isDuplicate)).toEqual([])
-  }
-  expect(await first?.cancel()).toEqual({ isCancelled: true, state: 'retrying' })
-  expect(await queue.counts()).toMatchObject({ retrying: 299, cancelled: 1 })
-  await work()
-  expect((await queue.counts()).retrying).toBe(0)
-  expect((await add(failing)).filter(({ isDuplicate }) => isDuplicate)).toEqual([])
-})
+test(
+  'jobs whose statuses are evicted in a backoff stay counted, listed and unique until they end',
+  { tags: 'release' },
+  async () => {
+    await using on = await startQueue({
+      settings: { 'share.coordinator.job.status.max.bytes': 65_536 },
+    })
+    const queue = await on.client.jobs<string>('mails', { partitions: 2 })
+    const values = numbers(450).map((one) => (Number(one) % 3 === 2 ? one : `fails ${one}`))
+    const failing = values.filter((value) => value.startsWith('fails'))
+    const add = async (some: readonly string[]) => queue.addMany(some, (uniqueId) => ({ uniqueId }))
+    const work = async () => {
+      await using _worker = queue.work(failsOnceFor(hourMs), { concurrency: 20 })
+      await on.cluster.advance(8000)
+    }
+    const [first] = await add(values)
+    await work()
+    await on.cluster.kill(1)
+    await on.cluster.start(1)
+    for (const ms of [0, 15 * dayMs]) {
+      await on.cluster.advance(ms)
+      expect((await queue.counts()).retrying).toBe(300)
+      const listed = await queue.list('retrying', { countMax: 1000 })
+      expect(listed).toHaveLength(300)
+      expect((await add(failing)).filter(({ isDuplicate }) => !isDuplicate)).toEqual([])
+    }
+    expect(await first?.cancel()).toEqual({ isCancelled: true, state: 'retrying' })
+    expect(await queue.counts()).toMatchObject({ retrying: 299, cancelled: 1 })
+    await work()
+    expect((await queue.counts()).retrying).toBe(0)
+    expect((await add(failing)).filter(({ isDuplicate }) => isDuplicate)).toEqual([])
+  },
+)
 
 test.each(['client.jobs', 'admin.queues'])(
   'jobs that %s has purged are cancelled in lookups, lists and counts, through a restart and a second purge',

@@ -13,6 +13,7 @@ import {
   type JobState,
 } from '../../../../../src/features/queues/client/admin/job-types.ts'
 import { startCluster, warningsTo } from '../../../client/start-cluster.ts'
+import { sample } from '../../../../sample.ts'
 
 const settings = {
   'scheduled.topic.num.partitions': 2,
@@ -159,7 +160,7 @@ test('a dead job that is retried during a pause waits, and holds its uniqueId ag
   await until(queue, job.id, 'dead')
 })
 
-test.each(['by ID', 'as a dead letter'])(
+test.each(sample(['by ID', 'as a dead letter']))(
   'a dead job is retried %s only while its uniqueId is free',
   async (how) => {
     const queue = await client.jobs<string>(how.replaceAll(' ', '-'), {

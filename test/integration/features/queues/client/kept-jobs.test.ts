@@ -5,6 +5,7 @@ import { type TestCluster } from '../../../../../src/testkit/index.ts'
 import { reject } from '../../../../../src/protocol/core/api/error-code.ts'
 import { storeSettings } from '../../tiered-storage/tiered/tiered-fixture.ts'
 import { interceptedClient, startCluster, warningsTo } from '../../../client/start-cluster.ts'
+import { sample } from '../../../../sample.ts'
 
 const [minuteMs, dayMs] = [60_000, 86_400_000]
 const monthMs = 31 * dayMs
@@ -85,7 +86,7 @@ async function deadLettered(
 }
 
 describe('dead letters', () => {
-  test.each(Object.entries(sources))(
+  test.each(sample(Object.entries(sources)))(
     'those of %s outlast retention until they are deleted',
     async (title, source) => {
       // The testkit skips no time in a cluster with tiered storage.
@@ -234,11 +235,13 @@ describe("under the cluster's retention.bytes", () => {
   const settings = { 'log.retention.bytes': 100_000, 'log.segment.bytes': 65_536 }
   const text = 'x'.repeat(1000)
 
-  test.each([
-    { kind: 'plain', options: () => ({}) },
-    { kind: 'high-priority', options: () => ({ priority: 'high' }) },
-    { kind: 'delayed', options: () => ({ delayMs: 1 }) },
-  ])(
+  test.each(
+    sample([
+      { kind: 'plain', options: () => ({}) },
+      { kind: 'high-priority', options: () => ({ priority: 'high' }) },
+      { kind: 'delayed', options: () => ({ delayMs: 1 }) },
+    ]),
+  )(
     'a full queue rejects $kind jobs by name, and runs all that it accepted',
     async ({ options }) => {
       await using cluster = await startCluster(3, { settings })

@@ -21,6 +21,7 @@ import {
   promises,
 } from './option-model.ts'
 import { type QueueFixture, startQueue } from './queue-fixture.ts'
+import { sample } from '../../../../sample.ts'
 
 const [firstSeed = 0, lastSeed = firstSeed] = (process.env['QUEUE_SEEDS'] ?? '0-7')
   .split('-')
@@ -386,7 +387,7 @@ const cases = Array.from({ length: lastSeed - firstSeed + 1 }, (_, index) => {
   return [seed, `${api} with ${options.join(', ')}`, { api, options, random }] as const
 })
 
-test.each(cases)(
+test.each(sample(cases))(
   'every chosen option keeps its promise, seed %i: %s',
   async (seed, _, { api, options, random }) => {
     const settings = {

@@ -10,6 +10,7 @@ import { topic } from '../../../../../src/client/topic-handle.ts'
 import { sleep } from '../../../../../src/runtime/sleep.ts'
 import { startCluster } from '../../../client/start-cluster.ts'
 import { numbers } from './jobs.ts'
+import { sample } from '../../../../sample.ts'
 
 let cluster: TestCluster
 let client: Client
@@ -63,12 +64,14 @@ function worker(
   return Object.assign(state, { [Symbol.asyncDispose]: close })
 }
 
-test.each([
-  [1, 20, 70],
-  [1, 1200, 21],
-  [8, 20, 280],
-  [4, 0, 700],
-])(
+test.each(
+  sample([
+    [1, 20, 70],
+    [1, 1200, 21],
+    [8, 20, 280],
+    [4, 0, 700],
+  ]),
+)(
   'with concurrency %i and jobs of %i ms, backlogged levels start in the ratio of their weights',
   async (concurrency, workMs, count) => {
     const name = `ratio-${concurrency}-${workMs}`

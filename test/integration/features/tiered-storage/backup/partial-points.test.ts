@@ -139,39 +139,43 @@ const outages: readonly (readonly [string, number, readonly string[], RegExp])[]
   ['__transaction_state', 0, ['open'], /open-0 had a transaction in progress/],
 ]
 
-test('a partition without a leader leaves out only what would be inconsistent without it', async () => {
-  const check = async (fixture: TieredFixture): Promise<void> => {
-    await populate(fixture)
-    await enableBackups(fixture)
-    const all = (await nextPoint(fixture)).point.document.topics.map(({ name }) => name)
-    const internal = (await fixture.admin.listTopics({ internal: true })).filter(({ name }) =>
-      name.startsWith('_'),
-    )
-    expect(outages.map(([name]) => name)).toEqual(
-      expect.arrayContaining(internal.map(({ name }) => name)),
-    )
-    for (const [name, partition, missing, message] of outages) {
-      await withoutLeader(fixture, name, partition, async () => {
-        const opened = await nextPoint(fixture)
-        const { document } = opened.point
-        expect(missingOf(opened), name).toEqual(missing.toSorted())
-        expect(document.topics.map((one) => one.name)).toEqual(
-          all.filter((one) => !missing.includes(one)),
-        )
-        expect(describeGaps(document).join('\n')).toMatch(message)
-        const isShard = name.startsWith('__') && name !== '__scheduled'
-        expect(pointContentsOf(document).missingShards).toEqual(
-          isShard ? [`${name}-${partition} was unavailable`] : [],
-        )
-        expect(document.hasRegistry).toBe(name !== '_schemas')
-        // Release 0.3.3 reads only the documents with the other suffix.
-        expect(headOf(fixture).at(-1)?.name).toMatch(/\.partial$/)
-      })
-      expect(missingOf(await nextPoint(fixture))).toBeUndefined()
+test(
+  'a partition without a leader leaves out only what would be inconsistent without it',
+  { tags: 'release' },
+  async () => {
+    const check = async (fixture: TieredFixture): Promise<void> => {
+      await populate(fixture)
+      await enableBackups(fixture)
+      const all = (await nextPoint(fixture)).point.document.topics.map(({ name }) => name)
+      const internal = (await fixture.admin.listTopics({ internal: true })).filter(({ name }) =>
+        name.startsWith('_'),
+      )
+      expect(outages.map(([name]) => name)).toEqual(
+        expect.arrayContaining(internal.map(({ name }) => name)),
+      )
+      for (const [name, partition, missing, message] of outages) {
+        await withoutLeader(fixture, name, partition, async () => {
+          const opened = await nextPoint(fixture)
+          const { document } = opened.point
+          expect(missingOf(opened), name).toEqual(missing.toSorted())
+          expect(document.topics.map((one) => one.name)).toEqual(
+            all.filter((one) => !missing.includes(one)),
+          )
+          expect(describeGaps(document).join('\n')).toMatch(message)
+          const isShard = name.startsWith('__') && name !== '__scheduled'
+          expect(pointContentsOf(document).missingShards).toEqual(
+            isShard ? [`${name}-${partition} was unavailable`] : [],
+          )
+          expect(document.hasRegistry).toBe(name !== '_schemas')
+          // Release 0.3.3 reads only the documents with the other suffix.
+          expect(headOf(fixture).at(-1)?.name).toMatch(/\.partial$/)
+        })
+        expect(missingOf(await nextPoint(fixture))).toBeUndefined()
+      }
     }
-  }
-  await withTieredCluster(3, check, settings)
-})
+    await withTieredCluster(3, check, settings)
+  },
+)
 
 test.each([
   ['.*', 'a leader', [3]],

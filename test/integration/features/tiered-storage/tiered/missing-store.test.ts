@@ -13,6 +13,7 @@ import {
 } from '../../../../../src/features/tiered-storage/core/settings/store-marks.ts'
 import { cluster, enableBackups, newestSequence, nextPoint } from '../backup/point-fixture.ts'
 import { numbers, type TableFixture, withTables } from '../../tables/table-fixture.ts'
+import { sample } from '../../../../sample.ts'
 
 type Objects = ReadonlyMap<string, Uint8Array>
 
@@ -129,12 +130,17 @@ describe.each(storeKinds)('%s', (kind) => {
     return real
   }
 
-  test.each([
-    ['empty', 'running'],
-    ['empty', 'restarted'],
-    ['older', 'running'],
-    ['older', 'restarted'],
-  ])(
+  test.each(
+    sample(
+      [
+        ['empty', 'running'],
+        ['empty', 'restarted'],
+        ['older', 'running'],
+        ['older', 'restarted'],
+      ],
+      2,
+    ),
+  )(
     'an %s store is reported by %s nodes, and nothing is lost when the real one returns',
     async (loss, nodes) => {
       await withTables(2, async (on) => {
@@ -146,7 +152,7 @@ describe.each(storeKinds)('%s', (kind) => {
     },
   )
 
-  test.each(['empty', 'older'])('an operator can accept an %s store', async (loss) => {
+  test.each(sample(['empty', 'older']))('an operator can accept an %s store', async (loss) => {
     await withTables(2, async (on) => {
       await lose(on, loss, 'running')
       await follow(on, await problems(on, check))

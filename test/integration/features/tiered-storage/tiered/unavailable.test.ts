@@ -16,6 +16,7 @@ import {
   tiered,
   TieredFixture,
 } from './tiered-fixture.ts'
+import { sample } from '../../../../sample.ts'
 
 const recordCount = 6
 const topics = ['t', 'other']
@@ -112,7 +113,7 @@ function startReaders(fixture: TieredFixture, signal: AbortSignal) {
   return { seen, ended: Promise.all(running) }
 }
 
-test.each(outages)(
+test.each(sample(outages, 2))(
   'readers wait, and doctor names every topic, when %s',
   async (_, nodeCount, outage, reason) => {
     await withTieredCluster(nodeCount, async (fixture) => {

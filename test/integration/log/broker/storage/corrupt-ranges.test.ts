@@ -26,6 +26,7 @@ import {
   valueOf,
   without,
 } from './corrupt-ranges-fixture.ts'
+import { sample } from '../../../../sample.ts'
 
 const scrubbing = { ...settings, 'log.scrub.interval.ms': '3000' }
 
@@ -49,12 +50,17 @@ test.each([{ places: [3, 14] }, { places: [3, 14, 20] }])(
 )
 
 describe.each(['body', 'length', 'base offset'] as const)('a corrupt %s', (part) => {
-  test.each([
-    { places: [3, 14], policy: 'delete' },
-    { places: [14, 12], policy: 'delete' },
-    { places: [3, 14, 25], policy: 'delete' },
-    { places: [25, 3, 14], policy: 'compact' },
-  ])(
+  test.each(
+    sample(
+      [
+        { places: [3, 14], policy: 'delete' },
+        { places: [14, 12], policy: 'delete' },
+        { places: [3, 14, 25], policy: 'delete' },
+        { places: [25, 3, 14], policy: 'compact' },
+      ],
+      2,
+    ),
+  )(
     'in records $places of the replicas loses none, with cleanup.policy=$policy',
     async ({ places, policy }) => {
       await withBrokers(
@@ -332,26 +338,28 @@ describe('replicas that are compacted differently', () => {
     )
   })
 
-  test.each([
-    { compacted: 1, corrupt: [[1, 1]] },
-    { compacted: 1, corrupt: [[2, 2]] },
-    { compacted: 2, corrupt: [[2, 1]] },
-    { compacted: 2, corrupt: [[1, 2]] },
-    {
-      compacted: 1,
-      corrupt: [
-        [1, 2],
-        [2, 1],
-      ],
-    },
-    {
-      compacted: 2,
-      corrupt: [
-        [2, 2],
-        [1, 1],
-      ],
-    },
-  ])(
+  test.each(
+    sample([
+      { compacted: 1, corrupt: [[1, 1]] },
+      { compacted: 1, corrupt: [[2, 2]] },
+      { compacted: 2, corrupt: [[2, 1]] },
+      { compacted: 2, corrupt: [[1, 2]] },
+      {
+        compacted: 1,
+        corrupt: [
+          [1, 2],
+          [2, 1],
+        ],
+      },
+      {
+        compacted: 2,
+        corrupt: [
+          [2, 2],
+          [1, 1],
+        ],
+      },
+    ]),
+  )(
     'keep every value and no deleted key, if broker $compacted has compacted and [broker, record] $corrupt are corrupt',
     async ({ compacted, corrupt }) => {
       await withBrokers(
@@ -421,7 +429,7 @@ test('an unclean election resets no compacted follower before its leader has the
   )
 })
 
-test.each([0, 20_000])(
+test.each(sample([0, 20_000]))(
   'after a power loss with min.insync.replicas=1, a longer log outside the last known ELR leads, if it returns %i ms later',
   async (delayMs) => {
     await withBrokers(

@@ -5,6 +5,7 @@ import { type ListedOffset } from '../../../../../src/protocol/core/api/list-off
 import { type HostedPartition } from '../../../../../src/log/partitions/hosted-partition.ts'
 import { withBrokers, type BrokerFixture } from '../broker-fixture.ts'
 import { type CorruptedPart, corruptSegments } from '../corrupt-segments.ts'
+import { sample } from '../../../../sample.ts'
 
 const batchCount = 60
 /** The cache is small enough that most reads go to disk. */
@@ -251,10 +252,12 @@ test('a corrupt ELR member is repaired after all replicas restart', async () => 
   )
 })
 
-test.each([
-  [1, 2],
-  [2, 1],
-])(
+test.each(
+  sample([
+    [1, 2],
+    [2, 1],
+  ]),
+)(
   'replicas that are corrupt in different ranges keep the only intact copy of each record (%i before %i)',
   async (early, late) => {
     await withBrokers(

@@ -2,6 +2,7 @@
 import { expect, test } from 'vitest'
 import { type ClusterFixture, onCluster } from '../../../client/cluster-fixture.ts'
 import { batchOf, offsetsOf, withBrokers } from '../broker-fixture.ts'
+import { sample } from '../../../../sample.ts'
 
 const settings = { 'log.retention.bytes': '0', 'log.retention.check.interval.ms': '200' }
 
@@ -66,12 +67,14 @@ test('a segment rolls by the age of its first record, so old records do not shar
   expect(await lastBaseAfter(24 * hourMs)).toBe(0)
 })
 
-test.each([
-  ['delete', 500, 2000],
-  ['delete', 8000, 2000],
-  ['delete', 500, 16_000],
-  ['compact,delete', 500, 2000],
-])(
+test.each(
+  sample([
+    ['delete', 500, 2000],
+    ['delete', 8000, 2000],
+    ['delete', 500, 16_000],
+    ['compact,delete', 500, 2000],
+  ]),
+)(
   'a trickle of small records expires on time (%s, checked every %i ms, segment.ms=%i)',
   async (policy, checkMs, segmentMs) => {
     const run = async (fixture: ClusterFixture): Promise<void> => {

@@ -19,6 +19,7 @@ import {
   StorageFixture,
 } from '../../../../sim/scenarios/storage/storage-fixture.ts'
 import { openWithSegments } from '../open-with-segments.ts'
+import { sample } from '../../../../sample.ts'
 
 const host = openSimHost()
 /** Two batches exceed one extent, so each disk read returns one batch. */
@@ -239,7 +240,12 @@ function expectedText(model: readonly StoredBatch[], query: LogQuery): string {
   return text
 }
 
-test.each(Array.from({ length: 12 }, (_, seed) => seed))(
+test.each(
+  sample(
+    Array.from({ length: 12 }, (_, seed) => seed),
+    3,
+  ),
+)(
   'concurrent readers get what the log holds, across gaps, seeks and truncations (seed %i)',
   async (seed) => {
     const random = seededRandom(seed)

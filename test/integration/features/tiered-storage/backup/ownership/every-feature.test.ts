@@ -47,6 +47,7 @@ import {
   userTopics,
   work,
 } from './application.ts'
+import { sample } from '../../../../../sample.ts'
 
 type Objects = ReadonlyMap<string, Uint8Array>
 
@@ -96,7 +97,7 @@ async function restoreOne(
   }
 }
 
-describe.each(['producer', 'gzip'])('with compression.type=%s', (compression) => {
+describe.each(sample(['producer', 'gzip']))('with compression.type=%s', (compression) => {
   const settings = { ...storeSettings, ...applicationSettings, 'compression.type': compression }
   const onNewCluster = async (check: (fixture: TieredFixture) => Promise<void>, seed = 'target') =>
     onCluster(1, async (fixture) => check(new TieredFixture(fixture)), { settings, seed })
