@@ -28,7 +28,7 @@ const kafkaClientTests = /\/(kafka-clients|kafka-tools|languages)\.test\.ts$/
 
 /** The checks of a fixed size come first, so that the samples after them can make up for a slow host. */
 export const checks: readonly Check[] = [
-  { name: 'tests', minutes: 30, commands: () => [`${test} --all --full`] },
+  { name: 'tests', minutes: 36, commands: () => [`${test} --all --full`] },
   { name: 'long', minutes: 4, commands: () => [`${test} --stage long`] },
   { name: 'repeats', minutes: 3, commands: () => [`${test} --stage repeats`] },
   {
@@ -65,7 +65,7 @@ export const checks: readonly Check[] = [
     commands: ({ seed }) =>
       shuffled(Object.keys(scenarios), seed).map((name) => `npm run interop -- kubernetes ${name}`),
   },
-  { name: 'interop', minutes: 15, commands: interopCommands },
+  { name: 'interop', minutes: 12, commands: interopCommands },
   {
     name: 'applications',
     minutes: 3,
@@ -96,7 +96,7 @@ export const checks: readonly Check[] = [
   },
   {
     name: 'soak',
-    minutes: 5,
+    minutes: 4,
     commands: ({ seed, minutes }) => [
       `npm run soak -- --store --seed ${seed} --minutes ${atLeastOne(minutes - 1)}`,
     ],
@@ -113,10 +113,10 @@ export const checks: readonly Check[] = [
     commands: ({ seed }) =>
       seedRanges(seed, 25).map((seeds) => `LIFE_SEEDS=${seeds} ${test} ordinary-life.test.ts`),
   },
-  { name: 'mutants', minutes: 3, commands: mutantCommands },
+  { name: 'mutants', minutes: 2, commands: mutantCommands },
   {
     name: 'fresh-seeds',
-    minutes: 7,
+    minutes: 6,
     // Every scenario gets an equal share. The simulator chooses and prints the seeds, and the last may take a minute.
     commands: ({ minutes }) => [`npm run sim -- --fresh --minutes ${atLeastOne(minutes - 1)}`],
   },

@@ -1,5 +1,5 @@
 /** Tests the summary of failed tests that CI prints at the end of its output. */
-import { readFileSync } from 'node:fs'
+import { globSync, readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { describeOutcome, outcomeOfReport, requireAll } from '../../../scripts/check-outcome.ts'
 import { stages } from '../../../scripts/check-stages.ts'
@@ -64,6 +64,12 @@ test('only a sample may skip the tests with the tag release', () => {
   const json = JSON.stringify({ testResults: [{ name: '/tree/a.test.ts', assertionResults }] })
   expect(outcomeOfReport(json, '/tree', true).skipped).toEqual(['a.test.ts > fast'])
   expect(outcomeOfReport(json, '/tree', false).skipped).toHaveLength(2)
+})
+
+test('every path of a stage selects a test file', () => {
+  const files = globSync('test/**/*.test.ts', { cwd: new URL('../../../', import.meta.url) })
+  const paths = stages.flatMap(({ select = [], fastPaths = [] }) => [...select, ...fastPaths])
+  expect(paths.filter((path) => !files.some((file) => file.startsWith(path)))).toEqual([])
 })
 
 test('every Vitest project is a stage', () => {
