@@ -105,7 +105,10 @@ export const checks: readonly Check[] = [
     name: 'postgres-copies',
     minutes: 2,
     commands: ({ seed }) =>
-      seedRanges(seed, 3).map((seeds) => `COPY_SEEDS=${seeds} ${test} postgres/copy/copy.test.ts`),
+      seedRanges(seed, 3).map(
+        (seeds) =>
+          `COPY_SEEDS=${seeds} ${test} --stage interop test/interop/postgres/copy/copy.test.ts`,
+      ),
   },
   {
     name: 'streams-lives',

@@ -17,10 +17,10 @@ import { waitForTopic } from '../processes/wait-for-metadata.ts'
 import { sluice } from '../processes/command.ts'
 import { startTemporaryCluster } from '../processes/temporary-cluster.ts'
 
-const source = new URL('../../src/app', import.meta.url).href
+const source = new URL('../../src', import.meta.url).href
 
 const topology = `
-import { serde, StreamsBuilder, topic } from '${source}/streams/index.ts'
+import { serde, StreamsBuilder, topic } from '${source}/features/streams/sdk/index.ts'
 const builder = new StreamsBuilder()
 builder
   .stream(topic('lines', { value: serde.string }))
@@ -30,8 +30,8 @@ builder
 export default builder.build()
 `
 const program = `
-import { Client } from '${source}/sdk/index.ts'
-import { StreamsApp } from '${source}/streams/index.ts'
+import { Client } from '${source}/app/sdk/index.ts'
+import { StreamsApp } from '${source}/features/streams/sdk/index.ts'
 await using client = new Client({ bootstrap: process.argv[2] })
 const module = new URL('./topology.mts', import.meta.url)
 await using app = new StreamsApp(client, module, { applicationId: 'words', workers: 2, stateDir: process.argv[3] })
