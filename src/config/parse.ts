@@ -14,10 +14,16 @@ import {
   namedListeners,
   listenerCaseWarnings,
   respelledListeners,
+  allMechanisms,
 } from './settings/listener-settings.ts'
 import { nearestWord } from '../base/nearest.ts'
 import { enforcesAclsByDefault, explainGaps } from './security-policy.ts'
-import { protocolNamed, validateInterBrokerProtocol } from './security-protocol.ts'
+import {
+  protocolNamed,
+  validateInterBrokerProtocol,
+  isEncrypted,
+  protocolOf,
+} from './security-protocol.ts'
 import {
   givenKeys,
   type ListenerSettingKey,
@@ -28,7 +34,6 @@ import {
 import { standardAuthorizer } from './settings/access-settings.ts'
 import { rackAwareSelector } from './settings/replication-settings.ts'
 import { isSettingKey } from './settings/topic-settings.ts'
-import { missingFeatureOf } from './unused-settings.ts'
 import {
   isSecret,
   parseSettingValue,
@@ -37,6 +42,8 @@ import {
   unquoted,
 } from './value.ts'
 import { featureSettingRules } from '../features/settings.ts'
+import { listenerNameOf } from '../base/listener-name.ts'
+import { type Prerequisite } from './setting-rules.ts'
 
 type AnyKey = SettingKey | ListenerSettingKey
 
@@ -454,4 +461,37 @@ function unknownKeyError(key: string, { where, nameOf = identity }: SettingLayer
 /** The nearest setting, or else the nearest Kafka key. */
 function nearest(key: string): string | undefined {
   return nearestWord(key, Object.keys(settings)) ?? nearestWord(key, kafkaKeys)
+}
+
+// The string settings that a node reads only if a feature is on. While it is off, a malformed value causes a warning
+// instead of stopping the node, because a leftover line in a working configuration must not fail an upgrade.
+
+const tls: Prerequisite<Settings> = {
+  name: 'a TLS listener',
+  isMet: (settings) =>
+    [...settings.listeners.map(listenerNameOf), ...settings['controller.listener.names']].some(
+      (listener) => isEncrypted(protocolOf(settings, listener)),
+    ),
+}
+
+const prerequisites: Readonly<Record<string, Prerequisite<Settings>>> = {
+  'super.users': {
+    name: 'authorizer.class.name',
+    isMet: (settings) => settings['authorizer.class.name'] !== '',
+  },
+  'sasl.oauthbearer.jwks.endpoint.url': {
+    name: 'OAUTHBEARER in sasl.enabled.mechanisms',
+    isMet: (settings) => allMechanisms(settings).includes('OAUTHBEARER'),
+  },
+  'ssl.enabled.protocols': tls,
+  'ssl.principal.mapping.rules': tls,
+  ...Object.fromEntries(
+    featureSettingRules.flatMap((rules) => Object.entries(rules.prerequisites ?? {})),
+  ),
+}
+
+/** Names the feature that a setting needs, if that feature is off. */
+export function missingFeatureOf(key: string, settings: Settings): string | undefined {
+  const prerequisite = prerequisites[key]
+  return prerequisite?.isMet(settings) === false ? prerequisite.name : undefined
 }

@@ -423,7 +423,7 @@
     - file: integration/client/admin/deletion-protection
       title: a protected topic cannot be deleted, truncated or given a shorter retention
       mutant:
-        - cluster/controller/core/config/protection.ts
+        - cluster/controller/core/config/alter.ts
         - '!affectsRetention(edit)'
         - 'true'
     - file: e2e/deletion-guards

@@ -3,11 +3,21 @@
  * never repaired. Compression is off because the values are small rows. An open database uses at most two write buffers
  * plus the block cache.
  */
-import { access, mkdir, open, rm } from 'node:fs/promises'
+import {
+  access,
+  mkdir,
+  open,
+  rm,
+  type FileHandle,
+  link,
+  readdir,
+  readFile,
+  rename,
+} from 'node:fs/promises'
 import path from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { Level } from 'level'
-import { isShortage, StorageFault } from '../../ports/fault.ts'
+import { isShortage, StorageFault, type StorageFaultCode } from '../../ports/fault.ts'
 import {
   type KeyRange,
   type KeyValueCursor,
@@ -17,8 +27,6 @@ import {
   type KeyValueStores,
 } from '../../ports/key-value-store.ts'
 import { inheritPrivacy, makePrivate } from '../system/files/private-directories.ts'
-import { guardedOpen } from './guarded-open.ts'
-import { withStorageFault, toStorageFault } from './level-fault.ts'
 
 /** Memory sizes of each database, in bytes. */
 export interface LevelSizes {
@@ -217,4 +225,151 @@ function bounds(range: KeyRange): {
     reverse: range.reverse ?? false,
     highWaterMarkBytes: readAheadBytes,
   }
+}
+
+// Protects LevelDB's write-ahead logs while a database opens. LevelDB skips a log that it cannot open or read, for example
+// with EMFILE or EACCES, reports success and deletes the log. Each log therefore has a second link during the open. If one
+// was skipped, all are put back under new numbers, and the open fails. Replaying a log twice is harmless.
+
+interface Database {
+  readonly open: () => Promise<void>
+  readonly close: () => Promise<void>
+}
+
+const keptSuffix = '.kept'
+/** Far more file numbers than one open uses. LevelDB replays only logs that are newer than its manifest. */
+const renumberBy = 100_000
+
+/** Opens the existing database at `at`. `create` must not be called earlier, because a `Level` opens on its own. */
+async function guardedOpen<T extends Database>(at: string, create: () => T): Promise<T> {
+  // With this descriptor, putting the logs back needs no other.
+  const directory = await open(at)
+  try {
+    const logs = await linkLogs(at)
+    const database = create()
+    try {
+      await database.open()
+      if (logs.length > 0)
+        await assertNoLogSkipped(at).catch(async (cause: unknown) => {
+          await database.close()
+          await restoreLogs(logs, directory)
+          throw cause
+        })
+      return database
+    } finally {
+      // The next open removes a link that remains.
+      await Promise.allSettled(logs.map(async (log) => rm(log + keptSuffix, { force: true })))
+    }
+  } finally {
+    await directory.close()
+  }
+}
+
+/** Returns the paths of the logs, newest first, or none if they cannot be linked. */
+async function linkLogs(at: string): Promise<readonly string[]> {
+  const names = await readdir(at)
+  for (const name of names)
+    if (name.endsWith(keptSuffix)) await rm(path.join(at, name), { force: true })
+  const logs = names
+    .filter((name) => /^\d+\.log$/.test(name))
+    .map((name) => path.join(at, name))
+    .sort((left, right) => numberOf(right) - numberOf(left))
+  try {
+    for (const log of logs) await link(log, log + keptSuffix)
+    return logs
+  } catch {
+    // The file system has no hard links, or a log belongs to another user. At least a lasting error must show.
+    for (const log of logs) await readIfPresent(log)
+    return []
+  }
+}
+
+/** LevelDB reports a skipped log only in its info log, which each open starts afresh. */
+async function assertNoLogSkipped(at: string): Promise<void> {
+  const text = await readIfPresent(path.join(at, 'LOG'))
+  // Any cause but a brief shortage would also have failed the creation of the other files.
+  if (text === undefined)
+    throw new StorageFault('no-descriptors', `LevelDB could not create ${at}/LOG`)
+  const [, reason] = /ignoring error.*?(IO error: .*)/i.exec(text) ?? []
+  if (reason !== undefined) throw new Error(reason)
+}
+
+async function restoreLogs(logs: readonly string[], directory: FileHandle): Promise<void> {
+  for (const log of logs)
+    await rename(
+      log + keptSuffix,
+      path.join(path.dirname(log), `${numberOf(log) + renumberBy}.log`),
+    )
+  await directory.sync()
+}
+
+async function readIfPresent(file: string): Promise<string | undefined> {
+  try {
+    return await readFile(file, 'utf8')
+  } catch (cause) {
+    if (cause instanceof Error && 'code' in cause && cause.code === 'ENOENT') return undefined
+    throw cause
+  }
+}
+
+function numberOf(log: string): number {
+  return Number.parseInt(path.basename(log), 10)
+}
+
+// Translates LevelDB errors into `StorageFault`s, so that the storage engine can distinguish a full disk from
+// corruption and from other I/O errors.
+
+const codes: Readonly<Record<string, StorageFaultCode>> = {
+  LEVEL_LOCKED: 'locked',
+  LEVEL_CORRUPTION: 'corrupt',
+  LEVEL_ITERATOR_NOT_OPEN: 'closed',
+  LEVEL_BATCH_NOT_OPEN: 'closed',
+}
+
+const noSpacePattern = /no space left|quota exceeded|file too large/i
+const noDescriptorsPattern = /too many open files|file table overflow|no file descriptors/i
+const noMemoryPattern = /cannot allocate memory|out of memory|not enough memory|no buffer space/i
+const deniedPattern = /permission denied|read-only file system|operation not permitted/i
+
+/**
+ * Wraps a LevelDB error. Shortages and permission errors are recognized by their message. Otherwise the first error in
+ * the cause chain that has a known code decides. A database that its owner has closed yields `closed`.
+ */
+function toStorageFault(cause: unknown, operation: string): StorageFault {
+  if (cause instanceof StorageFault) return cause
+  const chain = causesOf(cause)
+  const message = chain.map((error) => error.message).join(': ')
+  return new StorageFault(codeOf(chain, message), `${operation}: ${message}`, { cause })
+}
+
+/** Runs one database operation, and turns its error into a `StorageFault`. */
+async function withStorageFault<T>(operation: string, work: () => Promise<T>): Promise<T> {
+  try {
+    return await work()
+  } catch (cause) {
+    throw toStorageFault(cause, operation)
+  }
+}
+
+function codeOf(chain: readonly Error[], message: string): StorageFaultCode {
+  if (noSpacePattern.test(message)) return 'no-space'
+  if (noDescriptorsPattern.test(message)) return 'no-descriptors'
+  if (noMemoryPattern.test(message)) return 'no-memory'
+  if (deniedPattern.test(message)) return 'denied'
+  for (const error of chain) {
+    const code = 'code' in error && typeof error.code === 'string' ? codes[error.code] : undefined
+    if (code !== undefined) return code
+  }
+  const [first] = chain
+  const isClosed =
+    first !== undefined &&
+    'code' in first &&
+    first.code === 'LEVEL_DATABASE_NOT_OPEN' &&
+    chain.length === 1
+  return isClosed ? 'closed' : 'io'
+}
+
+function causesOf(cause: unknown): readonly Error[] {
+  if (!(cause instanceof Error)) return [new Error(String(cause))]
+  return cause.cause === undefined ? [cause] : [cause, ...causesOf(cause.cause)]
 }

@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { cgroupLimitBytes } from '../../../../src/host/system/memory/cgroup-limit.ts'
+import { cgroupLimitBytes } from '../../../../src/host/system/memory/memory-limits.ts'
 
 const v2 = '30 24 0:26 / /cg rw,nosuid shared:4 - cgroup2 cgroup2 rw,nsdelegate'
 const v1 = (top: string): string => `40 36 0:36 ${top} /cg rw,relatime - cgroup cgroup rw,memory`

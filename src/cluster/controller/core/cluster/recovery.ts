@@ -2,7 +2,7 @@
  * Builds the metadata that a cluster resumes from after `sluice quorum recover`. All brokers are stopped at that point,
  * and the lost controllers may have committed changes that this image lacks. So every broker is fenced, no partition
  * has a leader, and epochs and producer IDs skip past any value that may have been assigned.
- * `election/after-recovery.ts` elects the next leaders.
+ * `election/election.ts` elects the next leaders.
  */
 import { assert } from '../../../../base/assert.ts'
 import { epoch, partitionEpoch, type DirectoryId, type NodeId } from '../../../../base/id.ts'

@@ -15,6 +15,7 @@ import {
   brokerResource,
   clusterResource,
   topicResource,
+  dynamicSetting,
 } from '../../../../config/effective-config.ts'
 import { groupResource } from '../../../../config/settings/group-settings.ts'
 import { topicConfigOf } from '../../../../config/kafka-names.ts'
@@ -27,12 +28,18 @@ import { replan } from '../cluster/fencing.ts'
 import { type ClusterView, type Decision, Draft } from '../decision.ts'
 import { decided } from '../../../../log/state-machine/core/state-machine.ts'
 import { checkConfig, validateCompactionLags, settingOf } from './check.ts'
-import { rejectLockout } from './connection-limits.ts'
 import { flushCountRecords } from './flush-count.ts'
 import { rejectGroup, rejectHeartbeatInterval } from './group.ts'
-import { rejectRetentionCut } from './protection.ts'
 import { firstOf, type ResourceChange, type TopicChange } from '../feature-rules.ts'
-import { rejectOrigins } from './origins.ts'
+import { originsKey, parseOrigins, restoreKey } from '../../../../config/record-origins.ts'
+import { isProtected, rejectIfProtected } from '../../../../config/deletion-protection.ts'
+import {
+  affectsRetention,
+  type ConfigEdit,
+  retentionCuts,
+} from '../../../../config/retention-cuts.ts'
+import { isSettingKey } from '../../../../config/settings/topic-settings.ts'
+import { printSettingValue } from '../../../../config/value.ts'
 
 type ResourceEdit = AlterConfigsRequest['resources'][number]
 type Change = ResourceEdit['changes'][number]
@@ -188,4 +195,77 @@ function resourceKey(resource: ConfigResource): string {
 
 function replanAfter(draft: Draft, resource: ConfigResource): void {
   replan(draft, (_, topic) => resource.type !== 'topic' || topic.name === resource.name)
+}
+
+// Keeps a change of the connection limits from locking out every address, including the one that could undo it.
+
+const limitKey = 'max.connections.per.ip'
+const overridesKey = 'max.connections.per.ip.overrides'
+
+/** Rejects a limit of 0 without overrides, as Kafka does. This controller's static settings stand in for the brokers'. */
+function rejectLockout(
+  view: ClusterView,
+  resource: ConfigResource,
+  records: readonly ConfigRecord[],
+): Rejection | undefined {
+  if (!records.some(({ key }) => key === limitKey || key === overridesKey)) return undefined
+  const draft = new Draft(view)
+  draft.add(records)
+  const { image } = draft.view()
+  const node = {
+    ...view.nodeConfig,
+    nodeId: resource.type === 'broker' ? Number(resource.name) : -1,
+  }
+  if (dynamicSetting(image, node, limitKey) > 0) return undefined
+  if (dynamicSetting(image, node, overridesKey).length > 0) return undefined
+  return reject(
+    'INVALID_CONFIG',
+    `${limitKey}=0 without ${overridesKey} would close every new connection. List the allowed addresses in the overrides, or raise the limit.`,
+  )
+}
+
+// Guards the origins of a topic (`config/record-origins.ts`). Only a restore and a mirror set them: on any other
+// topic they would give new records the IDs of old ones.
+
+/** Validates a client's change of a topic's config overrides. */
+function rejectOrigins({ before, after }: TopicChange): Rejection | undefined {
+  if (before !== undefined && before[restoreKey] === undefined && after[restoreKey] !== undefined)
+    return reject(
+      'INVALID_CONFIG',
+      `${restoreKey} cannot be set on an existing topic: only a new topic can be restored.`,
+    )
+  if (before?.[originsKey] === after[originsKey]) return undefined
+  const isClosed = parseOrigins(after[originsKey] ?? '')?.every(({ ends }) => ends !== undefined)
+  if (after[restoreKey] !== undefined && isClosed === true) return undefined
+  const message = `${originsKey} is read-only: only a restore or a mirror sets it. Remove it from the request.`
+  return reject('INVALID_CONFIG', message)
+}
+
+// Rejects the config changes that would shorten the retention of a protected topic, including the defaults that it inherits.
+
+type Configs = Readonly<Record<string, string | undefined>>
+
+/** The protection before the edit counts, so one edit cannot both lift it and shorten the retention. */
+function rejectRetentionCut(
+  { image, nodeConfig: { settings } }: ClusterView,
+  edit: ConfigEdit,
+): Rejection | undefined {
+  if (!affectsRetention(edit)) return undefined
+  const overridesOf = (name: string): Configs | undefined => image.configs.get(topicResource(name))
+  const names = edit.resource.type === 'topic' ? [edit.resource.name] : [...image.topicIds.keys()]
+  const topics = names.filter((name) => isProtected(overridesOf(name)))
+  if (topics.length === 0) return undefined
+  // The file of a dedicated controller says nothing about the brokers.
+  const isBroker = settings['process.roles'].includes('broker')
+  const cut = retentionCuts([edit], {
+    topics,
+    brokerIds: Array.from(image.brokers.keys(), String),
+    valuesOf: ({ type, name }) =>
+      image.configs.get(type === 'broker' ? brokerResource(Number(name)) : `${type}/${name}`) ?? {},
+    staticValueOf: (key) =>
+      isBroker && isSettingKey(key) ? printSettingValue(settings[key]) : undefined,
+  }).find(({ topic }) => topic !== undefined)
+  if (cut?.topic === undefined) return undefined
+  const consequence = `${cut.key} cannot be changed in a way that may delete its records sooner`
+  return rejectIfProtected(cut.topic, overridesOf(cut.topic), consequence)
 }

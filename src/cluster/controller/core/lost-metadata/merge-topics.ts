@@ -1,6 +1,6 @@
 /**
  * Restores lost topics, partitions and replicas with their IDs, so that brokers find the logs on their disks. A restored
- * partition has no leader until its replicas have compared their logs (`election/after-recovery.ts`).
+ * partition has no leader until its replicas have compared their logs (`election/election.ts`).
  */
 import { present } from '../../../../base/assert.ts'
 import { partitionEpoch, partitionIndex } from '../../../../base/id.ts'
